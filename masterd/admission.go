@@ -56,7 +56,8 @@ func (d *Daemon) Admit(ctx context.Context, spec rapi.AdmitSpec) (rapi.AdmitResu
 	return rapi.AdmitResult{Token: token, Record: rec}, err
 }
 
-// mayAdmit asks the administrator's hooks.
+// mayAdmit runs the administrator's hooks for adding the node that spec describes. It returns an error
+// if they refuse.
 func mayAdmit(ctx context.Context, l *leader.Leader, spec rapi.AdmitSpec) error {
 	flags := cluster.Flags{
 		MasterCapable: spec.MasterCapable == nil || *spec.MasterCapable,
@@ -66,10 +67,10 @@ func mayAdmit(ctx context.Context, l *leader.Leader, spec rapi.AdmitSpec) error 
 	return l.MayAdmit(ctx, spec.Name, addresses, flags)
 }
 
-// anchor returns the hash that a join token pins: that of the newest published
-// map that changed the authority. Candidates keep such maps for ever, and the maps that
-// follow it, up to the day when the node joins, are signed by that authority. Not all
-// candidates have a map that was replaced.
+// anchor returns the hash of the map that a join token pins: the newest published map that changed the
+// signing authority (the voters' keys and the recovery keys). Candidates keep such maps forever, so a
+// joining node can verify all later maps from it. Maps that were replaced because of a wrong date are
+// skipped, since not all candidates have them.
 func anchor(s *state.State, held *candmap.Verified) cluster.Digest {
 	for _, e := range slices.Backward(s.Chain) {
 		if e.Authority && !e.Version.Newer(held.At()) && !s.Replaced(e) {
@@ -79,11 +80,11 @@ func anchor(s *state.State, held *candmap.Verified) cluster.Digest {
 	return held.Hash
 }
 
-// maxDoors is how many candidates a join token names.
+// maxDoors is the maximum number of candidate addresses in a join token.
 const maxDoors = 3
 
-// doors returns the addresses at which a new node can ask for admission, the master's
-// first.
+// doors returns the masterd addresses of up to maxDoors candidates, at which a new node can ask to
+// join. The master's address comes first.
 func doors(m *candmap.Verified) []netip.AddrPort {
 	var out []netip.AddrPort
 	add := func(c *candmap.Candidate) {
@@ -91,6 +92,7 @@ func doors(m *candmap.Verified) []netip.AddrPort {
 			out = append(out, netip.AddrPortFrom(c.Addresses[0], c.MasterdPort))
 		}
 	}
+
 	add(m.Candidate(m.Master))
 	for i := range m.Candidates {
 		if m.Candidates[i].UUID != m.Master {
@@ -131,14 +133,14 @@ func (m *candidate) serveAdmit(ctx context.Context, q *rpc.Request) (any, error)
 	return reply, err
 }
 
-// auditAdmission writes to the audit log that a machine was not admitted. The name is
-// what the machine calls itself, and is not verified.
+// auditAdmission writes to the audit log that a machine's request to join was refused. The logged name
+// is taken from the request, and is not verified.
 func (m *candidate) auditAdmission(q *rpc.Request, request json.RawMessage, err error) {
 	var body struct {
 		Name   string `json:"name"`
 		Record string `json:"record"`
 	}
-	_ = json.Unmarshal(request, &body) // it may have been refused because it is malformed
+	_ = json.Unmarshal(request, &body) // best effort: the request may have been refused as malformed
 	m.d.audit.Write(audit.Event{
 		Act:    audit.AdmissionRefused,
 		Caller: q.Caller(),

@@ -18,8 +18,8 @@ func (d *Daemon) Audit(lines int, since time.Time) ([]json.RawMessage, bool, err
 	return audit.Tail(d.cfg.Paths.MasterdAudit(), lines, since)
 }
 
-// nodeName is this machine's name in the audit log: the node's name in the cluster, or
-// the host name if it is in none.
+// nodeName returns this machine's name for the audit log: its node name, or its host name if it is not
+// in a cluster.
 func (d *Daemon) nodeName() string {
 	if s := d.noded.Node(); s != nil {
 		return string(s.Name())

@@ -43,7 +43,7 @@ func (d *Daemon) Watch() <-chan struct{} {
 	m, err := d.running()
 	if err != nil {
 		c := make(chan struct{})
-		close(c) // the caller asks State again, which returns the reason
+		close(c) // makes the caller call State again, which returns the error
 		return c
 	}
 	return m.node.Watch()
@@ -79,21 +79,24 @@ func (d *Daemon) Change(ctx context.Context, kind string, body any, actor, reque
 	return err
 }
 
-// Nodes implements rapi.Backend. It tells what each node confirmed to this master last.
+// Nodes implements rapi.Backend. It returns each node's status according to its last acknowledgement to
+// this master.
 func (d *Daemon) Nodes() []rapi.NodeStatus {
 	m, err := d.running()
 	if err != nil {
 		return nil
 	}
+
 	now := d.cfg.Now()
 	l := m.office.holder()
 	var margins clocks.Margins
 	if l != nil {
 		margins = l.FindMargins()
 	}
+
 	var out []rapi.NodeStatus
 	for _, n := range m.node.State().SortedNodes() {
-		if l == nil { // nodes report to the master only
+		if l == nil { // only the master receives the nodes' status
 			out = append(out, rapi.NodeStatus{Node: n.UUID})
 			continue
 		}
@@ -117,7 +120,7 @@ func statusOf(node cluster.NodeID, c leader.Contact, m clocks.Margin, now time.T
 	return s
 }
 
-// inspectTimeout bounds one question to one node.
+// inspectTimeout is the timeout for a single query to one node.
 const inspectTimeout = 5 * time.Second
 
 // Inspect implements rapi.Backend.
@@ -131,8 +134,8 @@ func (d *Daemon) Inspect(ctx context.Context, node cluster.NodeID) (rpc.NodeStat
 	return calls{m}.State(ctx, node)
 }
 
-// FindMachineKeys asks the nodes for root's default SSH keys, and returns the present and removed
-// nodes that have each key, by fingerprint.
+// FindMachineKeys asks the nodes for the default SSH keys of their root accounts. It returns a map from
+// each key's fingerprint to the nodes, current or removed, that have the key.
 func (d *Daemon) FindMachineKeys(ctx context.Context) (map[string][]cluster.Name, error) {
 	l, err := d.findLeader()
 	if err != nil {
@@ -159,7 +162,8 @@ func (d *Daemon) RefreshRemaining(ctx context.Context) (remaining.List, error) {
 		return nil, err
 	}
 	list := l.RefreshRemaining(ctx)
-	if _, err := d.findLeader(); err != nil { // another master may have revoked more meanwhile
+	if _, err := d.findLeader(); err != nil {
+		// This node lost leadership during the refresh, and another master may have revoked more since.
 		return nil, err
 	}
 	return list, nil

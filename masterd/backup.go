@@ -17,8 +17,9 @@ import (
 	"rolekey/rpc"
 )
 
-// backUp writes the state and the signed maps, encrypted before they leave this process.
-// Any candidate can do that if its state contains the newest map that it knows.
+// backUp serves a backup request. It returns a description of the backup, and a function that writes
+// the state and the signed maps, encrypted before they leave this process. Any candidate can make a
+// backup, provided that its state includes the newest map that it has verified.
 func (d *Daemon) backUp(ctx context.Context, r *rpc.BackupRequest) (any, func(io.Writer) error, error) {
 	b, about, seal, err := d.backupFor(r.Recipients)
 	d.audit.Write(audit.Event{Act: audit.Backup, Caller: audit.CallerOf(ctx), Count: readers(r, about)}.Of(err))
@@ -34,7 +35,8 @@ func (d *Daemon) backUp(ctx context.Context, r *rpc.BackupRequest) (any, func(io
 	}, nil
 }
 
-// noteBackup records a stored backup on this candidate's disk, which needs no master. noded reports it.
+// noteBackup records on this candidate's disk that a backup has been stored. It works without a master.
+// noded includes the record in its reports.
 func (d *Daemon) noteBackup(_ context.Context, note *readiness.BackupNote) (any, error) {
 	if !note.IsValid() {
 		return nil, cluster.Errorf(cluster.CodeBadFormat, "the note describes no backup")
@@ -42,6 +44,7 @@ func (d *Daemon) noteBackup(_ context.Context, note *readiness.BackupNote) (any,
 	if _, err := d.running(); err != nil {
 		return nil, err
 	}
+
 	if err := atomicfile.WriteJSON(d.cfg.Paths.BackupNote(), note); err != nil {
 		return nil, err
 	}
@@ -51,7 +54,7 @@ func (d *Daemon) noteBackup(_ context.Context, note *readiness.BackupNote) (any,
 	return struct{}{}, nil
 }
 
-// readers returns how many keys open a backup.
+// readers returns the number of recipients who can decrypt a backup.
 func readers(r *rpc.BackupRequest, about rpc.BackupReply) int64 {
 	if about.Readers != nil {
 		return int64(len(about.Readers.Names))
@@ -59,23 +62,25 @@ func readers(r *rpc.BackupRequest, about rpc.BackupReply) int64 {
 	return int64(len(r.Recipients))
 }
 
-// sealer encrypts what is written.
+// sealer wraps w in a writer that encrypts.
 type sealer func(w io.Writer) (io.WriteCloser, error)
 
-// backupFor returns a backup, and how it is encrypted: to these keys, or to all
-// administrators if there are none.
+// backupFor returns a new backup, its description, and a function that encrypts it. It is encrypted to
+// the recipient keys in keys or, if keys is empty, to all administrators.
 func (d *Daemon) backupFor(keys []string) (b *backup.Backup, about rpc.BackupReply, seal sealer, err error) {
 	if len(keys) > 0 {
 		if err := pki.CheckRecipients(keys); err != nil {
 			return nil, about, nil, cluster.Errorf(cluster.CodeBadFormat, "%v", err)
 		}
 	}
+
 	b, fresh, err := d.backupNow()
 	if err != nil {
 		return nil, about, nil, err
 	}
 	about = rpc.BackupReply{Version: b.Header.Version, Hash: b.Header.Hash, Index: b.Header.Index, Fresh: fresh}
 	about.Note = health.DescribeBackup(b.State, b.Header.Version, b.Header.Index, b.Header.Created)
+
 	if len(keys) > 0 {
 		return b, about, func(w io.Writer) (io.WriteCloser, error) { return pki.EncryptTo(w, keys) }, nil
 	}
@@ -92,8 +97,9 @@ func (d *Daemon) backupNow() (*backup.Backup, bool, error) {
 
 	view := m.keeper.View()
 	stats := m.node.Stats()
-	st, unsure := m.known() // at least what the index says
-	if unsure != nil {      // a cluster without a master is backed up too
+	st, unsure := m.known() // read after stats, so that st includes at least stats.AppliedIndex
+	if unsure != nil {
+		// Use the unconfirmed state, so that a cluster without a master can be backed up, too.
 		if st, err = m.latest(); err != nil {
 			return nil, false, err
 		}

@@ -12,37 +12,38 @@ import (
 	"rolekey/rpc"
 )
 
-// calls implements leader.Nodes: it calls the daemons of nodes by RPC, as this candidate.
+// calls implements leader.Nodes. It makes RPC calls to the nodes' daemons, authenticated with this
+// candidate's certificate.
 type calls struct{ *candidate }
 
 var _ required.ByLeader = calls{}
 
-// PutMap implements Nodes.
+// PutMap implements leader.Nodes.
 func (c calls) PutMap(ctx context.Context, node cluster.NodeID, d rpc.MapDelivery) (rpc.MapAck, error) {
 	return fetchReply[rpc.MapAck](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodMapPut, "", d)
 }
 
-// PutMapAt implements Nodes.
+// PutMapAt implements leader.Nodes.
 func (c calls) PutMapAt(ctx context.Context, to rpc.Target, d rpc.MapDelivery) (rpc.MapAck, error) {
 	return fetchReply[rpc.MapAck](ctx, c, to, rpc.MethodMapPut, "", d)
 }
 
-// PutBeacon implements Nodes.
+// PutBeacon implements leader.Nodes.
 func (c calls) PutBeacon(ctx context.Context, node cluster.NodeID, env candmap.Envelope) (rpc.MapAck, error) {
 	return fetchReply[rpc.MapAck](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodBeaconPut, "", env)
 }
 
-// KeyCreate implements Nodes.
+// KeyCreate implements leader.Nodes.
 func (c calls) KeyCreate(ctx context.Context, node cluster.NodeID, r rpc.KeyCreateRequest) (rpc.CandidateKeys, error) {
 	return sendOrder[rpc.CandidateKeys](ctx, c, node, rpc.MethodKeyCreate, r)
 }
 
-// CertPrepare asks a node for requests for its next certificates.
+// CertPrepare asks a node to create the signing requests for its next certificates.
 func (c calls) CertPrepare(ctx context.Context, node cluster.NodeID, r rpc.CertPrepareRequest) (rpc.CertPrepareReply, error) {
 	return sendOrder[rpc.CertPrepareReply](ctx, c, node, rpc.MethodCertPrepare, r)
 }
 
-// CertInstall has a node use new certificates.
+// CertInstall tells a node to install new certificates.
 func (c calls) CertInstall(ctx context.Context, node cluster.NodeID, r rpc.CertInstallRequest) (rpc.CertInstallReply, error) {
 	return sendOrder[rpc.CertInstallReply](ctx, c, node, rpc.MethodCertInstall, r)
 }
@@ -58,12 +59,13 @@ func (c calls) Pulse(ctx context.Context, node cluster.NodeID) error {
 	return err
 }
 
-// VersionAt implements Nodes. Anybody may ask a daemon for its version.
+// VersionAt implements leader.Nodes. Any caller may ask a daemon for its version.
 func (c calls) VersionAt(ctx context.Context, to rpc.Target) (rpc.VersionReply, error) {
 	return fetchReply[rpc.VersionReply](ctx, c, to, rpc.MethodVersion, "", nil)
 }
 
-// Lock implements Nodes. It waits until the candidate's keyring follows the state.
+// Lock implements leader.Nodes. It waits until the given candidate has applied the cluster's autolock
+// settings to its keyring.
 func (c calls) Lock(ctx context.Context, candidate cluster.NodeID, r rpc.LockRequest) (rpc.LockReply, error) {
 	if candidate == c.self.UUID {
 		ctx, cancel := context.WithTimeout(ctx, rpc.MethodLock.Timeout)
@@ -73,13 +75,13 @@ func (c calls) Lock(ctx context.Context, candidate cluster.NodeID, r rpc.LockReq
 	return fetchReply[rpc.LockReply](ctx, c, rpc.Target{Node: candidate, Daemon: rpc.Masterd}, rpc.MethodLock, "", r)
 }
 
-// Alive implements Nodes.
+// Alive implements leader.Nodes.
 func (c calls) Alive(ctx context.Context, candidate cluster.NodeID) error {
 	return c.peers.Alive(ctx, candidate)
 }
 
-// order makes a call that changes a node. If the node refuses because its map is stale, as
-// after a start, it gets a beacon, and order repeats the call.
+// order makes an RPC call that changes a node. If the node refuses because its map is stale, as it is
+// after a restart, order sends out a beacon to refresh the map and repeats the call.
 func (c calls) order(ctx context.Context, node cluster.NodeID, m rpc.Method, req, resp any) error {
 	call := func(by rpc.Stamp) error {
 		return c.client.Call(rpc.WithStamp(ctx, by), rpc.Target{Node: node, Daemon: rpc.Noded}, m, "", req, resp)
@@ -94,15 +96,17 @@ func (c calls) order(ctx context.Context, node cluster.NodeID, m rpc.Method, req
 	return err
 }
 
-// deliverHeldMap gives the newest map to a node that has refused an order because it lacks that map. An
-// order can overtake the delivery of a map that the master has published beside the job.
+// deliverHeldMap sends the newest map to a node that has refused a call because it lacks that map. This
+// happens when a job's call overtakes the delivery of a map that the master published while the job was
+// running.
 func (c calls) deliverHeldMap(ctx context.Context, to rpc.Target) error {
 	_, err := c.PutMapAt(ctx, to, rpc.MapDelivery{Maps: append(c.keeper.Chain(), c.keeper.View().Map.Envelope)})
 	return err
 }
 
-// byNewest makes a call that names the newest map of this node, and the raft term. If the other node refuses it
-// because it already holds a newer map, and this node does, too, it repeats the call once.
+// byNewest runs call with the stamp from newest: this node's newest map version and its raft term. If
+// the other node refuses because it has a newer map, and this node has also received a newer one in the
+// meantime, byNewest repeats the call once with the new stamp.
 func byNewest(newest func() rpc.Stamp, call func(by rpc.Stamp) error) error {
 	by := newest()
 	err := call(by)
@@ -112,12 +116,12 @@ func byNewest(newest func() rpc.Stamp, call func(by rpc.Stamp) error) error {
 	return err
 }
 
-// KeyDestroy implements Nodes.
+// KeyDestroy implements leader.Nodes.
 func (c calls) KeyDestroy(ctx context.Context, node cluster.NodeID) (rpc.KeyDestroyReply, error) {
 	return c.KeyDestroyAt(ctx, rpc.Target{Node: node, Daemon: rpc.Noded})
 }
 
-// KeyDestroyAt implements Nodes.
+// KeyDestroyAt implements leader.Nodes.
 func (c calls) KeyDestroyAt(ctx context.Context, to rpc.Target) (rpc.KeyDestroyReply, error) {
 	var reply rpc.KeyDestroyReply
 	err := byNewest(c.stamp, func(by rpc.Stamp) error {
@@ -126,45 +130,47 @@ func (c calls) KeyDestroyAt(ctx context.Context, to rpc.Target) (rpc.KeyDestroyR
 	return reply, err
 }
 
-// Repair has a node correct its own files.
+// Repair tells a node to repair its local files.
 func (c calls) Repair(ctx context.Context, node cluster.NodeID) (rpc.RepairReply, error) {
 	return sendOrder[rpc.RepairReply](ctx, c, node, rpc.MethodRepair, struct{}{})
 }
 
-// State asks a node for the state that verify checks.
+// State fetches the node's report on its state, which gnt-cluster verify checks.
 func (c calls) State(ctx context.Context, node cluster.NodeID) (rpc.NodeState, error) {
 	c.node.Calm(ctx)
 	return fetchReply[rpc.NodeState](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodState, "", nil)
 }
 
-// Facts asks a node for what is on its disk.
+// Facts fetches a node's report on the files on its disk.
 func (c calls) Facts(ctx context.Context, node cluster.NodeID, r rpc.FactsRequest) (rpc.NodeFacts, error) {
 	c.node.Calm(ctx)
 	return fetchReply[rpc.NodeFacts](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodFacts, "", r)
 }
 
-// SSHProbe asks a candidate to authenticate by SSH to targets.
+// SSHProbe asks a candidate to test SSH logins to the targets in r.
 func (c calls) SSHProbe(ctx context.Context, node cluster.NodeID, r rpc.SSHProbeRequest) (rpc.SSHProbeReply, error) {
 	c.node.Calm(ctx)
 	return fetchReply[rpc.SSHProbeReply](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodSSHProbe, "", r)
 }
 
-// SSHSettle has a node wait until it has decided about pending SSH logins.
+// SSHSettle asks a node to wait until the SSH logins in progress have been accepted or refused.
 func (c calls) SSHSettle(ctx context.Context, node cluster.NodeID, r rpc.SSHSettleRequest) (rpc.SSHSettleReply, error) {
 	return fetchReply[rpc.SSHSettleReply](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodSSHSettle, "", r)
 }
 
-// GrantsSettle asks a node whether its services have what the map says.
+// GrantsSettle asks a node to wait until its services' credential files match the map, and to report
+// their state.
 func (c calls) GrantsSettle(ctx context.Context, node cluster.NodeID, r rpc.GrantsSettleRequest) (rpc.GrantsReport, error) {
 	return fetchReply[rpc.GrantsReport](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodGrantsSettle, "", r)
 }
 
-// FetchAccess asks a node for the ways into root's account that the map does not control.
+// FetchAccess fetches a node's report on access to its root account that the map does not control.
 func (c calls) FetchAccess(ctx context.Context, node cluster.NodeID) (rpc.AccessReport, error) {
 	return fetchReply[rpc.AccessReport](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodAccess, "", nil)
 }
 
-// RootKeys asks a node for the keys that open root's account without the map.
+// RootKeys asks a node for the SSH keys that can log in as root through lines that Rolekey did not
+// write.
 func (c calls) RootKeys(ctx context.Context, node cluster.NodeID) (rpc.RootKeysReply, error) {
 	return fetchReply[rpc.RootKeysReply](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodRootKeys, "", nil)
 }
@@ -173,7 +179,7 @@ func (c calls) stamp() rpc.Stamp {
 	return rpc.Stamp{Version: c.keeper.View().At(), Term: c.node.Term()}
 }
 
-// Sign implements Nodes. This node's own signer needs no call.
+// Sign implements leader.Nodes. If voter is this node, it uses the local signer instead of RPC.
 func (c calls) Sign(ctx context.Context, voter cluster.NodeID, req rpc.SignRequest) ([]candmap.Signature, error) {
 	if voter == c.self.UUID {
 		return c.signer.Sign(ctx, voter, req)
@@ -181,22 +187,25 @@ func (c calls) Sign(ctx context.Context, voter cluster.NodeID, req rpc.SignReque
 	return c.peers.Sign(ctx, voter, req)
 }
 
-// DisableLines has a node comment out the lines with revoked keys that Rolekey did not write.
+// DisableLines tells a node to comment out the authorized_keys lines that hold revoked keys and were
+// not written by Rolekey.
 func (c calls) DisableLines(ctx context.Context, node cluster.NodeID, r rpc.DisableLinesRequest) (rpc.DisableLinesReply, error) {
 	return sendOrder[rpc.DisableLinesReply](ctx, c, node, rpc.MethodDisableLines, r)
 }
 
-// KillLeftovers has a node end what the sessions of revoked keys left running.
+// KillLeftovers tells a node to kill the processes that sessions of revoked keys have left running.
 func (c calls) KillLeftovers(ctx context.Context, node cluster.NodeID, r rpc.KillLeftoversRequest) (rpc.KillLeftoversReply, error) {
 	return sendOrder[rpc.KillLeftoversReply](ctx, c, node, rpc.MethodKillLeftovers, r)
 }
 
-// SearchAccess is FetchAccess with a query, which release 0.3.0 ignores.
+// SearchAccess is like FetchAccess, but also sends the query q. Nodes that run release 0.3.0 ignore the
+// query.
 func (c calls) SearchAccess(ctx context.Context, node cluster.NodeID, q accessquery.Query) (rpc.AccessReport, error) {
 	return fetchReply[rpc.AccessReport](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodAccess, "", q)
 }
 
-// FetchMachineKeys asks a node to prove which default SSH keys root has.
+// FetchMachineKeys asks a node for the default SSH keys of its root account, with proof that it holds
+// them.
 func (c calls) FetchMachineKeys(ctx context.Context, to rpc.Target) (rpc.MachineKeysReply, error) {
 	return fetchReply[rpc.MachineKeysReply](ctx, c, to, rpc.MethodMachineKeys, "", nil)
 }
@@ -213,18 +222,20 @@ func (c calls) FetchOverruledProof(ctx context.Context, node cluster.NodeID) (rp
 	return fetchReply[rpc.OverruledProof](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodOverruledProof, "", nil)
 }
 
-// HasLostConnection tells the leader that the connection to a node's noded has ended.
+// HasLostConnection reports whether the connection to a node's noded has broken. idle is the time since
+// the last call to that node.
 func (c calls) HasLostConnection(node cluster.NodeID, idle time.Duration) bool {
 	return c.client.HasLostConnection(node, rpc.Noded, idle)
 }
 
-// fetchReply makes a call, as rpc.Client.Call does, and returns its answer.
+// fetchReply is a typed wrapper for rpc.Client.Call that returns the decoded reply.
 func fetchReply[Reply any](ctx context.Context, c calls, to rpc.Target, m rpc.Method, arg string, request any) (reply Reply, err error) {
 	err = c.client.Call(ctx, to, m, arg, request, &reply)
 	return reply, err
 }
 
-// sendOrder makes a call that changes a node, and returns its answer.
+// sendOrder is a typed wrapper for calls.order. It makes an RPC call that changes a node, and returns
+// the decoded reply.
 func sendOrder[Reply any](ctx context.Context, c calls, node cluster.NodeID, m rpc.Method, request any) (reply Reply, err error) {
 	err = c.order(ctx, node, m, request, &reply)
 	return reply, err

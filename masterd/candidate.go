@@ -22,8 +22,9 @@ import (
 	"rolekey/seal"
 )
 
-// candidate is this node while the map lists it as one. It runs raft, the RPC server on the
-// masterd port, the signer, and the leader's work while this node is elected.
+// candidate is the part of masterd that runs while the map lists this node as a master candidate. It
+// runs raft, the RPC server on the masterd port and the signer, and also the master's work while this
+// node is raft's leader.
 type candidate struct {
 	d      *Daemon
 	self   *standing.Node
@@ -33,7 +34,7 @@ type candidate struct {
 	snaps  *consensus.Snapshots
 	memory memory
 	client *rpc.Client
-	lane   *rpc.Client // for raft's messages alone, so that they wait behind nothing else
+	lane   *rpc.Client // separate client for raft's messages, so that other calls cannot delay them
 	server *rpc.Server
 	signer *signer.Signer
 	peers  *peers.Peers
@@ -43,19 +44,19 @@ type candidate struct {
 	drain  rootDrain
 	logEnd logEndCache
 
-	ring      *seal.Keyring // seals store and snaps
-	logFile   os.FileInfo   // of raft.db when store opened it
-	resealing sync.Mutex    // held while the data keys change
+	ring      *seal.Keyring // encrypts the raft log (store) and the snapshots (snaps)
+	logFile   os.FileInfo   // identifies the raft.db file that store has opened
+	resealing sync.Mutex    // held while the keyring's data keys are being replaced
 
-	masterSeen   atomic.Pointer[time.Time]      // see watchVacancy; nil: not since the start
-	stall        atomic.Pointer[knownStall]     // see watchStall; nil: none is known
-	lockedVoters atomic.Pointer[[]string]       // names; see findLocked
-	lockFollowed atomic.Pointer[rpc.LockOrder]  // the last order that followLock has carried out
-	replicated   atomic.Pointer[consensus.Node] // node, once it is open
+	masterSeen   atomic.Pointer[time.Time]      // when a master was last seen; nil if not since the start
+	stall        atomic.Pointer[knownStall]     // why the cluster cannot commit changes; nil if no stall is known
+	lockedVoters atomic.Pointer[[]string]       // names of the voters that wait to be unlocked; see findLocked
+	lockFollowed atomic.Pointer[rpc.LockOrder]  // the autolock settings that followLock last applied
+	replicated   atomic.Pointer[consensus.Node] // the field node, for concurrent readers; nil until raft is open
 }
 
-// newCandidate opens the candidate's files and ports. It starts raft and the signer only
-// after it has checked that the disk is no restored copy.
+// newCandidate opens the candidate's files and ports. Before it starts raft and the signer, it checks
+// that the disk has not been restored from an older copy.
 func newCandidate(ctx context.Context, d *Daemon, self *standing.Node) (*candidate, error) {
 	m := &candidate{d: d, self: self, keeper: self.Keeper, memory: memory{began: time.Now(), ended: ctx.Done()}, log: d.log.Named("member")}
 	err := m.connect()
@@ -71,7 +72,7 @@ func newCandidate(ctx context.Context, d *Daemon, self *standing.Node) (*candida
 	return m, nil
 }
 
-// connect makes the clients for calls to other nodes.
+// connect creates the RPC clients for calls to other nodes.
 func (m *candidate) connect() (err error) {
 	d := m.d
 	cfg := rpc.ClientConfig{
@@ -106,9 +107,9 @@ func (m *candidate) connect() (err error) {
 	return nil
 }
 
-// view returns what noded verified. If a power failure destroyed noded's roster, that of the
-// replicated state takes its place. Without any, this node knows no address, and where it is the
-// only candidate, no other node could send the roster.
+// view returns the map and roster that noded has verified. If noded has lost its roster, as after a
+// power failure, view substitutes the roster from the replicated state. Without a roster this node
+// would know no addresses, and if it is the only candidate, no other node could send it one.
 func (m *candidate) view() *candmap.View {
 	v := m.keeper.View()
 	raft := m.replicated.Load()
@@ -118,7 +119,8 @@ func (m *candidate) view() *candmap.View {
 	return &candmap.View{Map: v.Map, Roster: raft.State().Roster()}
 }
 
-// openRaft opens raft's files, checks that they are no copy, and takes part in raft.
+// openRaft opens raft's files, checks that they are not a restored or cloned copy, and starts raft and
+// the signer.
 func (m *candidate) openRaft(ctx context.Context) error {
 	position, signed, err := m.openStores()
 	if err != nil {
@@ -165,8 +167,8 @@ func (m *candidate) openRaft(ctx context.Context) error {
 	return err
 }
 
-// openStores opens raft's files, and returns how far this disk's log reaches and the
-// newest map that it has signed.
+// openStores opens raft's log and snapshots. It returns the position at which the log ends, and the
+// version of the newest map that this node has signed according to its disk.
 func (m *candidate) openStores() (at consensus.Position, signed cluster.Version, err error) {
 	d := m.d
 	ring := m.d.vault.Keyring()
@@ -191,7 +193,7 @@ func (m *candidate) openStores() (at consensus.Position, signed cluster.Version,
 	return at, signed, err
 }
 
-// serve opens the ports.
+// serve opens masterd's RPC port and sets up the server and its handlers.
 func (m *candidate) serve(ctx context.Context) error {
 	listeners, err := m.d.cfg.listen(ctx, m.self.Ports.Masterd)
 	if err != nil {
@@ -220,7 +222,8 @@ func (m *candidate) serve(ctx context.Context) error {
 	return nil
 }
 
-// run takes part until ctx ends.
+// run runs the candidate's servers and background loops until ctx is done or one of them fails, and
+// then closes the candidate.
 func (m *candidate) run(ctx context.Context) error {
 	g := task.New(ctx)
 	g.Go("rpc", m.server.Run)

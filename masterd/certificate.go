@@ -14,9 +14,9 @@ import (
 var errCertExpired = cluster.Errorf(cluster.CodeNoCertificate, "the candidate certificate of this node has expired; the master renews it").
 	WithHint("if the certificates of all voters have expired, there is no master: run gnt-cluster recover on one of them")
 
-// mayServe reports whether this node may run as a candidate with its certificate. One
-// that has expired is not accepted anywhere. The only voter may run even so, because
-// nobody else can renew its certificate.
+// mayServe reports whether this node may run as a candidate with the certificate der. An expired
+// certificate normally rules that out, since no node accepts it. The exception is the cluster's only
+// voter, because no other node could renew its certificate.
 func mayServe(m *candmap.Verified, self cluster.NodeID, der []byte, now time.Time) bool {
 	if !pki.Expired(der, now) {
 		return true
@@ -30,7 +30,8 @@ func mayServe(m *candmap.Verified, self cluster.NodeID, der []byte, now time.Tim
 	return c != nil && c.Voter
 }
 
-// refuseExpired refuses a new candidate certificate that has expired by this node's clock.
+// refuseExpired returns an error if der is a new candidate certificate that has already expired
+// according to this node's clock.
 func (d *Daemon) refuseExpired(der []byte) error {
 	used := d.vault.Certificate()
 	now := d.cfg.Now()

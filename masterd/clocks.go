@@ -10,21 +10,24 @@ import (
 	"rolekey/masterd/state"
 )
 
-// clocksLimit bounds the question what the voters' clocks show. It may need new connections.
+// clocksLimit is the timeout for reading the voters' clocks. It allows for opening new connections.
 const clocksLimit = 1500 * time.Millisecond
 
-// readClocks asks whether the voters agree with the clock of a node that is, or wants to be, the master.
+// readClocks reads the voters' clocks, to find out whether they agree with the clock of master, the
+// node that is or wants to become the master.
 func (m *candidate) readClocks(ctx context.Context, master cluster.NodeID) voterclocks.Survey {
 	st := m.node.State()
 	held := m.keeper.View().Map
 	if !st.Founded() || held == nil || held.At().Newer(st.Head().Version) {
-		return voterclocks.Survey{} // an old state may have another allowance
+		// This node's state is outdated, so its limit on clock differences may be wrong.
+		return voterclocks.Survey{}
 	}
 	r := voterclocks.Reader{Nodes: calls{m}, Self: m.self.UUID, Now: m.d.cfg.Now, State: st, Limit: clocksLimit}
 	return r.ReadClocks(ctx, master, held.Map, st.HeadMap())
 }
 
-// CheckOffice is Ready, but may ask other nodes for the reason of a refusal.
+// CheckOffice returns nil if this node is the master. Unlike Ready, it may query other nodes to give a
+// better reason if it is not.
 func (d *Daemon) CheckOffice(ctx context.Context) error {
 	m, err := d.running()
 	if err != nil {
@@ -33,8 +36,8 @@ func (d *Daemon) CheckOffice(ctx context.Context) error {
 	return m.checkOffice(ctx)
 }
 
-// checkOffice is Ready for an administrator's request. If the clocks keep every voter from working as
-// master, it says that, and sends nobody to raft's leader.
+// checkOffice is like Ready, with a better error for administrators. If clock differences keep every
+// voter from working as master, the error says so instead of referring the caller to raft's leader.
 func (m *candidate) checkOffice(ctx context.Context) error {
 	if m.Ready() == nil {
 		return nil
@@ -45,7 +48,8 @@ func (m *candidate) checkOffice(ctx context.Context) error {
 	return m.Ready()
 }
 
-// checkClocks refuses an administrator's change that the voters would not sign.
+// checkClocks returns an error if the voters would refuse to sign a change because of clock
+// differences.
 func (m *candidate) checkClocks(ctx context.Context) error {
 	if l := m.office.holder(); l != nil {
 		return l.CheckVoterClocks(ctx)
@@ -58,7 +62,8 @@ func (m *candidate) checkClocks(ctx context.Context) error {
 	return nil
 }
 
-// checkSuccessorClock refuses a failover to a node for which the voters would not sign.
+// checkSuccessorClock returns an error if a failover to the node to is pointless, because too few
+// voters agree with its clock to sign its maps.
 func (m *candidate) checkSuccessorClock(ctx context.Context, to *state.Node) error {
 	if s := m.readClocks(ctx, to.UUID); s.IsRefused(to.UUID) {
 		return cluster.Errorf(cluster.CodeConflict,

@@ -26,34 +26,44 @@ import (
 	"rolekey/rpc"
 )
 
-// Config is what masterd reads from masterd.toml, and what tests replace.
+// Config holds the settings from masterd.toml, and the dependencies that tests replace.
 type Config struct {
-	Paths     paths.Layout
-	Addresses []netip.Addr // to listen on and to call from; empty: all, and the system's choice
+	Paths paths.Layout
+
+	// Addresses are the addresses to listen on; the first is also the source of outgoing calls. If it
+	// is empty, masterd listens on all addresses, and the system chooses the source.
+	Addresses []netip.Addr
 	LogLevel  zapcore.Level
-	// MetricsAddress is where /metrics, /healthz and /readyz are; zero: nowhere.
+
+	// MetricsAddress is where masterd serves /metrics, /healthz and /readyz. The zero value turns them
+	// off.
 	MetricsAddress netip.AddrPort
-	metricsClients []netip.Prefix // other machines that get all metrics
+	metricsClients []netip.Prefix // networks of the remote clients that may read all metrics
 
-	Timing consensus.Timing // zero: consensus.DefaultTiming
-	Log    *zap.Logger      // nil: none
-	Now    func() time.Time // nil: time.Now
+	Timing consensus.Timing // defaults to consensus.DefaultTiming
+	Log    *zap.Logger      // nil disables logging
+	Now    func() time.Time // defaults to time.Now
 
-	// The outside world; nil means this machine's own.
-	Clocks      func() candmap.Clocks
-	Listen      func(ctx context.Context, addrs []netip.AddrPort) ([]net.Listener, error)
-	ListenAway  func(ctx context.Context, addr netip.AddrPort) (net.Listener, error) // on an address that may not be here yet
+	// The functions from Clocks to ListenLocal give access to the clocks and the network. If one is
+	// nil, the machine's real clocks or network are used.
+	Clocks func() candmap.Clocks
+	Listen func(ctx context.Context, addrs []netip.AddrPort) ([]net.Listener, error)
+
+	// ListenAway listens on an address that may not be assigned to this machine yet.
+	ListenAway  func(ctx context.Context, addr netip.AddrPort) (net.Listener, error)
 	Dial        func(ctx context.Context, from netip.Addr, to netip.AddrPort) (net.Conn, error)
 	ListenLocal func(path string, mode os.FileMode) (net.Listener, error)
-	DialLocal   func(ctx context.Context, path string) (net.Conn, error) // not used; programs of release 5cb99ee set it
+
+	// DialLocal is unused. It remains because programs written for release 5cb99ee set it.
+	DialLocal func(ctx context.Context, path string) (net.Conn, error)
 
 	Crash func(step string) error // for tests: called before each write to disk, and can make it fail
 
-	Credentials string                // folder with what the service manager decrypted; "": none
-	InMemory    func(dir string) bool // whether a folder is lost with a reboot; nil: as the kernel says
+	Credentials string                // directory of the credentials that systemd has decrypted; empty if none
+	InMemory    func(dir string) bool // reports whether dir is lost at reboot; if nil, the kernel is asked
 }
 
-// lock configures the lock of the keyring.
+// lock returns the configuration for package lock, which implements autolock for the keyring.
 func (c *Config) lock() lock.Config {
 	l := lock.Config{Paths: c.Paths, InMemory: c.InMemory, Step: c.Crash, Log: c.Log.Named("lock")}
 	if c.Credentials != "" {
@@ -62,7 +72,7 @@ func (c *Config) lock() lock.Config {
 	return l
 }
 
-// withDefaults replaces empty fields by what this machine offers.
+// withDefaults returns a copy of c in which unset dependencies are replaced by their defaults.
 func (c Config) withDefaults() Config {
 	if c.Clocks == nil {
 		c.Clocks = candmap.SystemClocks
@@ -88,7 +98,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// file is masterd.toml.
+// file is the structure of masterd.toml.
 type file struct {
 	// The IP addresses on which the daemon listens and from which it connects. By default it listens on all
 	// addresses.
@@ -104,8 +114,8 @@ type file struct {
 	MetricsClients strictoml.Networks `toml:"metrics_clients"`
 }
 
-// LoadConfig reads masterd.toml below the root. A missing file means the
-// defaults; an unknown key is an error that names its line.
+// LoadConfig reads masterd.toml from the location that at specifies. If the file is missing, it returns
+// the defaults. An unknown key is an error, which includes the line number.
 func LoadConfig(at paths.Layout) (Config, error) {
 	cfg := Config{Paths: at, LogLevel: zapcore.InfoLevel, MetricsAddress: monitor.DefaultAddr(nil, monitor.MasterdPort)}
 	var f file
@@ -137,8 +147,9 @@ func LoadConfig(at paths.Layout) (Config, error) {
 	return cfg, nil
 }
 
-// bindAddress is the address from which masterd makes calls: its first own one, which
-// firewalls of other nodes know. If it is invalid, the system chooses.
+// bindAddress returns the source address for masterd's outgoing calls: the first configured address,
+// which other nodes' firewalls expect. If none is configured, it returns the zero Addr, and the system
+// chooses.
 func (c *Config) bindAddress() netip.Addr {
 	if len(c.Addresses) > 0 {
 		return c.Addresses[0]
@@ -146,7 +157,7 @@ func (c *Config) bindAddress() netip.Addr {
 	return netip.Addr{}
 }
 
-// listen listens on a port of masterd's own addresses.
+// listen opens listeners on port at each configured address, or at all addresses if none is configured.
 func (c *Config) listen(ctx context.Context, port uint16) ([]net.Listener, error) {
 	var addrs []netip.AddrPort
 	for _, a := range c.listenAddresses() {

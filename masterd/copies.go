@@ -18,17 +18,19 @@ import (
 	"rolekey/rpc"
 )
 
-// This file collects the facts from which package statecopy decides where to recover.
+// This file collects facts about each candidate's copy of the state. Package statecopy uses them to
+// decide on which candidate a recovery should run.
 
-// logEndCache keeps the last answer of serveLogEnd, so that a caller cannot make this node replay
-// the same log again and again.
+// logEndCache caches the last result of serveLogEnd, so that a caller cannot make this node replay the
+// same raft log again and again.
 type logEndCache struct {
 	mu  sync.Mutex
 	at  consensus.Mark
 	end statecopy.End
 }
 
-// serveLogEnd tells another candidate from which state a recovery on this node would continue.
+// serveLogEnd tells another candidate where this node's raft log ends, which is the state from which a
+// recovery on this node would continue.
 func (m *candidate) serveLogEnd(context.Context, *rpc.Request) (any, error) {
 	cache := &m.logEnd
 	cache.mu.Lock()
@@ -45,7 +47,8 @@ func (m *candidate) serveLogEnd(context.Context, *rpc.Request) (any, error) {
 	return cache.end, nil
 }
 
-// findLogEnd returns where a replayed log ends.
+// findLogEnd returns the newest map and the last index of a raft log. s and at are the results of
+// replaying that log.
 func findLogEnd(s *state.State, at consensus.Position) statecopy.End {
 	if !s.Founded() {
 		return statecopy.End{}
@@ -53,8 +56,8 @@ func findLogEnd(s *state.State, at consensus.Position) statecopy.End {
 	return statecopy.End{Map: s.Head().Version, Hash: s.Head().Hash, Index: max(at.LastIndex, at.SnapshotIndex)}
 }
 
-// findLastChange returns the time of the last change that somebody asked for. If the log after the
-// snapshot has none, it takes the latest such time that the state has recorded.
+// findLastChange returns the time of the last change that a user requested. If the log entries after
+// the snapshot contain no such change, it takes the latest timestamp of one in the state s.
 func findLastChange(s *state.State, at consensus.Position) time.Time {
 	if !at.Changed.IsZero() {
 		return at.Changed
@@ -80,15 +83,16 @@ func findLastChange(s *state.State, at consensus.Position) time.Time {
 	return last
 }
 
-// describeOwnCopy returns a report without the other candidates. If the state cannot be read, it
-// returns the error, and a report that has only the backup.
+// describeOwnCopy returns a report on this node's copy of the state and its last backup, with Peers
+// left empty. If the state cannot be read, it returns the error and a report that describes only the
+// backup.
 func (d *Daemon) describeOwnCopy(ctx context.Context) (statecopy.Report, error) {
 	var r statecopy.Report
 	if note := readiness.ReadNote(d.cfg.Paths.BackupNote()); note != nil {
 		r.Backup = statecopy.Backup{Time: note.Time, Map: note.Version, Index: note.Index}
 	}
 
-	// bbolt leaks a memory mapping at each attempt to open a damaged file.
+	// Do not reopen a log that is known to be damaged: bbolt leaks a memory mapping at each attempt.
 	if problem := d.getProblem(); isDamage(problem) {
 		return r, problem
 	}
@@ -113,8 +117,8 @@ func (d *Daemon) describeOwnCopy(ctx context.Context) (statecopy.Report, error) 
 	return r, nil
 }
 
-// askForCopies asks the other candidates about their copies. It also returns the name of a candidate
-// that works as master, or did within the last lease, or "".
+// askForCopies asks the other candidates how recent their copies of the state are. master is the name
+// of a candidate that works as master, or did within the last lease, or "" if there is none.
 func (d *Daemon) askForCopies(ctx context.Context) (copies []statecopy.Peer, master cluster.Name, err error) {
 	self := d.noded.Node()
 	if self == nil {
@@ -123,7 +127,7 @@ func (d *Daemon) askForCopies(ctx context.Context) (copies []statecopy.Peer, mas
 	m := d.current()
 	if m == nil {
 		m = &candidate{d: d, self: self, keeper: self.Keeper, log: d.log}
-		defer func() { _ = m.close() }() // it has only clients
+		defer func() { _ = m.close() }() // this temporary candidate has only RPC clients to close
 		if err := m.connect(); err != nil {
 			return nil, "", err
 		}
@@ -155,7 +159,8 @@ func (m *candidate) askForCopy(ctx context.Context, c candmap.Candidate) copyAns
 	a.HasLog = seen.Last > 0
 	a.CannotStore = seen.Disk != ""
 
-	// Older releases do not have this method. After any failure, the age of the copy stays unknown.
+	// Ignore errors, since older releases lack this RPC method. a.End then stays nil, which means that
+	// the age of the candidate's copy is unknown.
 	var end statecopy.End
 	if err := m.client.Call(ctx, rpc.Target{Node: c.UUID, Daemon: rpc.Masterd}, rpc.MethodLogEnd, "", nil, &end); err == nil {
 		a.End = &end

@@ -1,19 +1,23 @@
-// Package masterd is the master daemon. It idles until this node is a master candidate.
-// Then it takes part in raft and signs maps and beacons, and while it leads it is the
-// cluster's master.
+// Package masterd is the master daemon. It idles until this node is a master candidate. It then takes
+// part in raft and signs maps and beacons, and while it is raft's leader it acts as the cluster's
+// master.
 //
-// The leader commits every change as one raft entry, which holds the intent and the
-// exact candidate map that follows from it. It collects signatures from a majority of
-// the voters and publishes the map to all nodes. Then it makes the nodes match the
-// intent, for as long as it leads.
+// The leader commits every change as one raft entry, which holds the intended change and the exact
+// candidate map that results from it. It collects signatures from a majority of the voters and
+// publishes the map to all nodes. For as long as it leads, it keeps bringing the nodes in line with the
+// committed state.
 //
 // Guarantees:
 //   - A map is published only after it is committed.
 //   - A voter signs a map only if its own log yields the same bytes, and never signs two
 //     maps of one version.
 //   - A leader that cannot commit stops leading.
-//   - What one master has begun, another one can complete.
+//   - Any master can complete the work that an earlier master has begun.
 //
-// This package connects the packages below it; docs/architecture.rst groups them. Run a
-// Daemon once. Its methods may be called concurrently.
+// A candidate's copy of the state is "confirmed" if it is known to be up to date (replica.go). A
+// "stall" is a lasting condition in which the cluster cannot commit or sign changes (stall.go). A
+// "reverted" disk is one that was restored to an older state (reverted.go).
+//
+// This package connects the packages below it; docs/architecture.rst gives an overview. A Daemon can be
+// run only once. Its methods may be called concurrently.
 package masterd

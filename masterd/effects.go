@@ -11,8 +11,8 @@ import (
 
 var _ standing.Daemon = (*Daemon)(nil)
 
-// Revoke implements candmap.Effects: masterd's own gate follows the map before noded
-// acknowledges it.
+// Revoke implements candmap.Effects. It applies a new map to masterd's own RPC server and clients, so
+// that revoked peers lose access before noded acknowledges the map.
 func (d *Daemon) Revoke(_ context.Context, old, next *candmap.View) {
 	m := d.current()
 	if m == nil {
@@ -26,11 +26,12 @@ func (d *Daemon) Revoke(_ context.Context, old, next *candmap.View) {
 	m.peers.Follow(next.Map)
 }
 
-// Apply implements candmap.Effects. masterd writes no files by the map.
+// Apply implements candmap.Effects. It does nothing, because masterd has no files that depend on the
+// map.
 func (d *Daemon) Apply(context.Context, *candmap.View) error { return nil }
 
-// EvictionsChanged implements standing.Daemon: it closes the connections of the evicted. A candidate
-// that has stopped because of what an evicted voter claimed starts again.
+// EvictionsChanged implements standing.Daemon. It closes the connections of evicted voters. If this
+// candidate had stopped because of a claim by a voter that is now evicted, it starts again.
 func (d *Daemon) EvictionsChanged() {
 	d.poke()
 	m := d.current()

@@ -9,12 +9,13 @@ import (
 	"rolekey/rpc"
 )
 
-// evictions asks the voters whom they have evicted.
+// evictions asks each voter which nodes it has evicted, and returns all answers.
 func (d *Daemon) evictions(ctx context.Context, _ *struct{}) (any, error) {
 	m, err := d.running()
 	if err != nil {
 		return nil, err
 	}
+
 	var reply rpc.EvictionsReply
 	for _, c := range m.keeper.View().Map.Candidates {
 		if c.Voter {
@@ -22,6 +23,7 @@ func (d *Daemon) evictions(ctx context.Context, _ *struct{}) (any, error) {
 		}
 	}
 	slices.SortFunc(reply.Voters, func(a, b rpc.VoterEvictions) int { return state.CompareID(a.Node, b.Node) })
+
 	task.ForEach(reply.Voters, task.Unlimited, func(i int, _ rpc.VoterEvictions) { m.askEvictions(ctx, &reply.Voters[i]) })
 	return reply, nil
 }
@@ -35,6 +37,7 @@ func (m *candidate) askEvictions(ctx context.Context, v *rpc.VoterEvictions) {
 		v.Problem = "it is evicted here, and not asked"
 		return
 	}
+
 	seen, err := m.peers.Ask(ctx, v.Node)
 	if err != nil {
 		v.Problem = err.Error()

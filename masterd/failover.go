@@ -22,17 +22,16 @@ import (
 	"rolekey/rpc"
 )
 
-// A failover is a call on the local socket and not a job, because only the master runs
-// jobs, and the node that takes over is not master yet. If it is interrupted, nothing
-// must be undone: the leader takes back a vote that was given and not used, an election
-// ends by itself, and the next master completes what the old one had committed. The
-// administrator runs the command again.
+// A failover is a call on the local socket rather than a job, because only the master runs jobs, and
+// the node that takes over is not the master yet. An interrupted failover needs no cleanup: the leader
+// takes back a voting right that it granted for the failover, an election finishes by itself, and the
+// next master completes what the old one had committed. The administrator just runs the command again.
 const (
 	failoverLimit   = 30 * time.Second
-	failoverCommits = 15 // on slow disks, a failover may take as long as so many commits
+	failoverCommits = 15 // on slow disks, the timeout grows to the duration of this many commits
 	campaignTries   = 5
-	// electionLook is how often the state of an election is read, because raft does not
-	// tell when one is lost.
+	// electionLook is the interval for polling the state of an election. Polling is needed because raft
+	// sends no notification when an election is lost.
 	electionLook = 5 * time.Millisecond
 )
 
@@ -82,7 +81,7 @@ func (d *Daemon) moveMaster(ctx context.Context, to string) (rpc.FailoverReply, 
 	return f.reply, err
 }
 
-// failover is a failover in progress.
+// failover holds the state of one transfer of the master role while it is in progress.
 type failover struct {
 	m     *candidate
 	reply rpc.FailoverReply
@@ -92,7 +91,8 @@ func (f *failover) did(format string, args ...any) {
 	f.reply.Steps = append(f.reply.Steps, fmt.Sprintf(format, args...))
 }
 
-// begin notes the old and the new master for the answer, and refuses if they are the same.
+// begin records the old and the new master in f.reply. It returns an error if to is already the master
+// and this node leads.
 func (f *failover) begin(st *state.State, to *state.Node) error {
 	f.reply.Master = to.Name
 	f.reply.Previous = st.NameOf(st.Master)
@@ -103,8 +103,8 @@ func (f *failover) begin(st *state.State, to *state.Node) error {
 	return nil
 }
 
-// takeOver makes this voter the leader. The other voters elect it, as they would if the
-// leader were dead.
+// takeOver makes this node, which must be a voter, the leader. The other voters elect it, as they would
+// if the current leader had died.
 func (f *failover) takeOver(ctx context.Context) error {
 	f.awaitState(ctx)
 
@@ -151,8 +151,9 @@ func (f *failover) takeOver(ctx context.Context) error {
 		WithHint("gnt-cluster getmaster tells who is master; the command may be run again")
 }
 
-// awaitState waits until a node that has just started has its state again. Until a leader confirms
-// the log, it has only its last snapshot. If the wait fails, the later steps name the cause.
+// awaitState waits until a node that has just restarted has rebuilt its state. Until a leader confirms
+// its log, such a node has only its last snapshot. A timeout is ignored, because the later steps of the
+// failover report the cause.
 func (f *failover) awaitState(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, failoverLimit/2)
 	defer cancel()
@@ -168,9 +169,11 @@ func (f *failover) campaign(ctx context.Context) (bool, error) {
 	if err != nil || leader == n.ID() {
 		return err == nil, err
 	}
+
 	if f.ask(ctx, leader) {
 		return true, nil
 	}
+
 	if problem := n.Disk(); problem != "" {
 		return false, cluster.Errorf(cluster.CodeNoQuorum, "This node cannot become master, because %v: %s", consensus.ErrNotStored, problem).
 			WithHint("free or repair that disk; the present master works on")
@@ -178,6 +181,7 @@ func (f *failover) campaign(ctx context.Context) (bool, error) {
 	if err := f.catchUp(ctx, leader); err != nil {
 		return false, err
 	}
+
 	if err := n.Campaign(ctx); err != nil && !n.Leads() {
 		return false, err
 	}
@@ -186,8 +190,8 @@ func (f *failover) campaign(ctx context.Context) (bool, error) {
 	return leader == n.ID(), err
 }
 
-// replaces notes whom this node follows in office. The state of a node that was
-// cut off may name an earlier master.
+// replaces records leader, raft's current leader, as the previous master in f.reply. This is more
+// reliable than the state, which may list an earlier master if this node was cut off.
 func (f *failover) replaces(leader raft.ServerID) {
 	id, _, err := consensus.ParseServerID(leader)
 	if n := f.m.node.State().Node(id); err == nil && n != nil && id != f.m.self.UUID {
@@ -195,8 +199,8 @@ func (f *failover) replaces(leader raft.ServerID) {
 	}
 }
 
-// notePrevious notes the last other master in the maps after a version. This node may have been
-// elected without ever seeing that master lead.
+// notePrevious sets f.reply.Previous to the last master, other than this node, in the maps newer than
+// since. This node may have been elected without ever seeing that master as raft's leader.
 func (f *failover) notePrevious(since cluster.Version) {
 	st := f.m.node.State()
 	for _, e := range st.After(since) {
@@ -206,7 +210,8 @@ func (f *failover) notePrevious(since cluster.Version) {
 	}
 }
 
-// ask asks the leader to hand over, and reports whether this node leads then.
+// ask asks the current leader to transfer leadership to this node, and reports whether this node became
+// the leader.
 func (f *failover) ask(ctx context.Context, leader raft.ServerID) bool {
 	n := f.m.node
 	ctx, cancel := context.WithTimeout(ctx, 2*n.Timing().Election)
@@ -219,7 +224,7 @@ func (f *failover) ask(ctx context.Context, leader raft.ServerID) bool {
 	return task.Until(ctx, electionLook, func() (bool, error) { return n.Leads(), nil }) == nil
 }
 
-// awaitLeader waits until there is a leader and this node does not ask for votes.
+// awaitLeader waits until raft has a leader and this node is not campaigning, and returns that leader.
 func (f *failover) awaitLeader(ctx context.Context) (leader raft.ServerID, err error) {
 	n := f.m.node
 	err = task.Until(ctx, electionLook, func() (bool, error) {
@@ -229,9 +234,9 @@ func (f *failover) awaitLeader(ctx context.Context) (leader raft.ServerID, err e
 	return leader, err
 }
 
-// catchUp waits until this node's log is as long as the leader's is at this moment. With
-// a shorter one, the voters would leave their leader and then not elect this node. If the
-// leader does not tell how long its log is, catchUp does not wait.
+// catchUp waits until this node's raft log is as long as the leader's log is now. If this node
+// campaigned with a shorter log, the voters would abandon their leader and yet not elect this node. If
+// the leader cannot be queried, catchUp does not wait.
 func (f *failover) catchUp(ctx context.Context, leader raft.ServerID) error {
 	id, _, err := consensus.ParseServerID(leader)
 	if err != nil {
@@ -245,8 +250,8 @@ func (f *failover) catchUp(ctx context.Context, leader raft.ServerID) error {
 	return task.Until(ctx, electionLook, func() (bool, error) { return f.m.node.LastIndex() >= seen.Last, nil })
 }
 
-// awaitOffice waits until the elected node has published the map that names it master, and can
-// work without the old one.
+// awaitOffice waits until this node, which has just been elected, has published the map that lists it
+// as master, and can work without the old master.
 func (f *failover) awaitOffice(ctx context.Context, self *state.Node) error {
 	err := task.Until(ctx, electionLook, func() (bool, error) {
 		if f.m.office.holder() != nil {
@@ -258,14 +263,15 @@ func (f *failover) awaitOffice(ctx context.Context, self *state.Node) error {
 		}
 		return false, nil
 	})
+
 	if err == nil {
 		f.did("elected, and working as master")
 	}
 	return err
 }
 
-// handOver hands leadership to another candidate. If that is no voter, it becomes one
-// first.
+// handOver transfers leadership from this node to the candidate that ref identifies. If that candidate
+// is not a voter, it is made one first.
 func (f *failover) handOver(ctx context.Context, ref string) error {
 	l := f.m.office.holder()
 	if l == nil {
@@ -296,8 +302,8 @@ func (f *failover) handOver(ctx context.Context, ref string) error {
 	return f.awaitSuccessor(ctx, to, term)
 }
 
-// awaitSuccessor waits until the map in force on this node names the new master, and that master
-// can work without this node, which led in oldTerm.
+// awaitSuccessor waits until this node's current map lists to as the master, and that master can work
+// without this node. oldTerm is the raft term in which this node was the leader.
 func (f *failover) awaitSuccessor(ctx context.Context, to *state.Node, oldTerm uint64) error {
 	n := f.m.node
 	old := f.m.self.UUID
@@ -315,14 +321,16 @@ func (f *failover) awaitSuccessor(ctx context.Context, to *state.Node, oldTerm u
 	})
 }
 
-// isIndependent reports whether a new master needs the vote of no particular other node, in the map
-// or in raft. If the old master was the only voter, its vote is needed until the new one has moved
-// it. A failover must not succeed earlier, because the administrator may stop the old master next.
+// isIndependent reports whether the new master keeps its majority if any one other node stops, among
+// both the map's voters and raft's. If the old master was the only voter, that is so only once its vote
+// has moved to the new master. A failover must not report success earlier, because the administrator
+// may stop the old master right afterwards.
 func (f *failover) isIndependent(master *state.Node) bool {
 	servers, err := f.m.node.Servers()
 	if err != nil {
 		return false
 	}
+
 	var inMap, inRaft []raft.ServerID
 	for _, c := range f.m.keeper.View().Map.Candidates {
 		if c.Voter {
@@ -334,6 +342,7 @@ func (f *failover) isIndependent(master *state.Node) bool {
 			inRaft = append(inRaft, s.ID)
 		}
 	}
+
 	alone := []raft.ServerID{consensus.ServerID(master.UUID, master.Incarnation)}
 	mayLoseOther := func(voters []raft.ServerID) bool { return len(voters) >= 3 || slices.Equal(voters, alone) }
 	return mayLoseOther(inMap) && mayLoseOther(inRaft)

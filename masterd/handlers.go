@@ -14,7 +14,7 @@ import (
 	"rolekey/rpc"
 )
 
-// routes registers all methods of masterd.
+// routes registers the handlers of masterd's RPC methods.
 func (m *candidate) routes() {
 	m.server.Handle(rpc.MethodAdmit, m.serveAdmit)
 	m.server.Handle(rpc.MethodCertificate, m.serveCertificate)
@@ -43,6 +43,7 @@ func (m *candidate) serveCertificate(ctx context.Context, q *rpc.Request) (any, 
 	if err != nil {
 		return nil, err
 	}
+
 	reply, err := m.keys.Certificate(ctx, call, req)
 	if call.Ended {
 		m.d.audit.Write(audit.Event{Act: audit.ExpiredRenewed, Caller: q.Caller(), Op: req.Kind, Target: string(m.node.State().NameOf(call.Node))}.Of(err))
@@ -59,6 +60,7 @@ func callOf(q *rpc.Request) (keyserver.Call, error) {
 	if err != nil {
 		return keyserver.Call{}, err
 	}
+
 	return keyserver.Call{
 		Remote:   remote.Addr().Unmap(),
 		Request:  q.ID,
@@ -74,6 +76,7 @@ func (m *candidate) serveSign(ctx context.Context, q *rpc.Request) (any, error) 
 	if err := q.Decode(&req); err != nil {
 		return nil, err
 	}
+
 	sigs, err := m.signer.Sign(ctx, q.Grant.Node, req)
 	if errors.Is(err, signer.ErrClockOnly) {
 		return rpc.SignReply{ClockOnly: true}, nil
@@ -81,6 +84,7 @@ func (m *candidate) serveSign(ctx context.Context, q *rpc.Request) (any, error) 
 	if err != nil && !q.IsAbandoned(err) {
 		m.d.audit.Write(audit.Event{Act: audit.SignRefused, Caller: q.Caller(), Op: req.PayloadType, Target: req.Version.String()}.Of(err))
 	}
+
 	var reply rpc.SignReply
 	if err == nil {
 		reply.Signature, reply.Also = sigs[0], sigs[1:]
@@ -88,7 +92,7 @@ func (m *candidate) serveSign(ctx context.Context, q *rpc.Request) (any, error) 
 	return reply, err
 }
 
-// serveHostKeys takes the host keys that a node's sshd uses, as the node signed them.
+// serveHostKeys handles a node's signed report of the host keys that its sshd uses.
 func (m *candidate) serveHostKeys(ctx context.Context, q *rpc.Request) (any, error) {
 	var req pki.SignedHosts
 	if err := q.Decode(&req); err != nil {
@@ -98,6 +102,7 @@ func (m *candidate) serveHostKeys(ctx context.Context, q *rpc.Request) (any, err
 	if err != nil {
 		return nil, err
 	}
+
 	reply, err := m.keys.HostKeys(ctx, call, req)
 	if c := cluster.CodeOf(err); err != nil && c != cluster.CodeNotMaster && c != cluster.CodeNoQuorum {
 		m.d.audit.Write(audit.Event{Act: audit.HostKeysRefused, Caller: q.Caller(), Target: string(m.node.State().NameOf(q.Grant.Node))}.Of(err))

@@ -20,7 +20,8 @@ func (d *Daemon) AssessHealth(st *state.State) *health.Assessment {
 	return d.addStall(d.assess(st, (*leader.Leader).AssessHealth))
 }
 
-// addStall completes an assessment if changes have stopped.
+// addStall returns a. If the cluster is stalled and cannot make changes, it first adds that finding to
+// a and sets a's level accordingly.
 func (d *Daemon) addStall(a *health.Assessment) *health.Assessment {
 	if report := d.FindStall(); report != nil {
 		a.Stall = new(report.AsFinding())
@@ -40,6 +41,7 @@ func (d *Daemon) RecallSessions(st *state.State) (list wire.Sessions, oldest tim
 	if err != nil {
 		return list, oldest, false
 	}
+
 	answers := map[cluster.NodeID]sessions.Answer{}
 	for id, r := range l.ListAccessReports() {
 		if r.Time.IsZero() || r.Partial || r.Error != "" || l.Contact(id).Failures > 0 {
@@ -50,6 +52,7 @@ func (d *Daemon) RecallSessions(st *state.State) (list wire.Sessions, oldest tim
 			oldest = r.Time
 		}
 	}
+
 	return sessions.List(st, answers), oldest, true
 }
 

@@ -18,8 +18,9 @@ import (
 // State implements keyserver.Master.
 func (m *candidate) State() *state.State { return m.node.State() }
 
-// clock returns the time by which the keyserver dates certificates. While this node is the master, it
-// is the time by which the state is dated, too, whatever happens to the clock of this machine.
+// clock returns the time that the keyserver uses to date certificates. On the master this is the
+// leader's time, which also dates the replicated state. It ignores a jump of the machine's clock until
+// the voters have confirmed the new time.
 func (m *candidate) clock() time.Time {
 	if l := m.office.holder(); l != nil {
 		return l.Now()
@@ -27,9 +28,10 @@ func (m *candidate) clock() time.Time {
 	return m.d.cfg.Now()
 }
 
-// IsClockAgreed reports whether this node may conclude that a certificate which begins in the future
-// is misdated. Only the master knows the nodes' clocks. Another candidate requires that its clock is
-// not behind the newest map.
+// IsClockAgreed reports whether this node's clock is reliable enough to conclude that a certificate
+// whose validity begins in the future is misdated. The master compares its clock with the nodes'
+// clocks. Other candidates do not know these, so they only check that their clock is not too far behind
+// the newest map.
 func (m *candidate) IsClockAgreed() bool {
 	now := m.d.cfg.Now()
 	if l := m.office.holder(); l != nil {
@@ -64,10 +66,13 @@ func (m *candidate) Added(ctx context.Context, name cluster.Name, request string
 	if _, err = m.Change(ctx, state.KindJobSubmit, state.SubmitOp(op), "node "+string(name), request); err != nil {
 		return err
 	}
+
 	l := m.office.holder()
 	n := m.node.State().NodeByName(name)
 	if l != nil && n != nil {
-		l.Expect(n.UUID) // it may have been given up while it was set up
+		// Wait for the new node when publishing maps. The master may have stopped doing so, because the
+		// node did not answer during its setup.
+		l.Expect(n.UUID)
 	}
 	return nil
 }

@@ -16,14 +16,14 @@ import (
 	"rolekey/masterd/leader"
 )
 
-// office holds the leader while this node leads.
+// office holds the leader.Leader, which does the master's work, while this node is raft's leader.
 type office struct {
 	mu sync.Mutex
 	l  *leader.Leader
 
-	// Only watchLeadership uses these.
-	handedOn time.Time // when the work failed last
-	refusals int       // see maxRefusals
+	// The fields below are used only by the watchLeadership goroutine.
+	handedOn time.Time // when handOn last ran, after a failure of the leader's work
+	refusals int       // retries after the voters refused this node's clock; see maxRefusals
 }
 
 func (o *office) enter(l *leader.Leader) {
@@ -34,7 +34,8 @@ func (o *office) enter(l *leader.Leader) {
 
 func (o *office) leave() { o.enter(nil) }
 
-// holder returns the leader if this node is master, or nil.
+// holder returns the running Leader if this node is the master and ready for requests, and nil
+// otherwise.
 func (o *office) holder() *leader.Leader {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -97,7 +98,8 @@ func (m *candidate) leadOnce(ctx context.Context, leads <-chan bool) {
 	}
 }
 
-// lead starts the leader's work. The caller must wait for its end, which the channel tells.
+// lead starts the master's work in a goroutine, which stops when term is done. The caller must wait for
+// its result on the returned channel.
 func (m *candidate) lead(term context.Context) <-chan error {
 	l := leader.New(leader.Config{
 		Raft:    m.node,
@@ -112,27 +114,29 @@ func (m *candidate) lead(term context.Context) <-chan error {
 		Log:     m.log.Named("leader"),
 	})
 	m.office.enter(l)
+
 	done := make(chan error, 1)
 	go func() { done <- task.CatchPanic(func() error { return l.Run(term) }) }()
 	return done
 }
 
 const (
-	handOnLimit = 3 * time.Second        // for another voter to take over
-	handOnPause = 200 * time.Millisecond // before this node tries again
-	handOnEvery = time.Second            // at most, because the work may fail on every voter
+	handOnLimit = 3 * time.Second        // timeout for another voter to take over leadership
+	handOnPause = 200 * time.Millisecond // delay before this node retries the leader's work
+	handOnEvery = time.Second            // minimum time between handovers, as the work may fail on every voter
 )
 
-// While the voters refuse its clock, a leader reads their clocks every clocksPause. After
-// clocksPatience it tries its work again whatever they show.
+// While the voters refuse to sign because of clock differences, the leader reads their clocks every
+// clocksPause. After clocksPatience it retries its work, whatever the clocks show.
 const (
 	clocksPause    = time.Second
 	clocksPatience = 10 * time.Second
 )
 
-// handOn hands leadership to another voter after the leader's work failed. If the clocks are the cause,
-// it chooses one for which a majority would sign. While there is none, this node stays raft's leader,
-// because elections would not help. It ends with a pause.
+// handOn transfers leadership to another voter after the leader's work has failed with cause. If the
+// voters disagree with this node's clock, it chooses a voter whose clock a majority accepts. If there
+// is no such voter, this node stays raft's leader, because an election would not help. handOn sleeps
+// for handOnPause before it returns.
 func (m *candidate) handOn(ctx context.Context, cause error) {
 	_ = task.Pause(ctx, time.Until(m.office.handedOn.Add(handOnEvery)))
 	m.office.handedOn = time.Now()
@@ -169,11 +173,13 @@ func (m *candidate) handOn(ctx context.Context, cause error) {
 	_ = task.Pause(ctx, handOnPause)
 }
 
-// maxRefusals is how often a leader tries again if voters refuse its clock, and the readings do not
-// show why: a clock has just been set, or a voter's noded is down. Then another voter may try.
+// maxRefusals is how many times a leader retries when the voters refuse to sign because of its clock,
+// although reading their clocks shows no cause. That happens if a clock has just been set, or if a
+// voter's noded is down. After these retries the leader resigns, so that another voter can try.
 const maxRefusals = 10
 
-// awaitClocks waits until some voter could work as master, or this node does not lead.
+// awaitClocks waits, for at most clocksPatience, until the voters' clocks agree well enough for some
+// voter to work as master, or until this node loses leadership.
 func (m *candidate) awaitClocks(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, clocksPatience)
 	defer cancel()
@@ -182,12 +188,13 @@ func (m *candidate) awaitClocks(ctx context.Context) {
 	})
 }
 
-// Ready implements keyserver.Master. If this node is not the master, the error names the
-// one that raft knows.
+// Ready implements keyserver.Master. It returns nil if this node is the master. Otherwise the error
+// gives the name of raft's leader, if another node leads.
 func (m *candidate) Ready() error {
 	if m.office.holder() != nil {
 		return nil
 	}
+
 	if id, _, err := consensus.ParseServerID(m.node.Leader()); err == nil && id != m.self.UUID {
 		name := id.String()
 		if n := m.self.NameOf(id); n != "" {
@@ -197,6 +204,7 @@ func (m *candidate) Ready() error {
 		e.Node = name
 		return m.explainVacancy(e)
 	}
+
 	if m.isMasterExpected() {
 		return m.explainVacancy(cluster.Errorf(cluster.CodeUnavailable, "a master is being elected").WithHint("try again in a moment"))
 	}
@@ -204,7 +212,8 @@ func (m *candidate) Ready() error {
 		WithHint("try again in a few seconds; gnt-cluster getmaster tells who was master last"))
 }
 
-// findLeader returns the master's work, or why this node is not the master.
+// findLeader returns the running Leader if this node is the master and its state is up to date.
+// Otherwise it returns an error that says why not.
 func (d *Daemon) findLeader() (*leader.Leader, error) {
 	m, err := d.running()
 	if err != nil {
@@ -213,6 +222,7 @@ func (d *Daemon) findLeader() (*leader.Leader, error) {
 	if _, err := m.known(); err != nil {
 		return nil, err
 	}
+
 	if l := m.office.holder(); l != nil {
 		return l, nil
 	}

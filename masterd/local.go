@@ -14,15 +14,16 @@ import (
 	"rolekey/rpc"
 )
 
-// localRoutes are the routes of masterd's socket: calls of noded and of the commands,
-// and RAPI.
+// localRoutes returns the handler for masterd's unix socket. It serves the calls from noded and from
+// the command-line tools, and the remote API (RAPI).
 func (d *Daemon) localRoutes() http.Handler {
 	top := http.NewServeMux()
 	rpc.HandleLocal(top, http.MethodPost, rpc.LocalView, func(ctx context.Context, v *rpc.LocalViewReply) (any, error) {
-		v.Origin, _ = time.Parse(time.RFC3339Nano, rpc.LocalQuery(ctx, "origin")) // an older noded sends none
+		v.Origin, _ = time.Parse(time.RFC3339Nano, rpc.LocalQuery(ctx, "origin")) // stays zero if an older noded omits the parameter
 		err := d.noded.Take(ctx, v)
 		return rpc.LocalViewAnswer{Recovered: d.recovery.News(v.Map), News: d.newsFor(v), Locked: d.locked(), Starting: d.starting()}, err
 	})
+
 	rpc.HandleLocal(top, http.MethodPost, rpc.LocalRevive, d.revive)
 	rpc.HandleLocal(top, http.MethodPost, rpc.LocalRefound, d.refound)
 	rpc.HandleLocal(top, http.MethodPost, rpc.LocalRecoveryKeys, d.replaceRecovery)
@@ -40,6 +41,7 @@ func (d *Daemon) localRoutes() http.Handler {
 	rpc.HandleLocal(top, http.MethodPost, rpc.LocalUnlock, d.unlock)
 	rpc.HandleLocal(top, http.MethodGet, rpc.LocalEnrollTPM, d.checkEnrollable)
 	rpc.HandleLocal(top, http.MethodPost, rpc.LocalEnrollTPM, d.enrollTPM)
+
 	top.Handle("/", d.rootAPI())
 	return top
 }
@@ -73,17 +75,19 @@ func (d *Daemon) replaceRecovery(ctx context.Context, r *rpc.RecoveryKeysRequest
 	return runUnlessStalled(ctx, m, func(ctx context.Context) (any, error) { return l.ReplaceRecovery(ctx, r) })
 }
 
-// mayReplace refuses to replace the certificate in use by one that the map does not list
-// yet: other nodes would refuse this candidate.
+// mayReplace returns an error if installing the candidate certificate der would replace one that the
+// map lists with one that it does not list yet. Other nodes would then refuse this candidate.
 func (d *Daemon) mayReplace(der []byte) error {
 	used := d.vault.Certificate()
 	if len(der) == 0 || used == nil || bytes.Equal(used.Certificate[0], der) {
 		return nil
 	}
+
 	self := d.noded.Node()
 	if self == nil || self.Keeper.View().Map == nil {
 		return nil
 	}
+
 	m := self.Keeper.View().Map
 	if m.ByClient(cluster.DigestOf(used.Certificate[0])) == nil || m.ByClient(cluster.DigestOf(der)) != nil {
 		return nil
@@ -91,8 +95,8 @@ func (d *Daemon) mayReplace(der []byte) error {
 	return cluster.Errorf(cluster.CodeConflict, "the map that masterd holds does not list this certificate yet, and lists the one in use")
 }
 
-// destroyKeys destroys the candidate's keys and state, after its work has ended: the
-// files must not be in use.
+// destroyKeys destroys this node's candidate keys and its copy of the state. It first waits for the
+// candidate to stop, because the files must not be in use.
 func (d *Daemon) destroyKeys(ctx context.Context, _ *struct{}) (any, error) {
 	if err := d.endCandidate(ctx); err != nil {
 		return nil, err
@@ -101,13 +105,13 @@ func (d *Daemon) destroyKeys(ctx context.Context, _ *struct{}) (any, error) {
 	defer d.recovery.Forget()
 	defer d.outdated.Store(nil)
 	defer d.reverted.Store(false)
-	defer d.setProblem(nil) // it was about these keys, such as that they are locked
+	defer d.setProblem(nil) // a problem such as locked keys goes away with the keys
 	return d.vault.Destroy(), nil
 }
 
-// endCandidate waits until no candidate runs, and keeps one from starting until the caller
-// calls unuse. It refuses while the map lists this node as a candidate: masterd may not
-// have got the newest map yet.
+// endCandidate waits until the candidate has stopped, and keeps it from starting again until the caller
+// calls unuse. It returns a busy error if the candidate is running and masterd's map still lists this
+// node as one; the map that demotes the node may not have arrived yet.
 func (d *Daemon) endCandidate(ctx context.Context) error {
 	select {
 	case d.using <- struct{}{}:
@@ -133,6 +137,7 @@ func (d *Daemon) keysState(ctx context.Context, _ *struct{}) (any, error) {
 	if c := d.vault.Certificate(); c != nil {
 		reply.Client = append(reply.Client, cluster.DigestOf(c.Certificate[0]))
 	}
+
 	if rpc.LocalQuery(ctx, pending.Query) != "" {
 		reply.Pending = d.listPending()
 	}

@@ -15,24 +15,27 @@ import (
 	"rolekey/rpc"
 )
 
-// lockRound is how often a candidate looks whether its keyring follows the state, besides
-// every change of the state.
+// lockRound is the interval at which a candidate checks that its keyring matches the cluster's autolock
+// settings. It also checks after every change of the state.
 const lockRound = 5 * time.Second
 
-// lockRest is how long a candidate leaves its disk alone after a change. The same change may
-// have taken access away, and the nodes enforce that first.
+// lockRest is how long a candidate waits before it applies changed autolock settings to its disk. The
+// same change may have revoked somebody's access, and enforcing that has priority.
 const lockRest = 500 * time.Millisecond
 
-// followLock keeps the keyring locked as the replicated state says. While nobody leads, it
-// finds out which voters are locked.
+// followLock keeps this node's keyring in line with the autolock settings in the replicated state,
+// until ctx is done. While there is no leader or the cluster is stalled, it also finds out which voters
+// are waiting to be unlocked.
 func (m *candidate) followLock(ctx context.Context) error {
-	var doneTPM rpc.TPMStatus // the end of an enrollment changes the lock key, too
+	// doneTPM is the TPM status when the settings were last applied. It is tracked because ending a TPM
+	// enrollment also requires a new lock key.
+	var doneTPM rpc.TPMStatus
 	for {
 		changed := m.node.Watch()
 		credential := m.d.tpm.State().Status
 		done := m.lockFollowed.Load()
 		if s, err := m.known(); err == nil && (done == nil || credential != doneTPM || !reflect.DeepEqual(nodekeys.LockOrder(s), *done)) {
-			_ = task.Pause(ctx, lockRest) // lock says if ctx has ended
+			_ = task.Pause(ctx, lockRest) // if ctx is done, m.lock returns the error
 			if o, err := m.lock(ctx); err == nil {
 				m.lockFollowed.Store(&o)
 				doneTPM = credential
@@ -40,6 +43,7 @@ func (m *candidate) followLock(ctx context.Context) error {
 				m.log.Error("the keyring is not locked as the cluster wants; trying again", zap.Error(err))
 			}
 		}
+
 		m.lockedVoters.Store(new(m.findLocked(ctx)))
 		if err := awaitChange(ctx, changed); err != nil {
 			return err
@@ -47,7 +51,8 @@ func (m *candidate) followLock(ctx context.Context) error {
 	}
 }
 
-// awaitChange waits for a change, but not for long.
+// awaitChange waits until changed is signalled or about lockRound has passed. It returns an error if
+// ctx is done.
 func awaitChange(ctx context.Context, changed <-chan struct{}) error {
 	round := time.NewTimer(wake.Align(lockRound))
 	defer round.Stop()
@@ -60,8 +65,8 @@ func awaitChange(ctx context.Context, changed <-chan struct{}) error {
 	return nil
 }
 
-// lock locks or unlocks the keyring, and seals everything again if that changed. It returns
-// the order that it followed, which is in the newest state.
+// lock applies the autolock settings of the newest state to the keyring. If that changes the keyring,
+// it re-encrypts raft's log and snapshots. It returns the settings that it applied.
 func (m *candidate) lock(ctx context.Context) (o rpc.LockOrder, err error) {
 	m.resealing.Lock()
 	defer m.resealing.Unlock()
@@ -87,7 +92,8 @@ func (m *candidate) serveLock(ctx context.Context, q *rpc.Request) (any, error) 
 	return m.awaitLock(ctx, r)
 }
 
-// awaitLock waits until the keyring follows the state of that generation.
+// awaitLock waits until this node's state has the autolock settings of r.Generation or later, and then
+// applies them to the keyring.
 func (m *candidate) awaitLock(ctx context.Context, r rpc.LockRequest) (rpc.LockReply, error) {
 	for {
 		changed := m.node.Watch()
@@ -100,6 +106,7 @@ func (m *candidate) awaitLock(ctx context.Context, r rpc.LockRequest) (rpc.LockR
 			}
 			return reply, err
 		}
+
 		if awaitChange(ctx, changed) != nil {
 			return rpc.LockReply{}, cluster.Errorf(cluster.CodeUnavailable,
 				"this candidate has not heard yet how to lock its keyring").WithHint("try again in a moment")

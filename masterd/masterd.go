@@ -28,10 +28,11 @@ import (
 	"rolekey/seal"
 )
 
-// retryStart is the pause after a candidate failed to start, or ended with an error.
+// retryStart is the delay before the candidate is started again after it failed to start or stopped
+// with an error.
 const retryStart = time.Second
 
-// Daemon is masterd. It idles until noded says that this node is a candidate.
+// Daemon is a masterd instance. It idles until noded reports that this node is a master candidate.
 type Daemon struct {
 	cfg      Config
 	log      *zap.Logger
@@ -39,24 +40,24 @@ type Daemon struct {
 	vault    *vault.Vault
 	tpm      *lock.Enrollment
 	recovery *recovery.Recovery
-	noded    *standing.Follower // what noded says about this node
+	noded    *standing.Follower // this node's identity and map, as reported by noded
 
 	mu        sync.Mutex
-	candidate *candidate // nil: not a candidate, or not started
-	problem   error      // why it is not started
+	candidate *candidate // nil if this node is not a candidate, or has not started as one
+	problem   error      // why the candidate is not running
 
-	submits requests // that submit jobs
+	submits requests // detects repeated job submissions
 
-	changed   chan struct{} // wakes follow
-	using     chan struct{} // held by whoever uses the candidate's files, or destroys them
-	suspended atomic.Bool   // a recovery is replacing the state: start no candidate
-	reverted  atomic.Bool   // start no candidate; see checkReverted
+	changed   chan struct{} // wakes the follow loop, which starts and stops the candidate
+	using     chan struct{} // semaphore held while the candidate's files are used or destroyed
+	suspended atomic.Bool   // keeps the candidate stopped while a recovery replaces the state
+	reverted  atomic.Bool   // keeps the candidate stopped because its disk is an old copy; see checkReverted
 	fatalErr  chan error
 
-	outdated atomic.Pointer[error] // raft has met state of a newer release; see stopRaft
+	outdated atomic.Pointer[error] // set if raft has found data that needs a newer release; see stopRaft
 }
 
-// New makes a daemon; Run runs it once.
+// New returns a Daemon for cfg. Its Run method may be called only once.
 func New(cfg Config) *Daemon {
 	cfg = cfg.withDefaults()
 	d := &Daemon{
@@ -88,7 +89,7 @@ func New(cfg Config) *Daemon {
 	return d
 }
 
-// Run serves until ctx ends. ready is called when the socket answers.
+// Run runs the daemon until ctx is done. It calls ready once the local socket accepts requests.
 func (d *Daemon) Run(ctx context.Context, ready func()) error {
 	if err := d.recovery.Resume(); err != nil {
 		return err
@@ -132,10 +133,10 @@ func showRole(m *candidate) {
 	if m != nil {
 		line = "serving as a master candidate"
 	}
-	_ = sdnotify.Status("%s", line) // it only informs people
+	_ = sdnotify.Status("%s", line) // the status line is only informational
 }
 
-// fatal ends the daemon; the service manager starts it again.
+// fatal makes Run return err, which ends the daemon. The service manager then restarts it.
 func (d *Daemon) fatal(err error) {
 	select {
 	case d.fatalErr <- err:
@@ -152,12 +153,16 @@ func (d *Daemon) follow(ctx context.Context) error {
 			} else {
 				d.log.Warn("candidate is not running; trying again", zap.Error(err))
 			}
+
 			d.setProblem(err)
-			if d.describeDamage() == "" { // that does not pass by itself
+			if d.describeDamage() == "" {
+				// Retry after a delay. Damaged files do not heal by themselves, so for them wait for a
+				// change instead.
 				_ = task.Pause(ctx, retryStart)
 				continue
 			}
 		}
+
 		select {
 		case <-d.changed:
 		case <-ctx.Done():
@@ -166,8 +171,8 @@ func (d *Daemon) follow(ctx context.Context) error {
 	}
 }
 
-// live runs one candidate until it fails, or the map stops listing this node. It returns
-// at once if the map does not list this node.
+// live runs this node as a candidate until that fails, or until the map stops listing the node as one.
+// It returns nil at once if the candidate may not start (see mayStart).
 func (d *Daemon) live(ctx context.Context) error {
 	if err := d.use(ctx); err != nil {
 		return err
@@ -182,7 +187,7 @@ func (d *Daemon) live(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	done := make(chan error, 1)
-	go func() { done <- d.act(ctx, self) }() // waited for below
+	go func() { done <- d.act(ctx, self) }() // the loop below always waits for this goroutine
 
 	for {
 		select {
@@ -210,7 +215,8 @@ func (d *Daemon) live(ctx context.Context) error {
 	}
 }
 
-// act starts the candidate, which waits if the disk is full, and runs it.
+// act creates the candidate and runs it until ctx is done or it fails. Creating it blocks while the
+// disk is full.
 func (d *Daemon) act(ctx context.Context, self *standing.Node) error {
 	m, err := newCandidate(ctx, d, self)
 	if err != nil {
@@ -218,11 +224,12 @@ func (d *Daemon) act(ctx context.Context, self *standing.Node) error {
 	}
 	d.setCandidate(m)
 	defer d.setCandidate(nil)
-	d.poke() // a map may have arrived during the start
+	d.poke() // check the role again: a new map may have arrived during the start
 	return m.run(ctx)
 }
 
-// use waits until nobody uses the candidate's files.
+// use acquires exclusive use of the candidate's files, and waits for that if necessary. The caller must
+// release them with unuse.
 func (d *Daemon) use(ctx context.Context) error {
 	select {
 	case d.using <- struct{}{}:
@@ -236,8 +243,8 @@ func (d *Daemon) unuse() { <-d.using }
 
 var errNotCandidate = errors.New("this node is no longer a candidate")
 
-// mayStart reports whether the map lists this node as a candidate with the certificate
-// that the vault holds.
+// mayStart reports whether this node may run as a candidate. The main condition is that the map lists
+// it as one, with the certificate that is in its vault.
 func (d *Daemon) mayStart() bool {
 	self := d.noded.Node()
 	if self == nil || d.suspended.Load() || d.reverted.Load() || d.outdated.Load() != nil {
@@ -300,7 +307,8 @@ func (d *Daemon) getProblem() error {
 	return d.problem
 }
 
-// describeDamage returns why raft's files keep the candidate from running, or "".
+// describeDamage returns a short description if the candidate cannot run because raft's files are
+// damaged or are a restored copy. Otherwise it returns "".
 func (d *Daemon) describeDamage() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -313,7 +321,7 @@ func (d *Daemon) describeDamage() string {
 	return ""
 }
 
-// running returns the candidate, or the reason why there is none.
+// running returns the running candidate, or an error that explains why this node is not running as one.
 func (d *Daemon) running() (*candidate, error) {
 	d.mu.Lock()
 	m, problem := d.candidate, d.problem
@@ -349,7 +357,7 @@ func (d *Daemon) running() (*candidate, error) {
 
 var errStarting = cluster.Errorf(cluster.CodeUnavailable, "this candidate is starting").WithHint("try again in a moment")
 
-// poke makes follow check again whether this node is a candidate.
+// poke wakes the follow loop, which then checks again whether this node should run as a candidate.
 func (d *Daemon) poke() {
 	select {
 	case d.changed <- struct{}{}:
@@ -357,7 +365,7 @@ func (d *Daemon) poke() {
 	}
 }
 
-// certificate returns the certificate that masterd shows, as client and as server.
+// certificate returns the TLS certificate that masterd presents, both as client and as server.
 func (d *Daemon) certificate() (*tls.Certificate, error) {
 	if c := d.vault.Certificate(); c != nil {
 		return c, nil
@@ -365,7 +373,8 @@ func (d *Daemon) certificate() (*tls.Certificate, error) {
 	return nil, errors.New("no candidate certificate is installed")
 }
 
-// logger returns a logger for a library. Its lines carry the name.
+// logger returns an hclog.Logger for a library such as raft. It writes to the daemon's log under the
+// given name.
 func (d *Daemon) logger(name string) hclog.Logger {
 	return hclog.New(&hclog.LoggerOptions{Name: name, Level: hclog.Warn, Output: zap.NewStdLog(d.log.Named(name)).Writer(), DisableTime: true})
 }

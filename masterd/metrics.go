@@ -73,7 +73,7 @@ var metricDescs = []monitor.Desc{
 	metricRotation,
 }
 
-// newMonitor makes the server of metrics and health pages.
+// newMonitor creates the HTTP server for the metrics and health checks.
 func (d *Daemon) newMonitor() (*monitor.Server, error) {
 	return monitor.New(monitor.Config{
 		Addr:    d.cfg.MetricsAddress,
@@ -104,6 +104,7 @@ func (d *Daemon) common() monitor.Common {
 		c.Forks = s.Keeper.Forks()
 		c.Age = s.Keeper.Lease().Age(d.cfg.Clocks())
 	}
+
 	if held := d.vault.Certificate(); held != nil {
 		noteExpiry(c.Certificates, "candidate", held.Certificate[0])
 	}
@@ -157,6 +158,7 @@ func (d *Daemon) collect(add monitor.Add) {
 
 func collectState(add monitor.Add, st *state.State) {
 	add(metricLevel, float64(st.FeatureLevel))
+
 	roles := map[cluster.Role]int{}
 	for id, n := range st.Nodes {
 		roles[n.Flags.Role(id == st.Master)]++
@@ -164,6 +166,7 @@ func collectState(add monitor.Add, st *state.State) {
 	for r := range cluster.RoleOffline + 1 {
 		add(metricNodes, float64(roles[r]), r.String())
 	}
+
 	jobs := map[state.JobStatus]int{}
 	for _, j := range st.Jobs {
 		jobs[j.Status]++
@@ -173,11 +176,13 @@ func collectState(add monitor.Add, st *state.State) {
 	}
 }
 
-// ready returns nil if this daemon does its work. A node that is no candidate has none.
+// ready implements the /readyz check. It returns nil if this candidate is working, or if this node is
+// not a candidate and so has nothing to do.
 func (d *Daemon) ready() error {
 	d.mu.Lock()
 	m, problem := d.candidate, d.problem
 	d.mu.Unlock()
+
 	self := d.noded.Node()
 	switch report := d.FindStall(); {
 	case report != nil:
@@ -195,29 +200,34 @@ func (d *Daemon) ready() error {
 	case m.node.Disk() != "":
 		return cluster.Errorf(cluster.CodeUnavailable, "this candidate cannot store raft's log")
 	}
+
 	_, err := m.known()
 	return err
 }
 
-// noteExpiry notes when a certificate expires, if der is one.
+// noteExpiry stores the expiry time of the certificate der in ends[kind]. It does nothing if der cannot
+// be parsed.
 func noteExpiry(ends map[string]time.Time, kind string, der []byte) {
 	if cert, err := pki.ParseCertDER(der); err == nil {
 		ends[kind] = cert.NotAfter
 	}
 }
 
-// collectHealth adds the metrics of the master's assessment. None of them names a person.
+// collectHealth adds the metrics derived from the master's health assessment h. None of them identifies
+// a person.
 func collectHealth(add monitor.Add, h *health.Assessment) {
 	v, _ := verdict.Judge(h)
 	for _, level := range finding.ListSeverities() {
 		add(metricHealth, monitor.Bool(level == v.Level), string(level))
 	}
+
 	for _, d := range health.Descriptions() {
 		add(metricConditions, float64(len(h.ListNodes(d.Condition))), string(d.Condition))
 	}
 	for _, n := range h.Nodes {
 		collectNodeHealth(add, n)
 	}
+
 	collectRemaining(add, h.Remaining)
 	add(metricReturned, float64(h.Returned))
 	for _, a := range rotation.ListAuthorities(h.State) {
@@ -225,8 +235,8 @@ func collectHealth(add monitor.Add, h *health.Assessment) {
 	}
 }
 
-// collectNodeHealth adds nothing for a healthy node that does not vote, so that a large cluster
-// has few series.
+// collectNodeHealth adds the health metrics of one node. A healthy node that is not a voter gets none,
+// which keeps the number of series small in a large cluster.
 func collectNodeHealth(add monitor.Add, n health.Node) {
 	if n.Voter {
 		add(metricVoterDown, monitor.Bool(n.VoterDown), string(n.Name))
@@ -243,7 +253,8 @@ func collectRemaining(add monitor.Add, list remaining.List) {
 		severity remaining.Severity
 		reason   remaining.Reason
 	}
-	counts := map[kind]int{ // so that what alerts name is 0, and not absent
+	// Start with the series that alerts refer to, so that they are reported as 0 rather than absent.
+	counts := map[kind]int{
 		{remaining.Open, remaining.Unreachable}:      0,
 		{remaining.Listed, remaining.KnownRoot}:      0,
 		{remaining.Listed, remaining.RemovedMachine}: 0,
@@ -251,6 +262,7 @@ func collectRemaining(add monitor.Add, list remaining.List) {
 	for _, e := range list {
 		counts[kind{e.Severity, e.Reason}]++
 	}
+
 	for k, n := range counts {
 		add(metricRemaining, float64(n), string(k.severity), string(k.reason))
 	}

@@ -20,6 +20,7 @@ func (d *Daemon) listPending() []pending.Work {
 	case err != nil:
 		return pending.Report(pending.Masterd, "", err.Error())
 	}
+
 	if l := m.office.holder(); l != nil {
 		return slices.Concat(l.ListPending(), m.listReplicaWork())
 	}

@@ -35,8 +35,8 @@ func (c calls) Clock(ctx context.Context, node cluster.NodeID) (time.Time, error
 	return h.Time, err
 }
 
-// OldMap implements verify.Prober. It returns the last map that changed the authority, which
-// candidates keep.
+// OldMap implements verify.Prober. It returns the last map that changed the set of keys that sign maps.
+// Candidates keep such maps.
 func (c calls) OldMap() (candmap.Envelope, bool) {
 	chain := c.keeper.Chain()
 	if len(chain) == 0 {
@@ -45,8 +45,9 @@ func (c calls) OldMap() (candmap.Envelope, bool) {
 	return chain[len(chain)-1], true
 }
 
-// Outsider implements verify.Prober. Its key and certificate exist in memory only. Nobody
-// could use them, because no map lists them.
+// Outsider implements verify.Prober. It returns a client with a newly issued candidate certificate that
+// no map lists, to test that nodes refuse it. The key and certificate exist only in memory, and being
+// unlisted they are of no use to anybody.
 func (c calls) Outsider(s *state.State) (verify.Outsider, error) {
 	ca, err := pki.ParseCA(s.CA.Cert, s.CA.Key)
 	if err != nil {
@@ -84,7 +85,8 @@ func (c calls) Outsider(s *state.State) (verify.Outsider, error) {
 	return outsider{client}, nil
 }
 
-// connectWith makes a client that always shows the given certificate, for calls without secrets.
+// connectWith creates an RPC client that always presents cert. The client is only for calls that carry
+// no secrets.
 func (m *candidate) connectWith(cert *tls.Certificate) (*rpc.Client, error) {
 	cfg := &m.d.cfg
 	return rpc.NewClient(rpc.ClientConfig{
@@ -100,7 +102,8 @@ func (m *candidate) connectWith(cert *tls.Certificate) (*rpc.Client, error) {
 	})
 }
 
-// serveProbe makes the call of "noded probe" with the candidate's certificate.
+// serveProbe makes a test call to the node to on behalf of the command "noded probe", using this node's
+// candidate certificate, and returns the outcome.
 func (d *Daemon) serveProbe(ctx context.Context, to *probe.Target) (any, error) {
 	m, err := d.awaitStart(ctx)
 	if err != nil {
@@ -123,7 +126,8 @@ func (d *Daemon) serveProbe(ctx context.Context, to *probe.Target) (any, error) 
 	return probe.DescribeCall(*to, probe.Candidate, cert.Certificate[0], err), nil
 }
 
-// awaitStart is like running, but gives a candidate that was just promoted or unlocked time to start.
+// awaitStart is like running, but waits up to ten seconds for a candidate that is still starting, as
+// after a promotion or an unlock.
 func (d *Daemon) awaitStart(ctx context.Context) (*candidate, error) {
 	ctx, cancel := slack.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
@@ -138,7 +142,7 @@ func (d *Daemon) awaitStart(ctx context.Context) (*candidate, error) {
 
 type outsider struct{ *rpc.Client }
 
-// Read implements verify.Outsider. It discards what it reads.
+// Read implements verify.Outsider. It requests the node's state and discards the reply.
 func (o outsider) Read(ctx context.Context, node cluster.NodeID) error {
 	return o.Call(ctx, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodState, "", nil, new([]byte))
 }

@@ -19,24 +19,26 @@ import (
 	"rolekey/masterd/state"
 )
 
-// A client that gets no answer sends its request again, and marks it as repeated. The first one may
-// still be on its way, and must not submit a second job.
+// A client that gets no answer to a job submission sends the request again, marked as a repeat. The
+// original request may still be in flight, and must not submit a second job. So masterd keeps a record
+// of the repeated requests, within these limits.
 const (
-	repeatedFor  = time.Minute // how long the first one may take
-	mostRepeated = 10000       // requests that are remembered
+	repeatedFor  = time.Minute // how long a repeat is recorded, in case the original request arrives late
+	mostRepeated = 10000       // maximum number of recorded repeats
 )
 
-// requests are those that submit jobs.
+// requests tracks job submissions by requestKey, so that a request that is sent twice creates only one
+// job.
 type requests struct {
 	mu       sync.Mutex
-	running  map[string]chan struct{} // closed at the end
-	repeated map[string]time.Time     // when the client sent them again
+	running  map[string]chan struct{} // requests in progress; each channel is closed when its request ends
+	repeated map[string]time.Time     // when each request was last repeated by its client
 }
 
-// requestKey names a request of one caller.
+// requestKey returns a map key that combines a caller and the ID of its request.
 func requestKey(actor, request string) string { return actor + "\x00" + request }
 
-// repeat notes that a client has sent a request again.
+// repeat records that a client has resent the request with the given key.
 func (r *requests) repeat(key string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -49,7 +51,7 @@ func (r *requests) repeat(key string) {
 	}
 }
 
-// wasRepeated reports whether the client has sent a request again.
+// wasRepeated reports whether the request with the given key was resent within the last repeatedFor.
 func (r *requests) wasRepeated(key string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -57,7 +59,8 @@ func (r *requests) wasRepeated(key string) bool {
 	return ok && time.Since(at) <= repeatedFor
 }
 
-// begin waits until the same request is not being carried out.
+// begin waits until no other request with the same key is in progress, and then marks this one as in
+// progress. The caller must call end when it is done.
 func (r *requests) begin(ctx context.Context, key string) (end func(), err error) {
 	for {
 		r.mu.Lock()
@@ -87,7 +90,8 @@ func (r *requests) begin(ctx context.Context, key string) (end func(), err error
 	}
 }
 
-// jobOf returns the job that a request has submitted, or 0.
+// jobOf returns the ID of the job that actor submitted with the given request ID, or 0 if s has no such
+// job.
 func jobOf(s *state.State, actor, request string) int64 {
 	for _, j := range s.Jobs {
 		if j.RequestID == request && j.Actor == actor {
@@ -121,7 +125,8 @@ func (d *Daemon) Submit(ctx context.Context, ops []json.RawMessage, summary []st
 		}
 	}
 
-	// The clocks are read during the commit, so that a revocation takes no further round trip.
+	// Check the voters' clocks in parallel with the commit, so that the check adds no round trip to a
+	// revocation.
 	var check task.Fanout
 	var blocked error
 	check.Go(func() { blocked = m.checkClocks(ctx) })
@@ -134,7 +139,7 @@ func (d *Daemon) Submit(ctx context.Context, ops []json.RawMessage, summary []st
 	return id, err
 }
 
-// commitJob adds a job to the queue, and returns its number.
+// commitJob commits job to the replicated queue, and returns its ID.
 func (m *candidate) commitJob(ctx context.Context, job state.JobSubmit, actor, request string) (int64, error) {
 	result, err := m.Change(ctx, state.KindJobSubmit, job, actor, request)
 	if cluster.CodeOf(err) == cluster.CodeUnavailable && m.office.holder() == nil {
@@ -143,6 +148,7 @@ func (m *candidate) commitJob(ctx context.Context, job state.JobSubmit, actor, r
 	if code := cluster.CodeOf(err); code != cluster.CodeNotMaster && code != cluster.CodeNoQuorum {
 		return result.JobID, err
 	}
+
 	id, unknown := m.submitted(ctx, actor, request)
 	if errors.As(unknown, new(stall.Error)) {
 		return 0, unknown
@@ -153,13 +159,14 @@ func (m *candidate) commitJob(ctx context.Context, job state.JobSubmit, actor, r
 	if id != 0 {
 		return id, nil
 	}
+
 	if err := cmp.Or(m.checkClocks(ctx), m.Ready()); err != nil {
 		return 0, err
 	}
 	return 0, cluster.Errorf(cluster.CodeUnavailable, "the master has not taken the job: %v", err).WithHint("%s", cmp.Or(cluster.HintOf(err), "try again"))
 }
 
-// submittedLimit bounds the search for a job that may have been submitted.
+// submittedLimit is the timeout for finding out whether an interrupted job submission was committed.
 const submittedLimit = 5 * time.Second
 
 // Submitted implements rapi.Rememberer.
@@ -172,13 +179,15 @@ func (d *Daemon) Submitted(ctx context.Context, actor, request string) (int64, e
 	return m.submitted(ctx, actor, request)
 }
 
-// submitted waits until each entry that this node wrote into the log is either committed
-// or replaced, and returns the ID of the job, or 0 if the cluster does not have it.
+// submitted finds out whether the given request has created a job. It waits until every entry now in
+// this node's raft log is either committed or overwritten. It then returns the job's ID, or 0 if the
+// cluster does not have the job.
 func (m *candidate) submitted(ctx context.Context, actor, request string) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, submittedLimit)
 	defer cancel()
+
 	if m.node.Leads() {
-		_ = m.node.Barrier(ctx) // waits for earlier entries; if it fails, another node leads
+		_ = m.node.Barrier(ctx) // waits for earlier log entries; an error means that another node leads
 	}
 	for end := m.node.End(); !m.node.Passed(end); {
 		if task.Pause(ctx, electionLook) != nil {
@@ -189,6 +198,7 @@ func (m *candidate) submitted(ctx context.Context, actor, request string) (int64
 				WithHint("when the cluster has a master again, see gnt-job list there before you repeat the command")
 		}
 	}
+
 	return jobOf(m.node.State(), actor, request), nil
 }
 
@@ -215,22 +225,24 @@ func (d *Daemon) Archive(ctx context.Context, ids []int64, actor, request string
 	return err
 }
 
-// rootDrain remembers that root has drained the queue. The state stores that only from
-// state.LevelVerbatim on. Below it, the next master does not know who drained the queue, and
-// takes root's revocations.
+// rootDrain records in memory that the job queue was drained by root on the master, rather than through
+// the remote API. Only such a drain also blocks root's own revocations. The replicated state stores
+// this fact only from the feature level state.LevelVerbatim on. Below that level, the next master does
+// not know who drained the queue, and accepts root's revocations.
 type rootDrain struct {
 	mu     sync.Mutex
-	during *leader.Leader // the term of office in which root drained it; nil: root has not
+	during *leader.Leader // the Leader under which root drained the queue; nil if root has not
 }
 
-// DrainQueue implements rapi.Backend. It commits at once instead of submitting a job,
-// because a drained queue takes no jobs. Jobs of the cluster itself still run.
+// DrainQueue implements rapi.Backend. It commits the change directly instead of submitting a job,
+// because a drained queue accepts no jobs. Jobs that the cluster creates itself still run.
 func (d *Daemon) DrainQueue(ctx context.Context, drained bool, actor, request string) error {
 	m, err := d.running()
 	if err != nil {
 		return err
 	}
-	if !drained { // first, because a commit whose answer is lost may still take effect
+	if !drained {
+		// Clear the record before the commit, which may take effect even if it returns an error.
 		m.drain.set(nil)
 	}
 	_, err = m.Change(ctx, state.KindClusterChange, state.ClusterChange{QueueDrained: &drained}, actor, request)
@@ -252,11 +264,14 @@ func (r *rootDrain) isSet(during *leader.Leader) bool {
 	return during != nil && r.during == during
 }
 
-// checkQueue returns why the queue refuses a job, or nil.
+// checkQueue returns an error if the queue does not accept a job with the operations in bodies from
+// actor, for example because it is drained.
 func (m *candidate) checkQueue(bodies []json.RawMessage, actor string) error {
 	s := m.node.State()
 	if state.IsSyncDemotion(actor, state.ParseRequests(bodies)) {
-		return nil // whoever demotes the node in Ganeti cannot end a drain here
+		// Always accept a demotion that is copied from Ganeti: whoever demoted the node there cannot
+		// undrain this queue.
+		return nil
 	}
 	revokes := state.IsRootRevocation(actor, bodies)
 	byRoot := s.DrainedByRoot || (s.FeatureLevel < state.LevelVerbatim && m.drain.isSet(m.office.holder()))

@@ -28,9 +28,9 @@ func (m *candidate) serveRAPI(ctx context.Context) error {
 	})
 }
 
-// forLogins returns the state that tells who may log in to the remote API. A candidate
-// that is cut off may not have heard that somebody was removed. So it lets nobody in
-// once its map is stale, as the gate of RPC does (candmap/README.rst).
+// forLogins returns the state against which logins to the remote API are checked. A candidate that is
+// cut off may have missed the removal of a user. So under the strict policy, forLogins returns an error
+// once the map is stale, just as the RPC server then refuses callers (see candmap/README.rst).
 func (m *candidate) forLogins() (*state.State, error) {
 	if v := m.keeper.View(); !m.keeper.Fresh() && v.Map != nil && v.Map.Policy == cluster.PolicyStrict {
 		return nil, cluster.Errorf(cluster.CodeMapStale,
@@ -40,8 +40,9 @@ func (m *candidate) forLogins() (*state.State, error) {
 	return m.d.State()
 }
 
-// forCertificate returns the state that the certificate of the remote API is made
-// from. It may be old: a candidate that is cut off needs TLS, too, to tell its callers.
+// forCertificate returns a function that supplies the state from which the remote API's TLS certificate
+// is made. That state may be outdated, because even a candidate that is cut off needs TLS to tell its
+// callers so.
 func (m *candidate) forCertificate() func() (*state.State, error) {
 	replayed := sync.OnceValue(m.replayed)
 	return func() (*state.State, error) {

@@ -18,11 +18,12 @@ import (
 	"rolekey/seal"
 )
 
-// errInCluster refuses to found a cluster, or to restore one, on a node of one.
+// errInCluster is returned for an attempt to create or restore a cluster on a machine that already
+// belongs to one.
 var errInCluster = cluster.Errorf(cluster.CodeConflict, "this node already belongs to a cluster").
 	WithHint("noded status says where this machine stands")
 
-// bootstrap founds a cluster with this node alone.
+// bootstrap creates a new cluster with this node as its only member.
 func (d *Daemon) bootstrap(_ context.Context, r *rpc.BootstrapRequest) (any, error) {
 	if d.noded.Node() != nil {
 		return nil, errInCluster
@@ -45,10 +46,12 @@ func (d *Daemon) refound(ctx context.Context, r *rpc.RefoundRequest) (any, error
 	return d.recovery.Refound(ctx, r)
 }
 
-// revive lets the cluster go on with this node alone. Without signatures in the
-// request, the answer has the map that the recovery keys must sign.
+// revive recovers a cluster that has lost its majority, so that it continues from this node alone. It
+// is called twice. Without a payload in r, it returns the map that the recovery keys must sign. With
+// the signed map, it commits the recovery.
 func (d *Daemon) revive(ctx context.Context, r *rpc.ReviveRequest) (any, error) {
-	if reply, ok := d.recovery.Committed(); ok { // and interrupted before noded held the map
+	if reply, ok := d.recovery.Committed(); ok {
+		// An earlier call committed the recovery, but was interrupted before noded received the map.
 		return reply, nil
 	}
 	if err := d.needsRecovery(ctx); err != nil {
@@ -73,7 +76,8 @@ func (d *Daemon) revive(ctx context.Context, r *rpc.ReviveRequest) (any, error) 
 	return reply, err
 }
 
-// planRecovery returns the map to sign, with all that root must know about the other candidates.
+// planRecovery returns the recovery map to be signed, together with what the administrator must know
+// about the other candidates: how recent their copies of the state are, and which are locked.
 func (d *Daemon) planRecovery(ctx context.Context, r *rpc.ReviveRequest) (rpc.ReviveReply, error) {
 	plan, err := d.planFromOwnCopy(ctx, r)
 	if isDamage(err) {
@@ -92,7 +96,8 @@ func (d *Daemon) planRecovery(ctx context.Context, r *rpc.ReviveRequest) (rpc.Re
 	plan.Copies = &report
 
 	if m := d.current(); m != nil {
-		plan.Locked = m.askLocked(ctx) // nodes tell that only to candidates, so noded cannot ask
+		// masterd has to ask, not noded, because nodes tell only candidates whether they are locked.
+		plan.Locked = m.askLocked(ctx)
 	}
 	return plan, err
 }
@@ -106,9 +111,10 @@ func (d *Daemon) planFromOwnCopy(ctx context.Context, r *rpc.ReviveRequest) (rpc
 	return d.recovery.Plan(r, read)
 }
 
-// needsRecovery refuses if the voters have a leader, or if a recovery here would erase
-// a better copy. Only a reverted disk is refused for what other candidates claim, so that a hostile one
-// cannot keep an intact candidate from recovering.
+// needsRecovery returns nil if a recovery may run on this node. It returns an error if the voters have
+// a leader, or if the recovery would erase a better copy of the state. Other candidates' claims about
+// their copies are considered only if this node's disk was restored to an older state, so that a
+// hostile candidate cannot keep an intact one from recovering.
 func (d *Daemon) needsRecovery(ctx context.Context) error {
 	if d.isReverted() {
 		return d.refuseOutdatedRecovery(ctx)
@@ -143,7 +149,7 @@ func (m *candidate) refuseLostLog() error {
 		WithHint("run gnt-cluster backup here before masterd restarts, and then follow %s", statecopy.Runbook)
 }
 
-// suspend ends this node's life as a candidate until resume is called.
+// suspend stops the running candidate, if any, and keeps it from starting until resume is called.
 func (d *Daemon) suspend(ctx context.Context) (resume func(), err error) {
 	d.suspended.Store(true)
 	d.poke()
@@ -159,13 +165,16 @@ func (d *Daemon) suspend(ctx context.Context) (resume func(), err error) {
 	}, nil
 }
 
-// candidatePoll is how often stateReader looks whether a candidate has started or ended.
+// candidatePoll is the interval at which stateReader checks whether the candidate has finished starting
+// or stopping.
 const candidatePoll = 50 * time.Millisecond
 
-// stateReader reads the state without ending the running candidate. A candidate that was
-// restarted would not know which entries are committed, and without a majority nobody
-// could tell it: the node would show, and back up, an older state than before. The
-// caller calls end when it has read.
+// stateReader returns a function that reads the state from disk. The caller must call end when it has
+// finished reading.
+//
+// A running candidate is not stopped for this. After a restart it would not know which log entries are
+// committed, and without a majority no leader could tell it. The node would then show, and back up, an
+// older state than before.
 func (d *Daemon) stateReader(ctx context.Context) (read recovery.StateReader, end func(), err error) {
 	for {
 		if m := d.current(); m != nil {
@@ -176,17 +185,18 @@ func (d *Daemon) stateReader(ctx context.Context) (read recovery.StateReader, en
 			return d.recovery.StateOnDisk, d.unuse, nil
 		default:
 		}
+
 		if err := task.Pause(ctx, candidatePoll); err != nil {
 			return nil, nil, err
 		}
 	}
 }
 
-// readTries is how often readState reads before it gives up.
+// readTries is the maximum number of attempts that readState makes.
 const readTries = 5
 
-// readState reads the state from disk while raft runs. If raft takes a snapshot or
-// cuts the log meanwhile, it reads again.
+// readState reads the state from disk while raft is running. It tries again if raft takes a snapshot or
+// changes the log during the read.
 func (m *candidate) readState(*seal.Keyring) (*state.State, consensus.Position, error) {
 	failed := error(cluster.Errorf(cluster.CodeBusy, "this candidate's state is changing").WithHint("run the command again"))
 	for range readTries {
@@ -201,9 +211,9 @@ func (m *candidate) readState(*seal.Keyring) (*state.State, consensus.Position, 
 	return nil, consensus.Position{}, failed
 }
 
-// newsFor returns what a stale noded lacks: the map and the beacon that it once told
-// this masterd. Both prove themselves, and say of what time they are. A noded that
-// was just started may be stale, and where this node is the only candidate, it has
+// newsFor returns masterd's copy of the newest map and beacon if v shows that noded's map is stale, and
+// nil otherwise. masterd got both from noded earlier; they are signed and dated, so noded can verify
+// them. A noded that has just restarted may be stale, and if this node is the only candidate, it has
 // nobody else to ask.
 func (d *Daemon) newsFor(v *rpc.LocalViewReply) *rpc.MapPull {
 	self := d.noded.Node()
@@ -214,6 +224,7 @@ func (d *Daemon) newsFor(v *rpc.LocalViewReply) *rpc.MapPull {
 	if held.Map == nil {
 		return nil
 	}
+
 	news := &rpc.MapPull{Maps: []candmap.Envelope{held.Map.Envelope}}
 	if b, ok := self.Keeper.Beacon(); ok {
 		news.Beacon = &b

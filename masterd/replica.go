@@ -15,36 +15,39 @@ import (
 	"rolekey/masterd/state"
 )
 
-// A candidate answers from its copy of the replicated state. That copy may be old: after
-// a start it is the newest snapshot, and on a node that is cut off it does not change.
-// So all readers use known, which refuses a state that may be older than a map that this
-// node has shown, signed or verified. Only root can read an unconfirmed state, and is
-// told that it is one.
+// A candidate answers queries from its own copy of the replicated state. That copy may be outdated:
+// after a restart it is only the newest snapshot, and on a node that is cut off it stops changing. So
+// all readers go through candidate.known, which refuses a state that may be older than a map that this
+// node has shown, signed or verified. Only root, on the local socket, can read such an unconfirmed
+// state, and the reply is marked as unconfirmed.
 const (
-	// silence is how long a candidate hears from no master before it assumes that it has
-	// lost the others. Until then there may be an election, or a start.
+	// silence is how long a candidate may go without contact with a master before it assumes that it is
+	// cut off. A shorter gap may just be due to an election or a restart.
 	silence = 5 * time.Second
-	// lagLimit is how long a reader waits if a map arrived before the state that it was
-	// made from. That normally takes milliseconds.
+
+	// lagLimit is how long a reader waits for the local state to catch up with a map that arrived
+	// before the raft entry that produced it. That normally takes milliseconds.
 	lagLimit = 2 * time.Second
 )
 
-// memory is what a candidate needs to judge how old its state is.
+// memory holds the data that a candidate needs to judge how outdated its copy of the state is.
 type memory struct {
 	began time.Time
 	mu    sync.Mutex
-	ahead cluster.Version // the newest map that readers had to wait for
-	until time.Time       // when they stop waiting for it
+	ahead cluster.Version // the newest map that arrived before the state that produced it
+	until time.Time       // when readers stop waiting for the state to catch up with that map
 	ended <-chan struct{} // closed when this node is no longer a candidate
 }
 
-// known returns the state if it is confirmed: it holds all that the cluster is known to
-// have decided.
+// known returns this node's copy of the state if it is confirmed, which means that it includes
+// everything that the cluster is known to have committed. Otherwise it returns an error.
 func (m *candidate) known() (*state.State, error) {
 	if !m.node.Resumed() {
 		return nil, m.unsure("it has not learned since its start what was decided meanwhile")
 	}
-	at := m.newestMap() // once: a map that arrives after the state was read does not make that old
+	// Read the map version only once, so that a map that arrives during this call does not make the
+	// state look outdated.
+	at := m.newestMap()
 	if err := m.behind(m.following(at), at); err != nil {
 		return nil, err
 	}
@@ -54,8 +57,9 @@ func (m *candidate) known() (*state.State, error) {
 	return m.node.State(), nil
 }
 
-// latest returns the newest state on this node, confirmed or not, for root who repairs a
-// cluster. It may contain entries that were never committed.
+// latest returns the newest state on this node, even if it is not known to be up to date. It is meant
+// for an administrator who repairs a cluster. The state may include log entries that were never
+// committed.
 func (m *candidate) latest() (*state.State, error) {
 	s := m.node.State()
 	if !m.node.Resumed() {
@@ -64,7 +68,7 @@ func (m *candidate) latest() (*state.State, error) {
 	return s, m.behind(s, m.newestMap())
 }
 
-// newestMap is the newest map that this node has verified or signed.
+// newestMap returns the version of the newest map that this node has verified or signed.
 func (m *candidate) newestMap() cluster.Version {
 	at := m.keeper.View().At()
 	if signed := m.signer.Newest(); signed.Newer(at) {
@@ -73,13 +77,15 @@ func (m *candidate) newestMap() cluster.Version {
 	return at
 }
 
-// following returns the state, after it has waited a moment for the one that this map
-// was made from.
+// following waits up to lagLimit for the local state to reach the map version at, and returns the state
+// whether or not it has.
 func (m *candidate) following(at cluster.Version) *state.State {
 	return follow(m.node, at, m.lag(at), m.memory.ended)
 }
 
-// follow waits for the state of a map, but not after ended is closed: then none will come.
+// follow waits until node's state has reached the map version at, and returns the state. It gives up
+// and returns an older state after the duration lag, or when ended is closed, since no update will
+// arrive after that.
 func follow(node interface {
 	Watch() <-chan struct{}
 	State() *state.State
@@ -87,12 +93,14 @@ func follow(node interface {
 ) *state.State {
 	limit := time.NewTimer(lag)
 	defer limit.Stop()
+
 	for {
 		changed := node.Watch()
 		s := node.State()
 		if !at.Newer(s.Head().Version) {
 			return s
 		}
+
 		select {
 		case <-changed:
 		case <-limit.C:
@@ -103,8 +111,8 @@ func follow(node interface {
 	}
 }
 
-// lag returns how much longer a reader waits for the state of a map. All readers share
-// one limit, so that on a node that is cut off only the first ones wait.
+// lag returns how much longer a reader may wait for the state to reach the map version at. All readers
+// share one deadline per version, so on a node that is cut off only the first readers wait.
 func (m *candidate) lag(at cluster.Version) time.Duration {
 	m.memory.mu.Lock()
 	defer m.memory.mu.Unlock()
@@ -115,8 +123,8 @@ func (m *candidate) lag(at cluster.Version) time.Duration {
 	return time.Until(m.memory.until)
 }
 
-// behind returns an error if a state is older than the map at, or empty. Nobody may
-// see such a state.
+// behind returns an error if the state s is empty, or older than the map version at. Such a state must
+// not be shown to any caller.
 func (m *candidate) behind(s *state.State, at cluster.Version) error {
 	switch {
 	case s == nil || !s.Founded():
@@ -128,8 +136,9 @@ func (m *candidate) behind(s *state.State, at cluster.Version) error {
 	return nil
 }
 
-// unsure returns the error for a state that may be old. Its code tells whether to try
-// again in a moment, or that this node has lost the others.
+// unsure returns the error for a state that may be outdated, with why as the reason. The code is
+// CodeUnavailable if a retry may soon succeed, and CodeNoQuorum if this node has lost contact with the
+// master.
 func (m *candidate) unsure(why string) error {
 	if m.isMasterExpected() {
 		return m.explainVacancy(cluster.Errorf(cluster.CodeUnavailable, "this candidate is catching up with the cluster: %s", why).
@@ -139,13 +148,14 @@ func (m *candidate) unsure(why string) error {
 		WithHint("ask another candidate; if none has a master, start any voter that is down, or see gnt-cluster recover --help"))
 }
 
-// isMasterExpected reports whether there is a master, or may be one in a moment.
+// isMasterExpected reports whether raft has a leader, or is likely to have one soon because this node
+// has only just lost contact or started.
 func (m *candidate) isMasterExpected() bool {
 	return m.node.Leader() != "" || time.Since(m.node.Heard()) < silence || time.Since(m.memory.began) < silence
 }
 
-// age is how long ago this node heard from a master or, if it has heard from none since
-// the start, how old the newest beacon is.
+// age returns the time since this node's last contact with a master. If there has been none since the
+// candidate started, it returns the age of the newest beacon, but at least the time since that start.
 func (m *candidate) age() time.Duration {
 	if at := m.node.Heard(); !at.IsZero() {
 		return time.Since(at)
@@ -153,8 +163,8 @@ func (m *candidate) age() time.Duration {
 	return max(m.keeper.Lease().Age(m.d.cfg.Clocks()), time.Since(m.memory.began))
 }
 
-// replayed returns the state that snapshot and log yield, or nil if they cannot be read.
-// Call it only while there is no leader, so that nothing is written to the log.
+// replayed rebuilds the state from raft's snapshot and log on disk. It returns nil if they cannot be
+// read. Call it only while there is no leader, so that the log is not written at the same time.
 func (m *candidate) replayed() *state.State {
 	s, _, err := consensus.Replay(m.store, m.snaps)
 	if err != nil {
@@ -164,7 +174,8 @@ func (m *candidate) replayed() *state.State {
 	return s
 }
 
-// memories is the backend that root uses while the state is not confirmed.
+// memories is a RAPI backend that serves a fixed state, which may be outdated. Root's local requests
+// use it when this node cannot confirm that its state is current.
 type memories struct {
 	*Daemon
 	state *state.State
@@ -173,8 +184,9 @@ type memories struct {
 // State implements rapi.Backend.
 func (o memories) State() (*state.State, error) { return o.state, nil }
 
-// rootAPI serves RAPI on the socket. Clients that ask for it with a header also get an
-// unconfirmed state. The answer then has the same header with its age.
+// rootAPI returns the RAPI handler for the local socket. A GET request with wire.UnconfirmedHeader is
+// answered even if this node's state may be outdated. In that case the reply has the same header, with
+// the state's age in seconds.
 func (d *Daemon) rootAPI() http.Handler {
 	api := rapi.New(d, d.cfg.Now)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -190,9 +202,9 @@ func (d *Daemon) rootAPI() http.Handler {
 	})
 }
 
-// unconfirmed returns the newest state on this node, its age, and the voters that somebody must
-// unlock. It returns nil if the state is confirmed, will be in a moment, or is older than a map
-// that this node knows.
+// unconfirmed is for a node that has lost contact with the master. It returns the newest local state,
+// its age, and the voters that are waiting to be unlocked. s is nil if the state is known to be
+// current, is expected to be so soon, or is older than a map that this node has seen.
 func (d *Daemon) unconfirmed() (s *state.State, age time.Duration, locked []string) {
 	m, err := d.running()
 	if err != nil {

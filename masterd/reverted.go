@@ -14,10 +14,12 @@ import (
 	"rolekey/masterd/standing"
 )
 
-// A voter whose disk was put back to an older state could vote or sign a second time. It stops, but the
-// daemon goes on, because a recovery needs it.
+// A voter whose disk was reverted to an older state, such as a VM snapshot, could vote twice in one
+// term or sign two maps of one version. So it stops working as a candidate. The daemon itself keeps
+// running, because a recovery needs it.
 
-// These are the remedies for a reverted and for a damaged candidate while another one is master.
+// Advice for a candidate whose disk was restored to an older state, or is damaged, in a cluster that
+// still has a master.
 const (
 	revertedRemedy = `follow "Runbook: restored VM snapshot" in the manual`
 	damagedRemedy  = "run gnt-cluster verify on the master, which names the remedy"
@@ -28,7 +30,8 @@ func (d *Daemon) isReverted() bool {
 	return d.reverted.Load() || errors.Is(d.getProblem(), peers.ErrRestored)
 }
 
-// isDamage reports whether an error says that raft's files are damaged, and not just of a newer release.
+// isDamage reports whether err means that raft's files are damaged, as opposed to having been written
+// by a newer release.
 func isDamage(err error) bool {
 	return errors.As(err, new(*consensus.DamageError)) && !isNewer(err)
 }
@@ -37,8 +40,9 @@ func refuseDamaged(cause error) *cluster.Error {
 	return cluster.Errorf(cluster.CodeUnavailable, "the raft state of this candidate is damaged: %v", cause)
 }
 
-// explainStop adds the advice to the refusal of a reverted or damaged candidate. The other candidates
-// are asked only for callers who may read the details.
+// explainStop adds repair advice to e, the error of a candidate whose disk is outdated or damaged.
+// withMaster is the advice for a cluster that still has a master. The detailed advice requires querying
+// the other candidates, which happens only if the caller may read the details.
 func (d *Daemon) explainStop(e *cluster.Error, withMaster string) error {
 	return &redact.DetailedError{
 		Public: e.WithHint("with a working master, %s; without one, gnt-cluster status on this node says where to recover or restore", withMaster),
@@ -48,8 +52,9 @@ func (d *Daemon) explainStop(e *cluster.Error, withMaster string) error {
 	}
 }
 
-// adviseStopped says what to do about this node's reverted or damaged disk, by the rule that a recovery
-// applies. withMaster is the remedy for a cluster that has a master.
+// adviseStopped returns advice on what to do about this node's outdated or damaged disk. withMaster is
+// the advice for a cluster that has a master. For a cluster without one, it compares the candidates'
+// copies of the state by the same rule as a recovery does.
 func (d *Daemon) adviseStopped(ctx context.Context, withMaster string) string {
 	report, err := d.describeOwnCopy(ctx)
 	if err == nil || isDamage(err) {
@@ -78,26 +83,30 @@ func (d *Daemon) listOtherCandidates(self *standing.Node) []candmap.Candidate {
 	})
 }
 
-// checkReverted returns an error if this node holds a map with its own signature that is newer than
-// signed, the last that its disk knows. That proof outlasts the map: the node does not serve again before
-// it has lost its role, or has recovered the cluster.
+// checkReverted detects a disk that was restored to an older state. signed is the newest map version
+// that this node has signed according to its disk. If the node holds a newer map that bears its own
+// signature, checkReverted returns an error and sets Daemon.reverted. That flag outlasts the map: the
+// node does not serve again until it has been demoted, or has recovered the cluster.
 func (m *candidate) checkReverted(signed cluster.Version) error {
 	held := m.keeper.View().Map
 	if !held.At().Newer(signed) {
 		return nil
 	}
+
 	var own []candmap.SigningKey
 	for _, k := range m.d.vault.Signers() {
 		own = append(own, candmap.PublicHalf(k))
 	}
+
 	for _, env := range slices.Backward(append(m.keeper.Chain(), held.Envelope)) {
 		shown, err := candmap.DecodeMap(env.Payload)
 		if m.signer != nil {
-			signed = m.signer.Newest() // it may have signed this map a moment ago
+			signed = m.signer.Newest() // read again: this node may have signed the map a moment ago
 		}
 		if err != nil || !shown.At().Newer(signed) {
 			break
 		}
+
 		if env.Signers(own) > 0 {
 			m.d.reverted.Store(true)
 			return fmt.Errorf("%w (this node's noded holds map %s with its signature, this disk signed %s)", peers.ErrRestored, shown.At(), signed)
@@ -106,8 +115,8 @@ func (m *candidate) checkReverted(signed cluster.Version) error {
 	return nil
 }
 
-// refuseOutdatedRecovery returns an error if a recovery from this outdated disk would take the cluster
-// from a master, or erase a copy that is preferred to it.
+// refuseOutdatedRecovery checks a recovery on a node whose disk is outdated. It returns an error if the
+// cluster still has a master, or if the recovery would erase a better copy of the state.
 func (d *Daemon) refuseOutdatedRecovery(ctx context.Context) error {
 	copies, master, err := d.askForCopies(ctx)
 	if err != nil {

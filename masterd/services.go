@@ -13,7 +13,8 @@ import (
 	"rolekey/rpc"
 )
 
-// serveGrants tells a node what it gets for its services.
+// serveGrants handles a node's request for its grants, the credentials that its services are to
+// receive.
 func (m *candidate) serveGrants(_ context.Context, q *rpc.Request) (any, error) {
 	var req rpc.GrantsRequest
 	if err := q.Decode(&req); err != nil {
@@ -43,10 +44,11 @@ func (m *candidate) serveGrantCerts(ctx context.Context, q *rpc.Request) (any, e
 	return reply, err
 }
 
-// certsInLine is how many certificates one line of the audit log names.
+// certsInLine is the maximum number of certificates listed in one audit log entry.
 const certsInLine = 30
 
-// auditGrants writes refusals and new certificates to the audit log.
+// auditGrants writes to the audit log that the request q was refused, if err says so, and which service
+// certificates were issued.
 func (m *candidate) auditGrants(q *rpc.Request, method rpc.Method, issued keyserver.Issued, err error) {
 	e := audit.Event{Act: audit.GrantsRefused, Caller: q.Caller(), Op: method.Name, Target: string(m.node.State().NameOf(q.Grant.Node))}
 	if c := cluster.CodeOf(err); err != nil && c != cluster.CodeNotMaster && c != cluster.CodeNoQuorum {
@@ -67,7 +69,8 @@ var (
 	_ rapi.RotationLister = (*Daemon)(nil)
 )
 
-// GrantsReport implements rapi.GrantsReporter. The node answers at once.
+// GrantsReport implements rapi.GrantsReporter. The node reports its current state, without waiting for
+// pending changes.
 func (d *Daemon) GrantsReport(ctx context.Context, node cluster.NodeID) (rpc.GrantsReport, error) {
 	m, err := d.running()
 	if err != nil {
@@ -91,7 +94,7 @@ func (d *Daemon) RefreshRotations(ctx context.Context) ([]grants.Rotation, error
 	return l.RefreshRotations(ctx), nil
 }
 
-// serveRestartTurn tells a node whether it may restart a unit.
+// serveRestartTurn handles a node's request for permission to restart a systemd unit.
 func (m *candidate) serveRestartTurn(ctx context.Context, q *rpc.Request) (any, error) {
 	var req rpc.RestartTurnRequest
 	if err := q.Decode(&req); err != nil {
@@ -101,6 +104,7 @@ func (m *candidate) serveRestartTurn(ctx context.Context, q *rpc.Request) (any, 
 	if err != nil {
 		return nil, err
 	}
+
 	reply, err := l.GiveRestartTurn(ctx, q.Grant.Node, req)
 	if cluster.CodeOf(err) == cluster.CodeForbidden {
 		m.auditGrants(q, rpc.MethodRestartTurn, nil, err)

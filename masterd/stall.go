@@ -18,27 +18,32 @@ import (
 	"rolekey/rpc"
 )
 
-// Voters answer heartbeats without their disks, so raft keeps a leader that cannot commit. That master
-// stays in office: no other voter could commit either, and its beacons keep the nodes fresh. This file
-// notices such a stall and reports it. It changes no role.
+// This file detects and reports a stall, in which the cluster cannot make changes. Voters answer raft's
+// heartbeats without using their disks, so raft keeps a leader even if failed disks prevent every
+// commit. That master is left in place: no other voter could commit either, and its beacons keep the
+// nodes' maps fresh. Nothing in this file changes a role.
 const (
-	// stallLimit is how long an obstacle may last, besides the time for this node's writes. It exceeds
-	// raft's longest pause before it sends the log to a voter that is back.
+	// stallLimit is how long changes may be blocked, on top of the time for this node's own disk
+	// writes, before that is examined as a stall. It exceeds raft's longest back-off before it resends
+	// the log to a voter that has come back.
 	stallLimit = 15 * time.Second
-	// stallRefresh is the pause before the voters are asked again about an obstacle.
+
+	// stallRefresh is the interval at which the voters are queried while changes stay blocked.
 	stallRefresh = 5 * time.Second
 )
 
-// obstacle is what the next change must wait for, as far as this candidate sees. At most one field is
-// set. Progress changes the value, so a busy cluster never has the same obstacle for long.
+// obstacle describes what currently blocks the cluster's next change, as seen by this candidate. At
+// most one field is set. Any progress changes the value, so a busy but healthy cluster never has the
+// same obstacle for long.
 type obstacle struct {
 	isVacant      bool            // there is no master
-	hasDiskFault  bool            // this follower cannot store, so its log says nothing about the cluster
+	hasDiskFault  bool            // this follower cannot write its log, so it cannot see the cluster's progress
 	unsignedAfter cluster.Version // the committed map after this version lacks signatures
 	uncommitted   uint64          // the index of an entry that is not committed
 }
 
-// knownStall is a report that holds while its obstacle lasts.
+// knownStall is a report on why the cluster cannot make changes. It is valid for as long as the
+// obstacle stays the same.
 type knownStall struct {
 	obstacle obstacle
 	report   *stall.Report
@@ -47,6 +52,7 @@ type knownStall struct {
 func (m *candidate) readObstacle() obstacle {
 	published := m.keeper.View().At()
 	log := m.node.Stats()
+
 	switch {
 	case !m.hasMaster():
 		return obstacle{isVacant: true}
@@ -60,7 +66,8 @@ func (m *candidate) readObstacle() obstacle {
 	return obstacle{}
 }
 
-// findStall returns nil unless changes have stopped. It calls no node.
+// findStall returns a report if the cluster is stalled and cannot make changes, and nil otherwise. It
+// uses the last result of watchStall, and contacts no other node.
 func (m *candidate) findStall() *stall.Report {
 	if s := m.stall.Load(); s != nil && s.obstacle == m.readObstacle() {
 		return s.report
@@ -80,7 +87,9 @@ func (m *candidate) watchStall(ctx context.Context) error {
 			m.stall.Store(nil)
 		case now == obstacle{}:
 			if m.node.Leads() && m.lacksStoringMajority() {
-				m.node.Kick() // an idle cluster needs an entry that shows the stall
+				// Append an empty entry, since a stall shows only as an uncommitted entry, and an idle
+				// cluster has none.
+				m.node.Kick()
 			}
 		case time.Since(since) > stallLimit+m.node.Timing().Commit && time.Since(asked) >= stallRefresh:
 			asked = time.Now()
@@ -93,7 +102,8 @@ func (m *candidate) watchStall(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// lacksStoringMajority reports whether half of the voters have not stored what this leader has sent.
+// lacksStoringMajority reports whether at least half of the voters keep failing to store the log
+// entries that this leader sends.
 func (m *candidate) lacksStoringMajority() bool {
 	servers, _ := m.node.Servers() // a read from memory, which does not fail
 	voters, stuck := 0, 0
@@ -111,8 +121,9 @@ func (m *candidate) lacksStoringMajority() bool {
 
 func preventsMajority(faulty, voters int) bool { return faulty > 0 && 2*faulty >= voters }
 
-// examineObstacle asks the voters about an obstacle that has lasted. It returns nil if only this node
-// may be affected, or if there is no master for other reasons than disks.
+// examineObstacle queries the voters to find out why o has been blocking changes for so long, and
+// returns a report. It returns nil if the problem may be limited to this node, or if the cluster lacks
+// a master for a reason other than failed disks.
 func (m *candidate) examineObstacle(ctx context.Context, o obstacle) *knownStall {
 	if !o.isVacant && !m.node.Leads() && !m.isLeaderStalled(ctx) {
 		return nil
@@ -126,7 +137,8 @@ func (m *candidate) examineObstacle(ctx context.Context, o obstacle) *knownStall
 		return &knownStall{o, report}
 	}
 
-	// Silent voters count only on raft's leader, because any other node may be cut off itself.
+	// Count unresponsive voters as faulty only if this node is raft's leader. Any other node may be the
+	// one that is cut off.
 	faulty := nameVoters(voters, func(v voterReport) bool { return v.cannotStore })
 	if len(faulty) > 0 && m.node.Leads() {
 		faulty = nameVoters(voters, func(v voterReport) bool { return !v.canVote })
@@ -146,7 +158,8 @@ func (m *candidate) isLeaderStalled(ctx context.Context) bool {
 	return err == nil && seen.Stalled
 }
 
-// serveSeen adds the stall to what this candidate says about itself.
+// serveSeen answers another candidate's status query. It adds to the reply of peers.ServeSeen whether
+// this node considers the cluster stalled.
 func (m *candidate) serveSeen(ctx context.Context, q *rpc.Request) (any, error) {
 	answer, err := m.peers.ServeSeen(ctx, q)
 	if reply, ok := answer.(rpc.SeenReply); ok {
@@ -156,7 +169,7 @@ func (m *candidate) serveSeen(ctx context.Context, q *rpc.Request) (any, error) 
 	return answer, err
 }
 
-// adviseOnStall returns the remedies for a stall, the safest first.
+// adviseOnStall returns the remedies for a cluster that cannot make changes, the safest first.
 func (m *candidate) adviseOnStall(voters []voterReport) []finding.Remedy {
 	var list []finding.Remedy
 	for _, step := range m.listVoterRepairs(voters) {
@@ -170,8 +183,9 @@ func (m *candidate) adviseOnStall(voters []voterReport) []finding.Remedy {
 	return append(list, adviseOnLostDisks(voters)...)
 }
 
-// adviseOnLostDisks returns the steps of a recovery, if some voters cannot store. They must stop first,
-// because a recovery is refused while they follow a leader.
+// adviseOnLostDisks returns the steps for recovering the cluster if some voters cannot write their raft
+// logs, and nil otherwise. The first step is to stop those voters, because a recovery is refused while
+// they keep a leader in place.
 func adviseOnLostDisks(voters []voterReport) (list []finding.Remedy) {
 	condition := "only if no majority of the voters can be repaired"
 	for _, name := range nameVoters(voters, func(v voterReport) bool { return v.cannotStore }) {
@@ -192,8 +206,9 @@ func adviseOnLostDisks(voters []voterReport) (list []finding.Remedy) {
 	return append(list, finding.GiveAdvice(advice).WithCondition("then"))
 }
 
-// runUnlessStalled runs a request that waits for a commit or for signatures, and ends it if changes have
-// stopped. Each request gets stallLimit, because a voter may have been repaired a moment ago.
+// runUnlessStalled runs request, which waits for a commit or for signatures, and cancels it with an
+// explanation if the cluster is stalled. Even during a known stall, each request may run for
+// stallLimit, because a voter may just have been repaired.
 func runUnlessStalled[T any](ctx context.Context, m *candidate, request func(context.Context) (T, error)) (T, error) {
 	const outcome = "this change may still take effect later"
 	var watcher task.Fanout
@@ -220,7 +235,8 @@ func runUnlessStalled[T any](ctx context.Context, m *candidate, request func(con
 	return result, err
 }
 
-// FindStall returns nil unless changes have stopped. It implements rapibackend.StallFinder.
+// FindStall implements rapibackend.StallFinder. It returns a report if the cluster is stalled and
+// cannot make changes, and nil otherwise.
 func (d *Daemon) FindStall() *stall.Report {
 	if m := d.current(); m != nil {
 		return m.findStall()

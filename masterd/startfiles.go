@@ -23,7 +23,8 @@ import (
 	"rolekey/seal"
 )
 
-// checkStartFiles compares the files that the next start needs with what this daemon uses.
+// checkStartFiles checks that masterd could start again: it compares the files that a start needs with
+// the keys and state that the running daemon uses.
 func (d *Daemon) checkStartFiles(ctx context.Context) *startfiles.Report {
 	m := d.current()
 	all := d.listUnopenedFiles()
@@ -31,13 +32,16 @@ func (d *Daemon) checkStartFiles(ctx context.Context) *startfiles.Report {
 		all = m.listStartFiles()
 	}
 
-	if dir := d.cfg.Paths.MasterdDir(); atomicfile.Missing(dir) { // no file in it can be written again
+	if dir := d.cfg.Paths.MasterdDir(); atomicfile.Missing(dir) {
+		// Report only the missing directory, since none of the files in it can be rewritten.
 		all = []startfiles.File{{Path: dir, Kind: startfiles.Folder, Compare: d.checkFolders}}
 	}
 
 	files := slices.DeleteFunc(slices.Clone(all), d.hasRefusedMode)
 	report := &startfiles.Report{Faults: startfiles.FindFaults(ctx, files)}
-	if self := d.noded.Node(); d.current() != m || self == nil || !self.Listed() { // the role has changed meanwhile
+	if self := d.noded.Node(); d.current() != m || self == nil || !self.Listed() {
+		// The node is not a candidate, or its role changed during the check, so the faults mean
+		// nothing.
 		report.Faults = nil
 	} else if m != nil && len(report.Faults) == 0 && len(files) == len(all) {
 		_, err := m.known()
@@ -50,15 +54,16 @@ func (d *Daemon) checkStartFiles(ctx context.Context) *startfiles.Report {
 	return report
 }
 
-// hasRefusedMode reports whether package seal refuses to read a file because of its mode. noded
-// reports and repairs that.
+// hasRefusedMode reports whether f is a key file that package seal refuses to read because it has group
+// or world permissions. noded, not masterd, reports and repairs such modes.
 func (d *Daemon) hasRefusedMode(f startfiles.File) bool {
 	at := d.cfg.Paths
 	info, err := os.Lstat(f.Path)
 	return err == nil && info.Mode().Perm()&0o077 != 0 && slices.Contains([]string{at.Keyring(), at.SigningKey(), at.CandidateKey()}, f.Path)
 }
 
-// rewriteStartFiles writes the faulty ones of the keyring, the keys and the certificate again.
+// rewriteStartFiles repairs the files of the keyring, the keys and the certificate. It rewrites each
+// faulty file from the copy in memory.
 func (d *Daemon) rewriteStartFiles(ctx context.Context, _ *struct{}) (any, error) {
 	m, err := d.running()
 	if err != nil {
@@ -73,13 +78,14 @@ func (d *Daemon) rewriteStartFiles(ctx context.Context, _ *struct{}) (any, error
 	})
 	m.resealing.Unlock()
 
-	// This completes the change of the data key, and writes the copies of the lock key.
+	// Rewriting the keyring adds a new data key. m.lock completes the switch to that key, and writes
+	// the encrypted copies of the key that unlocks the keyring.
 	_, err = m.lock(ctx)
 	return struct{}{}, errors.Join(append(errs, err)...)
 }
 
-// listUnopenedFiles lists what can be checked on a candidate that is locked, or cannot open its keys
-// or its log.
+// listUnopenedFiles returns the file checks that are possible while the candidate is not running,
+// because it is locked or cannot open its keys or its raft log.
 func (d *Daemon) listUnopenedFiles() (files []startfiles.File) {
 	at := d.cfg.Paths
 	self := d.noded.Node()
@@ -112,7 +118,8 @@ func (d *Daemon) listUnopenedFiles() (files []startfiles.File) {
 	return files
 }
 
-// checkLogAccess checks that masterd may write its log. A new candidate has no log yet.
+// checkLogAccess checks that masterd can open its raft log for writing. A missing log is not an error,
+// because a new candidate has none yet.
 func (d *Daemon) checkLogAccess() error {
 	f, err := os.OpenFile(d.cfg.Paths.RaftDB(), os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -124,7 +131,8 @@ func (d *Daemon) checkLogAccess() error {
 	return f.Close()
 }
 
-// checkFolders checks that masterd may create files in its folder and in that of the snapshots.
+// checkFolders checks that masterd may create files in its state directory and in the snapshot
+// directory.
 func (d *Daemon) checkFolders() error {
 	const use = unix.R_OK | unix.W_OK | unix.X_OK
 	if err := unix.Access(d.cfg.Paths.MasterdDir(), use); err != nil {
@@ -138,7 +146,8 @@ func (d *Daemon) checkFolders() error {
 	return nil
 }
 
-// checkUnlockable checks that at least one person has a usable copy of the lock key.
+// checkUnlockable checks that at least one person has a usable encrypted copy of the lock key, which
+// unlocks this node's keyring.
 func (d *Daemon) checkUnlockable() error {
 	if _, err := d.vault.SealedLockKeys("*"); err != nil {
 		return errors.New("it has no usable copy of the lock key, so nobody can unlock this node")
@@ -161,8 +170,9 @@ func (m *candidate) listStartFiles() []startfiles.File {
 	}
 }
 
-// compareKeyring does not use seal.Open, which needs the lock key and removes temporary files.
-// LockID verifies the checksum. The ID of the lock key, or else of the active key, identifies the file.
+// compareKeyring checks that the keyring file on disk matches the keyring in use. It compares the ID of
+// the lock key or, if the keyring has no lock, of the active data key; seal.LockID also verifies the
+// file's checksum. It avoids seal.Open, which needs the lock key and removes temporary files.
 func (m *candidate) compareKeyring() error {
 	path := m.d.cfg.Paths.Keyring()
 	stored, _, err := seal.LockID(path)
@@ -175,7 +185,8 @@ func (m *candidate) compareKeyring() error {
 	return startfiles.RequireEqual(bytes.Contains(text, []byte(m.ring.Keys()[0].ID.String())), err)
 }
 
-// rewriteKeyring writes all data keys, and adds a new one because the lost file may be in other hands.
+// rewriteKeyring writes the keyring file again from memory. It also adds a new data key, because
+// somebody else may have obtained the lost file.
 func (m *candidate) rewriteKeyring() error {
 	if m.d.vault.Keyring() != m.ring {
 		return errNotCandidate
@@ -191,15 +202,17 @@ func (m *candidate) checkLockCopies() error {
 
 	for _, name := range m.d.vault.Unlockers() {
 		if _, err := m.d.vault.SealedLockKeys(name); err != nil {
-			// The file has a person's name, which not every reader of the report may see.
+			// Do not include err: the file is named after a person, and not every reader of the report
+			// may see such names.
 			return errors.New("an encrypted copy of the lock key is missing or damaged")
 		}
 	}
 	return m.d.checkUnlockable()
 }
 
-// describeSigningKey describes one of the two files of signing keys. During a renewal, each holds
-// the key that its sibling does not.
+// describeSigningKey returns the check and the repair for path, one of the two signing key files;
+// sibling is the other one. During a key renewal there are two keys, and each file must hold a
+// different one.
 func (m *candidate) describeSigningKey(path, sibling string) startfiles.File {
 	findKey := func(keys []ed25519.PrivateKey, file string) (int, error) {
 		seed, err := m.ring.OpenFile(file, purpose.SigningKey)
@@ -229,7 +242,8 @@ func (m *candidate) describeSigningKey(path, sibling string) startfiles.File {
 	return startfiles.File{Path: path, Kind: startfiles.CandidateKey, Compare: compare, Rewrite: rewrite}
 }
 
-// encodeClientPair returns the certificate and the key in use, in the form of their files.
+// encodeClientPair returns the candidate certificate and private key in use, encoded as they are stored
+// in their files.
 func (m *candidate) encodeClientPair() (cert []byte, key cluster.Secret, err error) {
 	used, err := m.d.certificate()
 	if err != nil {
@@ -262,8 +276,8 @@ func (m *candidate) rewriteClientPair() error {
 	return atomicfile.Write(m.d.cfg.Paths.CandidateCert(), cert, atomicfile.Durable(0o644))
 }
 
-// compareLog checks that the path still leads to the file that raft writes, which never shrinks.
-// It opens the file for writing, as a start does.
+// compareLog checks that raft.db is still the file that raft has open, and has not been truncated; raft
+// never shrinks it. It opens the file for writing, as a restart of masterd would.
 func (m *candidate) compareLog() error {
 	f, err := os.OpenFile(m.d.cfg.Paths.RaftDB(), os.O_RDWR, 0)
 	if err != nil {
@@ -275,9 +289,11 @@ func (m *candidate) compareLog() error {
 	return startfiles.RequireEqual(os.SameFile(info, m.logFile) && info.Size() >= m.logFile.Size(), err)
 }
 
-// checkSnapshots checks that the newest snapshot can be read, and has all that the log has dropped.
+// checkSnapshots checks that raft's newest snapshot is readable, and covers all entries that have been
+// compacted out of the log.
 func (m *candidate) checkSnapshots() error {
-	if m.compareLog() != nil { // reading a truncated log would crash the daemon
+	if m.compareLog() != nil {
+		// Skip this check, because reading a truncated log would crash the daemon.
 		return nil
 	}
 	first, err := m.store.FirstIndex()

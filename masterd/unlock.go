@@ -19,17 +19,19 @@ import (
 	"rolekey/seal"
 )
 
-// unopened notes why the candidate's keys cannot be opened. It logs each reason once, because
-// mayStart asks with every beacon.
+// unopened records err as the reason why the candidate's keys cannot be opened. It does not log the
+// same reason twice in a row, because mayStart tries again at every beacon.
 func (d *Daemon) unopened(self *standing.Node, err error) {
 	locked := cluster.CodeOf(err) == cluster.CodeLocked
 	if locked {
 		err = lock.Locked(self.Name())
 	}
+
 	d.mu.Lock()
 	known := d.problem != nil && d.problem.Error() == err.Error()
 	d.problem = err
 	d.mu.Unlock()
+
 	switch {
 	case known, errors.Is(err, lock.ErrUnsealing):
 	case locked:
@@ -46,8 +48,8 @@ func (d *Daemon) locked() bool {
 	return d.candidate == nil && cluster.CodeOf(d.problem) == cluster.CodeLocked
 }
 
-// starting reports whether this node is a candidate that does not run, or that masterd has
-// not heard of yet. It may still turn out to be locked.
+// starting reports whether masterd is not serving yet: either this node is a candidate that is not
+// running, or noded has not yet told masterd about the node. Its keys may still turn out to be locked.
 func (d *Daemon) starting() bool {
 	_, err := d.running()
 	return cluster.CodeOf(err) == cluster.CodeUnavailable
@@ -59,29 +61,36 @@ func (d *Daemon) sealedKeys(ctx context.Context, _ *struct{}) (any, error) {
 	return rpc.SealedLockKeys{Copies: copies}, err
 }
 
-// unlock takes the key that a person brings, and starts the candidate.
+// unlock unlocks the candidate's keyring with the key that an administrator has supplied, and triggers
+// the start of the candidate.
 func (d *Daemon) unlock(ctx context.Context, r *rpc.UnlockRequest) (any, error) {
 	defer clear(r.Key)
 	self := d.noded.Node()
 	if self == nil {
-		_, err := d.running() // says why
+		_, err := d.running() // only to get the error that explains why
 		return nil, err
 	}
+
 	reply := rpc.UnlockReply{Unlocked: d.locked()}
 	err := d.vault.Unlock(seal.Context{Cluster: self.Cluster, Node: self.UUID, Incarnation: self.Incarnation}, r.Key)
 	d.audit.Write(audit.Event{Act: audit.Unlock, Caller: audit.CallerOf(ctx), Target: string(self.Name())}.Of(err))
 	if err != nil {
 		return reply, err
 	}
+
 	if reply.Unlocked {
 		d.log.Info("unlocked")
 		d.setProblem(nil)
 	}
-	d.poke() // the candidate may be about to note that it is locked
+	// Wake the follow loop even if the node was not marked as locked, because the loop may be just
+	// about to mark it so.
+	d.poke()
 	return reply, nil
 }
 
-// noteUnsealed starts the candidate if the TPM has yielded its key, or has it note that it is locked.
+// noteUnsealed is called after an attempt to get the keyring's lock key from the TPM; fits is true if
+// that yielded the right key. It wakes the follow loop, which either starts the candidate or records
+// that it is locked.
 func (d *Daemon) noteUnsealed(fits bool) {
 	if fits {
 		d.log.Info("unlocked by the TPM")
@@ -90,11 +99,12 @@ func (d *Daemon) noteUnsealed(fits bool) {
 	d.poke()
 }
 
-// checkEnrollable returns why this node has no lock key to seal.
+// checkEnrollable returns nil if this node has a lock key that could be sealed with the TPM, which
+// requires an unlocked candidate with autolock on. Otherwise the error says what is missing.
 func (d *Daemon) checkEnrollable(context.Context, *struct{}) (any, error) {
 	self := d.noded.Node()
 	if self == nil {
-		_, err := d.running() // says why
+		_, err := d.running() // only to get the error that explains why
 		return nil, err
 	}
 	if !self.Listed() {
@@ -120,7 +130,8 @@ func (d *Daemon) checkEnrollable(context.Context, *struct{}) (any, error) {
 	return nil, nil
 }
 
-// enrollTPM seals the lock key with the TPM.
+// enrollTPM seals the keyring's lock key with the TPM, so that this node can unlock itself after a
+// reboot.
 func (d *Daemon) enrollTPM(ctx context.Context, _ *struct{}) (any, error) {
 	_, err := d.checkEnrollable(ctx, nil)
 	if err == nil {
@@ -130,12 +141,12 @@ func (d *Daemon) enrollTPM(ctx context.Context, _ *struct{}) (any, error) {
 	return nil, err
 }
 
-// lockedLimit bounds the question whether a voter is locked.
+// lockedLimit is the timeout for asking the voters whether they are waiting to be unlocked.
 const lockedLimit = 2 * time.Second
 
-// findLocked asks the voters whether they wait for somebody to unlock them. It asks only if
-// they have no leader, or changes have stopped. Their noded answers, since a locked masterd has no key
-// to serve with.
+// findLocked returns the names of the voters that are waiting to be unlocked. It queries them only if
+// there is no leader or the cluster is stalled, and otherwise returns nil. The query goes to their
+// noded, since a locked masterd has no key with which to serve RPC.
 func (m *candidate) findLocked(ctx context.Context) []string {
 	if m.isMasterExpected() && m.findStall() == nil {
 		return nil
@@ -149,11 +160,13 @@ func (m *candidate) askLocked(ctx context.Context) (names []string) {
 	if held == nil {
 		return nil
 	}
+
 	ctx, cancel := slack.WithTimeout(ctx, lockedLimit)
 	defer cancel()
 	locked := task.Map(held.Candidates, task.Unlimited, func(c candmap.Candidate) bool {
 		return c.Voter && c.UUID != m.self.UUID && m.isLocked(ctx, &c)
 	})
+
 	for i, c := range held.Candidates {
 		if locked[i] {
 			names = append(names, string(c.Name))
@@ -169,7 +182,7 @@ func (m *candidate) isLocked(ctx context.Context, c *candmap.Candidate) bool {
 	return err == nil && h.MasterdLocked
 }
 
-// locked returns what findLocked found last.
+// locked returns the names of the voters that were waiting to be unlocked at the last check.
 func (m *candidate) locked() []string {
 	if names := m.lockedVoters.Load(); names != nil {
 		return *names

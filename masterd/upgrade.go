@@ -10,13 +10,15 @@ import (
 	"rolekey/seal"
 )
 
-// isNewer reports whether err is about state of a newer release.
+// isNewer reports whether err was caused by data that a newer release wrote and that this release
+// cannot read.
 func isNewer(err error) bool {
 	return newer.Is(err) || errors.Is(err, state.ErrUnknownCommand) || errors.Is(err, seal.ErrUnknownFormat)
 }
 
-// stopRaft ends the candidate if raft has met state of a newer release. The daemon stays, to tell
-// commands and noded why: a restart would change nothing. Other errors end the daemon.
+// stopRaft handles a fatal error from raft. If the cause is data from a newer release, it stops only
+// the candidate: a restart would not help, and the running daemon can tell commands and noded what is
+// wrong. Any other error ends the daemon.
 func (d *Daemon) stopRaft(err error) {
 	if !isNewer(err) {
 		d.fatal(err)
@@ -28,8 +30,8 @@ func (d *Daemon) stopRaft(err error) {
 	}
 }
 
-// needsUpgrade returns, for people, the state of a newer release that keeps the candidate from
-// running; "" if there is none.
+// needsUpgrade returns a human-readable message if data from a newer release keeps the candidate from
+// running, and "" otherwise.
 func (d *Daemon) needsUpgrade() string {
 	if err := d.outdated.Load(); err != nil {
 		return (*err).Error()

@@ -21,7 +21,8 @@ import (
 	"rolekey/rpc"
 )
 
-// briefVacancy is how long the advice for a cluster without a master is to try again.
+// briefVacancy is how long the cluster may be without a master before errors stop advising a retry, and
+// describe the voters instead.
 const briefVacancy = 30 * time.Second
 
 // hasMaster reports whether raft's leader has begun its work as master, as far as this node can tell.
@@ -33,7 +34,8 @@ func (m *candidate) hasMaster() bool {
 	return leader == m.node.State().Master || leader == m.keeper.View().Map.Master
 }
 
-// watchVacancy notes when there last was a master.
+// watchVacancy checks once a second whether the cluster has a master, and if so stores the time in
+// m.masterSeen.
 func (m *candidate) watchVacancy(ctx context.Context) error {
 	for {
 		if m.hasMaster() {
@@ -45,8 +47,9 @@ func (m *candidate) watchVacancy(ctx context.Context) error {
 	}
 }
 
-// explainVacancy completes a refusal that a missing master may have caused. It keeps the code, except
-// that a stall replaces the advice to wait for an election.
+// explainVacancy adds details and advice to e, an error that may be due to the lack of a master, and
+// keeps its code. If the cluster is stalled, waiting for an election would not help, so it returns the
+// stall's error instead, unless e only says that another node is the master.
 func (m *candidate) explainVacancy(e *cluster.Error) error {
 	if report := m.findStall(); report != nil && e.Code != cluster.CodeNotMaster {
 		return report.RefuseAnybody()
@@ -72,8 +75,8 @@ func adviseUnlock(names []string) string {
 	return "on your workstation: gnt-cluster unlock " + strings.Join(names, " ") + " --identity FILE"
 }
 
-// listVoters returns the voters of the map and those of raft. They differ while a vote moves, and a master needs
-// a majority of both.
+// listVoters returns the union of the map's voters and raft's voters. The two sets differ while a vote
+// is being moved between nodes, and a master needs a majority of both.
 func (m *candidate) listVoters() (ids []cluster.NodeID) {
 	for _, c := range m.keeper.View().Map.Candidates {
 		if c.Voter {
@@ -81,7 +84,7 @@ func (m *candidate) listVoters() (ids []cluster.NodeID) {
 		}
 	}
 
-	servers, _ := m.node.Servers() // without raft, the map's voters are all that is known
+	servers, _ := m.node.Servers() // on error, only the map's voters are returned
 	for _, s := range servers {
 		if id, _, err := consensus.ParseServerID(s.ID); err == nil && s.Suffrage == raft.Voter && !slices.Contains(ids, id) {
 			ids = append(ids, id)
@@ -90,25 +93,26 @@ func (m *candidate) listVoters() (ids []cluster.NodeID) {
 	return ids
 }
 
-// voterReport is what this node sees of a voter.
+// voterReport describes the condition of one voter as seen from this node, for use in error messages.
 type voterReport struct {
 	name     string
 	text     string
-	isMaster bool // by the map
+	isMaster bool // this node's map lists the voter as master
 	isSilent bool
 	canVote  bool
 	refusal  votes.Refusal
 
-	cannotStore bool // it answers, and does not store raft's log
+	cannotStore bool // the voter responds, but cannot write its raft log
 }
 
-// describeVoters asks the voters, and says what this node sees of each and what to do.
+// describeVoters queries the voters, and returns a description of each one's condition, with advice on
+// how to get a master again.
 func (m *candidate) describeVoters(ctx context.Context) redact.Details {
 	voters := m.askVoters(ctx)
 	return redact.Details{Text: ". " + formatVoters(voters), Hint: m.adviseRepair(ctx, voters)}
 }
 
-// askVoters returns what this node sees of each voter, sorted by name.
+// askVoters queries all voters in parallel, and returns a report on each, sorted by name.
 func (m *candidate) askVoters(ctx context.Context) []voterReport {
 	voters := task.Map(m.listVoters(), task.Unlimited, func(id cluster.NodeID) voterReport { return m.askVoter(ctx, id) })
 	slices.SortFunc(voters, func(a, b voterReport) int { return cmp.Compare(a.name, b.name) })
@@ -133,7 +137,7 @@ func nameVoters(voters []voterReport, holds func(voterReport) bool) (names []str
 	return names
 }
 
-// maxVoterText limits what is quoted of a voter, in bytes.
+// maxVoterText is the maximum length, in bytes, of one voter's description in a message.
 const maxVoterText = 300
 
 var refusalTexts = map[votes.Refusal]string{
@@ -191,7 +195,8 @@ func (m *candidate) askVoter(ctx context.Context, id cluster.NodeID) voterReport
 	return v
 }
 
-// listVoterRepairs returns what brings back the voters that are locked, silent or unable to store.
+// listVoterRepairs returns instructions for repairing the voters that are locked, do not answer, or
+// cannot write their raft logs.
 func (m *candidate) listVoterRepairs(voters []voterReport) (steps []string) {
 	if names := m.locked(); len(names) > 0 {
 		steps = append(steps, adviseUnlock(names))
@@ -205,11 +210,12 @@ func (m *candidate) listVoterRepairs(voters []voterReport) (steps []string) {
 	return steps
 }
 
-// adviseRepair returns the steps that lead to a master, the safest first.
+// adviseRepair returns instructions for getting a master elected again, the safest step first.
 func (m *candidate) adviseRepair(ctx context.Context, voters []voterReport) string {
 	steps := m.listVoterRepairs(voters)
 
-	// A refusal may be outdated or false, so it counts only if the setting is in force and the master answers.
+	// A voter may report that it withholds its vote in favour of the last master. That report may be
+	// outdated or false, so act on it only if failover-by=master is in force and that master answers.
 	master := slices.IndexFunc(voters, func(v voterReport) bool { return v.isMaster && v.canVote })
 	isAwaited := slices.ContainsFunc(voters, func(v voterReport) bool { return v.refusal == votes.MasterStays })
 	if master >= 0 && isAwaited && m.keeper.View().Map.FailoverBy == cluster.FailoverByMaster {
