@@ -13,17 +13,20 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// ownKeyFile is the file that the manual proposes for Rolekey's lines.
+// ownKeyFile is the separate authorized_keys file that the manual recommends for the keys that Rolekey
+// manages.
 const ownKeyFile = ".ssh/rolekey_keys"
 
-// Describe says who has the key, and what it opens.
+// Describe returns the text of the warning about k. It lists the nodes that have the private key and
+// the nodes that authorize it.
 func (k Key) Describe() string {
 	return fmt.Sprintf("no demotion revokes the key %s: its private half is %s, and it is authorized %s",
 		k.Fingerprint, describePlaces(k.Holders), describePlaces(k.Opens))
 }
 
-// DescribeUnproved returns a line about the keys that were not checked, or none. It is no finding,
-// because nothing shows that such a key opens a node.
+// DescribeUnproved returns one line of output that lists the private keys that could not be checked, or
+// nil if there are none. These keys are not reported as a finding, because there is no evidence that
+// they give access to any node.
 func (r Result) DescribeUnproved() []string {
 	if len(r.Unproved) == 0 {
 		return nil
@@ -37,6 +40,7 @@ func describePlaces(places []Place) string {
 	for _, p := range places {
 		nodes[p.File] = append(nodes[p.File], p.Node)
 	}
+
 	var parts []string
 	for _, file := range slices.Sorted(maps.Keys(nodes)) {
 		where := fmt.Sprintf("in %.200s", file)
@@ -48,7 +52,9 @@ func describePlaces(places []Place) string {
 	return strings.Join(parts, " and ")
 }
 
-// ListFindings returns the warnings of status and verify. master is Ganeti's.
+// ListFindings returns the warnings that the status and verify commands show: one for each key that the
+// administrator has not dismissed, and one for each node that could not be fully checked. master is the
+// name of Ganeti's master, where the remedies for a key must be run.
 func (r Result) ListFindings(master cluster.Name) (list finding.List) {
 	for _, k := range r.Keys {
 		if !k.Dismissed {
@@ -78,8 +84,9 @@ func (r Result) ListFindings(master cluster.Name) (list finding.List) {
 	return list
 }
 
-// ListAdvice returns lines that tell a site how to make a demotion complete. They hold only after all
-// of Ganeti's logins are proved with Rolekey's keys alone.
+// ListAdvice returns lines of output that tell the administrator which key lines to delete, and how to
+// configure sshd, so that a demoted node loses all of its access. The advice is valid only after all of
+// Ganeti's SSH logins have been shown to work with Rolekey's keys alone.
 func (r Result) ListAdvice(cfg ganeti.Config, facts map[cluster.Name]ganeti.Facts, keysBy ganeti.KeyManager) []string {
 	lines := []string{}
 	if len(r.Keys) > 0 {
@@ -88,6 +95,7 @@ func (r Result) ListAdvice(cfg ganeti.Config, facts map[cluster.Name]ganeti.Fact
 	for _, k := range r.Keys {
 		lines = append(lines, fmt.Sprintf("  %s %s", k.Fingerprint, describePlaces(k.Opens)))
 	}
+
 	if keysBy == ganeti.ManagedByGaneti || (keysBy == "" && len(r.Keys) == 0) {
 		return lines
 	}
@@ -97,10 +105,13 @@ func (r Result) ListAdvice(cfg ganeti.Config, facts map[cluster.Name]ganeti.Fact
 	if len(lines) > 0 {
 		lines = append(lines, "Keep a copy of what you drop: rolekey ganeti release needs those lines back.")
 	}
+
 	return append(lines, adviseOwnFile(cfg, facts)...)
 }
 
-// adviseOwnFile has one recipe for each list of key files in which Rolekey shares a file with the site.
+// adviseOwnFile returns instructions for giving Rolekey a separate authorized_keys file on the nodes
+// where it shares a file with keys that it does not manage. Nodes whose sshd reads the same list of key
+// files get one common set of instructions.
 func adviseOwnFile(cfg ganeti.Config, facts map[cluster.Name]ganeti.Facts) (lines []string) {
 	nodes := map[string][]cluster.Name{}
 	for _, n := range cfg.Nodes {
@@ -110,6 +121,7 @@ func adviseOwnFile(cfg ganeti.Config, facts map[cluster.Name]ganeti.Facts) (line
 			nodes[files] = append(nodes[files], n.Name)
 		}
 	}
+
 	for _, files := range slices.Sorted(maps.Keys(nodes)) {
 		lines = append(lines,
 			"A program that manages root's key files deletes Rolekey's lines, and logins fail until noded has",

@@ -1,5 +1,8 @@
-// Package machinekeys finds the keys that root's ssh on one node offers by default, and that open
-// another node. No demotion revokes such a key. Rolekey only reports it, because the site has put it there.
+// Package machinekeys finds machine keys that give one node root access to another. A machine key is a
+// private key that ssh offers by default when root runs it on a node.
+//
+// Demoting the node does not revoke such a key. Rolekey reports the key but does not remove it, because
+// the site's administrators installed it.
 package machinekeys
 
 import (
@@ -15,31 +18,35 @@ import (
 
 const maxParallel = 16
 
-// Key is a machine key that opens a node other than the one that has it.
+// Key is an SSH key that root has on one node and that gives access to a different node.
 type Key struct {
 	Fingerprint string  `json:"fingerprint"`
-	Holders     []Place `json:"holders"` // of the private half
+	Holders     []Place `json:"holders"` // the files that contain the private key
 	Opens       []Place `json:"opens"`
 	Dismissed   bool    `json:"dismissed"`
 
-	identities []ganeti.Identity // of the holders
+	identities []ganeti.Identity // identities[i] is the key as Holders[i] reported it
 }
 
 // Place is a file on a node.
 type Place struct {
 	Node cluster.Name `json:"node"`
-	File string       `json:"file"` // empty: sshd accepts the key, and no line of the site has it
+	// File is the file's path. It is empty if sshd accepts the key although none of the site's
+	// authorized_keys lines contains it.
+	File string `json:"file"`
 }
 
-// Result has the keys that were found, and says for each node why others may open it.
+// Result is the outcome of Find. Keys lists the keys that give one node access to another. Unknown maps
+// each node that could not be fully checked to the reason.
 type Result struct {
 	Keys     []Key // sorted by fingerprint
 	Unknown  map[cluster.Name]string
-	Unproved []Place // private keys of which it is not known what they open
+	Unproved []Place // private key files whose access could not be checked
 }
 
-// Find compares the machine keys of all nodes with the key files of those that have facts, and asks
-// their sshd about the keys that no file has. It leaves out the lines that an adoption retires.
+// Find returns the keys with which root on one node can log in to another. For each node in facts, it
+// looks for the other nodes' keys in the authorized_keys files, and asks sshd about keys that are in
+// none of these files. It ignores Ganeti's own key lines, which an adoption removes.
 func Find(ctx context.Context, cfg ganeti.Config, facts map[cluster.Name]ganeti.Facts, machines map[cluster.Name]ganeti.Machine) Result {
 	keys := collectKeys(cfg, facts)
 	known := ganeti.CollectKeys(cfg, facts)
@@ -69,8 +76,9 @@ func Find(ctx context.Context, cfg ganeti.Config, facts map[cluster.Name]ganeti.
 	return r
 }
 
-// collectKeys takes the keys of a node from the record if the node does not tell them, or cannot
-// prove them again.
+// collectKeys returns the SSH keys that root has on the nodes, sorted by fingerprint. It uses the keys
+// that each node reports in facts. It falls back to the keys stored in the adoption record if a node
+// does not report its keys, or cannot sign with a recorded key to prove that it still has it.
 func collectKeys(cfg ganeti.Config, facts map[cluster.Name]ganeti.Facts) (keys []Key) {
 	record := ganeti.FindRecord(cfg, facts)
 	held := map[cluster.Name][]ganeti.Identity{}
@@ -104,7 +112,8 @@ func collectKeys(cfg ganeti.Config, facts map[cluster.Name]ganeti.Facts) (keys [
 	return slices.SortedFunc(maps.Values(byFingerprint), func(a, b Key) int { return strings.Compare(a.Fingerprint, b.Fingerprint) })
 }
 
-// IndexByHolder returns the keys as the record has them.
+// IndexByHolder groups r.Keys by the node that has the private key, which is the format of
+// ganeti.Record.MachineKeys. It returns nil if there are no keys.
 func (r Result) IndexByHolder() (held map[cluster.Name][]ganeti.Identity) {
 	for _, k := range r.Keys {
 		if held == nil {
@@ -117,23 +126,28 @@ func (r Result) IndexByHolder() (held map[cluster.Name][]ganeti.Identity) {
 	return held
 }
 
-// search finds the keys that open one node.
+// search holds the state of the search for other nodes' keys that give access to one node.
 type search struct {
 	node    cluster.Name
 	facts   ganeti.Facts
 	known   ganeti.KeySet
-	files   map[string][]string // by fingerprint
+	files   map[string][]string // key fingerprint -> files that authorize the key
 	unknown []string
 }
 
-// matchLines notes the lines with keys of other nodes, and returns the keys about which sshd must be
-// asked. Each node has a key of Ganeti's, so those are offered only where the files may be incomplete.
+// matchLines looks for other nodes' keys in the authorized_keys lines of s.node, and records the
+// matches in s.files. It returns the keys that match no line, so that the caller can ask sshd about
+// them.
+//
+// Every node has a key that Ganeti lists in ganeti_pub_keys. To avoid asking about all of these, they
+// are returned only if sshd may accept keys that are in no file.
 func (s *search) matchLines(keys []Key) (unlisted []cluster.SSHKey) {
 	retired, _ := s.known.SplitLines(s.facts.Authorized)
 	for _, k := range keys {
 		if !slices.ContainsFunc(k.Holders, func(h Place) bool { return h.Node != s.node }) {
 			continue
 		}
+
 		isListed := false
 		for _, line := range s.facts.ListKeyLines() {
 			if !slices.ContainsFunc(k.identities, func(id ganeti.Identity) bool { return id.IsAdmittedBy(line) }) {
@@ -144,6 +158,7 @@ func (s *search) matchLines(keys []Key) (unlisted []cluster.SSHKey) {
 				s.files[k.Fingerprint] = append(s.files[k.Fingerprint], line.File)
 			}
 		}
+
 		if !isListed && (s.hasOtherSource() || s.known.FindOrigin(ganeti.KeyLine{Fingerprint: k.Fingerprint}) != ganeti.KeyListed) {
 			unlisted = append(unlisted, k.identities[0].Key)
 		}
@@ -160,16 +175,19 @@ func (s *search) askSSHD(ctx context.Context, m ganeti.Machine, keys []cluster.S
 		s.unknown = []string{"its noded does not run, is older than this one, or cannot read sshd's configuration"}
 		return
 	}
+
 	s.unknown = slices.Clone(s.facts.KeyFiles.Problems)
 	if len(keys) == 0 {
 		return
 	}
+
 	answers, err := m.AskSSHD(ctx, keys)
 	for _, k := range keys {
 		if answers[k.Fingerprint()] {
 			s.files[k.Fingerprint()] = []string{""}
 		}
 	}
+
 	switch {
 	case err != nil:
 		s.unknown = append(s.unknown, "its sshd was not asked: "+err.Error())
