@@ -10,18 +10,21 @@ import (
 	"rolekey/tools/internal/ganeti/rolesync"
 )
 
-// checkClusters refuses a release that would give keys to the wrong nodes.
+// checkClusters returns an error if, in the current state of Ganeti and Rolekey, handing the SSH keys
+// back could give access to the wrong nodes.
 func (r *run) checkClusters() error {
 	if err := cmp.Or(r.checkMaster(), r.checkRecord()); err != nil || !r.needsKeys() {
 		return err
 	}
-	if r.returnsToSite() { // its keys follow no roles
+	if r.returnsToSite() {
+		// Keys that the site distributes do not depend on node roles, so skip the role checks.
 		return cmp.Or(r.checkReach(), r.checkFlagIsOff())
 	}
 	return cmp.Or(r.checkReach(), r.checkHeld(), r.checkRecorded(), r.checkGanetiKeys())
 }
 
-// checkRecord refuses a configuration of another cluster, or one with outdated roles.
+// checkRecord compares Ganeti's configuration with Rolekey's record of the adoption. It returns an
+// error if the configuration belongs to a different Ganeti cluster or has outdated roles.
 func (s *survey) checkRecord() error {
 	switch {
 	case s.record.Mode == "":
@@ -35,7 +38,9 @@ func (s *survey) checkRecord() error {
 	return nil
 }
 
-// checkOldConfig accepts a configuration that was restored from a backup, if it undoes no demotion.
+// checkOldConfig checks a Ganeti configuration that is older than the one that Rolekey last saw, as
+// after a restore from a backup. It accepts the configuration if most nodes answer and no demoted node
+// would become a candidate again.
 func (s *survey) checkOldConfig() error {
 	old := fmt.Sprintf("Ganeti's configuration on this node is old (serial number %d; Rolekey has seen %d)", s.cfg.Serial, s.record.Serial)
 	if 2*len(s.listReached()) <= len(s.cfg.Nodes) {
@@ -54,7 +59,9 @@ func (s *survey) findRecord(name cluster.Name) wire.GanetiNode {
 	return rolesync.View{Record: s.record}.FindRecord(name)
 }
 
-// checkMaster refuses on a former master, which still names itself and has the roles of its time.
+// checkMaster returns an error if an online node reports that Ganeti's master is not this node. This
+// detects a previous master, whose outdated configuration still lists it as the master and contains old
+// roles.
 func (r *run) checkMaster() error {
 	for _, n := range r.listReached() {
 		if master := r.facts[n.Name].Master; !n.Offline && master != r.Self {
@@ -65,7 +72,8 @@ func (r *run) checkMaster() error {
 	return nil
 }
 
-// checkReach refuses if this machine logs in nowhere, as after the end of the SSH lease.
+// checkReach returns an error if there are other online nodes but this machine cannot log in to any of
+// them. That happens, for example, after Rolekey's SSH lease has expired.
 func (r *run) checkReach() error {
 	others := selectNodes(r.cfg.Nodes, func(n ganeti.Node) bool { return n.Name != r.Self && !n.Offline })
 	if len(others) == 0 || len(r.listReached()) > 1 {
@@ -75,7 +83,8 @@ func (r *run) checkReach() error {
 		WithHint("if Rolekey's keys have expired, give a person's key with --identity FILE, or forward your agent with ssh -A")
 }
 
-// checkHeld refuses to undo a demotion that root made in Rolekey.
+// checkHeld returns an error if the administrator has demoted a node in Rolekey that is still a
+// candidate in Ganeti. Restoring Ganeti's keys would undo that demotion.
 func (s *survey) checkHeld() error {
 	for _, n := range s.cfg.Nodes {
 		if n.Candidate && s.findRecord(n.Name).Held {
@@ -87,8 +96,10 @@ func (s *survey) checkHeld() error {
 	return nil
 }
 
-// checkRecorded refuses to undo "rolekey node remove", which takes a node out of the record. Once Ganeti
-// manages its keys, it may have added candidates that Rolekey never had.
+// checkRecorded returns an error if a Ganeti candidate is missing from Rolekey's record of the
+// adoption. The node may have been removed with "rolekey node remove", and restoring Ganeti's keys
+// would give its access back. The check is skipped if Ganeti already manages its keys again, because it
+// may since have added candidates that were never in Rolekey.
 func (s *survey) checkRecorded() error {
 	if len(s.record.Nodes) == 0 || s.cfg.ModifySSHSetup {
 		return nil

@@ -15,22 +15,27 @@ import (
 )
 
 const (
-	readLimit   = 15 * time.Second // a release goes on without a master, so it does not wait long for one
+	// readLimit is the timeout for one read request. It is short because "rolekey ganeti release" can
+	// continue without an answer from Rolekey's master.
+	readLimit   = 15 * time.Second
 	changeLimit = 5 * time.Minute
 )
 
 // Client implements Cluster with the remote API.
 type Client struct {
-	Master *rolesync.Conn    // as root
-	Here   *apiclient.Client // masterd of this node
+	Master *rolesync.Conn    // connection to Rolekey's master, with root's rights
+	Here   *apiclient.Client // client for this node's masterd
 }
 
 var errNoMajority = cluster.Errorf(cluster.CodeNoQuorum, "Rolekey has no majority")
 
-// read asks the master. If none answers, out is what this node knows, and known is set if it knows anything.
+// read gets the API resource at path from the master and decodes it into out. If that fails, it returns
+// the error, but still tries to fill out from this node's masterd. An answer that no majority has
+// confirmed also yields an error. known reports whether out was filled.
 func (c Client) read(ctx context.Context, path string, out any) (known bool, err error) {
 	limited, cancel := context.WithTimeout(ctx, readLimit)
 	defer cancel()
+
 	err = c.Master.Get(limited, path, out)
 	switch {
 	case err == nil && c.Master.GetUnconfirmed() != nil:
@@ -40,12 +45,15 @@ func (c Client) read(ctx context.Context, path string, out any) (known bool, err
 	case errors.Is(err, context.DeadlineExceeded):
 		err = cluster.Errorf(cluster.CodeNoQuorum, "no master of Rolekey has answered within %s", readLimit)
 	}
+
 	limited, cancel = context.WithTimeout(ctx, readLimit)
 	defer cancel()
 	return c.Here.Get(limited, path, out) == nil, err
 }
 
-// readLatest is read for lists that only inform, and may be unconfirmed.
+// readLatest gets the API resource at path from this node's masterd or, failing that, from the master.
+// Unlike read, it accepts an answer that no majority has confirmed, so it is meant for lists that are
+// only shown to the user.
 func (c Client) readLatest(ctx context.Context, path string, out any) error {
 	limited, cancel := context.WithTimeout(ctx, readLimit)
 	defer cancel()
@@ -98,24 +106,30 @@ func (c Client) listGrants(ctx context.Context) (names []string, err error) {
 	return names, nil
 }
 
-// StopSSH implements Cluster. A full adoption refuses the setting, so it becomes one of people first.
+// StopSSH implements Cluster. The master refuses --ssh-reach=none while the adoption's mode is "full",
+// so StopSSH first changes the mode to "people only".
 func (c Client) StopSSH(ctx context.Context, record wire.Ganeti) ([]cluster.Name, error) {
 	ctx, cancel := context.WithTimeout(ctx, changeLimit)
 	defer cancel()
+
 	if record.Mode == cluster.GanetiFull {
 		people := wire.GanetiAdoption{Mode: cluster.GanetiPeopleOnly, UUID: record.UUID}
 		if err := c.Master.Call(ctx, http.MethodPut, "/2/ganeti", people, nil); err != nil {
 			return nil, fmt.Errorf("change the mode of the adoption: %w", err)
 		}
 	}
+
 	if _, err := c.runJob(ctx, "/2/modify", wire.ClusterModify{SSHReach: new(cluster.ReachNone)}); err != nil {
 		return nil, fmt.Errorf("set --ssh-reach=none: %w", err)
 	}
-	// If the setting was stored by an earlier run, its job asks no node. This one asks all.
+
+	// Redistribute the configuration to get a confirmation from every node. The job above contacts no
+	// node if an earlier run has already stored the setting.
 	return c.runJob(ctx, "/2/redistribute-config", nil)
 }
 
-// runJob submits a job, and returns the nodes that have not confirmed it.
+// runJob submits a job and waits for it to finish. It returns the nodes that have not confirmed the
+// job's change.
 func (c Client) runJob(ctx context.Context, path string, request any) ([]cluster.Name, error) {
 	var job int64
 	if err := c.Master.Call(ctx, http.MethodPut, path, request, &job); err != nil {

@@ -8,11 +8,13 @@ import (
 	"rolekey/internal/sshparse"
 )
 
-// maxIdentitySize is far above the size of any private key.
+// maxIdentitySize is the size limit in bytes for the private key file given with --identity. Real keys
+// are much smaller.
 const maxIdentitySize = 1 << 20
 
-// CheckIdentity refuses a file that ssh would skip in batch mode, so that the user does not take a
-// mistake here for nodes that are down.
+// CheckIdentity returns an error unless path is a private key file that ssh can use in batch mode. ssh
+// would just skip an unusable file, and the failed logins would look to the user as if the nodes were
+// down.
 func CheckIdentity(path string) error {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -21,11 +23,13 @@ func CheckIdentity(path string) error {
 	if !info.Mode().IsRegular() || info.Size() > maxIdentitySize {
 		return fmt.Errorf("%q is not the file of a private SSH key", path)
 	}
+
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
 	defer clear(text)
+
 	_, hasPassphrase := sshparse.InspectPrivateKey(text)
 	switch {
 	case !pubkeys.IsPrivate(text):

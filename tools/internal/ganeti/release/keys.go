@@ -16,12 +16,13 @@ import (
 
 // publicKey is a line of a .pub file.
 type publicKey struct {
-	line        string // with its comment, which Ganeti's verify compares
-	bare        string // TYPE BASE64
+	line        string // the whole line; Ganeti's verify also compares the key's comment
+	bare        string // the line without its comment: "TYPE BASE64"
 	fingerprint string
 }
 
-// parseKey accepts one key without options. Its line goes into the files of other nodes.
+// parseKey parses text as exactly one plain public key, without authorized_keys options. It is strict
+// because the line will be written to key files on other nodes.
 func parseKey(text string) (publicKey, error) {
 	line := strings.TrimSpace(text)
 	key, _, options, err := sshparse.ParseLine(line)
@@ -60,17 +61,20 @@ func parseHostKeys(lines []string) (keys []publicKey, err error) {
 	return keys, nil
 }
 
-// keyPlan says which keys each node gets. It follows from the roles in Ganeti's configuration and from
-// the keys that the nodes have; retired lines play no part in it.
+// keyPlan determines which of Ganeti's SSH keys are installed on each node. It is derived from the
+// roles in Ganeti's configuration and the keys that the nodes currently have. It does not use the
+// authorized_keys lines that were removed during the adoption.
 type keyPlan struct {
 	nodes      []ganeti.Node
 	present    map[cluster.Name]nodeKeys
-	listed     map[string]publicKey // by UUID
+	listed     map[string]publicKey // node UUID -> root's public key, for ganeti_pub_keys
 	knownHosts []string
 }
 
-// planKeys makes the plan. A node that is not present keeps its entry of former, which is the master's
-// ganeti_pub_keys, but that key is not authorized anew: the machine may have lost it.
+// planKeys decides which of Ganeti's SSH keys each node gets. present holds the keys of the nodes that
+// answered, and former holds the master's existing ganeti_pub_keys by node UUID. A node that did not
+// answer keeps its entry from former, but that key is not added to any authorized_keys, because the
+// machine may have lost it.
 func planKeys(cfg ganeti.Config, present map[cluster.Name]nodeKeys, former map[string]string) (keyPlan, error) {
 	p := keyPlan{nodes: cfg.Nodes, present: present, listed: map[string]publicKey{}}
 	for _, n := range cfg.Nodes {
@@ -80,6 +84,7 @@ func planKeys(cfg ganeti.Config, present map[cluster.Name]nodeKeys, former map[s
 			p.listed[n.UUID] = key
 		}
 	}
+
 	shared, err := parseHostKeys(cfg.HostKeys)
 	if err != nil {
 		return p, fmt.Errorf("read Ganeti's configuration: %w", err)
@@ -88,7 +93,8 @@ func planKeys(cfg ganeti.Config, present map[cluster.Name]nodeKeys, former map[s
 	return p, p.checkDistinct()
 }
 
-// checkDistinct refuses if a candidate's key is also on another node, as on a cloned machine.
+// checkDistinct returns an error if a candidate has the same root SSH key as another node, as happens
+// with cloned machines.
 func (p keyPlan) checkDistinct() error {
 	for _, candidate := range selectNodes(p.nodes, func(n ganeti.Node) bool { return n.Candidate }) {
 		key, ok := p.listed[candidate.UUID]
@@ -101,10 +107,12 @@ func (p keyPlan) checkDistinct() error {
 	return nil
 }
 
-// listKnownHosts returns the lines of Ganeti's known_hosts. Ganeti's ssh knows every node by the name
-// of the cluster, so the keys of nodes that never got the shared ones are listed under that name, too.
-// Only types of the shared keys count: ssh prefers the types that it finds in the file, and a node that
-// Ganeti adds later has no listed key of another type.
+// listKnownHosts returns the lines for Ganeti's known_hosts file. Ganeti's ssh looks up every node
+// under the cluster's name. So the lines list under that name both the host keys that the nodes share
+// and the individual keys of nodes that never received the shared ones.
+//
+// Key types that isKnownType rejects are left out. ssh prefers the types that it finds in the file, and
+// for a node that Ganeti adds later the file would have no matching key of such a type.
 func listKnownHosts(name cluster.Name, shared []publicKey, present map[cluster.Name]nodeKeys) (lines []string) {
 	all := slices.Clone(shared)
 	for _, node := range slices.Sorted(maps.Keys(present)) {
@@ -119,22 +127,26 @@ func listKnownHosts(name cluster.Name, shared []publicKey, present map[cluster.N
 	return lines
 }
 
-// isKnownType reports whether Ganeti's known_hosts may have a key of this type. RSA always counts,
-// because OpenSSH has dropped DSA, the only other type that Ganeti writes there.
+// isKnownType reports whether key has a type that may be listed in Ganeti's known_hosts: RSA, or the
+// type of one of the shared host keys. RSA is always allowed because the only other type that Ganeti
+// writes there is DSA, which OpenSSH has dropped.
 func isKnownType(shared []publicKey, key publicKey) bool {
 	kind, _, _ := strings.Cut(key.bare, " ")
 	return kind == ssh.KeyAlgoRSA || slices.ContainsFunc(shared, func(s publicKey) bool { return strings.HasPrefix(s.bare, kind+" ") })
 }
 
-// listAdmitted returns the nodes whose keys open a node: the candidates, and the node itself.
+// listAdmitted returns the nodes that may log in to the node named to: all candidates, and that node
+// itself.
 func (p keyPlan) listAdmitted(to cluster.Name) []ganeti.Node {
 	return selectNodes(p.nodes, func(n ganeti.Node) bool { return n.Candidate || n.Name == to })
 }
 
-// buildRestoration returns the files of one node.
+// buildRestoration returns the entries that node needs in ganeti_pub_keys, authorized_keys and
+// known_hosts for Ganeti's own SSH keys to work.
 func (p keyPlan) buildRestoration(node cluster.Name) ganeti.Restoration {
 	r := ganeti.Restoration{Listed: map[string]string{}, KnownHosts: p.knownHosts}
-	for id, key := range p.listed { // Ganeti's verify wants all nodes here, master-capable or not
+	for id, key := range p.listed {
+		// Ganeti's verify expects every node in ganeti_pub_keys, even if it is not master capable.
 		r.Listed[id] = key.line
 	}
 	for _, n := range p.listAdmitted(node) {
@@ -145,8 +157,9 @@ func (p keyPlan) buildRestoration(node cluster.Name) ganeti.Restoration {
 	return r
 }
 
-// listUnwanted returns the lines of a node that have a key of Ganeti's which no role justifies. They
-// remain from an interrupted adoption or release. Lines with options are the administrator's.
+// listUnwanted returns the lines of node's authorized_keys that contain a Ganeti key which belongs
+// neither to a candidate nor to node itself. Such lines are left over from an interrupted adoption or
+// release. Lines with options are not returned, because the administrator wrote them.
 func (p keyPlan) listUnwanted(node cluster.Name, authorized []ganeti.KeyLine, known ganeti.KeySet) (lines []ganeti.KeyLine) {
 	for _, line := range authorized {
 		origin := known.FindOrigin(line)

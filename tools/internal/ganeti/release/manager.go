@@ -10,7 +10,8 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// chooseManager returns who gets the keys back, and why.
+// chooseManager decides who will manage root's SSH keys after the adoption ends: Ganeti or the site's
+// administrators. why explains the choice to the user.
 func (r *run) chooseManager() (_ ganeti.KeyManager, why string) {
 	recorded := ganeti.FindRecord(r.cfg, r.facts).KeysBy
 	switch {
@@ -36,7 +37,9 @@ func (r *run) printManager() {
 	r.Print("Root's keys return to %s, %s", map[ganeti.KeyManager]string{ganeti.ManagedByGaneti: "Ganeti", ganeti.ManagedBySite: "the site"}[manager], why)
 }
 
-// storeManager records a choice that the next run might not make by itself.
+// storeManager saves the result of chooseManager in the adoption record on each reachable node, because
+// a later run might otherwise choose differently. It does nothing if the record already implies that
+// choice.
 func (r *run) storeManager(ctx context.Context) error {
 	manager, _ := r.chooseManager()
 	record := ganeti.FindRecord(r.cfg, r.facts).MakeSuccessor(r.cfg, time.Now())
@@ -56,7 +59,8 @@ func (r *run) checkFlagIsOff() error {
 		WithHint("leave --keys-by out")
 }
 
-// checkGanetiKeys refuses keys that Ganeti could not manage, before anything changes.
+// checkGanetiKeys returns an error if Ganeti would be unable to manage root's SSH keys: several nodes
+// share one key, or new DSA keys would be needed. It runs before anything is changed.
 func (r *run) checkGanetiKeys() error {
 	if sharing := ganeti.FindSharedKey(r.cfg, r.facts); len(sharing) > 0 && r.facts[sharing[0]].HasGanetiKey(r.cfg) {
 		return refuseSharedKey(sharing)

@@ -8,8 +8,9 @@ import (
 	"rolekey/tools/internal/ganeti/rolesync"
 )
 
-// printRoleAdvice says how roles change after a release. The size of the pool is left to the
-// administrator, because a larger one may promote a node that Ganeti has demoted for a reason.
+// printRoleAdvice tells the administrator how to manage node roles once Rolekey stops copying them from
+// Ganeti. It suggests a size for the candidate pool but does not set it, because a larger pool could
+// promote a node that was deliberately demoted in Ganeti.
 func (r *run) printRoleAdvice(ctx context.Context) {
 	r.Print("After the release, Rolekey's roles no longer follow Ganeti: demote, drain or remove a node in both clusters")
 
@@ -24,7 +25,7 @@ func (r *run) printRoleAdvice(ctx context.Context) {
 		}
 	}
 
-	const minSize = 3 // fewer candidates have only one voter
+	const minSize = 3 // with fewer candidates, the cluster has only one voter
 	r.Print("Rolekey replaces no lost candidate until you run on its master: rolekey cluster modify --candidate-pool-size=%d", max(size, minSize))
 	if err != nil {
 		r.Print("Which nodes it could then promote is not known: %s", rolesync.Describe(err))

@@ -9,7 +9,7 @@ import (
 	"rolekey/tools/internal/ganeti/rolesync"
 )
 
-// printPlan says what a run would do.
+// printPlan implements --dry-run: it prints what the command would do.
 func (r *run) printPlan(ctx context.Context) error {
 	if r.needsKeys() {
 		r.printManager()
@@ -56,7 +56,8 @@ func (r *run) printKeyPlan() {
 	r.Print("Would prove all logins with these keys alone, and set Ganeti's modify_ssh_setup to true")
 }
 
-// printLosses names who and what loses access when all nodes leave.
+// printLosses prints the people who lose access, and the grants whose files are deleted, when all nodes
+// leave the Rolekey cluster.
 func (r *run) printLosses(ctx context.Context) {
 	if people, grants, err := r.rolekey.ListAccess(ctx); err != nil {
 		r.Print("All of Rolekey's people lose their access, and all services their grants. They cannot be listed: %s", rolesync.Describe(err))
@@ -69,8 +70,9 @@ func (r *run) printLosses(ctx context.Context) {
 	}
 }
 
-// listNodesWithoutOwnKey returns the nodes that have no unrestricted key beside Ganeti's and Rolekey's.
-// noded leave does not warn of them, because it takes Ganeti's keys for the administrator's.
+// listNodesWithoutOwnKey returns the nodes on which the administrator has no emergency key, meaning an
+// unrestricted key for root that belongs to neither Ganeti nor Rolekey. "noded leave" does not warn
+// about these nodes, because it mistakes Ganeti's keys for the administrator's.
 func (s *survey) listNodesWithoutOwnKey() (names []string) {
 	known := ganeti.CollectKeys(s.cfg, s.facts)
 	for _, n := range s.listReached() {

@@ -1,9 +1,11 @@
-// Package release ends an adoption: it gives root's SSH keys back to whoever managed them, Ganeti
-// or the site, and then turns off what Rolekey did in their place.
+// Package release implements "rolekey ganeti release", which ends Rolekey's adoption of a Ganeti
+// cluster. It hands root's SSH keys back to their previous manager, and then turns off Rolekey's
+// replacement for them. The previous manager is either Ganeti or the site, meaning the administrators
+// and their own tools. Retired lines are the authorized_keys lines that the adoption removed and saved.
 //
-// A run stores no progress. It finds what is left to do on the machines and in the cluster's
-// record, so a second run finishes an interrupted one. Both kinds of keys work until every login is
-// proved with Ganeti's keys alone.
+// The command stores no progress. It works out the remaining steps from the state of the machines and
+// from the cluster's record of the adoption, so a second run finishes an interrupted one. Both sets of
+// keys stay valid until every login has been shown to work without Rolekey's keys.
 package release
 
 import (
@@ -15,54 +17,58 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// Cluster is the Rolekey cluster, as root reaches it.
+// Cluster provides the calls that this package makes to the Rolekey cluster, with root's rights.
 type Cluster interface {
-	// ReadRecord returns what the cluster stores about Ganeti. Without an adoption the mode is empty.
-	// With an error, it returns what this node knew last, if anything.
+	// ReadRecord returns the cluster's record of the adopted Ganeti. Its Mode is empty if there is no
+	// adoption. On error, ReadRecord also returns the last record that this node knows, if any.
 	ReadRecord(ctx context.Context) (wire.Ganeti, error)
 	// ListMembers returns all nodes.
 	ListMembers(ctx context.Context) ([]wire.Node, error)
 	// ListAccess returns the names of the people and of the grants.
 	ListAccess(ctx context.Context) (people, grants []string, err error)
-	// StopSSH sets --ssh-reach=none, and returns the nodes that have not confirmed it. The record
-	// stays, so that roles are copied for as long as a key of Rolekey's may work.
+	// StopSSH turns off Rolekey's SSH access between nodes (--ssh-reach=none), and returns the nodes
+	// that have not confirmed the change. It keeps the adoption record, so that roles are still copied
+	// from Ganeti for as long as any of Rolekey's keys may work.
 	StopSSH(ctx context.Context, record wire.Ganeti) (pending []cluster.Name, err error)
-	// EndAdoption deletes the record.
+	// EndAdoption deletes the cluster's record of the adopted Ganeti.
 	EndAdoption(ctx context.Context) error
 }
 
-// Env is what a release works on.
+// Env gives Run access to the machines, the Rolekey cluster and the user.
 type Env struct {
 	Self  cluster.Name
 	Local ganeti.Machine
-	// Connect returns the machines of the nodes of a configuration, this one included.
+	// Connect returns a Machine for each node in the Ganeti configuration, including this node.
 	Connect func(ganeti.Config) map[cluster.Name]ganeti.Machine
-	// Dial returns the Rolekey cluster of this machine.
+	// Dial returns a client for the Rolekey cluster that this machine belongs to.
 	Dial func(ganeti.Config) Cluster
-	// Lock waits until no other adopt, sync or release runs on this machine.
+	// Lock acquires the lock that serializes the commands "rolekey ganeti adopt", "sync" and "release"
+	// on this machine.
 	Lock func(context.Context) (unlock func(), err error)
 	// Confirm asks a question, and returns an error unless the answer is yes.
 	Confirm func(question string) error
-	// Print prints a line. The arguments may be text from other nodes.
+	// Print prints a line for the user. The arguments may contain untrusted text from other nodes.
 	Print func(format string, args ...any)
 }
 
-// Options are the options of the command.
+// Options holds the command-line options of "rolekey ganeti release".
 type Options struct {
 	DryRun bool
-	Leave  bool              // all nodes leave the Rolekey cluster
-	Force  bool              // without the question for Leave
-	KeysBy ganeti.KeyManager // empty: whoever managed them before the adoption
+	Leave  bool // also make all nodes leave the Rolekey cluster
+	Force  bool // do not ask the user to confirm Leave
+	// KeysBy is who will manage root's SSH keys. If it is empty, the keys return to whoever managed
+	// them before the adoption.
+	KeysBy ganeti.KeyManager
 }
 
-// Open is something that a release could not finish.
+// Open describes a step that Run could not finish.
 type Open struct {
-	Node   cluster.Name // empty: the cluster
+	Node   cluster.Name // the affected node, or empty for the whole cluster
 	Text   string
-	Remedy string // what to do before the next run, if anything
+	Remedy string // what the user must do before running the command again; may be empty
 }
 
-// run is one release.
+// run holds the state of one execution of "rolekey ganeti release".
 type run struct {
 	Env
 	Options
@@ -72,7 +78,8 @@ type run struct {
 	unlock       func() // nil while the lock is not held
 }
 
-// Run releases as much as it can, and returns what is left for a later run.
+// Run ends Rolekey's adoption of the Ganeti cluster. It completes as many steps as it can, and returns
+// the steps that are left for a later run.
 func Run(ctx context.Context, env Env, opts Options) ([]Open, error) {
 	r := &run{Env: env, Options: opts}
 	defer r.dropLock()
@@ -88,8 +95,9 @@ func Run(ctx context.Context, env Env, opts Options) ([]Open, error) {
 	return append(r.listMissing(), r.open...), err
 }
 
-// prepare looks at both clusters and asks for confirmation. It changes nothing. It does not hold the
-// lock, for which Ganeti's hook would wait as long as the question is unanswered.
+// prepare inspects the Ganeti and Rolekey clusters and, for --leave, asks the user for confirmation. It
+// changes nothing. It runs without Env.Lock, so that an unanswered prompt does not block Ganeti's hook,
+// which takes the same lock.
 func (r *run) prepare(ctx context.Context) error {
 	if err := r.inspectClusters(ctx); err != nil {
 		return err
@@ -97,9 +105,11 @@ func (r *run) prepare(ctx context.Context) error {
 	if r.recordErr != nil && r.record.Mode == "" && r.needsKeys() && !r.returnsToSite() {
 		r.Print("Warning: Rolekey's record cannot be read. Each candidate of Ganeti gets its keys, also one that root has demoted or removed in Rolekey.")
 	}
+
 	if !r.Leave || r.facts[r.Self].Member == "" {
 		return nil
 	}
+
 	r.printLosses(ctx)
 	if r.DryRun || r.Force {
 		return nil

@@ -11,10 +11,11 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// maxRounds limits how often the keys are given back because Ganeti's nodes have changed meanwhile.
+// maxRounds is the maximum number of attempts to restore Ganeti's SSH keys. Another attempt is needed
+// whenever Ganeti's nodes or roles change during one.
 const maxRounds = 5
 
-// maxFailuresShown limits the failed logins in an error.
+// maxFailuresShown is the maximum number of failed logins that an error message lists.
 const maxFailuresShown = 20
 
 // returnKeys makes Ganeti's ssh work without Rolekey.
@@ -29,13 +30,15 @@ func (r *run) returnKeys(ctx context.Context) error {
 	return r.returnKeysToGaneti(ctx)
 }
 
-// returnKeysToGaneti makes Ganeti work with its own keys, and manage them again. Ganeti ignores role changes
-// until its flag is set, so the keys are right only if the roles were the same before and after that.
+// returnKeysToGaneti reinstalls Ganeti's own SSH keys and turns on modify_ssh_setup, so that Ganeti
+// manages them again. While that flag is off, Ganeti does not update the keys when a role changes. The
+// work is therefore repeated unless the roles are the same before and after the flag is set.
 func (r *run) returnKeysToGaneti(ctx context.Context) error {
 	for range maxRounds {
 		if err := r.runRound(ctx); err != nil {
 			return err
 		}
+
 		cfg, err := r.readConfig(ctx)
 		if err != nil {
 			return err
@@ -45,8 +48,10 @@ func (r *run) returnKeysToGaneti(ctx context.Context) error {
 			r.Print("Ganeti manages its SSH keys again (modify_ssh_setup is true)")
 			return nil
 		}
+
 		r.Print("Ganeti's configuration has changed meanwhile; giving the keys back once more")
 	}
+
 	return cluster.Errorf(cluster.CodeConflict, "Ganeti's nodes or roles changed in each of %d attempts, so its keys may not match them", maxRounds).
 		WithHint("run the command again when no job of Ganeti changes nodes")
 }
@@ -58,12 +63,14 @@ func (r *run) runRound(ctx context.Context) error {
 	if err := r.checkClusters(); err != nil {
 		return err
 	}
+
 	if err := r.restoreKeys(ctx); err != nil {
 		return err
 	}
 	if err := r.proveLogins(ctx); err != nil {
 		return err
 	}
+
 	return r.setFlag(ctx)
 }
 
@@ -72,10 +79,13 @@ func (r *run) restoreKeys(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	if err := r.removeUnwanted(ctx, plan); err != nil {
 		return err
 	}
-	// The master comes first. If the run is interrupted, its list names every key that is authorized anywhere.
+
+	// Update the master before the other nodes. Then, if the run is interrupted, the master's
+	// ganeti_pub_keys lists every key that has been authorized on any node.
 	for _, isMaster := range []bool{true, false} {
 		nodes := selectNodes(r.listReached(), func(n ganeti.Node) bool { return (n.Name == r.Self) == isMaster })
 		err := r.changeNodes(ctx, nodes, func(n ganeti.Node, m ganeti.Machine) error {
@@ -87,11 +97,13 @@ func (r *run) restoreKeys(ctx context.Context) error {
 			return err
 		}
 	}
+
 	r.Print("Gave Ganeti's keys back on %d of %d nodes", len(r.listReached()), len(r.cfg.Nodes))
 	return nil
 }
 
-// collectKeys has each node make the keys that it lacks. Only public keys leave it.
+// collectKeys tells each reachable node to generate any SSH keys that it lacks, and builds the
+// distribution plan from their public keys. Private keys never leave their node.
 func (r *run) collectKeys(ctx context.Context) (keyPlan, error) {
 	present, err := collectAnswers(ctx, r, r.listReached(), func(_ ganeti.Node, m ganeti.Machine) (nodeKeys, error) {
 		own, err := m.EnsureKeys(ctx, r.cfg.SSHKeyType, r.cfg.SSHKeyBits)
@@ -106,7 +118,9 @@ func (r *run) collectKeys(ctx context.Context) (keyPlan, error) {
 	return planKeys(r.cfg, present, r.facts[r.Self].Listed)
 }
 
-// removeUnwanted runs before any ganeti_pub_keys is rewritten, which may be the last trace of a key.
+// removeUnwanted removes from each node's authorized_keys the Ganeti keys that plan does not allow
+// there. It must run before ganeti_pub_keys is rewritten on any node, because that file may be the only
+// evidence that a key is Ganeti's.
 func (r *run) removeUnwanted(ctx context.Context, plan keyPlan) error {
 	known := ganeti.CollectKeys(r.cfg, r.facts)
 	unwanted := map[cluster.Name][]ganeti.KeyLine{}
@@ -133,7 +147,8 @@ func (r *run) proveLogins(ctx context.Context) error {
 	return nil
 }
 
-// tryLogins returns the failures of each candidate.
+// tryLogins tests the SSH login from each reachable candidate to each reachable node, using only the
+// kind of keys that with selects. It returns the failed logins, indexed by candidate.
 func (r *run) tryLogins(ctx context.Context, with ganeti.KeyOwner) (map[cluster.Name][]ganeti.LoginFailure, error) {
 	nodes := r.listReached()
 	return collectAnswers(ctx, r, r.listReachedCandidates(), func(_ ganeti.Node, m ganeti.Machine) ([]ganeti.LoginFailure, error) {
@@ -151,6 +166,7 @@ func explainFailures(candidates []ganeti.Node, failed map[cluster.Name][]ganeti.
 	if len(lines) == 0 {
 		return nil
 	}
+
 	return cluster.Errorf(cluster.CodeUnavailable, "logins that fail with Ganeti's keys: %d\n%s",
 		len(lines), strings.Join(lines[:min(len(lines), maxFailuresShown)], "\n")).
 		WithHint("nothing of Rolekey's was turned off, but Ganeti's keys are authorized, and a demotion may leave them so; " +
@@ -158,7 +174,8 @@ func explainFailures(candidates []ganeti.Node, failed map[cluster.Name][]ganeti.
 			"correct the cause and run the command again, or go back with rolekey ganeti adopt")
 }
 
-// setFlag does not hold the lock: it waits for Ganeti's jobs, whose hooks wait for the lock.
+// setFlag turns on Ganeti's modify_ssh_setup. It releases Env.Lock during the call, because setting the
+// flag waits for Ganeti's running jobs, and the hooks of those jobs wait for that lock.
 func (r *run) setFlag(ctx context.Context) error {
 	r.dropLock()
 	if err := r.Local.SetModifySSHSetup(ctx, true); err != nil {

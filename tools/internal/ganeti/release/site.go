@@ -10,8 +10,10 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// returnKeysToSite puts the retired lines back. It makes no key, and changes no file of Ganeti's. A login
-// that fails is left open, so that Rolekey's keys and pins stay.
+// returnKeysToSite restores the authorized_keys lines that the adoption removed, for a site that
+// distributes root's keys itself, and then tests the logins. It generates no key and changes none of
+// Ganeti's files. Failed logins are added to r.open, which keeps Rolekey's keys and pinned host keys in
+// place.
 func (r *run) returnKeysToSite(ctx context.Context) error {
 	r.printRegainedAccess()
 	if err := r.changeNodes(ctx, r.listReached(), func(_ ganeti.Node, m ganeti.Machine) error { return m.RestoreRetired(ctx) }); err != nil {
@@ -42,15 +44,19 @@ func (r *run) returnKeysToSite(ctx context.Context) error {
 	return nil
 }
 
-// previewSite predicts the logins that would fail. Only the host keys can be tried while lines are retired.
+// previewSite is the dry run of returnKeysToSite: it predicts which logins would fail. Real logins can
+// test only the host keys, because the site's authorized_keys lines are not restored yet. wouldAdmit
+// predicts the rest.
 func (r *run) previewSite(ctx context.Context) error {
 	r.printRegainedAccess()
 	r.Print("Would put the retired lines back, and prove all logins with the site's keys alone")
 	r.Print("Would make no key, and leave Ganeti's known_hosts and its modify_ssh_setup (false) as they are")
+
 	failed, err := r.tryLogins(ctx, ganeti.AnyKeys)
 	if err != nil {
 		return err
 	}
+
 	for from := range failed {
 		failed[from] = slices.DeleteFunc(failed[from], func(f ganeti.LoginFailure) bool { return !f.UnknownHost })
 		for _, to := range r.listReached() {
@@ -59,11 +65,13 @@ func (r *run) previewSite(ctx context.Context) error {
 			}
 		}
 	}
+
 	r.addFailedLogins(failed)
 	return ctx.Err()
 }
 
-// wouldAdmit reports whether a machine key of one node opens another when the retired lines are back.
+// wouldAdmit reports whether root on node from could log in to node to with one of its default SSH
+// keys, once the authorized_keys lines that the adoption removed are restored.
 func (r *run) wouldAdmit(ctx context.Context, from, to cluster.Name) bool {
 	var keys []cluster.SSHKey
 	for _, id := range r.facts[from].Identities {
@@ -72,11 +80,13 @@ func (r *run) wouldAdmit(ctx context.Context, from, to cluster.Name) bool {
 		}
 		keys = append(keys, id.Key)
 	}
-	answers, _ := r.machines[to].AskSSHD(ctx, keys) // without an answer, the files decide
+	// Ignore the error: if sshd does not answer, the result of the file check above stands.
+	answers, _ := r.machines[to].AskSSHD(ctx, keys)
 	return slices.Contains(slices.Collect(maps.Values(answers)), true)
 }
 
-// addFailedLogins says for each node what the site must add.
+// addFailedLogins records the failed logins in r.open, grouped by node. Each entry tells the
+// administrator which key to add.
 func (r *run) addFailedLogins(failed map[cluster.Name][]ganeti.LoginFailure) {
 	for _, n := range r.listReachedCandidates() {
 		if len(r.facts[n.Name].Identities) == 0 {
@@ -85,6 +95,7 @@ func (r *run) addFailedLogins(failed map[cluster.Name][]ganeti.LoginFailure) {
 			delete(failed, n.Name)
 		}
 	}
+
 	for _, to := range r.listReached() {
 		if from, _ := selectFailures(failed, to.Name, true); len(from) > 0 {
 			r.addOpen(to.Name,
@@ -92,6 +103,7 @@ func (r *run) addFailedLogins(failed map[cluster.Name][]ganeti.LoginFailure) {
 					"or add its key under the name %s to /var/lib/ganeti/known_hosts here, "+
 					"and run gnt-cluster redist-conf", r.cfg.Name), "its host key is not in Ganeti's known_hosts on %s", ganeti.JoinFirst(from))
 		}
+
 		if from, reason := selectFailures(failed, to.Name, false); len(from) > 0 {
 			r.addOpen(to.Name, fmt.Sprintf("authorize %s there, for example in %s", r.nameKeys(from), r.facts[to.Name].NameSiteFile()),
 				"does not admit %s with the site's keys: %s", ganeti.JoinFirst(from), reason)
@@ -99,7 +111,9 @@ func (r *run) addFailedLogins(failed map[cluster.Name][]ganeti.LoginFailure) {
 	}
 }
 
-// selectFailures returns the candidates whose logins to a node have failed in one way, and one of the reasons.
+// selectFailures returns the candidates that failed to log in to node to, and the reason for one of the
+// failures. If unknownHost is true, it considers only logins in which ssh rejected the host key;
+// otherwise it considers only the other failures.
 func selectFailures(failed map[cluster.Name][]ganeti.LoginFailure, to cluster.Name, unknownHost bool) (from []cluster.Name, reason string) {
 	for _, name := range slices.Sorted(maps.Keys(failed)) {
 		for _, f := range failed[name] {
@@ -112,7 +126,8 @@ func selectFailures(failed map[cluster.Name][]ganeti.LoginFailure, to cluster.Na
 	return from, reason
 }
 
-// nameKeys names the first machine key of each node, and a shared one once.
+// nameKeys returns a human-readable list with the first of root's SSH keys on each of nodes. A key that
+// several nodes share is listed once.
 func (r *run) nameKeys(nodes []cluster.Name) string {
 	var names []string
 	seen := map[string]bool{}
@@ -125,8 +140,9 @@ func (r *run) nameKeys(nodes []cluster.Name) string {
 	return ganeti.JoinFirst(names)
 }
 
-// printRegainedAccess names each node that the retired lines let in although it is no candidate of
-// Rolekey's, and the lines whose keys no node tells of.
+// printRegainedAccess warns about the access that comes back when the authorized_keys lines that the
+// adoption removed are restored. It lists each node that regains root access although it is not a
+// Rolekey candidate, and each restored key that no node reports having.
 func (r *run) printRegainedAccess() {
 	opens := map[string][]cluster.Name{}
 	isHeld := map[string]bool{}

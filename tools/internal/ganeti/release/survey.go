@@ -14,20 +14,22 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// parallelCalls stays below the 10 connections at which sshd begins to drop logins (MaxStartups),
-// because during the proof each machine that is called logs in to all others.
+// parallelCalls is the maximum number of machines that are called at once. During the login test, each
+// called machine logs in to all others, so the value must stay below the 10 connections at which sshd
+// begins to drop logins (MaxStartups).
 const parallelCalls = 8
 
-// survey is what a run knows of both clusters.
+// survey holds the information that the command has collected about the Ganeti and Rolekey clusters.
 type survey struct {
 	cfg      ganeti.Config
 	machines map[cluster.Name]ganeti.Machine
 	facts    map[cluster.Name]ganeti.Facts
-	missing  map[cluster.Name]error // the nodes that have failed a call get no further one
+	// missing holds the error of each node for which a call has failed. Later steps skip these nodes.
+	missing map[cluster.Name]error
 
-	rolekey   Cluster // nil: this machine is no member
+	rolekey   Cluster // nil if this machine is not in a Rolekey cluster
 	record    wire.Ganeti
-	recordErr error // why no majority has confirmed the record
+	recordErr error // non-nil if record could not be read, or no majority confirmed it
 }
 
 func (r *run) inspectClusters(ctx context.Context) error {
@@ -38,18 +40,22 @@ func (r *run) inspectClusters(ctx context.Context) error {
 		r.rolekey = r.Dial(r.cfg)
 		r.record, r.recordErr = r.rolekey.ReadRecord(ctx)
 	}
-	if !r.needsKeys() { // then a machine without Rolekey has nothing to release
+	if !r.needsKeys() {
+		// No SSH keys need to be restored, so there is nothing to do on machines where Rolekey is not
+		// installed. Ignore them.
 		r.cfg.Nodes = selectNodes(r.cfg.Nodes, func(n ganeti.Node) bool { return !errors.Is(r.missing[n.Name], ganeti.ErrNoRolekey) })
 		maps.DeleteFunc(r.missing, func(name cluster.Name, _ error) bool { return !r.isGanetiNode(name) })
 	}
 	return cmp.Or(ctx.Err(), r.checkClusters())
 }
 
-// inspectNodes reads Ganeti's configuration and the facts of its nodes. Offline nodes are tried, too.
+// inspectNodes reads Ganeti's configuration into r.cfg, and inspects each of its nodes to fill r.facts.
+// It also tries the nodes that are marked offline.
 func (r *run) inspectNodes(ctx context.Context) (err error) {
 	if r.cfg, err = r.readConfig(ctx); err != nil {
 		return err
 	}
+
 	r.machines = r.Connect(r.cfg)
 	r.missing = map[cluster.Name]error{}
 	r.facts, err = collectAnswers(ctx, r, r.cfg.Nodes, func(n ganeti.Node, m ganeti.Machine) (ganeti.Facts, error) {
@@ -73,13 +79,14 @@ func (r *run) readConfig(ctx context.Context) (ganeti.Config, error) {
 	return cfg, nil
 }
 
-// NotMasterError is the error on a node that is not Ganeti's master.
+// NotMasterError returns the error for a command that was run on a node other than Ganeti's master.
 func NotMasterError(master cluster.Name) error {
 	return cluster.Errorf(cluster.CodeNotMaster, "This is not Ganeti's master, please connect to node '%s' and rerun the command", master)
 }
 
-// collectAnswers calls the machines of nodes in parallel. Another machine that fails is missing from
-// then on; a failure of this one is an error.
+// collectAnswers runs call for each of nodes in parallel, and returns the successful results by node
+// name. A node whose call fails is added to r.missing. The error is non-nil only if the local node has
+// failed or ctx is done.
 func collectAnswers[T any](ctx context.Context, r *run, nodes []ganeti.Node,
 	call func(ganeti.Node, ganeti.Machine) (T, error),
 ) (map[cluster.Name]T, error) {
@@ -91,6 +98,7 @@ func collectAnswers[T any](ctx context.Context, r *run, nodes []ganeti.Node,
 			answers[got.Item.Name] = got.Value
 		}
 	}
+
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
@@ -123,13 +131,15 @@ func (s *survey) isGanetiNode(name cluster.Name) bool {
 	return slices.ContainsFunc(s.cfg.Nodes, func(n ganeti.Node) bool { return n.Name == name })
 }
 
-// listMissing names the nodes that keep the release from ending.
+// listMissing returns an Open entry, with a remedy, for each node for which a call has failed. The
+// command cannot finish until these nodes work.
 func (s *survey) listMissing() (open []Open) {
 	for _, n := range s.cfg.Nodes {
 		err := s.missing[n.Name]
 		if err == nil {
 			continue
 		}
+
 		o := Open{n.Name, "not released: " + err.Error(), "correct that"}
 		switch {
 		case errors.Is(err, ganeti.ErrNoRolekey):
@@ -149,18 +159,22 @@ func (s *survey) hasMachine(matches func(ganeti.Facts) bool) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(s.facts)), matches)
 }
 
-// needsKeys reports whether a full adoption has begun. If not, no file of Ganeti's may change, and
-// neither may its flag, which is also false in a cluster that was made with --no-ssh-init.
+// needsKeys reports whether root's SSH keys must be handed back, which is the case if Rolekey has at
+// least begun to take them over (a full adoption). Otherwise the command must not change Ganeti's files
+// or its modify_ssh_setup flag. The flag being false does not prove an adoption, since it is also false
+// in a cluster created with --no-ssh-init.
 func (s *survey) needsKeys() bool {
 	if s.record.Mode == cluster.GanetiFull ||
 		s.hasMachine(func(f ganeti.Facts) bool { return f.Installed == cluster.GanetiFull || f.OffersOwnKey }) {
 		return true
 	}
-	// An adoption can end between retiring the keys and installing the hooks.
+	// Also detect an adoption that was interrupted after it removed Ganeti's keys from authorized_keys,
+	// but before it installed the hooks.
 	return !s.cfg.ModifySSHSetup && s.hasMachine(func(f ganeti.Facts) bool { return len(f.Retired) > 0 })
 }
 
-// isAdopted reports whether there is any trace of an adoption.
+// isAdopted reports whether the cluster's state or any machine shows that Rolekey has adopted Ganeti,
+// even partly.
 func (s *survey) isAdopted() bool {
 	return s.record.Mode != "" || s.needsKeys() || s.hasMachine(func(f ganeti.Facts) bool { return f.Installed != "" || f.Record.IsStored() })
 }

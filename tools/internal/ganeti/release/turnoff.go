@@ -13,8 +13,9 @@ import (
 
 const majorityRemedy = "start the daemons on a majority of Rolekey's voters; if they are lost, add --leave"
 
-// turnOff ends Rolekey's part. Hooks and timer go last: as long as a key of Rolekey's works, a
-// demotion in Ganeti must revoke it.
+// turnOff disables Rolekey's SSH access between nodes, and uninstalls its integration with Ganeti. The
+// hooks and the timer that copy Ganeti's roles are removed last, because a demotion in Ganeti must
+// still revoke the node's Rolekey key for as long as such keys work.
 func (r *run) turnOff(ctx context.Context) error {
 	switch {
 	case r.isFinished():
@@ -29,6 +30,7 @@ func (r *run) turnOff(ctx context.Context) error {
 	case !r.endAdoption(ctx):
 		return ctx.Err()
 	}
+
 	return r.cleanNodes(ctx)
 }
 
@@ -38,11 +40,14 @@ func (r *run) isFinished() bool {
 	return !r.isAdopted() && r.recordErr == nil && !mustLeave
 }
 
-// endAdoption turns off SSH between Rolekey's nodes and deletes the record, and reports whether it has.
+// endAdoption turns off Rolekey's SSH access between nodes and deletes the cluster's adoption record.
+// It reports whether it succeeded; the reasons for a failure are added to r.open.
 func (r *run) endAdoption(ctx context.Context) bool {
-	if r.recordErr != nil { // the master may be within reach by Ganeti's keys
+	if r.recordErr != nil {
+		// Try again, since Rolekey's master may be reachable with the restored Ganeti keys.
 		r.record, r.recordErr = r.rolekey.ReadRecord(ctx)
 	}
+
 	err := r.recordErr
 	if err == nil && r.needsKeys() && !r.keysReturned {
 		r.addOpen("", "", "Ganeti's keys are not given back: the record of the adoption could not be read in time")
@@ -51,6 +56,7 @@ func (r *run) endAdoption(ctx context.Context) bool {
 	if err == nil && !r.checkDemotionsCopied(ctx) {
 		return false
 	}
+
 	if err == nil {
 		err = r.stopSSH(ctx)
 	}
@@ -60,18 +66,23 @@ func (r *run) endAdoption(ctx context.Context) bool {
 	return err == nil && !r.hasOpenNode()
 }
 
-// checkDemotionsCopied reports whether the record has all of Ganeti's demotions. After the end of the
-// adoption, nothing would take the role from such a node.
+// checkDemotionsCopied reports whether all demotions in Ganeti have been copied to Rolekey's adoption
+// record, and adds the missing ones to r.open. Once the adoption has ended, nothing would demote these
+// nodes in Rolekey.
 func (r *run) checkDemotionsCopied(ctx context.Context) bool {
-	if len(r.listUncopied()) > 0 { // a hook may have copied them since the record was read
+	if len(r.listUncopied()) > 0 {
+		// Reload the record, since a Ganeti hook may have copied the demotions in the meantime.
 		if record, err := r.rolekey.ReadRecord(ctx); err == nil {
 			r.record = record
 		}
 	}
+
 	uncopied := r.listUncopied()
 	for _, name := range uncopied {
 		remedy := "rolekey ganeti sync"
-		if rolesync.IsOlder(r.cfg, r.record) { // this works at every feature level
+		if rolesync.IsOlder(r.cfg, r.record) {
+			// A plain sync ignores an older Ganeti configuration. Suggest a manual demotion, which,
+			// unlike --accept-older, works at every feature level.
 			remedy = "on Rolekey's master: rolekey node demote " + string(name)
 		}
 		r.addOpen(name, remedy, "Rolekey has not copied its demotion in Ganeti, so the adoption is not ended")
@@ -79,13 +90,15 @@ func (r *run) checkDemotionsCopied(ctx context.Context) bool {
 	return len(uncopied) == 0
 }
 
-// listUncopied returns the candidates of the record that Ganeti has demoted. An older configuration
-// does not reach the record, so root's own demotion counts instead.
+// listUncopied returns the nodes that Ganeti has demoted but that Rolekey's adoption record still lists
+// as candidates. If Ganeti's configuration is older than the record, sync does not update the record.
+// In that case, a node that the administrator has demoted directly in Rolekey is treated as copied.
 func (s *survey) listUncopied() (names []cluster.Name) {
 	isOlder := rolesync.IsOlder(s.cfg, s.record)
 	if !isOlder && rolesync.CheckConfig(s.cfg, s.record) != "" {
 		return nil
 	}
+
 	for _, n := range s.record.Nodes {
 		if isOlder && n.Held {
 			continue
@@ -98,7 +111,8 @@ func (s *survey) listUncopied() (names []cluster.Name) {
 }
 
 func (r *run) stopSSH(ctx context.Context) error {
-	if err := r.checkRecord(); err != nil || !r.isAdopted() { // the record may have been unknown until here
+	// Check the adoption record again, because it may have been unreadable during the initial checks.
+	if err := r.checkRecord(); err != nil || !r.isAdopted() {
 		return err
 	}
 
@@ -130,12 +144,14 @@ func (r *run) stopSSH(ctx context.Context) error {
 	return nil
 }
 
-// hasOpenNode reports whether something is open on a node of Ganeti.
+// hasOpenNode reports whether any unfinished step in r.open concerns a node of the Ganeti cluster.
 func (r *run) hasOpenNode() bool {
 	return slices.ContainsFunc(r.open, func(o Open) bool { return r.isGanetiNode(o.Node) })
 }
 
-// checkNoMembers reports whether no node is in a Rolekey cluster, which this machine could not reach.
+// checkNoMembers reports whether none of Ganeti's nodes belongs to a Rolekey cluster, and adds each
+// node that does to r.open. It is called when this machine is not in a Rolekey cluster, and so could
+// not reach such a cluster to end the adoption.
 func (r *run) checkNoMembers() bool {
 	for _, n := range r.cfg.Nodes {
 		if r.facts[n.Name].Member != "" {
@@ -146,16 +162,20 @@ func (r *run) checkNoMembers() bool {
 	return !r.hasOpenNode()
 }
 
-// cleanNodes handles this machine last, so that a second run can reach the others and knows their cluster.
+// cleanNodes removes Rolekey's hooks, timer and pinned host keys from all of Ganeti's nodes. It cleans
+// this machine last, so that after a failure a second run can still reach the other nodes and identify
+// their Rolekey cluster.
 func (r *run) cleanNodes(ctx context.Context) error {
 	clean := func(n ganeti.Node, m ganeti.Machine) error { return r.cleanMachine(ctx, m, r.facts[n.Name]) }
 	others := selectNodes(r.cfg.Nodes, func(n ganeti.Node) bool { return n.Name != r.Self })
 	if err := r.changeNodes(ctx, others, clean); err != nil || len(r.missing) > 0 {
 		return err
 	}
+
 	if err := r.cleanMachine(ctx, r.Local, r.facts[r.Self]); err != nil {
 		return fmt.Errorf("%s: %w", r.Self, err)
 	}
+
 	r.Print("Removed Rolekey's hooks, timer and pins on %d nodes", len(r.cfg.Nodes))
 	if r.Leave {
 		r.Print("All nodes of Ganeti have left the Rolekey cluster")
@@ -186,7 +206,8 @@ func leaveCluster(ctx context.Context, m ganeti.Machine) error {
 	return err
 }
 
-// noteStrangers names the members that Ganeti's ssh cannot make leave.
+// noteStrangers adds to r.open each Rolekey node that is not a Ganeti node. The command reaches
+// machines through Ganeti's ssh, so it cannot make these nodes leave the cluster.
 func (r *run) noteStrangers(ctx context.Context) {
 	for _, name := range r.listStrangers(ctx) {
 		r.addOpen(name, "run there: noded leave --yes-do-it", "is a member of Rolekey's cluster but no node of Ganeti, so it has not left")
