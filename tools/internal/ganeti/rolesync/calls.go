@@ -20,15 +20,19 @@ import (
 	"rolekey/tools/internal/apiclient"
 )
 
-// Observe implements Cluster. A state that no majority confirms is an error.
+// Observe implements Cluster. It returns an error if no majority of the voters confirms the state that
+// it has read.
 func (c *Conn) Observe(ctx context.Context) (View, error) {
 	v, err := readView(func(path string, out any) error { return c.Get(ctx, path, out) })
 	if c.AsGanetiSync && cluster.CodeOf(err) == cluster.CodeConflict && !isUnreached(err) {
-		return View{}, nil // without a record, the master refuses all requests of sync
+		// The master refuses all requests from sync if no Ganeti is adopted. An empty View represents
+		// that state.
+		return View{}, nil
 	}
 	if err == nil && c.GetUnconfirmed() != nil {
 		err = errNoMajority
 	}
+
 	if err == nil {
 		err = apiclient.Retry(ctx, func(bool) (err error) {
 			v.ActiveJobs, err = listActiveJobs(ctx, c.Client)
@@ -40,8 +44,9 @@ func (c *Conn) Observe(ctx context.Context) (View, error) {
 
 var errNoMajority = cluster.Errorf(cluster.CodeNoQuorum, "Rolekey has no majority")
 
-// ObserveHere asks the masterd of this node once, which needs no ssh. Any candidate answers. If
-// confirmed is false, the view may be old, and has no jobs.
+// ObserveHere reads Rolekey's state from this node's masterd, without retries and without ssh. This
+// works on any candidate. If confirmed is false, the view may be out of date and its ActiveJobs is
+// empty.
 func ObserveHere(ctx context.Context, here *apiclient.Client) (v View, confirmed bool, err error) {
 	v, err = readView(func(path string, out any) error { return here.GetOnce(ctx, path, out) })
 	if err != nil || here.GetUnconfirmed() != nil {
@@ -82,7 +87,7 @@ func readView(get func(path string, out any) error) (v View, err error) {
 	return v, err
 }
 
-// listActiveJobs returns the jobs of sync that have not ended.
+// listActiveJobs returns the IDs of the unfinished jobs that "rolekey ganeti sync" has submitted.
 func listActiveJobs(ctx context.Context, c *apiclient.Client) (ids []int64, err error) {
 	var answer wire.QueryAnswer
 	err = c.CallOnce(ctx, &apiclient.Request{
@@ -95,6 +100,7 @@ func listActiveJobs(ctx context.Context, c *apiclient.Client) (ids []int64, err 
 			QFilter: json.RawMessage(`["|", ["=", "status", "queued"], ["=", "status", "waiting"], ["=", "status", "running"]]`),
 		},
 	})
+
 	for _, row := range answer.Data {
 		if len(row) != 2 {
 			return nil, errors.New("read the list of jobs: a row has not two cells")
@@ -109,13 +115,15 @@ func listActiveJobs(ctx context.Context, c *apiclient.Client) (ids []int64, err 
 
 // StoreRoles implements Cluster.
 func (c *Conn) StoreRoles(ctx context.Context, roles wire.GanetiRoles) (stored wire.GanetiRolesStored, err error) {
-	// Call would not repeat a request whose answer is lost. The serial number makes that safe.
+	// Retry explicitly, because c.Call does not repeat a request whose response was lost. Repeating
+	// this request is safe, since it carries the serial number of Ganeti's configuration.
 	request := apiclient.Request{Method: http.MethodPut, Path: "/2/ganeti/roles", In: roles, Out: &stored, ID: rpc.NewRequestID()}
 	err = apiclient.Retry(ctx, func(bool) error { return c.CallOnce(ctx, &request) })
 	return stored, err
 }
 
-// StoreReport stores findings for verify.
+// StoreReport stores the findings of a comparison with Ganeti on the master, so that the verify command
+// can show them.
 func (c *Conn) StoreReport(ctx context.Context, findings []wire.GanetiFinding) error {
 	return callWithin(ctx, callLimit, func(ctx context.Context) error {
 		return c.Call(ctx, http.MethodPut, "/2/ganeti/report", wire.GanetiReport{Findings: findings}, nil)
@@ -142,7 +150,8 @@ func (c *Conn) CancelJob(ctx context.Context, job int64) error {
 
 // MoveMaster implements Cluster.
 func (c *Conn) MoveMaster(ctx context.Context, to cluster.Name) error {
-	defer c.Disconnect() // the former master would go on answering reads
+	// Drop the connection afterwards, or later reads would still go to the previous master.
+	defer c.Disconnect()
 	return c.Call(ctx, http.MethodPost, "/2/failover", wire.Failover{To: string(to)}, nil)
 }
 
@@ -150,13 +159,14 @@ func (c *Conn) MoveMaster(ctx context.Context, to cluster.Name) error {
 func (c *Conn) AwaitJob(ctx context.Context, job int64) (JobEnd, error) {
 	request := wire.WaitRequest{Fields: []string{"status", "error", "unreachable", "opresult"}}
 	for {
-		var reply *wire.WaitReply // nil: nothing has changed
+		var reply *wire.WaitReply // stays nil if the job has not changed
 		if err := c.PollJob(ctx, fmt.Sprintf("/2/jobs/%d/wait", job), request, &reply, true); err != nil {
 			return JobEnd{}, err
 		}
 		if reply == nil {
 			continue
 		}
+
 		if end, ended, err := decodeJob(job, reply.JobInfo); err != nil {
 			return end, err
 		} else if ended {
@@ -164,6 +174,7 @@ func (c *Conn) AwaitJob(ctx context.Context, job int64) (JobEnd, error) {
 			end.explainHidden(job)
 			return end, nil
 		}
+
 		request.PreviousJobInfo = reply.JobInfo
 		for _, entry := range reply.LogEntries {
 			request.PreviousLogSerial = &entry.Serial
@@ -171,8 +182,9 @@ func (c *Conn) AwaitJob(ctx context.Context, job int64) (JobEnd, error) {
 	}
 }
 
-// explainHidden says how root can read the texts that the master has hidden. Sync does not fetch them
-// with root's rights, because all users of Ganeti's remote API can read the output of a hook.
+// explainHidden replaces the placeholder for text that the master has redacted with the command that
+// shows the text to the administrator. Sync does not fetch the text with root's rights, because it may
+// be running as a Ganeti hook, whose output all users of Ganeti's remote API can read.
 func (end *JobEnd) explainHidden(job int64) {
 	explain := strings.NewReplacer(textform.HiddenText, fmt.Sprintf("a message of the job may name a person; to see it: rolekey job info %d", job))
 	end.Failure = explain.Replace(end.Failure)
@@ -181,9 +193,12 @@ func (end *JobEnd) explainHidden(job int64) {
 	}
 }
 
-// readFindings asks for the whole job, because a wait has no field for its findings.
+// readFindings returns the findings of a job. It fetches the whole job, because the API's wait endpoint
+// cannot return findings.
 func (c *Conn) readFindings(ctx context.Context, job int64) (finding.List, error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lostLimit) // the head start of a promotion may be over
+	// Use a new timeout, because the caller's may be as short as headStart and may already have
+	// expired.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lostLimit)
 	defer cancel()
 	var j wire.Job
 	err := c.GetOnce(ctx, fmt.Sprintf("/2/jobs/%d", job), &j)
@@ -203,9 +218,11 @@ func decodeJob(job int64, fields []json.RawMessage) (end JobEnd, ended bool, err
 	if err != nil {
 		return end, false, fmt.Errorf("read job %d: %w", job, err)
 	}
+
 	if status == "error" || status == "canceled" {
 		return JobEnd{Failure: cmp.Or(joinLines(failure), fmt.Sprintf("job %d has the status %s", job, status))}, true, nil
 	}
+
 	for _, u := range unreachable {
 		end.Late = append(end.Late, cluster.Name(u.Node))
 	}
@@ -213,11 +230,12 @@ func decodeJob(job int64, fields []json.RawMessage) (end JobEnd, ended bool, err
 	return end, status == "success", nil
 }
 
-// listIncomplete returns the nodes that have the map, but on which a part of the job is not done.
+// listIncomplete returns the nodes that a job's results mark as incomplete: they have received the new
+// candidate map, but part of the job's work is not done there.
 func listIncomplete(results []json.RawMessage) (nodes []cluster.Name) {
 	for _, result := range results {
 		var pairs [][2]string
-		_ = json.Unmarshal(result, &pairs) // other results name no nodes
+		_ = json.Unmarshal(result, &pairs) // results of any other shape list no nodes, so ignore the error
 		for _, pair := range pairs {
 			if pair[0] == opcode.ResultIncomplete {
 				nodes = append(nodes, cluster.Name(pair[1]))

@@ -10,7 +10,8 @@ import (
 	"rolekey/cluster"
 )
 
-// retakeRoles is takeRoles with a new plan. The earlier refusals stand if a majority is still missing.
+// retakeRoles makes a new plan and retries the demotions that were refused, which earlier lists. If
+// they would still fail for lack of a majority, it returns earlier without trying.
 func (r *run) retakeRoles(ctx context.Context, earlier []Issue) (refused []Issue, err error) {
 	if err := r.replan(ctx); err != nil {
 		return nil, err
@@ -21,7 +22,9 @@ func (r *run) retakeRoles(ctx context.Context, earlier []Issue) (refused []Issue
 	return r.takeRoles(ctx, false)
 }
 
-// predictRefusals returns an issue for each planned demotion, or none if any of them may have a majority.
+// predictRefusals checks whether all planned demotions are bound to fail because too few voters are
+// working. If so, it returns an issue for each of them. It returns nil if at least one demotion may
+// succeed.
 func (r *run) predictRefusals() (refused []Issue) {
 	for _, node := range r.plan.Demote {
 		var up, down []string
@@ -44,10 +47,12 @@ func (r *run) predictRefusals() (refused []Issue) {
 	return refused
 }
 
-// takeRoles moves the master if that is necessary, and demotes nodes. It returns the demotions that are refused.
-// If isRepeated is set, it submits no jobs that are expected to fail.
+// takeRoles performs the planned demotions, and returns an issue for each one that is refused. If
+// Rolekey's master is to be demoted, it first transfers leadership to another node. If isRepeated is
+// set, it does not submit the jobs when all of them are expected to fail.
 func (r *run) takeRoles(ctx context.Context, isRepeated bool) (refused []Issue, err error) {
-	if r.plan.KeepsMaster && len(r.Promoted) > 0 { // a promoted node may be the best successor
+	if r.plan.KeepsMaster && len(r.Promoted) > 0 {
+		// Plan again, since a node that was just promoted may be the best choice for the new master.
 		if err := r.replan(ctx); err != nil {
 			return nil, err
 		}
@@ -69,10 +74,13 @@ func (r *run) takeRoles(ctx context.Context, isRepeated bool) (refused []Issue, 
 	return append(refused, more...), err
 }
 
-// moveMaster tries one successor after the other. It returns what to say if the master is still to be demoted.
+// moveMaster tries to transfer Rolekey's leadership to each node in r.plan.Successors until one takes
+// over. It always returns an explanation, which the caller shows only if it then finds that the master
+// is still a node that must be demoted.
 func (r *run) moveMaster(ctx context.Context) (failure string) {
 	ctx, cancel := context.WithTimeout(ctx, moveLimit)
 	defer cancel()
+
 	failure = "no candidate of Ganeti is a candidate of Rolekey that could take over"
 	for _, to := range r.plan.Successors {
 		err := r.cluster.MoveMaster(ctx, to)
@@ -80,6 +88,7 @@ func (r *run) moveMaster(ctx context.Context) (failure string) {
 			r.MovedTo = to
 			return "was elected again"
 		}
+
 		failure = fmt.Sprintf("%s did not take over: %s", to, Describe(err))
 		if ctx.Err() != nil {
 			break
@@ -88,7 +97,8 @@ func (r *run) moveMaster(ctx context.Context) (failure string) {
 	return failure
 }
 
-// demoteNodes submits all jobs before it waits, so that the master completes them if this process is killed.
+// demoteNodes demotes the nodes in r.plan.Demote, and returns an issue for each refusal. It submits all
+// jobs before it waits for any, so that the master completes them even if this process is killed.
 func (r *run) demoteNodes(ctx context.Context) (refused []Issue, err error) {
 	err = callWithin(ctx, demotionLimit, func(ctx context.Context) error {
 		jobs := make([]syncJob, len(r.plan.Demote))
@@ -99,6 +109,7 @@ func (r *run) demoteNodes(ctx context.Context) (refused []Issue, err error) {
 				refused = append(refused, newDemotionIssue(node, Describe(err)))
 			}
 		}
+
 		more, err := r.awaitDemotions(ctx, jobs)
 		refused = append(refused, more...)
 		return err
@@ -111,6 +122,7 @@ func (r *run) awaitDemotions(ctx context.Context, jobs []syncJob) (refused []Iss
 		if jobs[i].ID == 0 {
 			continue
 		}
+
 		switch end, err := r.awaitJob(ctx, jobs[i], false); {
 		case errors.Is(err, errStillRunning):
 		case err != nil:
@@ -124,9 +136,12 @@ func (r *run) awaitDemotions(ctx context.Context, jobs []syncJob) (refused []Iss
 	return refused, nil
 }
 
-// awaitOtherJobs waits for the job that takes the grants of removed nodes, and for the jobs of a run that
-// was killed. If one of those has failed, this run has seen the difference and acted itself.
-// A node hook also reads the jobs that other passes have noted for it.
+// awaitOtherJobs waits for jobs that this run has not submitted itself: the job that revokes the grants
+// of removed nodes, and jobs left by a run that was killed. Their failures are not reported, because
+// this run has seen any remaining difference from Ganeti and has acted on it.
+//
+// When run as Ganeti's hook for a node, it also reads the results of the jobs that other runs have
+// saved for that hook in r.unreported.
 func (r *run) awaitOtherJobs(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, demotionLimit)
 	defer cancel()
@@ -135,7 +150,7 @@ func (r *run) awaitOtherJobs(ctx context.Context) error {
 		isPast := !slices.Contains(r.awaited, job.ID)
 		switch _, err := r.awaitJob(ctx, job, isPast); {
 		case err == nil || errors.Is(err, errStillRunning):
-		case isPast && cluster.CodeOf(err) == cluster.CodeNotFound: // it was archived, or lost in a restore
+		case isPast && cluster.CodeOf(err) == cluster.CodeNotFound: // the job was archived, or lost in a restore from a backup
 			r.unreported.removeNote(job)
 		default:
 			return err
@@ -144,7 +159,7 @@ func (r *run) awaitOtherJobs(ctx context.Context) error {
 	return nil
 }
 
-// listOtherJobs returns each job of awaitOtherJobs once.
+// listOtherJobs returns the jobs that awaitOtherJobs must wait for, without duplicates.
 func (r *run) listOtherJobs() (jobs []syncJob) {
 	noted := r.unreported.listJobs()
 	for _, job := range noted {
@@ -168,7 +183,8 @@ func (r *run) listOtherJobs() (jobs []syncJob) {
 
 var errStillRunning = errors.New("the job has not ended")
 
-// awaitJob keeps the result of a job for the report. A job that does not end in time is recorded as open.
+// awaitJob waits for job to finish, and appends its result to r.ended for the final report. If ctx
+// times out first, it adds an issue to r.Open and returns errStillRunning.
 func (r *run) awaitJob(ctx context.Context, job syncJob, isPast bool) (JobEnd, error) {
 	end, err := r.cluster.AwaitJob(ctx, job.ID)
 	if errors.Is(err, context.DeadlineExceeded) {
@@ -183,7 +199,8 @@ func (r *run) awaitJob(ctx context.Context, job syncJob, isPast bool) (JobEnd, e
 	return end, err
 }
 
-// selectOnline omits the nodes that Ganeti has set offline or removed. Nobody expects them to answer.
+// selectOnline returns the names in nodes, sorted and without duplicates. It omits nodes that Ganeti
+// has set offline or removed, since these are not expected to answer.
 func selectOnline[T ~string](r *run, nodes []T) (names []string) {
 	for _, node := range nodes {
 		name := cluster.Name(node)

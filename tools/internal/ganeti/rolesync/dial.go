@@ -12,13 +12,13 @@ import (
 	"rolekey/tools/internal/onmaster"
 )
 
-// Caller says whose rights the requests of a Conn have.
+// Caller selects the permissions with which a Conn sends its requests to the master.
 type Caller int
 
-// The callers.
+// The values of Caller.
 const (
 	AsRoot Caller = iota
-	AsSync        // Run needs this
+	AsSync        // the limited permissions of "rolekey ganeti sync"; Run requires this value
 )
 
 // Conn is a client of Rolekey's master. It implements Cluster.
@@ -27,8 +27,9 @@ type Conn struct {
 	link *onmaster.Link
 }
 
-// Dial returns a client that follows Rolekey's master, over Ganeti's ssh if that is another node.
-// It connects with the first call. opts.Layout locates the daemons of this machine.
+// Dial returns a client that sends requests to whichever node is currently Rolekey's master. If that is
+// another node, the requests are tunneled through Ganeti's ssh. The connection is opened by the first
+// call. opts.Layout locates the daemons of this machine.
 func Dial(cfg ganeti.Config, opts host.SSHOptions, as Caller) *Conn {
 	here := apiclient.New(opts.Layout)
 	link := onmaster.NewFromNode(here, func(ctx context.Context, name cluster.Name) ([]string, error) {
@@ -48,16 +49,20 @@ func (c *Conn) Close() {
 	}
 }
 
-// locateNode returns a node of Ganeti. If Ganeti has removed it, Rolekey still knows where it is.
+// locateNode looks up the named node, with its address and SSH port, in Ganeti's configuration. If the
+// node is not there, for example because Ganeti has removed it, locateNode asks the local masterd
+// instead.
 func locateNode(ctx context.Context, here *apiclient.Client, cfg ganeti.Config, name cluster.Name) (ganeti.Node, error) {
 	if node, ok := findNode(cfg, name); ok {
 		return node, nil
 	}
+
 	var n wire.Node
 	if err := here.GetOnce(ctx, "/2/nodes/"+url.PathEscape(string(name)), &n); err != nil {
 		return ganeti.Node{}, cluster.Errorf(cluster.CodeConflict,
 			"its address is known neither from Ganeti's configuration nor from this node's masterd: %s", Describe(err))
 	}
+
 	node := ganeti.Node{Name: name, Address: n.PIP, SSHPort: 22}
 	if port, ok := n.NDParams["ssh_port"].(float64); ok && port > 0 {
 		node.SSHPort = uint16(port)

@@ -10,14 +10,15 @@ import (
 	"rolekey/tools/internal/ganeti/host"
 )
 
-// Node is this machine. It implements Machine.
+// Node implements Machine for the local machine.
 type Node struct {
 	*host.Local
-	Self, Master cluster.Name // as Ganeti names this node and its master
+	Self, Master cluster.Name // Ganeti's names for this node and for Ganeti's master
 	Options      host.SSHOptions
 }
 
-// OpenNode returns this machine. The error wraps host.ErrNoGaneti if it is no node of Ganeti.
+// OpenNode returns the Node for the local machine. The error wraps host.ErrNoGaneti if the machine is
+// not a Ganeti node.
 func OpenNode(layout paths.Layout) (n Node, err error) {
 	n = Node{Local: host.NewLocal(layout), Options: host.SSHOptions{Layout: layout}}
 	n.Self, n.Master, err = n.ReadNames()
@@ -55,8 +56,10 @@ func (n Node) TakeOver(ctx context.Context) error {
 	return err
 }
 
-// CopiesRoles reports whether it is this node's task to copy the roles. That is Ganeti's master. If
-// that is no candidate of Rolekey and has no key with which it could log in, it is Rolekey's master, too.
+// CopiesRoles reports whether this node is responsible for copying Ganeti's roles to Rolekey. Ganeti's
+// master always is. Rolekey's master is responsible as well if Rolekey manages the SSH keys and
+// Ganeti's master is not a Rolekey candidate, because Ganeti's master then has no key for logging in to
+// other nodes.
 func (n Node) CopiesRoles(ctx context.Context) bool {
 	if n.Self == n.Master {
 		return true
@@ -67,17 +70,23 @@ func (n Node) CopiesRoles(ctx context.Context) bool {
 	if err != nil || !confirmed || v.Master != n.Self || v.Record.Mode != cluster.GanetiFull || v.FindMember(n.Master).Candidate {
 		return false
 	}
-	own, _ := n.Local.ReadConfig(ctx) // without it, the record decides
+	// If Ganeti's local configuration is unreadable, mayBeMaster relies on v.Record alone.
+	own, _ := n.Local.ReadConfig(ctx)
 	return mayBeMaster(n.Master, v, own)
 }
 
-// mayBeMaster reports whether the node that ssconf names may be asked for the roles. The ssconf of a node
-// that was away can name a former master, which has been demoted and could answer with any serial number.
+// mayBeMaster reports whether the node name, which the local ssconf files list as Ganeti's master, can
+// be trusted to supply the roles. Either Rolekey must have it recorded as a Ganeti candidate, or own,
+// the local copy of Ganeti's configuration, must be up to date and list it as the master.
+//
+// After a downtime, the ssconf files can still list a previous master that has since been demoted. That
+// node could return a configuration with any serial number.
 func mayBeMaster(name cluster.Name, v View, own ganeti.Config) bool {
 	return v.FindRecord(name).Role == cluster.GanetiCandidate || (own.Master == name && CheckConfig(own, v.Record) == "")
 }
 
-// Observe asks this node's masterd, and the master if that cannot answer.
+// Observe reads Rolekey's state from this node's masterd or, if that request fails, from the master. A
+// state that no majority confirms is an error.
 func (n Node) Observe(ctx context.Context) (v View, err error) {
 	err = callWithin(ctx, callLimit, func(ctx context.Context) error {
 		var confirmed bool
@@ -93,7 +102,9 @@ func (n Node) Observe(ctx context.Context) (v View, err error) {
 }
 
 func (n Node) observeMaster(ctx context.Context) (View, error) {
-	cfg, _ := n.Local.ReadConfig(ctx) // without it, only a master on this node is reached
+	// Ignore the error: without Ganeti's configuration, Dial can still reach Rolekey's master if that
+	// is this node.
+	cfg, _ := n.Local.ReadConfig(ctx)
 	c := Dial(cfg, n.Options, AsRoot)
 	defer c.Close()
 	return c.Observe(ctx)

@@ -12,18 +12,22 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// Ganeti lets a candidate that has missed changes become its master. Its serial number does not tell
-// such a configuration from that of a former master, so it counts only when root accepts it.
+// This file handles a Ganeti configuration whose serial number is lower than the one that Rolekey has
+// recorded. That can be legitimate, since Ganeti lets a candidate that has missed changes become its
+// master. But the outdated configuration of a previous master looks the same, so sync uses an older
+// configuration only if the administrator accepts it.
 
-// AcceptCommand is the command with which root accepts an older configuration.
+// AcceptCommand is the command with which the administrator accepts a Ganeti configuration that is
+// older than the one that Rolekey last copied.
 const AcceptCommand = "rolekey ganeti sync --accept-older"
 
 const (
-	acceptLevel = 9 // state.LevelOlderGaneti
+	acceptLevel = 9 // the feature level that --accept-older needs; equals state.LevelOlderGaneti
 	maxPolled   = 32
 )
 
-// IsOlder reports whether a configuration is ignored for its serial number alone.
+// IsOlder reports whether cfg has a lower serial number than record, and would otherwise pass
+// CheckConfig.
 func IsOlder(cfg ganeti.Config, record wire.Ganeti) bool {
 	isLower := cfg.Serial < record.Serial
 	record.Serial = cfg.Serial
@@ -33,7 +37,8 @@ func IsOlder(cfg ganeti.Config, record wire.Ganeti) bool {
 // CanAcceptOlder reports whether the cluster has the feature level for AcceptCommand.
 func (v View) CanAcceptOlder() bool { return v.FeatureLevel >= acceptLevel }
 
-// PlanOlder returns what follows if root accepts an older configuration.
+// PlanOlder returns the plan that applies if the administrator accepts cfg although its serial number
+// is lower than the recorded one. The plan promotes no node.
 func PlanOlder(cfg ganeti.Config, v View) Plan {
 	var nodes []wire.GanetiNode
 	for _, m := range v.Members {
@@ -46,23 +51,27 @@ func PlanOlder(cfg ganeti.Config, v View) Plan {
 	return MakePlan(cfg, v)
 }
 
-// Poll says whom the nodes that a configuration has online take for Ganeti's master.
+// Poll is the result of asking Ganeti's online nodes which node they consider to be Ganeti's master.
 type Poll struct {
 	Asked  int
-	Agreed int            // with the configuration
-	Others []cluster.Name // the remaining answers
+	Agreed int            // number of nodes that reported the same master as Ganeti's configuration
+	Others []cluster.Name // the master reported by each node that disagreed
 }
 
-// IsConfirmed reports whether most nodes agree with the configuration.
+// IsConfirmed reports whether more than half of the polled nodes reported the same master as Ganeti's
+// configuration.
 func (p Poll) IsConfirmed() bool { return 2*p.Agreed > p.Asked }
 
-// IsOutvoted reports whether most nodes that have answered name another master.
+// IsOutvoted reports whether most of the nodes that answered reported a different master than Ganeti's
+// configuration.
 func (p Poll) IsOutvoted() bool { return len(p.Others) > p.Agreed }
 
-// PollNodes asks the nodes until most have agreed, so that a dead node delays nothing.
+// PollNodes asks the online nodes of cfg which node is Ganeti's master. It stops as soon as a majority
+// agrees with cfg.Master, so that it need not wait for a dead node.
 func PollNodes(ctx context.Context, cfg ganeti.Config, machines map[cluster.Name]ganeti.Machine) Poll {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
+
 	online := slices.DeleteFunc(slices.Clone(cfg.Nodes), func(n ganeti.Node) bool { return n.Offline })
 	var agreed atomic.Int64
 	answers := task.Map(online, maxPolled, func(n ganeti.Node) cluster.Name {
@@ -75,11 +84,13 @@ func PollNodes(ctx context.Context, cfg ganeti.Config, machines map[cluster.Name
 		}
 		return facts.Master
 	})
+
 	others := slices.DeleteFunc(answers, func(n cluster.Name) bool { return n == "" || n == cfg.Master })
 	return Poll{Asked: len(online), Agreed: int(agreed.Load()), Others: others}
 }
 
-// DescribeOutvoted says why the configuration of a former master is ignored.
+// DescribeOutvoted returns the message that explains why cfg is ignored when p.IsOutvoted is true: most
+// nodes report a different Ganeti master.
 func (p Poll) DescribeOutvoted(cfg ganeti.Config) string {
 	var names []string
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(p.Others))) {
@@ -88,9 +99,11 @@ func (p Poll) DescribeOutvoted(cfg ganeti.Config) string {
 	return fmt.Sprintf("most nodes do not take %s for Ganeti's master, but %s", cfg.Master, ganeti.JoinFirst(names))
 }
 
-// planAcceptance returns a run that can store an older configuration, or nil if there is none or the
-// feature level is too low. It reads the configuration after the record, because one that a hook has
-// overtaken would look older, too.
+// planAcceptance prepares a run for --accept-older. It returns nil if Ganeti's configuration is not
+// older than the one that Rolekey has recorded, or if the cluster's feature level is too low.
+//
+// It reads Rolekey's record first and the configuration second. In the opposite order, a hook could
+// store newer roles in between, and the configuration would wrongly appear to be older.
 func (p Pass) planAcceptance(ctx context.Context, root Cluster) (_ *run, err error) {
 	r := &run{cluster: root}
 	if err := r.observeCluster(ctx); err != nil {
@@ -99,33 +112,42 @@ func (p Pass) planAcceptance(ctx context.Context, root Cluster) (_ *run, err err
 	if r.cfg, err = p.Machine.ReadConfig(ctx); err != nil || !IsOlder(r.cfg, r.view.Record) || !r.view.CanAcceptOlder() {
 		return nil, err
 	}
+
 	if poll := p.Machine.PollNodes(ctx, r.cfg); !poll.IsConfirmed() {
 		return nil, cluster.Errorf(cluster.CodeConflict, "the older configuration is not accepted: "+
 			"only %d of %d nodes confirm that %s is Ganeti's master", poll.Agreed, poll.Asked, r.cfg.Master).
 			WithHint("on Ganeti's present master, set dead nodes offline, run /usr/sbin/gnt-cluster redist-conf, and repeat the command")
 	}
+
 	r.plan = PlanOlder(r.cfg, r.view)
 	return r, nil
 }
 
-// storeOlder stores the roles of an older configuration with root's rights. The run is nil if nothing was stored.
+// storeOlder stores Ganeti's roles on Rolekey's master even though the configuration is older than the
+// recorded one. It uses root's rights for that. It returns the run with which to apply the roles, or
+// nil if nothing was stored.
 func (p Pass) storeOlder(ctx context.Context, cfg ganeti.Config) (*run, error) {
 	root, hangUp := p.Machine.Dial(cfg, AsRoot)
 	defer hangUp()
+
 	r, err := p.planAcceptance(ctx, root)
 	if r == nil {
 		return nil, err
 	}
+
 	roles := ListRoles(r.cfg)
 	roles.Replaces = r.view.Record.Serial
 	if err := r.storeRoles(ctx, roles); err != nil || r.Ignored != "" {
 		return nil, err
 	}
+
 	r.AcceptedOlder = true
 	return r, nil
 }
 
-// acceptOlder leaves the demotions to sync's rights, so that they hold no node.
+// acceptOlder implements --accept-older. It stores the older roles with root's rights, and then
+// reconnects with sync's limited rights for the demotions. A demotion by root would mark the node as
+// held, and sync would not promote it again.
 func (p Pass) acceptOlder(ctx context.Context, cfg ganeti.Config, opts Options) (ganeti.Config, Result, error) {
 	r, err := p.storeOlder(ctx, cfg)
 	if IsLoginFailure(err) {
@@ -135,10 +157,12 @@ func (p Pass) acceptOlder(ctx context.Context, cfg ganeti.Config, opts Options) 
 	if err != nil {
 		return ganeti.Config{}, Result{}, err
 	}
+
 	if r == nil {
 		result, err := p.copyRoles(ctx, cfg, opts)
 		return cfg, result, err
 	}
+
 	c, hangUp := p.Machine.Dial(r.cfg, AsSync)
 	defer hangUp()
 	r.cluster = c

@@ -10,53 +10,62 @@ import (
 )
 
 const (
-	// hookLockLimit is short, because the holder of the lock may be waiting for the job that runs the hook.
+	// hookLockLimit is how long a Ganeti hook waits for Machine.Lock. It is short because the holder of
+	// the lock may itself be waiting for the Ganeti job that runs the hook.
 	hookLockLimit = 3 * time.Second
 	lockLimit     = 2 * time.Minute
-	// lostLimit is how long a pass waits for a master if this node has not heard of one for a while.
+	// lostLimit is a shorter timeout than callLimit. It limits the wait for Rolekey's master when this
+	// node has had no contact with a master for a while, and also some individual reads.
 	lostLimit = 10 * time.Second
 )
 
-// ErrBusy means that the lock was not free in time.
+// ErrBusy is returned if Pass.Run times out while waiting for Machine.Lock.
 var ErrBusy = errors.New("another adopt, sync or release is running on this node")
 
-// Machine is the node on which a pass runs.
+// Machine provides the operations that a sync needs from the node on which it runs.
 type Machine interface {
 	Lock(ctx context.Context) (unlock func(), err error)
 	// ReadConfig returns the configuration of Ganeti's master.
 	ReadConfig(ctx context.Context) (ganeti.Config, error)
-	// ObserveHere is the function of that name.
+	// ObserveHere reads Rolekey's state from this node's masterd. If confirmed is false, the view may
+	// be out of date.
 	ObserveHere(ctx context.Context) (v View, confirmed bool, err error)
-	// Dial returns Rolekey's master, and the function that ends the connection.
+	// Dial returns a client for Rolekey's master, and a function that closes it.
 	Dial(cfg ganeti.Config, as Caller) (Cluster, func())
-	// PollNodes is the function of that name.
+	// PollNodes asks the online nodes of cfg which node is Ganeti's master.
 	PollNodes(ctx context.Context, cfg ganeti.Config) Poll
 	// TakeOver makes this node Rolekey's master.
 	TakeOver(ctx context.Context) error
 }
 
-// Pass is one "rolekey ganeti sync".
+// Pass describes one execution of "rolekey ganeti sync".
 type Pass struct {
 	Machine Machine
 	Self    cluster.Name
-	// Hook is set if a job of Ganeti waits. The pass then does only what a change of roles needs.
+	// Hook is set if the sync runs as the hook of a Ganeti job. Because the job waits for its hook, the
+	// sync then does only the work that a change of roles requires.
 	Hook bool
-	// MayDemote is set for the hook of an operation that can demote a node. Like the timer, it does not
-	// believe a view that no majority confirms, and so it waits if there is no master.
+	// MayDemote is set if the sync runs as the hook of a Ganeti operation that can demote a node. Like
+	// the periodic sync, such a hook does not trust local state that no majority has confirmed, so it
+	// waits if Rolekey has no master.
 	MayDemote bool
-	// Timer is set if the pass is repeated anyway. It then leaves no failed job for a node that is down.
+	// Timer is set if the periodic timer started the sync. Since such a sync is repeated anyway, it
+	// avoids resubmitting jobs that would fail because a node is down.
 	Timer bool
-	// AcceptOlder is set if root accepts a configuration with a lower serial number.
+	// AcceptOlder is set by --accept-older, with which the administrator accepts a Ganeti configuration
+	// whose serial number is lower than the recorded one.
 	AcceptOlder bool
 	Target      Target
 	Unreported  Unreported
 }
 
-// Run takes the lock, reads the configuration, and calls the master unless this node's masterd
-// shows that nothing differs, and there is nothing to report about the Target.
+// Run performs the sync: it takes the machine's lock, reads Ganeti's configuration, and copies the
+// roles to Rolekey. It does not contact the master if this node's masterd shows that the roles already
+// match and there is nothing to report about p.Target.
 //
-// A hook goes on without the lock if that is not free soon. It then stores the serial number in any
-// case, so the master refuses what the holder of the lock may do by an older configuration.
+// If a hook cannot get the lock quickly, it continues without it. It then stores the configuration's
+// serial number even if no role differs, so that the master refuses changes that the lock's holder
+// bases on an older configuration.
 func (p Pass) Run(ctx context.Context) (ganeti.Config, Result, error) {
 	unlock, err := p.takeLock(ctx)
 	if err == nil {
@@ -77,7 +86,9 @@ func (p Pass) Run(ctx context.Context) (ganeti.Config, Result, error) {
 	if err != nil {
 		return cfg, Result{}, err
 	}
-	if !p.Hook { // only a working master of Ganeti runs hooks
+	if !p.Hook {
+		// Have the other nodes confirm who Ganeti's master is. A hook can skip this, because only a
+		// working Ganeti master runs hooks.
 		opts.PollNodes = p.Machine.PollNodes
 	}
 	if p.AcceptOlder {
@@ -102,7 +113,8 @@ func (p Pass) takeLock(ctx context.Context) (unlock func(), err error) {
 
 func (p Pass) copyRoles(ctx context.Context, cfg ganeti.Config, opts Options) (Result, error) {
 	v, confirmed, err := p.observeHere(ctx)
-	if err != nil { // this node is no candidate, or its masterd is locked or down
+	if err != nil {
+		// This node is not a candidate, or its masterd is locked or down, so ask the master.
 		return p.callMaster(ctx, cfg, opts)
 	}
 
@@ -129,8 +141,9 @@ func (p Pass) copyRoles(ctx context.Context, cfg ganeti.Config, opts Options) (R
 	return r, err
 }
 
-// checkWithMaster follows an unconfirmed view that shows no difference. Only this node's masterd may be
-// cut off, and it may have missed the promotion that Ganeti has taken back.
+// checkWithMaster syncs through the master, with a short timeout. It is used when the local masterd
+// shows no difference from Ganeti but no majority confirms its state. That masterd may be cut off from
+// a working cluster, and may have missed the promotion of a node that Ganeti has since demoted.
 func (p Pass) checkWithMaster(ctx context.Context, cfg ganeti.Config, opts Options) (Result, error) {
 	opts.ReachLimit = lostLimit
 	r, err := p.callMaster(ctx, cfg, opts)
@@ -146,7 +159,8 @@ func (p Pass) observeHere(ctx context.Context) (View, bool, error) {
 	return p.Machine.ObserveHere(ctx)
 }
 
-// isSettled reports whether the master need not be called. The timer repeats promotions that have failed.
+// isSettled reports whether there is nothing to do, so that the master need not be called. In a hook,
+// outstanding promotions are ignored, because the periodic sync retries failed promotions.
 func (p Pass) isSettled(plan Plan, v View) bool {
 	promotes := len(plan.Promote)+len(plan.PromoteLast) > 0
 	return plan.Ignored == "" && !plan.Store && !plan.TakesRoles() && len(v.ActiveJobs) == 0 && (p.Hook || !promotes)
@@ -158,8 +172,9 @@ func (p Pass) callMaster(ctx context.Context, cfg ganeti.Config, opts Options) (
 	return Run(ctx, c, cfg, opts)
 }
 
-// replaceMaster takes over from a working master that ssh does not reach, if access is to be taken
-// away. Otherwise a node could keep its role by refusing logins. It reports whether this node is the master.
+// replaceMaster makes this node Rolekey's master when the current master is working but unreachable by
+// ssh. It does so only if a node is to be demoted or has been removed from Ganeti. Without this, the
+// master could avoid its own demotion by refusing logins. It reports whether the takeover succeeded.
 func (p Pass) replaceMaster(ctx context.Context, cfg ganeti.Config) bool {
 	v, confirmed, err := p.observeHere(ctx)
 	if err != nil || !confirmed || v.Master == p.Self || !isCandidate(cfg, p.Self) {
@@ -169,14 +184,16 @@ func (p Pass) replaceMaster(ctx context.Context, cfg ganeti.Config) bool {
 	return (plan.TakesRoles() || len(plan.Removed) > 0) && callWithin(ctx, moveLimit, p.Machine.TakeOver) == nil
 }
 
-// Preview returns the plan of a pass, and changes nothing.
+// Preview returns the plan that Run would execute. It changes nothing.
 func (p Pass) Preview(ctx context.Context) (Plan, error) {
 	cfg, err := p.Machine.ReadConfig(ctx)
 	if err != nil {
 		return Plan{}, err
 	}
+
 	c, hangUp := p.Machine.Dial(cfg, AsSync)
 	defer hangUp()
+
 	if p.AcceptOlder {
 		if r, err := p.planAcceptance(ctx, c); err != nil {
 			return Plan{}, err
@@ -184,6 +201,7 @@ func (p Pass) Preview(ctx context.Context) (Plan, error) {
 			return r.plan, nil
 		}
 	}
+
 	r := run{cluster: c, cfg: cfg}
 	err = r.replan(ctx)
 	return r.plan, err

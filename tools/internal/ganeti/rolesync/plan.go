@@ -10,17 +10,18 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// View is the state of Rolekey that a plan depends on.
+// View is a snapshot of the parts of Rolekey's state that MakePlan compares with Ganeti.
 type View struct {
 	Record       wire.Ganeti
 	Master       cluster.Name
 	Members      []Member // sorted by name
-	MayPromote   bool     // the setting rapi-may-promote
+	MayPromote   bool     // value of the cluster setting --rapi-may-promote
 	FeatureLevel int
-	ActiveJobs   []int64 // of earlier runs
+	ActiveJobs   []int64 // IDs of the unfinished jobs that earlier syncs submitted
 }
 
-// Member is a node of Rolekey. Only the master knows Reachable, Locked and MasterdDown.
+// Member describes a node of the Rolekey cluster. Reachable, Locked and MasterdDown are meaningful only
+// if the data came from the master.
 type Member struct {
 	Name          cluster.Name
 	Joined        bool
@@ -34,35 +35,41 @@ type Member struct {
 	MasterdDown   bool
 }
 
-// Issue is something that a run leaves open.
+// Issue is a problem that a sync could not resolve.
 type Issue struct {
 	Node cluster.Name `json:"node,omitempty"`
-	Text string       `json:"text"` // one line, which names the node
-	// Revocation is set if a node may keep access that Ganeti has taken from it.
+	Text string       `json:"text"` // a one-line message that includes the node's name
+	// Revocation is set if the problem may leave a node with access that it has lost in Ganeti.
 	Revocation bool `json:"revocation"`
 }
 
-// Plan says how Rolekey comes to have Ganeti's roles. The steps are in the order of the fields.
+// Plan lists the steps that make Rolekey's node roles match Ganeti's. The steps run in the order of the
+// fields.
 type Plan struct {
-	Ignored string // why the configuration does not count; then nothing else is set
+	// Ignored is the reason why Ganeti's configuration must be ignored, or empty. If it is set, all
+	// other fields are zero.
+	Ignored string
 
-	Store      bool           // the record differs
-	Removed    []cluster.Name // members that the record will list as removed for the first time
+	Store      bool           // Rolekey's stored copy of Ganeti's roles must be updated
+	Removed    []cluster.Name // nodes that Ganeti has removed since the roles were last stored
 	Promote    []cluster.Name
-	Successors []cluster.Name // if the master must be demoted: who may follow it, the best first
-	Demote     []cluster.Name // never the master
-	// PromoteLast has the nodes that do not answer the master. No demotion waits for them.
+	Successors []cluster.Name // possible new masters, best first; set if the master must be demoted
+	Demote     []cluster.Name // nodes to demote; never includes Rolekey's current master
+	// PromoteLast lists the nodes to promote that currently do not answer the master. They come last so
+	// that they do not delay any demotion.
 	PromoteLast []cluster.Name
 
-	KeepsMaster bool    // Ganeti has demoted Rolekey's master
-	Blocked     []Issue // promotions that sync may not make
+	KeepsMaster bool    // Ganeti has demoted Rolekey's master, so another node must take over
+	Blocked     []Issue // promotions that sync is not allowed to make, with the reasons
 }
 
-// MakePlan compares Ganeti's configuration with Rolekey.
+// MakePlan compares Ganeti's configuration with Rolekey's state, and returns the steps that make the
+// roles match.
 func MakePlan(cfg ganeti.Config, v View) Plan {
 	if why := CheckConfig(cfg, v.Record); why != "" {
 		return Plan{Ignored: why}
 	}
+
 	p := Plan{Store: v.Record.Recovered}
 	for _, m := range v.Members {
 		stored := v.FindRecord(m.Name)
@@ -70,6 +77,7 @@ func MakePlan(cfg ganeti.Config, v View) Plan {
 		p.compareRecord(stored, role)
 		p.compareRole(v, m, role)
 	}
+
 	p.sortDemotions(v)
 	if p.KeepsMaster {
 		p.Successors = listSuccessors(cfg, v)
@@ -77,10 +85,12 @@ func MakePlan(cfg ganeti.Config, v View) Plan {
 	return p
 }
 
-// NotAdopted is why every configuration is ignored before an adoption and after a release.
+// NotAdopted is the reason that CheckConfig returns if Rolekey has not adopted a Ganeti cluster, or has
+// released it again.
 const NotAdopted = "this cluster has adopted no Ganeti"
 
-// CheckConfig says why a configuration must be ignored. It returns "" if the configuration counts.
+// CheckConfig checks Ganeti's configuration against Rolekey's adoption record. It returns the reason
+// why cfg must be ignored, or "" if its roles can be copied.
 func CheckConfig(cfg ganeti.Config, record wire.Ganeti) string {
 	switch {
 	case record.Mode == "":
@@ -96,7 +106,9 @@ func CheckConfig(cfg ganeti.Config, record wire.Ganeti) string {
 	return ""
 }
 
-// FindRole returns the role that Ganeti gives a member, or "" if Ganeti never had it.
+// FindRole returns the role that cfg gives to a Rolekey node, whose entry in the adoption record is
+// stored. A node that cfg does not list is GanetiRemoved if it has a recorded role. Otherwise it was
+// never a Ganeti node, and the result is "".
 func FindRole(cfg ganeti.Config, stored wire.GanetiNode) cluster.GanetiRole {
 	_, listed := findNode(cfg, stored.Name)
 	switch {
@@ -110,7 +122,8 @@ func FindRole(cfg ganeti.Config, stored wire.GanetiNode) cluster.GanetiRole {
 	return ""
 }
 
-// FindRecord returns what the record says of a member. The role is empty if it says nothing.
+// FindRecord returns the named node's entry in v.Record. If there is no such entry, the result has an
+// empty Role.
 func (v View) FindRecord(name cluster.Name) wire.GanetiNode {
 	if i := slices.IndexFunc(v.Record.Nodes, func(n wire.GanetiNode) bool { return n.Name == name }); i >= 0 {
 		return v.Record.Nodes[i]
@@ -126,7 +139,7 @@ func (v View) FindMember(name cluster.Name) Member {
 	return Member{Name: name}
 }
 
-// TakesRoles reports whether a node is to lose its role.
+// TakesRoles reports whether the plan demotes any node, including Rolekey's master.
 func (p Plan) TakesRoles() bool { return len(p.Demote) > 0 || p.KeepsMaster }
 
 func (p *Plan) compareRecord(stored wire.GanetiNode, role cluster.GanetiRole) {
@@ -162,7 +175,7 @@ func (p *Plan) addPromotion(v View, m Member) {
 	}
 }
 
-// ExplainBlock says why sync may not promote a member. It returns "" if sync may.
+// ExplainBlock returns the reason why sync is not allowed to promote m, or "" if it is allowed.
 func ExplainBlock(v View, m Member) string {
 	switch {
 	case m.Offline:
@@ -193,7 +206,8 @@ func newPromotionIssue(node cluster.Name, why string) Issue {
 	return Issue{Node: node, Text: fmt.Sprintf("%s is not promoted and cannot serve as Ganeti's master: %s", node, why)}
 }
 
-// sortDemotions puts the nodes that cannot vote first. Without them the others need a smaller majority.
+// sortDemotions moves the nodes that currently cannot vote to the front of p.Demote. Once they are
+// demoted, the remaining demotions need a smaller majority.
 func (p *Plan) sortDemotions(v View) {
 	slices.SortStableFunc(p.Demote, func(a, b cluster.Name) int {
 		return preferTrue(!v.FindMember(a).canVote(), !v.FindMember(b).canVote())
@@ -202,8 +216,9 @@ func (p *Plan) sortDemotions(v View) {
 
 func (m Member) canVote() bool { return m.Reachable && !m.Locked && !m.MasterdDown }
 
-// listSuccessors returns the candidates that stay: those that work before the others, and among
-// them Ganeti's master, then the voters.
+// listSuccessors returns the nodes that could take over as Rolekey's master: those that are candidates
+// in both Rolekey and Ganeti. Working nodes sort first. Ties are broken in favor of Ganeti's master,
+// and then of voters.
 func listSuccessors(cfg ganeti.Config, v View) (names []cluster.Name) {
 	staying := slices.DeleteFunc(slices.Clone(v.Members), func(m Member) bool { return !m.Candidate || !isCandidate(cfg, m.Name) })
 	slices.SortStableFunc(staying, func(a, b Member) int {
@@ -226,7 +241,7 @@ func preferTrue(a, b bool) int {
 	return 1
 }
 
-// ListRoles returns a configuration's roles as masterd stores them.
+// ListRoles converts the node roles in cfg to the format that masterd stores.
 func ListRoles(cfg ganeti.Config) wire.GanetiRoles {
 	roles := wire.GanetiRoles{UUID: cfg.UUID, Serial: cfg.Serial, Candidates: []cluster.Name{}, Regular: []cluster.Name{}}
 	for _, n := range cfg.Nodes {

@@ -20,7 +20,8 @@ func (r *run) submitPromotions(ctx context.Context, nodes []cluster.Name) {
 	}
 }
 
-// awaitPromotions records the promotions that end in time.
+// awaitPromotions waits up to limit for the promotion jobs in r.pending, and records their results.
+// Jobs whose result is still unknown stay in r.pending.
 func (r *run) awaitPromotions(ctx context.Context, limit time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -32,7 +33,9 @@ func (r *run) awaitPromotions(ctx context.Context, limit time.Duration) {
 		}
 
 		if end.Failure != "" {
-			r.unreported.removeNote(p) // the node's hook tries again
+			// Ganeti's hook for this node need not report the failed job, because it retries the
+			// promotion itself.
+			r.unreported.removeNote(p)
 			r.Open = append(r.Open, newPromotionIssue(p.Node, end.Failure))
 		} else {
 			r.Promoted = append(r.Promoted, p.Node)
@@ -41,11 +44,14 @@ func (r *run) awaitPromotions(ctx context.Context, limit time.Duration) {
 	}
 }
 
-// finishPromotions cancels the promotions that do not end in time. Otherwise every later hook would wait for them.
+// finishPromotions waits up to limit for the pending promotion jobs, and cancels any that have not
+// finished. Otherwise every later Ganeti hook would wait for them.
 func (r *run) finishPromotions(ctx context.Context, limit time.Duration) {
 	r.awaitPromotions(ctx, limit)
+
 	ctx, cancel := context.WithTimeout(ctx, cancelLimit)
 	defer cancel()
+
 	for _, p := range r.pending {
 		if r.cluster.CancelJob(ctx, p.ID) == nil {
 			r.unreported.removeNote(p)
@@ -60,7 +66,8 @@ func (r *run) finishPromotions(ctx context.Context, limit time.Duration) {
 	r.pending = nil
 }
 
-// promoteSilent tries the nodes that did not answer the master's last call, or names them as open.
+// promoteSilent tries to promote nodes that did not answer the master's last call. If skip is set, it
+// only adds an issue for each node to r.Open.
 func (r *run) promoteSilent(ctx context.Context, nodes []cluster.Name, skip bool) {
 	if !skip {
 		r.submitPromotions(ctx, nodes)

@@ -15,10 +15,13 @@ import (
 type endedJob struct {
 	syncJob
 	JobEnd
-	isPast bool // the job had ended before this run began, so nodes may have caught up since
+	// isPast is set if the job finished before this sync began. Nodes that had not applied its change
+	// at that time may have done so since.
+	isPast bool
 }
 
-// reportJobs records what the jobs left open when they ended.
+// reportJobs adds the unresolved problems of finished jobs to the sync's result. Their warnings go to
+// r.Tasks, and revocations that some online nodes have not yet applied go to r.Open.
 func (r *run) reportJobs(jobs []endedJob) {
 	for _, job := range jobs {
 		if job.Unread != nil {
@@ -35,8 +38,9 @@ func (r *run) reportJobs(jobs []endedJob) {
 	}
 }
 
-// reportTarget is reportJobs for a node hook. It leaves the revocations of other nodes to their hooks,
-// and takes the remaining access from the master's present list instead of the jobs.
+// reportTarget is used instead of reportJobs when the sync runs as Ganeti's hook for one node,
+// r.target. It leaves the revocations of other nodes to be reported by those nodes' hooks. It reads the
+// target's remaining access from the master's current list rather than from the jobs' results.
 func (r *run) reportTarget(ctx context.Context) {
 	jobs, others := r.takeTargetJobs()
 	r.reportJobs(others)
@@ -73,8 +77,9 @@ func (r *run) reportTarget(ctx context.Context) {
 	r.addTasks(r.listAccessTasks(list, late))
 }
 
-// takeTargetJobs returns the ended jobs of the hook's node, and removes their notes. It also returns
-// the other jobs on which no later hook may report: promotions, and revocations that were asked for
+// takeTargetJobs selects the finished jobs that Ganeti's hook for the node r.target must report. own
+// holds the target's jobs, which are also deleted from r.unreported. others holds jobs about other
+// nodes that might not be reported by any later hook: promotions, and revocations that were already due
 // before this run, such as a demotion that lacked a majority.
 func (r *run) takeTargetJobs() (own, others []endedJob) {
 	for _, job := range r.ended {
@@ -86,9 +91,9 @@ func (r *run) takeTargetJobs() (own, others []endedJob) {
 		isPromotion := job.Kind == promotionJob
 		wasOverdue := slices.Contains(r.submitted, job.syncJob) && r.before.FindRecord(job.Node).Role != cluster.GanetiCandidate
 		switch {
-		case job.Node == "": // without a note, it may be about any node
+		case job.Node == "": // the job's node is unknown, so it may concern any node
 			others = append(others, job)
-		case isPromotion != isCandidate(r.cfg, job.Node): // Ganeti has taken the change back
+		case isPromotion != isCandidate(r.cfg, job.Node): // Ganeti has since reversed this change, so skip the job
 		case isOwn:
 			own = append(own, job)
 		case isPromotion || wasOverdue:
@@ -102,8 +107,9 @@ func isRemainingAccess(f finding.Finding) bool {
 	return strings.HasPrefix(string(f.Code), "remaining-")
 }
 
-// concernsTarget reports whether an entry is about a credential of the hook's node. An entry about a
-// shared credential, or about the node's own disk, counts if one of the jobs has named its reason.
+// concernsTarget reports whether the remaining-access entry e belongs in the report about the node
+// r.target. It does if that node holds the credential. An entry about a shared credential, or about the
+// node's own disk, belongs there only if one of jobs has a finding with the same code.
 func (r *run) concernsTarget(e remaining.Entry, jobs []endedJob) bool {
 	if e.Holder == (remaining.Holder{Kind: remaining.Node, Name: string(r.target.Name)}) {
 		return true
@@ -114,25 +120,33 @@ func (r *run) concernsTarget(e remaining.Entry, jobs []endedJob) bool {
 	return (isShared || e.Node == r.target.Name) && slices.ContainsFunc(jobs, namesReason)
 }
 
-// hasCaughtUp reports whether a node answers, and none of the entries is open there.
+// hasCaughtUp reports whether node answers the master, and list shows no remaining access on it other
+// than informational entries.
 func (r *run) hasCaughtUp(node cluster.Name, list remaining.List) bool {
 	isOpen := func(e remaining.Entry) bool { return e.Node == node && e.Severity != remaining.Listed }
 	return r.view.FindMember(node).Reachable && !slices.ContainsFunc(list, isOpen)
 }
 
-// listAccessTasks returns one finding for each cause among the entries that need root. The hook has
-// already said that the change is not in force on the late nodes.
+// listAccessTasks converts the remaining-access entries that need the administrator's attention into
+// findings, one for each cause. late lists the nodes that the caller has already reported as not having
+// applied the change; they are not reported again as unreachable.
 func (r *run) listAccessTasks(list remaining.List, late []cluster.Name) (tasks finding.List) {
 	for _, e := range list {
-		if e.Detail == string(e.Reason) { // the master has hidden the detail, and the remedy says how to read it
+		if e.Detail == string(e.Reason) {
+			// The master has redacted the detail by replacing it with the reason. Drop it; the entry's
+			// remedy explains how to read the real detail.
 			e.Detail = ""
 		}
 
 		switch e.Reason {
-		case remaining.Unknown: // a missing report shows no access, and jobs omit it, too
-		case remaining.DemotionIgnored, remaining.KnownSharedKey: // the refusal or the job has its own text
+		case remaining.Unknown:
+			// Skip: a node's missing report is no evidence of access. Jobs omit these entries, too.
+		case remaining.DemotionIgnored, remaining.KnownSharedKey:
+			// Skip: these are already reported, by the message about the refused demotion or by the
+			// job's own finding.
 		case remaining.RemovedMachine:
-			// What a removed machine accepts until a date is routine. So is the node's own former machine.
+			// A removed machine may still accept revoked keys. Do not report the routine cases: the
+			// access expires on its own, or the machine is the target node's own previous one.
 			if e.IsLasting() && e.Node != r.target.Name {
 				tasks = append(tasks, e.AsFinding())
 			}

@@ -13,12 +13,13 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// Cluster is Rolekey's master, as sync calls it.
+// Cluster provides the calls that a sync makes to Rolekey's master.
 type Cluster interface {
 	Observe(ctx context.Context) (View, error)
 	StoreRoles(ctx context.Context, roles wire.GanetiRoles) (wire.GanetiRolesStored, error)
 	SubmitRole(ctx context.Context, node cluster.Name, candidate bool) (job int64, err error)
-	// AwaitJob waits for the end of a job. The error means that the end is not known.
+	// AwaitJob waits for a job to finish. An error means that the outcome is unknown; a failed job is
+	// reported in JobEnd.Failure.
 	AwaitJob(ctx context.Context, job int64) (JobEnd, error)
 	ListRemaining(ctx context.Context) (remaining.List, error)
 	CancelJob(ctx context.Context, job int64) error
@@ -27,60 +28,63 @@ type Cluster interface {
 
 // JobEnd is the result of a job.
 type JobEnd struct {
-	Failure  string         // empty: the job has succeeded
-	Late     []cluster.Name // nodes on which its change is not in force
+	Failure  string         // the job's error message, or empty if it succeeded
+	Late     []cluster.Name // nodes that have not yet applied the job's change
 	Findings finding.List
-	Unread   error // why the findings are not known
+	Unread   error // non-nil if Findings could not be fetched
 }
 
-// Limits of the waits for the master. Ganeti's command waits as long as its hook does.
+// Timeouts for requests to Rolekey's master. When the sync runs as a hook, they also determine how long
+// Ganeti's command is blocked.
 const (
 	callLimit      = 20 * time.Second
-	headStart      = 3 * time.Second  // of promotions before demotions
-	promotionLimit = 30 * time.Second // for all together
-	silentLimit    = 10 * time.Second // for promotions of nodes that do not answer
+	headStart      = 3 * time.Second  // how long to wait for promotions before starting demotions
+	promotionLimit = 30 * time.Second // total wait for all promotions
+	silentLimit    = 10 * time.Second // total wait for the promotions of unresponsive nodes
 	moveLimit      = 20 * time.Second
-	demotionLimit  = 60 * time.Second // for all together
+	demotionLimit  = 60 * time.Second // total wait for all demotions
 )
 
 // Options changes what Run does.
 type Options struct {
-	// OnlyNew leaves promotions to a later run unless Ganeti's roles have changed, or a node is to be demoted.
+	// OnlyNew makes Run skip outstanding promotions, which a later run will retry. It has no effect if
+	// Ganeti's roles have changed or a node is to be demoted.
 	OnlyNew bool
-	// SkipSilent leaves out the promotions of nodes that do not answer the master, and the demotions
-	// that lack a majority, unless Ganeti's roles have changed.
+	// SkipSilent makes Run skip jobs that are expected to fail: promotions of nodes that do not answer
+	// the master, and demotions that lack a majority. It has no effect if Ganeti's roles have changed.
 	SkipSilent bool
-	// AlwaysStore stores the serial number even if no role differs, so that the master refuses
-	// a concurrent run with an older configuration.
+	// AlwaysStore makes Run store the serial number of Ganeti's configuration even if no role differs,
+	// so that the master refuses a concurrent run that has an older configuration.
 	AlwaysStore bool
-	// ReachLimit is how long Run waits for a master; zero: as long as for any call.
+	// ReachLimit is the timeout for Run's first request to the master. Zero means callLimit.
 	ReachLimit time.Duration
-	// PollNodes, if it is set, is called before new roles are stored. A former master that comes back
-	// can have a higher serial number than the present one.
+	// PollNodes, if non-nil, is called before new roles are stored, to ask Ganeti's nodes who their
+	// master is. The configuration's serial number is not proof enough, because a previous master that
+	// comes back can have a higher one than the current master.
 	PollNodes func(context.Context, ganeti.Config) Poll
 
 	target     Target
 	unreported Unreported
 }
 
-// Result says what a run has done.
+// Result describes what a sync has changed and which problems remain.
 type Result struct {
-	Ignored  string // see Plan
+	Ignored  string // why Ganeti's configuration was ignored; empty if it was used
 	Stored   bool
 	Removed  []cluster.Name
 	Promoted []cluster.Name
-	MovedTo  cluster.Name // the new master
+	MovedTo  cluster.Name // Rolekey's new master, if the sync transferred leadership
 	Demoted  []cluster.Name
 	Open     []Issue
-	Tasks    []string // what root has to do, although the roles are copied
+	Tasks    []string // follow-up work for the administrator, one line each
 
 	AcceptedOlder bool
 }
 
-// HasChanges reports whether a node has got or lost a role, or was removed.
+// HasChanges reports whether any node was promoted, demoted or recorded as removed.
 func (r Result) HasChanges() bool { return len(r.Removed)+len(r.Promoted)+len(r.Demoted) > 0 }
 
-// run is one call of Run.
+// run holds the state of one call of Run.
 type run struct {
 	Result
 	cluster   Cluster
@@ -89,16 +93,17 @@ type run struct {
 	before    View // the view before the run stored any roles
 	plan      Plan
 	submitted []syncJob
-	awaited   []int64   // jobs that the run has not submitted itself
-	pending   []syncJob // promotions whose end is not known yet
+	awaited   []int64   // IDs of jobs to wait for that this run did not submit
+	pending   []syncJob // promotion jobs whose result is not known yet
 	ended     []endedJob
 
 	target     Target
 	unreported Unreported
 }
 
-// Run gives Rolekey the roles of a configuration. The caller has read that after it took the lock.
-// If the error is nil and nothing is open, all demotions are in force on the nodes that Ganeti has online.
+// Run changes Rolekey's node roles to match the Ganeti configuration cfg. The caller should read cfg
+// after taking Machine.Lock. If the error is nil and Result.Open is empty, all demotions are in force
+// on the nodes that are online in Ganeti.
 func Run(ctx context.Context, c Cluster, cfg ganeti.Config, opts Options) (Result, error) {
 	r := &run{cluster: c, cfg: cfg}
 	return r.finishRun(ctx, opts)
@@ -129,7 +134,9 @@ func (r *run) copyRoles(ctx context.Context, opts Options) error {
 			r.Ignored = poll.DescribeOutvoted(r.cfg)
 			return nil
 		}
-		if err := r.replan(ctx); err != nil || r.Ignored != "" { // a hook does not wait as long for the lock
+		// Plan again, because a hook may have changed the roles during the poll: hooks wait only
+		// briefly for the lock and then continue without it.
+		if err := r.replan(ctx); err != nil || r.Ignored != "" {
 			return err
 		}
 	}
@@ -149,8 +156,9 @@ func (r *run) copyRoles(ctx context.Context, opts Options) error {
 	return r.changeRoles(ctx, opts)
 }
 
-// changeRoles gives promotions a head start, but lets no demotion wait for their end: the master runs
-// demotions first. A refused demotion is tried again after the promotions, which it may have needed.
+// changeRoles performs the planned promotions and demotions. It submits the promotions first, but waits
+// at most headStart before it submits the demotions, to which the master gives priority. A refused
+// demotion is retried after the promotions, because it may have needed the new candidates.
 func (r *run) changeRoles(ctx context.Context, opts Options) error {
 	silent := r.plan.PromoteLast
 	r.Open = append(r.Open, r.plan.Blocked...)
@@ -180,7 +188,8 @@ func (r *run) hasTargetChanged() bool {
 	return r.target.hasChanged(r.cfg, r.plan, r.unreported.listJobs())
 }
 
-// submitRole submits a promotion or a demotion, and notes it for the hook of its node.
+// submitRole submits a job that promotes or demotes node. It saves the job in r.unreported, so that
+// Ganeti's hook for that node can report the result.
 func (r *run) submitRole(ctx context.Context, kind jobKind, node cluster.Name) (syncJob, error) {
 	id, err := r.cluster.SubmitRole(ctx, node, kind == promotionJob)
 	if err != nil {
@@ -216,15 +225,17 @@ func (r *run) storeRoles(ctx context.Context, roles wire.GanetiRoles) error {
 		return err
 	})
 	if cluster.CodeOf(err) == cluster.CodeConflict && r.replan(ctx) == nil && r.Ignored != "" {
-		return nil // a run with a newer configuration came first
+		return nil // another sync has already stored a newer configuration
 	}
 	if err != nil {
 		return err
 	}
+
 	r.Stored, r.Removed = r.plan.Store, r.plan.Removed
 	for _, text := range stored.Warnings {
 		r.Open = append(r.Open, Issue{Text: text, Revocation: true})
 	}
+
 	if stored.Job != 0 {
 		r.awaited = append(r.awaited, stored.Job)
 		for _, node := range r.Removed {

@@ -10,14 +10,18 @@ import (
 	"rolekey/tools/internal/ganeti/host"
 )
 
-// maxReferrals limits how often FetchConfig goes on to the master that another node names.
+// maxReferrals is the maximum number of nodes that FetchConfig asks when each node refers it to a
+// different one as Ganeti's master.
 const maxReferrals = 3
 
-// FetchConfig reads the configuration of Ganeti's master from any node that may log in there.
-// master is whom this machine takes for that node.
+// FetchConfig reads Ganeti's configuration from Ganeti's master. It works on any node that can log in
+// to that master. self is this node's name, and master is the node that this machine believes to be the
+// master.
 func FetchConfig(ctx context.Context, local ganeti.Machine, self, master cluster.Name, opts host.SSHOptions) (ganeti.Config, error) {
 	own, err := local.ReadConfig(ctx)
-	if err != nil && self != master { // only Ganeti's candidates have the file
+	if err != nil && self != master {
+		// Only Ganeti's candidates have the configuration file. Get the cluster's name, which ssh
+		// needs, by inspecting the machine instead.
 		var facts ganeti.Facts
 		facts, err = local.Inspect(ctx)
 		own = ganeti.Config{Name: facts.ClusterName}
@@ -25,10 +29,12 @@ func FetchConfig(ctx context.Context, local ganeti.Machine, self, master cluster
 	if err != nil {
 		return own, err
 	}
+
 	return followMaster(master, func(name cluster.Name) (ganeti.Config, error) {
 		if name == self && own.UUID != "" {
 			return own, nil
 		}
+
 		node, err := locateNode(ctx, apiclient.New(opts.Layout), own, name)
 		if err != nil {
 			return own, err
@@ -37,7 +43,9 @@ func FetchConfig(ctx context.Context, local ganeti.Machine, self, master cluster
 	})
 }
 
-// followMaster returns the first configuration that names the node which has it as the master.
+// followMaster reads Ganeti's configuration from the node name. If that configuration lists a different
+// node as the master, it continues with that node. It returns the configuration of the first node that
+// lists itself as the master.
 func followMaster(name cluster.Name, read func(cluster.Name) (ganeti.Config, error)) (ganeti.Config, error) {
 	for range maxReferrals {
 		cfg, err := read(name)

@@ -7,22 +7,26 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// Target is the node of the command of Ganeti that runs a node hook. It is zero in all other passes.
-// Ganeti runs commands about different nodes side by side, so any pass may have copied the change.
+// Target identifies the node that a Ganeti command, such as "gnt-node modify", is changing when it runs
+// the sync as its hook. It is zero for all other syncs. The hook reports on this node rather than on
+// its own work, because Ganeti runs commands concurrently and another sync may already have copied the
+// change.
 type Target struct {
 	Name cluster.Name
-	// IsAdded is set for "gnt-node add". A node that is added again may be a candidate at once, while
-	// the keys that it has lost still work somewhere.
+	// IsAdded is set if the Ganeti command is "gnt-node add". A re-added node may be a candidate
+	// immediately, while its revoked old keys still work somewhere.
 	IsAdded bool
 }
 
-// mayHaveLostRole reports whether the hook must read the node's remaining access.
+// mayHaveLostRole reports whether the target node may have revoked keys, because it is being added or
+// is not a candidate in cfg. If so, the hook must check the node's remaining access.
 func (t Target) mayHaveLostRole(cfg ganeti.Config) bool {
 	return t.Name != "" && (t.IsAdded || !isCandidate(cfg, t.Name))
 }
 
-// ownsJob reports whether the node's command may have caused a job. Besides the jobs about the node
-// itself, that is the promotion with which Ganeti has replaced it.
+// ownsJob reports whether Ganeti's command on the target node may have caused job. That is true of any
+// job about the node itself. If the node is not a candidate, it is also true of any promotion, since
+// Ganeti may have promoted another node to replace it.
 func (t Target) ownsJob(cfg ganeti.Config, job syncJob) bool {
 	if t.Name == "" {
 		return false
@@ -30,8 +34,9 @@ func (t Target) ownsJob(cfg ganeti.Config, job syncJob) bool {
 	return job.Node == t.Name || (job.Kind == promotionJob && !isCandidate(cfg, t.Name))
 }
 
-// hasChanged reports whether another pass has begun to copy a change of the node's role. The hook
-// then repeats the steps that have failed, so that Ganeti's command shows why.
+// hasChanged reports whether another sync may have begun to copy a role change of the target node: the
+// node still awaits promotion, or noted contains a job for it. If so, the hook retries the steps that
+// failed, so that the output of Ganeti's command shows why they fail.
 func (t Target) hasChanged(cfg ganeti.Config, plan Plan, noted []syncJob) bool {
 	awaitsPromotion := slices.Contains(plan.Promote, t.Name) || slices.Contains(plan.PromoteLast, t.Name)
 	return awaitsPromotion || slices.ContainsFunc(noted, func(job syncJob) bool { return t.ownsJob(cfg, job) })

@@ -11,30 +11,36 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// A task is one line that says what root has to do in Rolekey after a change in Ganeti.
+// This file builds tasks. A task is a line of output that tells the administrator what to do in Rolekey
+// after a change in Ganeti.
 
-// needsRoot reports whether a finding is passed on. Every warning and error is, with these exceptions.
+// needsRoot reports whether the finding f should be shown to the administrator as a task. Warnings and
+// errors are shown, except where the cases below decide otherwise.
 func (r *run) needsRoot(f finding.Finding) bool {
 	switch f.Code {
-	case "reload-by-hand": // also as a notice
+	case "reload-by-hand": // shown even if it is only a notice
 		return true
-	case "node-unconfirmed": // JobEnd.Late has these nodes
+	case "node-unconfirmed": // these nodes are already reported through JobEnd.Late
 		return false
-	case "remaining-can-only-expire", "remaining-known-root": // they end by themselves, or the rotation has its own finding
+	case "remaining-can-only-expire", "remaining-known-root":
+		// This access expires on its own, or is covered by the finding about the CA rotation.
 		return false
-	case "remaining-removed-machine": // the status has it as a notice, and nothing is expected of such a machine
+	case "remaining-removed-machine":
+		// The status command shows this as a notice, and a removed machine is not expected to apply
+		// changes.
 		return false
 	case "remaining-unreachable", "remaining-offline", "hooks-not-run", "revoked-accepted", "certificates-kept":
 		nodes := f.ListNames(finding.KindNode)
 		return len(nodes) == 0 || f.Omitted > 0 || len(selectOnline(r, nodes)) > 0
-	case "roots-rotating": // only a rotation that is stuck has a detail
+	case "roots-rotating":
+		// Show a CA rotation only if it is stuck. Only then does one of its subjects have a Detail.
 		return slices.ContainsFunc(f.Subjects, func(s finding.Subject) bool { return s.Detail != "" })
 	}
 	return f.Severity != finding.OK && f.Severity != finding.Busy
 }
 
-// selectTasks returns the findings that need root. It omits that the late nodes do not answer, because
-// reportJobs names these nodes.
+// selectTasks returns the findings in list that need the administrator's attention. It drops a finding
+// about unreachable nodes if all of them are in late, because reportJobs already reports those nodes.
 func (r *run) selectTasks(list finding.List, late []cluster.Name) (tasks finding.List) {
 	isUnnamed := func(node string) bool { return !slices.Contains(late, cluster.Name(node)) }
 	for _, f := range list {
@@ -46,7 +52,8 @@ func (r *run) selectTasks(list finding.List, late []cluster.Name) (tasks finding
 	return tasks
 }
 
-// addTasks records findings as tasks. In Ganeti's output, gnt-cluster would mean Ganeti's program.
+// addTasks adds each finding to r.Tasks as one line. It rewrites commands such as "gnt-cluster" to
+// "rolekey cluster", because in Ganeti's output the gnt-* names would mean Ganeti's own programs.
 func (r *run) addTasks(list finding.List) {
 	rename := strings.NewReplacer("gnt-cluster ", "rolekey cluster ", "gnt-node ", "rolekey node ", "gnt-job ", "rolekey job ")
 	for _, f := range list {
@@ -72,8 +79,9 @@ func FormatFinding(f finding.Finding) string {
 	return text
 }
 
-// ListNodeTasks returns the tasks for a node that Ganeti has just modified or added. Sync does not copy
-// the offline flag, and ends no hold.
+// ListNodeTasks returns instructions for the administrator about a node that Ganeti has just modified
+// or added. They cover what sync does not do itself: it does not copy the offline flag, and does not
+// undo a demotion or drain that the administrator made in Rolekey.
 func ListNodeTasks(cfg ganeti.Config, v View, name cluster.Name) []string {
 	n, listed := findNode(cfg, name)
 	switch m := v.FindMember(name); {

@@ -13,14 +13,16 @@ import (
 	"rolekey/internal/atomicfile"
 )
 
-// Unreported is a folder in which every pass notes the jobs that it submits, so that the hook of a
-// job's node finds the job's warnings. Each note is a file of its own, because hooks may run without
-// the lock. The empty path stores nothing.
+// Unreported is the path of a directory in which every sync records the jobs that it submits. Ganeti's
+// hook for a node looks there to find the jobs about that node and report their warnings. Each job has
+// its own file, called a note, because hooks may run concurrently without the lock. If the path is
+// empty, nothing is stored.
 type Unreported string
 
 const (
 	notePrefix = "ganeti-job-"
-	// maxNoteAge expires the notes of changes for which Ganeti runs no node hook.
+	// maxNoteAge is the age at which a job's file in the Unreported directory is deleted. Normally
+	// Ganeti's hook for the job's node deletes it, but for some changes Ganeti runs no such hook.
 	maxNoteAge = 15 * time.Minute
 )
 
@@ -30,17 +32,19 @@ type jobKind string
 const (
 	promotionJob jobKind = "promotion"
 	demotionJob  jobKind = "demotion"
-	removalJob   jobKind = "removal" // takes the grants of a node that Ganeti has removed
+	removalJob   jobKind = "removal" // revokes the grants of a node that Ganeti has removed
 )
 
-// syncJob is a job of sync. Only the ID is known of another pass's job that has no note.
+// syncJob identifies a job that a sync has submitted. If another sync submitted it and there is no file
+// for it in the Unreported directory, only ID is set.
 type syncJob struct {
 	ID   int64        `json:"id"`
 	Kind jobKind      `json:"kind"`
 	Node cluster.Name `json:"node"`
 }
 
-// describeRevocation returns what messages call the job.
+// describeRevocation returns a phrase that refers to the job in messages, such as "the demotion of
+// node3".
 func (j syncJob) describeRevocation() string {
 	if j.Kind == demotionJob {
 		return "the demotion of " + string(j.Node)
@@ -52,21 +56,23 @@ func (u Unreported) locateNote(job syncJob) string {
 	return filepath.Join(string(u), fmt.Sprintf("%s%d-%s", notePrefix, job.ID, url.PathEscape(string(job.Node))))
 }
 
-// noteJob ignores a failure to write, which must not stop a demotion.
+// noteJob records job in a file in the directory u. It ignores write errors, because they must not stop
+// a demotion.
 func (u Unreported) noteJob(job syncJob) {
 	if u != "" {
-		text, _ := json.Marshal(job) // it has only plain types
+		text, _ := json.Marshal(job) // cannot fail: job has only plain fields
 		_ = atomicfile.Write(u.locateNote(job), text, atomicfile.Derived(0o600))
 	}
 }
 
 func (u Unreported) removeNote(job syncJob) {
 	if u != "" {
-		_ = os.Remove(u.locateNote(job)) // otherwise it expires
+		_ = os.Remove(u.locateNote(job)) // if this fails, listJobs deletes the file after maxNoteAge
 	}
 }
 
-// listJobs returns the noted jobs, and deletes the notes that have expired.
+// listJobs returns the jobs that are recorded in the directory u. It deletes and skips job files that
+// are older than maxNoteAge.
 func (u Unreported) listJobs() (jobs []syncJob) {
 	files, _ := os.ReadDir(string(u))
 	for _, file := range files {
