@@ -14,8 +14,8 @@ import (
 	"rolekey/tools/internal/ganeti/rolesync"
 )
 
-// Ganeti's programs are named by their paths. "rolekey cluster verify" would take the bare names for
-// Rolekey's own, and print them as such.
+// Suggested commands refer to Ganeti's programs by their full paths. Rolekey has commands of the same
+// names, so "rolekey cluster verify" would print a bare "gnt-node" as "rolekey node".
 const (
 	gntCluster = "/usr/sbin/gnt-cluster"
 	gntNode    = "/usr/sbin/gnt-node"
@@ -26,27 +26,31 @@ const (
 	syncCommand   = "rolekey ganeti sync"
 )
 
-// Survey is what is known of both clusters at one time.
+// Survey is a snapshot of the Ganeti and Rolekey clusters. It is the input of Compare.
 type Survey struct {
-	Config      ganeti.Config // of Ganeti's master
+	Config      ganeti.Config // the configuration read from Ganeti's master
 	View        rolesync.View
 	Facts       map[cluster.Name]ganeti.Facts
-	Failures    map[cluster.Name]string // why a node of Ganeti has no facts
-	MachineKeys machinekeys.Result      // of a full adoption
-	Poll        rolesync.Poll           // in place of Facts, if the configuration is older
+	Failures    map[cluster.Name]string // the error for each node that could not be inspected
+	MachineKeys machinekeys.Result      // set only if Rolekey manages the SSH keys (full adoption)
+	// Poll holds the nodes' answers as to who Ganeti's master is. It is set instead of Facts if Config
+	// is older than the configuration that Rolekey last copied.
+	Poll rolesync.Poll
 	// Changing is set if Ganeti's candidates have changed during every attempt to read all nodes.
 	Changing bool
-	// AwaitsSync is set if the timer runs, and may not have tried the newest promotions.
+	// AwaitsSync is set if the periodic sync is active but may not yet have tried to copy Ganeti's
+	// latest promotions.
 	AwaitsSync bool
 }
 
-// comparison collects the findings of a survey.
+// comparison accumulates the findings while Compare examines a Survey.
 type comparison struct {
 	Survey
 	findings finding.List
 }
 
-// Compare returns the findings of a survey: errors first, and then in the order of wire.GanetiCodes.
+// Compare returns the problems and the differences between Ganeti and Rolekey that s shows. Errors come
+// first; otherwise the findings are in the order of wire.GanetiCodes.
 func Compare(s Survey) finding.List {
 	c := &comparison{Survey: s}
 	if s.IsOlder() {
@@ -56,6 +60,7 @@ func Compare(s Survey) finding.List {
 	if why := rolesync.CheckConfig(s.Config, s.View.Record); why != "" {
 		return listUnchecked(fmt.Sprintf("the configuration on %s is ignored: %s", s.Config.Master, why))
 	}
+
 	for _, m := range s.View.Members {
 		c.checkMember(m)
 	}
@@ -63,6 +68,7 @@ func Compare(s Survey) finding.List {
 	c.checkVoters()
 	c.checkNodes()
 	c.findings = append(c.findings, s.MachineKeys.ListFindings(s.Config.Master)...)
+
 	slices.SortStableFunc(c.findings, func(a, b finding.Finding) int { return cmp.Compare(rankFinding(a), rankFinding(b)) })
 	return c.findings
 }
@@ -75,7 +81,8 @@ func rankFinding(f finding.Finding) int {
 	return rank
 }
 
-// listUnchecked returns the findings if nothing could be compared.
+// listUnchecked returns a single error finding, which says that the comparison with Ganeti was
+// impossible for the reason why.
 func listUnchecked(why string) finding.List {
 	return finding.List{{
 		Code: finding.Code(wire.GanetiUnchecked), Severity: finding.Error, Text: "nothing was compared with Ganeti: " + why,
@@ -91,13 +98,16 @@ func (c *comparison) addWarning(code wire.GanetiCode, about []finding.Subject, t
 	c.findings = append(c.findings, finding.Finding{Code: finding.Code(code), Severity: finding.Warning, Subjects: about, Text: text, Remedies: remedies})
 }
 
-// addNotice records a difference of roles that is intended, or that ends by itself.
+// addNotice adds an informational finding for a difference between Ganeti's and Rolekey's roles that is
+// intended or will resolve itself.
 func (c *comparison) addNotice(about []finding.Subject, text string, remedies ...finding.Remedy) {
 	c.addWarning(wire.GanetiRoleDiffers, about, text, remedies...)
 	c.findings[len(c.findings)-1].Severity = finding.OK
 }
 
-// adviseDemotion names no voter, because only Rolekey's master knows which of them answer.
+// adviseDemotion returns the remedies for a demotion in Ganeti that Rolekey has not copied. A voter
+// that is down may be the cause. The advice does not say which one, because only Rolekey's master knows
+// which voters answer.
 func (c *comparison) adviseDemotion() []finding.Remedy {
 	return []finding.Remedy{
 		finding.GiveAdvice("if another candidate is down or locked, the demotion waits for it: bring it back, or set it offline with " +
@@ -106,12 +116,12 @@ func (c *comparison) adviseDemotion() []finding.Remedy {
 	}
 }
 
-// runHere returns a remedy that names no machine.
+// runHere returns a remedy that tells the user to run command, without specifying a node.
 func runHere(condition, command string) finding.Remedy {
 	return finding.RunOnNode("", command).WithCondition(condition)
 }
 
-// runOnMaster returns a remedy that is a command on Ganeti's master.
+// runOnMaster returns a remedy that tells the user to run command on Ganeti's master.
 func (c *comparison) runOnMaster(command string) finding.Remedy {
 	return finding.RunOnNode(c.Config.Master, command)
 }
@@ -180,7 +190,7 @@ func (c *comparison) checkFlag() {
 	}
 }
 
-// checkVoters is silent in a cluster that has too few nodes for more voters.
+// checkVoters warns if Rolekey has only one voter, unless the cluster has too few nodes to have more.
 func (c *comparison) checkVoters() {
 	const enough = 3
 	voters := slices.DeleteFunc(slices.Clone(c.View.Members), func(m rolesync.Member) bool { return !m.Voter })
@@ -198,7 +208,8 @@ func (s Survey) isOnline(name cluster.Name) bool {
 
 func (s Survey) isFull() bool { return s.View.Record.Mode == cluster.GanetiFull }
 
-// adviseFinish returns the remedies for what an interrupted adoption or release leaves.
+// adviseFinish returns the remedies for a problem left by an interrupted "rolekey ganeti adopt" or
+// "rolekey ganeti release": run one of the two again.
 func (c *comparison) adviseFinish() []finding.Remedy {
 	return []finding.Remedy{
 		c.runOnMaster("rolekey ganeti adopt").WithCondition("to complete the adoption"),

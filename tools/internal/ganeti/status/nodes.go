@@ -22,6 +22,7 @@ func (c *comparison) checkNodes() {
 			c.addUnknown(n)
 			continue
 		}
+
 		c.checkKeys(n, facts, keys)
 		c.checkCerts(n, facts.CandidateCerts)
 		c.checkMasterName(n, facts.Master)
@@ -51,6 +52,7 @@ func (c *comparison) checkKeys(n ganeti.Node, facts ganeti.Facts, keys ganeti.Ke
 	if !c.isFull() {
 		return
 	}
+
 	if len(lines) > 0 {
 		remedies := c.adviseFinish()
 		if ganeti.FindRecord(c.Config, c.Facts).KeysBy == ganeti.ManagedBySite {
@@ -59,6 +61,7 @@ func (c *comparison) checkKeys(n ganeti.Node, facts ganeti.Facts, keys ganeti.Ke
 		c.addError(wire.GanetiKeyAuthorized, finding.AboutNode(n.Name, ganeti.JoinFirst(ganeti.ListFingerprints(lines))),
 			"root's authorized_keys has keys of Ganeti, which no demotion revokes", remedies...)
 	}
+
 	if facts.KeyFiles != nil && c.View.FindMember(n.Name).Joined && len(keys.ListEmergencyKeys(facts)) == 0 {
 		c.addWarning(wire.GanetiSetupDeficient, finding.AboutNode(n.Name, ""),
 			"it has no emergency key, so nobody could log in or release it after Rolekey's leases have ended",
@@ -70,10 +73,12 @@ func (c *comparison) checkCerts(n ganeti.Node, certs map[string]string) {
 	if len(certs) > 0 && maps.Equal(certs, c.Config.CandidateCerts) {
 		return
 	}
+
 	node := finding.AboutNode(n.Name, "")
 	text := c.describeCerts(certs)
 	stop := finding.GiveAdvice("stop Ganeti's daemons there")
 	readd := c.runOnMaster(gntNode + " add --readd " + safetext.QuoteWord(string(n.Name))).WithCondition("to bring it back instead")
+
 	switch {
 	case len(c.Config.CandidateCerts) == 0 && len(certs) == 0:
 		c.addError(wire.GanetiCertsStale, node, text, c.runOnMaster(gntCluster+" renew-crypto --new-node-certificates"))
@@ -89,7 +94,9 @@ func (c *comparison) checkCerts(n ganeti.Node, certs map[string]string) {
 	}
 }
 
-// describeCerts says what follows from a node's list of certificates, which is not the master's.
+// describeCerts returns the message for a node whose list of Ganeti's candidate certificates, certs, is
+// empty or differs from the master's. The message explains what Ganeti's RPC on that node wrongly
+// accepts or refuses.
 func (c *comparison) describeCerts(certs map[string]string) string {
 	const list = "its list of Ganeti's candidate certificates"
 	if len(certs) == 0 {
@@ -101,7 +108,8 @@ func (c *comparison) describeCerts(certs map[string]string) string {
 	return list + " is stale: Ganeti's RPC there refuses " + c.nameSurplus(c.Config.CandidateCerts, certs)
 }
 
-// nameSurplus names the nodes whose certificates are in one list and not in the other.
+// nameSurplus returns the comma-separated names of the nodes whose certificate is in list but not in
+// other. Both map node UUIDs to certificate digests.
 func (c *comparison) nameSurplus(list, other map[string]string) string {
 	var names []string
 	for uuid, digest := range list {
@@ -142,13 +150,15 @@ func (c *comparison) checkSetup(n ganeti.Node, facts ganeti.Facts) {
 	}
 }
 
-// LacksSetup reports whether a member is known to lack a hook, the timer or a pin.
+// LacksSetup reports whether node has joined Rolekey and was found to lack part of the Ganeti
+// integration: a hook, the sync timer or the pinning of host keys.
 func (s Survey) LacksSetup(node cluster.Name) bool {
 	facts, known := s.Facts[node]
 	return known && s.View.FindMember(node).Joined && (facts.Installed != s.View.Record.Mode || len(facts.Defects) > 0)
 }
 
-// IsOutvoted reports whether most nodes that have answered take another node for Ganeti's master.
+// IsOutvoted reports whether most of the nodes that answered consider a node other than s.Config.Master
+// to be Ganeti's master.
 func (s Survey) IsOutvoted() bool {
 	others := 0
 	for _, facts := range s.Facts {

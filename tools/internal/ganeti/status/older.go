@@ -11,10 +11,12 @@ import (
 	"rolekey/tools/internal/ganeti/rolesync"
 )
 
-// IsOlder reports whether the configuration is ignored for its serial number alone.
+// IsOlder reports whether sync ignores Ganeti's configuration only because its serial number is lower
+// than the one that Rolekey has recorded.
 func (s Survey) IsOlder() bool { return rolesync.IsOlder(s.Config, s.View.Record) }
 
-// CheckOlder is Check if the configuration is older. Otherwise it inspects no node, and returns false.
+// CheckOlder returns the same report as Check, and true, if Ganeti's configuration is older than the
+// one that Rolekey last copied. Otherwise it returns false without inspecting any node.
 func (src Source) CheckOlder(ctx context.Context) (Report, bool) {
 	v, viewErr := src.Observe(ctx)
 	cfg, err := src.readConfigWithin(ctx)
@@ -25,7 +27,8 @@ func (src Source) CheckOlder(ctx context.Context) (Report, bool) {
 	return Report{s, Compare(s)}, true
 }
 
-// addOlder names the nodes that keep their access because the configuration is ignored.
+// addOlder adds the findings for a Ganeti configuration that sync ignores because its serial number is
+// too low. They include each node that keeps its access because its demotion or removal is not copied.
 func (c *comparison) addOlder() {
 	if c.Poll.IsOutvoted() {
 		c.addError(wire.GanetiUnchecked, nil, "nothing was compared with Ganeti: "+c.Poll.DescribeOutvoted(c.Config),
@@ -57,8 +60,10 @@ func (c *comparison) addOlder() {
 			c.Config.Serial, c.View.Record.Serial), c.adviseAcceptance())
 }
 
-// addKeptAccess reports an ignored demotion. Below the feature level, root demotes the node by hand
-// after the steps in first, and the master may not know the newer code.
+// addKeptAccess adds an error for a node whose demotion in Ganeti is ignored because Ganeti's
+// configuration is too old. The usual remedy is --accept-older. If the cluster's feature level is too
+// low for that, the remedies are those in first, followed by a manual demotion. The finding then uses
+// an older code, since the master may not know GanetiDemotionIgnored.
 func (c *comparison) addKeptAccess(name cluster.Name, first ...finding.Remedy) {
 	code := wire.GanetiDemotionIgnored
 	remedies := []finding.Remedy{c.adviseAcceptance()}
@@ -69,7 +74,9 @@ func (c *comparison) addKeptAccess(name cluster.Name, first ...finding.Remedy) {
 	c.addError(code, finding.AboutNode(name, ""), "it keeps its access as a master candidate of Rolekey, although it is none in Ganeti", remedies...)
 }
 
-// adviseAcceptance names a node that can log in to the others. Ganeti's master may have missed its own demotion.
+// adviseAcceptance returns the remedy that tells the user to run "sync --accept-older". The command
+// must run on a node that can log in to the others. That is normally Ganeti's master, but it may have
+// missed its own demotion and have no access, in which case Rolekey's master is chosen.
 func (c *comparison) adviseAcceptance() finding.Remedy {
 	where, condition := c.Config.Master, "to accept Ganeti's older configuration"
 	if c.isFull() && !c.View.FindMember(where).Candidate {

@@ -15,7 +15,8 @@ import (
 	"rolekey/tools/internal/ganeti/machinekeys"
 )
 
-// Dismiss ends the warnings about machine keys, and stores a report without them.
+// Dismiss silences the warnings about the keys with the given fingerprints, which let root on one node
+// log in to another. It then stores a new report without those warnings.
 func (u Upkeep) Dismiss(ctx context.Context, fingerprints []string) error {
 	r, err := u.Check(ctx)
 	if err != nil {
@@ -46,8 +47,10 @@ func (u Upkeep) Dismiss(ctx context.Context, fingerprints []string) error {
 	return u.Store(ctx, r.ListRecords())
 }
 
-// planRecord returns the record with the present machine keys, and with further dismissals. It forgets
-// a key only if all nodes have told what opens them.
+// planRecord returns the adoption record that the nodes should store. It updates the list of keys that
+// give one node access to another, and adds the fingerprints in dismissed to the dismissed keys. If any
+// node could not be fully checked, it keeps the recorded keys of nodes for which no key was found this
+// time.
 func (s Survey) planRecord(dismissed []string) ganeti.Record {
 	stored := ganeti.FindRecord(s.Config, s.Facts)
 	next := stored.MakeSuccessor(s.Config, time.Now())
@@ -63,7 +66,8 @@ func (s Survey) planRecord(dismissed []string) ganeti.Record {
 	return next
 }
 
-// spreadRecord gives the record of a full adoption to the nodes that lack it, such as new ones.
+// spreadRecord writes the current adoption record (see planRecord) to the nodes that do not have it,
+// such as new nodes. It does nothing unless the adoption's mode is "full".
 func (u Upkeep) spreadRecord(ctx context.Context, s Survey, dismissed []string) error {
 	record := s.planRecord(dismissed)
 	lacking := slices.DeleteFunc(slices.Sorted(maps.Keys(s.Facts)), func(n cluster.Name) bool {
@@ -83,7 +87,9 @@ func (u Upkeep) spreadRecord(ctx context.Context, s Survey, dismissed []string) 
 	defer unlock()
 
 	machines := u.Connect(s.Config)
-	own, err := machines[s.Config.Master].Inspect(ctx) // a release or a dismissal may have come between
+	// Inspect Ganeti's master again while holding the lock, because "rolekey ganeti release" or
+	// "dismiss" may have run since s was collected.
+	own, err := machines[s.Config.Master].Inspect(ctx)
 	if err != nil || own.Installed != cluster.GanetiFull || !own.Record.Changed.Equal(s.Facts[s.Config.Master].Record.Changed) {
 		return err
 	}

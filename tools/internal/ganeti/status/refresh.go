@@ -9,7 +9,8 @@ import (
 	"rolekey/tools/internal/ganeti/rolesync"
 )
 
-// Refresh compares both clusters, and stores the findings for verify. c must have been dialed as sync.
+// Refresh compares Rolekey with Ganeti, and stores the findings on the master for the verify command to
+// show. c must have been dialed with rolesync.AsSync.
 func Refresh(ctx context.Context, c *rolesync.Conn, opts host.SSHOptions) (Report, error) {
 	src, err := NewSource(opts, c.Observe)
 	if err != nil {

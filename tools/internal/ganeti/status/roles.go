@@ -7,7 +7,7 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// NodeRoles has the roles of a node in both clusters.
+// NodeRoles holds a node's role in Ganeti and its role in Rolekey.
 type NodeRoles struct {
 	Name    cluster.Name `json:"name"`
 	Ganeti  string       `json:"ganeti"`  // master, candidate, regular, drained, offline, removed, none or unknown
@@ -15,7 +15,7 @@ type NodeRoles struct {
 	Checked bool         `json:"checked"` // the machine was inspected
 }
 
-// ListRoles returns the nodes of both clusters, sorted by name.
+// ListRoles returns the roles of every node that is in Ganeti or in Rolekey, sorted by name.
 func (s Survey) ListRoles() []NodeRoles {
 	var names []cluster.Name
 	for _, n := range s.Config.Nodes {
@@ -25,6 +25,7 @@ func (s Survey) ListRoles() []NodeRoles {
 		names = append(names, m.Name)
 	}
 	slices.Sort(names)
+
 	list := []NodeRoles{}
 	for _, name := range slices.Compact(names) {
 		_, checked := s.Facts[name]

@@ -17,7 +17,8 @@ func (r Report) ListRecords() []wire.GanetiFinding {
 			Text:    f.Text,
 			Remedy:  textform.FormatRemedies(f.Remedies),
 		}
-		for _, node := range f.Subjects { // at most one
+
+		for _, node := range f.Subjects { // these findings have at most one subject
 			record.Node = cluster.Name(node.Name)
 			if node.Detail != "" {
 				record.Text += ": " + node.Detail

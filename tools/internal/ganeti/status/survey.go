@@ -17,24 +17,26 @@ import (
 )
 
 const (
-	maxParallel  = 32 // logins
+	maxParallel  = 32 // maximum number of concurrent SSH logins to nodes
 	inspectLimit = 30 * time.Second
-	// Ganeti writes its configuration first. Its ssconf files and its hook follow within seconds.
+	// settleTime is how long Check waits for a change in progress before it compares again. Ganeti
+	// writes its configuration first, and within seconds updates its ssconf files and runs its hook.
 	settleTime  = 3 * time.Second
 	maxAttempts = 3
 )
 
-// Source is where a survey comes from.
+// Source provides the functions with which Check reads the state of Ganeti, Rolekey and the machines.
 type Source struct {
-	ReadConfig func(context.Context) (ganeti.Config, error) // of Ganeti's master
+	ReadConfig func(context.Context) (ganeti.Config, error) // reads the configuration from Ganeti's master
 	Observe    func(context.Context) (rolesync.View, error)
 	Connect    func(ganeti.Config) map[cluster.Name]ganeti.Machine
-	SettleTime time.Duration // between two attempts
+	SettleTime time.Duration // delay before Check repeats a comparison
 
-	followsSync bool // a pass of sync has just ended
+	followsSync bool // true if the check runs right after a sync of the roles
 }
 
-// NewSource returns the source that reaches Ganeti's nodes from this machine. observe asks Rolekey.
+// NewSource returns a Source that reaches Ganeti's nodes from this machine, and calls observe to read
+// Rolekey's state.
 func NewSource(opts host.SSHOptions, observe func(context.Context) (rolesync.View, error)) (Source, error) {
 	local := host.NewLocal(opts.Layout)
 	self, master, err := local.ReadNames()
@@ -48,20 +50,22 @@ func NewSource(opts host.SSHOptions, observe func(context.Context) (rolesync.Vie
 	}, err
 }
 
-// Report is the result of a comparison.
+// Report is the result of comparing Rolekey with Ganeti: the collected data and the findings.
 type Report struct {
 	Survey
 	Findings finding.List
 }
 
-// Check compares both clusters. A difference that a change in progress would explain counts only if it
-// is still there a moment later. If Ganeti's master cannot be read, that is a finding; the error is Rolekey's.
+// Check compares Rolekey with Ganeti. If a difference could be due to a change in progress, Check
+// reports it only if it is still there after SettleTime. A failure to read Ganeti's configuration is
+// reported as a finding, whereas a failure to read Rolekey's state is returned as an error.
 func (src Source) Check(ctx context.Context) (r Report, err error) {
 	for attempt := 1; ; attempt++ {
 		last := r.Survey
 		if r, err = src.checkOnce(ctx, last.Failures); err != nil || r.IsOlder() || !slices.ContainsFunc(r.Findings, mayPass) {
 			return r, err
 		}
+
 		if attempt > 1 && haveSameCandidates(last.Config, r.Config) {
 			return r, nil
 		}
@@ -69,13 +73,15 @@ func (src Source) Check(ctx context.Context) (r Report, err error) {
 			r.Changing = true
 			return Report{r.Survey, Compare(r.Survey)}, nil
 		}
+
 		if err := task.Pause(ctx, src.SettleTime); err != nil {
 			return r, err
 		}
 	}
 }
 
-// mayPass reports whether a change in progress can cause a finding.
+// mayPass reports whether f is an error that may be transient, because a role change in progress can
+// cause it.
 func mayPass(f finding.Finding) bool {
 	code := wire.GanetiCode(f.Code)
 	return f.Severity == finding.Error && (code == wire.GanetiCertsStale || code == wire.GanetiRoleDiffers)
@@ -85,8 +91,10 @@ func haveSameCandidates(a, b ganeti.Config) bool {
 	return maps.Equal(a.CandidateCerts, b.CandidateCerts) && slices.Equal(rolesync.ListRoles(a).Candidates, rolesync.ListRoles(b).Candidates)
 }
 
-// checkOnce does not wait again for the nodes that have failed. It reads Rolekey first, so that the
-// record is never newer than the configuration.
+// checkOnce performs one comparison of Rolekey with Ganeti. It skips the nodes in failed, which could
+// not be inspected in the previous attempt, so as not to wait for them again. It reads Rolekey's state
+// first, so that a concurrent sync cannot make Rolekey's copy of the roles newer than the Ganeti
+// configuration that it reads.
 func (src Source) checkOnce(ctx context.Context, failed map[cluster.Name]string) (r Report, err error) {
 	if r.View, err = src.Observe(ctx); err != nil {
 		return r, err
@@ -94,11 +102,13 @@ func (src Source) checkOnce(ctx context.Context, failed map[cluster.Name]string)
 	if r.Config, err = src.readConfigWithin(ctx); err != nil {
 		return Report{Survey{View: r.View}, listUnchecked(rolesync.Describe(err))}, ctx.Err()
 	}
+
 	if rolesync.CheckConfig(r.Config, r.View.Record) == "" {
 		r.inspectNodes(ctx, src.Connect(r.Config), failed)
 	} else if r.IsOlder() {
 		r.Poll = rolesync.PollNodes(ctx, r.Config, src.Connect(r.Config))
 	}
+
 	r.AwaitsSync = !src.followsSync && time.Since(r.View.Record.Report.Time).Abs() <= 3*cleanReportAge
 	r.Findings = Compare(r.Survey)
 	return r, ctx.Err()
@@ -114,6 +124,7 @@ func (s *Survey) inspectNodes(ctx context.Context, machines map[cluster.Name]gan
 	s.Facts = map[cluster.Name]ganeti.Facts{}
 	s.Failures = map[cluster.Name]string{}
 	maps.Copy(s.Failures, failed)
+
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(machines)), func(n cluster.Name) bool { return failed[n] != "" })
 	results := task.Collect(names, maxParallel, func(n cluster.Name) (ganeti.Facts, error) {
 		ctx, cancel := context.WithTimeout(ctx, inspectLimit)
@@ -127,6 +138,7 @@ func (s *Survey) inspectNodes(ctx context.Context, machines map[cluster.Name]gan
 			s.Facts[r.Item] = r.Value
 		}
 	}
+
 	if s.isFull() {
 		s.MachineKeys = machinekeys.Find(ctx, s.Config, s.Facts, machines)
 	}

@@ -18,25 +18,28 @@ import (
 	"rolekey/tools/internal/ganeti/rolesync"
 )
 
-// The ages at which the timer replaces the stored report.
+// The periodic sync replaces the stored report of the comparison with Ganeti when it reaches one of
+// these ages. The shorter age applies if the report contains errors or unchecked online nodes.
 const (
 	cleanReportAge  = 5 * time.Minute
 	faultyReportAge = time.Minute
 )
 
-// Upkeep is what sync does after it has copied the roles: it sets up members that lack hooks, timer or
-// pins, and stores a report.
+// Upkeep performs the maintenance that follows a sync of the roles. It sets up nodes that lack the
+// Ganeti hooks, the sync timer or pinned host keys, and stores a new report of the comparison with
+// Ganeti.
 type Upkeep struct {
 	Source
 	Lock  func(context.Context) (unlock func(), err error)
 	Store func(context.Context, []wire.GanetiFinding) error
-	// Installed returns the mode for which this machine is set up.
+	// Installed returns the adoption mode for which this machine's hooks and timer are installed.
 	Installed func() cluster.GanetiMode
 	RunDir    string
 }
 
-// IsDue reports whether the stored report is old, or was made before a change of nodes or roles.
-// A report of a node that is not set up is always due: verify renews the report, but sets nothing up.
+// IsDue reports whether Run should be called, because the stored report is old or predates a change of
+// nodes or roles. It also returns true if the report, however recent, lists a node that is not set up:
+// the verify command renews the report but does not set up nodes.
 func (u Upkeep) IsDue(cfg ganeti.Config, v rolesync.View, now time.Time) bool {
 	if slices.ContainsFunc(v.Record.Report.Findings, func(f wire.GanetiFinding) bool {
 		return f.Code == wire.GanetiSetupDeficient && f.Node != "" && !f.Warning
@@ -44,7 +47,8 @@ func (u Upkeep) IsDue(cfg ganeti.Config, v rolesync.View, now time.Time) bool {
 		return true
 	}
 
-	// The status repeats that a node was not checked, so that must not long outlast a reboot.
+	// Renew the report sooner if it has an error or an unchecked online node. The status command shows
+	// the stored report, and should not call a node unchecked long after it has rebooted.
 	needsRecheck := func(f wire.GanetiFinding) bool {
 		return !f.Warning || (f.Code == wire.GanetiUnchecked && Survey{Config: cfg}.isOnline(f.Node))
 	}
@@ -58,10 +62,11 @@ func (u Upkeep) IsDue(cfg ganeti.Config, v rolesync.View, now time.Time) bool {
 
 func (u Upkeep) locateStamp() string { return filepath.Join(u.RunDir, "ganeti-report") }
 
-// makeStamp returns a digest of what a report depends on, as far as it is known without a login.
+// makeStamp returns a digest of the state of Ganeti and Rolekey that a report depends on, as far as it
+// is known without logging in to the nodes. IsDue uses the digest to detect changes.
 func makeStamp(cfg ganeti.Config, v rolesync.View) string {
 	cfg.Serial = 0
-	text, _ := json.Marshal(cfg) // it has only plain types
+	text, _ := json.Marshal(cfg) // cannot fail: cfg has only plain fields
 	text = fmt.Appendln(text, v.Record.Mode, v.Record.Nodes, v.MayPromote)
 	for _, m := range v.Members {
 		text = fmt.Appendln(text, m.Name, m.Joined, m.Candidate, m.Offline, m.Voter)
@@ -69,7 +74,8 @@ func makeStamp(cfg ganeti.Config, v rolesync.View) string {
 	return fmt.Sprintf("%x\n", sha256.Sum256(text))
 }
 
-// Run returns the nodes that it has set up, and what it has left open.
+// Run compares Rolekey with Ganeti, sets up the nodes that need it, and stores the report. It returns
+// the nodes that it has set up, and an issue for each node on which the setup failed.
 func (u Upkeep) Run(ctx context.Context) (setUp []cluster.Name, open []rolesync.Issue, err error) {
 	u.followsSync = true
 	r, err := u.Check(ctx)
@@ -79,9 +85,11 @@ func (u Upkeep) Run(ctx context.Context) (setUp []cluster.Name, open []rolesync.
 	if r.IsOutvoted() {
 		return nil, nil, fmt.Errorf("most nodes do not take %s for Ganeti's master", r.Config.Master)
 	}
+
 	if setUp, open, err = u.setUpNodes(ctx, r.Survey); err == nil && len(setUp) > 0 {
 		r, err = u.Check(ctx)
 	}
+
 	if err == nil {
 		err = u.Store(ctx, r.ListRecords())
 	}
@@ -94,7 +102,8 @@ func (u Upkeep) Run(ctx context.Context) (setUp []cluster.Name, open []rolesync.
 	return setUp, open, err
 }
 
-// setUpNodes leaves the nodes alone while an adoption or a release is unfinished.
+// setUpNodes installs the Ganeti hooks, the sync timer and the host key pinning on the nodes that lack
+// them. It does nothing while "rolekey ganeti adopt" or "release" is unfinished.
 func (u Upkeep) setUpNodes(ctx context.Context, s Survey) (setUp []cluster.Name, open []rolesync.Issue, err error) {
 	mode := s.View.Record.Mode
 	lacking := slices.DeleteFunc(slices.Sorted(maps.Keys(s.Facts)), func(n cluster.Name) bool { return !s.LacksSetup(n) })
