@@ -7,8 +7,9 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// addCompletions makes shells complete the options that have no completion of their own by the name
-// of their value, and offer files only where a file is wanted.
+// addCompletions sets up default shell completion for cmd and its subcommands. An option without a
+// completion function is completed according to the placeholder for its value, such as DIR or yes|no.
+// File names are offered only where a file is expected.
 func addCompletions(cmd *cobra.Command) {
 	add := func(f *pflag.Flag) {
 		var words []string
@@ -21,13 +22,17 @@ func addCompletions(cmd *cobra.Command) {
 		case strings.Contains(name, "|"):
 			words = strings.Split(name, "|")
 		}
-		_ = cmd.RegisterFlagCompletionFunc(f.Name, cobra.FixedCompletions(words, directive)) // refused if it has one
+
+		// This fails harmlessly if the option already has a completion function.
+		_ = cmd.RegisterFlagCompletionFunc(f.Name, cobra.FixedCompletions(words, directive))
 	}
+
 	cmd.PersistentFlags().VisitAll(add)
 	cmd.Flags().VisitAll(add)
 	if cmd.ValidArgsFunction == nil && cmd.ValidArgs == nil && !strings.Contains(cmd.Use, "FILE") {
 		cmd.ValidArgsFunction = cobra.NoFileCompletions
 	}
+
 	for _, below := range cmd.Commands() {
 		addCompletions(below)
 	}

@@ -7,13 +7,14 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Group is the commands for one kind of task.
+// Group is a titled list of related subcommands on a help page.
 type Group struct {
 	Title    string
 	Commands []*cobra.Command
 }
 
-// groups orders the commands below a command, the most used first.
+// groups defines the headings under which the help page of each parent command lists its subcommands.
+// The most frequently used ones come first.
 var groups = []struct{ parent, title, commands string }{
 	{"rolekey", "Everyday tasks", "status admin grants"},
 	{"rolekey", "Managing the cluster", "cluster node job ganeti"},
@@ -56,13 +57,15 @@ var groups = []struct{ parent, title, commands string }{
 // DefaultGroup is the title of the commands that belong to no group.
 const DefaultGroup = "Commands"
 
-// ListGroups returns the visible commands below cmd, except help and completion.
+// ListGroups returns the visible subcommands of cmd, grouped as on its help page. It omits the built-in
+// commands "help" and "completion".
 func ListGroups(cmd *cobra.Command) (all []Group) {
 	rest := slices.DeleteFunc(listVisible(cmd), isBuiltIn)
 	for _, g := range groups {
 		if g.parent != cmd.CommandPath() || !cmd.HasSubCommands() {
 			continue
 		}
+
 		group := Group{Title: g.title}
 		for name := range strings.FieldsSeq(g.commands) {
 			if i := slices.IndexFunc(rest, func(c *cobra.Command) bool { return c.Name() == name }); i >= 0 {
@@ -72,6 +75,7 @@ func ListGroups(cmd *cobra.Command) (all []Group) {
 		}
 		all = append(all, group)
 	}
+
 	if len(rest) > 0 {
 		all = append(all, Group{DefaultGroup, rest})
 	}

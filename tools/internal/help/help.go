@@ -1,5 +1,6 @@
-// Package help prints the help pages of all programs, and explains wrong commands and options.
-// The man pages are generated from the same parts. Package helptext has the long descriptions.
+// Package help prints the help pages of all of Rolekey's programs, and builds the error messages for
+// mistyped commands and options. The man page generator uses the same functions. The long descriptions
+// of the commands are in package helptext.
 package help
 
 import (
@@ -9,8 +10,9 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Install gives a program its help pages, its remaining completions and, if it has commands, the command help. refuse returns
-// the error for words that are no command below parent.
+// Install sets up the help pages and the default shell completions for program. If program has
+// subcommands, it also adds the "help" command. That command calls refuse to build the error when its
+// arguments, words, are not a subcommand of parent.
 func Install(program *cobra.Command, refuse func(parent *cobra.Command, words []string) error) {
 	program.SetHelpFunc(func(c *cobra.Command, _ []string) { fmt.Fprint(c.OutOrStdout(), FormatPage(c)) })
 	program.SetHelpCommand(&cobra.Command{
@@ -22,13 +24,15 @@ func Install(program *cobra.Command, refuse func(parent *cobra.Command, words []
 				_, err := fmt.Fprint(c.OutOrStdout(), formatExitCodes(program))
 				return err
 			}
-			of, rest, _ := program.Find(words) // with an error, rest has the unknown words
+
+			of, rest, _ := program.Find(words) // on error, rest holds the unknown words
 			if len(rest) > 0 {
 				return refuse(of, rest)
 			}
 			return of.Help()
 		},
 	})
+
 	program.InitDefaultHelpCmd()
 	addCompletions(program)
 }

@@ -12,21 +12,24 @@ import (
 	"rolekey/tools/internal/suggest"
 )
 
-// commandSynonyms has sets of words that other programs use for the same thing.
+// commandSynonyms lists sets of command names that mean the same thing in other programs. It is used to
+// suggest the right command when the user types a synonym.
 var commandSynonyms = []string{
 	"list ls", "show info get describe", "remove rm delete del revoke", "add create new init set",
 	"modify edit update change set", "status health", "verify check", "admin user users people",
 	"grants cert certs certificate certificates",
 }
 
-// optionSynonyms maps the options of other programs to ours. None leads to an option that passes a guard.
+// optionSynonyms maps option names that users know from other programs to the Rolekey option to suggest
+// instead. No entry suggests an option that overrides a safety check.
 var optionSynonyms = map[string]string{
 	"format": "json", "output": "json", "o": "json", "yaml": "json", "fields": "output", "columns": "output",
 	"yes": YesOption, "force": YesOption, "f": YesOption, "check": "dry-run", "n": "dry-run",
 	"expires": "until", "pubkey": "ssh-key", "scope": "on", "host": "via", "server": "via",
 }
 
-// SuggestCommands returns the commands that a wrong word below parent may stand for.
+// SuggestCommands returns the commands that the user may have meant by typed, which is not a subcommand
+// of parent.
 func SuggestCommands(parent *cobra.Command, typed string) []string {
 	var names, synonyms, longer, deeper []string
 	for _, c := range listVisible(parent) {
@@ -49,7 +52,9 @@ func SuggestCommands(parent *cobra.Command, typed string) []string {
 		return []string{"noded join -"}
 	}
 
-	if len(synonyms) > 0 && slices.Contains([]string{"admin", "verify"}, synonyms[0]) { // more likely than rapi-user and admin check
+	if len(synonyms) > 0 && slices.Contains([]string{"admin", "verify"}, synonyms[0]) {
+		// Put these synonyms first: "user" more likely means "admin" than "rapi-user", and "check" more
+		// likely means "verify" than "admin check".
 		return slices.Concat(synonyms, longer, deeper)
 	}
 	return pickFirst(slices.Concat(longer, deeper), synonyms, suggest.FindNearest(typed, names))
@@ -71,7 +76,8 @@ func pickFirst(lists ...[]string) []string {
 	return nil
 }
 
-// RefuseCommand returns the error for words that are no command below parent.
+// RefuseCommand returns the "unknown command" error, with suggestions, for a command line in which
+// words[0] is not a subcommand of parent.
 func RefuseCommand(parent *cobra.Command, words []string) error {
 	advice := suggest.FormatQuestion(SuggestCommands(parent, words[0]))
 	if slices.Contains([]string{"audit", "log", "logs", "history"}, words[0]) {
@@ -80,14 +86,16 @@ func RefuseCommand(parent *cobra.Command, words []string) error {
 	return fmt.Errorf("unknown command %q%s\nSee '%s --help'", words[0], advice, parent.CommandPath())
 }
 
-// ExplainFlagError adds to an error in an option what may have been meant, and where to read more.
+// ExplainFlagError extends the flag parsing error err with the options that the user may have meant,
+// and with a pointer to --help.
 func ExplainFlagError(cmd *cobra.Command, err error) error {
 	var like []string
 	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		typed := unknown.GetSpecifiedName()
-		if word := unknown.GetSpecifiedShortnames(); len(word) > 1 { // a long option with one hyphen
+		if word := unknown.GetSpecifiedShortnames(); len(word) > 1 { // probably a long option typed with a single hyphen
 			typed = word
 		}
+
 		if slices.Contains([]string{"f", "file", "filename"}, typed) && strings.HasPrefix(cmd.Use, cmd.Name()+" FILE") {
 			return fmt.Errorf("%w; give the file without an option: %s FILE\nSee '%[2]s --help'", err, cmd.CommandPath())
 		}
@@ -95,6 +103,7 @@ func ExplainFlagError(cmd *cobra.Command, err error) error {
 			like = append(like, "--"+name)
 		}
 	}
+
 	return fmt.Errorf("%w%s\nSee '%s --help'", err, suggest.FormatQuestion(like), cmd.CommandPath())
 }
 
@@ -109,6 +118,7 @@ func suggestOptions(cmd *cobra.Command, typed string) []string {
 			longer = append(longer, f.Name)
 		}
 	})
+
 	if ours := optionSynonyms[typed]; slices.Contains(names, ours) {
 		return []string{ours}
 	}

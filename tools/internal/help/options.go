@@ -7,14 +7,15 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Option is an option as help shows it.
+// Option is a command-line option, formatted for a help page.
 type Option struct {
 	Form string // such as "-o, --output FIELDS"
-	Text string // with the default
+	Text string // the description, including the default value
 }
 
-// valueNames names the values of options. An option that differs from its namesakes, or has none,
-// can put the name in back quotes in its text instead.
+// valueNames lists the placeholders that help shows for option values (the FILE in "--cert FILE"), each
+// with the names of the options that use it. An option that is not listed, or that needs a different
+// placeholder, can put one in back quotes in its usage text.
 var valueNames = []struct{ name, options string }{
 	{"ADDRESS", "address secondary-ip master-ip"},
 	{"CODE", "proof ignore-errors"},
@@ -35,7 +36,8 @@ var valueNames = []struct{ name, options string }{
 	{"URL", "rapi"},
 }
 
-// NameValue returns the name of an option's value, such as FILE or yes|no; "" if it takes none.
+// NameValue returns the placeholder that help shows for the value of f, such as FILE or yes|no. It
+// returns "" if the option takes no value.
 func NameValue(f *pflag.Flag) string {
 	name, text := pflag.UnquoteUsage(f)
 	switch {
@@ -48,6 +50,7 @@ func NameValue(f *pflag.Flag) string {
 	case name == "duration":
 		return "DURATION"
 	}
+
 	for _, v := range valueNames {
 		if slices.Contains(strings.Fields(v.options), f.Name) {
 			return v.name
@@ -62,12 +65,15 @@ func ListOptions(flags *pflag.FlagSet) (all []Option) {
 		if f.Hidden || f.Name == "help" {
 			return
 		}
+
 		o := Option{Form: strings.TrimSpace("--" + f.Name + " " + NameValue(f))}
 		if f.Shorthand != "" {
 			o.Form = "-" + f.Shorthand + ", " + o.Form
 		}
+
 		_, o.Text = pflag.UnquoteUsage(f)
-		// A text that states its default does so because the value depends on the environment.
+		// Append the default value, unless it is a zero value or the text already describes it. Texts
+		// do that when the default depends on the environment.
 		if !slices.Contains([]string{"", "false", "0", "0s", "[]"}, f.DefValue) && !strings.Contains(o.Text, "default:") {
 			o.Text += " (default: " + f.DefValue + ")"
 		}

@@ -15,8 +15,8 @@ const (
 	optionColumn  = 28
 )
 
-// FormatPage returns the help page of a command. Commands and examples come last, so that they
-// remain on the screen.
+// FormatPage returns the help page of cmd. The subcommands and examples come last, so that they stay
+// visible when a long page scrolls.
 func FormatPage(cmd *cobra.Command) string {
 	description := helptext.Find(cmd.CommandPath())
 	if cmd.HasParent() && cmd.Parent().Name() == "completion" {
@@ -85,7 +85,8 @@ func formatOptions(options []Option) (text string) {
 	return text
 }
 
-// formatInherited lists the options of all commands briefly. The program's own page explains them.
+// formatInherited returns the "Global options" section of cmd's help page. It lists the inherited
+// options without descriptions, which are on the program's top-level help page.
 func formatInherited(cmd *cobra.Command) string {
 	var forms []string
 	for _, o := range ListOptions(cmd.InheritedFlags()) {

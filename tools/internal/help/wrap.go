@@ -9,20 +9,22 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Width is the number of columns into which all help fits.
+// Width is the line width, in columns, to which help pages are wrapped.
 const Width = 80
 
-// measureText returns the columns that a text needs when gnt-node is printed as rolekey node.
+// measureText returns the width of text in columns. It counts command names such as "gnt-node" in their
+// longer form, "rolekey node", since they may be printed that way.
 func measureText(text string) int {
 	return utf8.RuneCountInString(strings.ReplaceAll(text, "gnt-", "rolekey "))
 }
 
-// wrapWords fills lines with words. The first line begins with first, and the others with indent
-// blanks. All lines but the last end with mark.
+// wrapWords joins words into lines, wrapping at Width. The first line begins with the prefix first, and
+// the others are indented by indent spaces. mark is appended to every line but the last.
 func wrapWords(first string, words []string, indent int, mark string) string {
 	if len(words) == 0 {
 		return ""
 	}
+
 	text := ""
 	line := first + words[0]
 	for _, word := range words[1:] {
@@ -40,7 +42,8 @@ func wrapText(first, text string, indent int) string {
 	return wrapWords(first, strings.Fields(text), indent, "")
 }
 
-// formatEntry prints a term, and its description from a column on. A long term gets its own line.
+// formatEntry formats one row of a two-column list: term on the left, and its description, text,
+// starting at column. If term is too long, text starts on the next line.
 func formatEntry(term, text string, column int) string {
 	term = "  " + term
 	if len(term)+2 > column {
@@ -71,8 +74,8 @@ func reflowParagraphs(text string) (out string) {
 	return out + wrapText("", open, indent)
 }
 
-// shellPiece matches what stays on one line: a word with its quotations, after the option or the
-// pipe that it belongs to.
+// shellPiece matches a part of a shell command that must not be split across lines: a word, including
+// any quoted strings in it, together with a preceding option name or pipe symbol.
 var shellPiece = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?:--[a-z-]+ [^-|\s'"]|\| |'[^']*'|"[^"]*"|\S)+`)
 })
@@ -86,6 +89,7 @@ func FormatExamples(cmd *cobra.Command) (text string) {
 			text += line + "\n"
 			continue
 		}
+
 		command, comment, found := strings.Cut(line, " # ")
 		if found {
 			text += "  # " + comment + "\n"

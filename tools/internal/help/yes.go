@@ -2,17 +2,18 @@ package help
 
 import "github.com/spf13/cobra"
 
-// YesOption is the long name of -y. It cannot be --yes, which in several commands abbreviates
-// --yes-do-it and so passes guards.
+// YesOption is the long name of the -y option. It cannot be --yes, because several commands accept that
+// as an abbreviation of --yes-do-it, which overrides safety checks.
 const YesOption = "assume-yes"
 
-// OfferYes adds -y to a command that asks for a plain confirmation.
+// OfferYes adds the -y option to cmd and binds it to yes. The option answers ordinary confirmation
+// prompts, but does not override safety checks.
 func OfferYes(cmd *cobra.Command, yes *bool) {
 	cmd.Flags().BoolVarP(yes, YesOption, "y", false, "answer yes to plain confirmations; never overrides a safety check")
 }
 
-// AcceptYes adds a hidden -y without effect to all commands that do not offer it, so that a script
-// can give it to any command.
+// AcceptYes adds a hidden -y option that does nothing to cmd and to each subcommand that has no -y yet,
+// so that scripts can pass -y to any command.
 func AcceptYes(cmd *cobra.Command) {
 	if cmd.Flags().Lookup(YesOption) == nil {
 		OfferYes(cmd, new(bool))
