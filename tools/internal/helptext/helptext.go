@@ -13,14 +13,14 @@ import (
 //go:embed *.txt
 var files embed.FS
 
-// Entry is one text.
+// Entry is the description of a command, or an additional section of a program's man page.
 type Entry struct {
 	Command string // such as "gnt-cluster admin add"
-	Section string // title in the man page; empty for the command's description
+	Section string // title of the man page section; empty for a command's description
 	Text    string
 }
 
-// List returns all texts, in the order of the files.
+// List returns all entries of the embedded text files, in the order in which they appear.
 func List() []Entry {
 	var entries []Entry
 	names, _ := files.ReadDir(".") // embedded files are always readable
