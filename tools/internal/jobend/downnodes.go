@@ -10,17 +10,19 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// condenseDownNodes shortens the displayed findings for a terminal, and reports whether it has. A node
-// that is down causes several findings, each with its own times and remedies. They are merged, so
-// that the reader gets one deadline for the node and the main remedies.
+// condenseDownNodes shortens shown, the findings to display on a terminal, and reports whether it did.
+// A node that is down causes several findings, each with its own expiry times and remedies. These are
+// merged, so that the user sees the main remedies and a single deadline by which revoked access on that
+// node expires.
 //
-// A deadline must never be too early. It is therefore computed from all findings, including hidden
-// ones, and nothing is merged if the master has dropped findings to save space.
+// The deadline must never be too early. It is therefore computed from all, which includes the hidden
+// findings, and nothing is merged if the master has dropped findings to save space.
 func (j *Job) condenseDownNodes(shown, all finding.List) (list finding.List, isCondensed bool) {
 	isShortened := len(all.SelectCode(finding.CodeShortened)) > 0
 	if j.OnlyServices || isShortened {
 		return shown, false
 	}
+
 	byNode := map[string]finding.List{}
 	var nodes []string
 	for _, f := range shown {
@@ -34,6 +36,7 @@ func (j *Job) condenseDownNodes(shown, all finding.List) (list finding.List, isC
 		}
 		byNode[node] = append(byNode[node], f)
 	}
+
 	for _, node := range nodes {
 		list = append(list, condenseNode(node, byNode[node], j.describeDeadline(node, all))...)
 	}
@@ -47,12 +50,15 @@ func (j *Job) findUnreachable(node string) *wire.Unreachable {
 	return nil
 }
 
-// findDownNode returns the node whose absence causes a finding, or "". A node that answers is not down.
+// findDownNode returns the name of a node if f is caused by that single node being unreachable or
+// offline, and "" otherwise. A node that answers is not considered down, even if it has not confirmed
+// the change.
 func (j *Job) findDownNode(f finding.Finding) string {
 	nodes := f.ListNames(finding.KindNode)
 	if len(nodes) != 1 || f.Omitted > 0 {
 		return ""
 	}
+
 	isDown := hasReason(f, remaining.Unreachable) || hasReason(f, remaining.Offline)
 	if u := j.findUnreachable(nodes[0]); u != nil {
 		mayBeCausedBySilence := isDown || isUnconfirmed(f) || hasReason(f, remaining.Unknown)
@@ -64,8 +70,9 @@ func (j *Job) findDownNode(f finding.Finding) string {
 	return nodes[0]
 }
 
-// findDeadline returns the time by which a node's trust in the old map and all access that remains
-// there have expired, or nil if any of them has no end. The node must come from findDownNode.
+// findDeadline returns the time by which node will have stopped trusting its outdated candidate map,
+// and all revoked access that remains on it will have expired. It returns nil if any of these has no
+// expiry. node must be a result of findDownNode.
 func (j *Job) findDeadline(node string, all finding.List) *time.Time {
 	var ends []*time.Time
 	if u := j.findUnreachable(node); u != nil {
@@ -74,24 +81,30 @@ func (j *Job) findDeadline(node string, all finding.List) *time.Time {
 			ends = append(ends, u.GrantsUntil)
 		}
 	}
+
 	for _, f := range all {
 		if isRemainingAccess(f) && slices.Contains(f.ListNames(finding.KindNode), node) {
 			ends = append(ends, f.Until)
 		}
 	}
+
 	if slices.Contains(ends, nil) {
 		return nil
 	}
 	return slices.MaxFunc(ends, func(a, b *time.Time) int { return a.Compare(*b) })
 }
 
-// condenseNode returns the finding with a node's deadline, and one for all access that remains there.
+// condenseNode merges own, the findings about one node that is down, into at most two findings. One
+// states the deadline, a phrase from describeDeadline. The other, if needed, covers all revoked access
+// that remains on the node.
 func condenseNode(node string, own finding.List, deadline string) finding.List {
 	access := selectRemainingAccess(own)
 	if len(access) == 0 {
 		late := own[0]
 		late.Subjects = finding.AboutNode(node, "it does not answer; its trust in the old map "+deadline)
-		if len(late.Remedies) > 0 { // the master gives the remedy for a machine that is gone
+		if len(late.Remedies) > 0 {
+			// The master's remedy assumes that the machine is gone. First suggest restarting noded, in
+			// case the machine is still running.
 			restart := finding.RunOnNode(node, "systemctl restart rolekey-noded").WithCondition("if the machine runs")
 			late.Remedies = selectMainRemedies(finding.List{{Remedies: []finding.Remedy{restart}}, late})
 		}
@@ -116,7 +129,8 @@ func condenseNode(node string, own finding.List, deadline string) finding.List {
 	return finding.List{merged, {Code: CodeUnconfirmed, Subjects: finding.AboutNode(node, "revoked access "+deadline)}}
 }
 
-// describeDeadline completes a sentence about what remains on a node.
+// describeDeadline returns a phrase that says when revoked access on node expires, such as "expires by
+// TIME" or "has no bound in time". The caller supplies the subject of the sentence.
 func (j *Job) describeDeadline(node string, all finding.List) string {
 	const unknown = "has no known end, because "
 	if u := j.findUnreachable(node); u != nil && u.EndUnknown != "" {
@@ -127,6 +141,7 @@ func (j *Job) describeDeadline(node string, all finding.List) string {
 			return unknown + e.EndUnknown
 		}
 	}
+
 	deadline := j.findDeadline(node, all)
 	if deadline == nil {
 		return "has no bound in time"
@@ -134,14 +149,18 @@ func (j *Job) describeDeadline(node string, all finding.List) string {
 	return "expires by " + output.FormatTime(*deadline) + "; open connections do not end then"
 }
 
-// selectMainRemedies returns the remedies that bring a node back or give it up. It relies on the
-// master's order: the first remedy is the likeliest way back, and the last one that runs in the
-// cluster gives the node up. For an offline node, that is a dismissal, which differs for each finding.
+// selectMainRemedies picks, from the findings about a node that is down, the remedies that either bring
+// the node back or give up on it.
+//
+// It relies on the order in which the master lists remedies: the first is the most likely way to bring
+// the node back, and the last cluster command gives up on it. For an offline node, that command
+// dismisses one entry of remaining access, so it differs for each finding.
 func selectMainRemedies(list finding.List) (remedies []finding.Remedy) {
 	for _, f := range list {
 		if len(remedies) == 0 && len(f.Remedies) > 0 {
 			remedies = append(remedies, f.Remedies[0])
 		}
+
 		for _, r := range slices.Backward(f.Remedies) {
 			if r.Where == finding.Cluster {
 				if !slices.Contains(remedies, r) {

@@ -16,12 +16,13 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// The codes of the master that commands treat specially. None of them affects an exit code.
+// These finding codes come from the master and get special handling in commands. That handling does not
+// affect the exit code.
 const (
 	CodeUnconfirmed finding.Code = "node-unconfirmed"
 	CodeLostFiles   finding.Code = "lost-files"
 
-	accessCodePrefix = "remaining-" // followed by a remaining.Reason
+	accessCodePrefix = "remaining-" // prefix of the codes for remaining access; a remaining.Reason follows
 )
 
 func isRemainingAccess(f finding.Finding) bool {
@@ -34,14 +35,16 @@ func hasReason(f finding.Finding, reason remaining.Reason) bool {
 
 func isUnconfirmed(f finding.Finding) bool { return f.Code == CodeUnconfirmed }
 
-// ListFindings returns the findings of the job, and never nil.
+// ListFindings returns the findings of the job. The result is never nil.
 //
-// Masters up to release 0.3.0 store no findings, and the cancellation of a job is written only to
-// its log. In both cases the findings are derived from the log and the other fields.
+// Masters up to release 0.3.0 store no findings, and the cancellation of a job is written only to its
+// log. In both cases, the findings are derived from the log and the job's other fields.
 //
-// Otherwise they are the stored ones, with two corrections. Those for unconfirmed nodes are replaced:
-// see listUnconfirmed. And if none is open, what the results call open is added, because older
-// commands decide by the results, and this one must not report success where they do not.
+// Otherwise ListFindings returns the stored findings, with two corrections. First, it rebuilds the
+// findings about nodes that have not confirmed the change (see listUnconfirmed). Second, if all stored
+// findings are merely advisory, it adds findings for any unfinished work listed in j.Result. Older
+// commands derive their exit code from j.Result, and this release must not report success where they
+// would not.
 func (j *Job) ListFindings() finding.List {
 	list := append(finding.List{}, j.Findings...)
 	lacksFindings := j.Findings == nil || j.Status == "canceled"
@@ -49,6 +52,7 @@ func (j *Job) ListFindings() finding.List {
 		list = j.deriveAccess()
 		return append(list, slices.Concat(j.listUnconfirmed(), j.deriveResults(list), j.deriveWarnings())...)
 	}
+
 	if len(j.Unreachable) > 0 {
 		list = append(j.listUnconfirmed(), slices.DeleteFunc(list, isUnconfirmed)...)
 	}
@@ -75,6 +79,7 @@ func (j *Job) listUnconfirmed() (list finding.List) {
 			remedies[nodes[0]] = f.Remedies
 		}
 	}
+
 	for _, u := range j.Unreachable {
 		if j.OnlyServices {
 			remedies[u.Node] = []finding.Remedy{AdviseGrantsStatus()}
@@ -95,11 +100,12 @@ func AdviseGrantsStatus() finding.Remedy {
 	return finding.RunInCluster("gnt-cluster grants status").WithCondition("to see what the nodes have")
 }
 
-// deriveAccess converts j.Remaining to findings. An entry alone does not make a job incomplete: a role
-// change can list entries and still be done. So a finding is open only if it is about a person on an
-// unconfirmed node, or if the results call the job incomplete where the access remains.
+// deriveAccess converts the remaining-access entries in j.Remaining to findings. An entry alone does
+// not make a job incomplete, since a finished role change can still list some. So each finding is
+// marked advisory, unless it concerns a person's access on a node that has not confirmed the change, or
+// j.Result marks the job as incomplete where the access remains.
 func (j *Job) deriveAccess() finding.List {
-	entries := j.Remaining.OmitReason(remaining.KnownRoot) // the log has these
+	entries := j.Remaining.OmitReason(remaining.KnownRoot) // KnownRoot entries are reported through the job's log
 	list := append(finding.List{}, entries.ListFindings()...)
 	incomplete := j.ListIncomplete()
 	for i, e := range entries {
@@ -112,8 +118,9 @@ func (j *Job) deriveAccess() finding.List {
 	return list
 }
 
-// deriveResults returns an open finding for each result that names unfinished work. It skips an
-// incomplete node for which access has an open finding, because that finding gives the reason.
+// deriveResults returns a non-advisory finding for each piece of unfinished work that j.Result lists.
+// It skips an incomplete node if the list access already has a non-advisory finding about that node,
+// since that finding also gives the reason.
 func (j *Job) deriveResults(access finding.List) (list finding.List) {
 	explained := selectOpen(access).ListNames(finding.KindNode)
 	for _, value := range j.ListIncomplete() {
@@ -158,7 +165,8 @@ func (j *Job) deriveResults(access finding.List) (list finding.List) {
 	return list
 }
 
-// deriveWarnings parses the warnings and notices in the job's log. All of them are advisory.
+// deriveWarnings converts the warnings and notices in the job's log to findings. All of them are
+// advisory, so they do not affect the exit code.
 func (j *Job) deriveWarnings() (list finding.List) {
 	for _, line := range dropRepeats(j.Log) {
 		if f, ok := textform.ParseJobLine(line); ok {
@@ -168,7 +176,8 @@ func (j *Job) deriveWarnings() (list finding.List) {
 	return list
 }
 
-// ConvertWarnings returns the warnings of a direct operation as findings that leave nothing open.
+// ConvertWarnings converts the warning texts of an operation that runs without a job to advisory
+// findings, which do not affect the exit code.
 func ConvertWarnings(texts ...string) (list finding.List) {
 	for _, text := range texts {
 		list = append(list, finding.Finding{Code: "warning", Severity: finding.Warning, Text: text, Advisory: true})
@@ -176,7 +185,8 @@ func ConvertWarnings(texts ...string) (list finding.List) {
 	return list
 }
 
-// describeTrust says how long a node may trust the old map, and why it does not have the new one.
+// describeTrust returns the message about a node that has not confirmed a change. It says how long the
+// node may keep trusting the old candidate map, and why it does not have the new one.
 func (j *Job) describeTrust(n wire.Unreachable) string {
 	text := "it does not answer"
 	switch {
@@ -185,6 +195,7 @@ func (j *Job) describeTrust(n wire.Unreachable) string {
 	case n.Answer != "":
 		text = "it answers: " + n.Answer
 	}
+
 	if n.EndUnknown != "" {
 		text = "the end of its trust is not known, because " + n.EndUnknown + "; " + text
 	} else if !j.OnlyServices && !j.hasOnlyLateServices(n) {
@@ -197,15 +208,17 @@ func (j *Job) describeTrust(n wire.Unreachable) string {
 	return text
 }
 
-// hasOnlyLateServices reports whether a node follows the map, but its services do not. No field says
-// so. Both bounds of its trust in the old map are then the same time in the past. Masters up to
-// release 0.6.0 also write that for a node that does not answer.
+// hasOnlyLateServices reports whether node n has applied the new candidate map, and only its services
+// are not up to date. There is no field for this; the master signals it by setting RPCUntil and
+// SSHUntil to the same time in the past. Masters up to release 0.6.0 also do that for a node that does
+// not answer.
 func (j *Job) hasOnlyLateServices(n wire.Unreachable) bool {
 	if n.Answer != "" && times.HaveExpiredTogether(n.RPCUntil, n.SSHUntil, time.Now()) {
 		return true
 	}
 
-	// The progress is dated by the master's clock, from which this machine's may differ.
+	// Also compare with the time of the job's last progress entry. That time comes from the master's
+	// clock, which may differ from this machine's.
 	return len(j.Progress) > 0 && times.HaveExpiredTogether(n.RPCUntil, n.SSHUntil, j.Progress[len(j.Progress)-1].Time)
 }
 

@@ -10,44 +10,48 @@ import (
 	"rolekey/masterd/rapi/wire"
 )
 
-// Job is what a command knows of a job.
+// Job holds the information that a command has received from the master about a job.
 //
-// Its fields overlap, because the master also serves commands of older releases. A node that has not
-// confirmed a change appears in Progress, Unreachable and Findings, and older masters lack
-// Findings, or Remaining as well. Use [Job.ListFindings], which reconciles the fields, to
-// learn what is open. The status "success" does not mean that nothing is.
+// Its fields overlap, because the master also serves commands of older releases. For example, a node
+// that has not confirmed a change appears in Progress, Unreachable and Findings. Older masters do not
+// send Findings, and the oldest do not send Remaining either. To learn what is unfinished, use
+// [Job.ListFindings], which reconciles the fields. Work can be unfinished even if Status is "success".
 type Job struct {
 	ID          int64
 	Status      string
-	Result      []json.RawMessage // one for each opcode
+	Result      []json.RawMessage // one result for each operation (opcode) of the job
 	Progress    []wire.Progress
 	Unreachable []wire.Unreachable // nodes that have not confirmed the change, even if they answer
 	Err         *string
-	Remaining   remaining.List // nil: the master's release does not record it
-	Findings    finding.List   // nil: the job stores none; see ListFindings
+	Remaining   remaining.List // revoked access that may still work; nil if the master is too old
+	Findings    finding.List   // nil if the master stored no findings; use ListFindings
 	Log         []string
 
-	// OnlyServices is set by a command whose job changes grants but no map. The text then does not
-	// say how long a node trusts the old map.
+	// OnlyServices is set by a command whose job changes the grants of services but not the candidate
+	// map. The output then omits how long an unreachable node keeps trusting its old map.
 	OnlyServices bool
 }
 
-// ListFields returns the fields of the remote API that fill a Job, for each release of the master,
-// the newest first. A master refuses a field that it does not know.
+// ListFields returns the names of the job fields to request from the remote API in order to fill a Job.
+// A master rejects fields that it does not know, so there are several lists to try: first the one for
+// the newest masters, then shorter ones for older releases.
 func ListFields() [][]string {
 	all := []string{"status", "opresult", "progress", "unreachable", "error", "remaining", "findings"}
 	return [][]string{all, all[:6], all[:5]}
 }
 
-// DecodeFields replaces all but the ID and the log by the values of one list of ListFields.
+// DecodeFields fills j from values, which is the master's answer to one of the field lists from
+// ListFields. It keeps j.ID and j.Log, and resets all other fields first.
 func (j *Job) DecodeFields(values []json.RawMessage) error {
 	*j = Job{ID: j.ID, Log: j.Log}
 	into := []any{&j.Status, &j.Result, &j.Progress, &j.Unreachable, &j.Err, &j.Remaining, &j.Findings}
+
 	lists := ListFields()
 	oldest := lists[len(lists)-1]
 	if len(values) > len(into) || len(values) < len(oldest) {
 		return fmt.Errorf("read job: %d fields, want %d", len(values), len(into))
 	}
+
 	for i, value := range values {
 		if err := json.Unmarshal(value, into[i]); err != nil {
 			return fmt.Errorf("read job: %w", err)
@@ -56,7 +60,7 @@ func (j *Job) DecodeFields(values []json.RawMessage) error {
 	return nil
 }
 
-// ConvertJob returns a job that was fetched as a whole.
+// ConvertJob converts the remote API's full representation of a job to a Job.
 func ConvertJob(w wire.Job) Job {
 	j := Job{
 		ID:          w.ID,
@@ -68,6 +72,7 @@ func ConvertJob(w wire.Job) Job {
 		Remaining:   w.Remaining,
 		Findings:    w.Findings,
 	}
+
 	for _, op := range w.OpLog {
 		for _, l := range op {
 			j.Log = append(j.Log, l.Text)
@@ -81,8 +86,8 @@ func (j *Job) IsFinished() bool {
 	return j.Status == "success" || j.Status == "error" || j.Status == "canceled"
 }
 
-// SelectResults returns the values of one kind in the results. Results that are no lists of pairs
-// have none.
+// SelectResults reads each element of j.Result as a list of [kind, value] pairs, and returns the values
+// of the given kind. Results of any other shape are ignored.
 func (j *Job) SelectResults(kind string) (values []string) {
 	for _, result := range j.Result {
 		var pairs [][2]string
@@ -98,14 +103,15 @@ func (j *Job) SelectResults(kind string) (values []string) {
 	return values
 }
 
-// ListIncomplete returns the nodes on which a part of the job is not done, besides those that are
-// unreachable.
+// ListIncomplete returns the nodes on which part of the job's work is not done. Unreachable nodes are
+// listed separately, in j.Unreachable.
 func (j *Job) ListIncomplete() []string { return j.SelectResults(opcode.ResultIncomplete) }
 
-// ListWaiting describes the rotations of authorities that the job has left unfinished.
+// ListWaiting returns a description of each CA rotation that the job has left unfinished.
 func (j *Job) ListWaiting() []string { return j.SelectResults(opcode.ResultRotationWaits) }
 
-// DecodeChanges decodes Ganeti's list of changed settings.
+// DecodeChanges decodes the job's first result as a list of changed settings, which are [name, new
+// value] pairs as in Ganeti.
 func (j *Job) DecodeChanges() ([][2]string, error) {
 	list := [][2]string{}
 	if len(j.Result) == 0 {

@@ -10,9 +10,9 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// IsKeptForEnd reports whether a line of a job's log or progress is a warning, a notice, a result or
-// a count of nodes. Render reports those, so a command does not print them while its job runs.
-// They are recognized by their first words.
+// IsKeptForEnd reports whether a line of a job's log or progress should be held back while the job
+// runs, because Render reports it at the end. That applies to warnings, notices, results and the count
+// of updated nodes, which are recognized by their first words.
 func IsKeptForEnd(line string) bool {
 	_, isFinding := textform.ParseJobLine(line)
 	_, isResult := textform.ParseResultLine(line)
@@ -29,8 +29,9 @@ func (j *Job) listResultLines() (lines []string) {
 	return lines
 }
 
-// describeNodeCount returns the last line of progress that counts the nodes which have the change,
-// or "". With omitsCount, it returns only the offline nodes, which it parses from that line.
+// describeNodeCount returns the job's last progress line that says how many nodes have applied the
+// change, or "" if there is none. If omitsCount is set, it returns only a sentence that lists the
+// offline nodes mentioned in that line, if any.
 func (j *Job) describeNodeCount(omitsCount bool) string {
 	for _, p := range slices.Backward(j.Progress) {
 		switch offline, ok := textform.ParseSpread(p.Text); {
@@ -48,7 +49,8 @@ func (j *Job) describeNodeCount(omitsCount bool) string {
 
 var utcTime = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ`) })
 
-// LocalizeTimes converts the times in a line of progress to the format of commands.
+// LocalizeTimes replaces the RFC 3339 UTC timestamps in a job's progress line with local times,
+// formatted by output.FormatTime.
 func LocalizeTimes(line string) string {
 	return utcTime().ReplaceAllStringFunc(line, func(text string) string {
 		if t, err := time.Parse(time.RFC3339, text); err == nil {

@@ -8,9 +8,9 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// abridgesFinding reports whether a terminal gets f without its details and remedies. That holds for the
-// usual consequences of taking a node out of service, which need no step. What is open, and what this
-// release does not know, is printed in full.
+// abridgesFinding reports whether f should be printed without its details and remedies. On a terminal,
+// that is done for the routine consequences of taking a node out of service, which require no action.
+// Non-advisory findings, and findings whose code this release does not know, are printed in full.
 func (e Ending) abridgesFinding(f finding.Finding) bool {
 	if !e.IsTerminal || !e.ChangesNode || e.DryRun || !f.Advisory {
 		return false
@@ -23,11 +23,13 @@ func (e Ending) abridgesFinding(f finding.Finding) bool {
 		f.Code == "certificates-kept", f.Code == "revoked-accepted":
 		return f.Until != nil
 	}
-	return f.Code == "roots-rotating" && len(f.ListDetails()) == 0 // a rotation that is stuck has a detail
+	// A CA rotation is routine unless it is stuck, in which case the finding has details.
+	return f.Code == "roots-rotating" && len(f.ListDetails()) == 0
 }
 
-// abridgeFinding returns a finding that takes one line. A removed machine gets no date, because that
-// holds only with the reservations in the details.
+// abridgeFinding shortens f to one line: it drops the details and remedies, and moves the expiry time
+// into the text. For a finding about a removed machine it omits that time, which is valid only under
+// the conditions stated in the details.
 func abridgeFinding(f finding.Finding) finding.Finding {
 	if f.Until != nil && !hasReason(f, remaining.RemovedMachine) {
 		f.Text += "; this ends by " + output.FormatTime(*f.Until)
@@ -38,7 +40,8 @@ func abridgeFinding(f finding.Finding) finding.Finding {
 	return omitDetails(f)
 }
 
-// ReplaceAdvice replaces the remedies that advise a command which the user has just run.
+// ReplaceAdvice replaces the remedies that suggest running command with next. It is used to avoid
+// suggesting the command that the user has just run.
 func (j *Job) ReplaceAdvice(command string, next finding.Remedy) {
 	for _, f := range j.Findings {
 		if i := slices.IndexFunc(f.Remedies, func(r finding.Remedy) bool { return r.Command == command }); i >= 0 {

@@ -14,10 +14,10 @@ import (
 	"rolekey/masterd/opcode"
 )
 
-// textBuilder collects the lines of an ending.
+// textBuilder collects the lines that a command prints when it finishes.
 type textBuilder struct {
 	lines  []Line
-	isOpen bool // a displayed finding is open, so scripts get every line
+	isOpen bool // the change is incomplete, so no line is marked as terminal-only (IsNote)
 }
 
 // addLines appends the texts that are not empty. It escapes them, because they may quote other nodes.
@@ -29,8 +29,9 @@ func (b *textBuilder) addLines(isNote bool, texts ...string) {
 	}
 }
 
-// formatText returns the result, then the findings in shown, and last whether the cluster finishes
-// the change by itself. all also has the findings that are not displayed. It modifies shown.
+// formatText returns the lines of text output: the result, then the findings in shown, and finally a
+// note if the cluster will finish the change by itself. The list all contains the hidden findings as
+// well as the shown ones. formatText modifies shown.
 func (e Ending) formatText(shown, all finding.List, reader finding.Reader) []Line {
 	open := selectOpen(shown)
 	b := &textBuilder{isOpen: len(open) > 0}
@@ -64,9 +65,10 @@ func (e Ending) formatText(shown, all finding.List, reader finding.Reader) []Lin
 	return b.lines
 }
 
-// addResult adds the lines that say what was done.
+// addResult adds to b the opening lines of the output, which tell the user what the command has done.
 func (e Ending) addResult(b *textBuilder, shown, open finding.List) {
 	b.addLines(e.Quiet, e.formatHeadline(open))
+
 	hasSummary := len(shown.SelectCode(remaining.CodeSummary)) > 0
 	isReceiptAlone := e.Result == "" && !hasSummary
 	for _, f := range shown.SelectCode(remaining.CodeReceipt, remaining.CodeSummary) {
@@ -76,23 +78,27 @@ func (e Ending) addResult(b *textBuilder, shown, open finding.List) {
 		b.addLines(e.AsJSON, f.Text)
 	}
 	b.addLines(e.Quiet, e.Details...)
+
 	if e.View == ShowAll {
 		b.addLines(false, e.Job.listResultLines()...)
-		// Beside an open finding, the count would suggest success. The receipt of a summary has its own.
+		// Omit the number of updated nodes if the change is incomplete, since it would suggest success.
+		// Also omit it if there is an access summary, whose accompanying CodeReceipt line has its own
+		// count.
 		omitsCount := len(open) > 0 || hasSummary
 		b.addLines(true, e.Job.describeNodeCount(omitsCount))
 	}
 }
 
-// addFindings adds a paragraph for each cause. It reports whether subjects or details of a warning
-// or an error were left out.
+// addFindings adds the text of each paragraph to b. It reports whether any warning or error had too
+// many subjects or details to print them all.
 func (e Ending) addFindings(b *textBuilder, paragraphs []paragraph, reader finding.Reader) (isCut bool) {
 	for _, p := range paragraphs {
 		if e.DryRun && isRemainingAccess(p.Finding) {
 			p.Text = "after this change, " + p.Text
 		}
 		isNotice := p.Severity.Rank() <= finding.Busy.Rank()
-		// A script that gets the result must also learn what the result does not cover.
+		// Notices normally go only to terminals. But if a script sees the result line, it must also see
+		// the notices that say what could not be checked.
 		isAboutUnknown := p.Code == remaining.CodeNotSearched || p.Code == readiness.CodeRecipientsUnknown
 		limitsResult := isAboutUnknown && !e.Quiet && e.Result != ""
 		lines := slices.Insert(reader.FormatLines(p.Finding), 1, formatSubjects(p.late)...)
@@ -104,7 +110,8 @@ func (e Ending) addFindings(b *textBuilder, paragraphs []paragraph, reader findi
 	return isCut
 }
 
-// addReference adds where the reader finds what the text has omitted.
+// addReference adds a hint on how to see information that was left out of the text, with "gnt-job info"
+// or --json. omitted is a phrase that describes that information.
 func (e Ending) addReference(b *textBuilder, omitted string, reader finding.Reader) {
 	switch {
 	case e.Job.ID != 0:
@@ -115,8 +122,9 @@ func (e Ending) addReference(b *textBuilder, omitted string, reader finding.Read
 	}
 }
 
-// isFinishedByCluster reports whether all that is open ends without the user, once the late nodes
-// follow. The cluster neither starts nor stops a unit, and does not repeat options such as --kill-processes.
+// isFinishedByCluster reports whether the change will complete without any action by the user once the
+// lagging nodes catch up. That is not the case if a service must be started or stopped, or if the job
+// had an option such as --kill-processes, which the cluster does not retry.
 func (e Ending) isFinishedByCluster(shown, open finding.List) bool {
 	if e.Failed || !awaitsOnlyNodes(open) {
 		return false
@@ -125,19 +133,22 @@ func (e Ending) isFinishedByCluster(shown, open finding.List) bool {
 	return !needsUser && len(e.Job.SelectResults(opcode.ResultOption)) == 0
 }
 
-// isSummaryOfPeople reports whether a finding is one that the commands for people put among the details.
+// isSummaryOfPeople reports whether f summarizes the remaining access of people. The commands that
+// manage people put such a summary into Ending.Details themselves.
 func isSummaryOfPeople(f finding.Finding) bool {
 	return f.Code == remaining.CodeSummary && len(f.ListNames(finding.KindPerson)) > 0
 }
 
-// isPartOfResult reports whether addResult covers a finding. It prints the receipt, the summary and the
-// promotions, and the summary names what was not checked.
+// isPartOfResult reports whether f is already covered by the lines that addResult prints, and so needs
+// no paragraph of its own. addResult does not print CodeNotChecked findings, but the CodeSummary line
+// lists the same checks.
 func isPartOfResult(f finding.Finding) bool {
 	codes := []finding.Code{remaining.CodeReceipt, remaining.CodeSummary, remaining.CodeNotChecked, textform.CodePromotion}
 	return slices.Contains(codes, f.Code)
 }
 
-// formatHeadline returns the result and, if something is open, the verdict on the same line.
+// formatHeadline returns the first line of the output: e.Result, followed by a sentence about what is
+// unfinished if open contains any findings.
 func (e Ending) formatHeadline(open finding.List) string {
 	if len(open) == 0 || e.Failed {
 		return e.Result
@@ -149,7 +160,8 @@ func (e Ending) formatHeadline(open finding.List) string {
 	return strings.TrimSuffix(e.Result, ".") + ". " + verdict
 }
 
-// formatVerdict says in one sentence what is open, and where.
+// formatVerdict summarizes the unresolved findings in open as one sentence, which says what is
+// unfinished and on which nodes.
 func (e Ending) formatVerdict(open finding.List) string {
 	access := selectRemainingAccess(open)
 	switch {
@@ -163,8 +175,9 @@ func (e Ending) formatVerdict(open finding.List) string {
 	return "The change is committed, but not complete" + e.formatPlaces(open) + "."
 }
 
-// formatPlaces names or counts the nodes of the findings. It is empty unless they name all that they
-// affect, because a count that is too low would say that the other nodes are done.
+// formatPlaces returns a phrase such as " on node1" or " on 2 of 5 nodes" for the nodes that the
+// findings affect. It returns "" if any finding does not list all of its nodes, because a count that is
+// too low would imply that the other nodes are done.
 func (e Ending) formatPlaces(list finding.List) string {
 	lacksNodeNames := func(f finding.Finding) bool { return f.Omitted > 0 || len(f.ListNames(finding.KindNode)) == 0 }
 	switch nodes := list.ListNames(finding.KindNode); {
@@ -179,7 +192,8 @@ func (e Ending) formatPlaces(list finding.List) string {
 	}
 }
 
-// isCausedByLateNode reports whether a finding ends when its nodes follow the newest map.
+// isCausedByLateNode reports whether f will resolve itself once its nodes have applied the newest
+// candidate map.
 func isCausedByLateNode(f finding.Finding) bool {
 	return f.Code == CodeUnconfirmed || hasReason(f, remaining.Unreachable) || hasReason(f, remaining.NotEnforced)
 }
@@ -188,14 +202,17 @@ func awaitsOnlyNodes(open finding.List) bool {
 	return len(open) > 0 && !slices.ContainsFunc(open, func(f finding.Finding) bool { return !isCausedByLateNode(f) })
 }
 
-// paragraph is the findings with one cause, merged for the text.
+// paragraph holds findings with a common cause, merged into one for the text output.
 type paragraph struct {
 	finding.Finding
-	late []finding.Subject // nodes that have not confirmed the change; all are named, with their bounds
+	// late lists the nodes that have not confirmed the change. Every one of them is printed, with the
+	// time until which it may trust its old candidate map.
+	late []finding.Subject
 }
 
-// listParagraphs groups findings by cause. If access remains on a node because it has not confirmed
-// the change, both facts share a paragraph. The other unconfirmed nodes come first.
+// listParagraphs groups the findings by cause. If revoked access remains on a node because the node has
+// not confirmed the change, both findings go into one paragraph. Paragraphs about other unconfirmed
+// nodes are placed first.
 func listParagraphs(list finding.List) (paragraphs []paragraph) {
 	late := list.SelectCode(CodeUnconfirmed)
 	for _, group := range slices.DeleteFunc(slices.Clone(list), isUnconfirmed).GroupByCause() {
@@ -210,6 +227,7 @@ func listParagraphs(list finding.List) (paragraphs []paragraph) {
 		})
 		paragraphs = append(paragraphs, p)
 	}
+
 	for _, group := range late.GroupByCause() {
 		paragraphs = slices.Insert(paragraphs, 0, paragraph{omitDetails(group), group.Subjects})
 	}
@@ -224,13 +242,15 @@ func omitDetails(f finding.Finding) finding.Finding {
 	return f
 }
 
-// exceedsDisplay reports whether finding.Reader only counts some of the subjects or details.
+// exceedsDisplay reports whether f has so many subjects or details that finding.Reader would print only
+// some of them and count the rest.
 func exceedsDisplay(f finding.Finding) bool {
 	hasTooManyOfKind := func(s finding.Subject) bool { return len(f.ListNames(s.Kind)) > finding.MaxNamed }
 	return f.CountHiddenDetails() > 0 || slices.ContainsFunc(f.Subjects, hasTooManyOfKind)
 }
 
-// formatSubjects names all subjects. Those of one kind with the same detail share a line.
+// formatSubjects formats all subjects of a finding as a bulleted list. Subjects with the same kind and
+// detail share a line.
 func formatSubjects(subjects []finding.Subject) (lines []string) {
 	names := map[finding.Subject][]string{}
 	var details []finding.Subject
@@ -241,6 +261,7 @@ func formatSubjects(subjects []finding.Subject) (lines []string) {
 		}
 		names[d] = append(names[d], s.Name)
 	}
+
 	for _, d := range details {
 		lines = append(lines, safetext.Line(strings.TrimSuffix("  - "+strings.Join(names[d], ", ")+": "+d.Detail, ": ")))
 	}
