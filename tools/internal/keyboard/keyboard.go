@@ -1,5 +1,5 @@
-// Package keyboard reads what a person types at a terminal. A program that handles SIGINT
-// would otherwise wait on at a question, whatever the person presses.
+// Package keyboard provides interruptible reads from a terminal. Without it, a program that handles
+// SIGINT would keep waiting at a prompt after the user presses Ctrl-C.
 package keyboard
 
 import (
@@ -11,15 +11,16 @@ import (
 	"golang.org/x/term"
 )
 
-// Reader is a terminal. Its functions return context.Canceled when the program is interrupted.
-// Then it cannot be used any more.
+// Reader reads from a terminal. Its methods return context.Canceled when the program is interrupted,
+// after which the Reader must not be used again.
 type Reader struct {
 	File *os.File
 	done <-chan struct{}
 }
 
-// Of returns a Reader if in is a terminal. For other files, such as a pipe, it returns another
-// reader that can be interrupted. done is closed when the program is interrupted.
+// Of wraps in so that reads return when done is closed, which signals that the program was interrupted.
+// The result is a *Reader only if in is a terminal; other files, such as pipes, get an interruptible
+// reader of a different type. If in is not a file, it is returned unchanged.
 func Of(in io.Reader, done <-chan struct{}) io.Reader {
 	f, ok := in.(*os.File)
 	switch {
@@ -28,13 +29,17 @@ func Of(in io.Reader, done <-chan struct{}) io.Reader {
 	case term.IsTerminal(int(f.Fd())):
 		return &Reader{f, done}
 	}
-	return struct{ io.Reader }{&Reader{f, done}} // hides that it could ask for a password
+	// Hide the concrete type, so that callers do not treat the file as a terminal and prompt for a
+	// password.
+	return struct{ io.Reader }{&Reader{f, done}}
 }
 
 // Read implements io.Reader.
 func (r *Reader) Read(p []byte) (int, error) {
 	text, err := await(r.done, func() ([]byte, error) {
-		own := make([]byte, len(p)) // the caller may use p again when it is interrupted
+		// Read into a separate buffer, because after an interrupt the caller may reuse p while this
+		// read is still pending.
+		own := make([]byte, len(p))
 		n, err := r.File.Read(own)
 		return own[:n], err
 	})
@@ -50,23 +55,26 @@ func (r *Reader) Password() ([]byte, error) {
 	}
 	line, err := await(r.done, func() ([]byte, error) { return term.ReadPassword(fd) })
 	if errors.Is(err, context.Canceled) {
-		err = errors.Join(err, term.Restore(fd, before)) // or the shell would show nothing
+		err = errors.Join(err, term.Restore(fd, before)) // turn echo back on for the user's shell
 	}
 	return line, err
 }
 
-// await returns what read returns, or an error when done is closed. Nothing can end a read from
-// a terminal, so that goes on until the program ends.
+// await runs read in a goroutine and returns its result, or context.Canceled if done is closed first. A
+// read from a terminal cannot be canceled, so in that case the goroutine may stay blocked until the
+// program exits.
 func await(done <-chan struct{}, read func() ([]byte, error)) ([]byte, error) {
 	type answer struct {
 		text []byte
 		err  error
 	}
+
 	got := make(chan answer, 1)
 	go func() {
 		text, err := read()
 		got <- answer{text, err}
 	}()
+
 	select {
 	case a := <-got:
 		return a.text, a.err
