@@ -1,5 +1,6 @@
-// Package leavetext has the words that `noded leave` and `gnt-cluster destroy` share: what becomes
-// of the SSH keys of root, or of the shared account.
+// Package leavetext contains the messages that `noded leave` and `gnt-cluster destroy` share. They tell
+// the user what happens to the SSH keys that are authorized for root, or for the administrators' shared
+// account, when a machine leaves the cluster.
 package leavetext
 
 import (
@@ -13,19 +14,21 @@ import (
 	"rolekey/rpc"
 )
 
-// The option that deletes the keys of the administrators, and its help.
+// The name and the help text of the option that deletes the administrators' SSH keys.
 const (
 	Option     = "delete-admin-keys"
 	OptionHelp = "delete the SSH keys of the administrators even if root has no other key"
 )
 
-// Forecast returns lines that say whose keys would go, from noded's preview. It is empty if the
-// machine has no keys of administrators.
+// Forecast returns a message that says which administrators would lose their SSH keys if this machine
+// left the cluster. r is noded's preview of leaving. The message is empty if the machine has no
+// administrators' keys.
 func Forecast(r rpc.LeaveReply, deleteAdminKeys bool) string {
 	if deleteAdminKeys {
 		r.Deleted = slices.Concat(r.Deleted, r.Kept)
 		r.Kept = nil
 	}
+
 	var b strings.Builder
 	if len(r.Deleted) > 0 {
 		fmt.Fprintf(&b, "The SSH keys of these administrators would be deleted from this machine: %s\n", joinNames(r.Deleted))
@@ -35,6 +38,7 @@ func Forecast(r rpc.LeaveReply, deleteAdminKeys bool) string {
 	} else if r.NoOwnKey && len(r.Deleted) > 0 {
 		fmt.Fprintf(&b, "%s has no other unrestricted SSH key here.\n", safetext.Line(cmp.Or(r.Account, "Root")))
 	}
+
 	if b.Len() > 0 {
 		b.WriteString("To keep them, first add to " + nameAccount(r) +
 			"'s authorized_keys what the master prints for: gnt-cluster admin export --authorized-keys\n")
@@ -42,29 +46,34 @@ func Forecast(r rpc.LeaveReply, deleteAdminKeys bool) string {
 	return b.String()
 }
 
-// Warning returns lines that say whose keys were deleted, which sessions go on, and how root can still
-// log in if root has no key of its own.
+// Warning returns the message to print after the machine has left the cluster. It says whose SSH keys
+// were deleted and which sessions are still running. If root has no key apart from the cluster's, it
+// also explains how to keep access.
 func Warning(r rpc.LeaveReply) string {
 	var b strings.Builder
 	if len(r.Deleted) > 0 {
 		fmt.Fprintf(&b, "The cluster's lines with the SSH keys of these administrators are deleted from this machine: %s\n", joinNames(r.Deleted))
 	}
+
 	if len(r.Sessions) > 0 {
 		b.WriteString("These SSH sessions of " + nameAccount(r) + " go on, and the cluster cannot end them:\n")
 	}
 	for _, line := range r.Sessions {
 		fmt.Fprintf(&b, "  %s\n", safetext.Line(line))
 	}
+
 	if len(r.Revoked) > 0 {
 		b.WriteString("Warning: these revoked or expired keys still open " + nameAccount(r) + "'s account, by lines that Rolekey did not write:\n")
 	}
 	for _, line := range r.Revoked {
 		fmt.Fprintf(&b, "  %s\n", safetext.Line(line))
 	}
+
 	return b.String() + describeLastKeys(r)
 }
 
-// AdviseDismissal returns lines that say when to run the command that dismisses the machine.
+// AdviseDismissal returns a message that tells the user when to run command on the master. That command
+// removes this machine from the cluster's list of remaining access.
 func AdviseDismissal(r rpc.LeaveReply, command string) string {
 	when := "If this machine was removed from the cluster"
 	if len(r.Kept)+len(r.Sessions)+len(r.Revoked) > 0 {
@@ -92,6 +101,7 @@ func describeLastKeys(r rpc.LeaveReply) string {
 	if len(r.Kept) == 0 {
 		return "Warning: " + nameAccount(r) + " has no unrestricted SSH key on this machine. Add one to " + file + " before you log out.\n"
 	}
+
 	var b strings.Builder
 	fmt.Fprintf(&b, "Warning: %s has no other unrestricted SSH key, so those of the administrators stay in %s:\n", nameAccount(r), file)
 	for _, k := range r.Kept {
