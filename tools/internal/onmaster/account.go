@@ -9,10 +9,12 @@ import (
 
 const root = "root"
 
-// sudoUnlessRoot runs its arguments as root. It starts sh, because the account may have any shell.
+// sudoUnlessRoot is a command prefix that runs the following command as root, using sudo unless the UID
+// is already 0. It starts sh explicitly, because the account's login shell could be any shell.
 const sudoUnlessRoot = `sh -c '[ "$(id -u)" = 0 ] || set -- sudo -n "$@"; exec "$@"' sh `
 
-// FormatAsRoot returns what an account must run so that a simple command runs as root.
+// FormatAsRoot returns the shell command line with which account can run command as root. command must
+// be a simple command, without pipes or other shell operators.
 func FormatAsRoot(account, command string) string {
 	if account == root {
 		return command
@@ -20,11 +22,11 @@ func FormatAsRoot(account, command string) string {
 	return sudoUnlessRoot + command
 }
 
-// ListAccounts returns the accounts to try on a host for which the person has named none. proven has
-// worked in this cluster, or is "".
+// ListAccounts returns the SSH user names to try on host, in order, when the user has not specified
+// one. proven is an account that has already worked in this cluster, or "".
 //
-// A user that ssh's configuration sets for this host comes first. The one that ssh uses for any host
-// is often a personal account, so it comes after root: sshd penalizes failed logins.
+// A user name that ssh's configuration sets specifically for host comes first. ssh's default user name
+// comes after root, because it is often a personal account, and sshd penalizes failed logins.
 func ListAccounts(ctx context.Context, host, proven string) []string {
 	configured := readSSHConfig(ctx, "--", host)["user"]
 	general := readSSHConfig(ctx, "-o", "CanonicalizeHostname=no", "--", "any.invalid")["user"]
@@ -48,7 +50,8 @@ func orderAccounts(configured, general, proven string) (accounts []string) {
 
 // readSSHConfig returns the settings that ssh would use with these arguments. It connects to nothing.
 func readSSHConfig(ctx context.Context, args ...string) map[string]string {
-	out, _ := exec.CommandContext(ctx, "ssh", append([]string{"-G"}, args...)...).Output() // the login reports an error
+	// Ignore errors here. If ssh cannot run, the later login attempt reports that.
+	out, _ := exec.CommandContext(ctx, "ssh", append([]string{"-G"}, args...)...).Output()
 	config := map[string]string{}
 	for line := range strings.Lines(string(out)) {
 		key, value, _ := strings.Cut(strings.TrimSpace(line), " ")

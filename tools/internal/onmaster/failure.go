@@ -17,11 +17,12 @@ const (
 	accountHint = "For an account with sudo, use --via ACCOUNT@HOST"
 )
 
-// AcceptanceHint names the step without which ssh-config keeps printing a candidate's former keys.
+// AcceptanceHint tells the user to accept a candidate's new host keys on the master. Until that is
+// done, "gnt-cluster ssh-config" keeps printing the old keys.
 const AcceptanceHint = "If a master candidate has new host keys or a new SSH port, first log in to the master, " +
 	"for example at its console, and run gnt-node accept-host-keys NODE"
 
-// accountError is a failure that another account of the host may not have.
+// accountError marks an SSH failure that might not occur with a different account on the same host.
 type accountError struct{ cause *cluster.Error }
 
 // Error implements error.
@@ -30,8 +31,9 @@ func (e accountError) Error() string { return e.cause.Error() }
 // Unwrap returns the cause for errors.As.
 func (e accountError) Unwrap() error { return e.cause }
 
-// DependsOnAccount reports whether ssh may succeed with another account: the login was refused, or a
-// command has failed that needs sudo.
+// DependsOnAccount reports whether a failed ssh command might succeed with a different account. That is
+// the case if the login was refused, or if the remote command failed for an account that needs sudo.
+// exit and said are ssh's exit code and error output.
 func DependsOnAccount(account string, exit int, said string) bool {
 	if exit == sshFailed {
 		return isLoginRefused(said)
@@ -43,8 +45,9 @@ func isLoginRefused(said string) bool {
 	return strings.Contains(said, "Permission denied") || strings.Contains(said, "Too many authentication failures")
 }
 
-// explainFailure says why a host has printed no greeting. Only if the code is
-// cluster.CodeUnavailable, another attempt may succeed.
+// explainFailure returns the error for an ssh process that ended before the remote "rolekey dial-stdio"
+// answered. exit and said are ssh's exit code and error output. A retry can help only if the error's
+// code is cluster.CodeUnavailable.
 func explainFailure(to login, exit int, said string) error {
 	failed := describeFailure(to, exit, said)
 	if DependsOnAccount(to.account, exit, said) {
@@ -68,16 +71,19 @@ func describeFailure(to login, exit int, said string) *cluster.Error {
 	case strings.Contains(said, "KnownHostsCommand failed"):
 		return failed
 	}
+
 	failed.Code = cluster.CodeUnavailable
 	return failed
 }
 
-// explainLogin says why the relay has not run after a login.
+// explainLogin returns the error for an SSH login that succeeded, but after which "rolekey dial-stdio"
+// did not run. said is ssh's error output.
 func explainLogin(to login, said string) *cluster.Error {
 	if textform.IsUnknownCommand(said, RelayCommand) {
 		return cluster.Errorf(cluster.CodeUnsupportedFormat, "%s runs a release of Rolekey before 0.3.0, which does not serve --on-master", to.host).
 			WithHint("upgrade it, or log in to the master and run the command there")
 	}
+
 	said = cmp.Or(said, "it gives no reason")
 	if to.account != root {
 		return cluster.Errorf(cluster.CodeConflict,

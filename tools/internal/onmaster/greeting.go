@@ -19,29 +19,50 @@ import (
 )
 
 const (
-	// greetingPrefix begins the line of the greeting. What precedes that line is the output of a login.
+	// greetingPrefix starts the line with which "rolekey dial-stdio" identifies its node. Any earlier
+	// lines come from the SSH login, for example from shell startup files, and are ignored.
 	greetingPrefix = "rolekey-dial-stdio/1 "
-	maxGreeting    = 16 << 20 // bytes, with that output and the host keys of all nodes
+	// maxGreeting is the maximum number of bytes that readGreeting reads. It allows for the output of
+	// the login and for a list of all nodes' host keys.
+	maxGreeting = 16 << 20
 )
 
-// greeting is what a node says about itself. Its names are checked when they are decoded.
+// greeting is the first message that "rolekey dial-stdio" sends after an SSH login. It identifies the
+// node, its cluster and the master. The node names in it are validated when the JSON is decoded.
 type greeting struct {
-	Cluster    cluster.UUID   `json:"cluster"`
-	Node       cluster.NodeID `json:"node"`
-	Name       cluster.Name   `json:"name,omitempty"`
-	Master     cluster.Name   `json:"master,omitempty"` // by the node's verified map
-	Address    netip.Addr     `json:"master_address,omitzero"`
-	Candidates []cluster.Name `json:"candidates,omitempty"`  // only candidates name them
-	InOffice   bool           `json:"in_office"`             // the map names it as master, and it is the leader; or see isBlockedByClocks
-	Problem    string         `json:"problem,omitempty"`     // why the node cannot tell any of this
-	SessionKey string         `json:"session_key,omitempty"` // of this login; releases up to 0.4.0 do not name it
-	Hosts      *wire.SSHHosts `json:"hosts,omitempty"`       // see Relay.ListsHosts
-	Vacancy    *vacancy       `json:"vacancy,omitempty"`     // releases up to 0.6.0 do not report it
+	Cluster cluster.UUID   `json:"cluster"`
+	Node    cluster.NodeID `json:"node"`
+	Name    cluster.Name   `json:"name,omitempty"`
+	Master  cluster.Name   `json:"master,omitempty"` // the master, according to the node's verified map
+	Address netip.Addr     `json:"master_address,omitzero"`
 
-	isCandidate bool // by the node's verified map
+	// Candidates lists the master candidates. It is set only if this node is one of them.
+	Candidates []cluster.Name `json:"candidates,omitempty"`
+
+	// InOffice is true if the node accepts the caller's requests. Normally that means that the
+	// candidate map lists it as the master and that it is the raft leader. It is also true on a
+	// candidate that will explain why no master can be elected (see isElectionUseless).
+	InOffice bool `json:"in_office"`
+
+	// Problem is the error that prevented the node from filling in the greeting, if any.
+	Problem string `json:"problem,omitempty"`
+
+	// SessionKey is the fingerprint of the SSH key used for this login. Releases up to 0.4.0 do not
+	// send it.
+	SessionKey string `json:"session_key,omitempty"`
+
+	// Hosts holds the SSH addresses and host keys of all nodes, if the caller asked for them with
+	// --hosts.
+	Hosts *wire.SSHHosts `json:"hosts,omitempty"`
+
+	// Vacancy explains why this candidate has no master. Releases up to 0.6.0 do not send it.
+	Vacancy *vacancy `json:"vacancy,omitempty"`
+
+	isCandidate bool // the node's verified map lists it as a master candidate
 }
 
-// inspectNode asks the daemons of this machine for its greeting.
+// inspectNode queries the local noded and masterd for this node's identity and the current master, and
+// returns the result as a greeting.
 func inspectNode(ctx context.Context, here *apiclient.Client) (greeting, error) {
 	s, err := here.FetchNodeStatus(ctx)
 	switch {
@@ -70,14 +91,15 @@ func inspectNode(ctx context.Context, here *apiclient.Client) (greeting, error) 
 	return g, nil
 }
 
-// vacancy is a candidate's account of why it has no master.
+// vacancy is a candidate's explanation of why it currently has no master.
 type vacancy struct {
 	Cause string        `json:"cause"`
 	Hint  string        `json:"hint"`
-	Age   time.Duration `json:"age"` // since it has heard from one; 0: not known
+	Age   time.Duration `json:"age"` // time since the last contact with a master, or 0 if unknown
 }
 
-// fetchVacancy returns nil unless err says that this machine's masterd reaches no majority.
+// fetchVacancy returns why and for how long this node has had no master, given the error err from the
+// local masterd. It returns nil unless err says that masterd cannot reach a majority.
 func fetchVacancy(ctx context.Context, here *apiclient.Client, err error) *vacancy {
 	refusal, ok := errors.AsType[*cluster.Error](err)
 	if !ok || refusal.Code != cluster.CodeNoQuorum {
@@ -91,8 +113,9 @@ func fetchVacancy(ctx context.Context, here *apiclient.Client, err error) *vacan
 	return v
 }
 
-// isElectionUseless reports whether the voters' clocks or disks leave the cluster without a master. Then this
-// candidate takes the requests, and refuses them with the cause, because no election would help.
+// isElectionUseless reports whether the cluster has no master because of problems with the voters'
+// clocks or disks. Waiting for an election would not help in that case, so requests are sent to this
+// candidate, which rejects them with an error that explains the cause.
 func isElectionUseless(ctx context.Context, here *apiclient.Client) bool {
 	ask := apiclient.Request{Method: http.MethodGet, Path: "/2/status", ID: rpc.NewRequestID()}
 	err := here.CallOnce(ctx, &ask)
@@ -108,8 +131,9 @@ func writeGreeting(w io.Writer, g greeting) error {
 	return err
 }
 
-// readGreeting skips the output of the login, and reads the greeting. A node prints nothing after it
-// until it gets a request. The error is io.EOF if there is no greeting.
+// readGreeting reads the line with which the remote node identifies itself, skipping any earlier output
+// of the SSH login. It returns io.EOF if there is no such line. Buffering loses no data, because the
+// node sends nothing more until it gets a request.
 func readGreeting(r io.Reader) (g greeting, err error) {
 	lines := bufio.NewReader(io.LimitReader(r, maxGreeting))
 	for {

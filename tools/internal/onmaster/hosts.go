@@ -15,19 +15,23 @@ import (
 	"rolekey/tools/internal/apiclient"
 )
 
-// FetchHosts asks the first host of --via that has answered how ssh reaches the nodes, which needs no
-// master. It returns nil if there is no such host, or if that cannot tell, as in releases up to 0.4.0.
+// FetchHosts returns the SSH addresses and host keys of all nodes, and the host that supplied them. It
+// asks the first --via host that has answered, so it works without a master. It returns nil if no host
+// has answered, or if that host cannot supply the list, as with releases up to 0.4.0.
 func (l *Link) FetchHosts(ctx context.Context) (hosts *wire.SSHHosts, from string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if l.first.host == "" {
 		return nil, ""
 	}
+
 	s, err := startSession(ctx, l.first.route, l.buildCommand(l.first.account)+" --hosts")
 	if err != nil {
 		return nil, ""
 	}
 	defer s.Close()
+
 	g, err := s.awaitGreeting(l.first)
 	if err != nil || l.checkGreeting(l.first.host, g) != nil {
 		return nil, ""
@@ -35,7 +39,8 @@ func (l *Link) FetchHosts(ctx context.Context) (hosts *wire.SSHHosts, from strin
 	return g.Hosts, l.first.host
 }
 
-// describeHosts returns a greeting with the nodes of this node's roster.
+// describeHosts builds the answer of "rolekey dial-stdio --hosts": the SSH addresses and host keys of
+// all nodes, taken from the local noded's roster.
 func describeHosts(ctx context.Context, here *apiclient.Client) greeting {
 	noded := here.NewNodedClient()
 	defer noded.Close()
@@ -52,7 +57,7 @@ func describeHosts(ctx context.Context, here *apiclient.Client) greeting {
 }
 
 func listRosterHosts(view *rpc.LocalViewReply) (*wire.SSHHosts, error) {
-	m, err := candmap.DecodeMap(view.Map.Payload) // noded has verified it
+	m, err := candmap.DecodeMap(view.Map.Payload) // noded has already verified the map's signatures
 	if err != nil {
 		return nil, err
 	}
@@ -83,12 +88,13 @@ func listRosterHosts(view *rpc.LocalViewReply) (*wire.SSHHosts, error) {
 	return hosts, nil
 }
 
-// AddOwnAccount fills in the account of this machine, if it is a node. Only the master knows all accounts.
+// AddOwnAccount fills in the SSH user name in this machine's entry in hosts, if the machine is a node.
+// It leaves the other entries alone, since only the master knows the accounts of all nodes.
 func AddOwnAccount(ctx context.Context, here *apiclient.Client, hosts *wire.SSHHosts) {
 	noded := here.NewNodedClient()
 	defer noded.Close()
 	var own rpc.StatusReply
-	_ = noded.Do(ctx, http.MethodGet, rpc.LocalStatus, nil, &own) // then the account stays unknown
+	_ = noded.Do(ctx, http.MethodGet, rpc.LocalStatus, nil, &own) // on error, the SSH account is left empty
 	for i, h := range hosts.Hosts {
 		if h.Name == own.Name && h.User == "" {
 			hosts.Hosts[i].User = own.SSHAccount

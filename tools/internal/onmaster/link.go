@@ -14,30 +14,35 @@ import (
 	"rolekey/tools/internal/apiclient"
 )
 
-// electionPauses are the pauses between two searches for the master. Each costs a login.
+// electionPauses defines the growing delay between attempts to find the master during an election. Each
+// attempt costs an SSH login.
 var electionPauses = task.Backoff{First: 100 * time.Millisecond, Max: 2 * time.Second}
 
 // Link finds the master and connects to it. It implements apiclient.Tunnel.
 type Link struct {
-	BatchMode     atomic.Bool // further logins ask for no password
-	CountsVacancy atomic.Bool // the time that a candidate has been without a master counts as waiting
+	// BatchMode makes subsequent SSH logins fail rather than prompt for a password.
+	BatchMode atomic.Bool
 
-	life   context.Context // of all sessions
+	// CountsVacancy makes Dial stop waiting for an election as soon as a candidate reports that it has
+	// already had no master for apiclient.ElectionLimit.
+	CountsVacancy atomic.Bool
+
+	life   context.Context // context of all SSH sessions; canceled by Close
 	cancel context.CancelFunc
-	search func(context.Context) (net.Conn, error) // once; a *waitError means to try again
+	search func(context.Context) (net.Conn, error) // one attempt to reach the master; *waitError means retry
 
-	mu       sync.Mutex // held during a search
+	mu       sync.Mutex // guards the fields below; held while Dial searches for the master
 	cluster  cluster.UUID
 	from     cluster.NodeID
 	sessions []*session
-	key      string // of the last login to the master
-	first    login  // the first of --via that has worked
+	key      string // fingerprint of the SSH key used for the last login to the master
+	first    login  // the first successful login to a --via host
 }
 
-// login says how ssh reaches a host.
+// login holds the parameters for an SSH login to one host.
 type login struct {
 	host    string
-	account string   // any but root needs sudo
+	account string   // the remote user; any user other than root needs sudo
 	route   []string // ssh's options and destination
 }
 
@@ -47,10 +52,12 @@ func newLink() *Link {
 	return l
 }
 
-// Dial connects to the master in office. It waits for an election for apiclient.ElectionLimit.
+// Dial connects to the current master. If there is none, it waits up to apiclient.ElectionLimit for one
+// to be elected.
 func (l *Link) Dial(context.Context) (net.Conn, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	end := time.Now().Add(apiclient.ElectionLimit)
 	for pause := electionPauses.First; ; pause = electionPauses.Next(pause) {
 		conn, err := l.search(l.life)
@@ -73,26 +80,28 @@ func (l *Link) GetLoginKey() string {
 	return l.key
 }
 
-// GetAccount returns the account of the first login of --via that has worked, or "".
+// GetAccount returns the SSH user name of the first successful login to a --via host, or "" if there
+// has been none.
 func (l *Link) GetAccount() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.first.account
 }
 
-// Close ends all sessions, and waits for them.
+// Close terminates all of the link's ssh processes and waits for them to exit.
 func (l *Link) Close() {
 	l.cancel()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, s := range l.sessions {
-		_ = s.Close() // it may be closed already
+		_ = s.Close() // the session may already be closed
 	}
 	l.sessions = nil
 }
 
-// visit logs in to a host and returns its greeting. If it is the master, there is a connection, too.
-// The first host that answers decides which cluster is meant, if that is not known.
+// visit logs in to a host and returns its greeting, which identifies the node and its master. If the
+// host is the master, visit also returns a connection to its masterd. If l.cluster is not set yet, it
+// is set to the cluster of the first host that answers.
 func (l *Link) visit(ctx context.Context, to login) (greeting, net.Conn, error) {
 	if l.BatchMode.Load() {
 		to.route = append([]string{"-o", "BatchMode=yes"}, to.route...)
@@ -107,7 +116,7 @@ func (l *Link) visit(ctx context.Context, to login) (greeting, net.Conn, error) 
 		return g, nil, err
 	}
 	if err = l.checkGreeting(to.host, g); err != nil || !g.InOffice {
-		_ = s.Close() // the relay has exited
+		_ = s.Close() // on a node that is not the master, the remote command has already exited
 		return g, nil, err
 	}
 	l.sessions = append(l.sessions, s)
@@ -126,7 +135,8 @@ func (l *Link) checkGreeting(host string, g greeting) error {
 	return nil
 }
 
-// buildCommand returns the command for the remote shell. Only UUIDs vary in it.
+// buildCommand returns the shell command that starts "rolekey dial-stdio" as root on the remote host.
+// It needs no quoting, because the only values inserted are UUIDs.
 func (l *Link) buildCommand(account string) string {
 	command := "exec " + FormatAsRoot(account, "rolekey "+RelayCommand)
 	if !l.cluster.IsZero() {
@@ -138,10 +148,10 @@ func (l *Link) buildCommand(account string) string {
 	return command
 }
 
-// waitError is the result of a search that may succeed after an election.
+// waitError means that no master was found, but that another attempt may succeed after an election.
 type waitError struct {
 	unreached []error
-	witness   greeting // its Vacancy, if any, is the cause
+	witness   greeting // a candidate's answer; its Vacancy, if set, explains why there is no master
 }
 
 func (w *waitError) isOverdue() bool {
@@ -166,5 +176,5 @@ func (w *waitError) explain() error {
 		WithHint("a majority of the voters must be up and unlocked to elect one, and its sshd must answer")
 }
 
-// isPassing reports whether the error of a visit may disappear by itself.
+// isPassing reports whether err, an error from Link.visit, may be temporary.
 func isPassing(err error) bool { return cluster.CodeOf(err) == cluster.CodeUnavailable }

@@ -12,14 +12,16 @@ import (
 // RouteFunc returns the options and the destination with which ssh reaches a node from this one.
 type RouteFunc func(ctx context.Context, node cluster.Name) ([]string, error)
 
-// nodeSearch finds the master from a node: by this node's verified map, with root's SSH key.
+// nodeSearch finds the master when the command runs on a cluster node. It looks the master up in this
+// node's verified candidate map, and logs in there with root's SSH key.
 type nodeSearch struct {
 	*Link
 	here  *apiclient.Client
 	route RouteFunc
 }
 
-// NewFromNode returns a link from this node. If it is the master, the link uses no SSH.
+// NewFromNode returns a Link to the master for a command that runs on a cluster node. If this node is
+// the master, the Link uses the local socket instead of SSH.
 func NewFromNode(here *apiclient.Client, route RouteFunc) *Link {
 	n := nodeSearch{newLink(), here, route}
 	n.search = n.findMaster
@@ -29,7 +31,9 @@ func NewFromNode(here *apiclient.Client, route RouteFunc) *Link {
 func (n nodeSearch) findMaster(ctx context.Context) (net.Conn, error) {
 	own, err := inspectNode(ctx, n.here)
 	switch {
-	case err != nil, own.InOffice: // without noded, masterd itself says whether it is the master
+	case err != nil, own.InOffice:
+		// Use the local masterd if this node is the master. Do so also if noded could not be asked,
+		// since masterd itself will then say whether it is the master.
 		return n.dialHere(ctx)
 	case own.Master == "", own.Master == own.Name:
 		return nil, &waitError{}
@@ -55,14 +59,16 @@ func (n nodeSearch) dialMaster(ctx context.Context, own greeting) (net.Conn, err
 	switch {
 	case isPassing(err):
 		return nil, &waitError{unreached: []error{err}}
-	case err == nil && conn == nil: // this node learns of the next master by its map
+	case err == nil && conn == nil:
+		// The node that was contacted is not the master at present. Retry; a new candidate map will
+		// tell this node who is.
 		return nil, &waitError{}
 	}
 	return conn, err
 }
 
-// explainNoRoute says why root on this node cannot log in to the master. It goes by noded alone,
-// because masterd may still be catching up.
+// explainNoRoute turns err into a message that explains why root on this node may not log in to the
+// master. It takes the node's role only from noded, because the local masterd may still be catching up.
 func explainNoRoute(own greeting, err error) error {
 	why := ""
 	switch code := cluster.CodeOf(err); {
@@ -77,6 +83,7 @@ func explainNoRoute(own greeting, err error) error {
 	default:
 		return err
 	}
+
 	return cluster.Errorf(cluster.CodeNotMaster, "--on-master cannot reach the master '%s' from this node: %s", own.Master, why).
 		WithHint("run the command on the master, or on your workstation with --via %s", own.Master)
 }

@@ -16,39 +16,47 @@ import (
 	"rolekey/tools/internal/daemonsocket"
 )
 
-// RelayCommand is the word behind rolekey that runs a Relay.
+// RelayCommand is the name of the rolekey subcommand that runs a Relay.
 const RelayCommand = "dial-stdio"
 
-// Relay is the end of a connection that runs on a node.
+// Relay is the remote end of a Link. ssh starts it on a node, where it forwards requests from standard
+// input to masterd's socket.
 type Relay struct {
 	Layout     paths.Layout
-	Cluster    cluster.UUID   // which the caller expects; zero: any
-	From       cluster.NodeID // the calling node; zero: a workstation
-	SessionKey string         // of the SSH session in which the relay runs
-	ListsHosts bool           // the caller only wants to know how ssh reaches the nodes
+	Cluster    cluster.UUID   // the cluster that the caller expects; zero accepts any
+	From       cluster.NodeID // the calling node, or zero if the caller is a workstation
+	SessionKey string         // fingerprint of the key with which the caller logged in
+	ListsHosts bool           // only report the nodes' SSH addresses and host keys
 }
 
-// Serve prints the greeting. If this node is the master of the expected cluster, Serve then passes
-// requests to masterd and answers back, until either side closes. Otherwise the error has the code
-// cluster.CodeNotMaster. A read of in may outlast Serve: standard input cannot be interrupted.
+// Serve writes a greeting to out that identifies this node. If the node is the master of the expected
+// cluster, Serve then forwards requests from in to masterd, and the responses to out, until either side
+// closes. Otherwise it returns an error with the code cluster.CodeNotMaster.
+//
+// A read from in may still be pending when Serve returns, because reading standard input cannot be
+// interrupted.
 func (r Relay) Serve(ctx context.Context, in io.Reader, out io.Writer) error {
 	if r.ListsHosts {
 		return writeGreeting(out, describeHosts(ctx, apiclient.New(r.Layout)))
 	}
+
 	g, masterd := r.openMasterd(ctx)
 	g.SessionKey = r.SessionKey
 	err := writeGreeting(out, g)
 	if masterd == nil {
 		return errors.Join(err, cluster.Errorf(cluster.CodeNotMaster, "This node is not the master of the expected cluster"))
 	}
+
 	var requests task.Fanout
 	requests.Go(func() { r.passRequests(in, masterd) })
-	_, _ = io.Copy(out, masterd) // the caller notices an incomplete answer
+	_, _ = io.Copy(out, masterd) // on error, the remote client notices the truncated response
 	_ = masterd.Close()
 	return err
 }
 
-// openMasterd returns the greeting, and a connection if the greeting promises one.
+// openMasterd returns the greeting that describes this node, and a connection to the local masterd. The
+// connection is nil unless the greeting's InOffice field is true, meaning that the node accepts the
+// caller's requests.
 func (r Relay) openMasterd(ctx context.Context) (greeting, net.Conn) {
 	g, err := inspectNode(ctx, apiclient.New(r.Layout))
 	if err != nil {
@@ -58,6 +66,7 @@ func (r Relay) openMasterd(ctx context.Context) (greeting, net.Conn) {
 		g.InOffice = false
 		return g, nil
 	}
+
 	masterd, err := daemonsocket.Dial(ctx, r.Layout.MasterdSock())
 	if err != nil {
 		g.InOffice = false
@@ -81,8 +90,10 @@ func (r Relay) passRequests(in io.Reader, masterd net.Conn) {
 	}
 }
 
-// nameCaller says who is behind a request, for the records. A node has logged in with its own
-// key, so the key of the person is the one that the command has found there.
+// nameCaller sets the header that identifies the origin of a request in the audit log. For a call from
+// a workstation, that is the SSH key of this login. For a call from another node, it is the node's ID.
+// Such a login uses the node's key rather than the person's, so the key header that the command has set
+// on that node is kept.
 func (r Relay) nameCaller(h http.Header) {
 	if r.From.IsZero() {
 		h.Set(rpc.SessionKeyHeader, r.SessionKey)

@@ -16,20 +16,21 @@ import (
 )
 
 const (
-	greetingLimit = 2 * time.Minute // as long as sshd lets a person log in
-	exitLimit     = 2 * time.Second // for an ssh that has closed its output
-	maxComplaint  = 4 << 10         // bytes that are kept of the standard error of ssh
+	greetingLimit = 2 * time.Minute // timeout for the login; matches the time that sshd allows
+	exitLimit     = 2 * time.Second // how long ssh may take to exit after closing its output
+	maxComplaint  = 4 << 10         // maximum number of bytes kept from ssh's standard error
 )
 
-// fixedOptions precede all others, so no configuration of ssh changes them: nothing is forwarded,
-// no connection is shared, and the bytes pass unchanged.
+// fixedOptions are passed to ssh before all other options, so that no ssh configuration can override
+// them. They turn off all forwarding and connection sharing, and make ssh pass the data through
+// unchanged.
 var fixedOptions = []string{
 	"-a", "-x", "-k", "-T", "-e", "none", "-o", "ClearAllForwardings=yes", "-o", "Tunnel=no", "-o", "PermitLocalCommand=no",
 	"-o", "RemoteCommand=none", "-o", "ControlPath=none", "-o", "LogLevel=ERROR",
 	"-o", "ConnectTimeout=10", "-o", "ServerAliveInterval=5", "-o", "ServerAliveCountMax=3",
 }
 
-// session is a running ssh. Its standard input and output are the other end of the connection.
+// session is a running ssh process. The embedded Conn is connected to its standard input and output.
 type session struct {
 	net.Conn
 	ssh       *exec.Cmd
@@ -38,13 +39,15 @@ type session struct {
 	wait      func() error
 }
 
-// startSession starts ssh. route are its options and its destination.
+// startSession starts ssh to run command on a remote host. route holds ssh's options and the
+// destination.
 func startSession(ctx context.Context, route []string, command string) (*session, error) {
 	ours, theirs, err := makeSocketPair()
 	if err != nil {
 		return nil, fmt.Errorf("connect to ssh: %w", err)
 	}
 	defer theirs.Close()
+
 	s := &session{Conn: ours}
 	ctx, s.stop = context.WithCancel(ctx)
 	s.ssh = exec.CommandContext(ctx, "ssh", slices.Concat(fixedOptions, route, []string{command})...)
@@ -54,6 +57,7 @@ func startSession(ctx context.Context, route []string, command string) (*session
 	s.ssh.WaitDelay = exitLimit
 	s.ssh.Cancel = func() error { return s.ssh.Process.Signal(syscall.SIGTERM) }
 	s.wait = sync.OnceValue(s.ssh.Wait)
+
 	if err := s.ssh.Start(); err != nil {
 		s.stop()
 		return nil, errors.Join(fmt.Errorf("run ssh: %w", err), ours.Close())
@@ -62,7 +66,8 @@ func startSession(ctx context.Context, route []string, command string) (*session
 }
 
 func makeSocketPair() (net.Conn, *os.File, error) {
-	// macOS has no SOCK_CLOEXEC. The lock keeps a child from inheriting the sockets before they are marked.
+	// macOS has no SOCK_CLOEXEC. Hold ForkLock so that no child process inherits the sockets before
+	// they are marked close-on-exec.
 	syscall.ForkLock.RLock()
 	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
 	if err == nil {
@@ -73,6 +78,7 @@ func makeSocketPair() (net.Conn, *os.File, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+
 	first, second := os.NewFile(uintptr(fds[0]), "ssh"), os.NewFile(uintptr(fds[1]), "ssh")
 	defer first.Close()
 	c, err := net.FileConn(first)
@@ -86,20 +92,22 @@ func makeSocketPair() (net.Conn, *os.File, error) {
 func (s *session) Close() error {
 	err := s.Conn.Close()
 	s.stop()
-	_ = s.wait() // it was told to end
+	_ = s.wait() // ssh was just terminated, so its exit status is irrelevant
 	return err
 }
 
-// awaitGreeting reads the greeting of a host. If there is none, it ends the session and says why.
+// awaitGreeting waits for the line with which the remote node identifies itself. If that line does not
+// arrive, it closes the session and returns an error that explains why.
 func (s *session) awaitGreeting(to login) (greeting, error) {
 	limit := time.AfterFunc(greetingLimit, s.stop)
 	g, err := readGreeting(s)
 	limit.Stop()
+
 	switch {
 	case errors.Is(err, io.EOF):
 		defer s.Close()
 		defer time.AfterFunc(exitLimit, s.stop).Stop()
-		_ = s.wait() // ProcessState has the result
+		_ = s.wait() // the exit code is read from ProcessState below
 		return g, explainFailure(to, s.ssh.ProcessState.ExitCode(), s.complaint.format())
 	case err != nil:
 		_ = s.Close()
@@ -108,7 +116,7 @@ func (s *session) awaitGreeting(to login) (greeting, error) {
 	return g, nil
 }
 
-// tailBuffer keeps the end of an output.
+// tailBuffer is an io.Writer that keeps only the last maxComplaint bytes written to it.
 type tailBuffer struct{ kept []byte }
 
 // Write implements io.Writer.

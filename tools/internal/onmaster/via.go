@@ -15,25 +15,27 @@ import (
 	"rolekey/cluster"
 )
 
-// maxVisits limits the logins of one search, whatever the nodes say.
+// maxVisits is the maximum number of hosts that one search for the master logs in to, however many
+// other hosts the nodes refer it to.
 const maxVisits = 80
 
-// viaSearch finds the master from a workstation, with the person's own configuration of ssh. Each
-// login starts here: no node logs in to another.
+// viaSearch finds the master from a workstation (--via), using the user's own ssh configuration. Every
+// login is made from the workstation, never from one node to another.
 type viaSearch struct {
 	*Link
-	user       string                  // "": see ListAccounts
-	given      []string                // the hosts that the person has named
-	aliases    map[cluster.Name]string // the given hosts that have answered, by their names as nodes
-	last       string                  // the latest master
-	candidates []cluster.Name          // asked if the given hosts do not answer
+	user       string                  // the SSH user in --via; if empty, ListAccounts chooses
+	given      []string                // the hosts listed in --via
+	aliases    map[cluster.Name]string // node name -> host name or address to pass to ssh
+	last       string                  // the host that was most recently found to be the master
+	candidates []cluster.Name          // known candidates, tried after the --via hosts
 }
 
 var hostForm = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(?:([A-Za-z0-9_][A-Za-z0-9_.-]{0,63})@)?([A-Za-z0-9_:][A-Za-z0-9_.:-]{0,252})$`)
 })
 
-// NewVia returns a link that asks hosts for the master. via lists them as [USER@]HOST, with commas.
+// NewVia returns a Link that finds the master by asking the hosts in via, a comma-separated list of
+// [USER@]HOST.
 func NewVia(via string) (*Link, error) {
 	v := &viaSearch{Link: newLink(), aliases: map[cluster.Name]string{}}
 	for word := range strings.SplitSeq(via, ",") {
@@ -44,22 +46,25 @@ func NewVia(via string) (*Link, error) {
 		if len(v.given) > 0 && cmp.Or(m[1], root) != cmp.Or(v.user, root) {
 			return nil, errors.New("all hosts must have the same user")
 		}
+
 		v.user = cmp.Or(v.user, m[1])
 		v.given = append(v.given, m[2])
 	}
+
 	v.search = v.findMaster
 	return v.Link, nil
 }
 
-// round is one search.
+// round holds the state of one attempt to find the master.
 type round struct {
 	visited []string
-	passing []error  // of hosts that may answer later
-	refusal error    // of the first host that will not
-	witness greeting // of the last host that has reported a vacancy
+	passing []error  // temporary errors, from hosts that may answer later
+	refusal error    // the first permanent error, such as a refused login
+	witness greeting // the latest answer that explains why there is no master
 }
 
-// findMaster asks one host after the other, and follows what it says.
+// findMaster makes one attempt to connect to the master. It tries each known host in turn, and follows
+// the host's referral to the node that it considers the master.
 func (v *viaSearch) findMaster(ctx context.Context) (net.Conn, error) {
 	var r round
 	for _, host := range v.listHosts() {
@@ -67,19 +72,24 @@ func (v *viaSearch) findMaster(ctx context.Context) (net.Conn, error) {
 			return conn, err
 		}
 	}
+
 	switch {
 	case r.refusal != nil && (v.cluster.IsZero() || len(r.passing) == 0):
 		return nil, r.refusal
-	case v.cluster.IsZero(): // no host has ever answered, so nothing tells of an election
+	case v.cluster.IsZero():
+		// No host has ever answered, so there is no sign of an election that is worth waiting for.
 		return nil, errors.Join(r.passing...)
-	case len(v.candidates) > 0: // a candidate has had a majority, so the witness may only be cut off
+	case len(v.candidates) > 0:
+		// Some candidate has been in contact with a majority. Leave out r.witness, since the node that
+		// reports having no master may merely be cut off.
 		return nil, &waitError{unreached: r.passing}
 	}
 	return nil, &waitError{r.passing, r.witness}
 }
 
-// followNames visits a host, then the master that it names, and so on. The error is that of a named
-// master which refuses the person.
+// followNames logs in to host, then to the node that host reports as the master, and so on, until it
+// has a connection to the master. It returns an error only if the login to a presumed master fails
+// permanently. Other failures are recorded in r, and the result is then nil, nil.
 func (v *viaSearch) followNames(ctx context.Context, r *round, host string) (net.Conn, error) {
 	for named := false; host != "" && len(r.visited) < maxVisits && !slices.Contains(r.visited, host); named = true {
 		r.visited = append(r.visited, host)
@@ -112,7 +122,8 @@ func (v *viaSearch) followNames(ctx context.Context, r *round, host string) (net
 	return nil, nil
 }
 
-// visitAccounts visits a host with the first account that gives root there.
+// visitAccounts logs in to host as Link.visit does, trying the possible SSH accounts in turn until one
+// gives root access.
 func (v *viaSearch) visitAccounts(ctx context.Context, host string) (greeting, net.Conn, error) {
 	accounts := []string{v.user}
 	if v.user == "" {
@@ -156,7 +167,7 @@ func (v *viaSearch) recordGreeting(host string, g greeting) {
 	}
 }
 
-// listHosts returns whom to ask, the most likely master first.
+// listHosts returns the hosts to try in a search for the master, starting with the most likely one.
 func (v *viaSearch) listHosts() []string {
 	hosts := append([]string{v.last}, v.given...)
 	for _, name := range v.candidates {
@@ -165,7 +176,7 @@ func (v *viaSearch) listHosts() []string {
 	return hosts
 }
 
-// findHost returns the name by which ssh knows a node.
+// findHost returns the host name or address to pass to ssh in order to reach node.
 func (v *viaSearch) findHost(node cluster.Name) string { return cmp.Or(v.aliases[node], string(node)) }
 
 // canResolve reports whether ssh finds a node by its name: through its configuration, or through the resolver.
