@@ -1,5 +1,6 @@
-// Package optionrules refuses command lines in which an option would be ignored, where that
-// gives more access or drops a key. Of all other options, the last value counts, as in Ganeti.
+// Package optionrules rejects command lines in which an option would be silently ignored, if ignoring
+// it could grant more access than intended or drop a key. Other options may be repeated, and the last
+// value wins, as in Ganeti.
 //
 // Errors never contain the value of an option, which may be a secret.
 package optionrules
@@ -13,8 +14,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Check returns an error if the command line args breaks a rule. cmd is the command that
-// cobra has found for it.
+// Check returns an error if the command line args violates an entry of the rules table, for example by
+// repeating an option that may be given only once. cmd is the command that cobra has selected for args.
 func Check(cmd *cobra.Command, args []string) error {
 	given := collectValues(cmd, args)
 	var readers []string
@@ -26,12 +27,14 @@ func Check(cmd *cobra.Command, args []string) error {
 		if err := r.check(cmd, values, given); err != nil {
 			return err
 		}
+
 		for _, v := range values {
 			if r.checks&input != 0 && slices.Contains(stdinNames, v) {
 				readers = append(readers, "--"+r.option)
 			}
 		}
 	}
+
 	if len(readers) > 1 {
 		return fmt.Errorf("%s and %s would both read standard input: give a file for one of them", readers[0], readers[1])
 	}
@@ -40,13 +43,15 @@ func Check(cmd *cobra.Command, args []string) error {
 
 var stdinNames = []string{"-", "@-", "/dev/stdin", "@/dev/stdin"}
 
-// collectValues returns all values of each option, in their order. It changes no option.
+// collectValues parses args again and returns every value given for each option, in order. It does not
+// modify cmd's flags.
 func collectValues(cmd *cobra.Command, args []string) map[string][]string {
 	flags := pflag.NewFlagSet(cmd.Name(), pflag.ContinueOnError)
 	flags.SetNormalizeFunc(cmd.Flags().GetNormalizeFunc())
 	flags.AddFlagSet(cmd.Flags())
 	given := map[string][]string{}
-	// cobra has parsed the same words, so an error is about those of a remote command.
+	// Ignore parse errors. cobra has already accepted these arguments, so an error can come only from
+	// the arguments of a command that is to be run on other nodes.
 	_ = flags.ParseAll(args, func(f *pflag.Flag, value string) error {
 		if f.Changed {
 			given[f.Name] = append(given[f.Name], value)

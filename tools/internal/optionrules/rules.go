@@ -4,25 +4,25 @@ package optionrules
 type check int
 
 const (
-	once   check = 1 << iota // refuses different values, unless the option is repeatable
-	filled                   // refuses an empty value
-	input                    // "-" is standard input, which only one option can read
+	once   check = 1 << iota // reject an option given twice with different values, unless it takes a list
+	filled                   // reject an empty value
+	input                    // the value "-" means standard input, which only one option may read
 )
 
-// rule says what is refused for an option.
+// rule describes which uses of one command-line option are rejected.
 type rule struct {
 	option  string
-	command string // words of the command's path; "": every command that has the option
+	command string // the subcommand to which the rule applies; empty means all
 	checks  check
 
-	onceHint string // continues the error for a repeated option
-	needs    string // an option without which this one has no effect
-	excludes string // a switch with which this switch has no effect
-	why      string // continues "--option" in the error for needs and excludes
+	onceHint string // text appended to the error for a repeated option
+	needs    string // another option without which this option has no effect
+	excludes string // a boolean option that cannot be combined with this one
+	why      string // error text, after "--option ", if needs or excludes is violated
 }
 
 var rules = []rule{
-	// The access of people, users and new nodes.
+	// Options that control the access of administrators, API users and new nodes.
 	{option: "ssh-key", checks: filled | input},
 	{option: "add-ssh-key", checks: filled | input},
 	{option: "remove-ssh-key", checks: filled | input},
@@ -36,21 +36,23 @@ var rules = []rule{
 		option: "days", command: "admin", checks: once, needs: "csr",
 		why: "is for a new certificate: give --csr, too. To limit all access, also that by SSH, use --until, such as --until 7d",
 	},
-	{option: "from", checks: once | filled | input}, // places of a person, or tags, which select grants
+	// Depending on the command, --from gives the addresses from which a person may log in, or a file of
+	// tags, which determine the grants that a node gets.
+	{option: "from", checks: once | filled | input},
 	{option: "password-file", checks: once | filled | input},
 	{option: "dir", command: "grants fetch", checks: once | filled},
 	{option: "ttl", checks: once},
 	{option: "via", checks: once | filled, onceHint: ", with commas between the hosts"},
 	{option: "token-file", checks: once | input},
 
-	// Keys that secrets are encrypted to, and keys that decrypt them.
+	// Options that specify keys for encrypting or decrypting secrets.
 	{option: "recipient", checks: once | filled | input, onceHint: ". A person has one recipient key"},
 	{option: "recovery-recipient", checks: filled | input},
 	{option: "recovery-key", checks: filled | input},
 	{option: "identity", checks: once | input},
 	{option: "proof", checks: once | input},
 
-	// Keys that are replaced, and maps that revoke keys.
+	// Options that specify which keys to replace, or that supply candidate maps, which can revoke keys.
 	{option: "node", command: "renew-crypto", checks: once, onceHint: ", and repeat the command for each node"},
 	{option: "rapi-certificate", checks: once | filled},
 	{option: "rapi-key", checks: once},
