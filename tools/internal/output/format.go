@@ -9,14 +9,15 @@ import (
 	"rolekey/tools/internal/suggest"
 )
 
-// Format holds the options that all lists have.
+// Format holds the output options that all list commands share.
 type Format struct {
 	NoHeaders bool
 	Separator string
 	Fields    string // the value of --output
 }
 
-// AddFlags adds the options to a command. names are the fields that the shell completes.
+// AddFlags adds --no-headers, --separator and --output to cmd. names are the field names that shell
+// completion offers for --output.
 func (f *Format) AddFlags(cmd *cobra.Command, names []string) {
 	flags := cmd.Flags()
 	flags.BoolVar(&f.NoHeaders, "no-headers", false, "do not print the column headers")
@@ -28,8 +29,8 @@ func (f *Format) AddFlags(cmd *cobra.Command, names []string) {
 	})
 }
 
-// IsCustom reports whether an option asks for a certain table: whatever else the command
-// usually prints would only disturb the program that reads it.
+// IsCustom reports whether the user has set any formatting option. If so, the command should print only
+// the table, because other output would confuse a program that parses it.
 func (f *Format) IsCustom() bool { return *f != Format{} }
 
 // SelectFields returns the names of the requested fields.
@@ -48,7 +49,8 @@ func (f *Format) SelectFields(defaults []string) []string {
 	return names
 }
 
-// CompleteFields completes the last name in a list separated by commas.
+// CompleteFields returns the shell completions for typed, a comma-separated list of field names whose
+// last element is incomplete.
 func CompleteFields(names []string, typed string) []string {
 	before := typed[:max(strings.LastIndexByte(typed, ','), strings.IndexByte(typed, '+'))+1]
 	var out []string
@@ -60,8 +62,9 @@ func CompleteFields(names []string, typed string) []string {
 	return out
 }
 
-// SuggestField returns the end of a message about an unknown field: what may have been meant, or "".
-// In many other programs, -o selects a format.
+// SuggestField returns a "did you mean" suffix for the error about the unknown field name typed, or ""
+// if there is no suggestion. For format names such as "json", it suggests the matching option, because
+// in many other programs -o selects the output format.
 func SuggestField(typed string, known []string) string {
 	switch strings.ToLower(typed) {
 	case "json", "yaml":

@@ -9,14 +9,15 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// Item is a line in Ganeti's YAML-like descriptions: a key with a value or with more
-// items.
+// Item is one entry in the YAML-like output format of Ganeti's info commands: a key with either a value
+// or nested items.
 type Item struct {
 	Key   string
-	Value any // a text, []Item, or []string
+	Value any // []Item, []string, or a single value to print with fmt.Sprint
 }
 
-// Switch is a value that a terminal shows as users type it, and a pipe gets as Ganeti prints it.
+// Switch is a boolean Item value. On a terminal it is shown as "yes" or "no", as users type it in
+// options. Elsewhere it is printed as "True" or "False", as in Ganeti.
 type Switch bool
 
 // String implements fmt.Stringer.
@@ -27,7 +28,7 @@ func (s Switch) String() string {
 	return "False"
 }
 
-// WriteItems prints a description.
+// WriteItems prints items as indented "key: value" lines.
 func WriteItems(w io.Writer, items []Item) { writeIndented(w, adaptItems(w, items), "") }
 
 func writeIndented(w io.Writer, items []Item, indent string) {
@@ -51,12 +52,13 @@ func writeIndented(w io.Writer, items []Item, indent string) {
 	}
 }
 
-// formatItemValue marks the continuation lines of a value, so that they do not look like items.
+// formatItemValue formats the value of an Item. If the value has several lines, it prefixes the
+// continuation lines with "|", so that they cannot be mistaken for items.
 func formatItemValue(v any, indent string) string {
 	return safetext.Block(fmt.Sprint(v), indent+"  | ")
 }
 
-// WriteList prints descriptions as the elements of a list.
+// WriteList prints each group of items in list as one element of a YAML-like list.
 func WriteList(w io.Writer, list [][]Item) {
 	for _, items := range list {
 		var text strings.Builder
@@ -65,8 +67,9 @@ func WriteList(w io.Writer, list [][]Item) {
 	}
 }
 
-// adaptItems spells switches and empty lists for a terminal, and applies AdaptPhrase to the values that
-// are sentences. A single word is data, such as a tag.
+// adaptItems makes items more readable if w is a terminal. Switch values become "yes" or "no", empty
+// lists become "none", and strings of several words are rewritten as by AdaptPhrase. A single word is
+// left unchanged, because it is data, such as a tag.
 func adaptItems(w io.Writer, items []Item) []Item {
 	if !IsTerminal(w) {
 		return items

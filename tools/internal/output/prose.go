@@ -9,14 +9,17 @@ import (
 	"time"
 )
 
-// Messages of daemons are stored and sent as text, with times, durations and network errors in the
-// notations of Go. The rules here change only how a terminal displays them.
+// The daemons store and send their messages as text, in which times, durations and network errors have
+// Go's default formats. This file makes such messages more readable when they are shown on a terminal;
+// the stored text does not change.
 
-// commandIndent begins a line that holds a command to paste.
+// commandIndent is the indentation that marks a line of a message as a command for the user to paste.
+// Such lines are neither rewritten nor wrapped.
 const commandIndent = "    "
 
-// proseToken matches the next piece of a message. Quotations, and values after an option or an
-// equals sign, are pieces that no rule changes, because they may be pasted.
+// proseToken matches the next token of a message, for simplifyToken to rewrite. A quoted string, or an
+// option or equals sign together with its value, is matched as one token that stays unchanged, because
+// the user may paste it into a command.
 var proseToken = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?:--?[a-zA-Z][\w-]*[ =]|= )+(?:"[^"]*"|'[^']*'|\S+)|"[^"]*"|'[^']*'|` +
 		`(?P<socket>(?:dial|read|write) (?:tcp|udp|unix)[46]? \S+: (?:(?:connect|read|write): )?)|` +
@@ -24,14 +27,14 @@ var proseToken = sync.OnceValue(func() *regexp.Regexp {
 		`(?P<count>\d+ (?:[a-z]+ )?[a-z]+\(s\)(?: have\b)?)|[^\s(]+`)
 })
 
-// AdaptProse returns a message as w should display it. A terminal gets all times in the format of
-// FormatTime, short durations, "1 node" for "1 node(s)", and network errors without system calls.
-// Long sentences wrap. Pipes get the message unchanged. It is not for data.
+// AdaptProse makes a message more readable if w is a terminal, and otherwise returns it unchanged. It
+// formats times with FormatTime, shortens durations, turns "1 node(s)" into "1 node", strips system
+// call details from network errors, and wraps long lines. Use it only for messages, not for data.
 func AdaptProse(w io.Writer, text string) string {
 	return wrapProse(AdaptPhrase(w, text), findWrapWidth(w))
 }
 
-// AdaptPhrase is AdaptProse for a part of a line, which does not wrap.
+// AdaptPhrase is like AdaptProse but does not wrap the text, so it can be used for part of a line.
 func AdaptPhrase(w io.Writer, text string) string {
 	if !IsTerminal(w) {
 		return text
@@ -53,7 +56,8 @@ func simplifyProse(text string) string {
 // TrimInfoLabel returns a line of a job's log without the label that marks it as information.
 func TrimInfoLabel(line string) string { return strings.TrimPrefix(line, " - INFO: ") }
 
-// simplifyDryRun drops the label from a line about a dry run, whose verb says the same.
+// simplifyDryRun turns a line such as "Dry run: would add ..." into "Would add ...", since the verb
+// already shows that it is a dry run.
 func simplifyDryRun(line string) string {
 	rest, ok := strings.CutPrefix(strings.TrimPrefix(line, "INFO: "), "Dry run: ")
 	if !ok || rest == "" || rest[0] < 'a' || rest[0] > 'z' {
@@ -62,7 +66,8 @@ func simplifyDryRun(line string) string {
 	return strings.ToUpper(rest[:1]) + rest[1:]
 }
 
-// convertLogTime converts the time in Ganeti's form that begins a line of a job's log.
+// convertLogTime reformats the timestamp at the start of a job log line from Ganeti's format
+// (time.ANSIC) to that of FormatTime. Other lines are returned unchanged.
 func convertLogTime(line string) string {
 	n := min(len(line), len(time.ANSIC))
 	if t, err := time.ParseInLocation(time.ANSIC, line[:n], time.Local); err == nil {
@@ -83,6 +88,7 @@ func simplifyToken(token string) string {
 	default:
 		return strings.Replace(token, "(s)", "s", 1)
 	}
+
 	word := strings.TrimRight(token, ".,;:)")
 	if t, err := time.Parse(time.RFC3339, word); err == nil {
 		return FormatTime(t) + token[len(word):]
@@ -104,7 +110,8 @@ func FormatDuration(d time.Duration) string {
 	return FormatHours(d)
 }
 
-// FormatHours formats a duration in hours, minutes and whole seconds, without zero parts at its end.
+// FormatHours formats d in hours, minutes and whole seconds, omitting trailing zero units: "2h" rather
+// than "2h0m0s".
 func FormatHours(d time.Duration) string {
 	d = d.Truncate(time.Second)
 	switch {

@@ -18,8 +18,8 @@ import (
 // updates. It uses only carriage returns and blanks, so it works on any terminal.
 type Screen struct {
 	out   io.Writer
-	width func() int // width of the terminal in characters; nil: not a terminal
-	prose bool       // the output is a terminal, if only a dumb one: see AdaptProse
+	width func() int // returns the terminal's width in columns; nil if there is no status line
+	prose bool       // out is a terminal (even TERM=dumb), so messages are made more readable
 	shown int        // length of the current status line
 }
 
@@ -33,7 +33,9 @@ func NewScreen(out io.Writer) *Screen {
 
 // NewTerminal returns a screen with a status line of the given width.
 func NewTerminal(out io.Writer, width func() int) *Screen {
-	return &Screen{out: safetext.Plain(out), width: width, prose: IsTerminal(out)} // it moves the cursor itself, and escapes what it is given
+	// Bypass the escaping of control characters in out. Screen must write carriage returns to move the
+	// cursor, and escapes the text itself.
+	return &Screen{out: safetext.Plain(out), width: width, prose: IsTerminal(out)}
 }
 
 // IsTerminal reports whether w writes to a terminal.
@@ -60,7 +62,7 @@ func terminalWidth(f *os.File) int {
 // IsTerminal reports whether the output is a terminal.
 func (s *Screen) IsTerminal() bool { return s.width != nil }
 
-// PrintLine prints a permanent line.
+// PrintLine clears the status line and prints text as a normal line, which stays on the screen.
 func (s *Screen) PrintLine(text string) {
 	s.ClearStatus()
 	if s.prose {
@@ -92,7 +94,7 @@ func (s *Screen) ClearStatus() {
 // makeBlanks returns n blanks, but no more than fit into the line.
 func (s *Screen) makeBlanks(n int) string { return strings.Repeat(" ", max(0, min(n, s.width()-1))) }
 
-// truncateText shortens a text to the given width, and marks that.
+// truncateText shortens text to at most width characters. Truncated text ends in "...".
 func truncateText(text string, width int) string {
 	const mark = "..."
 	runes := []rune(text)
@@ -111,6 +113,7 @@ func (s *Screen) ShowWait(what string) (stop func()) {
 	if !s.IsTerminal() {
 		return func() {}
 	}
+
 	began := time.Now()
 	tick := time.NewTicker(time.Second)
 	end, stopped := make(chan struct{}), make(chan struct{})
@@ -127,5 +130,6 @@ func (s *Screen) ShowWait(what string) (stop func()) {
 			}
 		}
 	}()
+
 	return sync.OnceFunc(func() { close(end); <-stopped })
 }

@@ -16,11 +16,11 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// Column is a field of a list.
+// Column describes one column of a Table whose rows have type T.
 type Column[T any] struct {
 	Name, Title string
-	Value       func(T) any    // for JSON
-	Text        func(T) string // nil: the text follows from Value
+	Value       func(T) any    // returns the cell's value, as used in JSON output
+	Text        func(T) string // returns the cell's text; if nil, the result of Value is formatted
 }
 
 // Table is a list in the style of Ganeti's list commands.
@@ -60,6 +60,7 @@ func (t *Table[T]) SelectColumns(asJSON bool) ([]Column[T], error) {
 	if asJSON {
 		defaults = t.JSONDefaults
 	}
+
 	var columns []Column[T]
 	known := t.ListNames()
 	for _, name := range t.SelectFields(defaults) {
@@ -82,6 +83,7 @@ func WriteRows[T any](w io.Writer, f Format, columns []Column[T], rows []T) erro
 		}
 		lines = append(lines, titles)
 	}
+
 	for _, row := range rows {
 		cells := make([]string, len(columns))
 		for i, c := range columns {
@@ -99,13 +101,15 @@ func WriteLines(out io.Writer, lines [][]string, separator string) error {
 			cells[i] = safetext.Line(text)
 		}
 	}
+
 	if separator != "" {
-		out = safetext.Plain(out) // a separator may be any character
+		out = safetext.Plain(out) // bypass escaping, since the separator may be a control character
 		for _, cells := range lines {
 			fmt.Fprintln(out, strings.Join(cells, separator))
 		}
 		return nil
 	}
+
 	w := tabwriter.NewWriter(out, 0, 8, 1, ' ', 0)
 	for _, cells := range lines {
 		fmt.Fprintln(w, strings.Join(cells, "\t"))
@@ -123,9 +127,9 @@ func (c Column[T]) formatCell(row T) string {
 	}
 	switch v := c.Value(row).(type) {
 	case nil:
-		return "?" // not known, as in Ganeti
+		return "?" // an unknown value, printed as in Ganeti
 	case *time.Time:
-		return FormatTimeOr(v, "-") // there is none
+		return FormatTimeOr(v, "-") // a nil time is shown as "-"
 	case []string:
 		return cmp.Or(FormatValue(v), "-")
 	default:
@@ -159,6 +163,7 @@ func encodeRow[T any](columns []Column[T], row T) (json.RawMessage, error) {
 		}
 		fmt.Fprintf(&b, "%q:%s", c.Name, value)
 	}
+
 	b.WriteByte('}')
 	return b.Bytes(), nil
 }

@@ -12,10 +12,10 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// FormatTime formats a local time with its offset.
+// FormatTime formats t in the local time zone, including the UTC offset.
 func FormatTime(t time.Time) string { return t.Local().Format(usertext.TimeLayout) }
 
-// FormatTimeOr formats a time that may be missing.
+// FormatTimeOr formats t like FormatTime, or returns missing if t is nil.
 func FormatTimeOr(t *time.Time, missing string) string {
 	if t == nil {
 		return missing
@@ -23,7 +23,7 @@ func FormatTimeOr(t *time.Time, missing string) string {
 	return FormatTime(*t)
 }
 
-// FormatValue formats a value in the way of all tables.
+// FormatValue formats v for a table cell. Booleans become Y or N, and lists are joined with commas.
 func FormatValue(v any) string {
 	switch v := v.(type) {
 	case bool:
@@ -39,8 +39,8 @@ func FormatValue(v any) string {
 	return fmt.Sprint(v)
 }
 
-// EscapeBlock escapes control characters, and indents continuation lines, so that none
-// looks like a line that begins with a time.
+// EscapeBlock escapes the control characters in text and indents its continuation lines, so that they
+// cannot be mistaken for separate, timestamped log lines.
 func EscapeBlock(text string) string { return safetext.Block(text, "  ") }
 
 var lineJoiner = strings.NewReplacer("\n", " ", "\t", " ")

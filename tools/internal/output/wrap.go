@@ -14,11 +14,13 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// A command that is pasted must have no line break, and messages have commands within their sentences.
-// So lines break only within and around clauses that are clearly English. All else is left to the terminal.
+// These patterns decide where a long message may be wrapped. Messages can contain commands in the
+// middle of a sentence, and a line break would ruin such a command when it is pasted. So breaks are
+// inserted only within and around clauses that are clearly English prose. The terminal wraps the rest.
 var (
 	wordPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?:\S*=)?(?:"[^"]*"|'[^']*')\S*|\S+`) })
-	// commandPattern matches a program that messages name, an option, or the syntax of a shell.
+	// commandPattern matches text that suggests a command line: the name of a program that messages
+	// mention, an option, or a shell operator.
 	commandPattern = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`(^|[ (])(gnt-|rolekey |systemctl |journalctl |ssh-|ssh |--?\w|` +
 			`noded (check|deny|join|leave|status|trust)\b)|[|&<>$]`)
@@ -26,7 +28,8 @@ var (
 	englishWords = strings.Fields("a an and are because by cannot does has have is it its no not of on that the this to was which with")
 )
 
-// findWrapWidth returns the width of a terminal that reports it, or 0.
+// findWrapWidth returns the width of the terminal that w writes to. It returns 0 if w is not a terminal
+// or the width is unknown.
 func findWrapWidth(w io.Writer) int {
 	if f, ok := safetext.Raw(w).(*os.File); ok {
 		if size, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ); err == nil {
@@ -48,8 +51,9 @@ func wrapProse(text string, width int) string {
 	return strings.Join(lines, "\n")
 }
 
-// wrapLine indents further lines by three columns, so that a node's words look neither like a message
-// of their own nor like a command.
+// wrapLine wraps line at width, and indents the continuation lines by three spaces. That way, text
+// quoted from another node cannot look like a separate message (no indentation) or a suggested command
+// (four spaces).
 func wrapLine(line string, width int) string {
 	var lines []string
 	current := line[:len(line)-len(strings.TrimLeft(line, " "))]
@@ -67,13 +71,15 @@ func wrapLine(line string, width int) string {
 	return strings.Join(append(lines, current), "\n")
 }
 
-// splitAtBreaks returns the parts of a line between which it may break.
+// splitAtBreaks splits line at the places where a line break is allowed. Prose is split into words,
+// while text that may be a command stays in one piece.
 func splitAtBreaks(line string) (pieces []string) {
-	isOpen := false // the last piece may be the beginning of a command
+	isOpen := false // true if the last piece may be a command that continues in the next clause
 	for _, clause := range splitClauses(line) {
 		text := strings.Join(clause, " ")
 		isEnglish := !commandPattern().MatchString(text) &&
 			slices.ContainsFunc(clause, func(word string) bool { return slices.Contains(englishWords, strings.ToLower(word)) })
+
 		switch {
 		case isEnglish:
 			pieces = append(pieces, clause...)
@@ -87,7 +93,8 @@ func splitAtBreaks(line string) (pieces []string) {
 	return pieces
 }
 
-// splitClauses returns the words of a line, divided at punctuation. A quotation is one word.
+// splitClauses splits line into clauses at punctuation marks, and returns the words of each clause. A
+// quoted string is treated as one word.
 func splitClauses(line string) (clauses [][]string) {
 	words := wordPattern().FindAllString(line, -1)
 	begin := 0
