@@ -1,6 +1,7 @@
-// Package sessionkey finds the key of the SSH session from which a process was started. It reads
-// proc(5) and the file that sshd writes with "ExposeAuthInfo yes". Root in the session can forge
-// both, so the result is for records only, and must grant nothing.
+// Package sessionkey finds the public key that authenticated the SSH session in which a process was
+// started. It reads proc(5) and the file that sshd writes with "ExposeAuthInfo yes". A user who is root
+// in the session can forge both, so the result is only for audit records and must not be used to grant
+// access.
 package sessionkey
 
 import (
@@ -20,24 +21,28 @@ import (
 
 const (
 	authVariable = "SSH_USER_AUTH="
-	maxFile      = 1 << 20 // bytes that are read of an environment or an authentication file
+	maxFile      = 1 << 20 // maximum bytes read from a file in /proc or from sshd's auth info file
 	maxAncestors = 64
-	maxNesting   = 3 // of terminal multiplexers
+	maxNesting   = 3 // maximum depth of nested tmux or screen sessions
 )
 
-// multiplexers maps the process names of the servers of terminal multiplexers to those of their
-// clients. screen has one name for both.
+// multiplexers maps the process name of a terminal multiplexer's server to the process name of its
+// clients. screen uses the same name for both.
 var multiplexers = map[string]string{"tmux: server": "tmux: client", "screen": "screen"}
 
 // Proc is where proc(5) is mounted.
 type Proc string
 
-// FindOwn returns the SHA256 fingerprint of the key of this process's session, or "".
+// FindOwn returns the SHA256 fingerprint of the key that authenticated this process's SSH session, or
+// "" if it is unknown.
 func FindOwn() string { return Proc("/proc").Find(os.Getpid()) }
 
-// Find returns the SHA256 fingerprint of the key of a process's session, or "". It looks at the
-// ancestors, because sudo and "su -" clear the environment. Inside tmux or screen the environment
-// is that of whoever started the server, so the attached clients decide, if they agree.
+// Find returns the SHA256 fingerprint of the key that authenticated the SSH session of process pid, or
+// "" if it is unknown. It also searches the environments of the process's ancestors, because sudo and
+// "su -" clear the environment.
+//
+// Inside tmux or screen, the environment comes from whoever started the server. There Find uses the key
+// of the currently attached clients instead, provided that they all have the same one.
 func (p Proc) Find(pid int) string { return p.find(pid, maxNesting) }
 
 func (p Proc) find(pid, nesting int) string {
@@ -55,14 +60,17 @@ func (p Proc) find(pid, nesting int) string {
 	return ""
 }
 
-// findAttached returns the key of all clients whose terminals a server has open, or "".
+// findAttached returns the SSH key fingerprint of the clients attached to the tmux or screen process
+// server. A client is a process named client whose terminal the server has open. The result is "" if
+// there are no clients or their keys differ.
 func (p Proc) findAttached(server int, client string, nesting int) string {
 	if nesting < 0 {
 		return ""
 	}
+
 	terminals := p.listTerminals(server)
 	var keys []string
-	entries, _ := os.ReadDir(string(p)) // without them no client is known
+	entries, _ := os.ReadDir(string(p)) // on error, no client is found
 	for _, e := range entries {
 		pid, err := strconv.Atoi(e.Name())
 		if err != nil || pid == server || p.describe(pid).name != client {
@@ -72,6 +80,7 @@ func (p Proc) findAttached(server int, client string, nesting int) string {
 			keys = append(keys, p.find(pid, nesting))
 		}
 	}
+
 	keys = slices.Compact(keys)
 	if len(keys) != 1 {
 		return ""
@@ -95,8 +104,8 @@ type process struct {
 	name        string
 }
 
-// listAncestors returns a process, its parent, and so on. It ends below sshd, whose own
-// environment may come from the session of whoever started it.
+// listAncestors returns the process pid, its parent, and so on. It stops before sshd, whose environment
+// may come from the SSH session of whoever started the daemon.
 func (p Proc) listAncestors(pid int) (line []process) {
 	for pid > 1 && len(line) < maxAncestors {
 		a := p.describe(pid)
@@ -109,7 +118,8 @@ func (p Proc) listAncestors(pid int) (line []process) {
 	return line
 }
 
-// describe reads the file stat. The name is in parentheses, and may contain any character.
+// describe reads the name and the parent of a process from /proc/PID/stat. In that file, the name is
+// enclosed in parentheses and may contain any character.
 func (p Proc) describe(pid int) process {
 	stat := readFile(p.path(pid, "stat"))
 	out := process{pid: pid}
@@ -118,7 +128,7 @@ func (p Proc) describe(pid int) process {
 		return out
 	}
 	if fields := strings.Fields(string(stat[to+1:])); len(fields) > 1 {
-		out.parent, _ = strconv.Atoi(fields[1]) // 0 ends the line of ancestors
+		out.parent, _ = strconv.Atoi(fields[1]) // on error the parent is 0, which stops listAncestors
 	}
 	out.name = string(stat[from+1 : to])
 	return out
@@ -152,7 +162,8 @@ func readKey(file string) string {
 	return ""
 }
 
-// readFile returns the beginning of a regular file, or nothing.
+// readFile returns up to maxFile bytes of the named file. It returns nil if the file cannot be opened
+// or is not a regular file.
 func readFile(name string) []byte {
 	f, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
 	if err != nil {
@@ -162,6 +173,6 @@ func readFile(name string) []byte {
 	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
-	text, _ := io.ReadAll(io.LimitReader(f, maxFile)) // what was read is used
+	text, _ := io.ReadAll(io.LimitReader(f, maxFile)) // on error, return the bytes read so far
 	return text
 }
