@@ -3,7 +3,7 @@ package suggest
 
 import "strings"
 
-// maxTyped limits the length of a word that is compared.
+// maxTyped is the maximum length of a mistyped word for which FindNearest looks for suggestions.
 const maxTyped = 64
 
 // FindNearest returns the known words that differ least from typed, if the difference is small
@@ -12,6 +12,7 @@ func FindNearest(typed string, known []string) (best []string) {
 	if len(typed) > maxTyped {
 		return nil
 	}
+
 	least := min(len(typed)/3, 2)
 	for _, word := range known {
 		switch d := countEdits(strings.ToLower(typed), strings.ToLower(word)); {
@@ -24,7 +25,8 @@ func FindNearest(typed string, known []string) (best []string) {
 	return best
 }
 
-// FormatQuestion returns the end of an error message that offers the words, or "" if there are none.
+// FormatQuestion returns the suffix "; did you mean A or B?" for an error message, or "" if words is
+// empty.
 func FormatQuestion(words []string) string {
 	if len(words) == 0 {
 		return ""
