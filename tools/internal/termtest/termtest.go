@@ -11,8 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Render returns what a terminal shows after these bytes. A carriage return goes back to the
-// start of the line, later characters replace earlier ones, and long lines wrap.
+// Render returns the lines that a terminal of the given width would show after receiving text. A
+// carriage return goes back to the start of the line, later characters replace earlier ones, and long
+// lines wrap.
 func Render(text string, width int) []string {
 	lines, col := [][]rune{{}}, 0
 	for _, r := range text {
@@ -34,6 +35,7 @@ func Render(text string, width int) []string {
 			col++
 		}
 	}
+
 	out := make([]string, len(lines))
 	for i, l := range lines {
 		out[i] = strings.TrimRight(string(l), " ")
@@ -41,8 +43,8 @@ func Render(text string, width int) []string {
 	return out
 }
 
-// Capture calls write with a pseudo terminal, and returns the lines that the terminal shows. They
-// must fit into its buffer.
+// Capture calls write with a pseudo terminal, and returns the lines that the terminal would show. The
+// output must fit into the pseudo terminal's buffer, because it is read only after write returns.
 func Capture(t *testing.T, write func(tty *os.File)) string {
 	t.Helper()
 	check := func(err error) {
@@ -50,6 +52,7 @@ func Capture(t *testing.T, write func(tty *os.File)) string {
 			t.Fatal(err)
 		}
 	}
+
 	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	check(err)
 	defer screen.Close()
@@ -58,6 +61,7 @@ func Capture(t *testing.T, write func(tty *os.File)) string {
 	check(err)
 	tty, err := os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|unix.O_NOCTTY, 0)
 	check(err)
+
 	write(tty)
 	check(tty.Close())
 	text, _ := io.ReadAll(screen) // after the last byte, Linux reports EIO instead of EOF
