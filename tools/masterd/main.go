@@ -1,8 +1,9 @@
-// Package masterd is the program masterd, the master daemon. It takes part in the cluster's
-// decisions while its node is a candidate, and idles otherwise. The package masterd at the
-// top of the module does the work; see masterd(8).
+// Package masterd implements the command line of masterd, the master daemon. The daemon takes part in
+// the cluster's consensus while its node is a master candidate, and idles otherwise. The daemon itself
+// is implemented in the top-level package rolekey/masterd; see masterd(8).
 //
-// Exit codes: 0 after SIGTERM or SIGINT, or if the configuration is valid; 1 otherwise.
+// The exit code is 0 after SIGTERM or SIGINT, or if --check-config finds the configuration valid. It is
+// 1 on any error.
 package masterd
 
 import (
@@ -93,7 +94,8 @@ func command(stdout, stderr io.Writer) *cobra.Command {
 	cmd.SetErr(stderr)
 
 	cmd.Flags().StringVar(&root, "root", os.Getenv("ROLEKEY_ROOT"), "look for Rolekey's files and sockets below DIR instead of / (default: $ROLEKEY_ROOT)")
-	cmd.Flags().BoolVarP(&version, "version", "v", false, "print the version") // cobra's makes the program larger
+	// Define --version by hand, because cobra's built-in flag would make the binary larger.
+	cmd.Flags().BoolVarP(&version, "version", "v", false, "print the version")
 	cmd.Flags().BoolVar(&check, "check-config", false, "read the configuration, report errors, and exit")
 	cmd.Flags().BoolVar(&helper, "tpm-helper", false, "seal or unseal the lock key once for the daemon; rolekey-tpm.socket runs this")
 	cmd.Flags().Lookup("tpm-helper").Hidden = true
@@ -119,7 +121,7 @@ func findRoot(root string) (paths.Layout, error) {
 
 func configure(at paths.Layout) (masterd.Config, error) {
 	cfg, err := masterd.LoadConfig(at)
-	cfg.Credentials = os.Getenv("CREDENTIALS_DIRECTORY") // systemd sets it
+	cfg.Credentials = os.Getenv("CREDENTIALS_DIRECTORY") // set by systemd
 	return cfg, err
 }
 
@@ -129,12 +131,14 @@ func serve(ctx context.Context, cfg masterd.Config, stderr io.Writer) error {
 		return err
 	}
 	wake.StartTicks()
+
 	log := newLog(stderr, cfg.LogLevel)
 	cfg.Log = log
 	log.Info("starting", zap.String("version", buildinfo.Version()))
 	for _, warning := range strictoml.ListWarnings(cfg.Paths.MasterdConfig()) {
 		log.Warn(warning)
 	}
+
 	d := masterd.New(cfg)
 	defer hearHangups(log, d.Reload)()
 	err := d.Run(ctx, func() { ready(log) })
@@ -148,12 +152,15 @@ func serve(ctx context.Context, cfg masterd.Config, stderr io.Writer) error {
 	return err
 }
 
-// hearHangups reloads the daemon at SIGHUP, which the service manager sends and which
-// would otherwise end it. Only the audit log is opened again, because it may have been
-// renamed. All settings that can change are replicated.
+// hearHangups calls reload on each SIGHUP until stop is called. The service manager sends that signal,
+// which would otherwise terminate the daemon.
+//
+// A reload only reopens the audit log, which may have been renamed. It reads no configuration, because
+// all settings that can change at run time are in the replicated state.
 func hearHangups(log *zap.Logger, reload func()) (stop func()) {
 	hup := make(chan os.Signal, 1)
 	signal.Notify(hup, syscall.SIGHUP)
+
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -162,6 +169,7 @@ func hearHangups(log *zap.Logger, reload func()) (stop func()) {
 			log.Info("audit log opened again; restart masterd after changes in masterd.toml")
 		}
 	}()
+
 	return func() {
 		signal.Stop(hup)
 		close(hup)
@@ -176,7 +184,7 @@ func ready(log *zap.Logger) {
 	}
 }
 
-// newLog writes JSON, one object on each line.
+// newLog returns a logger that writes one JSON object per line to w.
 func newLog(w io.Writer, level zapcore.Level) *zap.Logger {
 	c := zap.NewProductionEncoderConfig()
 	c.TimeKey = "time"

@@ -10,8 +10,9 @@ import (
 	"rolekey/internal/tpm"
 )
 
-// serveTPM answers one request of the daemon, on the connection that systemd passes as standard
-// input. It reads no configuration, so that an error in that does not lock the node.
+// serveTPM implements --tpm-helper. It answers one request from masterd to seal or unseal a key with
+// the TPM, on the connection that systemd passes as standard input. It does not read masterd's
+// configuration, so that a mistake there cannot prevent the node from being unlocked.
 func serveTPM(ctx context.Context, at paths.Layout) error {
 	if err := harden(); err != nil {
 		return err
