@@ -9,8 +9,8 @@ import (
 	"rolekey/tools/internal/suggest"
 )
 
-// arguments checks the number of arguments. Its errors repeat none of them, because one may be
-// a join token.
+// arguments returns a validator that accepts between least and most positional arguments. Its errors
+// never quote an argument, because it could be a secret join token.
 func arguments(least, most int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch {

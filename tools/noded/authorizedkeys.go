@@ -18,7 +18,8 @@ import (
 	"rolekey/rpc"
 )
 
-// maxKeyText limits the length of a key. The largest RSA key of Rolekey is shorter.
+// maxKeyText is the maximum length of the base64-encoded key that sshd passes as an argument. The
+// largest RSA key that Rolekey accepts is shorter.
 const maxKeyText = 8 << 10
 
 // askPause is the time between two attempts to reach noded.
@@ -27,7 +28,7 @@ const askPause = 20 * time.Millisecond
 func authorizedKeysCommand(root *string, std streams) *cobra.Command {
 	return &cobra.Command{
 		Use:     "authorized-keys USER TYPE KEY",
-		Hidden:  true, // sshd runs it
+		Hidden:  true, // run by sshd as its AuthorizedKeysCommand, not by users
 		Short:   "Tell sshd whether a key may log in to an account",
 		Example: "  noded authorized-keys root ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAA...",
 		Args:    arguments(3, 3),
@@ -49,6 +50,7 @@ func askKeys(ctx context.Context, root, user, key string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("read key: %w", err)
 	}
+
 	at, err := layout(root)
 	if err != nil {
 		return "", err
@@ -59,8 +61,9 @@ func askKeys(ctx context.Context, root, user, key string) (string, error) {
 	return askAgain(ctx, c, rpc.AuthorizedKeysRequest{User: user, Blob: blob, SSHD: os.Getppid()})
 }
 
-// askAgain repeats the question while noded is absent, because a restart takes only a
-// moment. If noded hangs, it does not ask again.
+// askAgain asks noded for the authorized_keys lines that match req. If noded is not running, it retries
+// for a short time, since a restart takes only a moment. It does not retry if noded hangs and the
+// request times out.
 func askAgain(ctx context.Context, c *rpc.LocalClient, req rpc.AuthorizedKeysRequest) (string, error) {
 	for began := time.Now(); ; {
 		var reply rpc.AuthorizedKeysReply
@@ -76,8 +79,9 @@ func askAgain(ctx context.Context, c *rpc.LocalClient, req rpc.AuthorizedKeysReq
 	}
 }
 
-// isAbsent reports whether noded was not running, or ended before it answered. net/http
-// has many errors for this, and some have no name.
+// isAbsent reports whether err means that noded was not running, or exited before it answered. It
+// accepts any transport error other than a timeout, because net/http has many errors for this, and not
+// all of them are exported.
 func isAbsent(err error) bool {
 	var unanswered *url.Error
 	return errors.As(err, &unanswered) && !unanswered.Timeout()

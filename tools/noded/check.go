@@ -70,6 +70,7 @@ func printCheck(w io.Writer, r rpc.CheckReply) {
 	default:
 		fmt.Fprintln(w, "This machine needs attention.")
 	}
+
 	checkreport.PrintFaults(w, r)
 	for _, name := range r.Passed {
 		fmt.Fprintf(w, "ok: %s\n", safetext.Line(string(name)))
@@ -82,13 +83,16 @@ func printCheck(w io.Writer, r rpc.CheckReply) {
 	}
 }
 
-// warnAfterJoin prints what is wrong with a new node. Only the check before the join can have
-// seen the keys that another node of this cluster wrote to the same file.
+// warnAfterJoin runs noded's checks on a node that has just joined, and prints the problems to w.
+// before is the result of the same checks before the join. It is needed to detect an authorized_keys
+// file that is shared with another node of this cluster, because that node's keys can be recognized
+// only before the join.
 func warnAfterJoin(ctx context.Context, root string, before rpc.CheckReply, w io.Writer) {
 	after, err := fetchCheck(ctx, root, rpc.CheckRequest{})
 	if err != nil {
 		after = checkreport.DescribeFailure(err)
 	}
+
 	if slices.Contains(after.Passed, rpc.CheckSharing) && !before.Member {
 		for _, f := range before.Report.SelectCode(finding.Code("check-" + rpc.CheckSharing)) {
 			f.Text = "before the join, " + f.Text
@@ -97,5 +101,6 @@ func warnAfterJoin(ctx context.Context, root string, before rpc.CheckReply, w io
 			after.Report = append(after.Report, f)
 		}
 	}
+
 	checkreport.Warn(w, after)
 }

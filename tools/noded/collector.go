@@ -6,16 +6,17 @@ import (
 	"runtime/metrics"
 )
 
-// Go lets the heap grow to twice its live size before it collects. That keeps collections rare while the
-// heap is small. With a key file of several megabytes, it takes too much memory from the machine.
+// These constants tune the garbage collector. By default, Go lets the heap grow to twice its live size,
+// which keeps collections rare while the heap is small. With an authorized_keys file of several
+// megabytes, that would use too much memory, so GOGC is lowered when the live heap exceeds largeHeap.
 const (
 	largeHeap          = 16 << 20
 	largeHeapGCPercent = 40
 	defaultGCPercent   = 100
 )
 
-// adaptGCPercent sets GOGC by the size of the live heap, at once and after each collection. last is
-// the value that GOGC has at the call.
+// adaptGCPercent sets GOGC according to the size of the live heap, and arranges to be called again
+// after the next garbage collection. last is the current value of GOGC.
 func adaptGCPercent(last int) {
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	percent := defaultGCPercent
@@ -26,7 +27,8 @@ func adaptGCPercent(last int) {
 	if percent != last {
 		debug.SetGCPercent(percent)
 	}
-	// Nothing refers to the new object, so the next collection runs the cleanup. The object is a pointer,
-	// because Go would put a small object without pointers into one allocation with live ones.
+	// Run again after the next garbage collection, by attaching a cleanup to an unreachable object. The
+	// object is a pointer because the runtime may batch a tiny pointer-free object into one allocation
+	// with live objects, which would keep it from being collected.
 	runtime.AddCleanup(new(*byte), adaptGCPercent, percent)
 }

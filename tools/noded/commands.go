@@ -29,7 +29,7 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// maxToken limits the size of an input with a join token.
+// maxToken is the maximum size in bytes of the file or standard input from which a join token is read.
 const maxToken = 64 << 10
 
 // daemon returns a client of the noded on this machine.
@@ -42,13 +42,14 @@ func daemon(root string) (*rpc.LocalClient, error) {
 	return rpc.NewLocalClient(dial, 0, uint32(os.Geteuid())), nil
 }
 
-// call makes one call to the daemon.
+// call sends one request to the local noded over its unix socket, and decodes the response into resp.
 func call(ctx context.Context, root, verb, path string, req, resp any) error {
 	c, err := daemon(root)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
+
 	err = c.Do(ctx, verb, path, req, resp)
 	if frozen, ok := errors.AsType[*daemonsocket.FrozenError](err); ok {
 		return frozen.Explain()
@@ -83,7 +84,9 @@ func joinCommand(root *string, std streams) *cobra.Command {
 				return err
 			}
 
-			if *root == "" { // otherwise there may be several nodes on this machine
+			// Check that the token is meant for this machine. Skip the check with --root, which allows
+			// several nodes to run on one machine.
+			if *root == "" {
 				if err := rightNode(token, node, std); err != nil {
 					return fmt.Errorf("join: %w: %w", errDeclined, err)
 				}
@@ -98,7 +101,8 @@ func joinCommand(root *string, std streams) *cobra.Command {
 				fmt.Fprintln(std.err, "Joining the cluster; that takes a few seconds.")
 			}
 
-			before, _ := fetchCheck(cmd.Context(), *root, rpc.CheckRequest{}) // the calls that follow report an error
+			// Ignore the error here; the calls below report it if it persists.
+			before, _ := fetchCheck(cmd.Context(), *root, rpc.CheckRequest{})
 			var reply rpc.JoinReply
 			if err := call(cmd.Context(), *root, http.MethodPost, rpc.LocalJoin+"?await=1", req, &reply); err != nil {
 				return fmt.Errorf("join: %w", err)
@@ -121,7 +125,8 @@ func joinCommand(root *string, std streams) *cobra.Command {
 	return cmd
 }
 
-// printJoined says which cluster the node has joined. Scripts get its UUID, and people its name.
+// printJoined prints which cluster the node has joined. It shows the cluster's name on a terminal, and
+// its UUID otherwise.
 func printJoined(ctx context.Context, root string, r rpc.JoinReply, asJSON bool, std streams) error {
 	var s rpc.StatusReply
 	switch {
@@ -132,13 +137,15 @@ func printJoined(ctx context.Context, root string, r rpc.JoinReply, asJSON bool,
 	default:
 		fmt.Fprintf(std.out, "%s is now a node of cluster %s.\n", r.Name, s.ClusterName)
 	}
+
 	if output.IsTerminal(std.err) && !r.Unreached.IsValid() {
 		fmt.Fprintf(std.err, "Next, check its role and health on %s:  gnt-node info %s\n", cmp.Or(s.Master, "the master"), r.Name)
 	}
 	return nil
 }
 
-// warnOfReplaced says what to do about the node's former machine, if the join has replaced one.
+// warnOfReplaced prints a warning if this machine has joined in place of an earlier machine of the same
+// node. The warning explains what to do about the old machine.
 func warnOfReplaced(w io.Writer, r rpc.JoinReply) {
 	if r.Replaced == nil || len(r.Replaced.Addresses) == 0 {
 		return
@@ -155,7 +162,8 @@ func warnOfReplaced(w io.Writer, r rpc.JoinReply) {
 	fmt.Fprint(w, output.AdaptProse(w, fmt.Sprintf(text, r.Name, address, dismissal)))
 }
 
-// printLacks tells what the services of a new node should have and have not.
+// printLacks prints the grants that the services of a newly joined node have not received yet. lacks
+// has one line for each problem.
 func printLacks(w io.Writer, lacks string) {
 	if lacks == "" {
 		return
@@ -166,7 +174,9 @@ func printLacks(w io.Writer, lacks string) {
 	}
 }
 
-// pasteReader ends after the line that completes a join token, which a mail may have wrapped.
+// pasteReader reads a pasted join token from a terminal. It returns io.EOF after the line that
+// completes a valid token. That need not be the first line, because an email program may have wrapped
+// the token.
 type pasteReader struct {
 	terminal io.Reader
 	pasted   []byte
@@ -185,8 +195,8 @@ func (r *pasteReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// readToken reads the join token. Its errors do not contain the input, because a
-// string in the wrong place must not reach the terminal or a log.
+// readToken reads the join token from file, or from in if the argument is "-". Its errors never quote
+// the input, so that a token given in the wrong place does not end up on the terminal or in a log.
 func readToken(in io.Reader, file string, args []string) (string, error) {
 	switch {
 	case len(args) == 1 && args[0] != "-":
@@ -196,6 +206,7 @@ func readToken(in io.Reader, file string, args []string) (string, error) {
 	case file == "":
 		file = "-"
 	}
+
 	text, err := usertext.Read(file, in, maxToken)
 	if err != nil {
 		return "", fmt.Errorf("read join token: %w", err)
@@ -247,14 +258,15 @@ func leaveCommand(root *string, std streams) *cobra.Command {
 	return cmd
 }
 
-// leaveReport is the JSON of noded leave.
+// leaveReport is the output of "noded leave --json".
 type leaveReport struct {
 	Left bool `json:"left"`
 	rpc.LeaveReply
 	Dismiss string `json:"dismiss,omitempty"` // the command that takes this machine off the list of remaining access
 }
 
-// leaveCluster makes noded leave. A guard's refusal is errDeclined.
+// leaveCluster tells the local noded to leave its cluster, and prints the result. If a safety check
+// refuses that, the error wraps errDeclined.
 func leaveCluster(ctx context.Context, root string, req rpc.LeaveRequest, asJSON bool, std streams) error {
 	if !req.Certain {
 		if err := checkGanetiLeave(ctx, root); err != nil {
@@ -337,9 +349,11 @@ func printStatus(w io.Writer, s rpc.StatusReply) {
 		if s.ClusterName != "" && output.IsTerminal(w) {
 			name = fmt.Sprintf("%s (%s)", s.ClusterName, s.Cluster)
 		}
+
 		fmt.Fprintf(w, "node:     %s (%s)\ncluster:  %s\nrole:     %s\nmaster:   %s\nmap:      %s, %s\n",
 			s.Name, s.Node, name, s.Role, s.Master, s.Version, freshness)
 	}
+
 	printDenials(w, "denied:   ", s.Denied)
 	if s.Problem != "" || len(s.Findings) > 0 {
 		printProblems(w, s.Findings, s.Problem)
@@ -351,7 +365,8 @@ func isRefused(err error) bool { return errors.Is(err, syscall.ECONNREFUSED) }
 
 var errUnreached = errors.New("the node is admitted")
 
-// explainUnreached returns nil if the master has reached the node that has joined.
+// explainUnreached returns an error with troubleshooting advice if the node has joined but the master
+// could not connect to it. Otherwise it returns nil.
 func explainUnreached(r rpc.JoinReply) error {
 	if !r.Unreached.IsValid() {
 		return nil

@@ -15,7 +15,8 @@ import (
 // completeLimit limits how long a shell waits for completions.
 const completeLimit = 2 * time.Second
 
-// completePerson completes the argument of deny. Without an answer of the daemon it offers nothing.
+// completePerson returns the shell completion for the person's name in "noded deny". It offers nothing
+// if the daemon does not answer.
 func completePerson(root *string, undo *bool) cobra.CompletionFunc {
 	return func(_ *cobra.Command, args []string, _ string) (names []string, _ cobra.ShellCompDirective) {
 		ctx, cancel := slack.WithTimeout(context.Background(), completeLimit)
@@ -49,6 +50,7 @@ func fetchPeopleNames(ctx context.Context, root string) (names []string) {
 	if err != nil {
 		return nil
 	}
+
 	for _, p := range m.People {
 		names = append(names, p.Name)
 	}

@@ -19,7 +19,8 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// errIncomplete is the error of a change that is made, but not completely in force.
+// errIncomplete means that "noded deny" has made its change, but the change has not fully taken effect
+// on this node.
 var errIncomplete = errors.New("not completely in force")
 
 func denyCommand(root *string, std streams) *cobra.Command {
@@ -92,7 +93,8 @@ func printDenyReply(std streams, req rpc.DenyRequest, reply rpc.DenyReply, asJSO
 	return nil
 }
 
-// printProblems prints findings, or the texts that a daemon up to release 0.3.0 sends in their place.
+// printProblems prints the findings in list. If list is empty, it prints texts as errors, because
+// daemons up to release 0.3.0 send plain texts instead of findings.
 func printProblems(w io.Writer, list finding.List, texts ...string) {
 	if len(list) == 0 {
 		for _, text := range texts {

@@ -1,9 +1,15 @@
-// Package noded is the program noded: Rolekey's node daemon. Its subcommands are for root
-// of the same machine: they join and leave a cluster, accept a map, deny a person, check the machine,
-// probe another node, and show the node's state. The package noded at the top of the module does the work.
+// Package noded implements the command line of noded, Rolekey's node daemon. Its subcommands are run by
+// root on the same machine. They join and leave a cluster, accept a candidate map, lock a person out,
+// check the machine, probe another node, and show the node's state. The daemon itself is implemented in
+// the top-level package rolekey/noded.
 //
-// Exit codes: 0 done; 1 failed; 3 a denial is not completely in force, or the master does not reach a new node;
-// 5 this machine is in no cluster; 13 not confirmed.
+// The exit codes are:
+//
+//   - 0: success
+//   - 1: failure
+//   - 3: "noded deny" has not fully taken effect, or the master cannot reach the newly joined node
+//   - 5: this machine is not in a cluster
+//   - 13: the user did not confirm the command
 package noded
 
 import (
@@ -48,8 +54,8 @@ const (
 // errDeclined is the error of a dangerous command that the user did not confirm.
 var errDeclined = errors.New("not confirmed")
 
-// Main runs the program with the process's standard files and returns its exit code.
-// names changes the names of commands in texts for people.
+// Main runs the program with the process's standard files and returns its exit code. names rewrites the
+// command names in human-readable output, for example from "gnt-node" to "rolekey node".
 func Main(args []string, names func(string) string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
@@ -69,7 +75,9 @@ type streams struct {
 func run(ctx context.Context, args []string, std streams) int {
 	cmd := rootCommand(std)
 	cmd.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
-		if c.HasParent() { // the daemon acts for nobody, whoever started it
+		if c.HasParent() {
+			// Attribute a subcommand's requests to the user's SSH key. The daemon itself (the root
+			// command) does not act on behalf of whoever started it.
 			c.SetContext(rpc.WithSessionKey(c.Context(), sessionkey.FindOwn()))
 		}
 		return optionrules.Check(c, args)
@@ -154,7 +162,8 @@ func rootCommand(std streams) *cobra.Command {
 	cmd.PersistentFlags().StringVar(&root, "root", os.Getenv("ROLEKEY_ROOT"),
 		"look for Rolekey's files and sockets below DIR instead of / (default: $ROLEKEY_ROOT)")
 	cmd.Flags().BoolVar(&check, "check-config", false, "check noded.toml and exit")
-	cmd.Flags().BoolVarP(&version, "version", "v", false, "print the version") // cobra's makes the program larger
+	// Define --version by hand, because cobra's built-in flag would make the binary larger.
+	cmd.Flags().BoolVarP(&version, "version", "v", false, "print the version")
 	cmd.SetFlagErrorFunc(help.ExplainFlagError)
 
 	cmd.AddCommand(joinCommand(&root, std), leaveCommand(&root, std), trustCommand(&root, std), peersCommand(&root, std), denyCommand(&root, std),
@@ -218,7 +227,7 @@ func serve(ctx context.Context, cfg noded.Config, log io.Writer) error {
 	return errors.Join(err, sdnotify.Stopping())
 }
 
-// announceReady ends the start.
+// announceReady logs that startup is complete, and notifies the service manager.
 func announceReady(log *zap.Logger) {
 	log.Info("serving", zap.String("version", buildinfo.Version()))
 	if err := sdnotify.Ready(); err != nil {
@@ -226,12 +235,13 @@ func announceReady(log *zap.Logger) {
 	}
 }
 
-// ownLink returns the path by which sshd runs this program as noded. The system tells only
-// where that link leads to.
+// ownLink returns the path with which sshd can run this program as noded: the "noded" link in the
+// executable's directory. The path must be constructed, because os.Executable returns the link's
+// target.
 func ownLink() string {
 	exe, err := os.Executable()
 	if err != nil {
-		return "" // sshd is told nothing
+		return "" // the path is unknown, so none is configured for sshd
 	}
 	return filepath.Join(filepath.Dir(exe), "noded")
 }
@@ -251,7 +261,7 @@ func reload(ctx context.Context, d *noded.Daemon) error {
 	}
 }
 
-// newLogger writes JSON lines.
+// newLogger returns a logger that writes one JSON object per line.
 func newLogger(to io.Writer, level zapcore.Level) *zap.Logger {
 	enc := zap.NewProductionEncoderConfig()
 	enc.TimeKey = "time"

@@ -14,7 +14,8 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// errNotAccepted sets the exit code of a probe whose output has the reason.
+// errNotAccepted makes "noded probe" exit with a failure code. It is not printed, because the command's
+// output already gives the reason.
 var errNotAccepted = errors.New("the call was not accepted")
 
 func probeCommand(root *string, std streams) *cobra.Command {

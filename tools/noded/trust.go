@@ -33,11 +33,13 @@ func trustCommand(root *string, std streams) *cobra.Command {
 			return trust(cmd.Context(), *root, hash, std.out)
 		},
 	}
+
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask whether you compared the hash")
 	return cmd
 }
 
-// compared asks whether the user has compared the hash. No answer means no.
+// compared asks the user to confirm that hash is the hash of the master's candidate map, and reports
+// whether the answer is yes. No answer means no.
 func compared(std streams, hash cluster.Digest) bool {
 	fmt.Fprintf(std.err, "This node will obey the master and the candidates in map %s.\nDoes gnt-cluster map on the master show this hash? [y/N] ", hash)
 	answer, err := bufio.NewReader(io.LimitReader(std.in, 16)).ReadString('\n')

@@ -12,12 +12,13 @@ import (
 	"rolekey/tools/internal/keyboard"
 )
 
-// rightNode refuses a join token for another machine. It compares the node's name
-// in the string with the given name, or with this machine's. At a terminal it asks.
+// rightNode returns an error if the join token appears to be meant for a different machine. It compares
+// the node name in the token with given, the value of --node-name, or with the host name if given is
+// empty. If the host name differs, a user at a terminal can confirm the join anyway.
 func rightNode(token, given string, std streams) error {
 	parsed, err := pki.ParseToken(token)
 	if err != nil {
-		return nil // the daemon reports what is wrong with it
+		return nil // the daemon will report that the token is invalid
 	}
 
 	name := string(parsed.Fields().Name)
@@ -46,8 +47,8 @@ func rightNode(token, given string, std streams) error {
 	}
 }
 
-// givenNode compares the value of --node-name with the name in the string. The first
-// label of the name is enough.
+// givenNode checks that given, the value of --node-name, matches name, the node name in the join token.
+// given may be just the part of name before the first dot.
 func givenNode(given, name string) error {
 	want, err := cluster.ParseName(given)
 	if err != nil {
@@ -59,7 +60,8 @@ func givenNode(given, name string) error {
 	return cluster.Errorf(cluster.CodeConflict, "the join token is for the node %s, not for %s", name, want)
 }
 
-// anonymous reports whether a machine has no host name of its own.
+// anonymous reports whether the host name is empty or "localhost", and so does not identify the
+// machine.
 func anonymous(host string) bool {
 	return host == "" || strings.EqualFold(label(host), "localhost")
 }
