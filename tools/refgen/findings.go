@@ -32,12 +32,14 @@ Three families of codes are described elsewhere:
 	return p
 }
 
-// addCatalog adds the topics, which must describe exactly the codes that the source reports.
+// addCatalog adds a section to the page for each topic of the catalog of finding codes. It records an
+// error unless the catalog describes exactly the codes that src uses.
 func (p *page) addCatalog(src source, topics []catalog.Topic) {
 	reported := findReportedCodes(src)
 	for _, condition := range src.listConstants("masterd/internal/health", "Condition") {
 		delete(reported, condition.name)
 	}
+
 	for _, topic := range topics {
 		p.addHeading(topic.Title, "=")
 		for _, code := range slices.Sorted(maps.Keys(topic.Meanings)) {
@@ -49,6 +51,7 @@ func (p *page) addCatalog(src source, topics []catalog.Topic) {
 			p.addDefinition(entry{name, topic.Meanings[code]}, "")
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(reported)) {
 		p.reportDefect(name + " has no description in internal/finding/catalog")
 	}

@@ -12,25 +12,28 @@ const codeType = "finding.Code"
 
 var codeSyntax = regexp.MustCompile(`^[a-z]+(-[a-z]+)*$`)
 
-// findReportedCodes returns the string literals that the source uses as codes of findings. It goes
-// by syntax, because type-checking the whole module would make the test slow.
+// findReportedCodes returns the set of string literals that src uses as finding codes. It recognizes
+// them by syntax alone, because type-checking the whole module would make this package's test slow.
 func findReportedCodes(src source) map[string]bool {
 	functions, codes := map[string]int{}, map[string]bool{}
 	files := slices.Concat(slices.Collect(maps.Values(src))...)
 	for _, f := range listNodes[*ast.FuncDecl](files) {
 		noteCodeParameter(functions, f.Name.Name, f.Type)
 	}
+
 	for _, e := range src.listConstants("internal/finding", "Code") {
 		codes[e.name] = true
 	}
+
 	for _, file := range files {
-		parameters := maps.Clone(functions) // closures count only in their own file
+		parameters := maps.Clone(functions) // copy, so that closures are recognized only in their own file
 		for n := range ast.Preorder(file) {
 			if a, ok := n.(*ast.AssignStmt); ok {
 				if closure, ok := a.Rhs[0].(*ast.FuncLit); ok {
 					noteCodeParameter(parameters, readName(a.Lhs[0]), closure.Type)
 				}
 			}
+
 			if code := readString(selectCode(n, parameters)); codeSyntax.MatchString(code) {
 				codes[code] = true
 			}
@@ -39,7 +42,8 @@ func findReportedCodes(src source) map[string]bool {
 	return codes
 }
 
-// selectCode returns the part of a node that holds a code, or nil.
+// selectCode returns the expression within the syntax node n that may be a finding code, or nil.
+// parameters maps function names to the index of their finding.Code parameter.
 func selectCode(n ast.Node, parameters map[string]int) ast.Expr {
 	switch n := n.(type) {
 	case *ast.ValueSpec: // const c finding.Code = "x"
@@ -66,7 +70,8 @@ func selectCode(n ast.Node, parameters map[string]int) ast.Expr {
 	return nil
 }
 
-// noteCodeParameter records the position of a function's code, if it takes one.
+// noteCodeParameter stores the index of function's finding.Code parameter in positions[name], if it has
+// such a parameter.
 func noteCodeParameter(positions map[string]int, name string, function *ast.FuncType) {
 	position := 0
 	for _, field := range function.Params.List {

@@ -17,6 +17,7 @@ func buildLimits(src source) *page {
 	p := startReference("limits", "Numeric limits", `Rolekey refuses a request that exceeds one of these
 limits, and changes nothing. The ranges of settings are in docs/reference/settings.rst. For what Rolekey
 does not do, and for the cluster sizes that were tested, see docs/limits.rst.`)
+
 	for _, group := range limitGroups {
 		rows := [][]string{{"What", "Limit"}}
 		for _, l := range group.limits {
@@ -26,9 +27,11 @@ does not do, and for the cluster sizes that were tested, see docs/limits.rst.`)
 			}
 			rows = append(rows, []string{l.label, l.format(n)})
 		}
+
 		p.addHeading(group.title, "=")
 		p.addTable(rows)
 	}
+
 	p.addHeading("Lifetimes", "=")
 	p.addTable([][]string{
 		{"What", "Range"},
@@ -40,7 +43,8 @@ does not do, and for the cluster sizes that were tested, see docs/limits.rst.`)
 	return p
 }
 
-// evaluateConstant returns the value of an integer constant that refers to no other one.
+// evaluateConstant returns the value of an integer constant in src, named as "DIRECTORY.NAME". The
+// constant's expression must not refer to other constants.
 func evaluateConstant(src source, constant string) (int, error) {
 	dir, name, _ := strings.Cut(constant, ".")
 	for _, v := range src.listValues(dir) {

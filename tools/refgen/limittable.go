@@ -2,10 +2,11 @@ package main
 
 import "strconv"
 
-// limit selects a constant that users can run into.
+// limit is one row on the reference page of numeric limits. Its value is read from a constant in the
+// source.
 type limit struct {
 	label    string
-	constant string // DIRECTORY.NAME; it need not be exported
+	constant string // the Go constant, as "DIRECTORY.NAME"; it need not be exported
 	format   func(int) string
 }
 

@@ -30,12 +30,14 @@ func writePages() error {
 	return nil
 }
 
-// buildPages returns all pages, and an error that lists all of their defects.
+// buildPages generates all reference pages and man pages. The error lists every problem found in them,
+// such as a missing description.
 func buildPages() ([]*page, error) {
 	src, err := parseSource(os.DirFS("."))
 	if err != nil {
 		return nil, err
 	}
+
 	pages := []*page{
 		buildSettings(src), buildConfiguration(src), buildLimits(src), buildExitCodes(), buildErrorCodes(src),
 		buildFindings(src), buildReasons(src), buildAuditEvents(src), buildMetrics(src), buildRoutes(),
@@ -44,6 +46,7 @@ func buildPages() ([]*page, error) {
 	for _, program := range programs {
 		pages = append(pages, buildManPage(src, program, programs))
 	}
+
 	for _, p := range pages {
 		err = errors.Join(err, p.err)
 	}

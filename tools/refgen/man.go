@@ -26,12 +26,14 @@ func buildManPage(src source, program *cobra.Command, all []*cobra.Command) *pag
 	p.addTitle(program.Short, "-")
 	p.addBlock(":Manual section: " + section + "\n:Manual group: Rolekey")
 	p.addBlock(generatedNote)
+
 	p.addHeading("SYNOPSIS", "=")
 	p.addUsage(program)
 	p.addHeading("DESCRIPTION", "=")
 	p.requireText(entry{name, helptext.Find(program.CommandPath())})
 	p.addText(helptext.Find(program.CommandPath()))
 	p.addExamples(program)
+
 	p.addHeading("OPTIONS", "=")
 	p.addOptions(program)
 	p.addCommands(program)
@@ -41,17 +43,20 @@ func buildManPage(src source, program *cobra.Command, all []*cobra.Command) *pag
 			p.addDefinition(entry{"--" + e.name, e.text}, "")
 		}
 	}
+
 	p.addSections(program)
 	p.addSeeAlso(program, all)
 	return p
 }
 
-// addCommands adds an overview by task, and then a section for each command.
+// addCommands adds the COMMANDS section of a man page: an overview of program's subcommands, grouped by
+// task, and then a subsection for each.
 func (p *page) addCommands(program *cobra.Command) {
 	groups := help.ListGroups(program)
 	if len(groups) == 0 {
 		return
 	}
+
 	p.addHeading("COMMANDS", "=")
 	for _, g := range groups {
 		var links []string
@@ -60,6 +65,7 @@ func (p *page) addCommands(program *cobra.Command) {
 		}
 		p.addBlock(g.Title + "\n" + wrapWords("    ", strings.Join(links, ", ")))
 	}
+
 	for _, c := range listCommands(program) {
 		p.addHeading(strings.TrimPrefix(c.CommandPath(), program.CommandPath()+" "), "-")
 		p.addUsage(c)
@@ -74,7 +80,8 @@ func (p *page) addCommands(program *cobra.Command) {
 	}
 }
 
-// listCommands returns the visible commands below parent, at any depth, in the order of help.
+// listCommands returns the visible subcommands of parent, at any depth, in the order in which --help
+// lists them.
 func listCommands(parent *cobra.Command) (all []*cobra.Command) {
 	for _, g := range help.ListGroups(parent) {
 		for _, c := range g.Commands {
@@ -98,7 +105,8 @@ func (p *page) addExamples(c *cobra.Command) {
 	}
 }
 
-// addSections adds the program's own sections, and the usual exit statuses unless it has its own.
+// addSections adds the extra man page sections that package helptext defines for program. If EXIT
+// STATUS is not among them, it also adds the standard list of exit statuses.
 func (p *page) addSections(program *cobra.Command) {
 	var titles []string
 	for _, e := range helptext.List() {
@@ -108,6 +116,7 @@ func (p *page) addSections(program *cobra.Command) {
 			titles = append(titles, e.Section)
 		}
 	}
+
 	if slices.Contains(titles, exitSection) {
 		return
 	}

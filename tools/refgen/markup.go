@@ -8,9 +8,10 @@ import (
 
 const pageWidth = 100
 
-// special matches what gets markup in plain text, after the character that precedes it.
+// special matches the words in plain text that become reStructuredText links or literals. Group 1 is
+// the preceding character, and group 2 is the word.
 var special = regexp.MustCompile(`(^|[ (])(` + strings.Join([]string{
-	`docs/[\w/-]+\.rst(?:#[\w-]+)?`,  // a page
+	`docs/[\w/-]+\.rst(?:#[\w-]+)?`,  // a page of the documentation
 	`"[^" ](?:[^"]*[^" ])?"`,         // a quotation
 	`--?[a-zA-Z][\w-]*(?:=[\w-]+)?`,  // an option
 	`~?/[\w./-]*[\w/]`,               // a path
@@ -19,7 +20,8 @@ var special = regexp.MustCompile(`(^|[ (])(` + strings.Join([]string{
 
 var escapes = strings.NewReplacer(`\`, `\\`, "*", `\*`, "`", "\\`", "|", `\|`, "_", `\_`)
 
-// convertText turns plain text in the format of package helptext into markup for the page at path.
+// convertText converts plain text, in the format that package helptext describes, to reStructuredText.
+// Links are made relative to the page at path.
 func convertText(text, path, indent string) string {
 	var blocks []string
 	for paragraph := range strings.SplitSeq(strings.Trim(text, "\n"), "\n\n") {
@@ -41,15 +43,17 @@ func convertText(text, path, indent string) string {
 
 var itemStart = regexp.MustCompile(`(?m)^ *- `)
 
-// convertInline turns pages into links and other special words into literals, and escapes the rest.
+// convertInline converts one paragraph to reStructuredText. References to documentation pages become
+// links. Options, paths, identifiers and quoted strings become literals. All other text is escaped.
 func convertInline(text, path string) string {
 	text = strings.Join(strings.Fields(text), " ")
 	markup, done := "", 0
 	for _, match := range special.FindAllStringSubmatchIndex(text, -1) {
 		start, end := match[4], match[5]
 		if end < len(text) && !strings.Contains(" .,;:)'", text[end:end+1]) {
-			continue // markup cannot end within a word
+			continue // inline markup cannot end in the middle of a word
 		}
+
 		markup += escapes.Replace(text[done:start])
 		if word := text[start:end]; strings.HasPrefix(word, "docs/") {
 			markup += formatLink(word, path)
@@ -61,20 +65,23 @@ func convertInline(text, path string) string {
 	return markup + escapes.Replace(text[done:])
 }
 
-// formatLink shows the target's file name, because a reader of the man page cannot follow the link.
+// formatLink returns a reStructuredText link from the page from to target. The link's text is the
+// target's file name, because the reader of a man page cannot follow links.
 func formatLink(target, from string) string {
 	label, section, _ := strings.Cut(target, "#")
 	if section != "" {
 		label += " (" + strings.ReplaceAll(section, "-", " ") + ")"
 	}
-	relative, _ := filepath.Rel(filepath.Dir(from), target) // both are relative to the top
+	relative, _ := filepath.Rel(filepath.Dir(from), target) // cannot fail: both paths are relative to the repository root
 	return "`" + label + " <" + relative + ">`__"
 }
 
-// unbreakable matches a word. A literal counts as one.
+// unbreakable matches text that must not be split across lines: a word, or a whole reStructuredText
+// literal, which may contain spaces.
 var unbreakable = regexp.MustCompile("(?:``[^`]+``|\\S)+")
 
-// wrapWords fills lines. The first begins with prefix, and the others are indented as far.
+// wrapWords wraps markup at pageWidth. The first line begins with prefix, and the other lines are
+// indented by the length of prefix.
 func wrapWords(prefix, markup string) string {
 	text, line := "", prefix
 	for i, word := range unbreakable.FindAllString(markup, -1) {

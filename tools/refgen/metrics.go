@@ -9,6 +9,7 @@ func buildMetrics(src source) *page {
 	p := startReference("metrics", "Metrics", `Both daemons serve these Prometheus metrics at /metrics, along
 with the usual "process_*" metrics. A request from another machine gets only those listed as public. For
 addresses and scraping, see docs/monitoring.rst#metrics-and-health-checks.`)
+
 	for _, dir := range []string{"internal/monitor", "noded", "masterd"} {
 		group := ""
 		for _, v := range src.listValues(dir) {
@@ -16,12 +17,14 @@ addresses and scraping, see docs/monitoring.rst#metrics-and-health-checks.`)
 			if !ok || readName(call.Fun) != "Gauge" && readName(call.Fun) != "Counter" {
 				continue
 			}
+
 			if v.group != group {
 				group = v.group
 				p.addHeading(group, "=")
 			}
 			p.addDefinition(describeMetric(call), strings.ToLower(readName(call.Fun)))
 		}
+
 		if group == "" {
 			p.reportDefect(dir + " declares no metrics")
 		}
@@ -29,7 +32,8 @@ addresses and scraping, see docs/monitoring.rst#metrics-and-health-checks.`)
 	return p
 }
 
-// describeMetric reads a call of monitor.Gauge or monitor.Counter.
+// describeMetric extracts a metric's name, labels and help text from a call of monitor.Gauge or
+// monitor.Counter.
 func describeMetric(call *ast.CallExpr) entry {
 	e := entry{readString(call.Args[0]), readString(call.Args[1])}
 	var labels []string

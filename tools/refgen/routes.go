@@ -21,6 +21,7 @@ func buildRoutes() *page {
 the caller needs. Routes marked as local socket only are refused over the network; root on the master
 uses them through commands such as gnt-cluster. For authentication and examples, see docs/rapi.rst.`)
 	p.addBlock("Parameters and responses are specified in `openapi.yaml <../openapi.yaml>`__.")
+
 	var api struct{ Paths map[string]resource }
 	text, err := os.ReadFile("masterd/rapi/openapi.yaml")
 	if err == nil {
@@ -29,6 +30,7 @@ uses them through commands such as gnt-cluster. For authentication and examples,
 	if err != nil {
 		p.reportDefect(err.Error())
 	}
+
 	methods := strings.Fields("GET PUT POST PATCH DELETE")
 	for _, path := range slices.Sorted(maps.Keys(api.Paths)) {
 		r := api.Paths[path]

@@ -38,7 +38,8 @@ var remoteAccess = map[settings.Access]string{
 	settings.MayChange: " Users of the remote API with write permission can change it.",
 }
 
-// readSettingComments returns the comment above the declaration of each setting, by its flag.
+// readSettingComments returns the doc comment of each cluster setting, indexed by the name of the
+// setting's command-line flag.
 func readSettingComments(src source) map[string]string {
 	comments := map[string]string{}
 	for _, v := range src.listValues("internal/settings") {

@@ -13,7 +13,7 @@ import (
 	"strings"
 )
 
-// source has the syntax of the programs, without tests, by directory.
+// source holds the parsed Go files of the repository, excluding tests, indexed by directory.
 type source map[string][]*ast.File
 
 func parseSource(tree fs.FS) (source, error) {
@@ -27,6 +27,7 @@ func parseSource(tree fs.FS) (source, error) {
 		case path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go"):
 			return nil
 		}
+
 		text, err := fs.ReadFile(tree, name)
 		if err != nil {
 			return err
@@ -54,7 +55,7 @@ type value struct {
 	name, typeName string
 	expr           ast.Expr
 	comment        string
-	group          string // the comment of its block, as a heading
+	group          string // doc comment of the enclosing const or var block, used as a heading
 }
 
 func (s source) listValues(dir string) (all []value) {
@@ -78,18 +79,21 @@ func (s source) listConstants(dir, typeName string) (all []entry) {
 	return sortEntries(all)
 }
 
-// listFields returns the tagged fields of a struct, with their comments. Those of a nested struct
-// of the same package are named OUTER.INNER.
+// listFields returns the name and doc comment of each tagged field of the struct typeName in dir. The
+// name is taken from the struct tag tagKey. Fields of a nested struct from the same package are named
+// OUTER.INNER.
 func (s source) listFields(dir, typeName, tagKey string) (all []entry) {
 	for _, t := range listNodes[*ast.TypeSpec](s[dir]) {
 		declared, ok := t.Type.(*ast.StructType)
 		if !ok || t.Name.Name != typeName {
 			continue
 		}
+
 		for _, f := range declared.Fields.List {
 			if f.Tag == nil {
 				continue
 			}
+
 			name, _, _ := strings.Cut(reflect.StructTag(readString(f.Tag)).Get(tagKey), ",")
 			nested := s.listFields(dir, types.ExprString(f.Type), tagKey)
 			for _, e := range nested {
@@ -103,7 +107,8 @@ func (s source) listFields(dir, typeName, tagKey string) (all []entry) {
 	return all
 }
 
-// readString returns the value of a string literal or a sum of them, and "" for any other expression.
+// readString returns the value of a string literal or a concatenation of string literals, and "" for
+// any other expression.
 func readString(e ast.Expr) (text string) {
 	if sum, ok := e.(*ast.BinaryExpr); ok && sum.Op == token.ADD {
 		if left, right := readString(sum.X), readString(sum.Y); left != "" && right != "" {
@@ -111,7 +116,7 @@ func readString(e ast.Expr) (text string) {
 		}
 	}
 	if literal, ok := e.(*ast.BasicLit); ok && literal.Kind == token.STRING {
-		text, _ = strconv.Unquote(literal.Value) // the parser has checked it
+		text, _ = strconv.Unquote(literal.Value) // cannot fail: the parser has validated the literal
 	}
 	return text
 }
