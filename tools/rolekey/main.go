@@ -1,8 +1,8 @@
-// Command rolekey is all programs of Rolekey in one file. It answers to their names, too:
-// the link gnt-node does what "rolekey node" does. The packages tools/cli, tools/noded and
-// tools/masterd do the work.
+// Command rolekey combines all of Rolekey's programs in one executable. It can also be invoked through
+// links that have the programs' names: the link gnt-node does the same as "rolekey node". The programs
+// are implemented in the packages tools/cli, tools/noded and tools/masterd.
 //
-// Exit codes: those of the program that it runs; 1 if there is no such program.
+// The exit code is that of the selected program, or 1 if there is no such program.
 package main
 
 import (
