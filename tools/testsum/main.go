@@ -1,20 +1,21 @@
-// Command testsum runs a suite of tests for the Makefile, and sums up the results.
+// Command testsum runs a test suite for the Makefile, and summarizes the results.
 //
 //	testsum quick|slow|systems PACKAGE... [FLAG OF GO TEST]...
 //	testsum check RESULTS...
 //
-// The first form prints one line for each package, everything that a failed test printed, the
-// slowest tests, what was skipped, and as its last line
+// The first form prints one line for each package, the output of failed tests, the slowest tests, the
+// skipped tests, and as its last line
 //
 //	N passed, N failed, N skipped
 //
-// It exits with 1 if anything failed: a test, a build, a package that ended without a verdict, or
-// the whole run by not containing a single test. Tests with subtests count through their subtests.
-// If ROLEKEY_SKIPS names a file such as .ci/skips, a skip that it does not list counts as a failure.
-// With ROLEKEY_OVERLOAD=1, about ten clusters run at a time, however small the machine is.
-// The outcome and duration of each package and test are written to bin/test/SUITE.tsv.
+// It exits with 1 if a test or a build failed, if a package ended without a result, or if no test ran
+// at all. For a test with subtests, the subtests are counted instead of the test. If ROLEKEY_SKIPS is
+// the path of a list of allowed skips, such as .ci/skips, any other skip is treated as a failure. With
+// ROLEKEY_OVERLOAD=1, about ten test clusters run at a time, however small the machine is. The outcome
+// and duration of each package and test are written to bin/test/SUITE.tsv.
 //
-// The second form reads such files, and fails if the source has a test that no target runs.
+// The second form reads these result files, and fails if the source contains a test that no make target
+// runs.
 package main
 
 import (
@@ -46,6 +47,7 @@ func runCommand(args []string) (ok bool, err error) {
 	if args[0] == "check" {
 		return checkResults(os.Stdout, ".", args[1:])
 	}
+
 	selected, err := suite.Parse(args[0])
 	if err != nil {
 		return false, err
@@ -54,15 +56,18 @@ func runCommand(args []string) (ok bool, err error) {
 	if err != nil {
 		return false, err
 	}
+
 	r := &runner{summary: &summary{out: os.Stdout, skips: skips}, suite: selected, overload: os.Getenv(overloadVar) == "1"}
 	if _, err := checkout.FindSSHD(); err != nil {
 		r.sshNotice = checkout.FormatSSHNotice(err)
 		fmt.Println(r.sshNotice)
 	}
+
 	patterns := args[1:]
 	if i := slices.IndexFunc(patterns, isFlag); i >= 0 {
 		patterns, r.flags = patterns[:i], patterns[i:]
 	}
+
 	if err := r.runPackages(patterns); err != nil {
 		return false, err
 	}

@@ -17,21 +17,24 @@ import (
 // module is the first part of all import paths.
 const module = "rolekey"
 
-// outcome is what became of a test in one run. A test that belongs to a larger suite has the name of
-// that suite as its outcome.
+// outcome is the result of a test in one run. If the test was skipped because it belongs to a larger
+// suite, its outcome is the name of that suite.
 type outcome string
 
 const (
 	passed  outcome = "pass"
 	failed  outcome = "fail"
 	skipped outcome = "skip"
-	// postponed is a skip under the race detector, which another run follows.
+	// postponed means that the test skipped itself under the race detector, and will be run again
+	// without it.
 	postponed outcome = "norace"
-	// exempt is a skip that the list of skips allows to every account.
+	// exempt means that the test was skipped, and that the ROLEKEY_SKIPS file allows this for both root
+	// and ordinary users.
 	exempt outcome = "exempt"
 )
 
-// result is one line in a file of results. The line for a whole package has no test.
+// result is one line of a results file, bin/test/SUITE.tsv. In the line for a whole package, test is
+// empty.
 type result struct {
 	pkg, test string
 	outcome   outcome
@@ -49,8 +52,9 @@ func writeResults(file string, results []result) error {
 	return os.WriteFile(file, []byte(text.String()), 0o644)
 }
 
-// readCovered returns "PACKAGE TEST" for each test that belongs to a target: it ran, or the suite
-// Systems includes it, or the list of skips says why CI need not run it.
+// readCovered reads the results files and returns the set of tests that are accounted for, each as
+// "PACKAGE TEST". A test is accounted for if it ran, if it belongs to the systems suite, or if the list
+// of allowed skips exempts it from CI.
 func readCovered(files []string) (map[string]bool, error) {
 	covered := map[string]bool{}
 	for _, file := range files {
@@ -58,6 +62,7 @@ func readCovered(files []string) (map[string]bool, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read results: %w", err)
 		}
+
 		for line := range strings.Lines(string(text)) {
 			fields := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
 			if len(fields) != 4 {
@@ -71,13 +76,14 @@ func readCovered(files []string) (map[string]bool, error) {
 	return covered, nil
 }
 
-// checkResults compares the results of CI's runs with the tests in the source below root. It prints
-// the tests that belong to no target, and reports whether there are none.
+// checkResults compares the results files from CI with the tests in the source tree at root. It prints
+// each test that no make target runs, and reports whether all tests are covered.
 func checkResults(out io.Writer, root string, files []string) (bool, error) {
 	covered, err := readCovered(files)
 	if err != nil {
 		return false, err
 	}
+
 	all, missing := 0, 0
 	err = fs.WalkDir(os.DirFS(root), ".", func(dir string, entry fs.DirEntry, err error) error {
 		if err != nil || !entry.IsDir() {
@@ -86,6 +92,7 @@ func checkResults(out io.Writer, root string, files []string) (bool, error) {
 		if slices.Contains([]string{".git", ".cache", "bin", "vendor"}, dir) || entry.Name() == "testdata" {
 			return fs.SkipDir
 		}
+
 		source, err := readTestSource(filepath.Join(root, dir))
 		for _, test := range source.tests {
 			all++
@@ -99,6 +106,7 @@ func checkResults(out io.Writer, root string, files []string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+
 	fmt.Fprintf(out, "%d of %d tests belong to a target\n", all-missing, all)
 	return missing == 0 && all > 0, nil
 }

@@ -30,33 +30,39 @@ type batch struct {
 	env      []string
 }
 
-// commonFlags build as the Makefile does, so that Go compiles each library once. Vet is left to make
-// lint. Without tables for a debugger, programs are linked in half the time. Tests wait more than
-// they compute, so several run at a time even on a small machine.
+// commonFlags are the arguments for every run of go test. The build flags match the Makefile's, so that
+// each library is compiled only once. Vet is off because "make lint" runs it. -ldflags=-w omits debug
+// information, which halves the link time. The tests mostly wait rather than compute, so several run in
+// parallel even on a small machine.
 var commonFlags = []string{"test", "-json", "-buildvcs=false", "-trimpath", "-vet=off", "-ldflags=-w", "-parallel=4"}
 
-// suiteFlags come after commonFlags. Go's cache may answer only for quick tests. With -short,
-// property tests try fewer cases. With empty caches, the virtual clusters get little processor time
-// until all else is compiled, and their time limit allows for that.
+// suiteFlags are the go test flags that each suite adds to commonFlags. Only the quick suite may use
+// cached test results, and its -short makes property tests try fewer cases. The timeouts allow for an
+// empty build cache, with which the tests of simulated clusters get little CPU time until everything
+// else is compiled.
 var suiteFlags = map[suite.Suite][]string{
 	suite.Quick:   {"-timeout=10m", "-p=4", "-short"},
 	suite.Slow:    {"-timeout=80m", "-count=1"},
 	suite.Systems: {"-timeout=4h", "-count=1"},
 }
 
-// lessGC trades memory for processor time. Real daemons would inherit it, so their tests do not get it.
+// lessGC is an environment setting that makes tests use less CPU time and more memory. It is not set
+// for tests that start real daemons, because the daemons would inherit it.
 const lessGC = "GOGC=400"
 
-// runPackages runs the packages that match the patterns, each as its mode says.
+// runPackages runs the tests of the packages that match patterns. Each package is scheduled according
+// to the mode that its testsum directive selects.
 func (r *runner) runPackages(patterns []string) error {
 	packages, tests, err := r.listPackages(patterns)
 	if err != nil {
 		return err
 	}
+
 	raced, plain := packages[ordinary], packages[noRace]
 	if !r.usesRaceDetector() {
 		raced, plain = nil, slices.Concat(plain, raced)
 	}
+
 	var g errgroup.Group
 	g.Go(func() error { return r.runWithRaceDetector(raced) })
 	g.Go(func() error { return r.runBatch(batch{packages: plain, env: []string{lessGC}}) })
@@ -68,27 +74,33 @@ func (r *runner) runPackages(patterns []string) error {
 	if err := g.Wait(); err != nil {
 		return err
 	}
+
 	return r.runClusters(packages[long], packages[alone], tests)
 }
 
-// splitParts is the number of processes for a split or long package. The parts differ in length, and
-// with more parts than processors none is idle when the first part ends.
+// splitParts is the number of processes among which the tests of a package in mode "split" or "long"
+// are divided. The parts take different amounts of time. With more parts than CPUs, no CPU becomes idle
+// when the first part finishes.
 const splitParts = 4
 
-// splitBatch deals the tests out to several batches. The quick suite is not worth linking more than once.
+// splitBatch divides the tests of the package name among several runs of go test. For the quick suite
+// it returns a single run, since those tests are too short to justify linking the test binary
+// repeatedly.
 func (r *runner) splitBatch(name string, tests []string) (batches []batch) {
 	env := []string{"GOMAXPROCS=1", "GOGC=1000", "GOMEMLIMIT=3GiB", "GODEBUG=gcshrinkstackoff=1"}
 	if r.suite == suite.Quick {
 		return []batch{{[]string{name}, nil, env}}
 	}
 	for _, part := range listPartFlags(tests) {
-		// They take the processor time that tests in real time leave.
+		// Run these tests under nice, so that they use only the CPU time left over by tests that depend
+		// on the real clock.
 		batches = append(batches, batch{[]string{name}, []string{"-exec=nice", part}, env})
 	}
 	return batches
 }
 
-// listPartFlags returns a flag for each part of the tests, which selects that part. It leaves -run to the caller.
+// listPartFlags divides tests into up to splitParts parts, and returns for each part a go test flag
+// that selects it. It uses -skip, so that the user can still pass -run.
 func listPartFlags(tests []string) (flags []string) {
 	for part := range splitParts {
 		others := slices.DeleteFunc(slices.Clone(tests), func(name string) bool { return suite.ChoosePart(name, splitParts) == part })
@@ -113,8 +125,8 @@ func (r *runner) usesRaceDetector() bool {
 	return err == nil
 }
 
-// runWithRaceDetector runs packages with the detector, and then without it the tests that have
-// called suite.AvoidRaceDetector.
+// runWithRaceDetector runs packages with the race detector. It then reruns, without the detector, the
+// tests that skipped themselves by calling suite.AvoidRaceDetector.
 func (r *runner) runWithRaceDetector(packages []string) error {
 	env := []string{lessGC, "CGO_ENABLED=1", "GORACE=atexit_sleep_ms=50"}
 	if err := r.runBatch(batch{packages, checkout.ListRaceFlags(), env}); err != nil {
@@ -130,14 +142,17 @@ func (r *runner) runWithRaceDetector(packages []string) error {
 	return g.Wait()
 }
 
-// runBatch returns an error only for a failure that the summary does not count.
+// runBatch runs go test once and adds the results to the summary. Failed tests are not an error; it
+// returns one only for a failure that the summary does not show, such as go test not starting.
 func (r *runner) runBatch(b batch) error {
 	if len(b.packages) == 0 {
 		return nil
 	}
+
 	cmd := exec.Command("go", slices.Concat(commonFlags, suiteFlags[r.suite], b.packages, r.flags, b.flags)...)
 	cmd.Env = slices.Concat(os.Environ(), []string{"CGO_ENABLED=0", suite.Variable + "=" + string(r.suite)}, b.env)
 	cmd.Stderr = os.Stderr
+
 	events, err := cmd.StdoutPipe()
 	if err == nil {
 		err = cmd.Start()
@@ -145,6 +160,7 @@ func (r *runner) runBatch(b batch) error {
 	if err != nil {
 		return fmt.Errorf("start go test: %w", err)
 	}
+
 	anyFailed, readErr := r.readEvents(events)
 	if err := cmd.Wait(); err != nil && !anyFailed {
 		return errors.Join(readErr, fmt.Errorf("go test: %w", err))

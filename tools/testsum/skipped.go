@@ -12,7 +12,8 @@ import (
 // logLine matches the first line of a message that a test has logged.
 var logLine = regexp.MustCompile(`(?m)^\s+\S+\.go:\d+: (?:SKIP: )?(.+)`)
 
-// noteSkip records a test of this suite that could not run. Its last message is the reason.
+// noteSkip records a skipped test for the summary. It uses the last log message in the test's output as
+// the reason.
 func (s *summary) noteSkip(pkg, test, output string) {
 	reason := "no reason is given"
 	for _, match := range logLine.FindAllStringSubmatch(output, -1) {
@@ -24,15 +25,17 @@ func (s *summary) noteSkip(pkg, test, output string) {
 	s.skipsByReason[reason] = append(s.skipsByReason[reason], strings.TrimPrefix(pkg, module+"/")+" "+test)
 }
 
-// printSkips says which tests were skipped, why, and what runs them.
+// printSkips prints how many tests were skipped, for which reasons, and how to run them.
 func (s *summary) printSkips() {
 	if s.skipped == 0 {
 		return
 	}
+
 	counts := map[outcome]int{}
 	for _, r := range s.results {
 		counts[r.outcome]++
 	}
+
 	s.printf("\nskipped:\n")
 	for _, larger := range []suite.Suite{suite.Slow, suite.Systems} {
 		if n := counts[outcome(larger)]; n > 0 {
@@ -42,6 +45,7 @@ func (s *summary) printSkips() {
 	if s.unbuilt > 0 {
 		s.printf("%5d in packages that only %s and %s build\n", s.unbuilt, suite.Slow.FormatCommand(), suite.Systems.FormatCommand())
 	}
+
 	for _, reason := range slices.Sorted(maps.Keys(s.skipsByReason)) {
 		tests, more := s.skipsByReason[reason], ""
 		if len(tests) > 1 {

@@ -8,10 +8,11 @@ import (
 	"strings"
 )
 
-// skipsVar names the file that lists the allowed skips. Without it, every skip is allowed.
+// skipsVar is the environment variable that holds the path of the file listing which tests may be
+// skipped. If it is not set, any test may be skipped.
 const skipsVar = "ROLEKEY_SKIPS"
 
-// account is who runs the tests.
+// account is the kind of Unix user that runs the tests. Each skip rule applies to one kind, or to any.
 type account string
 
 const (
@@ -29,11 +30,12 @@ type skipList struct {
 // skipRule allows some tests to skip for one reason.
 type skipRule struct {
 	who     account
-	test    *regexp.Regexp // for "PACKAGE/TEST", or a test above it
-	message *regexp.Regexp // for the output of the test
+	test    *regexp.Regexp // must match "PACKAGE/TEST" of the test or of one of its parents
+	message *regexp.Regexp // must match the test's output
 }
 
-// loadSkips reads the list that the environment names.
+// loadSkips reads the list of allowed skips from the file that $ROLEKEY_SKIPS specifies. It returns nil
+// if the variable is not set.
 func loadSkips() (*skipList, error) {
 	path := os.Getenv(skipsVar)
 	if path == "" {
@@ -49,8 +51,8 @@ func loadSkips() (*skipList, error) {
 	return parseSkips(path, string(text), user)
 }
 
-// parseSkips returns the rules for one account. Each paragraph of rules begins with a comment
-// that gives their reason.
+// parseSkips parses a list of allowed skips, and returns the rules that apply to the account who. Each
+// paragraph of rules in text must begin with a comment that gives their reason.
 func parseSkips(path, text string, who account) (*skipList, error) {
 	list, explained := &skipList{path: path}, false
 	for i, line := range strings.Split(text, "\n") {
@@ -61,6 +63,7 @@ func parseSkips(path, text string, who account) (*skipList, error) {
 		if !explained {
 			return nil, fmt.Errorf("%s:%d: no comment gives the reason", path, i+1)
 		}
+
 		rule, err := parseRule(line)
 		if err != nil {
 			return nil, fmt.Errorf("%s:%d: %w", path, i+1, err)
@@ -89,7 +92,8 @@ func (l *skipList) allowsSkip(pkg, test, output string) bool {
 	return l == nil || slices.ContainsFunc(l.rules, func(r skipRule) bool { return r.matchesSkip(pkg, test, output) })
 }
 
-// exemptsTest reports whether every account may skip the test, so that CI need not run it at all.
+// exemptsTest reports whether a rule allows the test to be skipped for both root and ordinary users,
+// which means that CI need not run it at all.
 func (l *skipList) exemptsTest(pkg, test, output string) bool {
 	return l != nil && slices.ContainsFunc(l.rules, func(r skipRule) bool {
 		return r.who == anybody && r.matchesSkip(pkg, test, output)

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// Tests that take less than slow are not listed. At most shown tests are.
+// The summary lists the slowest tests. slow is the minimum duration for a test to be listed, and shown
+// is the maximum length of the list.
 const (
 	slow  = 5 * time.Second
 	shown = 15
@@ -23,7 +24,7 @@ func seconds(s float64) time.Duration {
 	return time.Duration(s * float64(time.Second)).Round(10 * time.Millisecond)
 }
 
-// timed records the time of a test without its subtests.
+// timed adds the test of event e to s.slowest if it was slow. Subtests are not listed separately.
 func (s *summary) timed(e event) {
 	if took := seconds(e.Elapsed); took >= slow && !strings.Contains(e.Test, "/") {
 		s.slowest = append(s.slowest, timing{e.Package + " " + e.Test, took})

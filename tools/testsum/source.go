@@ -21,25 +21,28 @@ import (
 type mode string
 
 const (
-	// ordinary packages run side by side, and with the race detector in all but the quick suite.
+	// ordinary is the default mode. Such packages run concurrently, and use the race detector except in
+	// the quick suite.
 	ordinary mode = ""
-	// noRace packages run beside the ordinary ones, but never with the race detector.
+	// noRace packages run concurrently with other packages, but never with the race detector.
 	noRace mode = "norace"
-	// split is noRace in several processes, each with one thread and a part of the tests. In virtual
-	// time, waking a second thread costs more than it gains.
+	// split packages run without the race detector, and their tests are divided among several
+	// single-threaded processes. The mode is for tests that run in virtual time, where waking a second
+	// thread costs more than it gains.
 	split mode = "split"
-	// alone is for packages with real daemons, whose time limits other tests must not use up. They
-	// run after all others, without the race detector.
+	// alone is for packages that start real daemons, whose timeouts could expire under the load of
+	// other tests. These packages run after all others, without the race detector.
 	alone mode = "alone"
-	// long is alone for packages that take several minutes. They start first, and in several parts,
-	// so that none of them is left to run by itself at the end.
+	// long is like the mode alone, but for packages that take several minutes. They start before the
+	// alone packages and are split into parts, so that none of them is still running by itself at the
+	// end.
 	long mode = "long"
 )
 
 const modePrefix = "//testsum:"
 
-// noQuickComment marks a package without a quick test. The quick suite saves time by not
-// building it.
+// noQuickComment is the directive that marks a package as having no tests in the quick suite. That
+// suite saves time by not building the package.
 const noQuickComment = modePrefix + "noquick"
 
 // testSource is what the test files of one directory declare.
@@ -58,6 +61,7 @@ func readTestSource(dir string) (source testSource, err error) {
 	if err != nil {
 		return source, err
 	}
+
 	for _, path := range paths {
 		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.ParseComments|parser.SkipObjectResolution)
 		if err != nil {
@@ -106,6 +110,7 @@ func listTests(file *ast.File) (names []string) {
 			names = append(names, name)
 		}
 	}
+
 	for _, example := range doc.Examples(file) {
 		if example.Output != "" || example.EmptyOutput {
 			names = append(names, "Example"+example.Name)

@@ -19,28 +19,29 @@ type event struct {
 	Action      string
 	Package     string
 	ImportPath  string // only in build events
-	FailedBuild string // the ImportPath that a failed package waited for
+	FailedBuild string // ImportPath of the failed build that made this package fail
 	Test        string
 	Elapsed     float64
 	Output      string
-	Key, Value  string // of a test's attribute
+	Key, Value  string // the test attribute in an "attr" event
 }
 
-// summary is the sum of all runs.
+// summary accumulates the results of all runs of go test.
 type summary struct {
 	mu                      sync.Mutex
 	out                     io.Writer
 	skips                   *skipList
 	passed, failed, skipped int
-	unbuilt                 int      // the skipped tests of packages with noQuickComment
-	failures                []string // names of failed tests, which end prints
+	unbuilt                 int      // number of tests skipped because their package has noQuickComment
+	failures                []string // names of the failed tests, for the final report
 	slowest                 []timing
 	results                 []result
-	skipsByReason           map[string][]string // the tests of this suite that could not run
-	sshNotice               string              // empty if there is an sshd
+	skipsByReason           map[string][]string // skip message -> tests that were skipped with it
+	sshNotice               string              // warning that sshd is missing; empty if it was found
 }
 
-// input collects the events of one run. Two runs may test the same package.
+// input collects the events from one run of go test. Each run needs its own, because two runs may test
+// the same package.
 type input struct {
 	*summary
 	packages  map[string]*pkg
@@ -57,20 +58,22 @@ type pkg struct {
 
 type test struct {
 	output    strings.Builder
-	verdict   outcome // passed, failed, skipped, or nothing yet
-	elsewhere outcome // postponed or a suite, if the test has said that another run includes it
+	verdict   outcome // passed, failed or skipped; empty while the test is running
+	elsewhere outcome // set if another run covers the test: postponed, or a suite's name
 	took      time.Duration
-	parent    bool // it has subtests
+	parent    bool // the test has subtests
 	failed    bool // a subtest failed
 }
 
-// readEvents adds the output of one run to the summary, and reports whether a package of it has
-// failed. It prints each package as soon as it ends. Several runs may be read at the same time.
+// readEvents adds the JSON output of one run of go test to the summary, and reports whether any package
+// in that run failed. It prints each package's result as soon as the package finishes. It is safe for
+// concurrent use.
 func (s *summary) readEvents(events io.Reader) (anyFailed bool, err error) {
 	in := &input{summary: s, packages: map[string]*pkg{}, builds: map[string]*strings.Builder{}}
 	for r := bufio.NewReader(events); err == nil; {
 		var line []byte
 		line, err = r.ReadBytes('\n')
+
 		s.mu.Lock()
 		in.line(line)
 		if err != nil {
@@ -78,6 +81,7 @@ func (s *summary) readEvents(events io.Reader) (anyFailed bool, err error) {
 		}
 		s.mu.Unlock()
 	}
+
 	if err != io.EOF {
 		return in.anyFailed, fmt.Errorf("read test output: %w", err)
 	}
@@ -100,14 +104,15 @@ func (s *summary) listPostponed() map[string][]string {
 
 func (s *summary) printf(format string, args ...any) { fmt.Fprintf(s.out, format, args...) }
 
-// line processes one line. It prints lines that are not events, such as messages of the go
-// command.
+// line processes one line of output from go test -json. Lines that are not JSON events, such as
+// messages from the go command, are printed unchanged.
 func (s *input) line(b []byte) {
 	var e event
 	if err := json.Unmarshal(b, &e); err != nil || e.Action == "" {
 		s.printf("%s", b)
 		return
 	}
+
 	switch {
 	case strings.HasPrefix(e.Action, "build-"):
 		s.build(e)
@@ -146,6 +151,7 @@ func (p *pkg) test(e event) {
 		p.tests[e.Test] = t
 		p.order = append(p.order, e.Test)
 	}
+
 	switch e.Action {
 	case "output":
 		t.output.WriteString(e.Output)
@@ -161,11 +167,13 @@ func (p *pkg) test(e event) {
 	}
 }
 
-// finish counts the tests of a package that ended and prints its line.
+// finish handles the event that ends a package: it adds the package's tests to the totals and prints
+// its summary line.
 func (s *input) finish(e event) {
 	p := s.pkg(e.Package)
 	delete(s.packages, e.Package)
 	p.linkParents()
+
 	failedBefore, ran := s.failed, 0
 	for _, name := range p.order {
 		t := p.tests[name]
@@ -174,6 +182,7 @@ func (s *input) finish(e event) {
 			ran++
 		}
 	}
+
 	if e.Action == "fail" {
 		s.anyFailed = true
 		if s.failed == failedBefore {
@@ -184,6 +193,7 @@ func (s *input) finish(e event) {
 	} else if ran == 0 {
 		return
 	}
+
 	s.results = append(s.results, result{e.Package, "", outcome(e.Action), seconds(e.Elapsed)})
 	s.printf("%-4s %s (%d tests, %v)\n", strings.ToUpper(e.Action), e.Package, ran, seconds(e.Elapsed))
 }
@@ -196,7 +206,8 @@ func (s *input) printBuild(importPath string) {
 	}
 }
 
-// linkParents marks tests that have subtests, or failed subtests.
+// linkParents sets the parent field of each test that has subtests, and its failed field if a subtest
+// failed or never finished.
 func (p *pkg) linkParents() {
 	for name, t := range p.tests {
 		for i := range len(name) {
@@ -211,8 +222,8 @@ func (p *pkg) linkParents() {
 	}
 }
 
-// countTest adds a test to the totals, and returns its outcome. A test without a verdict was
-// running when its process died.
+// countTest adds a test to the totals, and returns its outcome. A test with an empty verdict was still
+// running when its process died, and is counted as failed.
 func (s *summary) countTest(pkgName, name string, t *test) outcome {
 	switch t.verdict {
 	case passed:
@@ -223,6 +234,7 @@ func (s *summary) countTest(pkgName, name string, t *test) outcome {
 	case skipped:
 		return s.countSkip(pkgName, name, t)
 	}
+
 	s.printf("--- %s %s\n%s", pkgName, name, indent(t.output.String()))
 	if !t.failed {
 		s.addFailure(pkgName + " " + name)
@@ -243,6 +255,7 @@ func (s *summary) countSkip(pkgName, name string, t *test) outcome {
 		s.printf("--- %s %s\n%s    %s does not allow this skip\n", pkgName, name, indent(output), s.skips.path)
 		return skipped
 	}
+
 	s.skipped++
 	s.noteSkip(pkgName, name, output)
 	if s.skips.exemptsTest(pkgName, name, output) {
@@ -263,12 +276,14 @@ func indent(s string) string {
 	return "    " + strings.ReplaceAll(strings.TrimSuffix(s, "\n"), "\n", "\n    ") + "\n"
 }
 
-// close counts what has not ended as failed.
+// close is called at the end of go test's output. It counts every package that has not finished as
+// failed.
 func (s *input) close() {
 	for _, name := range slices.Sorted(maps.Keys(s.packages)) {
 		s.finish(event{Action: "fail", Package: name})
 	}
-	for _, b := range s.builds { // of packages that no test package waits for
+	for _, b := range s.builds {
+		// Print the build output that was not already printed for a failed test package.
 		s.printf("%s", b.String())
 	}
 }
