@@ -5,12 +5,14 @@ import (
 	"rolekey/rpc"
 )
 
-// checkAddress checks that the master holds the cluster address, and no other node does.
+// checkAddress checks that the master holds the cluster address (its extra IP address), and that no
+// other node does.
 func (c *check) checkAddress() {
 	want := c.s.Params.MasterAddress
 	if want == nil {
 		return
 	}
+
 	c.writeSection("Verifying the cluster address")
 	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
 		got := a.MasterAddress

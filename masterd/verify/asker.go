@@ -14,7 +14,8 @@ import (
 	"rolekey/rpc"
 )
 
-// fullAsker has all methods that the checks call. That of masterd is checked at compile time.
+// fullAsker extends Asker with the optional methods that the checks also call. Package leader asserts
+// at compile time that masterd's own Asker implements them.
 type fullAsker interface {
 	Asker
 	required.ByVerify
@@ -37,7 +38,8 @@ type (
 	rotationLister = rotation.Lister
 )
 
-// completedAsker is an Asker with a substitute for each method that it lacks.
+// completedAsker turns a partial Asker into a fullAsker. Each embedded interface holds the original
+// Asker if it implements that interface, and a substitute otherwise.
 type completedAsker struct {
 	Asker
 	ClockReader
@@ -54,7 +56,8 @@ type completedAsker struct {
 	rotationLister
 }
 
-// completeAsker returns ask with all methods, and names the subjects that it cannot ask about.
+// completeAsker returns ask as a fullAsker, filling in a substitute for any optional methods that ask
+// lacks. It also returns the topics, such as "clocks", that cannot be checked as a result.
 func completeAsker(ask Asker, view View, now func() time.Time) (fullAsker, []string) {
 	if full, ok := ask.(fullAsker); ok {
 		return full, nil
@@ -82,8 +85,9 @@ func completeAsker(ask Asker, view View, now func() time.Time) (fullAsker, []str
 	}, s.missing
 }
 
-// findMethods returns the Asker as a T, or else the fallback. Then it notes the subject as missing,
-// unless that is empty because the fallback checks no less.
+// findMethods returns s.ask if it implements the interface T. Otherwise it returns fallback, and
+// records subject as a topic that cannot be checked. Callers pass an empty subject if using the
+// fallback leaves nothing unchecked.
 func findMethods[T any](s *substitute, fallback T, subject string) T {
 	if methods, ok := s.ask.(T); ok {
 		return methods
@@ -94,7 +98,8 @@ func findMethods[T any](s *substitute, fallback T, subject string) T {
 	return fallback
 }
 
-// reportMissing warns that the Asker of this run lacks methods.
+// reportMissing warns that the report is incomplete. subjects lists the topics that could not be
+// checked because the Asker passed to Run lacks the methods for them.
 func (c *check) reportMissing(subjects []string) {
 	if len(subjects) > 0 {
 		c.addFinding("WARNING", CodeClusterConfig, "cluster", "",
@@ -103,14 +108,15 @@ func (c *check) reportMissing(subjects []string) {
 	}
 }
 
-// substitute is the stand-in for the methods that an Asker lacks.
+// substitute provides fallback implementations of the optional methods that an Asker lacks.
 type substitute struct {
 	required.Missing
 	ask     Asker
 	missing []string
 }
 
-// HooksExcept implements HookSaver. It asks all nodes.
+// HooksExcept implements HookSaver by running the hooks on all nodes, without skipping the nodes that
+// are known to have no scripts.
 func (s *substitute) HooksExcept(ctx context.Context, _ *hooks.Idle, away func(cluster.NodeID) bool) hooks.Report {
 	return s.ask.Hooks(ctx, away)
 }

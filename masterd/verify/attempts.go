@@ -11,41 +11,46 @@ import (
 	"rolekey/rpc"
 )
 
-// attempts holds the logins that must succeed, and the logins and calls that nodes must
-// refuse. They take the most time, mainly because of sshd, so they run in the background
-// during the other checks. The report lists their results afterwards.
+// attempts holds the live access tests of one run: SSH logins that must succeed, and logins and RPC
+// calls that nodes must refuse. These tests are the slowest part of verify, mainly because of sshd, so
+// they run in the background during the other checks and are reported afterwards.
 type attempts struct {
 	logins  []*login
 	probes  []*peerProbe
 	offers  []*ownOffer
 	inbound []*inboundProbe
 	own     masterProbes
-	running task.Fanout // the attempts of other nodes
+	running task.Fanout // goroutines that ask other nodes to make their attempts
 }
 
-// startAttempts starts the attempts of other nodes. Until finishAttempts returns, do not use
-// these attempts, and do not change the fields of c that they read.
+// startAttempts plans the test logins and calls that other nodes make, and starts them in the
+// background. Until finishAttempts returns, the caller must not access the returned attempts, or change
+// the fields of c that the background goroutines read.
 func (c *check) startAttempts(ctx context.Context) *attempts {
 	a := &attempts{probes: c.planProbes()}
 	a.inbound = c.planInbound()
 	a.running.Go(func() { c.probeInbound(ctx, a.inbound) })
+
 	if c.s.Params.SSHSetup {
 		c.planSSH(a, int(runCount.Add(1)))
 	}
 	a.running.Go(func() { c.makeOwnOffers(ctx, a.offers) })
+
 	list := append(c.makeLoginAttempts(ctx, a.logins), c.makeProbeAttempts(rpc.WithRequestID(ctx, c.id), a.probes)...)
-	a.running.Go(func() { // finishAttempts waits for it
+	a.running.Go(func() { // finishAttempts waits for this goroutine
 		runAttempts(list)
 		for next := c.planFurtherLogins(a.logins); len(next) > 0; next = c.planFurtherLogins(a.logins) {
 			runAttempts(c.makeLoginAttempts(ctx, next))
 			a.logins = append(a.logins, next...)
 		}
 	})
+
 	return a
 }
 
-// planSSH selects the connections to sshd. Without FailingLogins, each one from a node's address is
-// a login that must succeed.
+// planSSH plans the test connections to sshd and stores them in a. turn is the run counter, which
+// varies the choice of nodes. Unless the FailingLogins option is set, nodes make only logins that must
+// succeed from their network addresses; keys that must be refused are tested over loopback.
 func (c *check) planSSH(a *attempts, turn int) {
 	a.offers = c.planOwnOffers(turn)
 	switch {
@@ -54,15 +59,20 @@ func (c *check) planSSH(a *attempts, turn int) {
 		if c.opts.FailingLogins {
 			c.chooseLoginProbes(a, turn)
 		}
-	case c.opts.FailingLogins: // each failed login counts against the address at sshd, so one is enough
+	case c.opts.FailingLogins:
+		// SSH between nodes is forbidden, so these logins must fail. sshd counts each failure against
+		// the source address, so try only the first address of each target, and skip targets whose sshd
+		// would block the source.
 		a.logins = slices.DeleteFunc(c.planLogins(turn), func(l *login) bool { return l.address > 0 || c.hasStrictPenalties(l.to) })
 	}
 }
 
-// chooseLoginProbes selects the regular nodes that also try to log in; with AllPairs all of
-// them. The candidate that logs in to an sshd offers it an unknown key first, so this is
-// only needed for an sshd that treats other clients differently, or to which no candidate
-// logs in.
+// chooseLoginProbes selects the probes in which a regular node also tries an SSH login that must fail.
+// It picks a rotating sample, plus one probe for each target that no candidate logs in to; with
+// AllPairs it picks every probe. Targets whose sshd would block the source are excluded.
+//
+// A sample is enough, because each candidate offers an unknown key before it logs in. The extra logins
+// matter only for an sshd that treats other clients differently, or that no candidate tests.
 func (c *check) chooseLoginProbes(a *attempts, turn int) {
 	tried := map[*state.Node]bool{}
 	for _, l := range a.logins {
@@ -76,16 +86,19 @@ func (c *check) chooseLoginProbes(a *attempts, turn int) {
 	}
 }
 
-// nodesPerLogin determines how many regular nodes try to log in: one for so many nodes.
+// nodesPerLogin sets the sample size for unauthorized test logins: regular nodes try one such login per
+// this many nodes in the cluster.
 const nodesPerLogin = 8
 
-// finishAttempts makes this node's own attempts, and waits for those of the others.
+// finishAttempts makes the master's own test calls, and waits for the attempts that startAttempts began
+// in the background.
 func (c *check) finishAttempts(ctx context.Context, a *attempts) {
 	defer a.running.Wait()
 	a.own = c.probeFromMaster(rpc.WithRequestID(ctx, c.id))
 }
 
-// nodeSet records nodes whose sshd does not answer, while the attempts are still running.
+// nodeSet is a set of nodes that is safe for concurrent use. Running login tests use it to record the
+// nodes whose sshd does not answer.
 type nodeSet struct{ nodes sync.Map }
 
 func (m *nodeSet) addNode(id cluster.NodeID) { m.nodes.Store(id, true) }
@@ -95,5 +108,6 @@ func (m *nodeSet) hasNode(id cluster.NodeID) bool {
 	return ok
 }
 
-// hasStrictPenalties reports whether a login that must fail would get its node blocked by an sshd.
+// hasStrictPenalties reports whether the sshd of n penalizes failed logins so strictly that a
+// deliberately failing test login would get the source node blocked.
 func (c *check) hasStrictPenalties(n *state.Node) bool { return c.answers[n.UUID].StrictPenalties }

@@ -21,22 +21,27 @@ func (c *check) findAllowance() time.Duration {
 	return clocks.FindAllowance(c.s.FeatureLevel, c.held.Lease())
 }
 
-// noteClock records the time that a node has reported between sent and got.
+// noteClock records a reading of n's clock. reported is the time in the node's answer, and is ignored
+// if zero. sent and got are the local times at which the call began and ended.
 func (c *check) noteClock(n *state.Node, reported, sent, got time.Time) {
 	if !reported.IsZero() {
 		c.readings[n.UUID] = clocks.MakeReading(n.Name, reported, got, got.Sub(sent).Abs())
 	}
 }
 
-// mayBeDueToClock reports whether a node whose clock is ahead would refuse with this error.
+// mayBeDueToClock reports whether err is one of the errors with which a node refuses calls when its
+// clock is ahead.
 func mayBeDueToClock(err error) bool {
 	return isMapStale(err) || cluster.CodeOf(err) == cluster.CodeNoCertificate
 }
 
-// askClocks reads the clocks of the nodes that have refused to report their state, and compares all.
+// askClocks compares the clocks of the nodes and stores the findings in c. Most readings came with the
+// nodes' states. If a node's error in failed suggests that it refused that request because of its
+// clock, askClocks first reads the clock with a separate call.
 func (c *check) askClocks(ctx context.Context, failed map[cluster.NodeID]error) {
 	ctx, cancel := context.WithTimeout(ctx, c.scaleTimeout())
 	defer cancel()
+
 	var mu sync.Mutex
 	refusing := slices.DeleteFunc(slices.Clone(c.listOnline()), func(n *state.Node) bool { return !mayBeDueToClock(failed[n.UUID]) })
 	task.ForEach(refusing, task.Unlimited, func(_ int, n *state.Node) {
@@ -47,9 +52,13 @@ func (c *check) askClocks(ctx context.Context, failed map[cluster.NodeID]error) 
 			c.noteClock(n, reported, sent, c.clock())
 		}
 	})
-	if _, ok := c.readings[c.s.Master]; !ok { // its noded knows better, because c.clock ignores an unconfirmed jump
+
+	if _, ok := c.readings[c.s.Master]; !ok {
+		// Fall back to a zero offset for the master. A reading from the master's noded is preferred,
+		// because c.clock ignores a jump of the wall clock until the jump is confirmed.
 		c.readings[c.s.Master] = clocks.Reading{Node: c.s.NameOf(c.s.Master)}
 	}
+
 	c.clockFindings = clocks.ListFindings(slices.Collect(maps.Values(c.readings)), c.findAllowance(), c.now)
 	if len(c.readings) == 1 {
 		c.clockFindings = health.ReportMasterLapse(c.s, c.now)
@@ -57,24 +66,28 @@ func (c *check) askClocks(ctx context.Context, failed map[cluster.NodeID]error) 
 	c.masterLead = c.measureMasterLead()
 }
 
-// checkClocks reports the clocks that differ from most others. The master's counts like any other.
+// checkClocks reports the nodes whose clocks differ from most other clocks. The master's clock gets no
+// special weight.
 func (c *check) checkClocks() {
 	for _, shared := range c.clockFindings {
 		severity := textform.VerifyWarning
 		if shared.Severity == finding.Error {
 			severity = textform.VerifyError
 		}
+
 		if len(shared.Subjects) == 0 {
 			c.addFinding(severity, CodeNodeTime, "cluster", "", shared.Text).setRemedies(RepairNone, shared.Remedies...)
 			continue
 		}
+
 		about := shared.Subjects[0]
 		text := c.describeDivergence(c.s.NodeByName(cluster.Name(about.Name))) + "; " + about.Detail
 		c.addFinding(severity, CodeNodeTime, "node", about.Name, text).setCause(shared.Text, about.Detail).setRemedies(RepairNone, shared.Remedies...)
 	}
 }
 
-// compareWithMaster returns a node's reading relative to the master's wall clock; zero if there is none.
+// compareWithMaster returns the reading of n's clock relative to the master's wall clock. It returns
+// the zero Reading if n's clock was not read.
 func (c *check) compareWithMaster(n *state.Node) clocks.Reading {
 	r, ok := c.readings[n.UUID]
 	if master := c.readings[c.s.Master]; ok {
@@ -84,7 +97,8 @@ func (c *check) compareWithMaster(n *state.Node) clocks.Reading {
 	return r
 }
 
-// describeDivergence uses Ganeti's words if the clock differs from the master's.
+// describeDivergence returns the message for a node whose clock is wrong. It uses Ganeti's wording if
+// the clock differs from the master's, and otherwise says that it differs from most nodes.
 func (c *check) describeDivergence(n *state.Node) string {
 	if n == nil || !c.compareWithMaster(n).DiffersFrom(clocks.Reading{}, clocks.MinAllowance) {
 		return "Node time diverges from the time of most nodes"
@@ -97,13 +111,14 @@ func (c *check) describeDivergence(n *state.Node) string {
 	return text
 }
 
-// isClockAhead reports whether an error of checkClocks explains why a node's map is stale.
+// isClockAhead reports whether n's clock is far enough ahead to make its map stale, and checkClocks
+// reports a clock error. In that case the stale map needs no finding of its own.
 func (c *check) isClockAhead(n *state.Node) bool {
 	return c.readings[n.UUID].ExplainsStaleMap(c.s.FeatureLevel, c.held.Lease()) && c.clockFindings.FindWorst() == finding.Error
 }
 
-// measureMasterLead returns how far the master's clock is ahead of at least half of all clocks, or
-// zero if that is within the allowance.
+// measureMasterLead returns how far the master's clock is ahead of the median of all clocks. It returns
+// zero if the master is not ahead by more than the allowed clock difference.
 func (c *check) measureMasterLead() time.Duration {
 	sorted := clocks.Compare(slices.Collect(maps.Values(c.readings)), c.findAllowance()).Readings
 	if median := sorted[(len(sorted)-1)/2]; median.DiffersFrom(clocks.Reading{}, c.findAllowance()) {
@@ -112,6 +127,7 @@ func (c *check) measureMasterLead() time.Duration {
 	return 0
 }
 
-// readExpiryClock returns the time with which expiries are compared. A master that is ahead must not
-// advise renewing what is valid on the other nodes.
+// readExpiryClock returns the current time for expiry checks: the master's time, minus its lead over
+// the other nodes. A master whose clock is ahead would otherwise advise renewing credentials that the
+// other nodes still accept.
 func (c *check) readExpiryClock() time.Time { return c.clock().Add(-c.masterLead) }

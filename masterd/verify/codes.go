@@ -9,7 +9,7 @@ import (
 	"rolekey/masterd/roles"
 )
 
-// The error codes, Ganeti's where it has one for the matter.
+// The error codes of verify. Where Ganeti has a code for the same problem, verify uses Ganeti's code.
 const (
 	// The cluster's configuration is inconsistent, or a candidate's masterd does not answer. Verify also uses
 	// this code if no administrator can log in to the master, if the last one's access expires soon, if access still works
@@ -62,7 +62,7 @@ const (
 	CodeNodeVersion = "ENODEVERSION"
 )
 
-// Codes lists every code that a report can contain, the worst first.
+// Codes lists every code that a report can contain, most severe first.
 func Codes() []string {
 	return slices.Clone(worst)
 }
@@ -82,14 +82,16 @@ func checkCodes(codes []string) error {
 	return nil
 }
 
-// worst lists the codes by severity.
+// worst lists the error codes from most to least severe.
 var worst = append([]string{
 	CodeNodeGate, CodeNodeVersion, CodeNodeKey, CodeClientCert, CodeNodeTime, CodeNodeSSH,
 	CodeNodeMap, CodeNodeRPC, CodeClusterConfig, CodeClusterGrant, CodeNodeGrant, CodeClusterCert,
 	CodeNodeNet, CodeClusterFileCheck, CodeNodeFileCheck, CodeNodeHooks,
 }, listGanetiCodes()...)
 
-// rankError returns the place of an error in worst. A fork comes first, because it can cause any other.
+// rankError returns the sort rank of an error, where a lower rank is more severe. A fork (two signed
+// maps with the same version) ranks first, because it can cause any other error. All other errors are
+// ranked by their code.
 func rankError(f *Finding) int {
 	if health.Condition(f.typed.Code) == health.Fork {
 		return -2

@@ -2,8 +2,8 @@ package verify
 
 import "rolekey/internal/task"
 
-// runEach runs checks one after another. One that panics is an error in the report, and the
-// others go on.
+// runEach runs checks one after another. If a check panics, the panic is added to the report as an
+// error, and the remaining checks still run.
 func (c *check) runEach(checks ...func()) {
 	for _, one := range checks {
 		if err := task.ContainFunc(one); err != nil {

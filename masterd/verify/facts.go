@@ -18,8 +18,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-// checkFacts checks what the nodes say about their files and their environment. Nodes of an
-// earlier release do not support this.
+// checkFacts checks the nodes' facts, which are their reports about their files and their environment.
+// Nodes that run an earlier release cannot send these reports.
 func (c *check) checkFacts() {
 	found := c.facts
 	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
@@ -31,7 +31,8 @@ func (c *check) checkFacts() {
 
 		c.reportStartFiles(n)
 		c.reportModes(n, f)
-		if len(f.Unsaved) > 0 { // all of them have the same cause, the disk
+		if len(f.Unsaved) > 0 {
+			// Report only the first failed write, since the disk is the cause of all of them.
 			c.reportNode(n, CodeNodeMap, "uses its candidate map but cannot save it: %s: after a restart it would use an older one", f.Unsaved[0]).
 				setCondition(health.CannotStore).
 				setCause("cannot save the candidate map, and would use an older one after a restart", f.Unsaved[0]).
@@ -40,14 +41,17 @@ func (c *check) checkFacts() {
 
 		for _, d := range f.Derived {
 			if c.keyless[n.UUID] {
-				break // ssh's configuration names its key
+				// The node's missing SSH key is already reported. It explains these differences,
+				// because the ssh configuration refers to that key.
+				break
 			}
 			c.reportNode(n, CodeNodeSSH, "%s", d).
 				groupUnder("files for ssh differ from the roster").setRemedies(RepairNode, repairRemedy)
 		}
 
 		for _, p := range f.Plain {
-			if len(f.Derived) == 0 && !c.keyless[n.UUID] { // otherwise the missing key is the reason
+			if len(f.Derived) == 0 && !c.keyless[n.UUID] {
+				// Warn only if no differing SSH file or missing key already explains why ssh fails.
 				c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name), p).
 					groupUnder("plain ssh to other nodes may fail").
 					setRemedies(RepairNone,
@@ -76,7 +80,8 @@ func (c *check) checkFacts() {
 func (c *check) reportModes(n *state.Node, facts rpc.NodeFacts) {
 	for _, m := range facts.ListModeFaults() {
 		f := c.reportNode(n, CodeNodeFileCheck, "%s", m.Text)
-		if m.Code == fault.SymbolicLink { // noded does not follow links
+		if m.Code == fault.SymbolicLink {
+			// There is no automatic repair, because noded does not follow symbolic links.
 			f.groupUnder("files are replaced by links").setRemedy(RepairNone, "replace the link by the file itself, with owner root and mode 0600")
 		} else {
 			f.groupUnder("files have a wrong mode or owner").setRemedies(RepairNode, repairRemedy)
@@ -87,15 +92,17 @@ func (c *check) reportModes(n *state.Node, facts rpc.NodeFacts) {
 // diskRemedy is the advice for a node that cannot save its map.
 const diskRemedy = "on %s: free space for /var/lib/rolekey, or mount its disk writable (see df, dmesg); the node then continues automatically"
 
-// Nodes write derived files soon after they enforce a map, and gossip hears of a node that
-// has just started a moment later. So what differs is looked at again.
+// How many times, and at what interval, the nodes are polled while their reports disagree. Brief
+// differences are normal: a node writes its derived files shortly after it enforces a map, and gossip
+// takes a moment to discover a node that has just started.
 const (
 	factsTries = 7
 	factsPause = 300 * time.Millisecond
 )
 
-// awaitFacts repeats the question until the files of all nodes are equal and gossip
-// reaches them all, or until it is clear that this does not happen.
+// awaitFacts returns each node's report about its files and environment. It polls up to factsTries
+// times, until the derived files are the same on all nodes, the SSH files match the roster, and gossip
+// reaches every node.
 func (c *check) awaitFacts(ctx context.Context) map[cluster.NodeID]rpc.NodeFacts {
 	for try := 1; ; try++ {
 		found, failed := c.askFacts(ctx)
@@ -110,11 +117,11 @@ func (c *check) awaitFacts(ctx context.Context) map[cluster.NodeID]rpc.NodeFacts
 	}
 }
 
-// hasDerivedProblem reports whether a file for ssh differs from the roster. noded may be
-// about to repair it.
+// hasDerivedProblem reports whether one of a node's generated SSH files does not match the roster. The
+// mismatch may be temporary, since noded repairs these files itself.
 func hasDerivedProblem(f rpc.NodeFacts) bool { return len(f.Derived) > 0 }
 
-// isGossipComplete reports whether gossip on each node reaches all that answered.
+// isGossipComplete reports whether all nodes in found can reach each other by gossip.
 func (c *check) isGossipComplete(found map[cluster.NodeID]rpc.NodeFacts) bool {
 	at := make(map[cluster.NodeID]int, len(found))
 	for id := range found {
@@ -132,7 +139,7 @@ func haveSameFiles(found map[cluster.NodeID]rpc.NodeFacts) bool {
 	var first map[string]cluster.Digest
 	for _, f := range found {
 		files := maps.Clone(f.Files)
-		delete(files, releaseFile) // it differs for as long as an upgrade takes
+		delete(files, releaseFile) // the release file differs throughout an upgrade
 		if first == nil {
 			first = files
 		}
@@ -160,7 +167,9 @@ func (c *check) askFacts(ctx context.Context) (map[cluster.NodeID]rpc.NodeFacts,
 	failed := map[cluster.NodeID]error{}
 	for _, r := range task.Collect(c.listAnswering(), task.Unlimited, func(n *state.Node) (rpc.NodeFacts, error) {
 		f, err := c.ask.Facts(ctx, n.UUID, req)
-		f.Files = selectDerivedFiles(f) // at once, so that the excess of many nodes is not kept
+		// Drop unexpected file names right away, so that oversized answers from many nodes do not pile
+		// up in memory.
+		f.Files = selectDerivedFiles(f)
 		return f, err
 	}) {
 		if r.Err != nil {
@@ -188,8 +197,8 @@ func (c *check) reportFactsErrors(failed map[cluster.NodeID]error) {
 	})
 }
 
-// reportKeyCopies reports private keys of root in places where only a manual copy can have put
-// them.
+// reportKeyCopies reports copies of a candidate's private SSH key that were found on n, in places where
+// somebody must have put them by hand.
 func (c *check) reportKeyCopies(n *state.Node, f rpc.NodeFacts) {
 	for _, k := range f.Copies {
 		owner := "a master candidate"
@@ -198,14 +207,16 @@ func (c *check) reportKeyCopies(n *state.Node, f rpc.NodeFacts) {
 				owner = string(e.Name)
 			}
 		}
+
 		f := c.reportNode(n, CodeNodeKey, "A copy of the private SSH key of %s (%s) is in %s: remove it, "+
 			"and replace the key with 'gnt-cluster renew-crypto --new-ssh-keys'", owner, sshkeys.Fingerprint(k.Key), k.Path).
 			setCause("has a copy of a candidate's private SSH key", k.Path+" is the key of "+owner)
-		if slices.Contains(c.answers[n.UUID].KeyFiles, k.Path) { // noded destroys this one
+		if slices.Contains(c.answers[n.UUID].KeyFiles, k.Path) { // noded can destroy this file itself
 			f.setRemedies(RepairKeys, repairRemedy)
 			f.addManualStep(newSSHKeysRemedy, "whoever put the key there may have a copy")
 			continue
 		}
+
 		f.setRemedies(RepairNone,
 			runOnNode(n.Name, "shred -u %s", quoteWord(k.Path)).WithCondition("to destroy the copy"),
 			newSSHKeysRemedy.WithCondition("then"))
@@ -227,7 +238,8 @@ func (c *check) compareFiles(found map[cluster.NodeID]rpc.NodeFacts) {
 	}
 }
 
-// listWritingReleases returns the releases that write a file. Others may not know it.
+// listWritingReleases returns the set of Rolekey releases for which at least one node has the named
+// file. Other releases may not write that file at all.
 func (c *check) listWritingReleases(name string, found map[cluster.NodeID]rpc.NodeFacts) map[string]bool {
 	know := map[string]bool{}
 	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
@@ -238,7 +250,8 @@ func (c *check) listWritingReleases(name string, found map[cluster.NodeID]rpc.No
 	return know
 }
 
-// compareFile reports a file that differs, with Ganeti's texts.
+// compareFile reports the named file if it is missing on some nodes or differs between nodes, using
+// Ganeti's wording. The release file is compared only among nodes that run the same release.
 func (c *check) compareFile(name string, found map[cluster.NodeID]rpc.NodeFacts) {
 	know := c.listWritingReleases(name, found)
 	if name != releaseFile {
@@ -250,14 +263,16 @@ func (c *check) compareFile(name string, found map[cluster.NodeID]rpc.NodeFacts)
 	}
 }
 
-// compareFileOn compares a file on the nodes that run certain releases.
+// compareFileOn compares the named file across nodes, and reports missing or differing copies. It
+// includes only the nodes for whose release runs returns true.
 func (c *check) compareFileOn(name string, found map[cluster.NodeID]rpc.NodeFacts, runs func(software string) bool) {
 	var missing []string
 	holders := map[cluster.Digest][]string{}
 	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
 		f, ok := found[n.UUID]
 		if !ok || a.Version != c.held.At() || len(f.Unsaved) > 0 || !runs(a.Software) {
-			return // it has an old map or a full disk, which is already reported
+			// Skip nodes that are not comparable. An old map or a full disk is already reported.
+			return
 		}
 		if d, ok := f.Files[name]; ok {
 			holders[d] = append(holders[d], string(n.Name))
@@ -293,8 +308,8 @@ func (c *check) reportJoinTokens() {
 	}
 }
 
-// checkReachOfAccount warns if the keys of nodes open a shared account, because the commands that
-// log in from node to node expect root.
+// checkReachOfAccount warns if SSH between nodes is enabled although the cluster's keys give access to
+// a shared account on n instead of root. Commands that log in from node to node expect to be root.
 func (c *check) checkReachOfAccount(n *state.Node, account string) {
 	nodesLogIn := c.s.Params.SSHSetup && c.s.Params.SSHReach != cluster.ReachNone
 	if nodesLogIn && account != "root" {

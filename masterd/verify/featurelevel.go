@@ -13,7 +13,8 @@ import (
 	"rolekey/rpc"
 )
 
-// askVersions asks noded on all nodes for its release, except where it was silent.
+// askVersions queries the release of each online node's noded, and stores the replies in c.versions. It
+// skips nodes that have already timed out according to failed.
 func (c *check) askVersions(ctx context.Context, failed map[cluster.NodeID]error) {
 	c.versions = map[cluster.NodeID]rpc.VersionReply{}
 	ctx, cancel := context.WithTimeout(ctx, c.scaleTimeout())
@@ -27,12 +28,14 @@ func (c *check) askVersions(ctx context.Context, failed map[cluster.NodeID]error
 	}
 }
 
-// reportOutdated reports a node whose release is too old for the cluster's state, and returns
-// whether it is. That explains why it does not follow the map or take part in raft.
+// reportOutdated adds an error and returns true if n runs a release that is too old for the cluster's
+// state. It also marks the node as outdated, because the old release explains why the node does not
+// apply the map or take part in raft.
 func (c *check) reportOutdated(n *state.Node) bool {
 	v, answered := c.versions[n.UUID]
 	var f *Finding
 	remedies := []finding.Remedy{giveAdvice("upgrade %s: %s", n.Name, newer.Hint)}
+
 	switch knows, masterd := max(v.Features, v.Knows), c.answers[n.UUID].MasterdNeedsUpgrade; {
 	case answered && knows < c.s.FeatureLevel:
 		f = c.reportNode(n, CodeNodeVersion, "its release, %.60s, knows feature level %d, and the cluster is at level %d: %s",
@@ -46,13 +49,15 @@ func (c *check) reportOutdated(n *state.Node) bool {
 	default:
 		return false
 	}
+
 	f.setRemedies(RepairNone, remedies...)
 	c.outdated[n.UUID], c.rejectedByPeers[n.UUID] = true, true
 	return true
 }
 
-// reportHolds names the nodes that hold the feature level. That deserves a warning only while it
-// keeps features off.
+// reportHolds reports the nodes whose hold-feature-level file keeps the cluster from raising its
+// feature level. This is a warning if the hold currently keeps features disabled, and a notice
+// otherwise.
 func (c *check) reportHolds() {
 	var holders, silent []string
 	for _, n := range c.s.SortedNodes() {

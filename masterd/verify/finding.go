@@ -11,41 +11,42 @@ import (
 	"rolekey/masterd/internal/health"
 )
 
-// Repair is a safe way to repair a finding. A finding has none if the repair could be
-// wrong, because somebody may have made the change on purpose, or because it would
-// destroy evidence.
+// Repair identifies a safe way to fix a finding automatically. A finding has RepairNone if a repair
+// could undo a change that somebody made on purpose, or would destroy evidence.
 type Repair string
 
-// The repairs.
+// The automatic repairs that verify --repair can perform.
 const (
 	RepairNone    Repair = ""
 	RepairPush    Repair = "push"     // deliver map and roster again, and rewrite the files that depend on them
 	RepairNode    Repair = "node"     // the node repairs its own files
 	RepairKeys    Repair = "keys"     // the node destroys the keys of a role that it has lost
 	RepairRekey   Repair = "rekey"    // a job gives the candidate new keys
-	RepairSSHKeys Repair = "ssh-keys" // a job gives the candidates the right SSH keys
-	RepairPool    Repair = "pool"     // promote nodes until the pool is full
-	RepairLock    Repair = "lock"     // a job renews keys that were readable on a disk
+	RepairSSHKeys Repair = "ssh-keys" // a job replaces the candidates' missing or wrong SSH keys
+	RepairPool    Repair = "pool"     // promote nodes until there are enough master candidates
+	RepairLock    Repair = "lock"     // a job replaces keys that were stored unencrypted on a disk
 )
 
-// Finding is an error or a warning of a report, as one row in Ganeti's form. Many rows may have one
-// cause.
+// Finding is one error or warning in a report, and is printed as one row in Ganeti's format. Several
+// findings may share the same cause.
 type Finding struct {
-	Severity string // ERROR, or WARNING
+	Severity string // "ERROR" or "WARNING"
 	Code     string
-	Kind     string // of the object, such as node
-	Name     string // of the object; empty: the cluster as a whole
+	Kind     string // type of the affected object, such as "node"
+	Name     string // name of the affected object; empty for the cluster as a whole
 	Node     cluster.NodeID
 	Text     string
-	Remedy   string // what to do, for people: never empty
+	Remedy   string // human-readable advice on how to fix the problem; never empty
 	Repair   Repair
 	Rest     string // what remains to be done by hand after the repair
 
-	typed *finding.Finding // nil if Run did not make it
+	// typed is the structured form of the finding, which jobs store. It is nil if the Finding was not
+	// created by Run.
+	typed *finding.Finding
 }
 
-// AsFinding returns the finding in the form that jobs store. Those of one cause differ only in
-// subjects, people and remedies.
+// AsFinding returns f in the structured form that jobs store. In that form, findings with the same
+// cause differ only in their subjects, people and remedies.
 func (f *Finding) AsFinding() finding.Finding {
 	if f.typed == nil {
 		return f.makeRow().AsFinding()
@@ -63,8 +64,8 @@ func (f *Finding) Error() bool { return f.Severity == textform.VerifyError }
 // Report is the result of verify.
 type Report struct {
 	Findings  []*Finding
-	Remaining remaining.List // the list of remaining access; each entry is a finding, too
-	Notices   finding.List   // what is no fault, and the summary
+	Remaining remaining.List // revoked access that may still work; also reported as findings
+	Notices   finding.List   // informational messages, including the summary
 	codes     bool
 }
 
@@ -78,29 +79,36 @@ func (r Report) OK() bool {
 	return true
 }
 
-// Line returns a line of the report in the form that the opcode requested.
+// Line formats one line of the report. It uses the machine-readable format if the request set the
+// error_codes option.
 func (r Report) Line(severity, code, kind, name, text string) string {
 	return textform.VerifyRow{Level: severity, Code: code, Object: kind, Name: name, Text: text}.FormatLine(r.codes)
 }
 
-// RemedyMark begins the line with the remedy, which follows a finding in the report.
+// RemedyMark is the prefix of a remedy line, which follows the line of its finding in the report.
 const RemedyMark = textform.VerifyRemedyPrefix
 
-// addFinding records a finding, whose text is also its cause. Cause and remedies can be changed until
-// the next finding or line. After maxFindings, it only counts.
+// addFinding adds a finding to the report and returns it. The finding starts out with text as its cause
+// and with the default remedies for code. It is not written until the next finding or line is added, so
+// the caller can still change both.
+//
+// Once an object has maxFindings findings of one severity, further ones are counted but not stored.
 func (c *check) addFinding(severity, code, kind, name, text string) *Finding {
 	c.writePending()
+
 	if slices.Contains(c.opts.IgnoreErrors, code) {
 		severity = textform.VerifyWarning
 	}
 	f := &Finding{Severity: severity, Code: code, Kind: kind, Name: name, Text: sanitizeText(text)}
 	f.typed = new(f.makeRow().AsFinding())
 	f.setRemedies(RepairNone, c.listDefaultRemedies(code, name)...)
+
 	about := strings.TrimSpace(severity + " " + kind + " " + name)
 	c.counts[about]++
 	if c.counts[about] > maxFindings {
 		return f
 	}
+
 	if n := c.s.NodeByName(cluster.Name(name)); n != nil && kind == "node" {
 		f.Node = n.UUID
 	}
@@ -109,7 +117,8 @@ func (c *check) addFinding(severity, code, kind, name, text string) *Finding {
 	return f
 }
 
-// setCause states the cause in words that hold for all its subjects, and what holds for this one.
+// setCause sets the text by which findings with the same cause are grouped. text must apply to every
+// affected node or person, while detail holds what is specific to this finding's subject.
 func (f *Finding) setCause(text, detail string) *Finding {
 	f.typed.Text = sanitizeText(text)
 	if len(f.typed.Subjects) > 0 {
@@ -118,8 +127,9 @@ func (f *Finding) setCause(text, detail string) *Finding {
 	return f
 }
 
-// setCondition gives the stored finding the code under which the master watches the same fault. The
-// status then shows it once, and only while it lasts. The row keeps its error code.
+// setCondition sets the stored finding's code to c, the condition under which the master's health
+// monitoring tracks the same fault. The cluster status then shows the fault once, and only while it
+// lasts. The printed row keeps its Ganeti-style error code.
 func (f *Finding) setCondition(c health.Condition) *Finding { return f.setCode(finding.Code(c)) }
 
 func (f *Finding) setCode(code finding.Code) *Finding {
@@ -127,10 +137,12 @@ func (f *Finding) setCode(code finding.Code) *Finding {
 	return f
 }
 
-// groupUnder is setCause with the whole text of the row as the detail.
+// groupUnder sets text as the cause under which f is grouped with similar findings, and keeps f's full
+// message as the detail.
 func (f *Finding) groupUnder(text string) *Finding { return f.setCause(text, f.Text) }
 
-// joinCause makes the finding a part of another, which explains it. Its row stays.
+// joinCause groups f with cause, another finding that explains it, by copying the text, code, severity
+// and remedies of cause into f's stored form. f's printed row is unchanged.
 func (f *Finding) joinCause(cause *Finding) {
 	f.setCause(cause.typed.Text, "")
 	f.typed.Code = cause.typed.Code
@@ -138,7 +150,8 @@ func (f *Finding) joinCause(cause *Finding) {
 	f.typed.Remedies = cause.typed.Remedies
 }
 
-// adoptFinding takes code, words and remedies from a finding that other displays show, too.
+// adoptFinding replaces f's stored form with shared, a finding that other commands also display, so
+// that all show the same code, text and remedies. f keeps its severity and its Advisory flag.
 func (f *Finding) adoptFinding(shared finding.Finding) {
 	shared.Severity, shared.Advisory = f.typed.Severity, f.typed.Advisory
 	f.typed = &shared

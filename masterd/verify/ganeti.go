@@ -7,7 +7,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// checkGaneti reports what the record of Ganeti shows, and what the last report found on the machines.
+// checkGaneti reports problems with the adopted Ganeti cluster, if there is one. It uses the Ganeti
+// data in the replicated state, including the stored results of the last check of the machines.
 func (c *check) checkGaneti() {
 	if c.s.Ganeti == nil {
 		return
@@ -26,7 +27,8 @@ func (c *check) checkGaneti() {
 	}
 }
 
-// reportGaneti shows a stored remedy as advice, because the master has not built it.
+// reportGaneti adds a Ganeti-related finding to the report. Its stored remedy is shown as advice rather
+// than as a command to run, because the master did not generate that text itself.
 func (c *check) reportGaneti(f state.GanetiFinding) *Finding {
 	severity, kind := "ERROR", "node"
 	if f.Warning {

@@ -20,10 +20,11 @@ import (
 	"rolekey/rpc"
 )
 
-// gatherStates asks all nodes that are not offline in parallel. It repeats this until all that
-// answer have the newest map, or until it is clear that they do not.
+// gatherStates queries the state, clock and release of all online nodes in parallel, and reports the
+// nodes that do not answer. It retries up to settleTries times while any node has an old or stale map.
 func (c *check) gatherStates(ctx context.Context) {
 	c.writeSection("Gathering data (%d nodes)", len(c.listOnline()))
+
 	failed := map[cluster.NodeID]error{}
 	for try := 0; ; try++ {
 		c.refreshState()
@@ -32,12 +33,15 @@ func (c *check) gatherStates(ctx context.Context) {
 		if try == settleTries || (c.haveNewestMap() && !slices.ContainsFunc(slices.Collect(maps.Values(failed)), isMapStale)) {
 			break
 		}
+
 		if task.Pause(ctx, settlePause) != nil {
 			return
 		}
 	}
+
 	c.askClocks(ctx, failed)
 	c.askVersions(ctx, failed)
+
 	for _, n := range c.listOnline() {
 		if err := failed[n.UUID]; !c.reportOutdated(n) && err != nil {
 			c.reportUnreachable(ctx, n, err)
@@ -45,11 +49,13 @@ func (c *check) gatherStates(ctx context.Context) {
 	}
 }
 
-// reportUnreachable reports a node that does not answer, or whose address another node uses.
+// reportUnreachable reports a node whose state could not be fetched. Depending on err, the node has a
+// stale map or no map, does not answer, or another machine answers at its address.
 func (c *check) reportUnreachable(ctx context.Context, n *state.Node, err error) {
 	if isMapStale(err) {
 		ctx, cancel := context.WithTimeout(ctx, askTimeout)
 		defer cancel()
+
 		if c.isClockAhead(n) {
 			c.reportNodeNotice(n, "is not checked until the clocks agree", "its candidate map is stale")
 			return
@@ -57,12 +63,14 @@ func (c *check) reportUnreachable(ctx context.Context, n *state.Node, err error)
 		c.diagnoseStaleMap(ctx, n)
 		return
 	}
+
 	if cluster.CodeOf(err) == cluster.CodeNoMap {
 		c.reportNode(n, CodeNodeMap, "has no candidate map, so it refuses all calls: %v", err).
 			setCause("has no candidate map, so it refuses all calls", "").
 			setRemedies(RepairNone, runOnNode(n.Name, "noded trust %s", c.held.Hash))
 		return
 	}
+
 	c.reportSilence(n, err)
 }
 
@@ -86,6 +94,7 @@ func (c *check) reportSilence(n *state.Node, err error) {
 	default:
 		f = c.reportNode(n, CodeNodeRPC, "while contacting node: %v", err).setCause("noded does not answer", why)
 	}
+
 	gone := health.AdviseIfGone(n, c.answers[c.s.Master].TooFewAnswers)
 	f.setRemedies(RepairNone, callerror.ClassifyError(err).ListAllRemedies(c.s, n, gone)...)
 	c.silent[n.UUID] = f.setCondition(health.Unreachable)
@@ -95,7 +104,8 @@ func hasTimedOut(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
 }
 
-// describeError returns why a call failed, without the operations that the error has passed.
+// describeError returns a short reason why a call failed, without the context that wrapping has added
+// to err.
 func describeError(err error) string {
 	if hasTimedOut(err) {
 		return "timed out"
@@ -106,7 +116,7 @@ func describeError(err error) string {
 	return extractMessage(err)
 }
 
-// haveNewestMap reports whether every answer is based on the newest map.
+// haveNewestMap reports whether every node that answered has the newest published map version.
 func (c *check) haveNewestMap() bool {
 	for _, a := range c.answers {
 		if a.Version != c.held.At() {
@@ -116,11 +126,11 @@ func (c *check) haveNewestMap() bool {
 	return true
 }
 
-// silence marks a node that did not answer. It is not asked again, because that would
-// take as long again.
+// silence wraps the error of a node that timed out. Such a node is not queried again, because each
+// retry would cost another full timeout.
 type silence struct{ error }
 
-// Unwrap returns why it did not answer.
+// Unwrap returns the error of the call that timed out.
 func (s silence) Unwrap() error { return s.error }
 
 func isSilence(err error) bool { return errors.As(err, new(silence)) }
@@ -130,8 +140,9 @@ func (c *check) listNotSilent(failed map[cluster.NodeID]error) []*state.Node {
 	return slices.DeleteFunc(slices.Clone(c.listOnline()), func(n *state.Node) bool { return isSilence(failed[n.UUID]) })
 }
 
-// askStates stores the answers of all nodes, and returns the errors of those that did not
-// answer.
+// askStates queries the state of all online nodes, stores the replies in c.answers, and returns the
+// errors by node. before holds the errors of the previous round; nodes that timed out then are not
+// queried again.
 func (c *check) askStates(ctx context.Context, before map[cluster.NodeID]error) map[cluster.NodeID]error {
 	ctx, cancel := context.WithTimeout(ctx, c.scaleTimeout())
 	defer cancel()
@@ -167,12 +178,14 @@ func (c *check) askStates(ctx context.Context, before map[cluster.NodeID]error) 
 	return failed
 }
 
-// scaleTimeout returns how long the nodes may take to answer a question to all of them.
+// scaleTimeout returns the timeout for a request that goes to all nodes at once. It grows with the size
+// of the cluster.
 func (c *check) scaleTimeout() time.Duration {
 	return max(askTimeout, time.Duration(len(c.listOnline()))*perNode)
 }
 
-// listOnline returns the nodes that are not offline, by name. Many steps ask for each node.
+// listOnline returns the nodes that are not offline, sorted by name. The result is cached, because many
+// checks call it, some of them once per node.
 func (c *check) listOnline() []*state.Node {
 	if c.nodesOf != c.s {
 		c.nodes = slices.DeleteFunc(c.s.SortedNodes(), func(n *state.Node) bool { return n.Flags.Offline })

@@ -9,12 +9,12 @@ import (
 	"rolekey/rpc"
 )
 
-// checkGossip compares the nodes that gossip reaches with those that answered. It reports once
-// each node that has no gossip contact with others. This is only a warning, because the
-// master also sends everything directly.
+// checkGossip warns about nodes that answer the master but cannot reach each other by gossip. A node
+// that is cut off from all others is reported once, not once per peer. This is only a warning, because
+// the master also sends all updates directly.
 func (c *check) checkGossip(found map[cluster.NodeID]rpc.NodeFacts) {
-	lost := map[*state.Node][]*state.Node{} // the nodes that a node does not reach
-	by := map[*state.Node]int{}             // how many nodes do not reach it
+	lost := map[*state.Node][]*state.Node{} // for each node, the peers that it cannot reach
+	by := map[*state.Node]int{}             // for each node, how many peers cannot reach it
 	var all []*state.Node
 	c.forEachAnswer(func(n *state.Node, _ rpc.NodeState) {
 		if _, ok := found[n.UUID]; ok && n.Joined {
@@ -58,11 +58,12 @@ func (c *check) checkGossip(found map[cluster.NodeID]rpc.NodeFacts) {
 	}
 }
 
-// listsUnreached reports whether nodes tell whom gossip does not reach. Those of earlier
-// releases list all whom it reaches.
+// listsUnreached reports whether the cluster's feature level lets nodes report the peers that they
+// cannot reach by gossip. Earlier releases list all the peers that they can reach instead.
 func (c *check) listsUnreached() bool { return c.s.FeatureLevel >= state.LevelLeaders }
 
-// findUnreached returns which of the nodes at these positions a node does not reach, in order.
+// findUnreached returns the sorted indexes of the peers that the node which sent f cannot reach by
+// gossip. at maps each peer of interest to its index.
 func (c *check) findUnreached(f rpc.NodeFacts, at map[cluster.NodeID]int) (lost []int) {
 	if c.listsUnreached() {
 		for _, id := range f.Unreached {
@@ -73,12 +74,14 @@ func (c *check) findUnreached(f rpc.NodeFacts, at map[cluster.NodeID]int) (lost 
 		slices.Sort(lost)
 		return slices.Compact(lost)
 	}
+
 	heard := make([]bool, len(at))
 	for _, id := range f.Gossip {
 		if i, ok := at[id]; ok {
 			heard[i] = true
 		}
 	}
+
 	for i, ok := range heard {
 		if !ok {
 			lost = append(lost, i)

@@ -13,33 +13,37 @@ import (
 	"rolekey/rpc"
 )
 
-// GrantAsker is a Nodes that can also ask nodes what their services have.
+// GrantAsker is an optional extension of Nodes. It queries a node for the state of the files that its
+// services receive through grants.
 type GrantAsker interface {
 	GrantsSettle(ctx context.Context, node cluster.NodeID, r rpc.GrantsSettleRequest) (rpc.GrantsReport, error)
 }
 
-// grantsWait is how long a node may take to follow a change that has just been made.
+// grantsWait is how long a node may take to apply a recent change to its grants before it answers.
 const grantsWait = 2 * time.Second
 
-// grantReports are what the nodes say about the files of their services. The nodes are asked
-// in the background during the other checks.
+// grantReports collects the nodes' reports about the files of their services. The nodes are queried in
+// the background during the other checks.
 type grantReports struct {
 	background task.Fanout
 	asked      map[cluster.NodeID]rpc.GrantsSettleRequest
 	answers    map[cluster.NodeID]task.Result[*state.Node, rpc.GrantsReport]
 }
 
-// askGrants asks all nodes that answered, if the cluster has grants. Meanwhile the master asks the
-// nodes that a rotation waits for.
+// askGrants starts fetching a grants report from every responsive node in the background. In parallel,
+// it has the master poll the nodes that a CA rotation is waiting for. It does nothing if the cluster
+// has no grants.
 func (c *check) askGrants(ctx context.Context) *grantReports {
 	r := &grantReports{asked: map[cluster.NodeID]rpc.GrantsSettleRequest{}, answers: map[cluster.NodeID]task.Result[*state.Node, rpc.GrantsReport]{}}
 	if c.s.Grants == nil || c.s.FeatureLevel < state.LevelGrants {
 		return r
 	}
+
 	nodes := c.listAnswering()
 	for _, n := range nodes {
 		r.asked[n.UUID] = buildSettleRequest(c.s, n.UUID)
 	}
+
 	r.background.Go(func() { c.ask.RefreshRotations(ctx) })
 	r.background.Go(func() {
 		for _, a := range task.Collect(nodes, task.Unlimited, func(n *state.Node) (rpc.GrantsReport, error) {
@@ -53,7 +57,8 @@ func (c *check) askGrants(ctx context.Context) *grantReports {
 	return r
 }
 
-// buildSettleRequest asks whether the services of a node have what the roster says.
+// buildSettleRequest builds the request that asks node id whether its services' files match the grants
+// and trusted CAs that the roster specifies.
 func buildSettleRequest(s *state.State, id cluster.NodeID) rpc.GrantsSettleRequest {
 	req := rpc.GrantsSettleRequest{Full: true, WaitMS: grantsWait.Milliseconds(), Check: s.GrantsOf(id).HasCheck()}
 	if set := s.Roster().Settings(); set != nil {
@@ -65,12 +70,14 @@ func buildSettleRequest(s *state.State, id cluster.NodeID) rpc.GrantsSettleReque
 	return req
 }
 
-// checkGrants checks what the nodes get for their services, and what they have.
+// checkGrants checks the cluster's grants, and compares the files that each node should have for its
+// services with the node's report in r.
 func (c *check) checkGrants(r *grantReports) {
 	r.background.Wait()
 	c.reportWithheldScopes()
 	if c.s.Grants == nil || c.s.FeatureLevel < state.LevelGrants {
-		c.reportUnconfirmed() // after a recovery, nodes may have grants of which the state knows nothing
+		// After a recovery, nodes may still hold grants that are missing from the recovered state.
+		c.reportUnconfirmed()
 		return
 	}
 
@@ -85,7 +92,7 @@ func (c *check) checkGrants(r *grantReports) {
 	c.forEachAnswer(func(n *state.Node, _ rpc.NodeState) {
 		asked, ok := r.asked[n.UUID]
 		switch err := r.answers[n.UUID].Err; {
-		case !ok, latest.Node(n.UUID) == nil, buildSettleRequest(latest, n.UUID) != asked: // changed meanwhile
+		case !ok, latest.Node(n.UUID) == nil, buildSettleRequest(latest, n.UUID) != asked: // the node or its grants changed during the run
 		case err != nil:
 			c.reportNode(n, CodeNodeRPC, "while asking what its services have: %s", describeError(err)).
 				setCause("noded does not report what its services have", describeError(err))
@@ -97,7 +104,7 @@ func (c *check) checkGrants(r *grantReports) {
 	c.reportUnconfirmed()
 }
 
-// checkGrantValues reports secrets and files that grants name and that have no value.
+// checkGrantValues reports secrets and files that a grant refers to, but whose value has not been set.
 func (c *check) checkGrantValues() {
 	for _, kind := range []string{state.ValueSecret, state.ValueFile} {
 		users := map[string][]string{}
@@ -112,6 +119,7 @@ func (c *check) checkGrantValues() {
 			}
 			users[name] = append(users[name], g.Name)
 		}
+
 		for _, name := range names {
 			c.reportGrants("ERROR", fmt.Sprintf("%s %s has no value, so these grants give nothing: %s", kind, name, joinNames(users[name]))).
 				setRemedies(RepairNone, runInCluster("gnt-cluster %s set %s <FILE", kind, name))
@@ -123,7 +131,8 @@ func (c *check) reportGrants(severity, text string) *Finding {
 	return c.addFinding(severity, CodeClusterGrant, "cluster", "", text)
 }
 
-// reportUnconfirmed reports nodes that get less than the grants say until root confirms them.
+// reportUnconfirmed reports nodes whose grants are frozen or withheld until the administrator runs
+// "gnt-cluster grants confirm".
 func (c *check) reportUnconfirmed() {
 	for _, n := range c.s.SortedNodes() {
 		names, renamed := c.s.Withheld(n.UUID)
@@ -151,7 +160,8 @@ func (c *check) reportUnconfirmed() {
 	}
 }
 
-// reportWithheldScopes reports nodes that enter a scope when root confirms them.
+// reportWithheldScopes warns about nodes that were changed over the remote API so that they match a
+// person's scope, but that stay outside the scope until the administrator confirms the change.
 func (c *check) reportWithheldScopes() {
 	for _, n := range c.s.SortedNodes() {
 		if selectors := c.s.ListWithheldSelectors(n); len(selectors) > 0 {

@@ -10,7 +10,8 @@ import (
 	"rolekey/rpc"
 )
 
-// HookSaver is an Asker that asks no node which is known to have no scripts.
+// HookSaver is an optional extension of Asker. It runs hooks like Asker.Hooks, but skips the nodes in
+// idle, which are known to have no hook scripts.
 type HookSaver interface {
 	HooksExcept(ctx context.Context, idle *hooks.Idle, away func(cluster.NodeID) bool) hooks.Report
 }
@@ -20,7 +21,7 @@ type HookSaver interface {
 func (c *check) checkHooks(ctx context.Context) {
 	report := c.runHooks(ctx)
 	report = slices.DeleteFunc(report, func(r hooks.Result) bool {
-		return r.Unasked != "" && !c.hasAnswered(r.Node) // it is already reported as not answering
+		return r.Unasked != "" && !c.hasAnswered(r.Node) // unresponsive nodes are already reported
 	})
 	if len(report) == 0 {
 		return
@@ -31,7 +32,7 @@ func (c *check) checkHooks(ctx context.Context) {
 	}
 }
 
-// runHooks runs the scripts of all nodes that have some.
+// runHooks runs the hook scripts on the nodes, skipping nodes that are known to have no scripts.
 func (c *check) runHooks(ctx context.Context) hooks.Report {
 	away := func(id cluster.NodeID) bool {
 		_, ok := c.answers[id]

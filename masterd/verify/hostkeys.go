@@ -16,8 +16,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-// checkHostKeys checks that each sshd has the host keys in the roster, with which root's ssh
-// on all nodes compares them.
+// checkHostKeys checks that each node's sshd uses the host keys listed in the roster. Root's ssh client
+// on every node verifies hosts against those keys.
 func (c *check) checkHostKeys() {
 	if !c.s.Params.SSHSetup {
 		return
@@ -38,7 +38,7 @@ func (c *check) checkHostKeys() {
 			return
 		}
 		if p := n.PendingHostKeys; p != nil && areSameHostKeys(a.HostKeys, p.Keys) {
-			return // already reported
+			return // reportPendingHostKeys has already reported these keys
 		}
 
 		if k, owner := c.findClonedKey(n, a.HostKeys); owner != nil {
@@ -81,9 +81,11 @@ func (c *check) reportPendingHostKeys(n *state.Node, p *state.PendingHostKeys) {
 	}
 }
 
-// Commands that give a machine host keys of its own. ssh-keygen -A makes only those that are
-// missing. Ganeti shares the keys of all types but Ed25519 among its nodes and depends on them,
-// so beside it they stay, and Rolekey uses the Ed25519 key alone.
+// Shell commands, suggested as remedies, that give a machine unique SSH host keys. The old keys are
+// removed first, because ssh-keygen -A only creates missing keys.
+//
+// Ganeti shares the host keys of all types except Ed25519 among its nodes, and depends on them. On a
+// machine with Ganeti those keys are therefore kept, and Rolekey is set to use only the Ed25519 key.
 const (
 	restartSSHD    = "{ systemctl restart ssh || systemctl restart sshd; }"
 	replaceAllKeys = "rm -f /etc/ssh/ssh_host_* && ssh-keygen -A && " + restartSSHD
@@ -94,8 +96,9 @@ const (
 		`systemctl restart rolekey-noded`
 )
 
-// runWithSSHDUnit returns a remedy in which restartSSHD names only the node's own unit, if the node
-// has reported one of the two names.
+// runWithSSHDUnit returns a remedy that runs command on n. If the node has reported whether its systemd
+// unit is called ssh or sshd, the restartSSHD snippet in command, which tries both names, is replaced
+// by a restart of that unit.
 func (c *check) runWithSSHDUnit(n *state.Node, command string) finding.Remedy {
 	if unit := c.answers[n.UUID].SSHDUnit; unit == "ssh" || unit == "sshd" {
 		command = strings.ReplaceAll(command, restartSSHD, "systemctl restart "+unit)
@@ -103,8 +106,9 @@ func (c *check) runWithSSHDUnit(n *state.Node, command string) finding.Remedy {
 	return finding.RunOnNode(n.Name, command)
 }
 
-// setSharedKeysRemedy sets the remedy for a node whose host keys other nodes have, too. A node that
-// does not say that it has no Ganeti may have it.
+// setSharedKeysRemedy sets the remedy for a node that shares SSH host keys with other nodes. Ganeti
+// depends on some shared keys, so the remedy replaces all keys only if the node explicitly reports that
+// it has no Ganeti.
 func (c *check) setSharedKeysRemedy(f *Finding, n *state.Node, keys []cluster.SSHKey) {
 	ed25519 := slices.DeleteFunc(slices.Clone(keys), func(k cluster.SSHKey) bool { return k.Type != ssh.KeyAlgoED25519 })
 	command := useEd25519
@@ -120,7 +124,8 @@ func (c *check) setSharedKeysRemedy(f *Finding, n *state.Node, keys []cluster.SS
 		WithCondition("to replace the shared keys (SSH clients outside the cluster may then warn of a changed key)"))
 }
 
-// findClonedKey returns a key that the roster lists for another node, and that node.
+// findClonedKey returns one of keys that the roster lists as a host key of a node other than n,
+// together with that node. The node is nil if there is no such key.
 func (c *check) findClonedKey(n *state.Node, keys []cluster.SSHKey) (cluster.SSHKey, *state.Node) {
 	for _, o := range c.s.SortedNodes() {
 		for _, k := range keys {

@@ -12,19 +12,22 @@ import (
 )
 
 const (
-	levelInbound = 11 // the feature level of rpc.ProbeRequest.Masterd
-	maxInbound   = 32 // more handshakes at once could time out on a healthy master
+	levelInbound = 11 // feature level that introduced rpc.ProbeRequest.Masterd
+	maxInbound   = 32 // limit on probing nodes; more parallel handshakes could time out on a healthy master
 )
 
-// inboundProbe is a node's attempt to connect to the master's masterd. The master opens the connections
-// for maps and raft itself, so these work even if its own ports are closed.
+// inboundProbe is a test of whether a node can connect to the master's masterd. It needs a separate
+// test because the master dials out for map delivery and raft, so both keep working even if its own
+// ports are blocked.
 type inboundProbe struct {
 	from, to *state.Node
 	reply    rpc.ProbeReply
 	err      error
 }
 
-// planInbound selects random nodes that know the master's present address and certificate.
+// planInbound randomly selects up to maxInbound nodes that will try to connect to the master. It
+// considers only nodes with the newest map and roster, which contain the master's current address and
+// certificate.
 func (c *check) planInbound() (all []*inboundProbe) {
 	master := c.s.Node(c.held.Master)
 	if master == nil || c.s.FeatureLevel < levelInbound {
@@ -51,7 +54,8 @@ func (c *check) probeInbound(ctx context.Context, all []*inboundProbe) {
 	})
 }
 
-// reportInbound only warns, because revocations still work.
+// reportInbound reports the nodes that cannot connect to the master. This is a warning rather than an
+// error, because revocations still reach those nodes.
 func (c *check) reportInbound(all []*inboundProbe) {
 	var unasked []string
 	for _, p := range all {

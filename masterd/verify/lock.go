@@ -17,19 +17,21 @@ import (
 	"rolekey/rpc"
 )
 
-// Locker is an Asker that can also ask candidates how their data keys are locked. The
-// answer comes when they follow the replicated state.
+// Locker is an optional extension of Asker. It queries a candidate for how the keys that encrypt its
+// data are locked. The candidate answers once those keys match the replicated state.
 type Locker interface {
 	Lock(ctx context.Context, node cluster.NodeID, r rpc.LockRequest) (rpc.LockReply, error)
 }
 
-// recipientWarning is how long before its expiry a recipient key is reported.
+// recipientWarning is how long before a recipient key expires verify starts to warn about it.
 const recipientWarning = 14 * 24 * time.Hour
 
-// lockTimeout allows for the 20 seconds that a candidate waits for its TPM.
+// lockTimeout is the timeout for querying a candidate's lock state. It includes the 20 seconds that the
+// candidate may wait for its TPM.
 const lockTimeout = askTimeout + 20*time.Second
 
-// checkLocks checks who can read the data of the candidates.
+// checkLocks checks the candidates' encryption at rest (autolock): whether a candidate is still locked,
+// whether its disk may hold readable keys, and who can unlock it.
 func (c *check) checkLocks(ctx context.Context) {
 	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
 		if a.MasterdLocked {
@@ -60,7 +62,7 @@ func (c *check) checkLocks(ctx context.Context) {
 			c.reportNode(n, CodeNodeKey, "Its disk may still hold readable keys of the cluster, because it was locked after they were made").
 				setRemedies(RepairLock, repairRemedy, runInCluster("gnt-cluster modify --autolock=yes").WithCondition("or"))
 		case !answers || a.MasterdLocked || c.rejectedByPeers[n.UUID] || c.hasFaultyMasterdFiles(n) ||
-			cluster.CodeOf(err) == cluster.CodeUnavailable || c.isLockListed(n): // reported elsewhere
+			cluster.CodeOf(err) == cluster.CodeUnavailable || c.isLockListed(n): // other checks report these problems
 		case errors.Is(err, context.DeadlineExceeded):
 			c.addFinding("WARNING", CodeNodeKey, "node", string(n.Name), "it has not told in time whether it uses the newest data keys").
 				setRemedies(RepairNone, giveAdvice("it may have just started: verify again"), adviseJournal(n.Name, "rolekey-masterd"))
@@ -85,7 +87,8 @@ func formatReason(err error) string {
 	return ": " + describeError(err)
 }
 
-// reportMissingRecipients reports people who cannot unlock a candidate although they should.
+// reportMissingRecipients warns about people who have a usable recipient key but, according to reply,
+// cannot unlock candidate n.
 func (c *check) reportMissingRecipients(n *state.Node, usable []string, reply rpc.LockReply) {
 	missing := slices.DeleteFunc(slices.Clone(usable), func(name string) bool { return slices.Contains(reply.Recipients, name) })
 	if len(missing) > 0 {
@@ -95,8 +98,8 @@ func (c *check) reportMissingRecipients(n *state.Node, usable []string, reply rp
 	}
 }
 
-// checkRecipients checks the public keys to which locks and backups are encrypted. It returns
-// the names of those that can be used.
+// checkRecipients checks the recipient keys, which are the public keys to which backups and the
+// candidates' data keys are encrypted. It returns the names of the recipients whose keys are usable.
 func (c *check) checkRecipients() (usable []string) {
 	for _, r := range c.s.Recipients() {
 		key, err := recipients.Load(r.Key, c.readExpiryClock())
@@ -133,16 +136,19 @@ type lockAnswer struct {
 	err error
 }
 
-// askLocks asks the candidates that answer how their data keys are locked.
+// askLocks queries the lock state of each responsive candidate, except candidates that are still locked
+// or whose masterd files are faulty.
 func (c *check) askLocks(ctx context.Context) map[cluster.NodeID]lockAnswer {
 	out := map[cluster.NodeID]lockAnswer{}
 	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()
+
 	unlocked := slices.DeleteFunc(slices.Clone(c.s.Candidates()), func(n *state.Node) bool {
 		a, answers := c.answers[n.UUID]
 		return !answers || a.MasterdLocked
 	})
-	unlocked = slices.DeleteFunc(unlocked, c.hasFaultyMasterdFiles) // the call would write to them
+	unlocked = slices.DeleteFunc(unlocked, c.hasFaultyMasterdFiles) // Lock would write to the faulty files
+
 	for _, r := range task.Collect(unlocked, task.Unlimited, func(n *state.Node) (rpc.LockReply, error) {
 		return c.ask.Lock(ctx, n.UUID, rpc.LockRequest{Generation: c.s.Lock.Generation, On: true})
 	}) {
@@ -151,9 +157,10 @@ func (c *check) askLocks(ctx context.Context) map[cluster.NodeID]lockAnswer {
 	return out
 }
 
-// setLostKeysRemedy sets the remedy for a candidate without keys while the cluster locks its data. A
-// thief with its disk and the network could have made it lose them, to get others. So only
-// an administrator gives it others, and by name.
+// setLostKeysRemedy sets the remedy for a candidate that has lost its keys while autolock is on. There
+// is no automatic repair: a thief with the node's disk and network access could have caused the loss in
+// order to be given new keys. An administrator must therefore request new keys for that node
+// explicitly.
 func (c *check) setLostKeysRemedy(f *Finding, n *state.Node) {
 	f.setRemedies(RepairNone,
 		runInCluster("gnt-node modify --offline=yes --auto-promote %s", n.Name).WithCondition("if the disk is new, or the machine was set up anew"),

@@ -35,8 +35,8 @@ func (c *check) checkEnrollment(n *state.Node, s rpc.TPMState) {
 	}
 }
 
-// reportEnrolled names the candidates that need nobody after a reboot, and so open for a thief of the
-// whole machine.
+// reportEnrolled adds a notice that lists the candidates which unlock themselves with their TPM after a
+// reboot. They would also do so for a thief who steals the whole machine.
 func (c *check) reportEnrolled(replies map[cluster.NodeID]lockAnswer) {
 	var names []string
 	for _, n := range c.s.Candidates() {

@@ -9,10 +9,11 @@ import (
 	"rolekey/masterd/state"
 )
 
-// maxRepeats is the number of lines that one cause gets in a report for people.
+// maxRepeats is the maximum number of lines with the same cause in the default, human-readable report.
 const maxRepeats = 10
 
-// admitLine counts a line about a cause, and reports whether the log gets it.
+// admitLine counts a line with the given cause, and reports whether it should be written. Lines beyond
+// maxRepeats are suppressed unless an option requests full output.
 func (c *check) admitLine(cause string) bool {
 	if c.repeats == nil {
 		c.repeats = map[string]int{}
@@ -21,7 +22,8 @@ func (c *check) admitLine(cause string) bool {
 	return c.repeats[cause] <= maxRepeats || c.opts.ErrorCodes || c.opts.Verbose || c.opts.Remedies
 }
 
-// writeLine writes a line of the report, after those of the last finding.
+// writeLine writes one line of the report. It first flushes the most recent finding, if that has not
+// been written yet.
 func (c *check) writeLine(text string) {
 	c.writePending()
 	c.out(replaceUnprintable(text))
@@ -33,21 +35,25 @@ func (c *check) writePending() {
 	if f == nil {
 		return
 	}
+
 	if !c.admitLine(fmt.Sprint(f.typed.Severity, f.typed.Code, f.typed.Text)) {
 		c.unwritten = append(c.unwritten, *f.typed)
 		return
 	}
+
 	c.out(replaceUnprintable(f.makeRow().FormatLine(c.opts.ErrorCodes)))
 	if c.opts.Verbose || c.opts.Remedies {
 		c.out(RemedyMark + f.Remedy)
 	}
 }
 
-// writeRepeats writes one line for each cause that has more findings than lines.
+// writeRepeats summarizes the findings that were suppressed as repetitions, with one line per cause.
 func (c *check) writeRepeats() {
 	c.writePending()
 	for _, f := range c.unwritten.GroupByCause() {
-		f.Subjects = finding.About(finding.KindNode, f.ListNames(finding.KindNode)...) // readers of the log may not see people
+		// Keep only the node names, because not every reader of the job log is allowed to see people's
+		// names.
+		f.Subjects = finding.About(finding.KindNode, f.ListNames(finding.KindNode)...)
 		row := textform.VerifyRow{Level: textform.VerifyError, Object: "cluster", Text: "more of the same, which --verbose lists: " + f.Summarize()}
 		if f.Severity == finding.Warning {
 			row.Level = textform.VerifyWarning
@@ -63,10 +69,12 @@ func (c *check) writeSection(format string, args ...any) {
 	c.writeLine(textform.VerifySectionPrefix + fmt.Sprintf(format, args...))
 }
 
-// writeRemark writes a notice that only explains other lines of the log.
+// writeRemark writes a notice line that explains other lines of the log. Unlike reportNotice, it does
+// not store the notice in the Report.
 func (c *check) writeRemark(text string) { c.writeLine(textform.VerifyNoticePrefix + text) }
 
-// reportNotice records something that is no fault, and the people whom it names.
+// reportNotice writes an informational message and stores it in the Report. people lists the
+// administrators whom text mentions.
 func (c *check) reportNotice(text string, people ...string) {
 	f := makeNotice(strings.TrimSuffix(text, "."))
 	f.People = people
@@ -74,7 +82,8 @@ func (c *check) reportNotice(text string, people ...string) {
 	c.writeRemark(text)
 }
 
-// reportNodeNotice records a notice that many nodes may share.
+// reportNodeNotice adds an informational message about n. Notices with the same text are grouped across
+// nodes, so anything specific to n belongs in detail.
 func (c *check) reportNodeNotice(n *state.Node, text, detail string) {
 	c.counts["NOTICE node "+string(n.Name)]++
 	if c.counts["NOTICE node "+string(n.Name)] > maxFindings {

@@ -5,20 +5,21 @@ import (
 	"rolekey/internal/finding/fault"
 )
 
-// cause is a finding that explains others.
+// cause records an already reported finding that explains why certain SSH logins fail.
 type cause struct {
-	to, from cluster.NodeID // zero: any node
+	to, from cluster.NodeID // target and source of the affected logins; zero matches any node
 	obstacle fault.Code
 	text     string
 }
 
-// noteCause records that a finding prevents logins from one candidate to one node. Zero
-// stands for all candidates or all nodes.
+// noteCause records that finding f makes SSH logins fail with the fault code o. to and from are the
+// target node and the source candidate of the affected logins; a zero ID matches any node.
 func (c *check) noteCause(f *Finding, o fault.Code, to, from cluster.NodeID) {
 	c.causes = append(c.causes, cause{to: to, from: from, obstacle: o, text: f.Text})
 }
 
-// findCause returns the finding that explains a failed login, or "".
+// findCause returns the text of an earlier finding that explains why login l failed, or "" if there is
+// no such finding.
 func (c *check) findCause(l *login) string {
 	for _, why := range c.causes {
 		if (why.to.IsZero() || why.to == l.to.UUID) && (why.from.IsZero() || why.from == l.from.UUID) && why.obstacle == l.obstacle {

@@ -30,7 +30,7 @@ func (c *check) reportLogins(a *attempts) {
 		return
 	}
 
-	lonely := map[*state.Node][]*login{} // by candidate: logins that fail only for it
+	lonely := map[*state.Node][]*login{} // per candidate, its failed logins to nodes that other candidates can log in to
 	byTarget := indexByTarget(a.logins)
 	for _, to := range c.listAnswering() {
 		t := groupLogins(byTarget[to])
@@ -64,8 +64,9 @@ func (c *check) reportLogins(a *attempts) {
 	}
 }
 
-// reportUnnegotiated gives a notice for each sshd that has no algorithm in common with noded's client,
-// which says nothing about ssh(1). It returns the other logins.
+// reportUnnegotiated adds a notice for each sshd that has no algorithm in common with noded's built-in
+// SSH client. This is not an error, since ssh(1) may still be able to connect. It returns the logins
+// that were not affected.
 func (c *check) reportUnnegotiated(all []*login) (others []*login) {
 	reported := map[*state.Node]bool{}
 	for _, l := range all {
@@ -80,7 +81,7 @@ func (c *check) reportUnnegotiated(all []*login) (others []*login) {
 	return others
 }
 
-// joinTargets returns the names of the nodes in a list of logins.
+// joinTargets formats the target nodes of the logins for a message, as in "nodes 'a', 'b'".
 func joinTargets(all []*login) string {
 	var names []string
 	for _, l := range all {
@@ -100,8 +101,9 @@ func (c *check) reportUntried(all []*login) {
 	}
 }
 
-// reportLoneSource handles the case of a single candidate whose logins all fail. Then the
-// candidate is probably the cause, not all other nodes.
+// reportLoneSource handles the case in which only one candidate tests logins, and all of them fail. It
+// blames that candidate, which is a more likely cause than all the targets. It returns true if this
+// case applied.
 func (c *check) reportLoneSource(all []*login) bool {
 	var failed []*login
 	for _, l := range all {
@@ -112,9 +114,11 @@ func (c *check) reportLoneSource(all []*login) bool {
 			failed = append(failed, l)
 		}
 	}
+
 	if len(failed) < 2 || len(c.listSources()) != 1 {
 		return false
 	}
+
 	if !c.reportKnownCause(failed) {
 		c.reportNode(failed[0].from, CodeNodeSSH, "ssh communication with %s: %s", joinTargets(failed), failed[0].problem).
 			setCause("cannot log in to any node", cutToReason(failed[0].problem)).
@@ -123,37 +127,43 @@ func (c *check) reportLoneSource(all []*login) bool {
 	return true
 }
 
-// reportFailedLogins reports a node to which no candidate can log in.
+// reportFailedLogins reports failed logins as a fault of their target node, unless earlier findings
+// already explain them.
 func (c *check) reportFailedLogins(to *state.Node, failed []*login) {
 	if c.reportKnownCause(failed) {
 		return
 	}
+
 	if ports := c.answers[to.UUID].SSHPorts; len(ports) > 0 {
 		c.reportNode(to, CodeNodeSSH, "its sshd listens at port %d, not at %d", ports[0], to.Ports.SSH).groupUnder("sshd listens at another port").
 			setRemedies(RepairNone, runInCluster("gnt-node modify --node-parameters ssh_port=%d %s", ports[0], to.Name))
 		return
 	}
+
 	var who []string
 	for _, l := range failed {
 		if !l.skipped {
 			who = append(who, string(l.from.Name))
 		}
 	}
+
 	remedies := c.adviseOnLogin(to, failed[0].obstacle)
-	if c.isClockAhead(to) { // its sshd may take the keys for expired
+	if c.isClockAhead(to) { // the target's sshd may consider the keys expired
 		remedies = []finding.Remedy{giveAdvice("correct the clock that is reported as wrong, and verify again")}
 	}
+
 	c.reportNode(to, CodeNodeSSH, "ssh communication with node '%s': %s (%s tried)", to.Name, c.explainProblem(failed[0]), joinNames(who)).
 		setCause(c.describeFailure(failed[0])).setRemedies(RepairNone, remedies...)
 }
 
-// hasFailedOnTarget reports whether a login failed while the target worked on it, so that neither the
-// candidate's key nor a firewall is the cause.
+// hasFailedOnTarget reports whether the login reached the target but was too slow or ran no command
+// there. Such a failure is caused neither by the candidate's key nor by a firewall.
 func (l *login) hasFailedOnTarget() bool {
 	return l.obstacle == fault.NoCommand || l.obstacle == fault.TooSlow
 }
 
-// explainProblem returns the setting of sshd that causes a problem, if known.
+// explainProblem returns the error message of a failed login. If a forced command in sshd's
+// configuration may be the cause, it appends that setting.
 func (c *check) explainProblem(l *login) string {
 	if set := c.findForcedCommand(l); set != "" && l.hasFailedOnTarget() {
 		return l.problem + "; sshd there has " + set
@@ -161,8 +171,8 @@ func (c *check) explainProblem(l *login) string {
 	return l.problem
 }
 
-// reportKnownCause reports whether earlier findings explain the failed logins, and says so in
-// the report.
+// reportKnownCause returns true if earlier findings explain all of the failed logins. In that case it
+// also writes a remark that points to the earlier finding.
 func (c *check) reportKnownCause(failed []*login) bool {
 	why := c.findCause(failed[0])
 	for _, l := range failed {
@@ -177,7 +187,8 @@ func (c *check) reportKnownCause(failed []*login) bool {
 	return true
 }
 
-// reportOtherAddresses reports other addresses of a node at which logins fail.
+// reportOtherAddresses warns if logins fail at a secondary address of the target node, unless all
+// logins at its first address have failed, too.
 func (c *check) reportOtherAddresses(to *state.Node, all []*login) {
 	for _, l := range all {
 		if l.address > 0 && l.err == nil && l.problem != "" && !c.noLogin[to.UUID] {
@@ -191,7 +202,8 @@ func (c *check) reportOtherAddresses(to *state.Node, all []*login) {
 	}
 }
 
-// checkUnknownKey reports an sshd that accepted a new, unknown key.
+// checkUnknownKey reports the target node if its sshd accepted the newly generated, unauthorized key
+// that a test login offered. It also counts the refusals of such keys.
 func (c *check) checkUnknownKey(to *state.Node, all []*login) {
 	for _, l := range all {
 		switch {
@@ -212,7 +224,8 @@ const (
 	showSSHDConfig = "sshd -T -C user=%s,host=localhost,addr=127.0.0.1"
 )
 
-// describeFailure returns the cause of a failed login, and its detail.
+// describeFailure returns the general cause of a failed login, by which findings are grouped, and the
+// detail that is specific to this login.
 func (c *check) describeFailure(l *login) (text, detail string) {
 	switch l.obstacle {
 	case fault.UnknownHostKey:
@@ -230,7 +243,8 @@ func (c *check) describeFailure(l *login) (text, detail string) {
 	}
 }
 
-// cutToReason returns the last part of a chain of errors, for display.
+// cutToReason shortens a wrapped error message for display, by keeping only the text after the last ":
+// ".
 func cutToReason(problem string) string {
 	parts := strings.Split(problem, ": ")
 	return parts[len(parts)-1]
@@ -248,8 +262,8 @@ func adviseOnSource(l *login) []finding.Remedy {
 	return []finding.Remedy{runOnNode(l.from.Name, "gnt-cluster ssh %s true", l.to.Name), giveAdvice("check the candidate's own address and firewalls")}
 }
 
-// adviseOnLogin returns the remedies for a failed login to a node. A wrong host key is also
-// reported for the node itself.
+// adviseOnLogin returns the remedies for a login to n that failed with the fault code o. A wrong host
+// key also gets a finding of its own, from checkHostKeys.
 func (c *check) adviseOnLogin(n *state.Node, o fault.Code) []finding.Remedy {
 	journal := runOnNode(n.Name, "journalctl --unit=ssh --unit=sshd --lines=50")
 	switch o {

@@ -13,41 +13,43 @@ import (
 	"rolekey/rpc"
 )
 
-// A probe has its own limits on the node that makes it; these are ours.
+// The master's limits for probes (test logins and calls). The node that makes a probe also applies
+// timeouts of its own.
 const (
-	probeTimeout = 5 * time.Minute                  // for all probes together
-	oneProbe     = rpc.MaxSSHProbeTime + askTimeout // for one probe, including the call to the node
-	unanswered   = askTimeout - time.Second/2       // after this time a node counts as not answering
-	loginsToFail = 3                                // candidates that must fail before a node is reported as closed
+	probeTimeout = 5 * time.Minute                  // timeout for all probes together
+	oneProbe     = rpc.MaxSSHProbeTime + askTimeout // timeout for one probe, including the call to the node
+	unanswered   = askTimeout - time.Second/2       // a call that fails after this long is treated as a timeout
+	loginsToFail = 3                                // how many candidates try a node at which all logins fail
 )
 
 // login is an attempt of a candidate to log in to one address of a node.
 type login struct {
 	from, to   *state.Node
-	address    int        // index of to's addresses
-	problem    string     // "": it worked
-	obstacle   fault.Code // the kind of the problem
-	err        error      // why from made no attempt
-	skipped    bool       // after another attempt had no answer
+	address    int        // index into to.Addresses
+	problem    string     // why the login failed; empty on success
+	obstacle   fault.Code // machine-readable classification of problem
+	err        error      // set if the source node could not make the attempt
+	skipped    bool       // not tried, because the source or target failed to answer earlier
 	unknownKey rpc.LoginOutcome
-	ownKey     rpc.LoginOutcome // only if the map forbids the login
+	ownKey     rpc.LoginOutcome // outcome for the source's real key; set only if the map forbids the login
 }
 
-// runCount counts the runs, so that each run uses other candidates than the last. It starts
-// with a random number, so that a new master does not repeat the same pairs.
+// runCount counts the runs of verify, and rotates which candidate tests the login to which node. It
+// starts at a random value, so that a new master does not repeat the same pairs.
 var runCount atomic.Uint32
 
 func init() { runCount.Store(rand.Uint32() >> 1) }
 
-// planLogins selects one candidate to log in to each node, at each of its addresses; with
-// AllPairs all candidates. After as many runs as there are candidates, each has tried
-// each node.
+// planLogins plans one test login to each address of each node, or with AllPairs one from every
+// candidate. The source candidate rotates with the run counter turn, so after as many runs as there are
+// candidates, every candidate has tried every node.
 func (c *check) planLogins(turn int) (all []*login) {
 	sources, nodes := c.listSources(), c.listAnswering()
 	rounds := min(1, len(sources))
 	if c.opts.AllPairs {
 		rounds = len(sources)
 	}
+
 	for k := range rounds {
 		for i, to := range nodes {
 			for at, a := range to.Addresses {
@@ -61,9 +63,10 @@ func (c *check) planLogins(turn int) (all []*login) {
 	return all
 }
 
-// planFurtherLogins selects further candidates for nodes to which no login has succeeded. This shows
-// whether the node or the candidate has the problem. It skips an sshd that does not
-// answer.
+// planFurtherLogins plans follow-up logins based on the results in made. If no login to a node has
+// succeeded, other candidates try it, which shows whether the node or the first candidate is at fault.
+// Otherwise the node's untested forced commands are tried. Nodes whose sshd does not answer are
+// skipped.
 func (c *check) planFurtherLogins(made []*login) (next []*login) {
 	if c.forbidsReach() {
 		return nil
@@ -101,8 +104,9 @@ func (c *check) planFurtherLogins(made []*login) (next []*login) {
 	return next
 }
 
-// planForcedLogins selects a candidate for each ForceCommand of a node that no login has tested
-// yet, because such a command may or may not run what it is given.
+// planForcedLogins plans one login for each ForceCommand setting of the target's sshd that the logins
+// in made have not exercised. Only a login shows whether a forced command goes on to run the command
+// that the client requested.
 func (c *check) planForcedLogins(to *state.Node, sources []*state.Node, made []*login) (next []*login) {
 	met := map[string]bool{"": true}
 	for _, l := range made {
@@ -117,8 +121,8 @@ func (c *check) planForcedLogins(to *state.Node, sources []*state.Node, made []*
 	return next
 }
 
-// findForcedCommand returns the command that sshd's configuration runs instead of the one that the
-// login requests.
+// findForcedCommand returns the command that the target's sshd is configured to run for login l in
+// place of the requested command, or "" if there is none.
 func (c *check) findForcedCommand(l *login) string {
 	for _, v := range c.answers[l.to.UUID].SSHVerdicts {
 		if v.Node == l.from.UUID {
@@ -131,7 +135,7 @@ func (c *check) findForcedCommand(l *login) string {
 // loginResults holds the logins to the first address of one node.
 type loginResults struct {
 	worked, failed []*login
-	unmade         int // the candidate could not try
+	unmade         int // number of logins that the source candidate could not attempt
 }
 
 func indexByTarget(all []*login) map[*state.Node][]*login {
@@ -142,7 +146,7 @@ func indexByTarget(all []*login) map[*state.Node][]*login {
 	return index
 }
 
-// groupLogins sorts the logins to one node by their result.
+// groupLogins groups the logins to one node by their result. It ignores logins to secondary addresses.
 func groupLogins(all []*login) (t loginResults) {
 	for _, l := range all {
 		switch {
@@ -197,8 +201,12 @@ func (c *check) listAnswering() []*state.Node {
 	return list
 }
 
-// listSources returns the candidates that answered and whose key the map authorizes; all of them
-// if it authorizes none. An older release offers an unknown key in each login, so it needs FailingLogins.
+// listSources returns the responsive candidates that make the test logins. If the map authorizes only
+// the master's SSH key, that is just the master; if it authorizes all keys or none, it is every
+// candidate.
+//
+// Candidates on an older release offer an unknown key in every login, so they are included only if the
+// FailingLogins option is set.
 func (c *check) listSources() []*state.Node {
 	var list []*state.Node
 	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
@@ -209,13 +217,16 @@ func (c *check) listSources() []*state.Node {
 	return list
 }
 
-// tryLogin makes one attempt with one call to its source.
+// tryLogin asks the source node to attempt login l, and stores the result in l. The returned verdict
+// tells the scheduler whether to skip further attempts from that source or to that target.
 func (c *check) tryLogin(ctx context.Context, l *login) verdict {
 	ctx, cancel := context.WithTimeout(ctx, oneProbe)
 	defer cancel()
+
 	began := time.Now()
 	to := rpc.SSHTarget{Node: l.to.UUID, Name: l.to.Name, Address: l.to.Addresses[l.address], Port: l.to.Ports.SSH, Keys: l.to.HostKeys}
 	reply, err := c.ask.SSHProbe(ctx, l.from.UUID, rpc.SSHProbeRequest{Targets: []rpc.SSHTarget{to}, OwnKeysOnly: !c.opts.FailingLogins})
+
 	switch {
 	case err != nil:
 		l.err = err
@@ -228,6 +239,7 @@ func (c *check) tryLogin(ctx context.Context, l *login) verdict {
 		l.ownKey = reply.Results[0].Forbidden
 		l.obstacle = reply.Results[0].ClassifyError()
 	}
+
 	if l.isTimeout(time.Since(began)) {
 		c.silentSSHD.addNode(l.to.UUID)
 		return verdict{toGone: noAnswer}
@@ -235,7 +247,8 @@ func (c *check) tryLogin(ctx context.Context, l *login) verdict {
 	return verdict{}
 }
 
-// isTimeout reports whether a login failed for lack of an answer. A late refusal is an answer.
+// isTimeout reports whether the login, which lasted for took, failed because the target did not answer.
+// A refusal is not a timeout, however late it arrives.
 func (l *login) isTimeout(took time.Duration) bool {
 	return l.problem != "" && took >= unanswered && (l.obstacle == fault.Unreachable || l.obstacle == fault.TooSlow)
 }

@@ -16,11 +16,11 @@ import (
 	"rolekey/sshkeys"
 )
 
-// checkMaps checks which map each node enforces.
+// checkMaps checks that each node enforces the newest published map, and that the map is fresh there.
 func (c *check) checkMaps() {
 	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
 		switch {
-		case c.outdated[n.UUID]: // already reported
+		case c.outdated[n.UUID]: // the node's outdated release is already reported
 			return
 		case a.Version != c.held.At():
 			c.reportNode(n, CodeNodeMap, "enforces candidate map %s instead of %s", a.Version, c.held.At()).
@@ -38,8 +38,8 @@ func (c *check) checkMaps() {
 				a.LeaseSeconds, a.Policy, c.held.LeaseSeconds, c.held.Policy).setRemedies(RepairPush, pushRemedy)
 		}
 
-		fork := a.Version == c.held.At() && a.Hash != c.held.Hash // it refuses our beacons
-		if !a.Fresh && !fork && !c.isClockAhead(n) {              // checkClocks reports that
+		fork := a.Version == c.held.At() && a.Hash != c.held.Hash // a node with a forked map refuses the master's beacons
+		if !a.Fresh && !fork && !c.isClockAhead(n) {              // checkClocks reports a clock that is ahead
 			c.reportStaleMap(n)
 		}
 
@@ -57,7 +57,7 @@ func (c *check) checkMaps() {
 	})
 }
 
-// checkClusterCA checks the cluster's own certificate.
+// checkClusterCA checks that the certificate of the cluster CA can be parsed and does not expire soon.
 func (c *check) checkClusterCA() {
 	c.writeSection("Verifying cluster certificate files")
 	cert, err := x509.ParseCertificate(c.s.CA.Cert)
@@ -68,7 +68,8 @@ func (c *check) checkClusterCA() {
 	c.checkExpiry(CodeClusterCert, "cluster", "", "the CA's certificate", cert.NotAfter)
 }
 
-// checkNodeStatus checks the current state of each node. With -v it lists every node.
+// checkNodeStatus checks the nodes' clocks and releases. In verbose mode it also writes a line for
+// every node.
 func (c *check) checkNodeStatus() {
 	c.writeSection("Verifying node status")
 	for _, n := range c.s.SortedNodes() {
@@ -82,6 +83,7 @@ func (c *check) checkNodeStatus() {
 			c.writeSection("Verifying node %s (%s)", n.Name, formatRole(c.s.Role(n.UUID)))
 		}
 	}
+
 	c.checkClocks()
 	c.checkReleases()
 }
@@ -100,10 +102,11 @@ func formatRole(r cluster.Role) string {
 	}
 }
 
-// checkCertificates checks that each node uses its own certificates, and that the map lists
-// those of the candidates.
+// checkCertificates checks that each node uses its own certificates, that they do not expire soon, and
+// that the map lists each candidate's client certificate.
 func (c *check) checkCertificates() {
 	c.checkIssued()
+
 	users := map[cluster.Digest]cluster.Name{}
 	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
 		if !slices.Contains(n.Server, a.Server) || !slices.Contains(n.Identity, a.Identity) {
@@ -111,13 +114,17 @@ func (c *check) checkCertificates() {
 		}
 		c.checkExpiry(CodeClusterCert, "node", string(n.Name), "its server certificate", a.ServerEnds)
 		c.checkExpiry(CodeClusterCert, "node", string(n.Name), "its identity certificate", a.IdentityEnds)
+
 		for _, d := range a.Client {
-			if other, ok := users[d]; ok && c.held.ByClient(d) == nil { // for a certificate in the map, reportForeignCertificate names the owner
+			if other, ok := users[d]; ok && c.held.ByClient(d) == nil {
+				// Shared certificates that are in the map are left to reportForeignCertificate, which
+				// can identify the owner.
 				c.reportNode(n, CodeClientCert, "uses the same candidate certificate as node %s", other).
 					setRemedies(RepairNone, runInCluster("gnt-cluster renew-crypto --new-node-certificates --node %s", other))
 			}
 			users[d] = n.Name
 		}
+
 		c.checkClientCertificate(n, a)
 	})
 }
@@ -143,14 +150,14 @@ func (c *check) checkClientCertificate(n *state.Node, a rpc.NodeState) {
 		c.reportNode(n, CodeClientCert, "Node '%s' is not a master candidate, but still listed in the map of master candidate certificates.", n.Name).
 			setCause("is in the candidate map, but no master candidate", "").setRemedies(RepairPush, pushRemedy)
 	case entry == nil || foreign || slices.ContainsFunc(a.Client, func(d cluster.Digest) bool { return slices.Contains(entry.Client, d) }):
-	case a.MasterdLocked, c.outdated[n.UUID], len(a.Client) == 0 && c.hasFaultyMasterdFiles(n): // reported elsewhere
+	case a.MasterdLocked, c.outdated[n.UUID], len(a.Client) == 0 && c.hasFaultyMasterdFiles(n): // other checks report these problems
 		c.rejectedByPeers[n.UUID] = true
-	case len(a.Client) == 0 && a.MasterKeys: // its files exist, but masterd does not report them
+	case len(a.Client) == 0 && a.MasterKeys: // the key files exist, but masterd reports no certificate
 		c.rejectedByPeers[n.UUID] = true
 		c.reportNode(n, CodeClusterConfig, "Its master daemon does not answer noded there").
 			setCondition(health.MasterdDown).
 			setRemedies(RepairNone, health.AdviseMasterd(n.Name)...)
-	case len(a.Client) == 0: // it has no keys at all, which is already reported
+	case len(a.Client) == 0: // the node has no candidate keys at all, which checkKeys reports
 	default:
 		c.rejectedByPeers[n.UUID] = true
 		c.setRekeyRemedy(c.reportNode(n, CodeClientCert,
@@ -160,8 +167,9 @@ func (c *check) checkClientCertificate(n *state.Node, a rpc.NodeState) {
 	}
 }
 
-// reportForeignCertificate reports a node that uses the certificate of another. Such a node can
-// impersonate the other until the map lists a new certificate.
+// reportForeignCertificate reports that n uses the certificate of the candidate owner, and can
+// therefore impersonate owner until the map lists a new certificate. candidate tells whether n is a
+// candidate itself.
 func (c *check) reportForeignCertificate(n *state.Node, owner *candmap.Candidate, candidate bool) {
 	var f *Finding
 	if candidate {
@@ -175,6 +183,7 @@ func (c *check) reportForeignCertificate(n *state.Node, owner *candmap.Candidate
 			n.Name, owner.Name)
 		f.setRemedies(RepairKeys, repairRemedy)
 	}
+
 	f.setCause("uses the certificate of master candidate "+string(owner.Name), "")
 	f.addManualStep(runInCluster("gnt-cluster renew-crypto --new-node-certificates --node %s", owner.Name), string(n.Name)+" has its key")
 }
@@ -205,10 +214,10 @@ func (c *check) checkKeys() {
 			return
 		}
 		switch {
-		case entry == nil && a.PrivateKey && len(a.KeyFiles) == 0: // otherwise the file is reported
+		case entry == nil && a.PrivateKey && len(a.KeyFiles) == 0: // a key listed in KeyFiles was reported above
 			c.reportNode(n, CodeNodeKey, "Node '%s' is not a master candidate, but has root's private cluster key", n.Name).
 				setCause("is no master candidate, but has root's private cluster key", "").setRemedies(RepairKeys, repairRemedy)
-		case entry != nil && !a.PrivateKey && a.MasterdLocked: // it gets one when it is unlocked
+		case entry != nil && !a.PrivateKey && a.MasterdLocked: // the candidate gets an SSH key once it is unlocked
 			c.keyless[n.UUID] = true
 		case entry != nil && !a.PrivateKey && c.ask.IsUnlocking(n.UUID):
 			c.keyless[n.UUID] = true
@@ -236,8 +245,9 @@ func (c *check) checkKeys() {
 	c.reportOutdatedSSHKeys()
 }
 
-// reportOutdatedSSHKeys warns of candidates whose SSH key must still be replaced, because they did
-// not answer, or because the master's own node cannot make its new key.
+// reportOutdatedSSHKeys warns about candidates whose SSH key does not match the cluster's settings yet.
+// This happens if a candidate did not answer when keys were replaced, or if the master's own node
+// cannot generate its new key.
 func (c *check) reportOutdatedSSHKeys() {
 	behind, _ := roles.SSHBehind(c.s)
 	for _, id := range behind {
@@ -258,7 +268,9 @@ const (
 
 // checkAuthorizedKeys compares a node's authorized keys with those of the map.
 func (c *check) checkAuthorizedKeys(n *state.Node, a rpc.NodeState) {
-	unread := len(a.Authorized) == 0 && (!c.forbidsReach() || len(a.People) == 0) && len(a.BlockProblems) > 0 // these give the reason
+	// If the node reports problems with authorized_keys and no keys, treat the file as unreadable. The
+	// problems are then reported instead of every missing key.
+	unread := len(a.Authorized) == 0 && (!c.forbidsReach() || len(a.People) == 0) && len(a.BlockProblems) > 0
 
 	var want []cluster.SSHKey
 	for _, e := range c.held.Candidates {

@@ -6,13 +6,15 @@ import (
 	"rolekey/rpc"
 )
 
-// forbidsReach reports whether the cluster manages SSH for people only.
+// forbidsReach reports whether the cluster manages SSH access for people, but forbids logins from node
+// to node (ssh_reach=none).
 func (c *check) forbidsReach() bool {
 	return c.s.Params.SSHSetup && c.held.SSHReach == cluster.ReachNone
 }
 
-// reportForbiddenLogins reports the logins of candidates, all of which must fail. One that sshd
-// has not decided is no fault: the site need not let nodes reach each other's sshd.
+// reportForbiddenLogins evaluates the candidates' test logins in a cluster that forbids SSH between
+// nodes, so each successful login is an error. A login that sshd neither accepted nor refused only gets
+// a notice, because such a site need not let nodes reach each other's sshd.
 func (c *check) reportForbiddenLogins(all []*login) {
 	undecided := 0
 	for _, l := range all {
@@ -27,6 +29,7 @@ func (c *check) reportForbiddenLogins(all []*login) {
 			undecided++
 		}
 	}
+
 	if undecided > 0 {
 		c.reportNotice(formatCount(undecided, "login") + " between nodes could not be tried, " +
 			"for example because of a firewall or an unknown host key. ssh_reach=none needs neither.")
@@ -40,8 +43,9 @@ func adviseOnNodeKey(owner cluster.Name) []finding.Remedy {
 	}
 }
 
-// noteHostKeyChanges names the host keys that root has not accepted. Only workstations use the
-// roster's host keys if no node logs in to another.
+// noteHostKeyChanges adds a notice for each node with new host keys that the administrator has not
+// accepted. It is used when nodes do not log in to each other. A notice is enough then, because only
+// workstations use the roster's host keys.
 func (c *check) noteHostKeyChanges() {
 	for _, n := range c.s.SortedNodes() {
 		switch p := n.PendingHostKeys; {

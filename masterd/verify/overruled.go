@@ -12,21 +12,23 @@ import (
 	"rolekey/rpc"
 )
 
-// OverruledAsker is a Nodes that can ask a node for the map that a recovery overruled there.
+// OverruledAsker is an optional extension of Nodes. It fetches a node's overruled map: a map that the
+// node held, and that a recovery from older data replaced without knowing it.
 type OverruledAsker interface {
 	FetchOverruledClaim(ctx context.Context, node cluster.NodeID) (rpc.OverruledClaim, error)
 	FetchOverruledProof(ctx context.Context, node cluster.NodeID) (rpc.OverruledProof, error)
 }
 
-// Limits of the questions about overruled maps.
+// Limits for querying nodes about overruled maps, which a cluster recovery replaced without knowing
+// them.
 const (
 	claimsAtOnce = 64
 	proofTimeout = 20 * time.Second
-	maxRefusal   = 300 // bytes of the reason why a proof fails
+	maxRefusal   = 300 // maximum length, in bytes, of the reason for rejecting a proof
 )
 
-// FetchClaims asks nodes which map a recovery overruled. It returns the answers of those that
-// follow the present epoch.
+// FetchClaims asks each of nodes which of its maps, if any, a cluster recovery replaced without knowing
+// it. It returns the unverified answers of the nodes that are in the current epoch.
 func FetchClaims(ctx context.Context, ask OverruledAsker, s *state.State, nodes []*state.Node) map[cluster.NodeID]rpc.OverruledClaim {
 	claims := map[cluster.NodeID]rpc.OverruledClaim{}
 	for _, r := range task.Collect(nodes, claimsAtOnce, func(n *state.Node) (rpc.OverruledClaim, error) {
@@ -41,15 +43,20 @@ func FetchClaims(ctx context.Context, ask OverruledAsker, s *state.State, nodes 
 	return claims
 }
 
-// FetchProof asks a node for its overruled map, and waits for a limited time.
+// FetchProof fetches the signed documents with which node proves that it held a map that a recovery
+// replaced. It gives up after proofTimeout.
 func FetchProof(ctx context.Context, ask OverruledAsker, node cluster.NodeID) (rpc.OverruledProof, error) {
 	ctx, cancel := context.WithTimeout(ctx, proofTimeout)
 	defer cancel()
 	return ask.FetchOverruledProof(ctx, node)
 }
 
-// ExamineClaim returns the access that has come back according to a node's overruled map. If the
-// node does not prove that map, it returns only the claim. The error says that it did not answer.
+// ExamineClaim verifies n's claim that it held a map which a recovery did not know. It returns the
+// access that was revoked in that map and that the recovery has restored. If the node's proof is
+// invalid, found holds a single entry for the unproven claim.
+//
+// proven is true if both the map and its roster were verified. err is set if the proof could not be
+// fetched.
 func ExamineClaim(
 	ctx context.Context, ask OverruledAsker, s *state.State, n *state.Node, claim rpc.OverruledClaim,
 ) (found []state.Returned, proven bool, err error) {
@@ -57,6 +64,7 @@ func ExamineClaim(
 	if err != nil {
 		return nil, false, err
 	}
+
 	o, refusal := s.VerifyOverruled(claim.Version, claim.Hash, proof.Maps, proof.Docs)
 	if refusal != nil {
 		return []state.Returned{{
@@ -64,5 +72,6 @@ func ExamineClaim(
 			Spared: "it does not prove that: " + safetext.Shorten(safetext.Line(refusal.Error()), maxRefusal),
 		}}, false, nil
 	}
+
 	return s.FindReturned(o), o.Roster != nil, nil
 }

@@ -10,16 +10,19 @@ import (
 	"rolekey/rpc"
 )
 
-// ownOffer is a node's offer of keys to its own sshd, which must refuse them. It comes from a loopback
-// address, so that no program blocks a node for it.
+// ownOffer is a test in which a node offers unauthorized keys to its own sshd, which must refuse them.
+// The connection comes from a loopback address, so that the failed login does not get a node's network
+// address blocked.
 type ownOffer struct {
 	node   *state.Node
-	keysOf []cluster.NodeID // candidates whose keys must not open the node
+	keysOf []cluster.NodeID // candidates whose SSH keys the node's sshd must refuse
 	result rpc.OwnSSHDResult
 }
 
-// planOwnOffers selects for each node one candidate whose key must not open it, so that one connection
-// is enough; with AllPairs all of them. Each run selects the next one.
+// planOwnOffers plans the test in which each node offers unauthorized keys to its own sshd. Among the
+// candidates that must not have SSH access, it picks one per node, so that one connection is enough.
+// The choice rotates with the run counter turn. With AllPairs it picks all of them, up to
+// rpc.MaxProbeTargets.
 func (c *check) planOwnOffers(turn int) (all []*ownOffer) {
 	var barred []cluster.NodeID
 	for _, e := range c.held.Candidates {
@@ -27,14 +30,17 @@ func (c *check) planOwnOffers(turn int) (all []*ownOffer) {
 			barred = append(barred, e.UUID)
 		}
 	}
+
 	each := min(len(barred), 1)
 	if c.opts.AllPairs {
 		each = min(len(barred), rpc.MaxProbeTargets)
 	}
+
 	for i, n := range c.listAnswering() {
 		if !c.answers[n.UUID].ProbesOwnSSHD {
 			continue
 		}
+
 		o := &ownOffer{node: n}
 		for k := range each {
 			o.keysOf = append(o.keysOf, barred[(turn+i+k)%len(barred)])
@@ -44,10 +50,12 @@ func (c *check) planOwnOffers(turn int) (all []*ownOffer) {
 	return all
 }
 
-// makeOwnOffers asks all nodes at once. Each connects only to itself.
+// makeOwnOffers asks the nodes to test their own sshd, and stores the results in all. No concurrency
+// limit is needed, because each node connects only to itself.
 func (c *check) makeOwnOffers(ctx context.Context, all []*ownOffer) {
 	ctx, cancel := context.WithTimeout(ctx, oneProbe+c.scaleTimeout())
 	defer cancel()
+
 	task.ForEach(all, task.Unlimited, func(_ int, o *ownOffer) {
 		req := rpc.ProbeRequest{Calls: []cluster.NodeID{}, Logins: []cluster.NodeID{}, OwnSSHD: &rpc.OwnSSHDProbe{KeysOf: o.keysOf}}
 		switch reply, err := c.ask.Probe(ctx, o.node.UUID, req); {
@@ -61,8 +69,10 @@ func (c *check) makeOwnOffers(ctx context.Context, all []*ownOffer) {
 	})
 }
 
-// reportOwnOffers reports the keys that were accepted. The refusal of a candidate's key is not counted:
-// a line with from= refuses it only to this client.
+// reportOwnOffers reports the unauthorized keys that a node's own sshd accepted, and the nodes where
+// the test could not run. A refused candidate key is not counted as a rejected login: an
+// authorized_keys line with from= could refuse the key over loopback and still accept it from
+// elsewhere.
 func (c *check) reportOwnOffers(all []*ownOffer) {
 	var unasked []string
 	var why string
@@ -81,7 +91,7 @@ func (c *check) reportOwnOffers(all []*ownOffer) {
 			if o.result.Error == "" {
 				continue
 			}
-		case c.noLogin[n.UUID]: // that is already reported
+		case c.noLogin[n.UUID]: // the failure of all logins to this node is already reported
 			continue
 		}
 
@@ -96,8 +106,9 @@ func (c *check) reportOwnOffers(all []*ownOffer) {
 	}
 }
 
-// reportAcceptedCandidates reports the keys of candidates that sshd accepts, unless a line that is
-// already reported explains it.
+// reportAcceptedCandidates reports the candidate keys that a node's sshd accepted although it must
+// refuse them. It skips keys found in the node's authorized_keys, since those lines are already
+// reported.
 func (c *check) reportAcceptedCandidates(o *ownOffer) {
 	a := c.answers[o.node.UUID]
 	isInFile := func(k cluster.SSHKey) bool {
@@ -112,7 +123,8 @@ func (c *check) reportAcceptedCandidates(o *ownOffer) {
 	}
 }
 
-// reportOlderNodes names the nodes that can test SSH only with logins that fail.
+// reportOlderNodes adds a notice that lists the nodes whose SSH tests were skipped. Their older release
+// can test SSH only with deliberately failing logins, which require the FailingLogins option.
 func (c *check) reportOlderNodes() {
 	var names []string
 	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {

@@ -15,29 +15,32 @@ import (
 	"rolekey/sshkeys"
 )
 
-// peopleNotice is how long before the expiry of a person's access verify reports it.
+// peopleNotice is how far in advance verify reports that a person's access will expire.
 const peopleNotice = 14 * 24 * time.Hour
 
-// checkPeople checks the access of administrators: that it does not expire unnoticed, and that a
-// removal would end it.
+// checkPeople checks the access of administrators. It reports access that is about to expire, and
+// unmanaged key lines that would keep working after the person is removed.
 func (c *check) checkPeople(keys *strayKeys) {
 	lines := keys.awaitLines()
 	if len(c.s.Admins)+len(lines) == 0 {
 		return
 	}
+
 	c.writeSection("Verifying administrators")
 	for i := range c.s.Admins {
 		c.checkAccessExpiry(&c.s.Admins[i])
 		c.checkOrigins(&c.s.Admins[i])
 	}
+
 	c.checkMasterLogin()
 	c.reportStrayLines(lines)
 	c.reportSharedKeys(keys)
 	c.reportUnknownLines(keys)
 }
 
-// checkMasterLogin reports it if there are people, and none can log in to the master. That is an error if
-// one has SSH keys for all nodes. Otherwise the site may log in with keys that it manages itself.
+// checkMasterLogin reports a cluster that has administrators, none of whom can log in to the master.
+// This is an error if some administrator has SSH keys and no scope, and so should be able to. Otherwise
+// it is a notice, because the site may log in with keys that it manages itself.
 func (c *check) checkMasterLogin() {
 	if len(c.s.Admins) == 0 || !c.s.Params.SSHSetup || losses.CanAnybodyLogIn(c.s, c.readExpiryClock()) {
 		return
@@ -53,10 +56,13 @@ func (c *check) checkMasterLogin() {
 	c.reportNotice(text + "none has an SSH key for all nodes.")
 }
 
-// checkPeopleKeys compares the keys of people on a node with those that the map admits there.
+// checkPeopleKeys compares the administrators' keys in n's authorized_keys with the keys that the map
+// authorizes on n.
 func (c *check) checkPeopleKeys(n *state.Node, a rpc.NodeState) {
 	var listed []cluster.SSHKey
-	latest := c.now.Add(max(c.readings[n.UUID].Offset, 0) + c.findAllowance()) // access ends by the later clock
+	// Judge expiry by the later of the master's and the node's clock, plus the allowed difference,
+	// since the node may already have removed an expiring key.
+	latest := c.now.Add(max(c.readings[n.UUID].Offset, 0) + c.findAllowance())
 	for _, p := range c.held.ListPeopleOn(n.UUID) {
 		listed = append(listed, p.SSH...)
 		c.checkKeyOptions(n, p, a.SecurityKeys)
@@ -89,6 +95,7 @@ func (c *check) checkKeyOptions(n *state.Node, p candmap.Person, lines []rpc.Sec
 		if !k.IsSecurityKey() {
 			continue
 		}
+
 		fingerprint := k.Fingerprint()
 		want := p.Options.Find(k)
 		if i := slices.IndexFunc(lines, func(l rpc.SecurityKeyLine) bool { return l.Fingerprint == fingerprint && l.KeyOptions != want }); i >= 0 {
@@ -107,12 +114,14 @@ func (c *check) reportPerson(severity, name, text string) *Finding {
 	return c.addFinding(severity, CodeClusterConfig, "administrator", name, text)
 }
 
-// checkAccessExpiry reports a person whose access expires soon or has expired. That is planned, and
-// so a notice, unless then no administrator can log in, or none can unlock candidates and backups.
+// checkAccessExpiry reports a person whose access expires soon or has expired. Expiry is intended, so
+// this is normally a notice. It is an error if it leaves no administrator who can log in, or none who
+// can unlock candidates and backups.
 func (c *check) checkAccessExpiry(p *state.Admin) {
 	if p.Until.IsZero() || p.Until.Sub(c.readExpiryClock()) > peopleNotice {
 		return
 	}
+
 	until := p.Until.UTC().Format(time.RFC3339)
 	extend := runInCluster("gnt-cluster admin modify %s --until never", quoteWord(p.Name))
 	text := "access expires " + until
@@ -121,12 +130,14 @@ func (c *check) checkAccessExpiry(p *state.Admin) {
 		extend.WithCondition("if the person is to keep the access"),
 		giveAdvice("set another time, or give somebody else access, too").WithCondition("or"),
 	}
+
 	if p.Expired(c.readExpiryClock()) {
 		remove := runInCluster("gnt-cluster admin remove %s", quoteWord(p.Name))
 		text = "access expired " + until
 		cleanup = "; if the person has left: " + remove.Command
 		remedies = []finding.Remedy{remove.WithCondition("if the person has left"), extend.WithCondition("or to give access again")}
 	}
+
 	if last := c.listLastKeyKinds(p); len(last) > 0 {
 		c.reportPerson("ERROR", p.Name, text+", and no other administrator has "+strings.Join(last, " or ")).setRemedies(RepairNone, remedies...)
 		return
@@ -134,7 +145,8 @@ func (c *check) checkAccessExpiry(p *state.Admin) {
 	c.reportNotice("administrator "+p.Name+": "+text+cleanup, p.Name)
 }
 
-// listLastKeyKinds returns which kinds of keys nobody has when the access of a person expires.
+// listLastKeyKinds returns the kinds of access ("SSH access", "a recipient key") that p has, and that
+// no administrator will have once p's access expires.
 func (c *check) listLastKeyKinds(p *state.Admin) (kinds []string) {
 	others := func(has func(a state.Admin) bool) bool {
 		return slices.ContainsFunc(c.s.Admins, func(a state.Admin) bool { return has(a) && !a.Expired(p.Until) && !a.Expired(c.readExpiryClock()) })
@@ -156,9 +168,11 @@ func (c *check) checkOrigins(p *state.Admin) {
 			gone = append(gone, id.String())
 		}
 	}
+
 	if len(gone) == 0 {
 		return
 	}
+
 	text := "may log in from a node that is not in the cluster any more: " + joinNames(gone)
 	if !losses.HasPlace(c.s, p) {
 		text += "; there is no other place, so the SSH keys open nothing"

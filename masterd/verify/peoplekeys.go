@@ -19,45 +19,47 @@ import (
 	"rolekey/sshkeys"
 )
 
-// KeyFinder is a Nodes that can also list the SSH keys that open root's account on a node
-// although Rolekey did not write them.
+// KeyFinder is an optional extension of Nodes. It lists the SSH keys that give access to a node's root
+// account but were not installed by Rolekey.
 type KeyFinder interface {
 	RootKeys(ctx context.Context, node cluster.NodeID) (rpc.RootKeysReply, error)
 }
 
-// strayKeys looks for the keys of people in lines that Rolekey did not write. The nodes are
-// asked in the background during the other checks.
+// strayKeys holds the state of a search for administrators' keys in authorized_keys lines that Rolekey
+// did not write. The nodes are queried in the background during the other checks.
 type strayKeys struct {
-	people map[string]personKey // by the blob
+	people map[string]personKey // the keys to search for, indexed by public key blob
 	scopes []scopeSet
 	all    task.Fanout
 
 	mu     sync.Mutex
 	lines  []strayLine
 	shared sharedKeys
-	silent []string // nodes whose keys are not all known
+	silent []string // names of the nodes that could not list all of their keys
 }
 
-// personKey is an SSH key that a person has.
+// personKey is an administrator's SSH key, together with the owner's name and scope.
 type personKey struct {
 	name  string
 	key   cluster.SSHKey
-	scope scopeSet // nil: all nodes
+	scope scopeSet // nodes that the person may access; nil means all nodes
 }
 
 type strayLine struct {
 	personKey
 	node, place string
 	line        rpc.RootKey
-	outside     bool // the person's scope
+	outside     bool // the line is on a node outside the person's scope
 }
 
-// findKeys asks all nodes that answered, if there are keys to look for.
+// findKeys starts a background search of all responsive nodes for administrators' keys in lines that
+// Rolekey did not write. No node is queried if there are no keys to search for.
 func (c *check) findKeys(ctx context.Context) *strayKeys {
 	k := &strayKeys{shared: sharedKeys{map[string][]keyPlace{}, map[string][]keyPlace{}}}
 	if c.s.FeatureLevel < state.LevelPeople {
 		return k
 	}
+
 	nodes := c.listAnswering()
 	s := c.s
 	now := c.clock()
@@ -67,6 +69,7 @@ func (c *check) findKeys(ctx context.Context) *strayKeys {
 		if len(k.people) == 0 {
 			return
 		}
+
 		task.ForEach(nodes, task.Unlimited, func(_ int, n *state.Node) {
 			ctx, cancel := context.WithTimeout(ctx, askTimeout)
 			defer cancel()
@@ -77,7 +80,8 @@ func (c *check) findKeys(ctx context.Context) *strayKeys {
 	return k
 }
 
-// listPeopleKeys returns the keys that are in force. The list of remaining access has the others.
+// listPeopleKeys returns the administrators' unexpired SSH keys in m, indexed by public key blob.
+// Expired and revoked keys are covered by the list of remaining access instead.
 func listPeopleKeys(m *candmap.Map, scopes []scopeSet, now time.Time) map[string]personKey {
 	found := map[string]personKey{}
 	add := func(p candmap.Person, scope scopeSet) {
@@ -87,6 +91,7 @@ func listPeopleKeys(m *candmap.Map, scopes []scopeSet, now time.Time) map[string
 			}
 		}
 	}
+
 	for _, p := range m.People {
 		add(p, nil)
 	}
@@ -100,6 +105,7 @@ func (k *strayKeys) addReply(n *state.Node, reply rpc.RootKeysReply, err error) 
 	node := string(n.Name)
 	k.mu.Lock()
 	defer k.mu.Unlock()
+
 	if err != nil || len(reply.Problems) > 0 {
 		k.silent = append(k.silent, node)
 	}
@@ -108,12 +114,14 @@ func (k *strayKeys) addReply(n *state.Node, reply rpc.RootKeysReply, err error) 
 			k.lines = append(k.lines, strayLine{p, node, fmt.Sprintf("line %d of %s", r.Line, r.File), r, p.scope != nil && !p.scope[n.UUID]})
 		}
 	}
+
 	if len(k.scopes) > 0 {
 		k.shared.addReply(n, reply)
 	}
 }
 
-// awaitLines returns the lines that were found when all nodes have answered.
+// awaitLines waits for the background search to finish, and returns the key lines that it found, sorted
+// by node and location.
 func (k *strayKeys) awaitLines() []strayLine {
 	k.all.Wait()
 	slices.Sort(k.silent)
@@ -121,9 +129,10 @@ func (k *strayKeys) awaitLines() []strayLine {
 	return k.lines
 }
 
-// reportStrayLines reports each key once, with all places where it stands.
+// reportStrayLines reports the unmanaged authorized_keys lines that contain administrators' keys. Lines
+// with the same key and the same kind of problem are combined into one finding.
 func (c *check) reportStrayLines(lines []strayLine) {
-	keys := map[string][]strayLine{} // by name and fingerprint
+	keys := map[string][]strayLine{} // indexed by the owner's name and the key's fingerprint
 	for _, l := range lines {
 		id := l.name + " " + sshkeys.Fingerprint(l.key)
 		keys[id] = append(keys[id], l)
@@ -136,7 +145,8 @@ func (c *check) reportStrayLines(lines []strayLine) {
 	}
 }
 
-// reportLines reports the lines with one key of a person.
+// reportLines adds one finding that lists the locations of lines. There must be at least one line, and
+// all must contain the same administrator's key.
 func (c *check) reportLines(severity, text string, lines []strayLine) *Finding {
 	var places []string
 	for _, l := range lines {
@@ -149,7 +159,8 @@ func (c *check) reportLines(severity, text string, lines []strayLine) *Finding {
 	return f
 }
 
-// reportHiddenShell reports the lines because of which the key of a person opens no shell.
+// reportHiddenShell reports unmanaged lines that keep an administrator from getting a shell, because
+// they force a command and sshd matches them before Rolekey's own line.
 func (c *check) reportHiddenShell(lines []strayLine) {
 	if len(lines) > 0 {
 		c.reportLines("ERROR", "an SSH key opens no shell, because sshd first finds a line that forces a command", lines).
@@ -157,7 +168,8 @@ func (c *check) reportHiddenShell(lines []strayLine) {
 	}
 }
 
-// bypassesPIN reports whether a line lacks the verify-required that its key has in the cluster.
+// bypassesPIN reports whether the unmanaged line l accepts a security key without the verify-required
+// option, although the cluster sets that option for the key.
 func (c *check) bypassesPIN(l strayLine) bool {
 	p := c.s.Admin(l.name)
 	return p != nil && p.Options.Find(l.key).VerifyRequired && !l.line.Refuses && !slices.Contains(l.line.Options, "verify-required")
@@ -170,7 +182,8 @@ func (c *check) reportMissingPIN(lines []strayLine) {
 	}
 }
 
-// reportStrayKey reports the lines that give one key access.
+// reportStrayKey warns that unmanaged lines also authorize an administrator's key, so that the key
+// would keep working after the person is removed.
 func (c *check) reportStrayKey(lines []strayLine) {
 	if len(lines) == 0 {
 		return
@@ -183,7 +196,7 @@ func (c *check) reportStrayKey(lines []strayLine) {
 	c.reportLines("WARNING", text, lines)
 }
 
-// reportUnknownLines names the nodes whose keys are not all known.
+// reportUnknownLines adds a notice about the nodes that could not list all keys of their root account.
 func (c *check) reportUnknownLines(k *strayKeys) {
 	if len(k.silent) > 0 {
 		c.reportNotice("it is not known whether other lines for root's account contain keys of people, on: " + joinNames(k.silent))

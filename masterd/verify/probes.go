@@ -16,39 +16,38 @@ import (
 	"rolekey/rpc"
 )
 
-// Prober makes calls that nodes must refuse.
+// Prober provides the operations with which verify tests that nodes refuse unauthorized requests.
 type Prober interface {
-	// Probe makes a node try such calls with others.
+	// Probe asks node to attempt the calls and logins listed in r, and returns their outcomes.
 	Probe(ctx context.Context, node cluster.NodeID, r rpc.ProbeRequest) (rpc.ProbeReply, error)
-	// PutMap delivers maps.
+	// PutMap sends the maps in d to node.
 	PutMap(ctx context.Context, node cluster.NodeID, d rpc.MapDelivery) (rpc.MapAck, error)
 	// OldMap returns a map that is no longer in force, if one is still known.
 	OldMap() (candmap.Envelope, bool)
-	// Outsider returns a caller with a new candidate certificate, signed by the cluster's
-	// CA, that no map lists.
+	// Outsider returns an RPC client with a new candidate certificate that the cluster CA has signed,
+	// but that is not listed in any map.
 	Outsider(s *state.State) (Outsider, error)
 }
 
-// Outsider makes calls that every node must refuse.
+// Outsider is an RPC client whose certificate is not in the map, so every node must refuse its calls.
 type Outsider interface {
-	Read(ctx context.Context, node cluster.NodeID) error // a call that only candidates may make
+	Read(ctx context.Context, node cluster.NodeID) error // makes a call that is allowed only for candidates
 	Close() error
 }
 
-// targetsEach is the number of other nodes that each regular node tries.
+// targetsEach is the number of other nodes to which each regular node makes unauthorized test calls.
 const targetsEach = 2
 
-// counted counts the attempts of a run by their results.
+// counted tallies the test logins and calls of a run by outcome.
 type counted struct {
 	logins, refusedLogins, refusedCalls int
-	earlier                             int // refused logins of a run just before this one
-	cutOff                              int // did not reach the other node
+	earlier                             int // refused logins whose result was reused from a recent run
+	cutOff                              int // attempts that did not reach the target node
 }
 
-// reportRejections reports the results of the attempts that must fail, from regular nodes and from
-// this node. Each attempt causes a line in the audit log of the node that refuses it. All
-// attempts of a run have the same request id, by which people can recognise them. The id
-// grants no trust.
+// reportRejections reports the results of the unauthorized test calls and logins that regular nodes and
+// the master have made. Each refused call appears in the target's audit log. All calls of a run share
+// one request ID, so that people can recognize them there. Nodes place no trust in that ID.
 func (c *check) reportRejections(a *attempts) {
 	c.writeSection("Verifying refusals")
 	for _, f := range a.own.problems {
@@ -96,16 +95,17 @@ func (c *check) reportRejections(a *attempts) {
 	}
 }
 
-// peerProbe is an attempt of a regular node with another node.
+// peerProbe is a test in which a regular node makes unauthorized calls to another node, which must
+// refuse them.
 type peerProbe struct {
 	from, to *state.Node
-	login    bool // it also tries to log in
+	login    bool // whether the source also tries an unauthorized SSH login
 	reply    rpc.ProbeReply
 	err      error
 	skipped  skipReason
 }
 
-// makeProbeAttempts makes regular nodes try a call, and some of them a login.
+// makeProbeAttempts wraps each probe in an attempt that runAttempts can schedule.
 func (c *check) makeProbeAttempts(ctx context.Context, all []*peerProbe) []attempt {
 	list := make([]attempt, 0, len(all))
 	for _, p := range all {
@@ -120,14 +120,15 @@ func (c *check) makeProbeAttempts(ctx context.Context, all []*peerProbe) []attem
 	return list
 }
 
-// planProbes pairs regular nodes with other nodes. The pairs change every few seconds, so
-// consecutive runs test different ones.
+// planProbes chooses the target nodes for each regular node's unauthorized test calls. The choice
+// rotates every 15 seconds, so that later runs test different pairs.
 func (c *check) planProbes() []*peerProbe {
 	nodes := c.listAnswering()
 	each := min(targetsEach, len(nodes)-1)
 	if c.opts.AllPairs {
 		each = len(nodes) - 1
 	}
+
 	shift := int(c.now.Unix() / 15 % 1024)
 	var all []*peerProbe
 	for k := range each {
@@ -135,7 +136,7 @@ func (c *check) planProbes() []*peerProbe {
 			if c.held.Candidate(from.UUID) != nil || !from.Joined || c.answers[from.UUID].Version != c.held.At() {
 				continue
 			}
-			// A node never tries itself.
+			// The offset from i is between 1 and others, so a node never probes itself.
 			others := len(nodes) - 1
 			all = append(all, &peerProbe{from: from, to: nodes[(i+1+(shift+k)%others)%len(nodes)]})
 		}
@@ -146,12 +147,14 @@ func (c *check) planProbes() []*peerProbe {
 func (c *check) runProbe(ctx context.Context, p *peerProbe) verdict {
 	ctx, cancel := context.WithTimeout(ctx, oneProbe)
 	defer cancel()
+
 	began := time.Now()
 	req := rpc.ProbeRequest{Calls: []cluster.NodeID{p.to.UUID}, Logins: []cluster.NodeID{}}
 	p.login = p.login && !c.silentSSHD.hasNode(p.to.UUID)
-	if p.login { // skip an sshd that does not answer
+	if p.login { // false if the target's sshd has already timed out
 		req.Logins = append(req.Logins, p.to.UUID)
 	}
+
 	p.reply, p.err = c.ask.Probe(ctx, p.from.UUID, req)
 	switch slow := time.Since(began) >= unanswered; {
 	case p.err != nil && cluster.CodeOf(p.err) == cluster.CodeNotFound:
@@ -164,7 +167,7 @@ func (c *check) runProbe(ctx context.Context, p *peerProbe) verdict {
 	return verdict{}
 }
 
-// isAnswered reports whether the other node has answered all attempts, however late.
+// isAnswered reports whether the target node answered every call and login in r, however slowly.
 func isAnswered(r rpc.ProbeReply) bool {
 	return !slices.ContainsFunc(r.Calls, func(c rpc.ProbedCall) bool {
 		return c.Identity == cluster.CodeUnavailable || c.Nothing == cluster.CodeUnavailable
@@ -175,13 +178,14 @@ func isAnswered(r rpc.ProbeReply) bool {
 
 const untestedCause = "some unauthorized attempts could not be made"
 
-// reportProbe reports the result of one attempt. refuses says whether the other node
-// refused everything that this node tried.
+// reportProbe reports the result of probe p. old tracks the source nodes that were already reported as
+// too old to make probes. refuses tells whether the target refused all of the master's own test calls.
 func (c *check) reportProbe(p *peerProbe, old map[cluster.NodeID]bool, refuses bool) {
 	warn := func(code, text string) {
 		c.addFinding("WARNING", code, "node", string(p.from.Name), text).groupUnder(untestedCause)
 	}
 	about := "could not test what node '" + string(p.to.Name) + "' refuses: "
+
 	switch {
 	case p.skipped == unknownProbe || (cluster.CodeOf(p.err) == cluster.CodeNotFound && p.err != nil):
 		if !old[p.from.UUID] {
@@ -255,7 +259,7 @@ func (c *check) reportProbeLogins(p *peerProbe, about string, warn func(code, te
 				setCause(anyKeyCause, "according to "+string(p.from.Name)).setRemedies(RepairNone, c.adviseOnAnyKey(p.to)...)
 		}
 	default:
-		if !c.noLogin[p.to.UUID] { // it refuses candidates, too, which is already reported
+		if !c.noLogin[p.to.UUID] { // already reported if the candidates cannot log in there either
 			c.addFinding("WARNING", CodeNodeSSH, "node", string(p.from.Name), about+joinLines(r.Error)).
 				setCause(untestedCause, "a login to "+string(p.to.Name)+": "+cutToReason(r.Error)).
 				setRemedies(RepairNone, c.adviseOnLogin(p.to, r.ClassifyError())...)
@@ -263,8 +267,9 @@ func (c *check) reportProbeLogins(p *peerProbe, about string, warn func(code, te
 	}
 }
 
-// reportPeerClaim reports a statement of one node about another. The first node may lie, so the
-// report names it.
+// reportPeerClaim reports p.from's claim that p.to did not properly refuse an unauthorized attempt. The
+// source may be lying, so the finding attributes the claim to it. refuses tells whether p.to refused
+// the master's own test calls.
 func (c *check) reportPeerClaim(p *peerProbe, code, what string, refuses bool) *Finding {
 	own := "the master's own attempts there were not refused either"
 	if refuses {
@@ -280,18 +285,20 @@ func (c *check) reportPeerClaim(p *peerProbe, code, what string, refuses bool) *
 	return f
 }
 
-// probeFailure is a wrong answer to a call that must be refused.
+// probeFailure describes an unauthorized test call that could not be made, or was not refused as
+// expected.
 type probeFailure struct{ code, text string }
 
-// masterProbes holds the results of this node's own attempts with all nodes.
+// masterProbes holds the results of the unauthorized test calls that the master itself makes to the
+// nodes.
 type masterProbes struct {
 	problems []probeFailure // why some attempts were impossible
 	found    map[cluster.NodeID][]probeFailure
-	refused  int // attempts that were refused, as they must be
+	refused  int // number of calls that were correctly refused
 }
 
-// probeFromMaster makes the attempts of an attacker with every node: calls with a certificate
-// from a stolen CA key, and forged and old maps.
+// probeFromMaster checks that every responsive node refuses three simulated attacks: a call with a
+// certificate such as a thief of the CA key could issue, a forged map, and a replayed old map.
 func (c *check) probeFromMaster(ctx context.Context) (all masterProbes) {
 	ctx, cancel := context.WithTimeout(ctx, c.scaleTimeout())
 	defer cancel()
@@ -300,7 +307,7 @@ func (c *check) probeFromMaster(ctx context.Context) (all masterProbes) {
 	if err != nil {
 		all.problems = append(all.problems, probeFailure{CodeClusterCert, "the cluster's CA cannot sign a certificate: " + err.Error()})
 	} else {
-		defer func() { _ = outsider.Close() }() // nothing is kept
+		defer func() { _ = outsider.Close() }() // the client is discarded, so an error does not matter
 	}
 
 	forged, ferr := forgeMap(c.held, c.now)
@@ -341,7 +348,8 @@ func (c *check) offerMap(ctx context.Context, n *state.Node, what string, env ca
 	return checkRejection(what, err, want...)
 }
 
-// checkRejection compares an error with those that are expected.
+// checkRejection checks that a test call was refused with one of the codes in want. It returns nil if
+// so, and a single failure otherwise. what describes the certificate or map that was offered.
 func checkRejection(what string, err error, want ...cluster.Code) []probeFailure {
 	switch code := cluster.CodeOf(err); {
 	case err == nil:
@@ -355,10 +363,10 @@ func checkRejection(what string, err error, want ...cluster.Code) []probeFailure
 	}
 }
 
-// forgeMap makes the next map with forged signatures. It signs in the name of every voter,
-// but with a new key that is discarded at once. Real keys must not be used, because
-// somebody could collect their signatures. The map changes nothing, so a broken node that
-// accepts it grants no rights.
+// forgeMap returns a successor of held with forged signatures, which nodes must refuse. The signatures
+// carry the voters' key IDs, but are made with a throwaway key. Real keys must not be used, because
+// somebody could collect their signatures. The map changes no rights, so a broken node that accepts it
+// gives nobody new access.
 func forgeMap(held *candmap.Verified, now time.Time) (candmap.Envelope, error) {
 	m := *held.Map
 	m.Version++

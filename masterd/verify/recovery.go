@@ -13,12 +13,15 @@ import (
 	"rolekey/rpc"
 )
 
-// checkRecovery reports the access that a recovery gave back, and the nodes that may know of more.
+// checkRecovery reports revoked access that came back when the cluster was recovered from older data.
+// It also reports the nodes that have not answered since the recovery, because their maps may show
+// further lost revocations.
 func (c *check) checkRecovery(ctx context.Context) {
 	first := c.s.FindRecovery(c.s.Head().Version.Epoch - 1)
 	if first == nil || first.Epoch == 1 {
 		return
 	}
+
 	returned := c.s.ListReturned()
 	isUnheard := func(n *state.Node) bool { return c.s.IsUnheard(n.UUID) }
 	if !c.s.HasRecoveryRecord() {
@@ -31,6 +34,7 @@ func (c *check) checkRecovery(ctx context.Context) {
 				!n.CTime.After(first.Issued) && c.now.Sub(first.Issued) < candmap.TrustPeriod
 		}
 	}
+
 	for i := range returned {
 		c.reportReturned(&returned[i])
 	}
@@ -57,6 +61,7 @@ func (c *check) reportUnheard(isUnheard func(*state.Node) bool) {
 			names = append(names, string(n.Name))
 		}
 	}
+
 	if len(names) > 0 {
 		c.addFinding("WARNING", CodeClusterConfig, "cluster", "",
 			fmt.Sprintf("revocations may have been lost in the recovery: "+
@@ -70,9 +75,11 @@ func (c *check) fetchClaims(ctx context.Context) map[cluster.NodeID]rpc.Overrule
 	return FetchClaims(ctx, c.ask, c.s, c.listAnswering())
 }
 
-// examineClaims compares the state with the overruled maps, for a recovery of which the state
-// has no record. Root cannot confirm anything then. So what is not about people and users is
-// reported only until root trusts the map in force.
+// examineClaims returns the revoked access that a recovery restored, by comparing the state with the
+// newer maps that nodes claim to have held. It is used if the state has no record of the recovery, in
+// which case the administrator cannot confirm individual entries. Entries that do not concern people or
+// API users are therefore reported only until the administrator tells the node to trust the current
+// map.
 func (c *check) examineClaims(ctx context.Context, claims map[cluster.NodeID]rpc.OverruledClaim) (all []state.Returned) {
 	examined := map[cluster.Digest]bool{}
 	told := map[string]bool{}
@@ -82,11 +89,13 @@ func (c *check) examineClaims(ctx context.Context, claims map[cluster.NodeID]rpc
 		if claim.Version.IsZero() || examined[claim.Hash] {
 			continue
 		}
+
 		found, proven, err := ExamineClaim(ctx, c.ask, c.s, n, claim)
 		if err != nil {
 			c.reportNode(n, CodeNodeMap, "does not send map %s, which the recovery did not know: %s", claim.Version, describeError(err))
 		}
 		examined[claim.Hash] = proven && !trusts
+
 		for _, r := range found {
 			if key := fmt.Sprint(r.Kind, r.Name, r.Node, r.Value); !told[key] && isReportedWithoutRecord(r.Kind, trusts) {
 				told[key] = true
@@ -102,7 +111,7 @@ func isReportedWithoutRecord(kind state.ReturnedKind, trusts bool) bool {
 	case kind.IsPersonal():
 		return true
 	case kind == state.ReturnedMember || kind == state.ReturnedCandidate:
-		return false // the node's own report names them
+		return false // checkMaps already reports these from the node's own answer
 	}
 	return !trusts
 }

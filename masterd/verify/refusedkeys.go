@@ -14,8 +14,9 @@ import (
 	"rolekey/sshkeys"
 )
 
-// reportBlockProblems reports why a node's sshd does not honour the cluster's keys. It returns the
-// findings by their reason.
+// reportBlockProblems reports the problems that keep n's sshd from honoring the keys in Rolekey's block
+// of authorized_keys. It returns the findings that can explain a failed login, indexed by the problem's
+// text.
 func (c *check) reportBlockProblems(n *state.Node, a rpc.NodeState) map[string]*Finding {
 	for _, note := range a.SSHNotes {
 		c.reportNodeNotice(n, "has a note about sshd", note)
@@ -33,7 +34,7 @@ func (c *check) reportBlockProblems(n *state.Node, a rpc.NodeState) map[string]*
 		if command := p.FormatKeyChange(); command != "" {
 			f.groupUnder("sshd refuses the type of the cluster's keys").setRemedies(RepairNone, finding.RunInCluster(command))
 		}
-		if p.Code == fault.UnusedAccount { // it explains no failed login
+		if p.Code == fault.UnusedAccount { // this fault is not a cause of failed logins
 			f.setRemedies(RepairNone, runOnNode(n.Name, "noded check").WithCondition("to see the remedy"))
 			continue
 		}
@@ -60,8 +61,9 @@ func describeBlockFault(p fault.Fault) string {
 	return "sshd may not accept the keys that the cluster authorizes"
 }
 
-// reportRefusedPeople reports administrators whose keys a node's sshd refuses. It is an error if
-// none of their keys is left. known holds the findings about the node's sshd, by their reason.
+// reportRefusedPeople reports administrators whose keys n's sshd refuses: as an error if all of a
+// person's keys are refused, and as a warning otherwise. known holds the earlier findings about that
+// sshd, indexed by problem text, so that a refusal can be grouped with its cause.
 func (c *check) reportRefusedPeople(n *state.Node, a rpc.NodeState, known map[string]*Finding) {
 	for _, p := range c.held.ListPeopleOn(n.UUID) {
 		var prints, reasons []string

@@ -14,14 +14,14 @@ import (
 	"rolekey/rpc"
 )
 
-// releaseFile is the file with the release of its node.
+// releaseFile is the name of the ssconf file that contains the release which a node runs.
 const releaseFile = "ssconf_release_version"
 
-// maxRelease limits the length of a release that a node reports, so that the others stay
-// readable.
+// maxRelease is the length in bytes to which a node's release string is cut, so that one long string
+// cannot crowd the other nodes' releases out of a message.
 const maxRelease = 60
 
-// checkReleases reports different releases, which mean that an upgrade is not complete.
+// checkReleases warns if the nodes run different releases, which means that an upgrade is unfinished.
 func (c *check) checkReleases() {
 	users := map[string][]string{}
 	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
@@ -31,6 +31,7 @@ func (c *check) checkReleases() {
 	if len(users) < 2 {
 		return
 	}
+
 	releases := slices.SortedFunc(maps.Keys(users), compareReleases)
 	var runs, behind []string
 	for i, r := range releases {
@@ -39,9 +40,10 @@ func (c *check) checkReleases() {
 			behind = append(behind, users[r]...)
 		}
 	}
+
 	where := joinNames(behind)
 	if slices.ContainsFunc(releases, func(r string) bool { return parseRelease(r) == nil }) {
-		where = "the nodes with the older release" // which release is older is unknown
+		where = "the nodes with the older release" // the releases cannot be ordered, so list no nodes
 	}
 	c.addFinding("WARNING", CodeNodeVersion, "cluster", "", "finish the upgrade on "+where+": the nodes run "+strings.Join(runs, "; ")).
 		setRemedy(RepairNone, "install the newest release on %s, the master last", where)
@@ -51,20 +53,23 @@ var releaseForm = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^v?(\d+(?:\.\d+)+)(?:-(\d+)-g[0-9a-f]+|(~))?`)
 })
 
-// parseRelease parses a release such as 1.4.2, v1.4.2-7-g5cb99ee, which is seven commits later, or
-// 1.4.2~rc1, which is earlier. It returns nil for other forms.
+// parseRelease converts a release string into a list of numbers that sorts in release order. It accepts
+// forms such as 1.4.2, v1.4.2-7-g5cb99ee (seven commits after 1.4.2) and 1.4.2~rc1 (before 1.4.2), and
+// returns nil for other forms.
 func parseRelease(release string) (list []int) {
 	m := releaseForm().FindStringSubmatch(release)
 	if m == nil {
 		return nil
 	}
+
 	for part := range strings.SplitSeq(m[1], ".") {
-		n, _ := strconv.Atoi(part) // digits; what is too large is the largest
+		n, _ := strconv.Atoi(part) // part is all digits; on overflow Atoi returns the largest int
 		list = append(list, n)
 	}
 	for len(list) < 4 {
 		list = append(list, 0)
 	}
+
 	if m[3] != "" {
 		return append(list, -1)
 	}

@@ -18,8 +18,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-// gatherWithRemaining gathers the nodes' states, and meanwhile the list of remaining access. It
-// asks for the list again if a change came between.
+// gatherWithRemaining collects the nodes' states, and refreshes the list of remaining access in
+// parallel. If a new map was committed in the meantime, it refreshes the list once more.
 func (c *check) gatherWithRemaining(ctx context.Context) {
 	var background task.Fanout
 	before := c.s.Head().Hash
@@ -31,9 +31,10 @@ func (c *check) gatherWithRemaining(ctx context.Context) {
 	}
 }
 
-// reportRemaining reports each entry of the list of remaining access, and the nodes' denials.
+// reportRemaining reports the revoked credentials that may still work (the remaining access), and the
+// people who are locked out of individual nodes with "noded deny".
 func (c *check) reportRemaining() {
-	list := c.remaining.OmitReason(remaining.KnownRoot) // the finding about the rotation stands for it
+	list := c.remaining.OmitReason(remaining.KnownRoot) // checkRotations reports CA keys that may be known
 	if len(list) > 0 {
 		c.writeSection("Verifying revocations")
 	}
@@ -62,7 +63,8 @@ func (c *check) reportRemaining() {
 	c.forEachAnswer(c.reportDenials)
 }
 
-// reportGap records a notice about a check that gave no answer, with its reasons and remedies.
+// reportGap adds a notice that part of the search for remaining access gave no result. f supplies the
+// reasons and remedies.
 func (c *check) reportGap(f finding.Finding) {
 	f.Code = textform.CodeVerifyNotice
 	c.notices = append(c.notices, f)
@@ -77,7 +79,8 @@ func (c *check) reportGap(f finding.Finding) {
 		line += ". Remedy: " + textform.FormatRemedies([]finding.Remedy{remedy})
 	}
 
-	// Readers without the permission admin get no line that begins with people, so they need one of their own.
+	// A log line that begins with people's names is hidden from readers without the admin permission,
+	// so write a separate summary line for those readers.
 	if len(f.People) > 0 {
 		c.writeRemark(f.Summarize() + ".")
 		line = textform.FormatIncompletePerson(strings.Join(f.People, ", ")) + ": " + line
@@ -85,7 +88,8 @@ func (c *check) reportGap(f finding.Finding) {
 	c.writeRemark(line + ".")
 }
 
-// classifyEntry returns the error code of an entry, and the object that it is reported for.
+// classifyEntry returns the error code for an entry of remaining access, and the kind and name of the
+// object under which it is reported.
 func classifyEntry(e remaining.Entry) (code, kind, name string) {
 	switch {
 	case e.Holder.Kind == remaining.Person:
@@ -104,13 +108,14 @@ func classifyEntry(e remaining.Entry) (code, kind, name string) {
 	return CodeNodeSSH, "node", string(e.Node)
 }
 
-// reportDenials warns of the people whom local root has made a node refuse.
+// reportDenials warns about each person whom root on n has locked out with "noded deny".
 func (c *check) reportDenials(n *state.Node, a rpc.NodeState) {
 	for _, d := range a.Denied[:min(len(a.Denied), maxFindings+1)] {
 		name := quoteWord(d.Name)
 		f := c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name),
 			fmt.Sprintf("it has refused the SSH keys of %s since %s, because root there ran noded deny", name, d.Since.UTC().Format(time.RFC3339))).
 			setCause("root has denied access with noded deny", "").setCondition(health.Denying).addPeople(sanitizeText(d.Name))
+
 		if c.s.Admin(d.Name) == nil {
 			f.setRemedies(RepairNone,
 				runOnNode(n.Name, "noded deny --undo %s", name).WithCondition("the person is no administrator, so the denial can go"))
@@ -122,15 +127,16 @@ func (c *check) reportDenials(n *state.Node, a rpc.NodeState) {
 	}
 }
 
-// isKeyListed reports whether the list of remaining access says that a node's own lines may
-// have a key.
+// isKeyListed reports whether the list of remaining access already says that n may not have enforced
+// the revocation of key, so that the key may still be in Rolekey's lines of authorized_keys.
 func (c *check) isKeyListed(n *state.Node, key cluster.SSHKey) bool {
 	return slices.ContainsFunc(c.remaining, func(e remaining.Entry) bool {
 		return e.Node == n.Name && e.Reason == remaining.NotEnforced && e.Credential == remaining.SSHKey && slices.Contains(e.Keys, sshkeys.Fingerprint(key))
 	})
 }
 
-// isLockListed reports whether the list says that a removed key opens the node's disk.
+// isLockListed reports whether the list of remaining access already says that a removed recipient key
+// can still decrypt n's data.
 func (c *check) isLockListed(n *state.Node) bool {
 	return slices.ContainsFunc(c.remaining, func(e remaining.Entry) bool { return e.Node == n.Name && e.Reason == remaining.OldLock })
 }

@@ -12,7 +12,7 @@ import (
 	"rolekey/masterd/state"
 )
 
-// The remedies of many findings.
+// Remedies that many kinds of findings share.
 var (
 	repairRemedy     = runInCluster("gnt-cluster verify --repair")
 	pushRemedy       = runInCluster("gnt-cluster redist-conf")
@@ -44,7 +44,8 @@ func (c *check) adviseOffline(node, condition string) finding.Remedy {
 	return health.AdviseOffline(cmp.Or(c.s.Find(node), &state.Node{Name: cluster.Name(node)}), condition)
 }
 
-// listDefaultRemedies returns the remedies of a finding that sets none. node is empty for the cluster.
+// listDefaultRemedies returns the remedies that a finding with the given code has unless its check sets
+// more specific ones. node is empty for a finding about the whole cluster.
 func (c *check) listDefaultRemedies(code, node string) []finding.Remedy {
 	switch code {
 	case CodeClientCert, CodeClusterCert:
@@ -80,9 +81,10 @@ func (c *check) listDefaultRemedies(code, node string) []finding.Remedy {
 	}
 }
 
-// setRemedies replaces the repair and the default remedies of a finding.
+// setRemedies sets the automatic repair of f to r, and replaces the remedies that are shown to the
+// user.
 func (f *Finding) setRemedies(r Repair, remedies ...finding.Remedy) {
-	if len(textform.FormatRemedies(remedies)) > maxRemedy { // a cut command would be useless
+	if len(textform.FormatRemedies(remedies)) > maxRemedy { // a truncated command would be useless, so give general advice
 		remedies = []finding.Remedy{giveAdvice("the node reports too much to repeat here: check it yourself")}
 	}
 	f.Repair = r
@@ -90,12 +92,13 @@ func (f *Finding) setRemedies(r Repair, remedies ...finding.Remedy) {
 	f.Remedy = replaceUnprintable(textform.FormatRemedies(remedies))
 }
 
-// setRemedy is setRemedies for advice that has no command.
+// setRemedy is like setRemedies, but sets a single piece of advice in place of commands.
 func (f *Finding) setRemedy(r Repair, format string, args ...any) {
 	f.setRemedies(r, finding.GiveAdvice(replaceUnprintable(fmt.Sprintf(format, args...))))
 }
 
-// addManualStep adds, as the last remedy, what remains to be done by hand after the repair.
+// addManualStep appends step to f's remedies, as a command that the administrator must still run after
+// the automatic repair.
 func (f *Finding) addManualStep(step finding.Remedy, reason string) {
 	f.Rest = step.Command + ", because " + reason
 	f.setRemedies(f.Repair, append(slices.Clone(f.typed.Remedies), step.WithCondition("then, because "+reason))...)

@@ -10,8 +10,8 @@ import (
 	"rolekey/pki"
 )
 
-// checkExpiry reports a certificate that expires soon, and returns the finding, or nil if it is
-// still good for long.
+// checkExpiry reports a certificate whose expiry time, ends, is near or past, and returns the finding.
+// It returns nil if the certificate remains valid for at least certWarning.
 func (c *check) checkExpiry(code, kind, name, what string, ends time.Time) *Finding {
 	left := ends.Sub(c.readExpiryClock())
 	severity := "WARNING"
@@ -21,10 +21,12 @@ func (c *check) checkExpiry(code, kind, name, what string, ends time.Time) *Find
 	if left < certError {
 		severity = "ERROR"
 	}
+
 	verb, cause := " expires ", "certificates expire soon"
 	if left <= 0 {
 		verb, cause = " expired ", "certificates have expired"
 	}
+
 	f := c.addFinding(severity, code, kind, name, what+verb+formatTime(ends))
 	if name != "" {
 		f.groupUnder(cause)
@@ -46,13 +48,14 @@ func (c *check) checkIssued() {
 				setRemedies(RepairNone, giveAdvice("start it, and the master replaces its key within seconds"), adviseRemoval(n))
 		}
 	}
+
 	if block, _ := pem.Decode(c.s.RAPI.Cert); block != nil {
 		c.checkRAPICertificate(block.Bytes)
 	}
 }
 
-// checkUnreachableExpiry reports a node that does not answer and whose certificates expire soon or have
-// expired, according to the state.
+// checkUnreachableExpiry checks the certificates of an unresponsive node for expiry, using the copies
+// in the replicated state.
 func (c *check) checkUnreachableExpiry(n *state.Node) {
 	if _, ok := c.answers[n.UUID]; ok || n.Flags.Offline {
 		return
@@ -100,8 +103,8 @@ func (c *check) reportMissedRenewal(n *state.Node) {
 		setRemedies(RepairNone, giveAdvice("start it, and the master renews them within seconds"), adviseRemoval(n))
 }
 
-// checkRAPICertificate checks the administrator's own certificate, which is not renewed
-// automatically.
+// checkRAPICertificate checks the expiry of the certificate that the administrator supplied for the
+// remote API. That certificate is not renewed automatically.
 func (c *check) checkRAPICertificate(der []byte) {
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {

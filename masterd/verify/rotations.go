@@ -6,7 +6,7 @@ import (
 	"rolekey/masterd/internal/health"
 )
 
-// checkRotations reports the rotations that are not finished.
+// checkRotations reports unfinished key rotations of the service CAs.
 func (c *check) checkRotations() {
 	if !c.s.Grants.Held.IsZero() && len(c.s.Grants.Authorities) == 0 {
 		c.reportGrants("ERROR", "the cluster was recovered from a state without authorities for services, "+
@@ -35,7 +35,8 @@ func (c *check) checkRotations() {
 	c.writeRunningRotations(running)
 }
 
-// writeRunningRotations writes one line for all rotations that need nothing.
+// writeRunningRotations writes a single line about the CA rotations that are proceeding without any
+// need for the administrator to act.
 func (c *check) writeRunningRotations(running []grants.Rotation) {
 	var names []string
 	for _, r := range running {

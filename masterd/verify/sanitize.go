@@ -14,13 +14,13 @@ import (
 	"rolekey/rpc"
 )
 
-// Bounds on what a node can make the report say, so that it hides nothing that is
-// said of others: the log of a job is limited.
+// Limits on how much one node can add to the report. A job's log has a maximum size, so without them a
+// node could crowd out the findings about other nodes.
 const (
-	maxFindings = 30   // of one severity, about one node
-	maxText     = 1000 // bytes of one
+	maxFindings = 30   // findings per severity and node (or other object)
+	maxText     = 1000 // bytes in the text of one finding
 	maxRemedy   = 1200
-	maxFiles    = 64 // names of derived files of one node
+	maxFiles    = 64 // derived files accepted from one node's report
 )
 
 // sanitizeText turns a text that may come from a node into one printable line of limited length,
@@ -45,8 +45,9 @@ func quoteWord(word string) string { return safetext.QuoteWord(replaceUnprintabl
 
 var derivedName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^ssconf_[a-z_]{1,64}$`) })
 
-// selectDerivedFiles returns the files in an answer that nodes can derive from the map. Any other
-// name would be reported as missing on all other nodes.
+// selectDerivedFiles returns up to maxFiles entries of f.Files, keeping only the ssconf files, which
+// nodes derive from the map. Any other name that a node sent would be reported as missing on all other
+// nodes.
 func selectDerivedFiles(f rpc.NodeFacts) map[string]cluster.Digest {
 	out := map[string]cluster.Digest{}
 	for _, name := range slices.Sorted(maps.Keys(f.Files)) {
@@ -69,6 +70,7 @@ func (c *check) reportOmitted() {
 			}
 		}
 	}
+
 	if omitted {
 		c.notices = append(c.notices, makeNotice(text))
 	}

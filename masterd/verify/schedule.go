@@ -7,15 +7,15 @@ import (
 	"rolekey/internal/task"
 )
 
-// Bounds of attempts at once. A sshd drops connections at random beyond its
-// MaxStartups, and the administrator's own logins count towards that limit.
+// Concurrency limits for test logins and calls. sshd drops connections at random beyond its MaxStartups
+// setting, and the administrator's own logins count towards that limit.
 const (
-	atOnceTo   = 2 // to one sshd, from the whole cluster
-	atOnceFrom = 8 // by one node
+	atOnceTo   = 2 // concurrent attempts against one target, from the whole cluster
+	atOnceFrom = 8 // concurrent attempts made by one source node
 )
 
-// kind tells whether an attempt must succeed. The two kinds are judged separately,
-// because a firewall may block only one of them.
+// kind tells whether an attempt must succeed (authorized) or must be refused (unauthorized).
+// Unresponsive nodes are tracked separately for each kind, because a firewall may block only one kind.
 type kind int
 
 const (
@@ -24,7 +24,7 @@ const (
 	kinds
 )
 
-// attempt is a call or login that one node tries with another.
+// attempt is a test call or test login from one node to another.
 type attempt struct {
 	kind     kind
 	from, to cluster.NodeID
@@ -51,15 +51,17 @@ func (r skipReason) String() string {
 	}[r]
 }
 
-// verdict tells what the result of an attempt means for later ones of its kind.
+// verdict is returned by a finished attempt. It tells the scheduler whether to skip the remaining
+// attempts of the same kind that have the same source or target.
 type verdict struct {
-	fromGone skipReason // why to skip all other attempts of from, or zero
-	toGone   skipReason // why to skip all other attempts with to, or zero
+	fromGone skipReason // if nonzero, the reason to skip further attempts from the same source
+	toGone   skipReason // if nonzero, the reason to skip further attempts to the same target
 }
 
-// runAttempts makes all attempts, as many at the same time as the limits allow, and returns
-// when all have ended. If a node does not answer, it skips the other attempts with it.
-// Attempts that must fail are last in the list, and begin when all others have begun.
+// runAttempts runs the attempts in list concurrently, within the per-node limits, and returns when all
+// have finished. Once a node fails to answer, its remaining attempts of that kind are skipped.
+// Unauthorized attempts must come last in list, and start only after all authorized attempts have
+// started.
 func runAttempts(list []attempt) {
 	s := scheduler{list: list, done: make(chan attemptResult), from: map[cluster.NodeID]*endpoint{}, to: map[cluster.NodeID]*endpoint{}}
 	for _, a := range list {
@@ -70,34 +72,38 @@ func runAttempts(list []attempt) {
 			s.to[a.to] = &endpoint{room: atOnceTo}
 		}
 	}
+
 	for s.startAttempts(); s.running > 0; s.startAttempts() {
 		e := <-s.done
 		s.running--
+
 		from, to := s.findEndpoints(e.index)
 		kind := list[e.index].kind
 		from.releaseSlot(kind, e.verdict.fromGone)
 		to.releaseSlot(kind, e.verdict.toGone)
+
 		s.resumeQueue(from)
 		s.resumeQueue(to)
 	}
+
 	s.work.Wait()
 }
 
 type scheduler struct {
 	list     []attempt
-	next     int // the first attempt that was never tried to start
-	waiting  int // attempts that must succeed and wait for a place
+	next     int // index of the first attempt in list not yet passed to tryAttempt
+	waiting  int // number of authorized attempts queued for a free slot
 	running  int
 	work     task.Fanout
 	from, to map[cluster.NodeID]*endpoint
 	done     chan attemptResult
 }
 
-// endpoint is a node as the source or the target of attempts.
+// endpoint holds the scheduling state of one node, either as a source or as a target of attempts.
 type endpoint struct {
-	room  int               // how many more may run
-	queue []int             // attempts that wait for room
-	gone  [kinds]skipReason // why attempts are skipped
+	room  int               // number of free slots for concurrent attempts
+	queue []int             // indexes of the attempts that are waiting for a slot
+	gone  [kinds]skipReason // per kind, the reason to skip this node's attempts, or zero
 }
 
 func (p *endpoint) releaseSlot(k kind, gone skipReason) {
@@ -109,15 +115,16 @@ func (s *scheduler) findEndpoints(i int) (from, to *endpoint) {
 	return s.from[s.list[i].from], s.to[s.list[i].to]
 }
 
-// startAttempts starts the attempts that were never tried, up to those that must wait for others.
+// startAttempts starts or queues the next attempts in s.list. It stops at the first unauthorized
+// attempt as long as any authorized attempt is still queued.
 func (s *scheduler) startAttempts() {
 	for ; s.next < len(s.list) && (s.waiting == 0 || s.list[s.next].kind == authorized); s.next++ {
 		s.tryAttempt(s.next)
 	}
 }
 
-// resumeQueue starts attempts that wait for this place. Thousands may wait, so it looks at no more
-// than have room.
+// resumeQueue retries the attempts that are queued at p. The queue may hold thousands of attempts, so
+// it stops as soon as p has no free slot.
 func (s *scheduler) resumeQueue(p *endpoint) {
 	for p.room > 0 && len(p.queue) > 0 {
 		i := p.queue[0]
@@ -129,7 +136,8 @@ func (s *scheduler) resumeQueue(p *endpoint) {
 	}
 }
 
-// tryAttempt starts an attempt, skips it, or lets it wait for the place that has no room.
+// tryAttempt starts attempt i if both its source and its target have a free slot, and otherwise queues
+// it at the node that is busy. It skips the attempt if an earlier result has ruled out either node.
 func (s *scheduler) tryAttempt(i int) {
 	a := s.list[i]
 	from, to := s.findEndpoints(i)
@@ -153,7 +161,7 @@ func (s *scheduler) tryAttempt(i int) {
 	s.running++
 	s.work.Go(func() {
 		e := attemptResult{index: i}
-		defer func() { s.done <- e }() // also after a panic, which runAttempts passes on
+		defer func() { s.done <- e }() // signal completion even after a panic, which runAttempts propagates
 		e.verdict = a.run()
 	})
 }

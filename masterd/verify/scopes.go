@@ -14,7 +14,7 @@ import (
 	"rolekey/sshkeys"
 )
 
-// scopeSet is the nodes of a scope.
+// scopeSet is the set of nodes in an administrator's scope.
 type scopeSet map[cluster.NodeID]bool
 
 // listScopes returns the nodes of each scope of a map, in the map's order.
@@ -31,7 +31,9 @@ func listScopes(m *candmap.Map) []scopeSet {
 	return scopes
 }
 
-// describeKeyOwner says whose key a node has in the cluster's lines although it must not.
+// describeKeyOwner identifies the owner of k, a key that a node authorizes although it must not. The
+// owner is either an administrator whose scope excludes the node, or a former administrator. owner and
+// note are fragments for the message, and people holds the owner's name if it is known.
 func describeKeyOwner(m *candmap.Map, k cluster.SSHKey) (owner, note string, people []string) {
 	for _, p := range m.ScopedPeople {
 		if slices.ContainsFunc(p.SSH, k.Equal) {
@@ -41,8 +43,8 @@ func describeKeyOwner(m *candmap.Map, k cluster.SSHKey) (owner, note string, peo
 	return "a former administrator", "", nil
 }
 
-// reportLinesOutsideScope reports the lines that give one key access to nodes that its owner's
-// scope lacks, except those in the list of remaining access.
+// reportLinesOutsideScope reports unmanaged lines that give an administrator's key access to nodes
+// outside that person's scope. It skips lines that the list of remaining access already covers.
 func (c *check) reportLinesOutsideScope(lines []strayLine) {
 	lines = slices.DeleteFunc(lines, func(l strayLine) bool { return l.line.Refuses || c.isLineListed(l) })
 	if len(lines) > 0 {
@@ -56,16 +58,17 @@ func (c *check) isLineListed(l strayLine) bool {
 	})
 }
 
-// keyPlace is a file on a node that has one half of a key.
+// keyPlace identifies a file on a node that contains a private or a public SSH key.
 type keyPlace struct {
 	node *state.Node
 	file string
 }
 
-// sharedKeys collects the halves of the keys that Rolekey does not manage, by fingerprint.
+// sharedKeys records where the private and public parts of SSH keys that Rolekey does not manage were
+// found. Both maps are indexed by fingerprint.
 type sharedKeys struct {
-	private map[string][]keyPlace // in root's folder
-	public  map[string][]keyPlace // in lines that open root's account
+	private map[string][]keyPlace // private key files in root's directory
+	public  map[string][]keyPlace // key lines that give access to the root account
 }
 
 func (s *sharedKeys) addReply(n *state.Node, reply rpc.RootKeysReply) {
@@ -80,7 +83,8 @@ func (s *sharedKeys) addReply(n *state.Node, reply rpc.RootKeysReply) {
 	}
 }
 
-// reportSharedKeys warns of each key with which root on a node of a scope logs in to a node outside it.
+// reportSharedKeys warns about each unmanaged SSH key that defeats a scope: its private key is on a
+// node inside the scope, and a node outside the scope accepts it for root.
 func (c *check) reportSharedKeys(k *strayKeys) {
 	for _, print := range slices.Sorted(maps.Keys(k.shared.private)) {
 		from, to := findWaysOut(k.scopes, k.shared.private[print], k.shared.public[print])
@@ -94,7 +98,9 @@ func (c *check) reportSharedKeys(k *strayKeys) {
 	}
 }
 
-// findWaysOut returns the private halves inside, and the public halves outside of one and the same scope.
+// findWaysOut finds the locations of one key pair that let a person escape from a scope. from holds the
+// private key files on nodes inside a scope, and to holds the files that authorize the key on nodes
+// outside that same scope.
 func findWaysOut(scopes []scopeSet, private, public []keyPlace) (from, to map[keyPlace]bool) {
 	from, to = map[keyPlace]bool{}, map[keyPlace]bool{}
 	for _, scope := range scopes {
@@ -103,6 +109,7 @@ func findWaysOut(scopes []scopeSet, private, public []keyPlace) (from, to map[ke
 		if len(outside) == 0 || !slices.ContainsFunc(private, isInside) {
 			continue
 		}
+
 		for _, p := range outside {
 			to[p] = true
 		}
@@ -115,7 +122,8 @@ func findWaysOut(scopes []scopeSet, private, public []keyPlace) (from, to map[ke
 	return from, to
 }
 
-// longPath limits a path that a node reports, so that it hides no other node in a finding.
+// longPath is the length to which a path reported by a node is shortened, so that it cannot crowd other
+// nodes out of a finding's text.
 const longPath = 60
 
 func describePlaces(places map[keyPlace]bool) string {

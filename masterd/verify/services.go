@@ -13,7 +13,8 @@ import (
 	"rolekey/rpc"
 )
 
-// checkServices compares what a node says of its services with what they should have.
+// checkServices compares r, the report of node n about its services' files and units, with what the
+// node's grants specify.
 func (c *check) checkServices(n *state.Node, want rpc.GrantsSettleRequest, r rpc.GrantsReport) {
 	list := c.s.GrantsOf(n.UUID)
 	told := len(c.findings)
@@ -29,7 +30,8 @@ func (c *check) checkServices(n *state.Node, want rpc.GrantsSettleRequest, r rpc
 		}
 	}
 
-	if r.Trust != want.Trust { // after what may prevent it
+	if r.Trust != want.Trust {
+		// Report outdated CA files after the problems of individual grants, which may be the cause.
 		const text = "its services do not have the newest certificates of the authorities, and the newest lists of revoked certificates"
 		c.adviseOnAuthorityFiles(c.reportNode(n, CodeNodeGrant, text), n)
 	}
@@ -50,7 +52,7 @@ func (c *check) checkServices(n *state.Node, want rpc.GrantsSettleRequest, r rpc
 	}
 }
 
-// reportEvidence reports what speaks against a service using its files.
+// reportEvidence reports any signs that service s is not using the newest files of its grant.
 func (c *check) reportEvidence(s restarts.Service) {
 	for _, f := range s.ListFindings(c.s.Grants) {
 		switch text := "grant " + s.Item.Name + ": " + f.Text; f.Severity {
@@ -64,7 +66,7 @@ func (c *check) reportEvidence(s restarts.Service) {
 	}
 }
 
-// reportStrayGrants reports files of grants that the node does not get.
+// reportStrayGrants reports files that n still has from grants that are not assigned to it.
 func (c *check) reportStrayGrants(n *state.Node, list *grants.List, r rpc.GrantsReport) {
 	for _, g := range r.Grants {
 		if list.Item(g.Name) == nil {
@@ -74,10 +76,10 @@ func (c *check) reportStrayGrants(n *state.Node, list *grants.List, r rpc.Grants
 	}
 }
 
-// checkGrant checks one grant that a node gets.
+// checkGrant checks, based on the node's report r, that n has correct and current files for grant i.
 func (c *check) checkGrant(n *state.Node, i *grants.Item, r rpc.GrantsReport) {
 	if i.LacksValue() {
-		return // checkGrantValues reports it
+		return // checkGrantValues reports the missing value
 	}
 	if err := c.s.CheckIssuable(c.s.GrantsOf(n.UUID), i); err != nil {
 		c.reportNode(n, CodeNodeGrant, "grant %s: it can get no certificate: %v", i.Name, err).
@@ -93,7 +95,7 @@ func (c *check) checkGrant(n *state.Node, i *grants.Item, r rpc.GrantsReport) {
 	}
 	g := r.Grants[at]
 
-	hasExpired := !g.Ends.IsZero() && !c.now.Before(g.Ends) // checkGrantExpiry reports it
+	hasExpired := !g.Ends.IsZero() && !c.now.Before(g.Ends) // checkGrantExpiry reports an expired certificate
 	isCurrent := !g.Outdated && g.Problem == "" && r.List == c.s.GrantsOf(n.UUID).Digest()
 	if err := restarts.CheckDates(c.s.Grants, i, g.Ends, c.now); err != nil && isCurrent && !hasExpired {
 		g.Problem = err.Error()
@@ -139,8 +141,9 @@ func adviseRepair(f *Finding, n *state.Node) {
 	f.setRemedies(RepairNode, repairRemedy, adviseJournal(n.Name, "rolekey-noded").WithCondition("if that does not help"))
 }
 
-// adviseOnAuthorityFiles sets the remedies for files that come from an authority. No repair brings them
-// while a recovery has suspended the authorities.
+// adviseOnAuthorityFiles sets the remedies for a finding about files that come from a service CA. It
+// normally advises a repair, but a repair cannot provide these files while the CAs are suspended after
+// a recovery.
 func (c *check) adviseOnAuthorityFiles(f *Finding, n *state.Node) {
 	if c.s.Grants == nil || c.s.Grants.Held.IsZero() {
 		adviseRepair(f, n)
@@ -149,8 +152,8 @@ func (c *check) adviseOnAuthorityFiles(f *Finding, n *state.Node) {
 	f.setRemedies(RepairNone, giveAdvice("first correct the error about the authority, which issues nothing since the recovery"))
 }
 
-// renewalGrace is how late a renewal may be. After a failure, nodes wait for up to a quarter of
-// an hour.
+// renewalGrace is the longest that the renewal of a service certificate may be overdue before it is
+// reported. It allows for the up to 15 minutes that a node waits after a failed renewal.
 const renewalGrace = 20 * time.Minute
 
 // checkGrantExpiry reports a certificate that has expired, or whose renewal is late.
@@ -182,14 +185,15 @@ func (c *check) checkGrantExpiry(n *state.Node, g *rpc.GrantReport, renews bool)
 	}
 }
 
-// How long a reload or a restart may be under way until that is an error. A restart also waits for
-// those on the other nodes.
+// How long a unit's reload or restart may be pending before the warning becomes an error. A restart
+// gets more time, because it also waits for the restarts on other nodes.
 const (
 	reloadGrace  = 2 * time.Minute
 	restartGrace = time.Hour
 )
 
-// reportUnit reports a unit that still uses what it had before.
+// reportUnit reports a systemd unit that has not been reloaded or restarted since its grant's files
+// changed, and so still uses the old files.
 func (c *check) reportUnit(n *state.Node, u rpc.UnitReport) {
 	if u.Manual {
 		c.reportNodeNotice(n, "does not run systemd, so reload this service yourself after each change", u.Unit)
@@ -222,7 +226,8 @@ func (c *check) reportUnit(n *state.Node, u rpc.UnitReport) {
 	}
 }
 
-// adviseRestart names a unit that a node reports only if one of its grants has that unit.
+// adviseRestart returns the remedy for a blocked restart of unit on n. The unit name comes from the
+// node's report, so it is put into a command only if one of the node's grants really lists that unit.
 func (c *check) adviseRestart(n *state.Node, unit string) finding.Remedy {
 	if !slices.ContainsFunc(c.s.GrantsOf(n.UUID).Items, func(i *grants.Item) bool { return i.Unit() == unit }) {
 		return runInCluster("gnt-cluster grants status")

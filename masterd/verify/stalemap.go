@@ -15,9 +15,9 @@ import (
 // just started is stale until it receives a beacon.
 func isMapStale(err error) bool { return cluster.CodeOf(err) == cluster.CodeMapStale }
 
-// diagnoseStaleMap reports a node that refused the question because its map is stale. It offers the
-// node the newest map once more: a node that refuses the map refuses its beacons, too, and
-// then no push helps.
+// diagnoseStaleMap reports a node that refused the state request because its map is stale. To find the
+// cause, it sends the node the newest map again. A node that refuses this map also refuses the beacons
+// that keep it fresh, so the usual remedy of redistributing the map would not help.
 func (c *check) diagnoseStaleMap(ctx context.Context, n *state.Node) {
 	_, err := c.ask.PutMap(ctx, n.UUID, rpc.MapDelivery{Maps: []candmap.Envelope{c.held.Envelope}})
 	switch cluster.CodeOf(err) {
@@ -33,7 +33,8 @@ func (c *check) diagnoseStaleMap(ctx context.Context, n *state.Node) {
 	}
 }
 
-// extractMessage returns what a node answered, without its name.
+// extractMessage returns the message of the cluster.Error in err, without wrapping context such as the
+// node's name. For other errors it returns the full text.
 func extractMessage(err error) string {
 	var e *cluster.Error
 	if errors.As(err, &e) {
@@ -42,8 +43,9 @@ func extractMessage(err error) string {
 	return err.Error()
 }
 
-// reportStaleMap reports a node whose map is stale, so that it trusts no other node. Under the
-// policy strict it refuses the question, under best_effort it says so in its answer.
+// reportStaleMap reports a node whose map is stale, so that it trusts no other node. Under the "strict"
+// policy such a node refuses the state request; under "best_effort" it answers, and flags its map as
+// stale.
 func (c *check) reportStaleMap(n *state.Node) {
 	c.reportNode(n, CodeNodeMap, "its candidate map is stale, because no beacon arrived in time").
 		setCondition(health.Stale).
@@ -51,7 +53,7 @@ func (c *check) reportStaleMap(n *state.Node) {
 			pushRemedy, giveAdvice("check firewalls, and run noded status on the node").WithCondition("if the map stays stale"))...)
 }
 
-// reportOtherMap reports a node with another map of the newest version.
+// reportOtherMap reports a node whose map has the same version as the master's, but different content.
 func (c *check) reportOtherMap(n *state.Node, format string, args ...any) {
 	c.reportNode(n, CodeNodeMap, format, args...).
 		groupUnder("enforces another candidate map of the same version").
@@ -61,7 +63,7 @@ func (c *check) reportOtherMap(n *state.Node, format string, args ...any) {
 			runInCluster("gnt-node add --readd %s", n.Name).WithCondition("then, to add the node again (this revokes its present keys)"))
 }
 
-// reportForkEvidence reports a node that has seen two signed maps of one version.
+// reportForkEvidence reports a node that has seen two different signed maps with the same version.
 func (c *check) reportForkEvidence(n *state.Node, of string) {
 	c.reportNode(n, CodeNodeMap,
 		"has evidence of %s that contradict another map of the same version: "+

@@ -8,19 +8,20 @@ import (
 	"rolekey/masterd/state"
 )
 
-// reportStartFiles reports the files with which the next start of a node's daemons would fail.
+// reportStartFiles reports missing or damaged files that would make n's daemons fail at their next
+// start.
 func (c *check) reportStartFiles(n *state.Node) {
 	report := c.facts[n.UUID].StartFiles
-	if report == nil { // an older release
+	if report == nil { // older releases do not send this report
 		return
 	}
-	if report.Unchecked != "" && !c.rejectedByPeers[n.UUID] { // otherwise its masterd is reported
+	if report.Unchecked != "" && !c.rejectedByPeers[n.UUID] { // skip if a fault of this masterd is already reported
 		c.addFinding("WARNING", CodeNodeFileCheck, "node", string(n.Name), report.Unchecked).
 			groupUnder("the files of masterd are not checked").setRemedies(RepairNone, adviseJournal(n.Name, "rolekey-masterd"))
 	}
 
 	for _, fault := range report.Faults {
-		if fault.Kind == startfiles.Unopened && !c.answers[n.UUID].MasterKeys { // checkKeys has reported that
+		if fault.Kind == startfiles.Unopened && !c.answers[n.UUID].MasterKeys { // checkKeys has reported the missing keys
 			continue
 		}
 
@@ -52,8 +53,9 @@ func (c *check) hasFaultyMasterdFiles(n *state.Node) bool {
 		startfiles.Folder, startfiles.Forbidden, startfiles.Unopened)
 }
 
-// findIntactCandidate returns a candidate other than n that would have the cluster's state after a
-// restart, or nil. It prefers a voter, which can become the master.
+// findIntactCandidate returns a candidate other than n whose files are intact, so that it would still
+// have the cluster's state after a restart. It prefers a voter, which can become the master, and
+// returns nil if there is no such candidate.
 func (c *check) findIntactCandidate(n *state.Node) (intact *state.Node) {
 	for _, other := range c.s.Candidates() {
 		report := c.facts[other.UUID].StartFiles
@@ -69,9 +71,9 @@ func (c *check) findIntactCandidate(n *state.Node) (intact *state.Node) {
 	return intact
 }
 
-// setRekeyRemedy sets the remedy for a candidate that needs new keys. That discards its copy of the
-// state, so another candidate must be intact. A job can do it, except for the master, which would
-// lose its role, and in a cluster that locks its data.
+// setRekeyRemedy sets the remedy for a candidate n that needs new keys. Rekeying discards n's copy of
+// the state, so it is advised only if another candidate is intact. It can normally run as an automatic
+// repair, but not if n is the master, which would lose its role, or if autolock is on.
 func (c *check) setRekeyRemedy(f *Finding, n *state.Node) {
 	intact := c.findIntactCandidate(n)
 	switch {

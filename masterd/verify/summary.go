@@ -9,7 +9,8 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// writeSummary ends the report with the number of causes, and the worst error.
+// writeSummary ends the report with the number of errors and warnings, and the most severe error.
+// Findings with the same cause are counted once.
 func (c *check) writeSummary() {
 	var all finding.List
 	var errs []*Finding
@@ -55,7 +56,7 @@ func describeAttempts(n int) string {
 // mostNames limits the number of names in a line.
 const mostNames = 20
 
-// joinNames joins names, and counts those beyond the limit.
+// joinNames joins up to mostNames names for a message, and replaces the rest with a count.
 func joinNames(names []string) string { return safetext.JoinNames(names, mostNames) }
 
 func formatWarnings(warnings int) string {

@@ -1,9 +1,12 @@
-// Package verify checks that the cluster matches the replicated state: every node
-// enforces the newest map, certificates and keys are only where they belong, and
-// candidates can log in to the nodes.
+// Package verify checks that the cluster matches the replicated state: every node enforces the newest
+// map, certificates and keys are only where they belong, and candidates can log in to the nodes.
 //
-// It asks all nodes in parallel and changes nothing. The report has Ganeti's sections,
-// line formats and error codes. Run may be called concurrently.
+// It queries all nodes in parallel and changes nothing. The report uses Ganeti's sections, line formats
+// and error codes. Run may be called concurrently.
+//
+// A node's facts are its report about its files and environment. An attempt, or probe, is a test login
+// or test call that must either succeed or be refused. An overruled map is a map that a node held, and
+// that a recovery from older data replaced without knowing it.
 package verify
 
 import (
@@ -27,7 +30,7 @@ import (
 	"rolekey/rpc"
 )
 
-// Nodes calls the nodes for the master.
+// Nodes is the set of RPC calls that verify makes from the master to the nodes.
 type Nodes interface {
 	State(ctx context.Context, node cluster.NodeID) (rpc.NodeState, error)
 	Facts(ctx context.Context, node cluster.NodeID, r rpc.FactsRequest) (rpc.NodeFacts, error)
@@ -35,52 +38,55 @@ type Nodes interface {
 	Prober
 }
 
-// ClockReader is a Nodes that can also read a node's clock, which works even if its map
-// is stale. It returns zero for nodes of an earlier release.
+// ClockReader is an optional extension of Nodes. It reads a node's clock, which works even if the
+// node's map is stale. Clock returns the zero time for nodes that run an earlier release.
 type ClockReader interface {
 	Clock(ctx context.Context, node cluster.NodeID) (time.Time, error)
 }
 
-// Asker adds the administrator's scripts and the view of the voters to Nodes.
+// Asker is what Run needs from the master. In addition to calling nodes, it runs the administrator's
+// hook scripts and reports the state of the voters.
 type Asker interface {
 	Nodes
-	// Hooks runs the scripts. It does not wait long for nodes that are away.
+	// Hooks runs the hook scripts on the nodes. It waits only briefly for nodes that away reports as
+	// unresponsive.
 	Hooks(ctx context.Context, away func(cluster.NodeID) bool) hooks.Report
 	Voting(ctx context.Context) roles.View
 }
 
-// Times of the checks.
+// Timeouts and certificate expiry thresholds of the checks.
 const (
 	askTimeout  = 5 * time.Second
-	perNode     = 5 * time.Millisecond // the master speaks with all nodes at once
+	perNode     = 5 * time.Millisecond // time allowed per node when all nodes are queried at once
 	certWarning = health.CertWarning
 	certError   = health.CertError
 )
 
-// options are the fields of the opcode.
+// options holds the parameters of a verify job, decoded from its opcode.
 type options struct {
 	ErrorCodes   bool     `json:"error_codes"`
 	IgnoreErrors []string `json:"ignore_errors"`
 	Verbose      bool     `json:"verbose"`
 	Remedies     bool     `json:"remedies"` // add a remedy after each finding
 	AllPairs     bool     `json:"all_pairs"`
-	// FailingLogins allows logins from a node's address that must fail.
+	// FailingLogins enables test logins between nodes that are expected to fail. sshd may count such
+	// failures against the source node's address.
 	FailingLogins bool `json:"failing_logins"`
 }
 
-// check is one run of verify.
+// check holds the state of one run of verify.
 type check struct {
 	ask   fullAsker
 	s     *state.State
-	held  *candmap.Verified // the map with which this run compares
+	held  *candmap.Verified // the newest published map, against which nodes are checked
 	view  View
 	opts  options
 	out   func(line string)
 	clock func() time.Time
-	now   time.Time // when the nodes were asked
+	now   time.Time // when the nodes' states were queried
 
 	clockFindings finding.List
-	masterLead    time.Duration // see measureMasterLead
+	masterLead    time.Duration // how far the master's clock is ahead of the median clock
 
 	id    string // the request id of this run in the nodes' audit logs
 	count counted
@@ -92,47 +98,48 @@ type check struct {
 	versions  map[cluster.NodeID]rpc.VersionReply
 	readings  map[cluster.NodeID]clocks.Reading
 	remaining remaining.List
-	idle      hooks.Idle // nodes without scripts for verify
+	idle      hooks.Idle // nodes known to have no hook scripts for verify
 
-	nodes   []*state.Node // what listOnline returns
-	nodesOf *state.State  // for this state
+	nodes   []*state.Node // cached result of listOnline
+	nodesOf *state.State  // the state from which nodes was computed
 }
 
-// reported holds the findings so far.
+// reported holds the findings and notices that a run has produced so far.
 type reported struct {
 	findings  []*Finding
-	pending   *Finding       // the last one, until its lines are written
-	counts    map[string]int // findings, by severity and object
+	pending   *Finding       // the most recent finding, if it has not been written yet
+	counts    map[string]int // number of findings per severity and object
 	causes    []cause
 	notices   finding.List
-	repeats   map[string]int // lines, by cause
-	unwritten finding.List   // findings beyond maxRepeats
+	repeats   map[string]int // number of lines per cause
+	unwritten finding.List   // findings not written because their cause exceeded maxRepeats
 }
 
-// faults are nodes that were reported, or about which no more is to be reported.
+// faults records which nodes have known problems, so that later checks do not report the same problem
+// or its consequences again.
 type faults struct {
-	silent          map[cluster.NodeID]*Finding // its noded does not answer
-	noLogin         map[cluster.NodeID]bool     // no candidate could log in
-	silentSSHD      nodeSet                     // its sshd did not even answer a candidate
-	rejectedByPeers map[cluster.NodeID]bool     // others refuse calls of its masterd
-	keyless         map[cluster.NodeID]bool     // it has no SSH key to log in with
-	acceptsAnyKey   map[cluster.NodeID]bool     // its sshd takes any key
-	outdated        map[cluster.NodeID]bool     // its release is too old for the cluster's state
+	silent          map[cluster.NodeID]*Finding // nodes whose noded does not answer
+	noLogin         map[cluster.NodeID]bool     // nodes to which no candidate could log in
+	silentSSHD      nodeSet                     // nodes whose sshd timed out on a candidate's login
+	rejectedByPeers map[cluster.NodeID]bool     // nodes whose masterd cannot make calls that other nodes accept
+	keyless         map[cluster.NodeID]bool     // candidates that have no SSH key to log in with
+	acceptsAnyKey   map[cluster.NodeID]bool     // nodes whose sshd accepted an unauthorized key
+	outdated        map[cluster.NodeID]bool     // nodes whose release is too old for the cluster's state
 }
 
 // View returns the replicated state and the newest published map.
 type View func() (*state.State, *candmap.Verified)
 
-// A change that is on its way is no fault: nodes that hold another map than
-// the newest are asked again.
+// How many times, and at what interval, verify polls again while the newest map has not reached every
+// node. A change that is still propagating should not be reported as a fault.
 const (
 	settleTries = 5
 	settlePause = 200 * time.Millisecond
 )
 
-// Run verifies the cluster, passes the report to tell line by line, and returns the
-// findings. If ask lacks one of the other interfaces of this package, a warning names what
-// was not checked.
+// Run verifies the cluster and returns the findings. It also calls tell with each line of the report.
+// op holds the job's options as JSON. If ask does not implement one of this package's optional
+// interfaces, a warning lists what could not be checked.
 func Run(ctx context.Context, ask Asker, view View, op json.RawMessage, now func() time.Time, tell func(line string)) (Report, error) {
 	full, missing := completeAsker(ask, view, now)
 	c := &check{ask: full, view: view, clock: now, out: tell, id: rpc.NewRequestID(), reported: reported{counts: map[string]int{}}}
@@ -190,7 +197,7 @@ func (c *check) checkConsistency(ctx context.Context) {
 	c.writeSection("Verifying configuration file consistency")
 	c.runEach(
 		c.checkMaps,
-		func() { c.facts = c.awaitFacts(ctx) }, // the remedies of the next checks depend on them
+		func() { c.facts = c.awaitFacts(ctx) }, // the following checks need c.facts to choose remedies
 		c.checkCertificates,
 		c.checkKeys,
 		func() { c.checkLocks(ctx) },
@@ -243,7 +250,7 @@ func (c *check) checkConfig(ctx context.Context) {
 	}
 }
 
-// awaitPublished waits a moment until the newest committed map is published.
+// awaitPublished waits briefly for the newest committed map to be published.
 func (c *check) awaitPublished(ctx context.Context) {
 	for try := 0; c.s.Head().Hash != c.held.Hash && try < settleTries; try++ {
 		if task.Pause(ctx, settlePause) != nil {
@@ -256,7 +263,8 @@ func (c *check) awaitPublished(ctx context.Context) {
 // refreshState loads the newest state and map.
 func (c *check) refreshState() { c.s, c.held = c.view() }
 
-// writeNotes reports how many nodes were skipped.
+// writeNotes writes the "Other Notes" section: the number of offline and drained nodes, valid join
+// tokens, holds on the feature level, and settings that weaken security.
 func (c *check) writeNotes() {
 	c.writeSection("Other Notes")
 
@@ -287,13 +295,15 @@ func (c *check) writeNotes() {
 	}
 }
 
-// reportReadiness records the notices that the status has, too. Readers of the log may not see people.
+// reportReadiness adds the notices about the cluster's readiness for an emergency, which the cluster
+// status also shows. People's names are left out of the log lines, because not every reader of the log
+// is allowed to see them.
 func (c *check) reportReadiness() {
 	nodes := make(map[cluster.NodeID]readiness.Node, len(c.answers))
 	for id, a := range c.answers {
 		nodes[id] = a.Readiness
 	}
-	s, _ := c.view() // checkVoters may have waited for new voters
+	s, _ := c.view() // reload the state, since the voters may have changed while checkVoters waited
 	report := health.AssessReadiness(s, nodes, c.now)
 	c.notices = append(c.notices, report.Notices...)
 	for _, f := range report.HidePeople().Notices {

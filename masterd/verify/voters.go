@@ -12,7 +12,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// checkVoters compares the nodes in raft with those in the map.
+// checkVoters checks that raft's members match the candidates and voters in the map, and that each
+// candidate is able to take part in raft.
 func (c *check) checkVoters(ctx context.Context) {
 	c.writeSection("Verifying voters")
 	v := c.awaitVoters(ctx)
@@ -36,7 +37,7 @@ func (c *check) checkVoters(ctx context.Context) {
 			c.reportCandidate(c.s.Node(id), health.Evicted)
 		case !slices.Contains(inRaft, id):
 			c.reportError(CodeClusterConfig, "node", c.nameNode(id), "It is a master candidate, but not a member of raft: it receives no changes")
-		case c.rejectedByPeers[id]: // already reported
+		case c.rejectedByPeers[id]: // an earlier check has reported why this masterd cannot take part
 		case c.ask.RefusesLog(id) && c.s.Node(id) != nil:
 			c.reportCandidate(c.s.Node(id), health.RefusesLog)
 		case c.answers[id].MasterdDamage != "" && c.s.Node(id) != nil:
@@ -77,20 +78,22 @@ func (c *check) checkVoters(ctx context.Context) {
 	}
 }
 
-// reportCandidate reports a condition in the words of the status. Its remedies need a person's decision.
+// reportCandidate reports a health condition of candidate n, with the same wording as the cluster
+// status. It sets no automatic repair, because the remedies need an administrator's decision.
 func (c *check) reportCandidate(n *state.Node, condition health.Condition) {
 	c.reportNode(n, CodeClusterConfig, "%s", condition.Describe().Text).
 		setCondition(condition).setRemedies(RepairNone, condition.ListRemediesIn(c.s, n)...)
 }
 
-// The voters follow a change of roles in the background, for so long at most.
+// How many times, and at what interval, awaitVoters polls while the master adjusts the set of voters in
+// the background after a role change.
 const (
 	votingTries = 15
 	votingPause = 200 * time.Millisecond
 )
 
-// awaitVoters waits a moment for a running change of the voters. During the change, the
-// cluster may not survive the loss of one.
+// awaitVoters waits briefly for any change to the set of voters to finish, and returns the latest view
+// of them. In the middle of a change, the cluster may be unable to survive the loss of a voter.
 func (c *check) awaitVoters(ctx context.Context) roles.View {
 	for try := 1; ; try++ {
 		v := c.ask.Voting(ctx)
@@ -101,6 +104,7 @@ func (c *check) awaitVoters(ctx context.Context) roles.View {
 		if try == votingTries || (!behind && roles.NextVoters(v).Kind == roles.VoterNone) {
 			return v
 		}
+
 		if task.Pause(ctx, votingPause) != nil {
 			return v
 		}
