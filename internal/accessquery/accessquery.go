@@ -3,18 +3,22 @@ package accessquery
 
 import "net/url"
 
-// MaxKeys is the largest number of keys that a query names. sshd needs a connection for every five.
+// MaxKeys is the maximum number of keys in a query. Testing them takes one connection to sshd for every
+// five keys.
 const MaxKeys = 40
 
-// Query says which results a node must not take from its caches. The zero value asks for a routine
-// report. Releases up to 0.6.0 know only Again, and ignore the other parameters.
+// Query specifies which parts of an access report a node must check anew instead of using cached
+// results. The zero value requests a routine report. Releases up to 0.6.0 support only Again, and
+// ignore the other parameters.
 type Query struct {
-	// Again makes the node search the other accounts, and offer the latest lost keys to sshd.
+	// Again makes the node repeat its search of other user accounts for revoked keys, and retest
+	// whether its sshd accepts the most recently revoked keys.
 	Again bool
-	// Keys are the fingerprints of lost keys for which only a new answer of sshd counts.
+	// Keys lists the fingerprints of revoked keys that the node must test against its sshd again, even
+	// if it has a cached result.
 	Keys []string
-	// IsProof says that a revoking command waits for the report. The node then repeats no refused
-	// offers except those of Keys.
+	// IsProof is true if a command that revokes access is waiting for the report. The node then does
+	// not retest keys that sshd has already refused, unless they are in Keys.
 	IsProof bool
 }
 
@@ -30,7 +34,7 @@ func (q Query) Encode() string {
 	return values.Encode()
 }
 
-// Parse returns the query of a request.
+// Parse decodes a Query from a request's URL parameters. It ignores keys beyond MaxKeys.
 func Parse(values url.Values) Query {
 	keys := values["key"]
 	return Query{
