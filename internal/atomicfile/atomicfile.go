@@ -1,16 +1,16 @@
-// Package atomicfile replaces files atomically. A reader sees either the whole old
-// content or the whole new content. With Sync set, that also holds after a power failure.
+// Package atomicfile replaces files atomically. A reader sees either the whole old content or the whole
+// new content. With Sync set, that also holds after a power failure.
 //
-// Write puts the new content into a temporary file beside the target, and then renames it
-// (rename(2) is atomic within one folder). The temporary name is fixed. So an interrupted
-// write leaves at most one file, the next write of the same target removes it, and
-// RemoveTemp can find it. With Sync set, the content is on disk before the file is
-// renamed, and the new name is on disk before Write returns.
+// Write puts the new content into a temporary file beside the target, and then renames it (rename(2) is
+// atomic within one directory). Each target has a fixed temporary name. An interrupted write therefore
+// leaves at most one file, which the next write of the same target removes, and which RemoveTemp can
+// find. With Sync set, the content is on disk before the file is renamed, and the new name is on disk
+// before Write returns.
 //
-// All operations use an [FS], so that tests can make each of them fail.
+// Write performs its file operations through an [FS], so that tests can make each of them fail.
 //
-// Different targets may be written concurrently. Concurrent writes of one target are not
-// allowed, unless each writer has a temporary name of its own.
+// Different targets may be written concurrently. Concurrent writes of one target are not allowed,
+// unless each writer has a temporary name of its own.
 package atomicfile
 
 import (
@@ -34,17 +34,18 @@ const (
 // Options describes the new file, and whether it must survive a power failure. Start from
 // Durable or Derived, because the zero Options set the owner to uid 0.
 type Options struct {
-	Mode os.FileMode // permission bits, exact: the umask does not apply; 0 means 0600
-	UID  int         // owner, -1 leaves it to the kernel
-	GID  int         // group, -1 leaves it to the kernel
-	Sync bool        // fsync the file and its folder
+	Mode os.FileMode // exact permission bits, unaffected by the umask; 0 means 0600
+	UID  int         // owner of the file; -1 keeps the kernel's default
+	GID  int         // group of the file; -1 keeps the kernel's default
+	Sync bool        // fsync the file and its directory
 
 	// Check, if set, is called just before the rename. If it returns an error, the old
 	// file stays, and Write returns the error.
 	Check func() error
 	// FS executes the operations; nil means OS.
 	FS FS
-	// Temp, if set, replaces the usual temporary name. It must be in the folder of the target.
+	// Temp, if set, is the path of the temporary file, in place of the default from TempName. It must
+	// be in the same directory as the target.
 	Temp string
 }
 
@@ -55,17 +56,18 @@ func (o Options) fs() FS {
 	return o.FS
 }
 
-// Durable returns the options for state: synced, owned by the writer.
+// Durable returns the options for files that must survive a power failure. The file is synced to disk,
+// and owned by the user who writes it.
 func Durable(mode os.FileMode) Options { return Options{Mode: mode, UID: -1, GID: -1, Sync: true} }
 
-// Derived returns the options for files that are rebuilt at every start: atomic, but not
-// synced. A power failure can leave such a file empty, even if it replaced a synced one. So it
-// must hold nothing of the administrator's, and its readers must accept an empty file.
+// Derived returns the options for files that are rebuilt at every start. The write is atomic but not
+// synced, so a power failure can leave the file empty, even if it replaced a synced file. Such a file
+// must not contain anything that the administrator wrote, and its readers must accept an empty file.
 func Derived(mode os.FileMode) Options { return Options{Mode: mode, UID: -1, GID: -1} }
 
-// Write replaces the content of path. After an error the old file is unchanged. The
-// exception is an error from the last sync of the folder: then the new content is in
-// place, but may be lost in a power failure.
+// Write atomically replaces the content of path with data. After an error the old file is unchanged,
+// unless only the final sync of the directory failed. In that case the new content is in place, but may
+// be lost in a power failure.
 func Write(path string, data []byte, opts Options) error {
 	if err := write(path, data, opts); err != nil {
 		return fmt.Errorf("write file %s: %w", path, err)
@@ -77,10 +79,12 @@ func write(path string, data []byte, opts Options) error {
 	if !opts.Sync {
 		observe(path, false)
 	}
+
 	temp := cmp.Or(opts.Temp, TempName(path))
 	if err := discard(opts.fs(), temp); err != nil {
 		return fmt.Errorf("remove leftover: %w", err)
 	}
+
 	err := fill(temp, data, opts)
 	if err == nil && opts.Check != nil {
 		err = opts.Check()
@@ -91,6 +95,7 @@ func write(path string, data []byte, opts Options) error {
 	if err != nil {
 		return errors.Join(reason(err), discard(opts.fs(), temp))
 	}
+
 	if !opts.Sync {
 		return nil
 	}
@@ -98,8 +103,8 @@ func write(path string, data []byte, opts Options) error {
 	return SyncDirOn(opts.fs(), filepath.Dir(path))
 }
 
-// reason removes the name of the temporary file from an error, because Write names the
-// target.
+// reason strips the temporary file's path from err, because Write adds the target's path to the error
+// instead.
 func reason(err error) error {
 	if at := (*fs.PathError)(nil); errors.As(err, &at) {
 		return at.Err
@@ -107,10 +112,11 @@ func reason(err error) error {
 	return err
 }
 
-// fill creates temp, which must not exist, with its final owner and mode.
+// fill creates the file temp, which must not exist yet, writes data to it, and sets its final owner and
+// mode.
 func fill(temp string, data []byte, opts Options) (err error) {
-	// O_EXCL already refuses a symbolic link; O_NOFOLLOW makes that explicit. The file is
-	// private until content and owner are complete.
+	// O_EXCL already refuses a symbolic link; O_NOFOLLOW makes that explicit. Mode 0600 keeps the file
+	// private until its content and owner are set.
 	f, err := opts.fs().OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL|syscall.O_NOFOLLOW, 0o600)
 	if err != nil {
 		return err
@@ -126,7 +132,7 @@ func fill(temp string, data []byte, opts Options) (err error) {
 			return err
 		}
 	}
-	// This comes after chown, which may clear mode bits.
+	// Set the mode after the owner, because chown may clear mode bits.
 	if err := f.Chmod(opts.mode()); err != nil {
 		return err
 	}
@@ -157,7 +163,8 @@ func TempName(path string) string {
 	return filepath.Join(filepath.Dir(path), tempPrefix+filepath.Base(path)+tempSuffix)
 }
 
-// SyncFile syncs the content of a file that was written without Sync. Its name needs SyncDir.
+// SyncFile syncs the content of a file that was written without Sync. To make its directory entry
+// durable too, call SyncDir.
 func SyncFile(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
@@ -173,7 +180,7 @@ func SyncFile(path string) error {
 // SyncDir syncs the entries of dir to disk.
 func SyncDir(dir string) error { return SyncDirOn(OS{}, dir) }
 
-// SyncDirOn is SyncDir on any FS.
+// SyncDirOn is like SyncDir, but uses the given FS.
 func SyncDirOn(on FS, dir string) error {
 	d, err := on.OpenFile(dir, os.O_RDONLY, 0)
 	if err != nil {
@@ -185,8 +192,8 @@ func SyncDirOn(on FS, dir string) error {
 	return nil
 }
 
-// MakeDir creates a private folder unless it exists, and syncs its name. Missing parents get the
-// mode 0755, because other users have folders in the state directory.
+// MakeDir creates dir with mode 0700 unless it exists, and syncs the new directory entry. Missing
+// parents get mode 0755, because other users also have subdirectories in the state directory.
 func MakeDir(dir string) error { return makeDir(dir, 0o700) }
 
 func makeDir(dir string, mode os.FileMode) error {
@@ -204,7 +211,7 @@ func makeDir(dir string, mode os.FileMode) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(os.Chmod(dir, mode), SyncDir(parent)) // the umask must not apply
+	return errors.Join(os.Chmod(dir, mode), SyncDir(parent)) // Chmod undoes the effect of the umask
 }
 
 // Missing reports whether path does not exist, not even as a broken link.
@@ -213,29 +220,29 @@ func Missing(path string) bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// Remove deletes path and syncs the folder. It is no error if the file or the folder does
-// not exist.
+// Remove deletes path and syncs its directory. It is not an error if the file or the directory does not
+// exist.
 func Remove(path string) error {
 	err := os.Remove(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("remove file: %w", err)
 	}
-	// The folder is synced even if the file was missing, because an earlier removal may
-	// have been interrupted before its sync.
+	// Sync the directory even if the file was missing, because an earlier removal may have been
+	// interrupted before its sync.
 	if err := SyncDir(filepath.Dir(path)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("remove file %s: %w", path, err)
 	}
 	return nil
 }
 
-// RemoveTemp deletes the temporary files of interrupted writes in dir, but not in its
-// subfolders. Call it at start, before the first Write. It is no error if dir does not
-// exist.
+// RemoveTemp deletes the temporary files of interrupted writes in dir, but not in its subdirectories.
+// Call it at startup, before the first Write. It is not an error if dir does not exist.
 func RemoveTemp(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("remove leftovers: %w", err)
 	}
+
 	var errs []error
 	for _, e := range entries {
 		if !e.IsDir() && isTemp(e.Name()) {
@@ -253,7 +260,8 @@ func isTemp(name string) bool {
 		strings.HasPrefix(name, tempPrefix) && strings.HasSuffix(name, tempSuffix)
 }
 
-// ReadSized reads at most limit bytes. If there are as many as expected, it allocates only once.
+// ReadSized reads at most limit bytes from r. expected is a size hint: if it is accurate, the buffer is
+// allocated only once.
 func ReadSized(r io.Reader, expected, limit int64) ([]byte, error) {
 	buf := bytes.NewBuffer(make([]byte, 0, min(expected, limit)+bytes.MinRead))
 	_, err := buf.ReadFrom(io.LimitReader(r, limit))

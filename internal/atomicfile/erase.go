@@ -12,11 +12,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Erase removes the named entries of the folder dir in the given order, then all
-// temporary files of interrupted writes, and syncs the folder. It removes subfolders with
-// their content. It follows no symbolic link, even if somebody changes the folder at the
-// same time. It returns the removed paths, and one error for each entry that it could not
-// remove; it continues after such an error. A missing folder is empty.
+// Erase removes the named entries of dir in the given order, then removes all temporary files of
+// interrupted writes, and syncs dir. Subdirectories are removed with their content. Erase follows no
+// symbolic link, even if somebody changes the directory at the same time.
+//
+// It continues after a failure, and returns the removed paths and one error for each entry that it
+// could not remove. A missing directory is treated as empty.
 func Erase(dir string, names ...string) (removed []string, remains []error) {
 	d, err := openFolder(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -42,16 +43,16 @@ func Erase(dir string, names ...string) (removed []string, remains []error) {
 		}
 	}
 
-	// The folder is synced even if nothing was removed, because an earlier call may have
-	// been interrupted before its sync.
+	// Sync the directory even if nothing was removed, because an earlier call may have been interrupted
+	// before its sync.
 	if err := d.Sync(); err != nil {
 		remains = append(remains, fmt.Errorf("remove files: sync directory %s: %w", dir, err))
 	}
 	return removed, remains
 }
 
-// Leftovers lists the temporary files of interrupted writes in dir. A missing dir has
-// none.
+// Leftovers lists the temporary files of interrupted writes in dir. It returns nil if dir does not
+// exist.
 func Leftovers(dir string) ([]string, error) {
 	d, err := openFolder(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -61,10 +62,12 @@ func Leftovers(dir string) ([]string, error) {
 		return nil, fmt.Errorf("look for leftovers in %s: %w", dir, err)
 	}
 	defer func() { _ = d.Close() }()
+
 	names, err := leftovers(d)
 	if err != nil {
 		return nil, fmt.Errorf("look for leftovers in %s: %w", dir, err)
 	}
+
 	for i, name := range names {
 		names[i] = filepath.Join(dir, name)
 	}
@@ -81,16 +84,18 @@ func openFolder(path string) (*os.File, error) {
 	return os.OpenFile(path, os.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW, 0)
 }
 
-// unlink removes one entry of an open folder.
+// unlink removes the entry name from the open directory d. A subdirectory is removed recursively.
 func unlink(d *os.File, name string) error {
 	if name == "" || name == "." || name == ".." || strings.Contains(name, "/") {
 		return fmt.Errorf("%q is not a file name", name)
 	}
+
 	at := int(d.Fd())
 	err := unix.Unlinkat(at, name, 0)
 	if !errors.Is(err, unix.EISDIR) {
 		return err
 	}
+
 	fd, err := unix.Openat(at, name, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return err
@@ -101,7 +106,7 @@ func unlink(d *os.File, name string) error {
 	return unix.Unlinkat(at, name, unix.AT_REMOVEDIR)
 }
 
-// empty removes everything in a folder, and closes it.
+// empty removes everything in the directory d, and closes d.
 func empty(d *os.File) error {
 	defer func() { _ = d.Close() }()
 	names, err := d.Readdirnames(-1)
@@ -114,7 +119,8 @@ func empty(d *os.File) error {
 	return errors.Join(errs...)
 }
 
-// explain adds the reason why even root cannot remove a file.
+// explain adds a hint about the immutable attribute to err if even root was denied permission to remove
+// a file.
 func explain(err error) error {
 	if errors.Is(err, unix.EPERM) && os.Geteuid() == 0 {
 		return fmt.Errorf("%w (if lsattr shows it or its directory as immutable: chattr -i)", err)

@@ -6,8 +6,9 @@ import (
 	"rolekey/internal/newer"
 )
 
-// ReadFormat is ReadJSON for a document with the member "format". If that is above known, the
-// error says that a newer release wrote the file, whatever other members it has.
+// ReadFormat is like ReadJSON, for a document with a "format" version field. If that version is greater
+// than known, the error says that a newer release wrote the file, instead of complaining about unknown
+// fields.
 func ReadFormat(path string, known int, into any) (ok bool, err error) {
 	text, err := ReadSmall(path)
 	if err != nil {

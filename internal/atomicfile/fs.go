@@ -5,8 +5,8 @@ import (
 	"os"
 )
 
-// FS holds the file operations of this package; paths are absolute. OS implements them.
-// Tests use other implementations to simulate a failure or a crash before each operation.
+// FS abstracts the file operations of this package. Paths are absolute. OS is the real implementation;
+// tests use others to simulate a failure or a crash before each operation.
 type FS interface {
 	OpenFile(name string, flag int, perm os.FileMode) (File, error)
 	Lstat(name string) (os.FileInfo, error)
@@ -16,7 +16,7 @@ type FS interface {
 	Remove(name string) error
 }
 
-// File is an open file or folder.
+// File is an open file or directory.
 type File interface {
 	io.ReadWriteCloser
 	io.WriterAt
@@ -26,7 +26,7 @@ type File interface {
 	Sync() error
 }
 
-// OS is the FS of this machine.
+// OS implements FS with the operating system's real file system.
 type OS struct{}
 
 var _ FS = OS{}
@@ -35,7 +35,7 @@ var _ FS = OS{}
 func (OS) OpenFile(name string, flag int, perm os.FileMode) (File, error) {
 	f, err := os.OpenFile(name, flag, perm)
 	if err != nil {
-		return nil, err // not a nil *os.File in an interface
+		return nil, err // returning f would wrap a nil *os.File in a non-nil interface
 	}
 	return f, nil
 }

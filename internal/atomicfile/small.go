@@ -12,7 +12,7 @@ import (
 	"syscall"
 )
 
-// maxSmall limits the files that a daemon writes for itself.
+// maxSmall is the maximum number of bytes that ReadSmall reads from one of a daemon's own files.
 const maxSmall = 1 << 20
 
 // ReadSmall reads at most 1 MiB of a file that a daemon wrote for itself. It returns nil
@@ -29,6 +29,7 @@ func ReadUpTo(path string, limit int64) (_ []byte, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
+
 	b, err := io.ReadAll(io.LimitReader(f, limit))
 	if b == nil {
 		b = []byte{}
@@ -47,15 +48,15 @@ func ReadPlain(path string, max int64) (_ []byte, err error) {
 	return io.ReadAll(io.LimitReader(f, max))
 }
 
-// ReadPlainInto is ReadPlain for callers that read many files into one buffer. It returns the part
-// of buf that it has filled.
+// ReadPlainInto is like ReadPlain, but reads into buf, so that callers can reuse one buffer for many
+// files. It returns the part of buf that it has filled.
 func ReadPlainInto(path string, buf []byte) ([]byte, error) {
 	f, err := openPlain(path)
 	if err != nil {
 		return nil, err
 	}
 	n, err := io.ReadFull(f, buf)
-	if err == io.EOF || err == io.ErrUnexpectedEOF { // the file is shorter
+	if err == io.EOF || err == io.ErrUnexpectedEOF { // the file is shorter than buf
 		err = nil
 	}
 	return buf[:n], errors.Join(err, f.Close())
@@ -72,11 +73,13 @@ func ReadJSON(path string, into any) (ok bool, err error) {
 	if err != nil || b == nil {
 		return false, err
 	}
+
 	dec := json.NewDecoder(bytes.NewReader(b))
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(into); err != nil {
 		return false, fmt.Errorf("%s: %w", path, err)
 	}
+
 	if _, err := dec.Token(); err != io.EOF {
 		return false, fmt.Errorf("%s: something follows the document", path)
 	}
