@@ -224,10 +224,11 @@ const (
 	EnrollTPM Act = "enroll_tpm"
 )
 
-// Outcome is the result of an act.
+// Outcome is the result of the action that an event records.
 type Outcome string
 
-// Outcomes. The zero Outcome of an Event is OK, or Refused if it has a code.
+// The possible outcomes. If an Event leaves Outcome empty, it is logged as Refused if it has a Code,
+// and as OK otherwise.
 const (
 	OK      Outcome = "ok"
 	Refused Outcome = "refused"

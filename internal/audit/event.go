@@ -12,31 +12,32 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// Bounds of a line. The texts alone, all of bytes that JSON escapes, fit into
-// one.
+// Size limits of an audit line. Without Before and After, a line fits into MaxLine bytes even if every
+// byte of its text fields needs a JSON escape.
 const (
 	MaxLine   = 12 << 10
-	maxText   = 256 // the longest name has 253
+	maxText   = 256 // bytes per text field; the longest host name has 253
 	maxValues = 32
 )
 
-// Values describes something before or after an act, such as {"role": "regular"}.
+// Values describes the state of an object before or after an event, such as {"role": "regular"}.
 type Values map[string]string
 
-// Caller tells who requested an act.
+// Caller identifies who requested an audited action.
 type Caller struct {
 	Actor      string         // a person or program, such as "root (local socket)"
-	Person     string         // the administrator whose SSH session it was; empty: not known
-	UID        *uint32        // of a process on this machine
-	PeerNode   cluster.NodeID // zero: not a node of the cluster
-	PeerDigest cluster.Digest // of its certificate; zero: none
-	Remote     string         // address and port
+	Person     string         // the administrator whose SSH session made the request; empty if unknown
+	UID        *uint32        // user ID of the caller, if it is a process on this machine
+	PeerNode   cluster.NodeID // the calling node; zero if the caller is not a node of the cluster
+	PeerDigest cluster.Digest // digest of the caller's certificate; zero if it has none
+	Remote     string         // the caller's address and port
 	RequestID  string         // ties the lines of one request together, on all machines
 }
 
 type callerKey struct{}
 
-// WithCaller returns a context for work that the caller requested.
+// WithCaller returns a copy of ctx that carries c, so that work done under it can be attributed to that
+// caller.
 func WithCaller(ctx context.Context, c Caller) context.Context {
 	return context.WithValue(ctx, callerKey{}, c)
 }
@@ -47,23 +48,23 @@ func CallerOf(ctx context.Context) Caller {
 	return c
 }
 
-// Event is one act. Only Act is required. Texts that are too long are cut. Do not put
-// secrets or error texts into it; use error codes.
+// Event describes one action for the audit log. Only Act is required. Texts that are too long are
+// truncated. Do not put secrets or error texts into an Event; use error codes.
 type Event struct {
 	Act     Act
 	Outcome Outcome
-	Code    cluster.Code // why it was refused or failed
+	Code    cluster.Code // why the action was refused or failed
 	Caller
-	Op      string // which call, command or kind of thing
-	Target  string // the object of the act: a node, a key, a job, an address
+	Op      string // the operation, such as an RPC method or a command; depends on Act
+	Target  string // what was acted on, such as a node, key, job or address
 	Before  Values
 	After   Values
-	Version cluster.Version // the map on which the act is based; zero: the one in force
-	Count   int64           // the number of acts, if one line stands for several
-	Time    time.Time       // zero: now
+	Version cluster.Version // version of the map that the action is based on; zero means the current map
+	Count   int64           // the number of occurrences, if one line represents several
+	Time    time.Time       // when the event happened; zero means now
 }
 
-// Of sets outcome and code from an error, which may be nil.
+// Of returns a copy of e whose Outcome and Code are derived from err. A nil err gives OK.
 func (e Event) Of(err error) Event {
 	e.Code = cluster.CodeOf(err)
 	switch e.Code {
@@ -127,7 +128,8 @@ type line struct {
 	Cut bool `json:"cut,omitempty"`
 }
 
-// outcome returns Outcome, or the outcome that follows from the code.
+// outcome returns e.Outcome if it is set. Otherwise it returns Refused if e has an error code, and OK
+// if not.
 func (e *Event) outcome() Outcome {
 	switch {
 	case e.Outcome != "":
@@ -138,7 +140,8 @@ func (e *Event) outcome() Outcome {
 	return OK
 }
 
-// encode returns the JSON line with a line break.
+// encode returns l as JSON with a trailing newline. It drops Before and After if the line would exceed
+// MaxLine.
 func (l *line) encode() []byte {
 	b, err := json.Marshal(l)
 	if err == nil && len(b) >= MaxLine {
@@ -147,23 +150,26 @@ func (l *line) encode() []byte {
 		l.Cut = true
 		b, err = json.Marshal(l)
 	}
-	if err != nil { // a time of another era
+
+	if err != nil { // the time is outside the range of years that JSON encoding supports
 		l.Time = time.Time{}
 		l.Before = nil
 		l.After = nil
 		l.Cut = true
 		b, _ = json.Marshal(l)
 	}
+
 	return append(b, '\n')
 }
 
-// of fills the line from an event, and cuts texts that are too long.
+// of copies the fields of e into l, truncating texts that are too long.
 func (l *line) of(e Event) {
 	l.Act = e.Act
 	l.Outcome = e.outcome()
 	l.Code = e.Code
 	l.UID = e.UID
 	l.Count = e.Count
+
 	for _, t := range []struct {
 		to   *string
 		from string
@@ -171,6 +177,7 @@ func (l *line) of(e Event) {
 		*t.to = l.clip(t.from)
 	}
 	l.Before, l.After = l.clipAll(e.Before), l.clipAll(e.After)
+
 	if !e.PeerNode.IsZero() {
 		l.PeerNode = e.PeerNode.String()
 	}
@@ -182,7 +189,7 @@ func (l *line) of(e Event) {
 	}
 }
 
-// clip cuts a text at a character boundary.
+// clip truncates s to at most maxText bytes, at a character boundary. It sets l.Cut if s was too long.
 func (l *line) clip(s string) string {
 	if len(s) <= maxText {
 		return s

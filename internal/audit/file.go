@@ -16,11 +16,12 @@ type file interface {
 	Close() error
 }
 
-// fileMode allows a group that the administrator chooses to read the log.
+// fileMode makes the log group-readable, so that the administrator can give a group of their choice
+// access to it.
 const fileMode = 0o640
 
-// openFile opens or creates a log for appending. If an earlier writer left an incomplete
-// last line, it ends that line.
+// openFile opens or creates a log for appending. If an earlier writer left an incomplete last line,
+// openFile terminates it with a newline.
 func openFile(path string) (file, error) {
 	f, err := openOrMake(path)
 	if err != nil {
@@ -38,6 +39,7 @@ func openOrMake(path string) (*os.File, error) {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return f, err
 	}
+
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return nil, err
 	}
@@ -45,7 +47,8 @@ func openOrMake(path string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := f.Chmod(fileMode); err != nil { // the umask does not apply
+
+	if err := f.Chmod(fileMode); err != nil { // undo the effect of the umask
 		return nil, errors.Join(err, f.Close())
 	}
 	return f, nil
@@ -62,10 +65,12 @@ func endLine(f *os.File) error {
 	if info.Size() == 0 {
 		return nil
 	}
+
 	last := make([]byte, 1)
 	if _, err := f.ReadAt(last, info.Size()-1); err != nil || last[0] == '\n' {
 		return err
 	}
+
 	_, err = f.Write([]byte{'\n'})
 	return err
 }

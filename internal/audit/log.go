@@ -14,39 +14,40 @@ import (
 
 // Limits of the queue of unwritten lines, and of the goroutine that writes them.
 const (
-	maxQueue   = 1 << 20         // in bytes; a line that does not fit is dropped and counted as lost
-	retryPause = 2 * time.Second // before the next attempt after an error
+	maxQueue   = 1 << 20         // queue size in bytes; a line that does not fit is dropped and counted as lost
+	retryPause = 2 * time.Second // delay before retrying a failed write
 	syncPause  = time.Second     // the longest time before a written line is synced to disk
-	flushLimit = 2 * time.Second // how long the end of Run waits for the disk
+	flushLimit = 2 * time.Second // how long Run waits at shutdown for the queue to be written
 )
 
 // Config configures a log.
 type Config struct {
-	Path   string           // empty: nothing is written
+	Path   string           // path of the log file; if empty, nothing is written
 	Daemon string           // "noded" or "masterd"
-	Now    func() time.Time // nil: time.Now
-	Log    *zap.Logger      // receives errors about the file; nil: none
+	Now    func() time.Time // clock for timestamps; nil means time.Now
+	Log    *zap.Logger      // receives errors about the log file; nil discards them
 
-	open func(path string) (file, error) // nil: openFile
+	open func(path string) (file, error) // opens the log file; nil means openFile
 }
 
-// Log is an audit log. New returns one, and Run writes it.
+// Log is an audit log. Create it with New, and call Run to write the queued events to the file.
 type Log struct {
 	*queue
 	node    func() string
 	version func() cluster.Version
 }
 
-// queue is shared by all logs that write to the same file.
+// queue buffers encoded lines until they are written. It is shared by a Log and all Logs derived from
+// it by With.
 type queue struct {
 	cfg  Config
-	lost atomic.Int64 // in all
+	lost atomic.Int64 // total number of lines dropped because the queue was full
 
 	mu     sync.Mutex
 	shares shares
 	lines  [][]byte
-	bytes  int   // of lines, those at the writer included
-	untold int64 // lost lines that the file does not mention yet
+	bytes  int   // size of all unwritten lines, including those that the writer has taken
+	untold int64 // number of lost lines not yet reported in the log file
 	reopen bool
 	wake   chan struct{}
 }
@@ -62,6 +63,7 @@ func New(cfg Config) *Log {
 	if cfg.open == nil {
 		cfg.open = openFile
 	}
+
 	return &Log{
 		queue:   &queue{cfg: cfg, wake: make(chan struct{}, 1), shares: newShares()},
 		node:    func() string { return "" },
@@ -93,8 +95,9 @@ func (l *Log) Write(e Event) {
 	l.push(l.encode(l.node(), e))
 }
 
-// admit reports whether a line that a stranger caused may be queued. Such lines can use
-// only a part of the queue, so that there is always room for important ones.
+// admit reports whether e, an event that remote peers can trigger at will, may be queued. Such events
+// are rate-limited and may fill only part of the queue, so that there is always room for important
+// events.
 func (q *queue) admit(e *Event) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -105,7 +108,7 @@ func (q *queue) admit(e *Event) bool {
 		return true
 	}
 	if first {
-		q.poke() // so that the writer reports the omitted lines
+		q.poke() // wake the writer, so that it schedules a report of the omitted lines
 	}
 	return false
 }
@@ -160,8 +163,8 @@ func (l *Log) Reopen() {
 	l.poke()
 }
 
-// Start runs the log for a daemon of this version until stop is called. Call stop after
-// everything that writes to the log has ended.
+// Start runs the log in the background until stop is called. It logs the daemon's start and stop, with
+// software as the daemon's version. Call stop after everything that writes to the log has finished.
 func (l *Log) Start(ctx context.Context, software string) (stop func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	ended := make(chan error, 1)
@@ -176,20 +179,23 @@ func (l *Log) Start(ctx context.Context, software string) (stop func()) {
 	}
 }
 
-// Run writes events until ctx ends, and then the rest of the queue. It gives up if the
-// disk hangs.
+// Run writes queued events to the file until ctx is done, and then flushes the queue. If the disk
+// hangs, it gives up after flushLimit and returns an error.
 func (l *Log) Run(ctx context.Context) error {
 	w := &writer{queue: l.queue, node: l.node, end: make(chan struct{})}
 	done := make(chan struct{})
 	go func() { defer close(done); w.run() }()
+
 	<-ctx.Done()
 	close(w.end)
+
 	limit := time.NewTimer(flushLimit)
 	defer limit.Stop()
 	select {
 	case <-done:
 		return nil
-	case <-limit.C: // the one goroutine that nobody can wait for: the kernel has it
+	case <-limit.C:
+		// Abandon the writer goroutine. It is blocked in the kernel and cannot be interrupted.
 		return errors.New("write audit log: the disk does not answer")
 	}
 }

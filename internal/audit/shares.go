@@ -9,43 +9,45 @@ import (
 	"rolekey/internal/webserver"
 )
 
-// What anybody on the network can cause at will is limited, for each peer and
-// for all together, so that it fills no disk and pushes out no line of weight.
-// What is left out is counted, and told in the log.
+// Rate limits for events that anybody on the network can trigger at will, per peer and for all peers
+// together. They keep such events from filling the disk or displacing important lines. Omitted events
+// are counted, and the count is logged.
 const (
 	peerRate, peerBurst = rate.Limit(1), 100
 	allRate, allBurst   = rate.Limit(2), 500
 	peersKnown          = 4096
-	strangersQueue      = maxQueue / 4     // such a line is queued only below this number of bytes
-	tellPause           = 10 * time.Second // until a separate line reports the omitted ones
+	strangersQueue      = maxQueue / 4     // rate-limited lines are omitted while the queue holds more bytes than this
+	tellPause           = 10 * time.Second // delay before a separate line reports the number of omitted lines
 )
 
-// byPeers lists the acts that peers can cause at any time, whatever the outcome.
+// byPeers lists the kinds of events that remote peers can trigger at any time. They are rate-limited
+// whatever their outcome.
 var byPeers = map[Act]bool{
 	RPCRefused: true, AdmissionRefused: true, SignRefused: true, TermRefused: true,
 	LogRefused: true, HostKeysRefused: true, GrantsRefused: true, ExpiredRenewed: true,
 }
 
-// limited reports whether strangers can cause the event at will. That also applies to
-// every refused or failed request from the network, but never to a successful one.
+// limited reports whether e is rate-limited, because remote peers can trigger it at will. That applies
+// to the kinds in byPeers, and to every refused or failed request from the network. Other successful
+// requests are never limited.
 func (e *Event) limited() bool {
 	return byPeers[e.Act] || (e.outcome() != OK && webserver.Network(e.Remote).IsValid())
 }
 
-// shares counts the recent lines that each stranger caused.
+// shares rate-limits the audit lines that remote peers trigger, and counts the lines that it omits.
 type shares struct {
 	all   *rate.Limiter
 	peers map[any]*rate.Limiter
-	left  int64     // omitted lines that were not reported yet
-	since time.Time // the time of the first one
+	left  int64     // number of omitted lines not yet reported in the log
+	since time.Time // when the first unreported line was omitted
 }
 
 func newShares() shares {
 	return shares{all: rate.NewLimiter(allRate, allBurst), peers: map[any]*rate.Limiter{}}
 }
 
-// take reports whether an event may be written. If so, the event also reports earlier
-// ones that were omitted.
+// take reports whether the rate limits allow e to be written. If so, it adds the number of omitted
+// events that are still unreported to e.Count. If not, it counts e as omitted.
 func (s *shares) take(e *Event, now time.Time) bool {
 	if !s.peer(e).AllowN(now, 1) || !s.all.AllowN(now, 1) {
 		s.leave(1 + e.Count)
@@ -63,16 +65,18 @@ func (s *shares) leave(n int64) {
 	s.left += n
 }
 
-// peer returns the limit for the event's certificate, or for its address if it has none.
+// peer returns the rate limiter for the peer that caused e. A peer is identified by its certificate, or
+// by its network address if it has no certificate.
 func (s *shares) peer(e *Event) *rate.Limiter {
 	var key any = e.PeerDigest
 	if e.PeerDigest == (cluster.Digest{}) {
 		key = webserver.Network(e.Remote)
 	}
+
 	l := s.peers[key]
 	if l == nil {
 		if len(s.peers) >= peersKnown {
-			clear(s.peers) // the common limit still applies
+			clear(s.peers) // bound memory use; the limit for all peers together still applies
 		}
 		l = rate.NewLimiter(peerRate, peerBurst)
 		s.peers[key] = l
@@ -80,8 +84,8 @@ func (s *shares) peer(e *Event) *rate.Limiter {
 	return l
 }
 
-// due returns how long to wait before the omitted lines are reported; ok is false if
-// there are none.
+// due returns how long to wait before the number of omitted lines is logged. The second result is false
+// if there are no omitted lines to report.
 func (s *shares) due() (time.Duration, bool) {
 	return max(0, tellPause-time.Since(s.since)), s.left > 0
 }

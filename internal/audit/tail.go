@@ -13,15 +13,15 @@ import (
 	"time"
 )
 
-// Bounds of what Tail reads and returns.
+// Limits on how much Tail reads and returns.
 const (
-	MaxTail  = 1000    // lines
-	tailRead = 2 << 20 // bytes from the end of the file
+	MaxTail  = 1000    // maximum number of lines returned
+	tailRead = 2 << 20 // maximum number of bytes read from the end of the file
 )
 
-// Tail returns the newest lines of a log in chronological order: at most n, written at
-// since or later. more reports whether there are older matching lines, in this file or
-// possibly in a rotated one. Unreadable lines are omitted.
+// Tail returns the newest n lines of the log at path (at most MaxTail), in chronological order. It
+// omits unreadable lines and lines older than since. more reports whether the file may have older
+// matching lines that were not returned. Rotated files are not read.
 func Tail(path string, n int, since time.Time) (lines []json.RawMessage, more bool, err error) {
 	text, whole, err := readEnd(path)
 	if err != nil {
@@ -30,7 +30,7 @@ func Tail(path string, n int, since time.Time) (lines []json.RawMessage, more bo
 
 	parts := bytes.Split(text, []byte("\n"))
 	if !whole {
-		parts = parts[1:] // the rest of a line
+		parts = parts[1:] // drop the first line, which may be incomplete
 	}
 
 	for _, part := range slices.Backward(parts) {
@@ -38,7 +38,7 @@ func Tail(path string, n int, since time.Time) (lines []json.RawMessage, more bo
 			Time time.Time `json:"time"`
 		}
 		if json.Unmarshal(part, &l) != nil {
-			continue // also the empty rest after the last line end
+			continue // skip malformed lines, and the empty part after the final newline
 		}
 
 		if l.Time.Before(since) {
@@ -56,8 +56,8 @@ func Tail(path string, n int, since time.Time) (lines []json.RawMessage, more bo
 	return lines, more || !whole, nil
 }
 
-// readEnd reads the end of a file; whole reports whether that is the whole file. A
-// missing log is empty.
+// readEnd reads up to tailRead bytes from the end of a file. whole reports whether that is the entire
+// file. A missing file is treated as empty.
 func readEnd(path string) (text []byte, whole bool, err error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -67,6 +67,7 @@ func readEnd(path string) (text []byte, whole bool, err error) {
 		return nil, false, err
 	}
 	defer f.Close()
+
 	info, err := f.Stat()
 	if err != nil {
 		return nil, false, err
@@ -74,6 +75,7 @@ func readEnd(path string) (text []byte, whole bool, err error) {
 	if !info.Mode().IsRegular() {
 		return nil, false, fmt.Errorf("%s is no regular file", path)
 	}
+
 	from := max(0, info.Size()-tailRead)
 	text, err = io.ReadAll(io.NewSectionReader(f, from, info.Size()-from))
 	return text, from == 0, err

@@ -6,19 +6,21 @@ import (
 	"go.uber.org/zap"
 )
 
-// writer writes to the file. Nothing else uses it.
+// writer holds the state of the goroutine that moves lines from the queue to the log file. No other
+// goroutine uses the open file.
 type writer struct {
 	*queue
 	node func() string
 	end  chan struct{}
 
-	file    file      // nil: not open
-	dirty   time.Time // time of the first write that is not synced; zero: none
-	failing bool      // since the last success
+	file    file      // the log file; nil while it is closed
+	dirty   time.Time // time of the oldest unsynced write; zero if everything is synced
+	failing bool      // an error has occurred since the last successful write
 	rest    [][]byte
 }
 
-// run writes until end closes, and then everything that can be written at once.
+// run writes queued lines until w.end is closed. It then tries once to write the remaining lines, and
+// closes the file.
 func (w *writer) run() {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -33,7 +35,7 @@ func (w *writer) run() {
 		timer.Reset(w.pause(ok))
 		select {
 		case <-w.wake:
-			if !ok { // after an error, new lines do not shorten the pause
+			if !ok { // after an error, wait out the retry delay even if new lines arrive
 				select {
 				case <-timer.C:
 				case <-w.end:
@@ -48,15 +50,18 @@ func (w *writer) run() {
 	}
 }
 
-// pause returns how long to wait if nothing wakes the writer.
+// pause returns how long the writer may sleep until a retry, a sync or a report of omitted lines is
+// due. ok tells whether the last round of writes succeeded.
 func (w *writer) pause(ok bool) time.Duration {
 	if !ok {
 		return retryPause
 	}
-	pause := time.Hour // nothing is due
+
+	pause := time.Hour // default if nothing is due
 	if !w.dirty.IsZero() {
 		pause = max(0, syncPause-time.Since(w.dirty))
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if due, any := w.shares.due(); any {
@@ -65,7 +70,8 @@ func (w *writer) pause(ok bool) time.Duration {
 	return pause
 }
 
-// round writes the queued lines, and reports whether none is left.
+// round writes lines until the queue is empty and returns true, or returns false at the first error.
+// ending is true for the final round at shutdown.
 func (w *writer) round(ending bool) bool {
 	for {
 		if len(w.rest) == 0 {
@@ -74,6 +80,7 @@ func (w *writer) round(ending bool) bool {
 		if len(w.rest) == 0 {
 			return true
 		}
+
 		if err := w.write(w.rest[0]); err != nil {
 			w.fail(err)
 			return false
@@ -83,8 +90,8 @@ func (w *writer) round(ending bool) bool {
 	}
 }
 
-// take takes the lines from the queue. It adds a line about lost events, and from time to
-// time one about omitted events.
+// take moves the queued lines to w.rest. It appends a line about events lost to a full queue, if any,
+// and a line about rate-limited events if that report is due or the log is shutting down (ending).
 func (w *writer) take(ending bool) {
 	w.mu.Lock()
 	reopen := w.reopen
@@ -98,9 +105,11 @@ func (w *writer) take(ending bool) {
 		left, w.shares.left = w.shares.left, 0
 	}
 	w.mu.Unlock()
+
 	if reopen {
-		w.close() // without mu, because it waits for the disk
+		w.close() // close waits for the disk, so it is called without holding w.mu
 	}
+
 	if lost > 0 {
 		w.cfg.Log.Warn("audit lines were lost because the disk did not take them", zap.Int64("count", lost))
 		w.tell(Event{Act: LinesLost, Outcome: Failed, Count: lost})
@@ -110,7 +119,8 @@ func (w *writer) take(ending bool) {
 	}
 }
 
-// tell adds a line about the log itself.
+// tell appends e, an event about the log itself, to the lines being written, bypassing the queue's size
+// limit.
 func (w *writer) tell(e Event) {
 	b := w.encode(w.node(), e)
 	w.rest = append(w.rest, b)
@@ -145,7 +155,8 @@ func (w *writer) written(n int) {
 	}
 }
 
-// fail records an error. The file will be opened again, which ends an incomplete line.
+// fail logs err, unless the writer is already failing, and closes the file. The next write reopens the
+// file, which terminates any partially written line.
 func (w *writer) fail(err error) {
 	if !w.failing {
 		w.failing = true
@@ -168,6 +179,7 @@ func (w *writer) close() {
 	if w.file == nil {
 		return
 	}
+
 	f := w.file
 	if !w.dirty.IsZero() {
 		w.dirty = time.Time{}
@@ -175,6 +187,7 @@ func (w *writer) close() {
 			w.cfg.Log.Warn("audit log is not on the disk yet", zap.Error(err))
 		}
 	}
+
 	w.file = nil
 	if err := f.Close(); err != nil {
 		w.cfg.Log.Warn("cannot close audit log", zap.Error(err))
