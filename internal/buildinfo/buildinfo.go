@@ -1,8 +1,7 @@
-// Package buildinfo returns the version of the running program. It is safe for concurrent
-// use.
+// Package buildinfo returns the version of the running program. It is safe for concurrent use.
 //
-// The file VERSION has the version of this source. If that ends in "dev", the time of the commit is
-// appended. tools/install/package/version.sh applies the same rule for the Makefile.
+// The file VERSION contains the version of the source tree. If that version ends in "dev", the time of
+// the commit is appended. tools/install/package/version.sh applies the same rule for the Makefile.
 package buildinfo
 
 import (
@@ -20,12 +19,13 @@ var version string
 //go:embed VERSION
 var sourceVersion string
 
-// archiveTime is the time of the commit in seconds since 1970, if "git archive" wrote this source.
+// archiveTime is the commit time in Unix seconds, if this source tree was exported by "git archive".
 //
 //go:embed archivetime
 var archiveTime string
 
-// Version returns the version that the Makefile set, or else that of the source.
+// Version returns the version that the Makefile set at link time. If it set none, the version is
+// derived from the embedded VERSION file.
 func Version() string {
 	if version != "" {
 		return version
@@ -41,7 +41,8 @@ var ownSourceVersion = sync.OnceValue(func() string {
 	return formatVersion(sourceVersion, findCommitTime(archiveTime, settings))
 })
 
-// findCommitTime returns the time that git or the Go tool recorded, or zero.
+// findCommitTime returns the commit time from archived, which "git archive" fills in, or else from Go's
+// build settings. It returns the zero time if neither has it.
 func findCommitTime(archived string, settings []debug.BuildSetting) time.Time {
 	if seconds, err := strconv.ParseInt(strings.TrimSpace(archived), 10, 64); err == nil {
 		return time.Unix(seconds, 0)
