@@ -1,9 +1,11 @@
-// Package caupdate words the shell commands that give a workstation the cluster's present CA
-// certificate. The job that renews the CA, restore and the workstation's error print the same ones.
+// Package caupdate builds the shell commands that install the cluster's current CA certificate on a
+// workstation. The job that renews the CA, the restore command and the error message on a workstation
+// all print these same commands.
 //
-// The commands replace the former certificate. A CA is renewed because its key may be known, so
-// neither a signature by it nor a place beside the next one may keep it trusted. So they take only
-// the first certificate of a node's file, which also has the former CAs that absent nodes need.
+// The commands replace the previous certificate. A CA is renewed because its key may have leaked, so
+// the old CA must not be trusted to sign the new one, or stay in the file beside it. The commands
+// therefore take only the first certificate from a node's CA file, which also contains the previous CAs
+// that absent nodes still need.
 package caupdate
 
 import (
@@ -14,10 +16,10 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// Source returns the file that has the CA certificate on every node.
+// Source returns the path at which every node stores the CA certificate.
 func Source() string { return filepath.Join(paths.Layout{}.NodeDir(), "ca.pem") }
 
-// FormatFetch returns a command that prints the CA certificate of a node.
+// FormatFetch returns a shell command that logs in to node as account and prints the node's CA file.
 func FormatFetch(account, node string) string {
 	read := " cat "
 	if account != "root" {
@@ -26,16 +28,18 @@ func FormatFetch(account, node string) string {
 	return "ssh " + quoteWord(account+"@"+node) + read + Source()
 }
 
-// SharedAccountNote accompanies the command for root where the node's account is not known.
+// SharedAccountNote is a hint to print beside a fetch command that logs in as root, if it is unknown
+// whether the node uses a shared account instead.
 const SharedAccountNote = "with a shared account, use ssh ACCOUNT@NODE sudo cat"
 
-// FormatCertUpdate returns the commands for a file with a person's certificate and the CA certificate.
-// fetch is a command that prints the latter. If it fails, the file stays as it is.
+// FormatCertUpdate returns a shell command that replaces the CA certificate in file, and keeps the
+// person's certificate that precedes it. fetch is a command that prints the new CA certificate. If
+// fetch fails, the file is left unchanged.
 func FormatCertUpdate(file, fetch string) string {
 	return fmt.Sprintf("openssl x509 -in %[1]s >%[2]s && %[3]s | openssl x509 >>%[2]s && mv %[2]s %[1]s", quoteWord(file), quoteWord(file+".new"), fetch)
 }
 
-// FormatCAUpdate is FormatCertUpdate for a file with only the CA certificate.
+// FormatCAUpdate is like FormatCertUpdate, for a file that contains only the CA certificate.
 func FormatCAUpdate(file, fetch string) string {
 	return fmt.Sprintf("%[3]s | openssl x509 >%[2]s && mv %[2]s %[1]s", quoteWord(file), quoteWord(file+".new"), fetch)
 }
