@@ -1,22 +1,25 @@
-// Package clocks says by how much the clocks of a cluster may differ, and compares their readings.
-// It reads no clock itself. candmap/README.rst explains why a wrong clock gains nobody time.
+// Package clocks defines how much the clocks in a cluster may differ, and compares their readings. It
+// reads no clock itself. candmap/README.rst explains why a wrong clock cannot extend anybody's access.
+//
+// The allowance is the permitted difference between clocks. The observer is the node that collects the
+// readings; all offsets are relative to its clock.
 package clocks
 
 import "time"
 
-// Level is the feature level from which the allowance depends on the lease, and from which the
-// replicated state counts running time.
+// Level is the first feature level at which the allowed clock difference depends on the map lease, and
+// at which the replicated state keeps count of the cluster's running time.
 const Level = 9
 
-// The bounds of the allowance. MinAllowance equals candmap.MaxSkew.
+// The lower and upper bounds of the allowed clock difference. MinAllowance equals candmap.MaxSkew.
 const (
 	MinAllowance = 2 * time.Second
 	MaxAllowance = 30 * time.Second
 )
 
-// FindAllowance returns how far a voter's clock may be from a time that it signs, in a cluster with
-// this feature level and map lease. A caller that does not know the level passes Level, which
-// gives an upper bound.
+// FindAllowance returns the allowed clock difference for a cluster with the given feature level and map
+// lease: how far a voter's clock may be from a timestamp that it signs. A caller that does not know the
+// level passes Level, which gives an upper bound.
 func FindAllowance(level int, lease time.Duration) time.Duration {
 	if level < Level {
 		return MinAllowance
@@ -27,8 +30,9 @@ func FindAllowance(level int, lease time.Duration) time.Duration {
 // transit is how long a request for a signature may take to reach a voter.
 const transit = time.Second
 
-// FindMaxAge returns how far a beacon's time may be behind the clock of a voter that signs it. From
-// Level on, the request's way does not count against the allowance: an old time lengthens no lease.
+// FindMaxAge returns how far a beacon's timestamp may be behind the clock of a voter that signs it.
+// From feature level Level on, the request's transit time is added to the allowed clock difference.
+// That is safe, because an older timestamp cannot extend a lease.
 func FindMaxAge(level int, lease time.Duration) time.Duration {
 	if level < Level {
 		return MinAllowance

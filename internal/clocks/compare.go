@@ -11,7 +11,7 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// maxDescribed limits the readings in one message.
+// maxDescribed is the maximum number of clock readings listed in one message.
 const maxDescribed = 5
 
 const undecided = "the clocks differ, and no majority shows which is wrong: "
@@ -19,22 +19,26 @@ const undecided = "the clocks differ, and no majority shows which is wrong: "
 // Comparison says which of several clocks are wrong. Its lists are sorted by offset.
 type Comparison struct {
 	Readings []Reading
-	// Differ says that at least two clocks are certainly further apart than the limit.
+	// Differ is true if at least two clocks are further apart than the limit passed to Compare, even
+	// allowing for measurement error.
 	Differ bool
-	// Wrong are the clocks that differ from a majority of clocks, each of which agrees with a
-	// majority. It is empty if there are only two clocks, or no majority.
+	// Wrong lists the clocks that are outvoted. A clock is considered right if it agrees with a
+	// majority of all clocks. It is wrong if the right clocks that differ from it form a majority.
+	// Wrong is empty if there are only two clocks, or no majority.
 	Wrong []Reading
-	// Common is the median of the clocks that agree with a majority. It is zero if none does.
+	// Common is the median of the clocks that agree with a majority. It is zero if there are no such
+	// clocks.
 	Common Reading
 }
 
-// Compare decides which clocks differ from most others by more than limit. The readings must
-// include the observer's own, which counts like any other.
+// Compare determines which clocks differ from most others by more than limit. readings must include the
+// local clock, which gets no special weight.
 func Compare(readings []Reading, limit time.Duration) Comparison {
 	c := Comparison{Readings: slices.Clone(readings)}
 	slices.SortFunc(c.Readings, func(a, b Reading) int {
 		return cmp.Or(cmp.Compare(a.Offset, b.Offset), cmp.Compare(a.Node, b.Node))
 	})
+
 	majority := len(readings)/2 + 1
 	var right []Reading
 	for i, differing := range countDiffering(c.Readings, c.Readings, limit) {
@@ -43,19 +47,22 @@ func Compare(readings []Reading, limit time.Duration) Comparison {
 			right = append(right, c.Readings[i])
 		}
 	}
+
 	for i, differing := range countDiffering(c.Readings, right, limit) {
 		if differing >= majority {
 			c.Wrong = append(c.Wrong, c.Readings[i])
 		}
 	}
+
 	if len(right) > 0 {
 		c.Common = right[len(right)/2]
 	}
 	return c
 }
 
-// countDiffering returns, for each reading, the number of others for which DiffersFrom is true.
-// It avoids comparing every pair, because a cluster can have thousands of nodes.
+// countDiffering returns, for each element of readings, how many elements of others differ from it by
+// more than limit (see DiffersFrom). It uses binary search instead of comparing every pair, because a
+// cluster can have thousands of nodes.
 func countDiffering(readings, others []Reading, limit time.Duration) []int {
 	var earliest, latest []time.Duration
 	for _, o := range others {
@@ -63,6 +70,7 @@ func countDiffering(readings, others []Reading, limit time.Duration) []int {
 	}
 	slices.Sort(earliest)
 	slices.Sort(latest)
+
 	counts := make([]int, len(readings))
 	for i, r := range readings {
 		behind, _ := slices.BinarySearch(latest, r.Offset-r.Error-limit)
@@ -72,13 +80,13 @@ func countDiffering(readings, others []Reading, limit time.Duration) []int {
 	return counts
 }
 
-// IsWrong reports whether the node's clock is among Wrong.
+// IsWrong reports whether node's clock is listed in c.Wrong.
 func (c Comparison) IsWrong(node cluster.Name) bool {
 	return slices.ContainsFunc(c.Wrong, func(r Reading) bool { return r.Node == node })
 }
 
-// Describe says what the clocks show when the observer's shows now, and which are wrong. It
-// returns "" if they do not differ.
+// Describe returns a human-readable account of which clocks are wrong and what times they show. now is
+// the time on the local clock. It returns "" if the clocks do not differ.
 func (c Comparison) Describe(now time.Time) string {
 	if !c.Differ {
 		return ""
@@ -93,13 +101,15 @@ func (c Comparison) Describe(now time.Time) string {
 	return safetext.JoinItems(parts, maxDescribed, "; ")
 }
 
-// DescribeWrong completes a sentence whose subject is the clock r.
+// DescribeWrong describes how far the clock r is off, in words that can follow "the clock of NODE",
+// such as "is 5s ahead of most others: ...".
 func (c Comparison) DescribeWrong(r Reading, now time.Time) string {
 	return fmt.Sprintf("is %s most others: it shows %s when they show %s",
 		FormatOffset(r.Offset-c.Common.Offset), FormatTime(now.Add(r.Offset)), FormatTime(now.Add(c.Common.Offset)))
 }
 
-// DescribeTimes lists what the clocks show. Of many, it lists the earliest, the median and the latest.
+// DescribeTimes lists the time that each clock shows when the local clock shows now. If there are more
+// than maxDescribed clocks, it lists only the earliest, the median and the latest.
 func (c Comparison) DescribeTimes(now time.Time) string {
 	shown := c.Readings
 	if n := len(shown); n > maxDescribed {
@@ -112,10 +122,10 @@ func (c Comparison) DescribeTimes(now time.Time) string {
 	return strings.Join(parts, ", ")
 }
 
-// FormatTime prints a clock's time in UTC, to the second.
+// FormatTime formats t in UTC, to the second.
 func FormatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
-// FormatOffset returns, for example, "5s ahead of" or "45 days behind".
+// FormatOffset formats a clock offset for use in a sentence, such as "5s ahead of" or "45 days behind".
 func FormatOffset(offset time.Duration) string {
 	const day = 24 * time.Hour
 	var amount string
@@ -127,6 +137,7 @@ func FormatOffset(offset time.Duration) string {
 	default:
 		amount = d.Round(100 * time.Millisecond).String()
 	}
+
 	if offset < 0 {
 		return amount + " behind"
 	}

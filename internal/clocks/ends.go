@@ -6,15 +6,16 @@ import (
 	"rolekey/cluster"
 )
 
-// Margin relates an expiry, which a node enforces by its own clock, to the master's clock. The zero
-// value stands for equal clocks.
+// Margin is the safety margin that the master adds to an expiry time, because a node enforces the
+// expiry by its own clock, which may be behind. The zero value assumes that the clocks are equal.
 type Margin struct {
 	Allowance time.Duration
-	Lag       time.Duration // how far the clock that decides may be behind, beyond the allowance
-	Doubt     string        // why no end can be promised; empty: it can
+	Lag       time.Duration // how far the enforcing clock may be behind, in addition to Allowance
+	Doubt     string        // the reason why no expiry time can be promised; empty if one can
 }
 
-// StateEnd returns the time to tell people for an expiry. It is zero if the expiry is, or is in doubt.
+// StateEnd returns the expiry time to show to users, which is expiry plus the allowed clock difference.
+// It returns the zero time if expiry is zero or m.Doubt is set.
 func (m Margin) StateEnd(expiry time.Time) time.Time {
 	if expiry.IsZero() || m.Doubt != "" {
 		return time.Time{}
@@ -22,24 +23,27 @@ func (m Margin) StateEnd(expiry time.Time) time.Time {
 	return expiry.Add(m.Allowance)
 }
 
-// HasPassed reports whether an expiry, of which zero means never, is over by all clocks that matter.
+// HasPassed reports whether expiry has passed even on a clock that is behind now by the whole margin. A
+// zero expiry never passes.
 func (m Margin) HasPassed(expiry, now time.Time) bool {
 	return !expiry.IsZero() && !now.Before(expiry.Add(m.Allowance).Add(m.Lag))
 }
 
-// Margins has the margins of a cluster. A node that lies about its clock can delay an end, but
-// cannot bring one forward.
+// Margins holds the expiry margins for the nodes of a cluster. A node that lies about its clock can
+// make the master assume a later expiry, but not an earlier one.
 type Margins struct {
 	// Common applies to every machine whose clock is not known to be behind.
 	Common Margin
-	// Lead is how far most clocks are ahead of the master's, if that exceeds the allowance.
+	// Lead is how far most clocks are ahead of the master's. It is zero unless that exceeds the allowed
+	// clock difference.
 	Lead time.Duration
 
 	behind map[cluster.NodeID]Margin
 }
 
-// MakeMargins judges the master's clock by recent readings of the other nodes. Unless most clocks
-// agree with it, every end is in doubt, because ends are computed from its date.
+// MakeMargins computes the cluster's margins by comparing the master's clock with others, the recent
+// readings of the other nodes. Unless a majority of clocks agree with the master's, it marks every
+// expiry as uncertain, because expiry times are computed from the master's clock.
 func MakeMargins(others []Reading, allowance time.Duration) Margins {
 	m := Margins{Common: Margin{Allowance: allowance}, behind: map[cluster.NodeID]Margin{}}
 	var own Reading
@@ -47,6 +51,7 @@ func MakeMargins(others []Reading, allowance time.Duration) Margins {
 	if own.CountAgreeing(all, allowance) > len(all)/2 {
 		return m
 	}
+
 	if c := Compare(all, allowance); c.IsWrong(own.Node) {
 		m.Lead = max(c.Common.Offset, 0)
 		m.Common.Lag = max(-c.Common.Offset, 0)
@@ -58,7 +63,8 @@ func MakeMargins(others []Reading, allowance time.Duration) Margins {
 	return m
 }
 
-// AddReading notes the last reading of a node's clock, however old it is.
+// AddReading gives node a wider margin if r shows that its clock is behind by more than the allowed
+// difference. r is the node's latest reading, however old it is.
 func (m Margins) AddReading(node cluster.NodeID, r Reading) {
 	if r.Offset > 0 || !r.DiffersFrom(Reading{}, m.Common.Allowance) {
 		return
@@ -71,7 +77,8 @@ func (m Margins) AddReading(node cluster.NodeID, r Reading) {
 	m.behind[node] = own
 }
 
-// FindMargin returns the margin of a node.
+// FindMargin returns the expiry margin for node, which is m.Common unless its clock is known to be
+// behind.
 func (m Margins) FindMargin(node cluster.NodeID) Margin {
 	if own, ok := m.behind[node]; ok {
 		return own

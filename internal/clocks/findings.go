@@ -10,13 +10,14 @@ import (
 
 // The codes of findings about clocks.
 const (
-	CodeWrong  finding.Code = "wrong-clock"   // a clock differs from most others by more than the allowance
-	CodeDiffer finding.Code = "clocks-differ" // the difference is smaller, or no clock can be blamed
+	CodeWrong  finding.Code = "wrong-clock"   // a clock differs from most others by more than is allowed
+	CodeDiffer finding.Code = "clocks-differ" // clocks differ within the allowed range, or it is unclear which is wrong
 )
 
-// ListFindings returns a finding for each clock that differs from most others, and one without
-// subjects if the remaining clocks still differ. A difference is a warning above MinAllowance, and
-// an error above the allowance. now is the observer's time. No text comes from a node.
+// ListFindings returns a finding for each clock that differs from most others. If the remaining clocks
+// still differ among themselves, it adds a finding that blames no node. A difference above MinAllowance
+// is a warning, and one above allowance is an error. now is the local time. The findings contain no
+// text supplied by a node.
 func ListFindings(readings []Reading, allowance time.Duration, now time.Time) (list finding.List) {
 	near := Compare(readings, MinAllowance)
 	if !near.Differ {
@@ -45,8 +46,10 @@ func ListFindings(readings []Reading, allowance time.Duration, now time.Time) (l
 	return list
 }
 
-// ReportLapse is for a node that can read no other clock, and by whose clock its own certificate has
-// expired too long ago for a renewal. If that clock is wrong, the node refuses all others for the same reason.
+// ReportLapse returns a finding that node's clock may be far ahead. It is for a node that cannot read
+// any other clock, and whose own certificate appears to have expired too long ago for a renewal. A
+// wrong clock would explain both, since the node would also reject all other nodes' certificates as
+// expired.
 func ReportLapse(node cluster.Name, now, expiry time.Time) finding.Finding {
 	return finding.Finding{
 		Code:     CodeDiffer,
@@ -57,7 +60,7 @@ func ReportLapse(node cluster.Name, now, expiry time.Time) finding.Finding {
 	}
 }
 
-// SelectFindings returns the findings that ListFindings has made.
+// SelectFindings returns the findings in list that are about clocks.
 func SelectFindings(list finding.List) finding.List { return list.SelectCode(CodeWrong, CodeDiffer) }
 
 // AdviseStep returns the remedy for a wrong clock.
@@ -65,7 +68,8 @@ func AdviseStep(node cluster.Name) finding.Remedy {
 	return finding.RunOnNode(node, "chronyc makestep").WithCondition("to set the clock by NTP")
 }
 
-// consoleRemedy is needed because, for a clock that is far ahead, all SSH keys of the cluster have expired.
+// consoleRemedy explains how to reach a node whose clock is far ahead. Such a node considers all of the
+// cluster's SSH keys expired.
 var consoleRemedy = finding.GiveAdvice("log in at the console, or with your emergency key").WithCondition("if the node refuses your SSH key")
 
 func (c Comparison) blameClock(r Reading, now time.Time) finding.Finding {

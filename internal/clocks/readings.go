@@ -9,23 +9,24 @@ import (
 // maxOffset limits an offset, so that sums of offsets do not overflow whatever time a node reports.
 const maxOffset = 100 * 365 * 24 * time.Hour
 
-// Reading compares the wall clock of a node with that of the observer. The observer's own reading
-// has only a name.
+// Reading is the measured offset of a node's wall clock from the local clock. The reading for the local
+// clock itself has only Node set.
 type Reading struct {
 	Node   cluster.Name
 	Offset time.Duration // how far the node's clock is ahead; negative if it is behind
 	Error  time.Duration // the true offset is at most this far from Offset
 }
 
-// MakeReading evaluates an answer that contains the node's time. It arrived when the observer's
-// clock showed arrived, and the call had taken took. The node read its clock at an unknown moment
-// of the call.
+// MakeReading computes a clock reading from a call in which node reported its time. arrived is the
+// local time at which the answer came, and took is the duration of the call. The node read its clock at
+// an unknown moment during the call, so the error is half of took.
 func MakeReading(node cluster.Name, reported, arrived time.Time, took time.Duration) Reading {
 	offset := reported.Round(0).Sub(arrived.Round(0).Add(-took / 2))
 	return Reading{Node: node, Offset: min(max(offset, -maxOffset), maxOffset), Error: took / 2}
 }
 
-// DiffersFrom reports whether two clocks are certainly more than limit apart.
+// DiffersFrom reports whether two clocks are more than limit apart, even allowing for the measurement
+// error of both readings.
 func (r Reading) DiffersFrom(other Reading, limit time.Duration) bool {
 	return (r.Offset-other.Offset).Abs()-r.Error-other.Error > limit
 }
@@ -41,8 +42,8 @@ func (r Reading) CountAgreeing(readings []Reading, limit time.Duration) int {
 	return n
 }
 
-// ExplainsStaleMap reports whether a clock is so far ahead of the observer's that the observer's
-// beacons expire too early there. Either clock may be the wrong one.
+// ExplainsStaleMap reports whether the node's clock is so far ahead of the local clock that beacons
+// issued here expire too early on that node, making its map stale. Either clock may be the wrong one.
 func (r Reading) ExplainsStaleMap(level int, lease time.Duration) bool {
 	return r.Offset-r.Error > max(lease/2, 2*FindAllowance(level, lease))
 }
