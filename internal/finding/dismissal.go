@@ -5,14 +5,18 @@ import (
 	"strings"
 )
 
-// A dismissal hides what it covers for good, so its command must cover exactly the lines above it.
-// A finding has only its own IDs, and a group those of all its members. A finding with a dismissal is
-// displayed with all its details. One that has too many for that, or loses some, has no dismissal.
+// A dismissal is a remedy whose command permanently hides entries from the list of remaining access.
+// The command must therefore cover exactly the entries that are displayed above it: a single finding
+// lists only its own entry IDs, and a group lists the IDs of all its members. A finding with a
+// dismissal is displayed with all its details. If it has too many details for that, or some were
+// dropped, the dismissal is not offered.
 
-// DismissCommand takes entries off the list of remaining access. Their IDs follow it.
+// DismissCommand is the command that removes entries from the list of remaining access. It takes the
+// entries' IDs as arguments.
 const DismissCommand = "gnt-cluster remaining dismiss"
 
-// Limits of a group that has a dismissal.
+// A group of findings is offered a dismiss command only if it has at most this many detail lines and
+// entry IDs.
 const (
 	maxDismissedLines = 20
 	maxDismissedIDs   = 100
@@ -24,8 +28,9 @@ func (r Remedy) listDismissed() []string {
 	return strings.Fields(strings.TrimPrefix(r.Command, DismissCommand))
 }
 
-// findDismissalCondition returns when the whole finding may be dismissed, or "". The dismissal of a
-// session is about a part of it.
+// findDismissalCondition returns the Condition of the remedy that dismisses the whole finding, or "" if
+// there is no such remedy. A remedy that dismisses a session is ignored, because it covers only part of
+// the finding.
 func (f Finding) findDismissalCondition() string {
 	for _, r := range f.Remedies {
 		if r.isDismissal() && !strings.HasPrefix(r.Command, DismissCommand+" session-") {
@@ -35,8 +40,9 @@ func (f Finding) findDismissalCondition() string {
 	return ""
 }
 
-// joinDismissals returns the remedies of a group with one dismissal for each condition. It has the
-// IDs of all members, and stands where the last one stood.
+// joinDismissals returns the remedies of group, with all dismiss commands that have the same Condition
+// merged into one. The merged command lists the IDs of all members, and takes the position of the last
+// command that it replaces. If the group is too large, the dismiss commands are withheld.
 func joinDismissals(group Finding, members List) (remedies []Remedy) {
 	ids := map[string][]string{}
 	for _, f := range members {
@@ -46,6 +52,7 @@ func joinDismissals(group Finding, members List) (remedies []Remedy) {
 			}
 		}
 	}
+
 	isTooLong := len(ids) > 0 && group.countDetails() > maxDismissedLines
 	for _, r := range group.Remedies {
 		if r.isDismissal() {
@@ -56,13 +63,15 @@ func joinDismissals(group Finding, members List) (remedies []Remedy) {
 		}
 		remedies = append(remedies, r)
 	}
+
 	if isTooLong {
 		return withholdDismissals(remedies)
 	}
 	return remedies
 }
 
-// withholdDismissals replaces all dismissals by the command that prints each entry with its own.
+// withholdDismissals replaces any dismiss commands in remedies with a single command that lists the
+// entries individually, each with its own dismiss command.
 func withholdDismissals(remedies []Remedy) []Remedy {
 	if !slices.ContainsFunc(remedies, Remedy.isDismissal) {
 		return remedies

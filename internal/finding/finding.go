@@ -1,12 +1,13 @@
-// Package finding defines the one type in which Rolekey says that something is wrong, unknown or
-// not done. Jobs, verify, the list of remaining access, noded check, the health of the cluster and
+// Package finding defines the common type with which Rolekey reports that something is wrong, unknown
+// or not done. Jobs, verify, the list of remaining access, noded check, the health of the cluster and
 // the status of Ganeti all produce findings. Commands and the status page display them.
 //
-// Programs decide by a finding's code, severity, subjects and Advisory. Its texts are for people,
-// and can be reworded without changing a decision.
+// Programs base their decisions on a finding's code, severity, subjects and Advisory flag. Its texts
+// are only for human readers, and can be reworded without changing a decision. A finding that is not
+// advisory leaves a change "open", which means incomplete.
 //
-// A node may be hostile, so it never sends the master a Finding. It sends a code and bounded facts.
-// The master sets severity, subjects and expiry, and builds every command.
+// A node may be hostile, so it never sends the master a Finding. It sends a code and facts of limited
+// size. The master sets the severity, subjects and expiry, and builds every command.
 //
 // The package is pure. Its functions do not modify the findings that they are given.
 package finding
@@ -16,12 +17,12 @@ import (
 	"time"
 )
 
-// Code names a kind of finding, in lower case with hyphens. Package catalog describes each code.
-// A code does not change after a release. A reader need not know a code to display the finding or
-// to derive an exit code.
+// Code identifies a kind of finding, in lower case with hyphens. Package catalog describes each code.
+// Codes do not change once released. A client can display a finding and derive an exit status from it
+// even if it does not recognize the code.
 type Code string
 
-// Kind says what a subject is.
+// Kind is the type of a finding's subject, such as a node or a person.
 type Kind string
 
 // The kinds of subjects that several packages use.
@@ -36,27 +37,32 @@ const (
 type Subject struct {
 	Kind Kind   `json:"kind"`
 	Name string `json:"name"`
-	// Detail is what holds for this subject only, such as a line number or the node's own words.
+	// Detail is information that applies only to this subject, such as a line number or a message from
+	// the node.
 	Detail string `json:"detail,omitempty"`
 }
 
-// Finding is one cause, with all that it affects. It leaves a change open unless it says otherwise,
-// so a forgotten or missing member never reads as success.
+// Finding describes one problem and all the subjects that it affects. Unless Advisory is set, a finding
+// marks the requested change as incomplete, so a forgotten or missing field is never mistaken for
+// success.
 type Finding struct {
 	Code     Code      `json:"code"`
 	Severity Severity  `json:"severity"`
-	Subjects []Subject `json:"subjects,omitempty"` // none: the cluster, or the machine that is checked
-	// Omitted counts further subjects for which there was no room.
+	Subjects []Subject `json:"subjects,omitempty"` // if empty, the finding is about the cluster or the machine being checked
+	// Omitted is the number of subjects that were dropped from Subjects to limit its size.
 	Omitted int `json:"omitted,omitempty"`
-	// People lists everybody whom a text or a remedy names, or whose key it shows. Subjects of
-	// KindPerson need not be repeated. Only the permission admin may read such a finding.
+	// People lists everybody whose name or key appears in the finding's texts or remedies. Subjects of
+	// KindPerson need not be repeated here. A finding that mentions people may be read only by callers
+	// with the admin permission.
 	People []string `json:"people,omitempty"`
-	// Text states the cause in one short clause without a final period. It follows the names of the
-	// subjects and does not repeat them, so that it is the same for all subjects of one cause.
+	// Text states the cause in one short clause without a final period. It is displayed after the
+	// subjects' names and must not repeat them, so that findings with the same cause have the same
+	// Text.
 	Text string `json:"text"`
-	// Until is when the finding ends without any action; nil: never, or not known.
+	// Until is when the problem goes away without any action. It is nil if that never happens or the
+	// time is unknown.
 	Until *time.Time `json:"until,omitempty"`
-	// Advisory is true if the change is complete in spite of the finding.
+	// Advisory is true if the requested change is complete in spite of the finding.
 	Advisory bool     `json:"advisory,omitempty"`
 	Remedies []Remedy `json:"remedies,omitempty"`
 }
@@ -86,7 +92,7 @@ func (f Finding) ListNames(kind Kind) []string {
 	return dropDuplicates(names)
 }
 
-// ListPeople returns all people whom the finding names.
+// ListPeople returns the names of all people whom f mentions, either as subjects or in f.People.
 func (f Finding) ListPeople() []string {
 	return dropDuplicates(append(f.ListNames(KindPerson), f.People...))
 }
@@ -94,7 +100,8 @@ func (f Finding) ListPeople() []string {
 // List is a list of findings.
 type List []Finding
 
-// LeavesOpen reports whether a finding leaves the change open.
+// LeavesOpen reports whether l contains a finding that is not advisory, which means that the requested
+// change is incomplete.
 func (l List) LeavesOpen() bool {
 	return slices.ContainsFunc(l, func(f Finding) bool { return !f.Advisory })
 }
@@ -113,7 +120,7 @@ func (l List) ListNames(kind Kind) []string {
 	return dropDuplicates(names)
 }
 
-// dropDuplicates keeps the first of equal values. It reuses the slice.
+// dropDuplicates removes repeated values in place, keeping the first occurrence of each.
 func dropDuplicates[T comparable](values []T) []T {
 	seen := make(map[T]bool, len(values))
 	return slices.DeleteFunc(values, func(v T) bool {

@@ -8,22 +8,24 @@ import (
 	"rolekey/internal/times"
 )
 
-// MaxNamed is the number of subjects of one kind that a text names. It counts the others.
+// MaxNamed is the maximum number of subjects of one kind that a message lists by name. Further subjects
+// are only counted.
 const MaxNamed = 3
 
-// cause is what the findings of one group have in common.
+// cause is the key by which GroupByCause groups findings.
 type cause struct {
 	code      Code
 	severity  Severity
 	text      string
 	advisory  bool
-	dismissal string // its condition
+	dismissal string // the Condition of the finding's dismiss command, if it has one
 }
 
-// GroupByCause merges the findings that differ only in subjects, people, expiry and remedies. A
-// group has all subjects and people, and expires when its last member does. It has the remedies
-// that mergeRemedies selects, and the dismissals of all. Open findings come
-// first, and among them the most urgent.
+// GroupByCause merges the findings that differ only in subjects, people, expiry and remedies. A merged
+// finding has the subjects and people of all its members, and expires when the last member does. It has
+// the remedies that mergeRemedies selects, and dismiss commands that cover all members.
+//
+// The result is sorted with advisory findings last, and otherwise by decreasing severity.
 func (l List) GroupByCause() List {
 	members := map[cause]List{}
 	var causes []cause
@@ -34,10 +36,12 @@ func (l List) GroupByCause() List {
 		}
 		members[c] = append(members[c], f)
 	}
+
 	groups := make(List, len(causes))
 	for i, c := range causes {
 		groups[i] = mergeFindings(members[c])
 	}
+
 	slices.SortStableFunc(groups, func(a, b Finding) int { return cmp.Compare(b.rankUrgency(), a.rankUrgency()) })
 	return groups
 }
@@ -55,12 +59,14 @@ func mergeFindings(members List) Finding {
 	group.People = nil
 	group.Remedies = nil
 	group.Omitted = 0
+
 	for _, f := range members {
 		group.Subjects = append(group.Subjects, f.Subjects...)
 		group.People = append(group.People, f.People...)
 		group.Omitted += f.Omitted
 		group.Until = times.PickLaterOptionalExpiry(group.Until, f.Until)
 	}
+
 	group.Subjects = dropDuplicates(group.Subjects)
 	group.People = dropDuplicates(group.People)
 	group.Remedies = mergeRemedies(members)
@@ -68,14 +74,17 @@ func mergeFindings(members List) Finding {
 	return group
 }
 
-// isSameStep reports whether two remedies become one in a group.
+// isSameStep reports whether a and b are merged into one step when findings are grouped: they differ at
+// most in their node, or are dismiss commands with the same condition.
 func isSameStep(a, b Remedy) bool {
 	return isSameButForNode(a, b) || (a.isDismissal() && b.isDismissal() && a.Condition == b.Condition)
 }
 
-// mergeRemedies returns the remedies of the first MaxNamed members that have any of their own, each for
-// all nodes on which it is equal. The first remedies of all members come first, then the second ones,
-// and so on. So steps keep their order, and the remedies with one condition stand together.
+// mergeRemedies combines the remedies of a group's members. It keeps the first MaxNamed distinct lists
+// of remedies, and includes each kept remedy for every node that needs it.
+//
+// The lists are interleaved: all first steps, then all second steps, and so on. This preserves the
+// order of the steps, and keeps remedies with the same condition together.
 func mergeRemedies(members List) (all []Remedy) {
 	var named [][]Remedy
 	steps := 0
@@ -86,6 +95,7 @@ func mergeRemedies(members List) (all []Remedy) {
 			steps = max(steps, len(f.Remedies))
 		}
 	}
+
 	for i := range steps {
 		var step []Remedy
 		for _, list := range named {
@@ -97,6 +107,7 @@ func mergeRemedies(members List) (all []Remedy) {
 		}
 		all = append(all, dropDuplicates(step)...)
 	}
+
 	return markOmitted(all, countUnadvised(members, all))
 }
 
@@ -107,7 +118,8 @@ func isSameButForNode(a, b Remedy) bool {
 	return a == b
 }
 
-// countUnadvised counts the members that have a command which is not among the remedies.
+// countUnadvised returns the number of members for which at least one command is missing from remedies.
+// Dismiss commands are ignored.
 func countUnadvised(members List, remedies []Remedy) (n int) {
 	kept := make(map[Remedy]bool, len(remedies))
 	for _, r := range remedies {
@@ -121,7 +133,8 @@ func countUnadvised(members List, remedies []Remedy) (n int) {
 	return n
 }
 
-// markOmitted keeps a shortened list of remedies from reading as if it were complete.
+// markOmitted appends a note that the commands for omitted further findings or nodes are not shown, so
+// that a shortened list of remedies does not look complete. It adds nothing if omitted is zero.
 func markOmitted(remedies []Remedy, omitted int) []Remedy {
 	if omitted == 0 {
 		return remedies

@@ -9,31 +9,33 @@ import (
 // Place says where a remedy is carried out.
 type Place string
 
-// The places.
+// The places where a remedy can be carried out.
 const (
-	// Cluster is wherever the commands of the cluster work: on the master, or elsewhere with the
-	// options that reach it. The command is one call of gnt-cluster, gnt-node or gnt-job.
+	// Cluster means anywhere that cluster commands work: on the master, or on another machine with the
+	// options needed to reach the master. The command is one call of gnt-cluster, gnt-node or gnt-job.
 	Cluster Place = "cluster"
-	// Node is a shell of root on the machine that Remedy.Node names.
+	// Node means a root shell on the machine given by Remedy.Node.
 	Node Place = "node"
 	// Workstation is the administrator's own machine, which has their private keys.
 	Workstation Place = "workstation"
 )
 
-// Remedy is one way to end a finding. It has either a command or advice.
+// Remedy is one way to resolve a finding. It has either a command or advice.
 type Remedy struct {
-	// Condition says when or why to choose this remedy: "if the machine is gone", "to disable the
-	// line", or "then" for the next step of the remedy before it. A command that can do harm has one.
+	// Condition says when or why to choose this remedy, such as "if the machine is gone" or "to disable
+	// the line". It is "then" for a step that continues the previous remedy. A command that can do harm
+	// must have a condition.
 	Condition string `json:"condition,omitempty"`
 	Where     Place  `json:"where,omitempty"`
-	Node      string `json:"node,omitempty"` // for the place Node; empty: the machine that is checked
-	// Command is one line for a shell, without prose. Values in it have passed safetext.QuoteWord.
+	Node      string `json:"node,omitempty"` // the machine to use if Where is Node; empty means the machine being checked
+	// Command is a single shell command line, without prose. Values in it are quoted with
+	// safetext.QuoteWord.
 	Command string `json:"command,omitempty"`
-	// Advice says what to do if no command can do it.
+	// Advice describes in words what to do, for a remedy that has no command.
 	Advice string `json:"advice,omitempty"`
 }
 
-// RunInCluster returns a remedy that is a command of the cluster.
+// RunInCluster returns a remedy that runs a gnt-cluster, gnt-node or gnt-job command.
 func RunInCluster(command string) Remedy { return Remedy{Where: Cluster, Command: command} }
 
 // RunOnNode returns a remedy that root runs on a node.
@@ -53,7 +55,8 @@ func (r Remedy) WithCondition(condition string) Remedy {
 	return r
 }
 
-// DescribeUse says when and where to carry out the remedy. It is empty if there is nothing to say.
+// DescribeUse returns a phrase that says when and where to carry out the remedy, such as "to see why,
+// on node1". It returns "" if the remedy has no condition and needs no particular machine.
 func (r Remedy) DescribeUse() string {
 	where := ""
 	switch {
@@ -68,7 +71,8 @@ func (r Remedy) DescribeUse() string {
 	return r.Condition + where
 }
 
-// DescribePorts names all ports at which other nodes connect to a node, for advice about firewalls.
+// DescribePorts lists all ports on which a node accepts connections from other nodes, for use in advice
+// about firewalls.
 func DescribePorts(p cluster.Ports) string {
 	return fmt.Sprintf("port %d (noded), %d (masterd), %d (gossip, also UDP) and %d (sshd)", p.Noded, p.Masterd, p.Gossip, p.SSH)
 }

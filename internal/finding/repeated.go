@@ -2,8 +2,9 @@ package finding
 
 import "slices"
 
-// OmitRepeatedRemedies returns a copy of the list for display. Findings in a row often have one cure,
-// such as those about a silent node; only the first spells it out.
+// OmitRepeatedRemedies returns a copy of l for display. If a finding has several remedies and the
+// previous finding has all of them too, they are replaced by "see the commands above". This is common,
+// for example among the findings about one unresponsive node.
 func (l List) OmitRepeatedRemedies() List {
 	shown := slices.Clone(l)
 	for i := 1; i < len(l); i++ {

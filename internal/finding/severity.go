@@ -17,7 +17,8 @@ const (
 // ListSeverities returns all severities, the least urgent first.
 func ListSeverities() []Severity { return []Severity{OK, Busy, Unknown, Warning, Error} }
 
-// Rank orders severities. One that is missing, or that only a later release knows, ranks as Error.
+// Rank returns a number that increases with the urgency of s. An empty or unrecognized severity, such
+// as one from a later release, ranks as Error.
 func (s Severity) Rank() int {
 	all := ListSeverities()
 	if i := slices.Index(all, s); i >= 0 {

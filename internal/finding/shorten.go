@@ -6,17 +6,17 @@ import (
 	"slices"
 )
 
-// CodeShortened is the last finding of a list that Shorten has changed.
+// CodeShortened is the code of the finding that Shorten appends to a list that it has shortened.
 const CodeShortened Code = "shortened"
 
 const (
-	summaryRoom  = 512 // bytes for the finding with CodeShortened
-	keptSubjects = 40  // of each finding in a shortened list
+	summaryRoom  = 512 // bytes reserved for the final CodeShortened finding
+	keptSubjects = 40  // maximum number of subjects per finding in a shortened list
 )
 
-// Shorten returns a list whose JSON has at most limit bytes; limit must be 512 or more. A larger list
-// is grouped by cause, and then loses subjects and its least urgent findings. LeavesOpen and
-// FindWorst give the same results as for the whole list.
+// Shorten returns a version of l whose JSON encoding has at most limit bytes; limit must be 512 or
+// more. If l is too large, Shorten groups it by cause, and then drops subjects and the least urgent
+// findings. LeavesOpen and FindWorst give the same results for the shortened list as for l.
 func (l List) Shorten(limit int) List {
 	if measureJSON(l) <= limit {
 		return l
@@ -26,7 +26,7 @@ func (l List) Shorten(limit int) List {
 	room := limit - summaryRoom
 	for _, f := range l.GroupByCause() {
 		f = f.limitSubjects()
-		if measureJSON(List{f}) > room/4 { // leave room for other causes
+		if measureJSON(List{f}) > room/4 { // keep one large finding from crowding out the others
 			f = f.limitRemedies()
 		}
 		if size := measureJSON(List{f}); size <= room {
@@ -50,7 +50,7 @@ func (f Finding) limitSubjects() Finding {
 		return f
 	}
 	all, details := f.countSubjects(), f.countDetails()
-	f.People = f.ListPeople() // remedies may name those who are left out
+	f.People = f.ListPeople() // remedies may still mention people who are dropped from Subjects
 	f.Subjects = slices.Clone(f.Subjects[:keptSubjects])
 	f.Omitted += all - f.countSubjects()
 	if f.countDetails() < details {
@@ -59,7 +59,8 @@ func (f Finding) limitSubjects() Finding {
 	return f
 }
 
-// limitRemedies drops the remedies on all but the first few nodes, because each repeats its command.
+// limitRemedies shrinks f by keeping the node-specific remedies of only the first MaxNamed nodes. Such
+// remedies take much space, because the command is repeated for every node.
 func (f Finding) limitRemedies() Finding {
 	places := map[string]int{"": 0}
 	f.Remedies = slices.DeleteFunc(slices.Clone(f.Remedies), func(r Remedy) bool {
@@ -72,7 +73,8 @@ func (f Finding) limitRemedies() Finding {
 	return f
 }
 
-// countSubjects counts a subject once, however many details it has.
+// countSubjects returns the number of distinct subjects of f. A subject that appears with several
+// details is counted once.
 func (f Finding) countSubjects() (n int) {
 	for _, kind := range f.listKinds() {
 		n += len(f.ListNames(kind))
@@ -87,8 +89,8 @@ func (f Finding) listKinds() (kinds []Kind) {
 	return dropDuplicates(kinds)
 }
 
-// measureJSON returns the encoded size of a list. What cannot be encoded, such as a time after the
-// year 9999, fits nowhere.
+// measureJSON returns the size of l's JSON encoding. If l cannot be encoded, for example because of a
+// time after the year 9999, it returns a huge size that exceeds any limit.
 func measureJSON(l List) int {
 	encoded, err := json.Marshal(l)
 	if err != nil {

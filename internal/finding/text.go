@@ -12,17 +12,20 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// Reader describes who reads findings, so that commands have the options that they need there.
+// Reader formats findings for a particular user, so that the suggested commands have the options that
+// they need on that user's machine.
 type Reader struct {
 	// Node is the name of the reader's machine, which headings call "this node".
 	Node string
-	// Options are those with which the reader's commands reach the cluster, such as --via HOST.
+	// Options are the command-line options that the user needs to reach the cluster, such as --via
+	// HOST. They are appended to suggested cluster commands.
 	Options []string
-	// FormatTime formats an expiry; nil: RFC 3339 in UTC.
+	// FormatTime formats an expiry time. If it is nil, RFC 3339 in UTC is used.
 	FormatTime func(time.Time) string
 }
 
-// Summarize returns the subjects and the cause as one line. Every display begins with these words.
+// Summarize returns f's subjects and cause as one line. Every display of a finding begins with this
+// line.
 func (f Finding) Summarize() string {
 	var parts []string
 	for _, kind := range f.listKinds() {
@@ -50,8 +53,9 @@ func nameSubjects(kind Kind, names []string) string {
 	return plural + " " + strings.Join(names, ", ")
 }
 
-// ListDetails returns the first details of the subjects, one line for each. Subjects with the same
-// detail share a line, which names them unless it holds for all subjects of their kind.
+// ListDetails returns one line for each distinct detail of f's subjects. A line begins with the
+// subjects that it applies to, unless it applies to all subjects of that kind. If there are too many
+// details (see CountHiddenDetails), a final line counts the rest.
 func (f Finding) ListDetails() (lines []string) {
 	details, names := f.indexDetails()
 	more := f.CountHiddenDetails()
@@ -62,6 +66,7 @@ func (f Finding) ListDetails() (lines []string) {
 		}
 		lines = append(lines, safetext.Line(line))
 	}
+
 	if more > 0 {
 		lines = append(lines, fmt.Sprintf("and %d more", more))
 	}
@@ -81,7 +86,8 @@ func (f Finding) countDetails() int {
 	return len(details)
 }
 
-// indexDetails returns each detail once, as a subject without a name, and the names that have it.
+// indexDetails groups f's subjects by their detail. details lists each distinct detail as a Subject
+// with an empty Name, and names maps each of these to the names of the subjects that share it.
 func (f Finding) indexDetails() (details []Subject, names map[Subject][]string) {
 	names = map[Subject][]string{}
 	for _, s := range f.Subjects {
@@ -99,7 +105,7 @@ func (r Reader) FormatLines(f Finding) []string {
 	label := [...]string{"NOTICE", "NOTICE", "UNKNOWN", "WARNING", "ERROR"}[f.Severity.Rank()]
 	lines := []string{label + ": " + f.Summarize()}
 	for _, detail := range f.ListDetails() {
-		lines = append(lines, "  - "+detail) // a node's words must not look like a command
+		lines = append(lines, "  - "+detail) // the dash keeps text from a node from looking like a command
 	}
 	if f.Until != nil {
 		lines = append(lines, "  This ends by "+r.formatExpiry(*f.Until)+".")
@@ -114,7 +120,7 @@ func (r Reader) formatExpiry(t time.Time) string {
 	return r.FormatTime(t)
 }
 
-// FormatRemedies returns indented lines. Each command has a line of its own.
+// FormatRemedies formats remedies as indented lines. Each command has a line of its own.
 func (r Reader) FormatRemedies(remedies []Remedy) (lines []string) {
 	for _, step := range r.ListSteps(remedies) {
 		if step.Heading != "" {
@@ -129,15 +135,17 @@ func (r Reader) FormatRemedies(remedies []Remedy) (lines []string) {
 
 // Step is a remedy as it is displayed.
 type Step struct {
-	// Heading says when and where to run the command, or gives advice. Empty: that of the step before.
+	// Heading says when and where to run the command, or gives advice. If it is empty, the heading of
+	// the previous step applies.
 	Heading string `json:"heading,omitempty"`
 	Command string `json:"command,omitempty"`
 }
 
-// ListSteps returns remedies for display. Remedies in a row that differ only in their node are one step.
+// ListSteps converts remedies into steps for display. Consecutive remedies that differ only in their
+// node become one step.
 //
-// The heading names the node, and the command is not wrapped in ssh: whether the reader's machine may
-// log in there depends on its role and on the cluster's settings.
+// The node appears in the heading, and the command is not wrapped in ssh, because whether the user's
+// machine may log in to that node depends on the machine's role and on the cluster's settings.
 func (r Reader) ListSteps(remedies []Remedy) (steps []Step) {
 	previous := ""
 	for len(remedies) > 0 {
@@ -146,6 +154,7 @@ func (r Reader) ListSteps(remedies []Remedy) (steps []Step) {
 		if remedy.Node != "" && remedy.Node == r.Node {
 			remedy.Node = "this node"
 		}
+
 		step := Step{formatHeading(remedy), r.FormatCommand(remedy)}
 		if step.Heading == previous {
 			step.Heading = ""
@@ -157,8 +166,9 @@ func (r Reader) ListSteps(remedies []Remedy) (steps []Step) {
 	return steps
 }
 
-// JoinNodes returns the first remedy, with the nodes of the equal ones after it, and the rest. It names
-// at most limit nodes. The result is for display only.
+// JoinNodes merges remedies[0] with the directly following remedies that differ from it only in their
+// node. It returns the merged remedy and the remaining ones. The merged remedy is for display only,
+// since its Node field is a text that lists up to limit nodes.
 func JoinNodes(remedies []Remedy, limit int) (first Remedy, rest []Remedy) {
 	first, rest = remedies[0], remedies[1:]
 	nodes := []string{first.Node}
@@ -181,7 +191,7 @@ func formatHeading(r Remedy) string {
 	return safetext.Line(capitalizeText(cmp.Or(r.DescribeUse(), "advice")) + ": " + r.Advice + ".")
 }
 
-// FormatCommand returns the command of a remedy. A command of the cluster gets the reader's options.
+// FormatCommand returns the command line of remedy. It appends r.Options to cluster commands.
 func (r Reader) FormatCommand(remedy Remedy) string {
 	command := remedy.Command
 	if command != "" && remedy.Where == Cluster {
