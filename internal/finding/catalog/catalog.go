@@ -1,8 +1,9 @@
-// Package catalog describes the codes of findings for the reference. The generator in tools/refgen
-// fails if the programs report a code that is missing here, or never report one that is listed.
+// Package catalog describes each finding code for the reference documentation. The generator in
+// tools/refgen fails if the programs report a code that is missing here, or never report one that is
+// listed.
 //
-// Verify's error codes, the conditions of nodes and the reasons of remaining access are described
-// where they are declared.
+// Verify's error codes, the health conditions of nodes and the reasons for remaining access are
+// described where they are declared.
 package catalog
 
 import "rolekey/internal/finding"
@@ -13,7 +14,7 @@ type Topic struct {
 	Meanings map[finding.Code]string
 }
 
-// Topics lists all codes.
+// Topics lists the finding codes with their descriptions, grouped by topic.
 var Topics = []Topic{
 	{"Any change", map[finding.Code]string{
 		"node-unconfirmed": "A node has not confirmed the change, so the change may not be in force there.",
