@@ -1,6 +1,6 @@
-// Package fault defines how a node tells the master what is wrong: a code and bounded facts. A node
-// may be hostile, so a fault has no severity, subject, expiry or command. The master adds these when
-// it makes a finding.
+// Package fault defines how a node reports a problem to the master: as a code plus a few facts of
+// limited size. A node may be hostile, so a fault has no severity, subject, expiry or command. The
+// master adds these when it turns the fault into a finding.
 package fault
 
 import (
@@ -12,56 +12,58 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// Code names a kind of fault. rpc/README.rst lists the codes.
+// Code identifies a kind of fault. rpc/README.rst lists the codes.
 type Code string
 
-// The codes in the acknowledgement of a map.
+// Fault codes that a node can report when it acknowledges a new map.
 const (
-	NotApplied    Code = "not-applied" // key files, sessions or masterd do not follow the map
+	NotApplied    Code = "not-applied" // the map could not be applied to key files, SSH sessions or masterd
 	Unfinished    Code = "unfinished"  // the node is still applying the map
 	MapUnsaved    Code = "map-unsaved"
 	ChainUnsaved  Code = "chain-unsaved"
 	RosterUnsaved Code = "roster-unsaved"
-	NotDerived    Code = "not-derived"  // files for other programs do not follow the map
+	NotDerived    Code = "not-derived"  // files generated for other programs do not match the map
 	SSHDRefuses   Code = "sshd-refuses" // sshd accepts fewer keys than it should
-	SSHDSetup     Code = "sshd-setup"   // noded cannot configure sshd as the cluster wants
-	SSHDTrial     Code = "sshd-trial"   // noded is still testing whether sshd asks it for keys
+	SSHDSetup     Code = "sshd-setup"   // noded cannot configure sshd as the cluster's settings require
+	SSHDTrial     Code = "sshd-trial"   // noded is still testing whether sshd queries noded for authorized keys
 )
 
-// The codes about the settings of a machine.
+// Fault codes for problems with a machine's configuration.
 const (
-	UnusedAccount Code = "unused-account" // noded keeps another account than noded.toml means
-	JournalOnly   Code = "journal-only"   // only the journal tells the keys of sessions; it is sent as a note
+	UnusedAccount Code = "unused-account" // noded manages a different account than noded.toml selects
+	JournalOnly   Code = "journal-only"   // only the journal shows which key a session used; sent as a mere note
 )
 
-// The codes of a login that fails.
+// Fault codes for failed SSH logins.
 const (
 	Unreachable    Code = "unreachable" // no sshd answers, for example because of a firewall
 	UnknownHostKey Code = "unknown-host-key"
 	LoginRefused   Code = "login-refused"
 	NoCommand      Code = "no-command" // root can log in, but commands do not run
 	TooSlow        Code = "too-slow"
-	Blocked        Code = "blocked" // sshd closes the connections of this client for a while
-	// NoCommonAlgorithm says that no key exchange, cipher or MAC was agreed, so the login was not tested.
+	Blocked        Code = "blocked" // sshd is temporarily dropping this client's connections
+	// NoCommonAlgorithm means that client and server have no key exchange, cipher or MAC in common, so
+	// the login could not be tested.
 	NoCommonAlgorithm Code = "no-common-algorithm"
 )
 
-// The codes about files.
+// Fault codes for problems with files.
 const (
 	KeyFile      Code = "key-file"      // noded cannot maintain a file of authorized keys
-	UnusedFile   Code = "unused-file"   // the key file that noded.toml names has no effect
-	NoPlainFile  Code = "no-plain-file" // AuthorizedKeysFile has only patterns
-	WrongMode    Code = "wrong-mode"    // or the wrong owner
+	UnusedFile   Code = "unused-file"   // the key file configured in noded.toml has no effect
+	NoPlainFile  Code = "no-plain-file" // sshd's AuthorizedKeysFile setting lists only wildcard patterns
+	WrongMode    Code = "wrong-mode"    // a file has the wrong mode or owner
 	SymbolicLink Code = "symbolic-link"
 )
 
 // Fault is one thing that is wrong on a node.
 type Fault struct {
 	Code    Code   `json:"code"`
-	Text    string `json:"text"`              // for people; no program decides by it
-	Setting string `json:"setting,omitempty"` // the keyword of sshd_config that causes it
-	Place   string `json:"place,omitempty"`   // of the setting, as FILE:LINE
-	// KeyType and KeyBits describe a key that sshd would accept. 0 bits: the type's usual size.
+	Text    string `json:"text"`              // human-readable; programs must not depend on the wording
+	Setting string `json:"setting,omitempty"` // the sshd_config keyword that causes the fault
+	Place   string `json:"place,omitempty"`   // where Setting is configured, as FILE:LINE
+	// KeyType and KeyBits suggest a kind of key that sshd would accept. If KeyBits is 0, the type's
+	// default size is meant.
 	KeyType string `json:"key_type,omitempty"`
 	KeyBits int    `json:"key_bits,omitempty"`
 }
@@ -75,8 +77,8 @@ func HasCode(err error, code Code) bool {
 	return ok && f.Code == code
 }
 
-// FormatKeyChange returns the command that gives the cluster the keys that the fault proposes. It
-// returns "" if the fault proposes none, or an unknown kind.
+// FormatKeyChange returns the command that switches the cluster's SSH keys to the type and size that f
+// suggests. It returns "" if f has no suggestion, or if the type or size is invalid.
 func (f Fault) FormatKeyChange() string {
 	command := "gnt-cluster modify --ssh-key-type=" + f.KeyType
 	switch {
@@ -90,10 +92,10 @@ func (f Fault) FormatKeyChange() string {
 	return fmt.Sprint(command, " --ssh-key-bits=", f.KeyBits)
 }
 
-// Limits of a list and its facts.
+// Limits on the number of faults in a List, and on the fields of each fault.
 const (
 	maxFaults = 64
-	maxText   = 1500 // bytes; an error may end with a hint
+	maxText   = 1500 // bytes of Text; large enough for an error that ends with a hint
 	maxPlace  = 300
 	maxWord   = 40
 
@@ -111,7 +113,8 @@ func MakeList(code Code, texts ...string) (l List) {
 	return l
 }
 
-// LimitSize returns the first faults, with facts of limited length.
+// LimitSize returns a copy of l with at most maxFaults faults, whose text fields are truncated to their
+// limits.
 func (l List) LimitSize() List {
 	l = slices.Clone(l[:min(len(l), maxFaults)])
 	for i := range l {
@@ -126,16 +129,17 @@ func (l List) LimitSize() List {
 	return l
 }
 
-// WeakensMap reports whether a node with these faults may accept what its map has revoked. An
-// unknown code counts as such a fault.
+// WeakensMap reports whether a node with these faults may still accept credentials that its map has
+// revoked. To be safe, it returns true for unknown codes.
 func (l List) WeakensMap() bool {
 	return len(l.OmitCode(MapUnsaved, ChainUnsaved, RosterUnsaved, NotDerived, SSHDRefuses, SSHDSetup, SSHDTrial)) > 0
 }
 
-// SelectUnsaved returns the faults that say why data is not on the node's disk.
+// SelectUnsaved returns the faults about a map, map chain or roster that the node could not save to
+// disk.
 func (l List) SelectUnsaved() List { return l.SelectCode(MapUnsaved, ChainUnsaved, RosterUnsaved) }
 
-// HasCode reports whether a fault has one of the codes.
+// HasCode reports whether any fault in l has one of the codes.
 func (l List) HasCode(codes ...Code) bool { return len(l.SelectCode(codes...)) > 0 }
 
 // SelectCode returns the faults that have one of the codes.
@@ -156,5 +160,5 @@ func (l List) ListTexts() (texts []string) {
 	return texts
 }
 
-// JoinTexts returns the texts as one.
+// JoinTexts returns the texts of all faults, separated by semicolons.
 func (l List) JoinTexts() string { return strings.Join(l.ListTexts(), "; ") }
