@@ -1,5 +1,6 @@
 package textform
 
-// HiddenText replaces a text about a person for callers without the permission admin.
-// "rolekey ganeti sync" is such a caller, and prints in its place how root can read the text.
+// HiddenText is shown in place of a text about a person to callers that lack the admin permission.
+// "rolekey ganeti sync" is such a caller; it recognizes this placeholder, and instead prints how root
+// can read the hidden text.
 const HiddenText = "(about an administrator; only the permission admin shows it)"

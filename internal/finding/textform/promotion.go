@@ -7,18 +7,20 @@ import (
 	"rolekey/internal/finding"
 )
 
-// CodePromotion announces that a node is made a master candidate. Its text is a whole sentence, which
-// commands print even in a pipe.
+// CodePromotion is the code of the finding that announces a node's promotion to master candidate. The
+// finding's text is a whole sentence, which commands print even if their output goes to a pipe.
 const CodePromotion finding.Code = "promotion"
 
-// The first words of that sentence in a job. Below feature level 8, commands find it in the log by them.
+// The words with which a job's announcement of a promotion begins. Below feature level 8, commands rely
+// on these prefixes to find the announcement in the job's log.
 const (
 	Promoted     = "Promoted "
 	WouldPromote = "Would promote "
 )
 
-// DescribePromotion returns the announcement of a promotion. Its sentence is the verb, the node, and
-// what a candidate may do. reach is cluster.ReachNone if candidates have no SSH keys.
+// DescribePromotion returns the finding that announces the promotion of node. Its text consists of
+// verb, the node's name, and a description of what a candidate may do. reach is cluster.ReachNone if
+// candidates have no SSH keys.
 func DescribePromotion(verb string, node cluster.Name, reach cluster.SSHReach) finding.Finding {
 	powers := "it may call every node, log in there as root, and become the master"
 	switch reach {
@@ -27,6 +29,7 @@ func DescribePromotion(verb string, node cluster.Name, reach cluster.SSHReach) f
 	case cluster.ReachMaster:
 		powers = "it may call every node and become the master; only the master may log in to other nodes"
 	}
+
 	return finding.Finding{
 		Code:     CodePromotion,
 		Severity: finding.OK,
@@ -36,7 +39,8 @@ func DescribePromotion(verb string, node cluster.Name, reach cluster.SSHReach) f
 	}
 }
 
-// parseNotice returns the finding of a notice in a job's log.
+// parseNotice converts the text of a notice in a job's log into a finding. It recognizes announcements
+// of promotions.
 func parseNotice(text string) finding.Finding {
 	f := finding.Finding{Code: "notice", Severity: finding.OK, Text: text, Advisory: true}
 	for _, verb := range []string{Promoted, WouldPromote} {

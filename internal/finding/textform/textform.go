@@ -1,9 +1,10 @@
-// Package textform writes and parses the fixed forms of text in RPC, in the remote API and in the
-// logs of jobs. Releases up to 0.3.0 exchange findings only in these forms, and the current release
-// parses some of its own, too, such as the rows of verify and the line "effective on ...". So the
-// forms are protocol, and must not be reworded: a master or command could report a false success.
+// Package textform writes and parses the fixed text formats that are used in RPC, in the remote API and
+// in job logs. Releases up to 0.3.0 exchange findings only in these formats. The current release also
+// parses some of its own output, such as the rows of verify and the line "effective on ...". The
+// formats are therefore part of the protocol and must not be reworded, or a master or command could
+// falsely report success.
 //
-// No other package decides by the wording of a message; tests/floors checks that.
+// No other package may base a decision on the wording of a message; tests/floors checks that.
 package textform
 
 import (
@@ -18,7 +19,8 @@ import (
 	"rolekey/internal/finding/fault"
 )
 
-// FormatRemedies returns remedies as the one line that the released members named "remedy" hold.
+// FormatRemedies joins remedies into a single line, the format of the "remedy" fields in the released
+// JSON interfaces.
 func FormatRemedies(remedies []finding.Remedy) string {
 	var parts []string
 	for len(remedies) > 0 {
@@ -26,6 +28,7 @@ func FormatRemedies(remedies []finding.Remedy) string {
 		if len(remedies)-len(rest) <= finding.MaxNamed {
 			r, rest = remedies[0], remedies[1:]
 		}
+
 		part := r.Command + r.Advice
 		if use := r.DescribeUse(); use != "" {
 			part = use + ": " + part
@@ -36,9 +39,9 @@ func FormatRemedies(remedies []finding.Remedy) string {
 	return strings.Join(parts, "; ")
 }
 
-// The answers of nodes.
+// The following formats are used in the nodes' RPC replies.
 
-// Parts of a node's answers.
+// Fixed phrases in the nodes' replies, which the receiver recognizes by their exact wording.
 const (
 	NodeUnfinished   = "apply: not finished yet"
 	NodeSSHDPrefix   = "sshd: "
@@ -53,13 +56,16 @@ const (
 	UnexpectedStatus = "unexpected answer with status %d"
 )
 
-// ackPrefixes begin the problems that leave a map enforced. All others must begin with "apply".
+// ackPrefixes maps fault codes to the prefix of their text in a map acknowledgement. It covers faults
+// despite which the map is enforced. The text of a fault that prevents enforcement must begin with
+// "apply".
 var ackPrefixes = map[fault.Code]string{
 	fault.MapUnsaved: "current: ", fault.ChainUnsaved: "chain: ", fault.RosterUnsaved: "roster: ",
 	fault.NotDerived: "derive: ", fault.SSHDRefuses: NodeSSHDPrefix,
 }
 
-// FormatAckProblems returns the member "problems" of an acknowledgement.
+// FormatAckProblems converts faults into the strings of the "problems" field, which a node sends when
+// it acknowledges a map.
 func FormatAckProblems(faults fault.List) (problems []string) {
 	for _, f := range faults {
 		switch f.Code {
@@ -76,13 +82,15 @@ func FormatAckProblems(faults fault.List) (problems []string) {
 	return problems
 }
 
-// ParseAckProblem reads one of these problems.
+// ParseAckProblem converts one string from the "problems" field of a map acknowledgement back into a
+// fault.
 func ParseAckProblem(text string) fault.Fault {
 	for code, prefix := range ackPrefixes {
 		if rest, ok := strings.CutPrefix(text, prefix); ok {
 			return fault.Fault{Code: code, Text: rest}
 		}
 	}
+
 	switch {
 	case text == NodeUnfinished:
 		return fault.Fault{Code: fault.Unfinished, Text: text}
@@ -94,7 +102,8 @@ func ParseAckProblem(text string) fault.Fault {
 	return fault.Fault{Code: fault.SSHDSetup, Text: text}
 }
 
-// FormatBlockProblems returns the member "block_problems" of a node's state.
+// FormatBlockProblems converts faults into the strings of the "block_problems" field of a node's state,
+// which says why sshd may not accept the cluster's keys.
 func FormatBlockProblems(faults fault.List) (problems []string) {
 	for _, f := range faults {
 		if command := f.FormatKeyChange(); command != "" {
@@ -105,7 +114,9 @@ func FormatBlockProblems(faults fault.List) (problems []string) {
 	return problems
 }
 
-// ParseBlockProblem reads one of these problems. Any other remedy than a change of the keys stays text.
+// ParseBlockProblem converts one string from the "block_problems" field of a node's state back into a
+// fault. A suggested change of the SSH key type is parsed into KeyType and KeyBits; any other remedy
+// remains part of the text.
 func ParseBlockProblem(problem string) fault.Fault {
 	text, remedy, _ := strings.Cut(problem, NodeRemedyPrefix)
 	keyType, bits, _ := strings.Cut(strings.TrimPrefix(remedy, "gnt-cluster modify --ssh-key-type="), " --ssh-key-bits=")
@@ -120,7 +131,8 @@ func ParseBlockProblem(problem string) fault.Fault {
 	return f
 }
 
-// ParseModeProblem reads an item of the member "modes" of a node's facts.
+// ParseModeProblem converts one string from the "modes" field of a node's facts, which lists files with
+// wrong permissions, into a fault.
 func ParseModeProblem(text string) fault.Fault {
 	if strings.HasSuffix(text, NodeSymbolicLink) {
 		return fault.Fault{Code: fault.SymbolicLink, Text: text}
@@ -128,7 +140,8 @@ func ParseModeProblem(text string) fault.Fault {
 	return fault.Fault{Code: fault.WrongMode, Text: text}
 }
 
-// ParseLoginError reads the error of a login. NoCommand is first, because it quotes a shell's output.
+// ParseLoginError classifies the error message of a failed SSH login. It tests for NoCommand first,
+// because that message quotes shell output, which could contain the other phrases.
 func ParseLoginError(text string) fault.Code {
 	for _, f := range (fault.List{
 		{Code: fault.NoCommand, Text: LoginNoCommand},
@@ -145,53 +158,63 @@ func ParseLoginError(text string) fault.Code {
 	return fault.Unreachable
 }
 
-// IsUnknownLocalCall reports whether an older daemon does not know a call on its socket.
+// IsUnknownLocalCall reports whether err means that the daemon is too old to support a call made on its
+// unix socket.
 func IsUnknownLocalCall(err error) bool {
 	return strings.Contains(err.Error(), fmt.Sprintf(UnexpectedStatus, 404))
 }
 
-// IsUnitDue reports whether the problem of a unit says that its reload has not failed.
+// IsUnitDue reports whether problem, which a node reported for a systemd unit, means that the unit's
+// reload is merely pending and has not failed.
 func IsUnitDue(problem string) bool { return problem == UnitDue }
 
-// The logs and results of jobs.
+// The following formats are used in the logs and results of jobs.
 
-// FormatJobLine returns the line of a job's log for a finding, which text describes. Commands keep
-// warnings on the screen and print them in pipes. The line begins with the people, so that
-// MentionsPerson recognises it in every release, also if it is cut or the job stores no findings.
+// FormatJobLine formats finding f, which text describes, as a line of a job's log. The line is marked
+// as a notice or a warning; commands keep warnings on the screen and print them even to a pipe.
+//
+// If f mentions people, their names come first. That lets MentionsPerson recognize the line in every
+// release, even if the line is truncated or the job stores no findings.
 func FormatJobLine(f finding.Finding, text string) string {
 	mark := " - WARNING: "
 	if f.Advisory && f.Severity.Rank() <= finding.Busy.Rank() {
 		mark = " - NOTICE: "
 	}
+
 	if people := f.ListPeople(); len(people) > 0 {
 		return mark + FormatIncompletePerson(strings.Join(people, ", ")) + ": " + text
 	}
 	if f.Code == CodePromotion {
 		return mark + f.Text
 	}
-	if f.Code == "lost-files" { // commands ask before such a change
+	if f.Code == "lost-files" { // commands recognize this wording and ask for confirmation
 		return mark + "With this change, node " + strings.Join(f.ListNames(finding.KindNode), ", ") + " " + f.Text + ": " + strings.Join(f.ListDetails(), "; ")
 	}
 	return mark + text
 }
 
-// FormatIncompletePerson returns a person as a value of a job's result "incomplete".
+// FormatIncompletePerson returns the value that represents a person in the "incomplete" field of a
+// job's result.
 func FormatIncompletePerson(name string) string { return "person " + name }
 
-// IsIncompletePerson reports whether such a value is a person.
+// IsIncompletePerson reports whether a value from the "incomplete" field of a job's result represents a
+// person.
 func IsIncompletePerson(value string) bool {
 	return strings.HasPrefix(value, FormatIncompletePerson(""))
 }
 
-// FormatCanceledBy returns the line by which masters know the jobs that a revocation has canceled.
+// FormatCanceledBy returns the log line for a job that was canceled by the revocation job with the
+// given ID. Masters recognize such canceled jobs by this line.
 func FormatCanceledBy(revocation int64) string {
 	return fmt.Sprintf(" - WARNING: Job %d, a revocation by root on the master, has canceled this job", revocation)
 }
 
-// FormatSpread returns the beginning of a line of progress about the nodes that have a change.
+// FormatSpread returns the beginning of the progress line that says on how many nodes a change has
+// taken effect.
 func FormatSpread(done, all int) string { return fmt.Sprintf("effective on %d of %d nodes", done, all) }
 
-// FormatLateNode returns what such a line says of one node that does not have it.
+// FormatLateNode returns the clause that is appended to an "effective on ..." progress line for a node
+// that has not applied the change.
 func FormatLateNode(node, code, answer, bounds string) string {
 	how := "unreachable"
 	switch {
@@ -211,26 +234,31 @@ var (
 	severityAndCode = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\s*(- [A-Z]+:( |[A-Z0-9_-]+:)|remedy: )`) })
 )
 
-// MentionsPerson reports whether a line of a log has one of the forms that name people.
+// MentionsPerson reports whether a log line matches one of the known message formats that contain a
+// person's name.
 func MentionsPerson(line string) bool { return personPhrases().MatchString(line) }
 
-// ReplaceLineText keeps only the severity and the code of a line, by which programs count findings.
+// ReplaceLineText replaces the message of a log line with text. It keeps the line's severity and error
+// code, which programs use to count findings.
 func ReplaceLineText(line, text string) string {
 	prefix := severityAndCode().FindString(line)
-	if strings.HasSuffix(prefix, ":") { // the form of --error-codes has an object and its name
+	if strings.HasSuffix(prefix, ":") { // the --error-codes format also needs an object type and name
 		prefix += "administrator:None:"
 	}
 	return prefix + text
 }
 
-// TrimNotePrefix returns the text of one of the notes of jobs.Spread.
+// TrimNotePrefix removes the "warning: " prefix from a note in a jobs.Spread, the result of propagating
+// a map.
 func TrimNotePrefix(note string) string { return strings.TrimPrefix(note, "warning: ") }
 
-// IsExitCodeReason reports whether a node says of a failed hook only that it exited with an error.
+// IsExitCodeReason reports whether reason, a node's explanation for a failed hook, is just the script's
+// nonzero exit code.
 func IsExitCodeReason(reason string) bool { return strings.HasPrefix(reason, "exit code") }
 
-// ParseJobLine returns the warning or notice in a line of a job's log. It is advisory, because
-// only the job's results say what is open.
+// ParseJobLine converts a warning or notice line of a job's log into a finding, and returns false for
+// other lines. The finding is always advisory, because only the job's results determine whether the
+// change is incomplete.
 func ParseJobLine(line string) (finding.Finding, bool) {
 	if text, ok := strings.CutPrefix(line, " - NOTICE: "); ok {
 		return parseNotice(text), true
@@ -243,15 +271,15 @@ func ParseJobLine(line string) (finding.Finding, bool) {
 	return f, ok
 }
 
-// ParseResultLine returns a line of a job's log that is neither progress nor a finding, such as the
-// plan of a dry run.
+// ParseResultLine reports whether a line of a job's log is output for the user, such as the plan of a
+// dry run, rather than progress or a finding. It returns the line without its leading dash.
 func ParseResultLine(line string) (string, bool) {
 	ok := strings.HasPrefix(line, " - RESULT: ") || strings.HasPrefix(line, " - INFO: Dry run: ") || strings.HasPrefix(line, "warning: ")
 	return strings.TrimPrefix(line, " - "), ok
 }
 
-// ParseSpread reports whether a line of progress counts the nodes that have a change, and returns
-// its list of offline nodes.
+// ParseSpread reports whether line is an "effective on N of M nodes" progress line. If so, it also
+// returns the line's list of offline nodes, which may be empty.
 func ParseSpread(line string) (offline string, ok bool) {
 	if !strings.HasPrefix(line, "effective on ") {
 		return "", false
@@ -263,17 +291,19 @@ func ParseSpread(line string) (offline string, ok bool) {
 	return offline, true
 }
 
-// WholeCluster is the value of a job's result "incomplete" for what is open on no single node.
+// WholeCluster appears in the "incomplete" field of a job's result if the unfinished work does not
+// belong to any single node.
 const WholeCluster = "the cluster"
 
-// ParseIncomplete returns what a value of that result stands for: a subject, a number of further
-// nodes, or neither for WholeCluster.
+// ParseIncomplete parses a value from the "incomplete" field of a job's result. For a person or a node
+// it returns a subject, and for "N more nodes" it returns N as omitted. For WholeCluster both results
+// are zero.
 func ParseIncomplete(value string) (subject finding.Subject, omitted int) {
 	if name, ok := strings.CutPrefix(value, FormatIncompletePerson("")); ok {
 		return finding.Subject{Kind: finding.KindPerson, Name: name}, 0
 	}
 	if count, ok := strings.CutSuffix(value, " more nodes"); ok || value == WholeCluster {
-		omitted, _ = strconv.Atoi(count) // 0 if it is no number
+		omitted, _ = strconv.Atoi(count) // 0 if count is not a number, as for WholeCluster
 		return subject, omitted
 	}
 	return finding.Subject{Kind: finding.KindNode, Name: value}, 0
@@ -287,17 +317,19 @@ func ParseJobHint(jobError, message string) string {
 	return ""
 }
 
-// IsTeamOutdated reports whether an error refuses a plan for another list of administrators.
+// IsTeamOutdated reports whether the error text says that a planned change was refused because the list
+// of administrators has changed since it was planned.
 func IsTeamOutdated(text string) bool {
 	return strings.Contains(text, "the list of administrators has changed since the plan was made")
 }
 
-// IsAlreadyMaster reports whether a conflict refuses a failover to the master.
+// IsAlreadyMaster reports whether the error text says that a failover was refused because its target is
+// already the master.
 func IsAlreadyMaster(text string) bool { return strings.HasSuffix(text, "is already the master") }
 
-// The log of verify.
+// The following formats are used in the log of "gnt-cluster verify".
 
-// The levels of verify's rows, and the lines around the rows.
+// The levels of the rows in verify's log, and the prefixes of its other lines.
 const (
 	VerifyError    = "ERROR"
 	VerifyWarning  = "WARNING"
@@ -312,24 +344,27 @@ const (
 	VerifyAdvicePrefix  = "  What to do: "
 )
 
-// The codes of verify's findings of severity OK. The others have its error codes, such as ENODESSH.
+// The codes of verify's informational findings (severity OK). Its errors and warnings use verify's
+// error codes instead, such as ENODESSH.
 const (
-	CodeVerifySummary  finding.Code = "verify-summary" // its text is the result in one line
+	CodeVerifySummary  finding.Code = "verify-summary" // the one-line summary of the result
 	CodeVerifyNotice   finding.Code = "verify-notice"
 	CodeVerifyRepaired finding.Code = "verify-repaired"
 )
 
-// VerifyRow is one line of verify's log, and one element of the lists in its JSON.
+// VerifyRow is one error, warning or other result of verify. It appears as one line in verify's log,
+// and as one list element in its JSON output.
 type VerifyRow struct {
 	Level  string `json:"level"`
 	Code   string `json:"code"`
-	Object string `json:"object"` // such as node
+	Object string `json:"object"` // type of the affected object, such as "node"
 	Name   string `json:"name"`
 	Text   string `json:"text"`
 	Remedy string `json:"remedy"`
 }
 
-// FormatLine returns the row in Ganeti's form, with or without its error code.
+// FormatLine formats r as a log line in Ganeti's format. If codes is true, it uses the colon-separated
+// format that includes the error code.
 func (r VerifyRow) FormatLine(codes bool) string {
 	if codes {
 		return fmt.Sprintf("  - %s:%s:%s:%s:%s", r.Level, r.Code, r.Object, cmp.Or(r.Name, "None"), r.Text)
@@ -337,8 +372,9 @@ func (r VerifyRow) FormatLine(codes bool) string {
 	return fmt.Sprintf("  - %s: %s %s: %s", r.Level, r.Object, r.Name, r.Text)
 }
 
-// AsFinding returns what the row says. Its remedy is advice, because it mixes commands and prose.
-// Even an error is advisory: a verification is complete, whatever it finds.
+// AsFinding converts r into a finding. The remedy becomes advice rather than a command, because it
+// mixes commands and prose. Even errors are marked Advisory, since a verify job has done its work
+// whatever it finds.
 func (r VerifyRow) AsFinding() finding.Finding {
 	f := finding.Finding{Code: finding.Code(r.Code), Severity: finding.Error, Advisory: true, Text: r.Text}
 	switch r.Level {
@@ -349,6 +385,7 @@ func (r VerifyRow) AsFinding() finding.Finding {
 	case VerifyRepaired:
 		f.Code, f.Severity = CodeVerifyRepaired, finding.OK
 	}
+
 	switch {
 	case r.Name == "" || r.Name == "None":
 	case r.Object == "administrator":
@@ -356,6 +393,7 @@ func (r VerifyRow) AsFinding() finding.Finding {
 	default:
 		f.Subjects = finding.About(finding.Kind(r.Object), r.Name)
 	}
+
 	if r.Remedy != "" {
 		f.Remedies = []finding.Remedy{finding.GiveAdvice(r.Remedy)}
 	}
@@ -366,21 +404,22 @@ var verifyRowForm = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?s)^\s*- (ERROR|WARNING|REPAIRED):(?:([A-Z0-9_-]+):([^:]*):([^:]*):| (cluster|node|administrator|rapi-user) ([^:]*):)?(.*)$`)
 })
 
-// VerifyLog is what the lines of a verification have said so far.
+// VerifyLog parses the log of a verify job line by line, and holds the results so far.
 type VerifyLog struct {
 	Rows      []VerifyRow // errors, warnings and repairs
 	Summary   []string
-	InSummary bool // the last line is the summary's title, or below it
+	InSummary bool // the most recent line belongs to the summary section
 
 	result, worst string
 }
 
-// AddLine parses the next line, and reports whether it is a row.
+// AddLine parses the next line of the log, and reports whether it added an entry to l.Rows.
 func (l *VerifyLog) AddLine(line string) bool {
 	if m := verifyRowForm().FindStringSubmatch(line); m != nil {
 		l.Rows = append(l.Rows, VerifyRow{Level: m[1], Code: m[2], Object: m[3] + m[5], Name: m[4] + m[6], Text: strings.TrimSpace(m[7])})
 		return true
 	}
+
 	switch remedy, isRemedy := strings.CutPrefix(line, VerifyRemedyPrefix); {
 	case isRemedy && len(l.Rows) > 0:
 		l.Rows[len(l.Rows)-1].Remedy = remedy
@@ -396,7 +435,8 @@ func (l *VerifyLog) AddLine(line string) bool {
 // IsAtSummaryTitle reports whether the last line was the title of a summary.
 func (l *VerifyLog) IsAtSummaryTitle() bool { return l.InSummary && l.result == "" }
 
-// addSummaryLine also gives the worst row its remedy, which a log may have nowhere else.
+// addSummaryLine records a line of the summary section. The summary gives the remedy for the worst
+// error, which may appear nowhere else in the log, so that remedy is copied to the matching row.
 func (l *VerifyLog) addSummaryLine(line string) {
 	l.Summary = append(l.Summary, strings.TrimSpace(line))
 	l.result = cmp.Or(l.result, strings.TrimSpace(line))
@@ -411,13 +451,14 @@ func (l *VerifyLog) addSummaryLine(line string) {
 	}
 }
 
-// Describe returns the row as the summary names the worst one.
+// Describe formats r as "OBJECT NAME: TEXT", the form in which the summary cites the worst error.
 func (r VerifyRow) Describe() string {
 	return strings.TrimSpace(strings.TrimSuffix(r.Object+" "+r.Name, " None")) + ": " + r.Text
 }
 
-// ParseVerifyLog returns the rows and the summary of a verification that stores no findings. After a
-// repair they include the errors that it has ended: the job's result says whether any is left.
+// ParseVerifyLog reconstructs the findings and the summary from the log of a verify job that stored no
+// findings. If the job made repairs, the list also includes the errors that were fixed; the job's
+// result tells whether any remain.
 func ParseVerifyLog(lines []string) (list finding.List) {
 	var log VerifyLog
 	for _, line := range lines {
@@ -437,20 +478,24 @@ func MakeVerifySummary(line string) finding.Finding {
 	return finding.Finding{Code: CodeVerifySummary, Severity: finding.OK, Advisory: true, Text: strings.TrimSuffix(line, ".")}
 }
 
-// Errors of commands, and the calls of rolekey ganeti.
+// The following formats are used in the errors of commands, and in the calls of "rolekey ganeti".
 
-// IsUnknownPath reports whether a message of the remote API says that its release lacks a path.
+// IsUnknownPath reports whether an error message of the remote API means that the server's release does
+// not support the requested path.
 func IsUnknownPath(message string) bool { return message == "Not Found" }
 
-// IsUnknownCommand reports whether the program rolekey has said that its release lacks a command.
+// IsUnknownCommand reports whether said, the output of a rolekey program, means that its release does
+// not have the given subcommand.
 func IsUnknownCommand(said, command string) bool {
 	return strings.Contains(said, `unknown command "`+command+`"`)
 }
 
-// obstacleSeparator separates the text from the remedy in what a node of Ganeti answers to an adoption.
+// obstacleSeparator separates the problem from its remedy when a Ganeti node reports why Rolekey cannot
+// adopt it.
 const obstacleSeparator = "; remedy: "
 
-// FormatObstacle returns a text and its remedy, which may be empty, as one line.
+// FormatObstacle joins the description of a problem that prevents adopting a Ganeti node and its remedy
+// into one line. remedy may be empty.
 func FormatObstacle(text, remedy string) string {
 	return strings.TrimSuffix(text+obstacleSeparator+remedy, obstacleSeparator)
 }
@@ -467,5 +512,5 @@ func DropJobHint(jobError string) string {
 	return message
 }
 
-// IsGanetiSyncActor reports whether rolekey ganeti sync has submitted a job with this actor.
+// IsGanetiSyncActor reports whether actor, the recorded submitter of a job, is "rolekey ganeti sync".
 func IsGanetiSyncActor(actor string) bool { return strings.HasPrefix(actor, "ganeti sync") }
