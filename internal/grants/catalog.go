@@ -9,14 +9,14 @@ import (
 	"rolekey/cluster"
 )
 
-// Catalog says who gets which items.
+// Catalog indexes all grants by selector, in order to look up which grants a node receives.
 type Catalog struct {
-	items []*Item          // by name
-	to    map[string][]int // indexes of items, by selector
+	items []*Item          // one item per grant, sorted by name
+	to    map[string][]int // for each selector, the indexes of the items that use it
 }
 
-// NewCatalog returns the catalog of all grants of a description. item returns the sealed item
-// of a grant.
+// NewCatalog builds the catalog of all grants in c. The function item converts a grant into an Item, on
+// which it must have called Sealed.
 func NewCatalog(c *Config, item func(*Grant) *Item) *Catalog {
 	out := &Catalog{items: make([]*Item, len(c.Grants)), to: map[string][]int{}}
 	for i := range c.Grants {
@@ -29,19 +29,23 @@ func NewCatalog(c *Config, item func(*Grant) *Item) *Catalog {
 	return out
 }
 
-// Selection is what several nodes get.
+// Selection is the set of grants that a node receives. Nodes that match the same selectors share one
+// Selection.
 type Selection struct {
-	Items []*Item // by name
+	Items []*Item // sorted by name
 
-	sum cluster.Digest // of the items
+	sum cluster.Digest // combined digest of Items
 }
 
-// Selections are those that were found already, so that nodes which get the same share one.
+// Selections caches the results of Catalog.For, so that nodes which match the same selectors share one
+// Selection.
 type Selections map[string]*Selection
 
-// For returns what a node gets that has all of these facts. It adds to known.
+// For returns the grants that a node receives. facts holds one or more descriptions of that node, such
+// as its current and its confirmed one, and a selector applies only if all of them match it. An offline
+// node receives nothing. The result is cached in known.
 func (c *Catalog) For(known Selections, facts ...*Facts) *Selection {
-	var to []string // the node's selectors that grants have
+	var to []string // selectors that match the node and that some grant uses
 	for _, s := range facts[0].Selectors {
 		if s != online && len(c.to[s]) > 0 && haveAll(facts, s) {
 			to = append(to, s)
@@ -50,6 +54,7 @@ func (c *Catalog) For(known Selections, facts ...*Facts) *Selection {
 	if !haveAll(facts, online) {
 		to = nil
 	}
+
 	key := strings.Join(to, "\n")
 	if known[key] == nil {
 		known[key] = c.pick(to)
@@ -83,12 +88,14 @@ func sumOf(items []*Item) cluster.Digest {
 	return cluster.Digest(sum.Sum(nil))
 }
 
-// Lost returns the items for which next gives no certificate any more. next may be nil.
+// Lost returns the certificate grants in s that are missing from next, or that do not provide a
+// certificate there. A nil next is treated as empty.
 func (s *Selection) Lost(next *Selection) (out []*Item) {
 	var has []*Item
 	if next != nil {
 		has = next.Items
 	}
+
 	for _, i := range s.Items {
 		for len(has) > 0 && has[0].Name < i.Name {
 			has = has[1:]
@@ -100,7 +107,7 @@ func (s *Selection) Lost(next *Selection) (out []*Item) {
 	return out
 }
 
-// List returns the list of one node that gets this.
+// List returns the grant list for a particular node that receives the items of s.
 func (s *Selection) List(node cluster.NodeID, incarnation uint64, name cluster.Name, addresses []netip.Addr) *List {
 	l := &List{Node: node, Incarnation: incarnation, Name: name, Addresses: addresses, Items: s.Items}
 	if len(l.Items) > 0 {

@@ -10,16 +10,16 @@ import (
 	"time"
 )
 
-// mistake is an error in the description of the grants.
+// mistake is an error at a particular key of the grants file.
 type mistake struct {
-	key  []string // in the administrator's file
+	key  []string // path of the offending TOML key
 	text string
 }
 
 // Error implements error.
 func (m *mistake) Error() string { return written(m.key...) + ": " + m.text }
 
-// written returns a key as TOML has it.
+// written formats a key path in TOML's dotted notation, quoting parts where necessary.
 func written(key ...string) string {
 	parts := make([]string, len(key))
 	for i, k := range key {
@@ -35,14 +35,15 @@ func wrong(key []string, format string, args ...any) error {
 	return &mistake{key, fmt.Sprintf(format, args...)}
 }
 
-// keyPath returns the path of a key of one table.
+// keyPath returns the full path of a key within one particular TOML table, for use in error messages.
 type keyPath func(key ...string) []string
 
 func locateGrant(name string) keyPath {
 	return func(key ...string) []string { return append([]string{keyGrant, name}, key...) }
 }
 
-// Check checks everything that does not depend on the nodes and values of the cluster.
+// Check validates c, as far as that is possible without knowing the cluster's nodes or its stored
+// secrets and files.
 func (c *Config) Check() error {
 	if len(c.Grants) > MaxGrants || len(c.Authorities) > MaxAuthorities {
 		return fmt.Errorf("%d grants and %d authorities: the limits are %d and %d", len(c.Grants), len(c.Authorities), MaxGrants, MaxAuthorities)
@@ -86,12 +87,14 @@ func (c *Config) checkRenew() error {
 	return nil
 }
 
-// check checks one grant. Its errors are those of the first wrong key.
+// check validates one grant, and returns an error for the first invalid key. authorities lists the
+// declared CAs.
 func (g *Grant) check(authorities []string) error {
 	at := locateGrant(g.Name)
 	if err := CheckName(g.Name); err != nil {
 		return wrong(at(), "%v", err)
 	}
+
 	if len(g.To) == 0 || len(g.To) > MaxSelectors {
 		return wrong(at(keyTo), "want 1 to %d selectors, such as %s", MaxSelectors, `to = ["tag:db"]`)
 	}
@@ -100,6 +103,7 @@ func (g *Grant) check(authorities []string) error {
 			return wrong(at(keyTo), "%v", err)
 		}
 	}
+
 	checkKeys := g.checkNodeKeys
 	if g.IsForPeople() {
 		checkKeys = g.checkPersonKeys
@@ -107,6 +111,7 @@ func (g *Grant) check(authorities []string) error {
 	if err := checkKeys(at); err != nil {
 		return err
 	}
+
 	return cmp.Or(g.checkContent(authorities, at), g.checkAlsoTrust(authorities, at), g.checkEndpoint(at))
 }
 
@@ -122,13 +127,14 @@ func (g *Grant) checkAlsoTrust(authorities []string, at keyPath) error {
 	return checkAuthority(g.AlsoTrust, authorities, at(keyAlsoTrust))
 }
 
-// checkNodeKeys checks who reads the files, and what follows a change.
+// checkNodeKeys validates the group, reload and restart keys of a grant for nodes.
 func (g *Grant) checkNodeKeys(at keyPath) error {
 	if g.Group != "" {
 		if err := CheckGroup(g.Group); err != nil {
 			return wrong(at(keyGroup), "%v", err)
 		}
 	}
+
 	key := keyReload
 	switch {
 	case g.Unit() == "":
@@ -138,13 +144,15 @@ func (g *Grant) checkNodeKeys(at keyPath) error {
 	case g.Restart != "":
 		key = keyRestart
 	}
+
 	if err := CheckUnit(g.Unit()); err != nil {
 		return wrong(at(key), "%v", err)
 	}
 	return nil
 }
 
-// listKinds returns the keys that say what the grant gives.
+// listKinds returns which of the keys certificate, trust, secret and file are set in g. A valid grant
+// has exactly one.
 func (g *Grant) listKinds() (kinds []string) {
 	keys := []string{keyCertificate, keyTrust, keySecret, keyFile}
 	for i, isSet := range []bool{g.Certificate != nil, g.Trust != "", g.Secret != "", g.File != ""} {
@@ -169,13 +177,15 @@ func (g *Grant) checkContent(authorities []string, at keyPath) error {
 	case g.Trust != "":
 		return checkAuthority(g.Trust, authorities, at(keyTrust))
 	}
+
 	if err := CheckName(g.Secret + g.File); err != nil {
 		return wrong(at(kinds[0]), "%v", err)
 	}
 	return nil
 }
 
-// checkAuthority checks that the authority exists that a key names.
+// checkAuthority checks that the CA called name is among the declared authorities. key is the TOML key
+// to which an error is attributed.
 func checkAuthority(name string, authorities, key []string) error {
 	switch {
 	case slices.Contains(authorities, name):
@@ -191,6 +201,7 @@ func (g *Grant) checkCertificate(authorities []string, at keyPath) error {
 	if err := checkAuthority(c.Authority, authorities, at(keyCertificate)); err != nil {
 		return err
 	}
+
 	if len(c.Use) == 0 || len(c.Use) > 2 {
 		return wrong(at(keyUse), "want server, client, or both")
 	}
@@ -199,6 +210,7 @@ func (g *Grant) checkCertificate(authorities []string, at keyPath) error {
 			return wrong(at(keyUse), "unknown use %.80q; %s", u, hint(u, UseServer, UseClient))
 		}
 	}
+
 	if g.IsForPeople() {
 		return c.checkForPeople(at, g.ListPeople())
 	}

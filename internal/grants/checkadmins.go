@@ -7,13 +7,15 @@ import (
 	"time"
 )
 
-// The lifetime of a person's certificate. It is short because some servers read no revocation lists.
+// The minimum and default lifetimes of a person's certificate. They are short because some servers do
+// not check revocation lists.
 const (
 	MinPersonLifetime     = time.Minute
 	DefaultPersonLifetime = time.Hour
 )
 
-// maxPerson is candmap.MaxPersonName, which this package may not import.
+// maxPerson is the maximum length of a person's name. It duplicates candmap.MaxPersonName, because this
+// package must not import candmap.
 const maxPerson = 64
 
 // checkPerson accepts the same names as candmap.CheckPersonName.
@@ -34,7 +36,8 @@ func (g *Grant) ListPeople() (names []string) {
 	return names
 }
 
-// checkPersonKeys refuses what only a grant for nodes can have.
+// checkPersonKeys validates a grant for people. It rejects the selectors and keys that are allowed only
+// in grants for nodes.
 func (g *Grant) checkPersonKeys(at keyPath) error {
 	if i := slices.IndexFunc(g.To, func(s string) bool { return !strings.HasPrefix(s, ToAdmin) }); i >= 0 {
 		return wrong(at(keyTo), "a grant is for people or for nodes: make another grant for %s", g.To[i])
@@ -50,7 +53,8 @@ func (g *Grant) checkPersonKeys(at keyPath) error {
 	return nil
 }
 
-// checkForPeople checks the certificate of a grant for these people.
+// checkForPeople validates the certificate settings of a grant for people, including that the subject
+// is valid for each name in people.
 func (c *Certificate) checkForPeople(at keyPath, people []string) error {
 	switch {
 	case !slices.Equal(c.Use, []string{UseClient}):
@@ -60,6 +64,7 @@ func (c *Certificate) checkForPeople(at keyPath, people []string) error {
 	case c.CommonName == "":
 		return wrong(at(keyCommonName), "a person's certificate needs a common name")
 	}
+
 	if err := c.checkSubject(at, TemplateName); err != nil {
 		return err
 	}

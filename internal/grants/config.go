@@ -7,47 +7,51 @@ import (
 	"time"
 )
 
-// Config is what the administrator's file says. Its lists are sorted by name.
+// Config is the parsed grants file. Its lists are sorted by name.
 type Config struct {
 	Authorities []string `json:"authorities,omitempty"`
 	Grants      []Grant  `json:"grants,omitempty"`
-	// Renew has the authorities whose table sets the key renew.
+	// Renew maps a CA's name to its rotation mode, for the CAs whose table in the grants file sets the
+	// "renew" key.
 	Renew map[string]RenewMode `json:"renew,omitempty"`
 }
 
-// RenewMode says who starts the later phases of an authority's rotation.
+// RenewMode specifies whether the key rotation of a CA advances to its next phase automatically or on
+// the administrator's command.
 type RenewMode string
 
-// The values of the key renew.
+// The values of a CA's "renew" key in the grants file.
 const (
-	RenewAutomatic RenewMode = "automatic" // the master, when all services have confirmed
-	RenewManual    RenewMode = "manual"    // root, with renew-crypto --step
+	RenewAutomatic RenewMode = "automatic" // the master advances a rotation once all services have confirmed
+	RenewManual    RenewMode = "manual"    // the administrator advances a rotation with renew-crypto --step
 )
 
-// Grant says who gets what. Exactly one of Certificate, Trust, Secret and File is set, and at most
-// one of Reload and Restart.
+// Grant assigns a certificate, a CA's root certificates, a secret or a file to nodes or people. Exactly
+// one of Certificate, Trust, Secret and File is set, and at most one of Reload and Restart.
 type Grant struct {
 	Name        string       `json:"name"`
-	To          []string     `json:"to"` // selectors: see Facts.Selects
+	To          []string     `json:"to"` // selectors for the recipients; see Facts.Selects
 	Certificate *Certificate `json:"certificate,omitempty"`
-	Secret      string       `json:"secret,omitempty"`   // name of a secret
-	File        string       `json:"file,omitempty"`     // name of a text, in which {name} and {addresses} are replaced
-	Verbatim    bool         `json:"verbatim,omitempty"` // nothing is replaced in File
-	Group       string       `json:"group,omitempty"`    // may read the files, beside root
+	Secret      string       `json:"secret,omitempty"`   // name of a stored secret
+	File        string       `json:"file,omitempty"`     // name of a stored file, in which {name} and {addresses} are replaced
+	Verbatim    bool         `json:"verbatim,omitempty"` // deliver File without replacing any templates
+	Group       string       `json:"group,omitempty"`    // Unix group that may read the files, in addition to root
 	Reload      string       `json:"reload,omitempty"`   // systemd unit that is reloaded after a change
 	Restart     string       `json:"restart,omitempty"`  // systemd unit that is restarted after a change, on one node at a time
-	Trust       string       `json:"trust,omitempty"`    // authority whose roots and revocation lists the nodes get
-	// ShortName is set if {short_name}, too, is replaced in File. It takes templates = true, because
-	// files that were stored for releases before 0.3.0 may contain that text.
+	Trust       string       `json:"trust,omitempty"`    // CA whose root certificates and revocation lists the nodes get
+	// ShortName is true if {short_name} is also replaced in File. This requires an explicit "templates
+	// = true" in the grant, because files stored for releases before 0.3.0 may contain that text
+	// literally.
 	ShortName bool   `json:"short_name,omitempty"`
-	AlsoTrust string `json:"also_trust,omitempty"` // a second authority whose roots and revocation lists are in the files
+	AlsoTrust string `json:"also_trust,omitempty"` // second CA whose root certificates and revocation lists are included
 	Check     string `json:"check,omitempty"`      // HOST:PORT at which the service presents the certificate
 }
 
 // Unit returns the systemd unit that the grant reloads or restarts, or "".
 func (g *Grant) Unit() string { return cmp.Or(g.Reload, g.Restart) }
 
-// Authority returns the authority that the key certificate or trust names, or "".
+// Authority returns the name of the CA that the grant's "certificate" or "trust" key refers to, or ""
+// if it has neither.
 func (g *Grant) Authority() string {
 	if g.Certificate != nil {
 		return g.Certificate.Authority
@@ -55,12 +59,13 @@ func (g *Grant) Authority() string {
 	return g.Trust
 }
 
-// Trusts reports whether the roots of an authority are among the grant's files.
+// Trusts reports whether the grant's files include the root certificates of the named CA.
 func (g *Grant) Trusts(authority string) bool {
 	return authority != "" && (g.Authority() == authority || g.AlsoTrust == authority)
 }
 
-// IsForPeople reports whether people get the grant. Such a grant selects no node.
+// IsForPeople reports whether the grant is for administrators rather than nodes. A grant cannot be for
+// both.
 func (g *Grant) IsForPeople() bool {
 	return slices.ContainsFunc(g.To, func(s string) bool { return strings.HasPrefix(s, ToAdmin) })
 }
@@ -68,11 +73,12 @@ func (g *Grant) IsForPeople() bool {
 // Certificate describes the certificates of a grant.
 type Certificate struct {
 	Authority string   `json:"authority"`
-	Use       []string `json:"use"`   // UseServer, UseClient
-	Names     []string `json:"names"` // DNS names and IP addresses, with templates; none for people
+	Use       []string `json:"use"`   // UseServer, UseClient or both
+	Names     []string `json:"names"` // DNS names and IP addresses, which may contain templates; empty for people
 	Seconds   int64    `json:"seconds"`
 	PKCS12    bool     `json:"pkcs12,omitempty"`
-	// CommonName and Organizations are the subject, with templates. Empty: the first DNS name, and Rolekey.
+	// CommonName and Organizations form the certificate's subject, and may contain templates. If empty,
+	// they default to the first DNS name and "Rolekey", respectively.
 	CommonName    string   `json:"common_name,omitempty"`
 	Organizations []string `json:"organizations,omitempty"`
 }
@@ -80,28 +86,28 @@ type Certificate struct {
 // Lifetime returns how long a certificate is valid.
 func (c *Certificate) Lifetime() time.Duration { return time.Duration(c.Seconds) * time.Second }
 
-// What a certificate may be used for.
+// The values of Certificate.Use, which say whether a certificate is for a TLS server or a TLS client.
 const (
 	UseServer = "server"
 	UseClient = "client"
 )
 
-// Limits.
+// Limits on the grants file, on stored secrets and files, and on certificate lifetimes.
 const (
-	MaxText        = 256 << 10 // bytes of the administrator's file
+	MaxText        = 256 << 10 // size of the grants file in bytes
 	MaxGrants      = 2000
 	MaxAuthorities = 16
-	MaxNames       = 32 // of one certificate, as in the file
+	MaxNames       = 32 // names per certificate, before templates are expanded
 	MaxSelectors   = 64
-	MaxValue       = 64 << 10 // bytes of a secret or a file
-	MaxValues      = 16 << 20 // bytes of all secrets and files
+	MaxValue       = 64 << 10 // size of one secret or file in bytes
+	MaxValues      = 16 << 20 // total size of all secrets and files in bytes
 	MaxNameLength  = 63
 	MinLifetime    = time.Hour
 	MaxLifetime    = 366 * 24 * time.Hour
 	LifetimeCA     = 10 * 366 * 24 * time.Hour
 )
 
-// DefaultLifetime is how long a certificate is valid if the file does not say it.
+// DefaultLifetime is how long a node's certificate is valid if its grant sets no lifetime.
 const DefaultLifetime = 30 * 24 * time.Hour
 
 // Grant returns the grant with this name, or nil.
@@ -113,8 +119,9 @@ func (c *Config) Grant(name string) *Grant {
 	return &c.Grants[i]
 }
 
-// ResolveRenewMode returns how an authority is rotated. Without the key renew, it is automatic
-// only if each of its grants for nodes names a unit, because only a unit can confirm a phase.
+// ResolveRenewMode returns the rotation mode of the named CA. If the grants file sets none, rotation is
+// automatic only if every node grant that trusts the CA specifies a systemd unit. Without a unit,
+// nothing can confirm that a service has loaded the new files.
 func (c *Config) ResolveRenewMode(authority string) RenewMode {
 	if mode := c.Renew[authority]; mode != "" {
 		return mode
@@ -127,8 +134,8 @@ func (c *Config) ResolveRenewMode(authority string) RenewMode {
 	return RenewAutomatic
 }
 
-// IsExtended reports whether the description has something that releases before 0.3.0 cannot
-// read, or would read differently.
+// IsExtended reports whether c uses a feature that releases before 0.3.0 cannot read, or would
+// interpret differently.
 func (c *Config) IsExtended() bool {
 	return len(c.Renew) > 0 || slices.ContainsFunc(c.Grants, func(g Grant) bool { return g.isExtended() })
 }

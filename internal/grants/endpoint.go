@@ -7,8 +7,9 @@ import (
 	"strings"
 )
 
-// ResolveCheck returns the address that the key check names on a node with the address own. It
-// resolves no name, so that nothing can direct noded to another machine.
+// ResolveCheck converts the HOST:PORT value of a grant's "check" key into an address. HOST is
+// localhost, an IP address, or {name}, which becomes the node's address own. It makes no DNS lookup, so
+// that name resolution cannot direct noded to another machine.
 func ResolveCheck(check string, own netip.Addr) (netip.AddrPort, error) {
 	text := check
 	host := netip.Addr{}
@@ -18,6 +19,7 @@ func ResolveCheck(check string, own netip.Addr) (netip.AddrPort, error) {
 			host = address
 		}
 	}
+
 	at, err := netip.ParseAddrPort(text)
 	if host.IsValid() {
 		at = netip.AddrPortFrom(host, at.Port())

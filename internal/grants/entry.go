@@ -13,7 +13,7 @@ import (
 	"rolekey/internal/input/usertext"
 )
 
-// Tables and keys of the administrator's file.
+// Names of the TOML tables and keys in the grants file.
 const (
 	keyAuthority     = "authority"
 	keyGrant         = "grant"
@@ -44,7 +44,7 @@ type grantTable struct {
 	restart, trust, commonName, alsoTrust, check       string
 	pkcs12, templates                                  bool
 
-	keys []string // that are set
+	keys []string // names of the keys that the table sets
 }
 
 // certificateKeys are the keys that only grants with certificates have.
@@ -66,6 +66,7 @@ func (e *grantTable) set(key string, value any) error {
 	fields := e.fields()
 	ok := false
 	e.keys = append(e.keys, key)
+
 	switch to := fields[key].(type) {
 	case *bool:
 		if *to, ok = value.(bool); !ok {
@@ -86,7 +87,7 @@ func (e *grantTable) set(key string, value any) error {
 	return nil
 }
 
-// texts returns a list of texts; nil for anything else.
+// texts converts a TOML array of strings into a slice. It returns nil if value is anything else.
 func texts(value any) (out []string) {
 	list, _ := value.([]any)
 	for _, v := range list {
@@ -134,7 +135,8 @@ func (e *grantTable) grant(name string) (*Grant, error) {
 	return g, nil
 }
 
-// describeCertificate returns the certificate of the table, with the default lifetime.
+// describeCertificate builds the certificate settings from the table, filling in the defaults for
+// people or for nodes. It always sets the default lifetime, which the caller may override.
 func (e *grantTable) describeCertificate(forPeople bool) *Certificate {
 	c := &Certificate{Authority: e.certificate, PKCS12: e.pkcs12, CommonName: e.commonName, Organizations: unique(e.organizations, nil)}
 	use := []string{UseClient, UseServer}
@@ -146,12 +148,14 @@ func (e *grantTable) describeCertificate(forPeople bool) *Certificate {
 		lifetime = DefaultPersonLifetime
 		c.CommonName = cmp.Or(c.CommonName, TemplateName)
 	}
+
 	if len(e.use) > 0 {
 		use = e.use
 	}
 	if len(e.names) > 0 {
 		names = e.names
 	}
+
 	for _, n := range names {
 		c.Names = append(c.Names, canonicalName(n))
 	}
@@ -160,7 +164,8 @@ func (e *grantTable) describeCertificate(forPeople bool) *Certificate {
 	return c
 }
 
-// unique returns the sorted list without duplicates, in its canonical spelling.
+// unique returns a sorted copy of list without duplicates. If spell is not nil, it is first applied to
+// each element to normalize it.
 func unique(list []string, spell func(string) string) (out []string) {
 	for _, s := range list {
 		if spell != nil {
@@ -179,7 +184,8 @@ func canonicalSelector(s string) string {
 	return s
 }
 
-// canonicalName returns the cluster's spelling of a host name. Check reports what is not one.
+// canonicalName normalizes a host name, which may contain templates or a wildcard. It does not reject
+// invalid names; Config.Check reports those later.
 func canonicalName(s string) string {
 	if hasTemplate(s) {
 		return lowerOutsideTemplates(strings.TrimSuffix(s, "."))
@@ -192,7 +198,8 @@ func canonicalName(s string) string {
 	return strings.TrimSuffix(s, host) + string(name)
 }
 
-// lowerOutsideTemplates changes A to Z to lower case, but not between braces.
+// lowerOutsideTemplates converts the ASCII letters in s to lower case, except inside templates such as
+// {name}.
 func lowerOutsideTemplates(s string) string {
 	inside := false
 	return strings.Map(func(r rune) rune {
@@ -204,7 +211,7 @@ func lowerOutsideTemplates(s string) string {
 	}, s)
 }
 
-// parseLifetime returns the seconds of a duration such as 30d or 12h.
+// parseLifetime converts a duration such as 30d or 12h into seconds.
 func parseLifetime(s string) (seconds int64, err error) {
 	d, err := usertext.ParseDuration(s)
 	if err != nil || d%time.Second != 0 {

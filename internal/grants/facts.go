@@ -7,32 +7,36 @@ import (
 	"rolekey/cluster"
 )
 
-// Facts are what decides which grants a node gets, and which names its certificates have.
+// Facts holds the properties of a node that determine which grants it gets, and which names appear in
+// its certificates.
 type Facts struct {
 	Name      cluster.Name `json:"name"`
 	Addresses []netip.Addr `json:"addresses"`
-	Selectors []string     `json:"selectors"` // those that select the node, sorted
+	Selectors []string     `json:"selectors"` // all selectors that match the node, sorted
 }
 
-// The selectors of Grant.To. A node gets a grant if one of them selects it.
+// The selectors and selector prefixes for Grant.To. A node gets a grant if any of the grant's selectors
+// matches it.
 const (
 	ToAll        = "all"
-	ToCandidates = "role:candidate" // with the master
+	ToCandidates = "role:candidate" // includes the master
 	ToRegular    = "role:regular"
 	ToTag        = "tag:"
 	ToNode       = "node:"
-	ToAdmin      = "admin:" // a person, not a node
+	ToAdmin      = "admin:" // selects a person instead of a node
 )
 
-// online is among the selectors of every node that is not offline. No grant can name it.
+// online is an internal selector that every node has unless it is offline. It cannot be used in a
+// grant.
 const online = "online"
 
-// FactsOf returns the facts of a node.
+// FactsOf builds a node's Facts, deriving the matching selectors from its name, flags and tags.
 func FactsOf(name cluster.Name, addresses []netip.Addr, flags cluster.Flags, tags []string) Facts {
 	role := ToRegular
 	if flags.MasterCandidate {
 		role = ToCandidates
 	}
+
 	to := []string{ToAll, role, ToNode + string(name)}
 	if !flags.Offline {
 		to = append(to, online)
@@ -40,11 +44,13 @@ func FactsOf(name cluster.Name, addresses []netip.Addr, flags cluster.Flags, tag
 	for _, t := range tags {
 		to = append(to, ToTag+t)
 	}
+
 	slices.Sort(to)
 	return Facts{Name: name, Addresses: addresses, Selectors: to}
 }
 
-// Selects reports whether a grant with these selectors is for the node.
+// Selects reports whether the node gets a grant with the selectors to: it must be online and match at
+// least one of them.
 func (f *Facts) Selects(to []string) bool {
 	return f.has(online) && slices.ContainsFunc(to, f.has)
 }
@@ -59,25 +65,29 @@ func (f *Facts) Within(o *Facts) bool {
 	return !slices.ContainsFunc(f.Selectors, func(s string) bool { return !o.has(s) })
 }
 
-// Equal reports whether two nodes would get the same.
+// Equal reports whether f and o have the same name, addresses and selectors.
 func (f *Facts) Equal(o *Facts) bool {
 	return f.Name == o.Name && slices.Equal(f.Addresses, o.Addresses) && slices.Equal(f.Selectors, o.Selectors)
 }
 
-// Changed returns what root has confirmed of a node, after a change of the node. f is what
-// root had confirmed before. Root confirms what the own change is about, and nothing else:
-// a tag that somebody added over the remote API before remains unconfirmed. A change by
-// others only takes away; then a certificate keeps the names that it had. Of a node that others
-// added, root must confirm all at once.
+// Changed updates f, the facts of a node that the administrator has confirmed, for a change of the
+// node's actual facts from from to to. byRoot tells whether root on the master made the change.
+//
+// A change by root confirms only what it changes, so a tag that somebody added earlier over the remote
+// API stays unconfirmed. A change by anybody else can only remove selectors, and certificates keep
+// their previous names. If somebody else added the node, f is returned unchanged, because root must
+// confirm such a node as a whole.
 func (f Facts) Changed(from, to *Facts, byRoot bool) Facts {
 	if !f.has(ToAll) {
 		return f
 	}
+
 	next := f
 	next.Selectors = confirmed(to.Selectors, f.has, from.has, byRoot)
 	if !byRoot {
 		return next
 	}
+
 	if from.Name != to.Name {
 		next.Name = to.Name
 	}
@@ -89,8 +99,9 @@ func (f Facts) Changed(from, to *Facts, byRoot bool) Facts {
 	return next
 }
 
-// confirmed returns those values that root had confirmed already or, if the change is root's,
-// that are new.
+// confirmed returns the values in now that have the administrator's approval after a change. These are
+// the values that were already confirmed (sure) and, if root made the change, the values that it added
+// (not old).
 func confirmed[T any](now []T, sure, old func(T) bool, byRoot bool) []T {
 	return slices.DeleteFunc(slices.Clone(now), func(v T) bool { return !sure(v) && (!byRoot || old(v)) })
 }

@@ -7,7 +7,8 @@ import (
 	"rolekey/cluster"
 )
 
-// hint proposes the right word for a wrong one, or lists all that are possible.
+// hint returns a "did you mean" suggestion with the word in right that is closest to wrong. If none is
+// similar, it lists all of the valid words.
 func hint(wrong string, right ...string) string {
 	if best := nearest(wrong, right...); best != "" {
 		return "did you mean " + best + "?"
@@ -15,10 +16,12 @@ func hint(wrong string, right ...string) string {
 	return "want one of " + strings.Join(right, ", ")
 }
 
-// personWords are what somebody may write in front of the name of a person.
+// personWords lists the prefixes that users are likely to write when they mean the selector
+// "admin:NAME".
 var personWords = []string{"admin", "admins", "administrator", "person", "people", "user"}
 
-// likelySelector proposes a selector for a wrong one.
+// likelySelector returns a hint for the invalid selector wrong: the selector that was probably meant,
+// or else a list of the valid forms.
 func likelySelector(wrong string) string {
 	kind, name, found := strings.Cut(wrong, ":")
 	if !found {
@@ -50,7 +53,7 @@ func likelySelector(wrong string) string {
 	return "want " + strings.Join([]string{ToAll, ToCandidates, ToRegular, ToTag + "…", ToNode + "…", ToAdmin + "…"}, ", ")
 }
 
-// nearest returns the word that is most similar to a wrong one; "" if none is similar.
+// nearest returns the word in right that is most similar to wrong, or "" if none is similar enough.
 func nearest(wrong string, right ...string) (best string) {
 	if len(wrong) > MaxNameLength {
 		return ""
@@ -71,6 +74,7 @@ func distance(a, b string) int {
 	for j := range row {
 		row[j] = j
 	}
+
 	for i := range len(a) {
 		diagonal := row[0]
 		row[0] = i + 1

@@ -4,28 +4,32 @@ import (
 	"slices"
 )
 
-// Move is what another description does to the trust between grants. Its lists have the sorted names of
-// grants whose services accept each other's certificates before the change.
+// Move describes how a change to the grants file, such as moving a grant to another CA, affects
+// services that currently accept each other's certificates. Each list holds sorted grant names.
 type Move struct {
-	// Interrupted ones refuse each other until all have loaded their new files.
+	// Interrupted lists the grants whose services refuse each other until all have loaded their new
+	// files.
 	Interrupted []string
-	// Separated ones refuse each other for good.
+	// Separated lists the grants whose services permanently stop accepting each other.
 	Separated []string
-	// Prepared ones go on accepting each other, if they have loaded their files from before the change.
+	// Prepared lists the grants whose services keep accepting each other, provided that they had loaded
+	// their latest files before the change.
 	Prepared []string
-	// From and To are the authorities of the first grant that gets another one.
+	// From and To are the old and the new CA of the first grant whose CA changes.
 	From, To string
 }
 
 // edit is a grant before and after a change.
 type edit struct{ was, is *Grant }
 
-// isNarrowing reports whether the grant gets another issuer, or stops trusting an authority.
+// isNarrowing reports whether the edit moves the grant to another CA, or makes it stop trusting its
+// second CA.
 func (e edit) isNarrowing() bool {
 	return e.was.Authority() != e.is.Authority() || (e.was.AlsoTrust != "" && !e.is.Trusts(e.was.AlsoTrust))
 }
 
-// PlanMove compares the grants of two descriptions for which isHeld is true.
+// PlanMove works out how replacing the grants configuration before with after affects the trust between
+// services. It considers only grants that are in use, as reported by isHeld.
 func PlanMove(before, after *Config, isHeld func(*Grant) bool) (m Move) {
 	var edits []edit
 	for i := range before.Grants {
@@ -54,8 +58,9 @@ func PlanMove(before, after *Config, isHeld func(*Grant) bool) (m Move) {
 	return m
 }
 
-// selectList judges the certificates that one grant presents to another. It returns nil if the change
-// does not concern them.
+// selectList determines how the change affects connections in which the service of grant from presents
+// its certificate to the service of grant to. It returns the list in m for that outcome, or nil if such
+// connections are not affected.
 func (m *Move) selectList(from, to edit) *[]string {
 	was, is := from.was.Authority(), from.is.Authority()
 	switch {
@@ -63,7 +68,7 @@ func (m *Move) selectList(from, to edit) *[]string {
 		return nil
 	case !to.is.Trusts(is):
 		return &m.Separated
-	case from.is.IsForPeople() || to.is.IsForPeople(): // they must fetch again in any case
+	case from.is.IsForPeople() || to.is.IsForPeople(): // people have to fetch new files in any case
 		return nil
 	case !to.was.Trusts(is) || !to.is.Trusts(was):
 		return &m.Interrupted
@@ -71,8 +76,9 @@ func (m *Move) selectList(from, to edit) *[]string {
 	return &m.Prepared
 }
 
-// mayPresentTo reports whether the uses let the services of two grants connect. A server's grant also
-// stands for its clients outside the cluster.
+// mayPresentTo reports whether a service of g could present its certificate to a service of o, judging
+// by their server and client uses. A server grant also matches itself, in order to represent its
+// clients outside the cluster.
 func (g *Grant) mayPresentTo(o *Grant) bool {
 	if g.Certificate == nil || o.Certificate == nil {
 		return g.Certificate != nil

@@ -15,8 +15,8 @@ const (
 	digits    = "0123456789"
 )
 
-// CheckName checks the name of a grant, an authority, a secret or a file. Such names are
-// also names of folders.
+// CheckName validates the name of a grant, a CA, a secret or a file. Such names must also be safe to
+// use as directory names.
 func CheckName(name string) error {
 	switch i := strange(name, lowerCase+digits+"-_."); {
 	case name == "" || len(name) > MaxNameLength:
@@ -70,7 +70,7 @@ func CheckUnit(name string) error {
 	return nil
 }
 
-// strange returns the first character that is not allowed, or "".
+// strange returns the first character of s that is not in allowed, or "" if there is none.
 func strange(s, allowed string) string {
 	for _, r := range s {
 		if !strings.ContainsRune(allowed, r) {
@@ -84,6 +84,7 @@ func strange(s, allowed string) string {
 func checkSelector(s string) error {
 	kind, name, found := strings.Cut(s, ":")
 	kind += ":"
+
 	switch {
 	case s == ToAll, s == ToCandidates, s == ToRegular:
 		return nil
@@ -97,7 +98,7 @@ func checkSelector(s string) error {
 	return fmt.Errorf("unknown selector %.80q; %s", s, likelySelector(s))
 }
 
-// wildcard begins a DNS name of a certificate that stands for all names of a domain.
+// wildcard is the prefix of a wildcard DNS name in a certificate.
 const wildcard = "*."
 
 // checkCertName checks one element of Certificate.Names.
@@ -105,6 +106,7 @@ func checkCertName(s string) error {
 	if _, err := cluster.ParseAddr(s); err == nil || s == TemplateAddresses {
 		return nil
 	}
+
 	templates := []string{TemplateName, TemplateShortName}
 	if braces().FindString(s) == s {
 		templates = append(templates, TemplateAddresses)
@@ -112,6 +114,7 @@ func checkCertName(s string) error {
 	if err := checkTemplates(s, templates...); err != nil {
 		return err
 	}
+
 	err := cluster.Name(strings.TrimPrefix(expandName(s, shortestName), wildcard)).Check()
 	if err != nil && hasTemplate(s) {
 		return fmt.Errorf("%.80q, for a node named %s: %w", s, shortestName, err)

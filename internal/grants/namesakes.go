@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// HasShortIdentity reports whether the item is a certificate that names its node by the short name,
-// in the common name or in a DNS name.
+// HasShortIdentity reports whether the item is a certificate whose common name or DNS names use the
+// {short_name} template.
 func (i *Item) HasShortIdentity() bool {
 	c := i.Certificate
 	return c != nil && (isShortIdentity(c.CommonName) || slices.ContainsFunc(c.Names, isShortIdentity))
@@ -14,9 +14,10 @@ func (i *Item) HasShortIdentity() bool {
 
 func isShortIdentity(text string) bool { return strings.Contains(text, TemplateShortName) }
 
-// CheckDistinct returns an error if the short name gives the item's certificate on one node a
-// common name or DNS name that the same authority derives from the name of another node. Each of
-// the two could then act as the other.
+// CheckDistinct checks that {short_name} does not let two nodes, such as db.east and db.west,
+// impersonate each other. own and other are the grant lists of the two nodes. It returns an error if
+// the template gives i's certificate on the first node a common name or DNS name that the same CA also
+// derives from the other node's name.
 func (i *Item) CheckDistinct(own, other *List) error {
 	if !i.HasShortIdentity() {
 		return nil
@@ -32,8 +33,8 @@ func (i *Item) CheckDistinct(own, other *List) error {
 	return nil
 }
 
-// listIdentities returns the common names and DNS names that an authority derives from the name of
-// the list's node.
+// listIdentities returns the common names and DNS names in l's certificates from the given CA. It
+// includes only names that a template derives from the node's name.
 func (l *List) listIdentities(authority string) (names []string) {
 	for _, i := range l.Items {
 		c := i.Certificate

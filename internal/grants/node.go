@@ -9,8 +9,8 @@ import (
 	"rolekey/cluster"
 )
 
-// Qualify replaces short names of nodes by full ones. find returns the node that a name
-// refers to. Names that refer to no node stay as they are, and are returned.
+// Qualify expands the node names in c's "node:" selectors to full names, which it looks up with find.
+// Names that match no node are left unchanged, and are returned in sorted order.
 func (c *Config) Qualify(find func(ref string) (cluster.Name, bool)) (unknown []string) {
 	for i := range c.Grants {
 		g := &c.Grants[i]
@@ -19,6 +19,7 @@ func (c *Config) Qualify(find func(ref string) (cluster.Name, bool)) (unknown []
 			if !ok {
 				return s
 			}
+
 			name, ok := find(ref)
 			if !ok {
 				unknown = append(unknown, ref)
@@ -27,11 +28,13 @@ func (c *Config) Qualify(find func(ref string) (cluster.Name, bool)) (unknown []
 			return ToNode + string(name)
 		})
 	}
+
 	slices.Sort(unknown)
 	return slices.Compact(unknown)
 }
 
-// Resolve returns the names and addresses of a node's certificate, without duplicates.
+// Resolve expands the templates in c.Names for the node that l belongs to, and returns the resulting
+// DNS names and IP addresses without duplicates.
 func (c *Certificate) Resolve(l *List) (dns []string, ips []netip.Addr) {
 	for _, n := range c.Names {
 		addr, err := netip.ParseAddr(n)
@@ -57,8 +60,8 @@ func distinct[T comparable](list []T) (out []T) {
 	return out
 }
 
-// Diff compares what a node gets before and after a change, by the names of the grants.
-// Every item must be sealed. Both lists may be nil.
+// Diff compares a node's grant lists before and after a change, and returns the names of the added,
+// changed and removed grants. Sealed must have been called on every item. Either list may be nil.
 func Diff(before, after *List) (added, changed, removed []string) {
 	old := map[string]*Item{}
 	if before == nil {
@@ -90,7 +93,8 @@ func Diff(before, after *List) (added, changed, removed []string) {
 	return added, changed, removed
 }
 
-// named returns what the item's files contain of the node's name and addresses.
+// named returns a string with the node-specific names and addresses that go into the item's files on
+// l's node. Comparing these strings shows whether a new node name or address affects the files.
 func (i *Item) named(l *List) string {
 	switch {
 	case i.Certificate != nil:
@@ -106,8 +110,9 @@ func (i *Item) named(l *List) string {
 	return ""
 }
 
-// HasSameContent reports whether the files of an item in a list say what those of a former one do,
-// as long as its authorities do not change.
+// HasSameContent reports whether item i of list l yields files with the same content as item former of
+// formerList, assuming that the CAs have not changed. It ignores the group, the unit and the check
+// address.
 func (i *Item) HasSameContent(l *List, former *Item, formerList *List) bool {
 	reduce := func(i Item) cluster.Digest {
 		i.Group = ""

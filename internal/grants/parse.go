@@ -10,15 +10,18 @@ import (
 	"rolekey/internal/input/strictoml"
 )
 
-// Parse reads the administrator's file. Its errors name the path, the line and the key.
+// Parse parses and validates text, the content of the grants file at path. Its errors include the path,
+// the line and the key.
 func Parse(path, text string) (*Config, error) {
 	if len(text) > MaxText {
 		return nil, fmt.Errorf("%s: %d bytes, the limit is %d", path, len(text), MaxText)
 	}
+
 	doc, err := strictoml.Parse(path, text)
 	if err != nil {
 		return nil, err
 	}
+
 	c, err := read(doc)
 	if err == nil {
 		err = c.Check()
@@ -29,7 +32,8 @@ func Parse(path, text string) (*Config, error) {
 	return nil, addLine(path, doc, err)
 }
 
-// Locate adds path and line to an error of this package about a key in the text.
+// Locate prefixes err with path. If err is an error of this package about a key of the grants file, it
+// also adds the line number of that key in text.
 func Locate(path, text string, err error) error {
 	doc, unreadable := strictoml.Parse(path, text)
 	if unreadable != nil {
@@ -45,7 +49,8 @@ func addLine(path string, doc *strictoml.Document, err error) error {
 	return fmt.Errorf("%s: %w", path, err)
 }
 
-// lineOf returns the line of a key. For a key that is missing, it is the line of the table.
+// lineOf returns the line number of key in doc. If the key is missing, it returns the line of the
+// enclosing table.
 func lineOf(doc *strictoml.Document, key []string) int {
 	for ; len(key) > 0; key = key[:len(key)-1] {
 		if line := doc.Line(key...); line > 0 {
@@ -55,14 +60,15 @@ func lineOf(doc *strictoml.Document, key []string) int {
 	return 1
 }
 
-// file is the content of the administrator's file, as written.
+// file collects the tables of a grants file during parsing, before they are validated.
 type file struct {
 	authorities map[string]bool
 	grants      map[string]*grantTable
-	renew       map[string]RenewMode // nil if no authority has the key
+	renew       map[string]RenewMode // each CA's "renew" setting; nil if no CA has one
 }
 
-// read converts the text without judging its content.
+// read converts a parsed TOML document into a Config. It checks keys and types, but leaves the
+// remaining validation to Config.Check.
 func read(doc *strictoml.Document) (*Config, error) {
 	f := file{authorities: map[string]bool{}, grants: map[string]*grantTable{}}
 	for _, key := range doc.Keys {
@@ -70,6 +76,7 @@ func read(doc *strictoml.Document) (*Config, error) {
 			return nil, err
 		}
 	}
+
 	c := &Config{Authorities: slices.Sorted(maps.Keys(f.authorities)), Renew: f.renew}
 	for _, name := range slices.Sorted(maps.Keys(f.grants)) {
 		g, err := f.grants[name].grant(name)
@@ -81,7 +88,8 @@ func read(doc *strictoml.Document) (*Config, error) {
 	return c, nil
 }
 
-// add takes one key of the text.
+// add stores the table or value that doc has at key in f. It rejects unknown keys and values of the
+// wrong type.
 func (f *file) add(doc *strictoml.Document, key []string) error {
 	table := key[0]
 	if table != keyAuthority && table != keyGrant {
@@ -123,7 +131,7 @@ func (f *file) add(doc *strictoml.Document, key []string) error {
 	return nil
 }
 
-// setRenew takes a key of an authority's table.
+// setRenew stores a value from an [authority.NAME] table, in which "renew" is the only valid key.
 func (f *file) setRenew(key []string, value any) error {
 	mode, ok := value.(string)
 	switch {

@@ -1,10 +1,10 @@
 package grants
 
-// The files of a grant.
+// Names of the files that a node writes for a grant.
 const (
 	CertFile     = "cert.pem"
 	KeyFile      = "key.pem"
-	BothFile     = "both.pem" // certificate and key, for programs that must never see two that do not match
+	BothFile     = "both.pem" // certificate and key in one file, so that a program never reads a mismatched pair
 	P12File      = "bundle.p12"
 	RootFile     = "ca.pem"
 	TrustP12File = "trust.p12"
@@ -13,18 +13,20 @@ const (
 	SecretFile   = "secret"
 )
 
-// Part is a content of a grant. A service reads it from any one of the files that have it.
+// Part is one kind of content that a grant delivers, such as the certificate or the revocation list.
+// Several files may hold the same part, and a service can read it from any one of them.
 type Part string
 
-// The parts.
+// The kinds of content that a grant can deliver.
 const (
 	PartRoots       Part = "roots"
 	PartCertificate Part = "certificate"
 	PartCRL         Part = "crl"
-	PartValue       Part = "value" // a secret or a file
+	PartValue       Part = "value" // the content of a secret or file grant
 )
 
-// FindPart returns the part that a file of a grant with an authority has, and PartValue for other names.
+// FindPart returns the kind of content that the named file of a certificate or trust grant holds. For
+// any other file name it returns PartValue.
 func FindPart(file string) Part {
 	switch file {
 	case RootFile, TrustP12File:
@@ -37,7 +39,7 @@ func FindPart(file string) Part {
 	return PartValue
 }
 
-// NameFile returns the file by which people know the part.
+// NameFile returns the file name that represents p in messages to users.
 func (p Part) NameFile() string {
 	switch p {
 	case PartRoots:
@@ -50,18 +52,19 @@ func (p Part) NameFile() string {
 	return "file"
 }
 
-// Evidence says whether a service uses the files of its grant.
+// Evidence states what is known about whether a service is using the current files of its grant.
 type Evidence string
 
-// The kinds of evidence.
+// The possible values of Evidence.
 const (
-	EvidenceConfirmed   Evidence = "confirmed"   // by the start of its main process, or by a handshake
-	EvidenceUnconfirmed Evidence = "unconfirmed" // it is not known
+	EvidenceConfirmed   Evidence = "confirmed"   // the start of the main process or a TLS handshake shows that the files are in use
+	EvidenceUnconfirmed Evidence = "unconfirmed" // it is unknown whether the service uses the current files
 	EvidenceStopped     Evidence = "stopped"     // the unit has no process
-	EvidenceFailed      Evidence = "failed"      // the unit has failed, or uses former files
+	EvidenceFailed      Evidence = "failed"      // the unit has failed, or still uses old files
 )
 
-// ServiceCounts counts the units of all grants by their Evidence, once for each node.
+// ServiceCounts counts the systemd units of all grants by whether they use their current files (see
+// Evidence). A unit is counted once for each node.
 type ServiceCounts struct {
 	Confirmed   int `json:"confirmed"`
 	Unconfirmed int `json:"unconfirmed"`

@@ -9,44 +9,51 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// Phase is the part of a rotation that the services must confirm.
+// Phase is a stage in the rotation of a CA's key. The services must confirm each phase.
 type Phase string
 
 // The phases of a rotation, in their order.
 const (
-	PhaseTrust Phase = "trust" // the next root is in ca.pem; the current one issues
-	PhaseIssue Phase = "issue" // the next root issues; the former one is in ca.pem
-	PhaseDrop  Phase = "drop"  // the former root has left ca.pem
+	PhaseTrust Phase = "trust" // the new root certificate is added to ca.pem; the old CA key still issues
+	PhaseIssue Phase = "issue" // the new CA key issues; the old root certificate is still in ca.pem
+	PhaseDrop  Phase = "drop"  // the old root certificate has been removed from ca.pem
 )
 
-// Rotation is the unfinished replacement of an authority's root. The master computes it in one
-// place. Commands, verify, the list of remaining access and the metrics only show it.
+// Rotation describes an unfinished replacement of a service CA's key and root certificate. The master
+// computes it in one place; commands, verify, the list of remaining access and the metrics only display
+// it.
 type Rotation struct {
 	Authority string    `json:"authority"`
 	Phase     Phase     `json:"phase"`
 	Since     time.Time `json:"since"`      // when the rotation began
-	Exposed   bool      `json:"exposed"`    // somebody who is no master candidate may know the key of a root that services accept
-	NeedsStep bool      `json:"needs_step"` // only root starts the next phase
-	Awaited   []Awaited `json:"awaited"`    // services that have not confirmed the phase, by node and grant
-	Command   string    `json:"command"`    // that lets it continue, and where to run it
-	// Recovered is set while the nodes keep roots that a recovered state lacks, or whose revocations it
-	// lacks. No certificate is issued or revoked meanwhile.
+	Exposed   bool      `json:"exposed"`    // somebody other than the candidates may know a CA key that services still trust
+	NeedsStep bool      `json:"needs_step"` // the next phase starts only on the administrator's command
+	Awaited   []Awaited `json:"awaited"`    // services that have not confirmed the phase, sorted by node and grant
+	Command   string    `json:"command"`    // the command that advances the rotation, and where to run it
+	// Recovered is true while, after a cluster recovery, the nodes hold root certificates or
+	// revocations that are missing from the recovered state. The CA issues and revokes no certificates
+	// during that time.
 	Recovered bool `json:"recovered,omitempty"`
-	// Restart is set on the master if Command is the restart of a service on a node.
+	// Restart holds Command as a structured remedy, if that command restarts a service on a node. It is
+	// available only on the master.
 	Restart finding.Remedy `json:"-"`
-	// Repairs has the remedies of failed services and silent nodes, without which the phase does not end.
+	// Repairs lists the remedies for the failed services and unresponsive nodes that keep the phase
+	// from finishing.
 	Repairs []finding.Remedy `json:"repairs,omitempty"`
 }
 
-// IsStuck reports whether root must repair a service or a node before the rotation continues.
+// IsStuck reports whether the administrator must repair a service or a node before the rotation can
+// continue.
 func (r Rotation) IsStuck() bool { return len(r.Repairs) > 0 }
 
-// String returns one line with the authority, what is awaited, and the command.
+// String describes the rotation in one line: the CA, what the rotation is waiting for, and the command
+// that advances it.
 func (r Rotation) String() string {
 	text := fmt.Sprintf("authority %s %s", r.Authority, r.describePhase())
 	if len(r.Awaited) > 0 {
 		text += ": " + JoinAwaited(r.Awaited)
 	}
+
 	switch {
 	case r.IsStuck():
 		return text + ". It cannot continue by itself. What to do: " + r.DescribeRemedy()
@@ -70,22 +77,25 @@ func (r Rotation) describePhase() string {
 	return "waits until no service trusts its former root"
 }
 
-// Awaited is a service that has not confirmed a phase.
+// Awaited is a service that a CA rotation is waiting for, because it has not confirmed the current
+// phase.
 type Awaited struct {
 	Node   cluster.Name `json:"node"`
-	Grant  string       `json:"grant"` // empty: the master does not know what the node gets
+	Grant  string       `json:"grant"` // empty if the master does not know which grants the node has
 	Unit   string       `json:"unit,omitempty"`
-	Reason string       `json:"reason"` // one line of printable text
-	// IsCause is set on the master if the service or its node has failed, and does not just wait for another.
+	Reason string       `json:"reason"` // why the service has not confirmed, as one printable line
+	// IsCause is true if the service or its node has failed, as opposed to merely waiting for another
+	// service. It is available only on the master.
 	IsCause bool `json:"-"`
 }
 
-// String names the service, and says why it is awaited.
+// String returns the service, its node, and the reason why the rotation is waiting for it.
 func (a Awaited) String() string {
 	return fmt.Sprintf("%s on %s (%s)", a.NameService(), a.Node, a.Reason)
 }
 
-// NameService names the unit, or else the grant.
+// NameService returns a display name for the service: its unit if it has one, otherwise its grant, or
+// "all services" if neither is known.
 func (a Awaited) NameService() string {
 	switch {
 	case a.Unit != "":
@@ -96,14 +106,15 @@ func (a Awaited) NameService() string {
 	return "all services"
 }
 
-// JoinAwaited names the first few services, and counts the others. The causes of the wait come first.
+// JoinAwaited formats list for a message. It shows up to maxNamed services, starting with the failed
+// ones, and counts the rest.
 func JoinAwaited(list []Awaited) string {
 	var causes, others []string
 	seen := map[string]bool{}
 	for _, a := range list {
 		text := a.String()
 		switch {
-		case seen[text]: // two grants may name one unit
+		case seen[text]: // skip duplicates, which arise if two grants share a unit
 		case a.IsCause:
 			causes = append(causes, text)
 		default:
@@ -111,8 +122,10 @@ func JoinAwaited(list []Awaited) string {
 		}
 		seen[text] = true
 	}
+
 	return safetext.JoinItems(append(causes, others...), maxNamed, ", ")
 }
 
-// RotationOverdue is how long a rotation may wait until it is an error in verify, and an alert.
+// RotationOverdue is how long a CA rotation may stay unfinished before verify reports an error and an
+// alert fires.
 const RotationOverdue = 24 * time.Hour

@@ -10,21 +10,22 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// IsOverdue reports whether the rotation has waited for RotationOverdue.
+// IsOverdue reports whether the rotation began at least RotationOverdue before now.
 func (r Rotation) IsOverdue(now time.Time) bool { return now.Sub(r.Since) >= RotationOverdue }
 
-// DescribeWait names the authority and the first awaited services, each with its reason.
+// DescribeWait returns a message with the CA's name and the first few services that the rotation is
+// waiting for, each with its reason.
 func (r Rotation) DescribeWait() string { return r.describeWith(JoinAwaited(r.Awaited)) }
 
-// SummarizeWait names the authority, and the awaited services with their nodes. It has no text from
-// a node.
+// SummarizeWait is like DescribeWait, but groups the nodes by service and omits the reasons, so that
+// the message contains no text supplied by a node.
 func (r Rotation) SummarizeWait() string { return r.describeWith(groupAwaited(r.Awaited)) }
 
 func (r Rotation) describeWith(awaited string) string {
 	return strings.TrimSuffix("authority "+r.Authority+" "+r.describePhase()+": "+awaited, ": ")
 }
 
-// DescribeRemedy says what lets the rotation continue.
+// DescribeRemedy returns one line that tells the administrator how to advance the rotation.
 func (r Rotation) DescribeRemedy() string {
 	if r.IsStuck() {
 		return textform.FormatRemedies(r.ListRemedies())
@@ -32,9 +33,10 @@ func (r Rotation) DescribeRemedy() string {
 	return r.describeCondition() + ": " + r.Command
 }
 
-// ListRemedies returns what lets the rotation continue. Only the master knows where to run it.
+// ListRemedies returns the steps that let the rotation continue. A restart is attributed to its node
+// only on the master, because r.Restart is not serialized.
 func (r Rotation) ListRemedies() []finding.Remedy {
-	if r.IsStuck() && r.Phase == PhaseDrop && !r.NeedsStep { // no command ends that phase
+	if r.IsStuck() && r.Phase == PhaseDrop && !r.NeedsStep { // no command can force the last phase to finish
 		return slices.Clone(r.Repairs)
 	}
 	remedy := finding.RunInCluster(r.Command)
@@ -60,7 +62,8 @@ func (r Rotation) describeCondition() string {
 	return "wait, because the rotation continues automatically, or cut the awaited services off"
 }
 
-// groupAwaited names the first few services, each with its first few nodes.
+// groupAwaited formats list as "SERVICE on NODE, NODE; ...", showing up to maxNamed services with up to
+// maxNamed nodes each.
 func groupAwaited(list []Awaited) string {
 	var services []string
 	nodes := map[string][]string{}
@@ -70,16 +73,17 @@ func groupAwaited(list []Awaited) string {
 		if nodes[name] == nil {
 			services = append(services, name)
 		}
-		if key := (Awaited{Node: a.Node, Unit: name}); !seen[key] { // two grants may name one unit
+		if key := (Awaited{Node: a.Node, Unit: name}); !seen[key] { // list a node once even if two grants share a unit
 			seen[key] = true
 			nodes[name] = append(nodes[name], string(a.Node))
 		}
 	}
+
 	for i, name := range services {
 		services[i] += " on " + safetext.JoinItems(nodes[name], maxNamed, ", ")
 	}
 	return safetext.JoinItems(services, maxNamed, "; ")
 }
 
-// maxNamed is how many services or nodes a text names.
+// maxNamed is the maximum number of services or nodes that a message lists by name.
 const maxNamed = 3

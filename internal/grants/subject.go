@@ -11,22 +11,24 @@ import (
 	"rolekey/cluster"
 )
 
-// Limits of a subject.
+// Limits on the subject of a certificate.
 const (
 	MaxSubjectPart   = 64 // characters of a common name or an organization (RFC 5280, appendix A)
 	MaxOrganizations = 16
 )
 
-// Subject is what a grant says about the holder of a certificate. An empty part has its default.
+// Subject is the X.509 subject that a grant specifies for a certificate. An empty field means that the
+// default is used.
 type Subject struct {
 	CommonName    string
 	Organizations []string
 }
 
-// HasSubject reports whether the grant sets a part of the subject.
+// HasSubject reports whether the grant sets a common name or organizations.
 func (c *Certificate) HasSubject() bool { return c.CommonName != "" || len(c.Organizations) > 0 }
 
-// ResolveSubject returns the subject for the node or person with this name.
+// ResolveSubject returns the certificate's subject with its templates expanded for holder, the name of
+// a node or person.
 func (c *Certificate) ResolveSubject(holder string) Subject {
 	s := Subject{CommonName: expandName(c.CommonName, holder)}
 	for _, o := range c.Organizations {
@@ -36,7 +38,7 @@ func (c *Certificate) ResolveSubject(holder string) Subject {
 	return s
 }
 
-// CheckSubjectPart checks a common name or an organization whose templates are replaced.
+// CheckSubjectPart validates a common name or an organization after its templates have been expanded.
 func CheckSubjectPart(text string) error {
 	switch length := utf8.RuneCountInString(text); {
 	case length == 0:
@@ -51,7 +53,8 @@ func CheckSubjectPart(text string) error {
 	return nil
 }
 
-// checkSubjectTemplate checks a common name or an organization as the file has it.
+// checkSubjectTemplate validates a common name or an organization as it is written in the grants file,
+// before expansion. templates lists the templates that it may contain.
 func checkSubjectTemplate(text string, templates []string) error {
 	if err := checkTemplates(text, templates...); err != nil {
 		return err
@@ -62,13 +65,15 @@ func checkSubjectTemplate(text string, templates []string) error {
 	return CheckSubjectPart(expandName(text, shortestName))
 }
 
-// checkSubject checks the keys common_name and organizations, which may have these templates.
+// checkSubject validates the grant's common_name and organizations keys. templates lists the templates
+// that they may contain.
 func (c *Certificate) checkSubject(at keyPath, templates ...string) error {
 	if c.CommonName != "" {
 		if err := checkSubjectTemplate(c.CommonName, templates); err != nil {
 			return wrong(at(keyCommonName), "%v", err)
 		}
 	}
+
 	if len(c.Organizations) > MaxOrganizations {
 		return wrong(at(keyOrganizations), "want 1 to %d organizations", MaxOrganizations)
 	}
@@ -80,7 +85,8 @@ func (c *Certificate) checkSubject(at keyPath, templates ...string) error {
 	return nil
 }
 
-// checkFit checks that a subject fits into a certificate. holder says whose it is.
+// checkFit checks that each field of the expanded subject s is valid and short enough for a
+// certificate. holder identifies the node or person in error messages.
 func (s Subject) checkFit(at keyPath, holder string) error {
 	if s.CommonName != "" {
 		if err := CheckSubjectPart(s.CommonName); err != nil {
@@ -95,8 +101,9 @@ func (s Subject) checkFit(at keyPath, holder string) error {
 	return nil
 }
 
-// ResolveNodeSubject returns the subject of a node's certificate. If the grant sets only
-// organizations, the common name is the whole first DNS name, or the name of the node.
+// ResolveNodeSubject returns the subject of the certificate for l's node. If the grant sets
+// organizations but no common name, the common name is the first DNS name, unshortened, or the node's
+// name if there are no DNS names.
 func (c *Certificate) ResolveNodeSubject(l *List) Subject {
 	s := c.ResolveSubject(string(l.Name))
 	if s.CommonName == "" && c.HasSubject() {
@@ -106,13 +113,15 @@ func (c *Certificate) ResolveNodeSubject(l *List) Subject {
 	return s
 }
 
-// CheckFit returns why the node of this list can get no certificate for the item: with the node's
-// name, a part of the subject or a DNS name is too long. It returns nil for other kinds of items.
+// CheckFit returns an error if l's node cannot get a certificate for the item, because inserting the
+// node's name makes a subject field or a DNS name too long. It returns nil for items that are not
+// certificates.
 func (i *Item) CheckFit(l *List) error {
 	c := i.Certificate
 	if c == nil || (!c.HasSubject() && !slices.ContainsFunc(c.Names, isComposedName)) {
 		return nil
 	}
+
 	at := locateGrant(i.Name)
 	holder := "node " + string(l.Name)
 	dns, _ := c.Resolve(l)
@@ -121,5 +130,6 @@ func (i *Item) CheckFit(l *List) error {
 			return wrong(at(keyNames), "for %s, %v", holder, err)
 		}
 	}
+
 	return c.ResolveNodeSubject(l).checkFit(at, holder)
 }

@@ -9,36 +9,39 @@ import (
 	"sync"
 )
 
-// The templates in names, subjects and files.
+// The templates (placeholders) that can be used in certificate names, subjects and files.
 const (
 	TemplateName      = "{name}"       // the name of the node or person
 	TemplateShortName = "{short_name}" // the node's name up to the first dot
-	TemplateAddresses = "{addresses}"  // its addresses: in a file separated by spaces, in names one by one
+	TemplateAddresses = "{addresses}"  // the node's IP addresses: space-separated in a file, one entry each in a certificate
 )
 
-// shortestName stands for the name of a node where only the text around it is checked.
+// shortestName is a minimal dummy node name. It is substituted into templates in order to validate the
+// text around them.
 const shortestName = "n"
 
-// ShortenName returns what replaces TemplateShortName for a node with this name.
+// ShortenName returns a node name up to its first dot, which is the value of TemplateShortName.
 func ShortenName(name string) string {
 	short, _, _ := strings.Cut(name, ".")
 	return short
 }
 
-// expandName replaces TemplateName and TemplateShortName. No name contains a template.
+// expandName replaces TemplateName and TemplateShortName in text with name and its short form.
+// Replacing them one after the other is safe, because a name cannot itself contain a template.
 func expandName(text, name string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(text, TemplateName, name), TemplateShortName, ShortenName(name))
 }
 
 func hasTemplate(text string) bool { return strings.ContainsAny(text, "{}") }
 
-// isComposedName reports whether an element of Certificate.Names has a template, and is more or
-// less than the node's name or addresses.
+// isComposedName reports whether s, an element of Certificate.Names, uses templates in any way other
+// than a bare {name} or {addresses}. Examples are "db.{name}" and "{short_name}".
 func isComposedName(s string) bool {
 	return hasTemplate(s) && s != TemplateName && s != TemplateAddresses
 }
 
-// braces matches a template, or what is left of one that lacks a brace.
+// braces matches a template such as {name}, and also a malformed one that lacks its opening or closing
+// brace.
 var braces = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\{[^{}]*\}?|\}`) })
 
 // checkTemplates checks that every brace in text belongs to one of the allowed templates.
@@ -62,8 +65,9 @@ func checkTemplates(text string, allowed ...string) error {
 // HasTemplates reports whether the item is a file in which nodes replace the templates.
 func (i *Item) HasTemplates() bool { return i.File != "" && !i.Verbatim }
 
-// FindVariable returns the first template in the text of the grant's file that is written like a
-// variable of a shell, such as ${name}, or "". Nodes would replace it, and leave the dollar sign.
+// FindVariable searches text, the content of the grant's file, for a shell variable that collides with
+// a template, such as ${name}. It returns that variable, or "" if there is none. Nodes would expand the
+// template and leave a stray dollar sign.
 func (g *Grant) FindVariable(text []byte) string {
 	templates := []string{TemplateName, TemplateAddresses}
 	if g.ShortName {

@@ -10,32 +10,36 @@ import (
 	"rolekey/cluster"
 )
 
-// Trust is what nodes know of all authorities. The settings in the roster have its digest.
+// Trust holds the public data of all service CAs that is distributed to the nodes. The roster's
+// settings contain its digest.
 type Trust struct {
-	Authorities []Authority `json:"authorities"` // by name
+	Authorities []Authority `json:"authorities"` // sorted by name
 }
 
-// Authority is one authority as verifiers see it.
+// Authority holds what is needed to verify the certificates of one service CA: its root certificates
+// and its revocations.
 type Authority struct {
 	Name    string      `json:"name"`
-	Roots   [][]byte    `json:"roots"` // DER; all of them are trusted. The first one issues certificates.
+	Roots   [][]byte    `json:"roots"` // trusted root certificates in DER; the first is the current issuer
 	Revoked Revocations `json:"revoked"`
 }
 
-// Revocations are the content of the certificate revocation lists of an authority. Each of
-// its roots signs a list with this content.
+// Revocations is the content of a CA's certificate revocation lists (CRLs). There is one CRL with this
+// content for each of the CA's root certificates.
 type Revocations struct {
 	Number  uint64    `json:"number"`
-	Updated time.Time `json:"updated"` // UTC, whole seconds
-	Serials []Serial  `json:"serials"` // sorted
+	Updated time.Time `json:"updated"` // time of the last update, in UTC and whole seconds
+	Serials []Serial  `json:"serials"` // serial numbers of the revoked certificates, sorted
 }
 
-// Backdate is how much earlier than their making certificates and lists become valid. The clocks of
-// some machines are slow, and a server whose list is not yet valid refuses everybody.
+// Backdate is how long before their creation certificates and revocation lists become valid. It allows
+// for machines whose clocks are behind: a server whose revocation list is not yet valid refuses every
+// client.
 const Backdate = time.Hour
 
-// IsDatedAhead reports whether a certificate or list that was made at a date must be made again,
-// because it is not valid now, or leaves too little of Backdate for slower clocks.
+// IsDatedAhead reports whether made, the creation time of a certificate or revocation list, is so far
+// in the future that it must be reissued. It is then either not yet valid, or leaves less than half of
+// Backdate as a margin for slow clocks.
 func IsDatedAhead(made, now time.Time) bool { return made.Sub(now) > Backdate/2 }
 
 var errSerial = errors.New("serial number: want 32 lower-case hex digits")
@@ -43,16 +47,17 @@ var errSerial = errors.New("serial number: want 32 lower-case hex digits")
 // Serial is the serial number of a certificate: 16 bytes, whose first bit is zero.
 type Serial [16]byte
 
-// Int returns the number as X.509 has it.
+// Int returns s as a big.Int, the form that package x509 uses.
 func (s Serial) Int() *big.Int { return new(big.Int).SetBytes(s[:]) }
 
-// SerialOf returns the serial number of a certificate. It follows from the node, the number
-// of the issue and the grant, so the state need not list the certificates.
+// SerialOf returns the serial number of a node's certificate. It is a hash of the node's ID and
+// incarnation, the issuance counter and the grant's name, so the replicated state need not store a list
+// of certificates.
 func SerialOf(node cluster.NodeID, incarnation, issue uint64, grant string) Serial {
-	text, _ := json.Marshal([]any{"rolekey serial", node, incarnation, issue, grant}) // plain values marshal
+	text, _ := json.Marshal([]any{"rolekey serial", node, incarnation, issue, grant}) // cannot fail for these types
 	sum := cluster.DigestOf(text)
 	s := Serial(sum[:16])
-	s[0] = s[0]&0x7f | 0x40 // positive, and always of the same length
+	s[0] = s[0]&0x7f | 0x40 // make the number positive and its encoded length constant
 	return s
 }
 
@@ -73,12 +78,12 @@ func (s *Serial) UnmarshalText(b []byte) error {
 	return nil
 }
 
-// Digest returns the hash that identifies all of it; zero if there are no authorities.
+// Digest returns the hash of t, or zero if there are no CAs.
 func (t *Trust) Digest() cluster.Digest {
 	if len(t.Authorities) == 0 {
 		return cluster.Digest{}
 	}
-	text, _ := json.Marshal(t) // plain values marshal
+	text, _ := json.Marshal(t) // cannot fail for these types
 	return cluster.DigestOf(text)
 }
 
