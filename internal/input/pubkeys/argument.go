@@ -13,15 +13,15 @@ import (
 	"rolekey/internal/input/usertext"
 )
 
-// Input is what an argument stands for.
+// Input is the key data that a command-line argument contains or refers to.
 type Input struct {
-	Path string // of the file; "-" is standard input, and "" the argument itself
-	Data []byte // not decoded, because OpenPGP keys may be binary
+	Path string // the file that was read; "-" for standard input, "" if the argument is the key itself
+	Data []byte // raw content; not decoded as text, because OpenPGP keys may be binary
 }
 
-// Load returns the content of the file that an argument names, or else the argument itself. It
-// serves public keys of every kind: SSH, age and OpenPGP. [FindFile] has the rule. A file larger
-// than limit bytes is refused. Input.Path is also set with an error.
+// Load returns the key data for the command-line argument arg: the content of a file if [FindFile]
+// treats arg as a file name, and otherwise arg itself. It works for SSH, age and OpenPGP public keys. A
+// file larger than limit bytes is refused. Input.Path is set even if reading the file fails.
 func Load(arg string, stdin io.Reader, limit int64) (Input, error) {
 	path, isFile := FindFile(arg)
 	switch {
@@ -36,11 +36,12 @@ func Load(arg string, stdin io.Reader, limit int64) (Input, error) {
 	return Input{}, unknownError{}
 }
 
-// FindFile returns the file that an argument names:
+// FindFile decides whether arg refers to a file, and if so returns its path:
 //
 //   - "-" is standard input, and @FILE is always a file.
-//   - A text that holds a key is no file, whatever files others put into the current folder.
-//   - Any other text is a file if that exists, or if it looks like a path.
+//   - Text that contains a key is never a file, even if somebody has put a file of that name into the
+//     current directory.
+//   - Any other text is a file if such a file exists, or if the text looks like a path.
 func FindFile(arg string) (path string, isFile bool) {
 	if path, ok := strings.CutPrefix(arg, "@"); ok && !isKeyText(path) {
 		return path, true
@@ -66,7 +67,8 @@ func isKeyText(arg string) bool {
 	return (otherKey().MatchString(arg) || IsPrivate([]byte(arg))) && (strings.Contains(arg, " ") || !looksLikePath(arg))
 }
 
-// looksLikePath reports whether a text begins or ends as a path does, and as no key or secret.
+// looksLikePath reports whether text begins like a path (such as "./") or ends in a short file
+// extension. Keys and secrets do not have that form.
 func looksLikePath(text string) bool {
 	for _, prefix := range []string{"/", "./", "../", "~/"} {
 		if strings.HasPrefix(text, prefix) {

@@ -15,7 +15,7 @@ import (
 	"rolekey/internal/sshparse"
 )
 
-// The causes of a refusal, for [errors.Is].
+// Errors that say why an input was rejected. Test for them with [errors.Is].
 var (
 	ErrEmpty       = errors.New("it contains no SSH key")
 	ErrNoKey       = errors.New("this is no public SSH key")
@@ -45,7 +45,8 @@ var (
 	})
 	// rsaAlgorithm matches the names that sshd also accepts for the type ssh-rsa.
 	rsaAlgorithm = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(^|[ \t])rsa-sha2-(?:256|512)([ \t]+AAAA)`) })
-	// blobStart matches base64 that begins with the length of a type's name.
+	// blobStart matches the beginning of a base64-encoded SSH key, whose first four bytes hold the
+	// length of the key type's name.
 	blobStart = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`AAAA[A-P][A-Za-z0-9+/]{11,}`) })
 	typeName  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z][a-z0-9]*-[a-zA-Z0-9@.-]+$`) })
 )
@@ -55,7 +56,8 @@ var supportedTypes = []string{
 	ssh.KeyAlgoSKED25519, ssh.KeyAlgoSKECDSA256, "ssh-dss",
 }
 
-// otherFormats lists what people give instead of an SSH key.
+// otherFormats lists the formats that people supply by mistake instead of an SSH key. mark identifies
+// the format, and cause is the explanation for the user.
 var otherFormats = []struct{ mark, cause string }{
 	{"BEGIN PGP", "it is an OpenPGP key; gpg --export-ssh-key NAME prints its SSH key, if it has one"},
 	{"BEGIN PUBLIC KEY", "it is in OpenSSL's format; ssh-keygen -i -m PKCS8 -f FILE converts RSA and ECDSA keys"},
@@ -74,14 +76,16 @@ func IsPrivate(text []byte) bool { return privateKey().Match(text) }
 // ContainsKey reports whether a public key of any kind begins anywhere in a text.
 func ContainsKey(text string) bool { return otherKey().MatchString(text) || len(findTypes(text)) > 0 }
 
-// findTypes returns the types of the SSH keys whose base64 begins in a text, whole or not.
+// findTypes returns the type of each base64-encoded SSH key in text. It also finds truncated keys,
+// since it reads only their beginning.
 func findTypes(text string) (types []string) {
 	for _, word := range blobStart().FindAllString(text, -1) {
 		for ; len(word) >= 16; word = word[1:] {
 			if !strings.HasPrefix(word, "AAAA") {
 				continue
 			}
-			head, _ := base64.StdEncoding.DecodeString(word[:min(len(word), 96)&^3]) // it consists of whole groups
+
+			head, _ := base64.StdEncoding.DecodeString(word[:min(len(word), 96)&^3]) // cannot fail: the length is a multiple of 4
 			if name := readType(head); name != "" {
 				types = append(types, name)
 				break
@@ -91,7 +95,8 @@ func findTypes(text string) (types []string) {
 	return types
 }
 
-// readType returns the type with which a key in wire format begins, or "".
+// readType returns the key type at the start of blob, a key in SSH wire format. It returns "" if blob
+// does not start with a plausible type name.
 func readType(blob []byte) string {
 	if len(blob) < 4 {
 		return ""
@@ -115,7 +120,7 @@ func checkType(name string) error {
 	return nil
 }
 
-// explainLine returns why a line is no key.
+// explainLine returns an error that tells the user why the line text could not be parsed as an SSH key.
 func explainLine(text string) error {
 	types := findTypes(text)
 	switch {
@@ -124,6 +129,7 @@ func explainLine(text string) error {
 	case len(types) == 1:
 		return explainKey(text, types[0])
 	}
+
 	for _, f := range otherFormats {
 		if strings.Contains(text, f.mark) {
 			return fmt.Errorf("%w: %s", ErrNoKey, f.cause)
@@ -132,7 +138,8 @@ func explainLine(text string) error {
 	return fmt.Errorf("%w; want a line such as: ssh-ed25519 AAAA... alice@laptop", ErrNoKey)
 }
 
-// explainKey returns why a line is refused in which one key of this type begins.
+// explainKey returns an error that tells the user why the line text was rejected, although it contains
+// at least the start of a key of type name.
 func explainKey(text, name string) error {
 	if err := checkType(name); err != nil {
 		return err
@@ -152,11 +159,12 @@ func isWholeKey(word string) bool {
 	return err == nil
 }
 
-// maxFolded limits the search for the end of a folded key, in characters. RSA keys of 16384
-// bits have fewer than 2800.
+// maxFolded is the maximum number of characters that isFolded joins when it reassembles a line-wrapped
+// key. Even a 16384-bit RSA key has fewer than 2800.
 const maxFolded = 4096
 
-// isFolded reports whether the first line begins a key that line breaks or blanks interrupt.
+// isFolded reports whether lines begins with a valid key that has been broken up by line breaks or
+// spaces, as happens in email.
 func isFolded(lines []line) bool {
 	joined := ""
 	parts := 0
@@ -165,6 +173,7 @@ func isFolded(lines []line) bool {
 			if joined == "" && (!strings.HasPrefix(word, "AAAA") || i > 1) {
 				continue
 			}
+
 			joined += strings.TrimSuffix(word, `\`)
 			parts++
 			if len(joined) > maxFolded {

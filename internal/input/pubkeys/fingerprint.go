@@ -10,8 +10,8 @@ import (
 	"sync"
 )
 
-// Fingerprint names a key as ssh-keygen -l does: "SHA256:" and base64, or "MD5:" and pairs of
-// hexadecimal digits.
+// Fingerprint identifies an SSH key in the format of ssh-keygen -l: "SHA256:" followed by base64, or
+// "MD5:" followed by pairs of hexadecimal digits.
 type Fingerprint string
 
 var (
@@ -21,13 +21,14 @@ var (
 	})
 )
 
-// ParseFingerprint reads a SHA256 or MD5 fingerprint with or without its prefix. One with a
-// prefix or colons may stand among other words, as ssh-keygen -l, sshd's log and Rolekey print
-// it. ok is false unless the text names exactly one key.
+// ParseFingerprint parses a SHA256 or MD5 fingerprint, with or without its prefix. If the fingerprint
+// has a prefix or colons, it may be surrounded by other words, as in the output of ssh-keygen -l, sshd
+// or Rolekey. ok is false unless text contains exactly one fingerprint.
 func ParseFingerprint(text string) (f Fingerprint, ok bool) {
 	if ContainsKey(text) {
 		return "", false
 	}
+
 	words := strings.Fields(strings.Map(normalizeRune, text))
 	for _, word := range words {
 		found := parseFingerprintWord(strings.Trim(word, `"',()`))
@@ -47,13 +48,13 @@ func parseFingerprintWord(word string) Fingerprint {
 		return Fingerprint("SHA256:" + m[1])
 	}
 	if m := md5Form().FindStringSubmatch(word); m != nil {
-		sum, _ := hex.DecodeString(strings.ReplaceAll(m[1], ":", "")) // the pattern has checked it
+		sum, _ := hex.DecodeString(strings.ReplaceAll(m[1], ":", "")) // md5Form matches only valid hex
 		return formatMD5(sum)
 	}
 	return ""
 }
 
-// Matches reports whether f is a fingerprint of a key in wire format.
+// Matches reports whether f is the fingerprint of blob, a key in SSH wire format.
 func (f Fingerprint) Matches(blob []byte) bool {
 	sha, md := sha256.Sum256(blob), md5.Sum(blob)
 	return string(f) == "SHA256:"+base64.RawStdEncoding.EncodeToString(sha[:]) || f == formatMD5(md[:])

@@ -8,11 +8,13 @@ import (
 	"rolekey/cluster"
 )
 
-// ParseOptions returns the options of a person's key. Only verify-required and no-touch-required
-// are accepted, and only before a security key. The error says what the loss of others would mean.
+// ParseOptions parses the authorized_keys options that precede a person's key. It accepts only
+// verify-required and no-touch-required, and only for a security key. For any other option, the error
+// explains what adding the key without that option would mean.
 func (k Key) ParseOptions() (cluster.KeyOptions, error) { return k.ParseOptionsWith("--") }
 
-// ParseOptionsWith is ParseOptions whose error has a prefix before the settings from and until.
+// ParseOptionsWith is like ParseOptions, but lets the caller choose how the error refers to the
+// settings "from" and "until". prefix is put before those names, as in "--from".
 func (k Key) ParseOptionsWith(prefix string) (o cluster.KeyOptions, err error) {
 	var others []string
 	for _, option := range k.Options {
@@ -25,6 +27,7 @@ func (k Key) ParseOptionsWith(prefix string) (o cluster.KeyOptions, err error) {
 			others = append(others, option)
 		}
 	}
+
 	if len(others) > 0 {
 		return cluster.KeyOptions{}, explainOptions(others, prefix)
 	}
@@ -34,7 +37,8 @@ func (k Key) ParseOptionsWith(prefix string) (o cluster.KeyOptions, err error) {
 	return o, nil
 }
 
-// optionEffects says what happens if a key is added without an option of its line.
+// optionEffects maps an authorized_keys option to a message that explains the effect of dropping it, or
+// which Rolekey setting replaces it.
 var optionEffects = map[string]string{
 	"command":        "command= limits the key to one command; as an administrator's key it would open a full root shell on every node",
 	"cert-authority": "cert-authority marks a key that signs certificates; as an administrator's key it would log in itself, and its certificates would not",
@@ -42,7 +46,8 @@ var optionEffects = map[string]string{
 	"expiry-time":    "until replaces expiry-time=",
 }
 
-// explainOptions says what the loss of each option before a key would mean.
+// explainOptions returns an error that rejects the unsupported authorized_keys options, and explains
+// what dropping each of them would mean.
 func explainOptions(options []string, prefix string) error {
 	var effects []string
 	advice := "Give the key without these options only if that is what you want; verify-required and no-touch-required can stay"
@@ -59,9 +64,11 @@ func explainOptions(options []string, prefix string) error {
 		default:
 			effect = prefix + effect
 		}
+
 		if !slices.Contains(effects, effect) {
 			effects = append(effects, effect)
 		}
 	}
+
 	return fmt.Errorf("options before the key are not taken over:\n  %s\n%s", strings.Join(effects, "\n  "), advice)
 }

@@ -1,9 +1,9 @@
-// Package pubkeys reads the public SSH keys that people give to Rolekey, and decides whether
-// an argument is a key or the name of a file.
+// Package pubkeys reads the public SSH keys that people give to Rolekey, and decides whether an
+// argument is a key or the name of a file.
 //
-// A text is used whole or refused with the cause. The package does not judge whether a key is
-// strong enough or fits a purpose; its callers do. Errors never quote a text that could be a
-// secret. All functions may be called concurrently.
+// An input is either accepted in full, or rejected with an error that gives the cause. The package does
+// not judge whether a key is strong enough or fits a purpose; its callers do. Errors never quote text
+// that could be a secret. All functions may be called concurrently.
 package pubkeys
 
 import (
@@ -19,12 +19,12 @@ import (
 	"rolekey/internal/sshparse"
 )
 
-// Key is a public SSH key in a text. It is never a certificate.
+// Key is a public SSH key that was parsed from user input. It is never a certificate.
 type Key struct {
 	Public  ssh.PublicKey
-	Comment string   // nobody has checked it
-	Options []string // what stands before the key, as in authorized_keys
-	Line    int      // where it begins, from 1
+	Comment string   // the key's comment, unvalidated
+	Options []string // authorized_keys options that precede the key
+	Line    int      // 1-based number of the line on which the key begins
 }
 
 // String returns the key as in a .pub file, without options and comment.
@@ -32,9 +32,9 @@ func (k Key) String() string {
 	return k.Public.Type() + " " + base64.StdEncoding.EncodeToString(k.Public.Marshal())
 }
 
-// LineError says which line of a text is refused.
+// LineError is an error in a particular line of the input.
 type LineError struct {
-	Line int // from 1
+	Line int // 1-based line number
 	Err  error
 }
 
@@ -42,8 +42,8 @@ func (e *LineError) Error() string { return fmt.Sprintf("line %d: %v", e.Line, e
 
 func (e *LineError) Unwrap() error { return e.Err }
 
-// Parse returns all keys in a text, at least one. It reads .pub files, authorized_keys files
-// and the format of RFC 4716, which PuTTY saves, in the encodings of [usertext.Decode].
+// Parse returns all keys in text, or an error if there are none. It accepts .pub files, authorized_keys
+// files and the RFC 4716 format that PuTTY saves, in any encoding that [usertext.Decode] supports.
 func Parse(text []byte) ([]Key, error) {
 	decoded, err := usertext.Decode(text)
 	if IsPrivate(text) || IsPrivate(decoded) {
@@ -52,16 +52,19 @@ func Parse(text []byte) ([]Key, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var keys []Key
 	for lines := splitLines(decoded); len(lines) > 0; {
 		key, used, err := parseNext(lines)
 		if err != nil {
 			return nil, &LineError{Line: lines[0].number, Err: err}
 		}
+
 		key.Line = lines[0].number
 		keys = append(keys, key)
 		lines = lines[used:]
 	}
+
 	if len(keys) == 0 {
 		return nil, ErrEmpty
 	}
@@ -93,7 +96,8 @@ func splitLines(text []byte) (lines []line) {
 	return lines
 }
 
-// normalizeRune undoes what web pages and mail programs do to blanks.
+// normalizeRune is a strings.Map function that cleans up text copied from web pages and email. It turns
+// Unicode spaces into plain spaces, and drops invisible formatting characters.
 func normalizeRune(r rune) rune {
 	switch {
 	case unicode.Is(unicode.Zs, r):
@@ -104,7 +108,8 @@ func normalizeRune(r rune) rune {
 	return r
 }
 
-// parseNext reads the key that begins in the first line, and returns how many lines it has.
+// parseNext parses the key that begins at lines[0], and also returns the number of lines that it
+// occupies.
 func parseNext(lines []line) (key Key, used int, err error) {
 	if lines[0].text == rfc4716Begin {
 		return parseRFC4716(lines)
@@ -116,17 +121,20 @@ func parseNext(lines []line) (key Key, used int, err error) {
 	return key, 1, err
 }
 
-// parseLine reads "[options] type base64 [comment]", or the base64 alone as --json prints it.
+// parseLine parses a line of the form "[options] type base64 [comment]". It also accepts the bare
+// base64 that Rolekey's --json output uses for keys.
 func parseLine(text string) (Key, error) {
 	text = trimQuotes(text)
 	if blob, err := base64.StdEncoding.DecodeString(text); err == nil && readType(blob) != "" {
 		public, err := parseBlob(blob)
 		return Key{Public: public}, err
 	}
+
 	public, comment, options, err := sshparse.ParseLine(rsaAlgorithm().ReplaceAllString(text, "${1}ssh-rsa$2"))
 	if err != nil {
 		return Key{}, explainLine(text)
 	}
+
 	if ContainsKey(comment) || ContainsKey(strings.Join(options, ",")) {
 		return Key{}, errSeveralInLine
 	}

@@ -12,7 +12,8 @@ const (
 	rfc4716End   = "---- END SSH2 PUBLIC KEY ----"
 )
 
-// parseRFC4716 reads the block that begins in the first line, and returns how many lines it has.
+// parseRFC4716 parses the RFC 4716 key block that begins at lines[0], and also returns the number of
+// lines that it occupies.
 func parseRFC4716(lines []line) (key Key, used int, err error) {
 	end := slices.IndexFunc(lines, func(l line) bool { return strings.Contains(l.text, rfc4716End) })
 	switch {
@@ -42,7 +43,8 @@ func parseRFC4716(lines []line) (key Key, used int, err error) {
 	return key, end + 1, err
 }
 
-// splitHeaders returns the headers of a block, each in one line, and its base64 text.
+// splitHeaders splits the inner lines of an RFC 4716 block into its headers, with continuation lines
+// joined, and its base64 body.
 func splitHeaders(lines []line) (headers []string, body string) {
 	var text strings.Builder
 	for ; len(lines) > 0 && (text.Len() > 0 || strings.Contains(lines[0].text, ":")); lines = lines[1:] {
@@ -53,6 +55,7 @@ func splitHeaders(lines []line) (headers []string, body string) {
 			text.Reset()
 		}
 	}
+
 	for _, l := range lines {
 		text.WriteString(strings.Join(strings.Fields(l.text), ""))
 	}
