@@ -1,10 +1,10 @@
-// Package rapiusers checks the names and passwords of the remote API's users, hashes the
-// passwords, and reads Ganeti's file of users. The server and the commands share it.
+// Package rapiusers validates the names and passwords of the remote API's users, hashes the passwords,
+// and parses Ganeti's users file. Both the server and the commands use it.
 package rapiusers
 
 import "fmt"
 
-// Limits of the number of users, and of the length of a name.
+// The maximum number of remote API users, and the maximum length of a user name.
 const (
 	MaxUsers = 1000
 	MaxName  = 128

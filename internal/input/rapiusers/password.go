@@ -14,14 +14,15 @@ import (
 	"rolekey/cluster"
 )
 
-// Realm is the realm of Ganeti's API. The {HA1} hashes of its users file include it.
+// Realm is the HTTP authentication realm of Ganeti's API. It is part of the input to the {HA1} hashes
+// in Ganeti's users file.
 const Realm = "Ganeti Remote API"
 
 const (
-	maxPassword = 72 // bytes; bcrypt ignores the rest
+	maxPassword = 72 // maximum length in bytes; bcrypt ignores anything beyond it
 	minPassword = 8
-	maxCost     = 14      // of a hash: a login takes a second of processor time
-	ha1Scheme   = "{HA1}" // marks a bcrypt hash of the HA1 hash in lower-case hex
+	maxCost     = 14      // highest accepted bcrypt cost; at this cost a login takes a second of CPU time
+	ha1Scheme   = "{HA1}" // prefix of a stored bcrypt hash whose input was the lower-case hex HA1 hash
 )
 
 // HashCost is the cost of new bcrypt hashes. Only tests change it.
@@ -35,7 +36,8 @@ func HashPassword(password []byte) (cluster.Secret, error) {
 	return computeHash("", password)
 }
 
-// checkPassword checks that a password has at least so many bytes, and that clients can send it.
+// checkPassword checks that password is between least and maxPassword bytes long, and contains only
+// characters that HTTP clients can send.
 func checkPassword(least int, password []byte) error {
 	switch {
 	case len(password) > maxPassword:
@@ -50,8 +52,8 @@ func checkPassword(least int, password []byte) error {
 	return nil
 }
 
-// HashHA1 returns the hash that the cluster stores for a user of Ganeti of whose
-// password only the HA1 hash (RFC 7616) is known.
+// HashHA1 returns the hash that the cluster stores for a user imported from Ganeti, when only the HA1
+// hash (RFC 7616) of the password is known.
 func HashHA1(ha1 string) (cluster.Secret, error) {
 	digits, err := parseHA1(ha1)
 	if err != nil {
@@ -60,7 +62,7 @@ func HashHA1(ha1 string) (cluster.Secret, error) {
 	return computeHash(ha1Scheme, digits)
 }
 
-// parseHA1 returns the digits of an HA1 hash in lower case.
+// parseHA1 validates a hex-encoded HA1 hash, and returns it in lower case.
 func parseHA1(ha1 string) ([]byte, error) {
 	if b, err := hex.DecodeString(ha1); err != nil || len(b) != md5.Size {
 		return nil, errors.New("HA1 hash: want 32 hexadecimal digits")
@@ -68,7 +70,7 @@ func parseHA1(ha1 string) ([]byte, error) {
 	return []byte(strings.ToLower(ha1)), nil
 }
 
-// HashBytes is HashPassword for up to 72 arbitrary bytes, such as a random secret.
+// HashBytes is like HashPassword, but accepts up to 72 arbitrary bytes, such as a random secret.
 func HashBytes(b []byte) (cluster.Secret, error) { return computeHash("", b) }
 
 func computeHash(scheme string, text []byte) (cluster.Secret, error) {
@@ -79,7 +81,8 @@ func computeHash(scheme string, text []byte) (cluster.Secret, error) {
 	return cluster.NewSecret(append([]byte(scheme), h...)), nil
 }
 
-// CheckHash returns an error unless kept is a hash that this package can check.
+// CheckHash returns an error unless the stored hash kept is a bcrypt hash with a cost of at most
+// maxCost.
 func CheckHash(kept cluster.Secret) error {
 	h := bytes.TrimPrefix(kept.Reveal(), []byte(ha1Scheme))
 	cost, err := bcrypt.Cost(h)

@@ -10,14 +10,14 @@ import (
 	"rolekey/internal/input/usertext"
 )
 
-// Line is a checked line of Ganeti's file of users.
+// Line is a validated entry of Ganeti's users file.
 type Line struct {
-	Number     int // of the line
+	Number     int // line number in the file
 	Name       string
 	Permission cluster.Permission
 
 	scheme   string         // ha1Scheme, or "" for clear text
-	password cluster.Secret // or its HA1 hash
+	password cluster.Secret // the clear-text password or its HA1 hash, depending on scheme
 }
 
 // HashPassword returns the hash that the cluster stores for the user.
@@ -25,18 +25,19 @@ func (l Line) HashPassword() (cluster.Secret, error) {
 	return computeHash(l.scheme, l.password.Reveal())
 }
 
-// ReadLines reads Ganeti's file of users, as usertext.Read returns it. Its lines are
-// "name password [options]". The password is clear text, {cleartext}… or {HA1}…, with
-// the scheme in upper or lower case. The options are read and write, separated by commas
-// and perhaps blanks. A line that cannot be used is reported as a problem, and one that
-// should be improved as a warning. Both name the line and quote nothing of it:
-// in a malformed line, any word may hold the password.
+// ReadLines parses Ganeti's users file, as returned by usertext.Read. Each line has the form "name
+// password [options]". The password is plain text, or has a case-insensitive {cleartext} or {HA1}
+// prefix. The options are "read" and "write", separated by commas and optional spaces.
+//
+// An unusable line is reported in problems, and a short password in warnings. These messages give the
+// line number but never quote the line, because in a malformed line any word could be the password.
 func ReadLines(text []byte) (users []Line, warnings, problems []string) {
 	seen := map[string]int{}
 	for n, line := range usertext.Lines(text) {
 		if len(users)+len(problems) == MaxUsers {
 			return nil, nil, append(problems, fmt.Sprintf("more than %d users", MaxUsers))
 		}
+
 		u, err := parseUser(line)
 		if err == nil && seen[u.Name] != 0 {
 			err = fmt.Errorf("the user is listed twice, first in line %d", seen[u.Name])
@@ -45,9 +46,11 @@ func ReadLines(text []byte) (users []Line, warnings, problems []string) {
 			problems = append(problems, fmt.Sprintf("line %d: %v", n, err))
 			continue
 		}
+
 		if len(u.password.Reveal()) < minPassword {
 			warnings = append(warnings, fmt.Sprintf("line %d: the password has less than %d bytes", n, minPassword))
 		}
+
 		u.Number = n
 		seen[u.Name] = n
 		users = append(users, u)
@@ -55,7 +58,7 @@ func ReadLines(text []byte) (users []Line, warnings, problems []string) {
 	return users, warnings, problems
 }
 
-// parseUser reads one line.
+// parseUser parses one line of Ganeti's users file.
 func parseUser(line string) (u Line, err error) {
 	name, rest := cutBlank(line)
 	password, options := cutBlank(rest)
@@ -63,10 +66,12 @@ func parseUser(line string) (u Line, err error) {
 	if password == "" {
 		return u, errors.New("want name, password and perhaps options, separated by blanks")
 	}
-	// The name must also be a segment of the user's path in the API.
+
+	// The name must also be usable as a segment of a URL path in the API.
 	if CheckName(name) != nil || strings.Contains(name, "/") || name == "." || name == ".." {
 		return u, fmt.Errorf("want a name of 1 to %d printable ASCII characters without : # and /, and neither . nor .. alone", MaxName)
 	}
+
 	if u.Permission, err = permissionOf(options); err != nil {
 		return u, err
 	}
@@ -74,7 +79,7 @@ func parseUser(line string) (u Line, err error) {
 	return u, err
 }
 
-// cutBlank splits a text at its first blanks.
+// cutBlank splits s around its first run of white space.
 func cutBlank(s string) (first, rest string) {
 	i := strings.IndexFunc(s, unicode.IsSpace)
 	if i < 0 {
@@ -98,12 +103,14 @@ func permissionOf(options string) (cluster.Permission, error) {
 	return p, nil
 }
 
-// setPassword reads a password, which may begin with a scheme.
+// setPassword parses the password field of a line, which may begin with {cleartext} or {HA1}, and
+// stores it in l.
 func (l *Line) setPassword(password string) error {
 	scheme, rest, found := strings.Cut(password, "}")
 	if !strings.HasPrefix(password, "{") || !found {
 		return l.setClearText(password)
 	}
+
 	switch strings.ToLower(scheme[1:]) {
 	case "cleartext":
 		return l.setClearText(rest)
@@ -116,7 +123,8 @@ func (l *Line) setPassword(password string) error {
 	return errors.New("the password scheme is not known: want {cleartext} or {HA1}")
 }
 
-// setClearText also accepts short passwords, because clients use them already.
+// setClearText validates a clear-text password and stores it in l. It accepts passwords shorter than
+// minPassword, because existing Ganeti clients already use them.
 func (l *Line) setClearText(password string) error {
 	if password == "" {
 		return errors.New("the password is empty")
