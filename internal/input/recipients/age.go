@@ -18,20 +18,22 @@ import (
 
 const agePrefix = "age1"
 
-// maxAge is the length up to which an age key is its own fingerprint. Post-quantum keys
-// are longer.
+// maxAge is the maximum length of an age public key that is displayed in full as its own fingerprint.
+// Longer keys, such as post-quantum ones, are displayed as a SHA-256 hash.
 const maxAge = 100
 
 func parseAge(word string) (Recipient, error) {
-	if strings.ToUpper(word) == word { // as in a QR code
+	if strings.ToUpper(word) == word { // accept an all-upper-case key, as found in QR codes
 		word = strings.ToLower(word)
 	}
+
 	if strings.Count(word, agePrefix) > 1 {
 		return Recipient{}, errSeveral
 	}
 	if _, err := ageRecipient(word); err != nil {
 		return Recipient{}, fmt.Errorf("%.24q: %w", word, err)
 	}
+
 	r := Recipient{Kind: Age, Fingerprint: word, Text: word}
 	if len(word) > maxAge {
 		sum := sha256.Sum256([]byte(word))
@@ -45,7 +47,7 @@ func (r Recipient) IsPostQuantum() bool {
 	return strings.HasPrefix(r.Text, agePrefix+"pq1") || strings.HasPrefix(r.Text, agePrefix+"tagpq1")
 }
 
-// parseAgeKey returns an age or ssh key as age uses it.
+// parseAgeKey converts r, which must be an age or SSH key, into the age library's recipient type.
 func (r Recipient) parseAgeKey() (age.Recipient, error) {
 	if r.Kind == SSH {
 		return agessh.ParseRecipient(r.Text)
@@ -55,7 +57,8 @@ func (r Recipient) parseAgeKey() (age.Recipient, error) {
 
 // ageRecipient parses an age key.
 func ageRecipient(word string) (age.Recipient, error) {
-	// The name of a plugin stands between the prefix and the last 1.
+	// In a key of the form age1NAME1DATA, NAME identifies a plugin. Plain X25519 keys have no such
+	// name.
 	name := word[len(agePrefix):max(len(agePrefix), strings.LastIndexByte(word, '1'))]
 	switch name {
 	case "":
@@ -69,7 +72,8 @@ func ageRecipient(word string) (age.Recipient, error) {
 	}
 }
 
-// orError returns a nil interface with an error.
+// orError converts a parser's concrete result into an age.Recipient. If err is not nil, it returns a
+// nil interface rather than one that wraps a nil pointer.
 func orError[R age.Recipient](r R, err error) (age.Recipient, error) {
 	if err != nil {
 		return nil, err
@@ -82,6 +86,7 @@ func parseSSH(text string) (Recipient, error) {
 	if strings.Contains(text, "BEGIN SSH2 PUBLIC KEY") {
 		return Recipient{}, errors.New("this ssh key is in the format of RFC 4716: convert it with ssh-keygen -i -f FILE")
 	}
+
 	var lines []string
 	for _, line := range usertext.Lines([]byte(text)) {
 		lines = append(lines, strings.Trim(line, `"'`))
@@ -89,6 +94,7 @@ func parseSSH(text string) (Recipient, error) {
 	if len(lines) == 0 {
 		return Recipient{}, errors.New("it is empty")
 	}
+
 	key, comment, _, err := sshparse.ParseLine(lines[0])
 	if err != nil {
 		return Recipient{}, errNoKey

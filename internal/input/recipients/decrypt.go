@@ -14,7 +14,8 @@ import (
 	"rolekey/internal/input/usertext"
 )
 
-// ErrOtherIdentity says that a file is encrypted to another key than the given one.
+// ErrOtherIdentity is returned if a file is not encrypted to any of the given private keys
+// (identities).
 var ErrOtherIdentity = errors.New("it is encrypted to another key than this identity")
 
 const (
@@ -45,8 +46,8 @@ func IsAge(file []byte) bool {
 // IsPGPMessage reports whether a file is an armored OpenPGP message.
 func IsPGPMessage(file []byte) bool { return containsText(file, "-----BEGIN "+pgpMessage) }
 
-// IsWhole reports whether a file that Encrypt made still has its complete armor. It needs no key,
-// so it cannot tell whether the content is right.
+// IsWhole reports whether the ASCII armor of a file made by Encrypt is complete, which detects
+// truncation. It does not decrypt the file, so it cannot tell whether the content is intact.
 func IsWhole(file []byte) bool {
 	if IsPGPMessage(file) {
 		return containsText(file, "-----END "+pgpMessage+"-----")
@@ -56,14 +57,15 @@ func IsWhole(file []byte) bool {
 	return err == nil && size > 0
 }
 
-// containsText reports whether a text file in any encoding contains a mark.
+// containsText reports whether file contains mark, after decoding it from any supported text encoding.
 func containsText(file []byte, mark string) bool {
-	text, _ := usertext.Decode(file) // other files contain nothing
+	text, _ := usertext.Decode(file) // a file that is not text is treated as empty
 	defer clear(text)
 	return bytes.Contains(text, []byte(mark))
 }
 
-// Open decrypts a small file of age, in its binary or armored form.
+// Open decrypts sealed, an age-encrypted file in binary or armored form, with one of ids. The file must
+// not exceed maxSealed bytes.
 func Open(sealed []byte, ids ...age.Identity) ([]byte, error) {
 	if len(sealed) > maxSealed {
 		return nil, fmt.Errorf("it is larger than %d bytes", maxSealed)

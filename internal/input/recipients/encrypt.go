@@ -20,10 +20,12 @@ import (
 // pgpMessage is the type of an armored OpenPGP message.
 const pgpMessage = "PGP MESSAGE"
 
-// Encrypt encrypts a secret to all recipients, into one armored file that each of them can
-// decrypt: an OpenPGP message if all have OpenPGP keys, and otherwise a file as [NewWriter]
-// makes it. It does not check whether a key has expired. Of several subkeys it takes the one
-// that ends last; see [Recipient.At].
+// Encrypt encrypts plain into one armored file that each recipient in to can decrypt. The file is an
+// OpenPGP message if all recipients have OpenPGP keys, and otherwise an age file as written by
+// [NewWriter].
+//
+// Encrypt does not check whether a key has expired. If an OpenPGP key has several subkeys, it uses the
+// one that expires last; call [Recipient.At] first to select by date.
 func Encrypt(to []Recipient, plain cluster.Secret) ([]byte, error) {
 	seal := encryptAge
 	if len(to) > 0 && !slices.ContainsFunc(to, func(r Recipient) bool { return r.Kind != OpenPGP }) {
@@ -48,13 +50,17 @@ func encryptAge(to []Recipient, plain []byte) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// NewWriter encrypts what is written to all keys, as one file of age. OpenPGP keys share an age
-// key that is made for this file. Its private half is in the header, encrypted to them; see
+// NewWriter returns a writer that encrypts its input to all recipients in to, and writes a single age
+// file to w.
+//
+// age does not support OpenPGP keys, so those recipients share an age key that is generated for this
+// file. Its private key is stored in the file's header, encrypted to their OpenPGP keys; see
 // [FindSealedKey].
 func NewWriter(w io.Writer, to []Recipient) (io.WriteCloser, error) {
 	if len(to) == 0 {
 		return nil, errors.New("no recipient")
 	}
+
 	var keys []age.Recipient
 	var pgp pgpGroup
 	for _, r := range to {
@@ -62,6 +68,7 @@ func NewWriter(w io.Writer, to []Recipient) (io.WriteCloser, error) {
 			pgp = append(pgp, r)
 			continue
 		}
+
 		key, err := r.parseAgeKey()
 		if err != nil {
 			return nil, fmt.Errorf("%s key %s: %w", r.Kind, r, err)
@@ -71,18 +78,19 @@ func NewWriter(w io.Writer, to []Recipient) (io.WriteCloser, error) {
 	if len(pgp) > 0 {
 		keys = append(keys, pgp)
 	}
+
 	return guard(func() (io.WriteCloser, error) { return age.Encrypt(w, keys...) })
 }
 
-// unlabeled hides from age that a key is safe against quantum computers. Otherwise age would
-// refuse to encrypt one file to such a key and to an ordinary one.
+// unlabeled wraps a recipient to hide its post-quantum label from the age library. age would otherwise
+// refuse to encrypt one file to both post-quantum and ordinary keys.
 type unlabeled struct{ age.Recipient }
 
-// pgpStanza is the type of the part of age's header that has the OpenPGP message. Programs
-// that do not know it ignore it.
+// pgpStanza is the type of the stanza in an age header that carries the OpenPGP-encrypted key. Other
+// age programs ignore this stanza.
 const pgpStanza = "rolekey-openpgp"
 
-// pgpGroup is a recipient of age that stands for OpenPGP keys.
+// pgpGroup lets a set of OpenPGP keys act as a single age.Recipient.
 type pgpGroup []Recipient
 
 // Wrap implements age.Recipient.
@@ -109,8 +117,9 @@ func encryptPGP(to []Recipient, plain []byte) ([]byte, error) {
 
 		chosen := findLongest(key.subkeys)
 		if key.entity.PrimaryKey.Version < 6 {
-			// gpg imports such a key whatever it announces, but reads only version 1 of
-			// encrypted data. The library takes version 2 if all keys announce it.
+			// Force version 1 of the encrypted data packet (SEIPD). The library would use version 2 if
+			// all keys advertise it, but gpg reads only version 1, even though it imports keys that
+			// advertise version 2.
 			chosen.PrimarySelfSignature.SEIPDv2 = false
 		}
 		keys = append(keys, key.withSubkeys(chosen).shorten())
@@ -122,7 +131,8 @@ func encryptPGP(to []Recipient, plain []byte) ([]byte, error) {
 		return nil, err
 	}
 
-	// The zero time turns off the checks of dates. Version 2 needs a Config that is not nil.
+	// A zero EncryptionTime disables the library's date checks. Config must not be nil, because version
+	// 2 of the encrypted data packet needs it.
 	w, err := openpgp.EncryptWithParams(wrapped, keys, nil, &openpgp.EncryptParams{EncryptionTime: new(time.Time), Config: new(packet.Config)})
 	if err != nil {
 		return nil, err

@@ -24,7 +24,8 @@ var (
 	errSSHType     = errors.New("ssh keys of this type cannot decrypt: give an ssh-ed25519 or ssh-rsa key, or an age identity")
 )
 
-// otherIdentities lists the marks of private keys that cannot be read, and what to do instead.
+// otherIdentities lists the formats that cannot be used as an identity file. mark identifies the
+// format, and cause tells the user what to do instead.
 var otherIdentities = []struct{ mark, cause string }{
 	{"PGP PRIVATE KEY", errPGPIdentity.Error()},
 	{"BEGIN PGP MESSAGE", "this is an OpenPGP message: give what gpg -d makes of it"},
@@ -38,10 +39,12 @@ var otherIdentities = []struct{ mark, cause string }{
 	{"BEGIN ENCRYPTED PRIVATE KEY", "this is an encrypted key in the format PKCS #8: ssh-keygen -p -f FILE rewrites it in OpenSSH's format"},
 }
 
-// Identities reads the private keys that decrypt age files: a file of age identities, which may
-// be typed from paper, or an ssh private key. Either may have a passphrase. It calls passphrase
-// only if it needs one; a nil passphrase means that nobody can be asked. Its errors never quote
-// the file.
+// Identities parses the private keys in file, for decrypting age files. file holds either age
+// identities, which may have been typed in from a printout, or an SSH private key. Either kind may be
+// protected by a passphrase.
+//
+// passphrase is called only when needed, and may be nil if there is no way to prompt the user. Errors
+// never quote the file's content.
 func Identities(file []byte, passphrase func() ([]byte, error)) ([]age.Identity, error) {
 	ids, err := guard(func() ([]age.Identity, error) { return readIdentities(file, passphrase) })
 	if err != nil {
@@ -57,6 +60,7 @@ func readIdentities(file []byte, passphrase func() ([]byte, error)) ([]age.Ident
 	if !IsAge(file) {
 		return parseIdentities(file, passphrase)
 	}
+
 	text, err := Open(file, passphraseIdentity(passphrase))
 	if errors.Is(err, ErrOtherIdentity) {
 		return nil, errors.New("this file is encrypted to a key and not with a passphrase: if it holds an identity, give what age -d makes of it")
@@ -65,6 +69,7 @@ func readIdentities(file []byte, passphrase func() ([]byte, error)) ([]age.Ident
 		return nil, err
 	}
 	defer clear(text)
+
 	ids, err := parseIdentities(text, func() ([]byte, error) {
 		return nil, errors.New("the key in it has a passphrase of its own: give what age -d makes of the file")
 	})
@@ -74,7 +79,8 @@ func readIdentities(file []byte, passphrase func() ([]byte, error)) ([]age.Ident
 	return ids, nil
 }
 
-// passphraseIdentity opens a file that age -p has encrypted. It asks only for such a file.
+// passphraseIdentity is an age.Identity for files encrypted with "age -p". The function prompts for the
+// passphrase, and is called only if the file really is passphrase-encrypted.
 type passphraseIdentity func() ([]byte, error)
 
 // Unwrap implements age.Identity.
@@ -82,11 +88,13 @@ func (passphrase passphraseIdentity) Unwrap(stanzas []*age.Stanza) ([]byte, erro
 	if len(stanzas) != 1 || stanzas[0].Type != "scrypt" {
 		return nil, age.ErrIncorrectIdentity
 	}
+
 	secret, err := askPassphrase(passphrase)
 	if err != nil {
 		return nil, err
 	}
 	defer clear(secret)
+
 	id, err := age.NewScryptIdentity(string(secret))
 	if err != nil {
 		return nil, err
@@ -105,29 +113,33 @@ func askPassphrase(passphrase func() ([]byte, error)) ([]byte, error) {
 	return passphrase()
 }
 
-// parseIdentities reads a file that is not encrypted with age.
+// parseIdentities parses the age identities or the SSH private key in file, which must not itself be
+// age-encrypted.
 func parseIdentities(file []byte, passphrase func() ([]byte, error)) ([]age.Identity, error) {
 	if isBinaryPGP(string(file)) {
 		return nil, errPGPIdentity
 	}
+
 	decoded, err := usertext.Decode(file)
 	if err != nil {
 		return nil, err
 	}
 	text := usertext.Trim(decoded)
 	defer clear(text)
+
 	for _, other := range otherIdentities {
 		if before, _, found := bytes.Cut(text, []byte(other.mark)); found {
 			return nil, fmt.Errorf("line %d: %s", bytes.Count(before, []byte("\n"))+1, other.cause)
 		}
 	}
+
 	if bytes.Contains(text, []byte("PRIVATE KEY-----")) {
 		return parseSSHIdentities(text, passphrase)
 	}
 	return parseAgeIdentities(text)
 }
 
-// parseSSHIdentities reads the only private key in a text.
+// parseSSHIdentities parses text, which must contain exactly one SSH private key.
 func parseSSHIdentities(text []byte, passphrase func() ([]byte, error)) ([]age.Identity, error) {
 	if bytes.Count(text, []byte("-----BEGIN ")) > 1 || bytes.Contains(text, []byte(secretPrefix)) {
 		return nil, errors.New("the file holds several keys: give each in a file of its own")
@@ -148,7 +160,9 @@ func parseSSHIdentities(text []byte, passphrase func() ([]byte, error)) ([]age.I
 	switch {
 	case err == nil:
 		return []age.Identity{id}, nil
-	case strings.Contains(err.Error(), "unsupported SSH identity"), strings.Contains(err.Error(), "unhandled key type"): // the first names a type of Go
+	case strings.Contains(err.Error(), "unsupported SSH identity"), strings.Contains(err.Error(), "unhandled key type"):
+		// Replace the libraries' messages. The first of them mentions a Go type, which would not help
+		// the user.
 		return nil, errSSHType
 	}
 	return nil, err
@@ -160,6 +174,7 @@ func unlockSSHKey(text []byte, passphrase func() ([]byte, error)) (age.Identity,
 		return nil, err
 	}
 	defer clear(secret)
+
 	key, err := ssh.ParseRawPrivateKeyWithPassphrase(text, secret)
 	switch {
 	case err != nil && !errors.Is(err, x509.IncorrectPasswordError) && strings.Contains(err.Error(), "unknown cipher"):
@@ -167,6 +182,7 @@ func unlockSSHKey(text []byte, passphrase func() ([]byte, error)) (age.Identity,
 	case err != nil:
 		return nil, errors.New("the passphrase of the ssh key is wrong")
 	}
+
 	block, err := ssh.MarshalPrivateKey(key, "")
 	if err != nil {
 		return nil, errSSHType

@@ -11,7 +11,8 @@ import (
 	"rolekey/internal/input/usertext"
 )
 
-// An age identity is one of the prefixes, followed by secretLength of the secretLetters.
+// The syntax of an age identity (private key): classicPrefix or hybridPrefix, followed by secretLength
+// characters from secretLetters.
 const (
 	secretPrefix   = "AGE-SECRET-KEY-"
 	classicPrefix  = secretPrefix + "1"
@@ -23,14 +24,15 @@ const (
 
 var errNoIdentity = errors.New("the file holds neither age identities nor an ssh private key")
 
-// typedKey is an age identity in upper case and without blanks.
+// typedKey is an age identity as the user entered it, normalized to upper case and without spaces. It
+// may still contain typos.
 type typedKey struct {
 	text        string
-	first, last int // lines
+	first, last int // numbers of the first and last input line of the key
 }
 
-// parseAgeIdentities reads a file of age-keygen, also as people type it from paper: in lower
-// case, with blanks, or on several lines.
+// parseAgeIdentities parses an identity file as written by age-keygen. It also accepts keys that were
+// typed in from a printout: in lower case, with spaces, or split across lines.
 func parseAgeIdentities(text []byte) (ids []age.Identity, err error) {
 	keys, err := splitKeys(text)
 	if err != nil {
@@ -46,7 +48,8 @@ func parseAgeIdentities(text []byte) (ids []age.Identity, err error) {
 	return ids, nil
 }
 
-// splitKeys returns the keys in a text, at least one.
+// splitKeys splits text into age identities, joining keys that span several lines. It returns an error
+// if there are none.
 func splitKeys(text []byte) (keys []typedKey, err error) {
 	for n, line := range usertext.Lines(text) {
 		line, _, _ = strings.Cut(line, "#")
@@ -76,7 +79,8 @@ func splitKeys(text []byte) (keys []typedKey, err error) {
 	return keys, nil
 }
 
-// normalizeTyped undoes what keyboards and word processors do to a key.
+// normalizeTyped normalizes a character of a hand-typed key. It converts letters to upper case, and the
+// typographic dashes of word processors to hyphens.
 func normalizeTyped(r rune) rune {
 	if unicode.Is(unicode.Dash, r) {
 		return '-'
@@ -99,12 +103,14 @@ func (k typedKey) findPrefix() string {
 	return classicPrefix
 }
 
-// cutPrefix returns what follows the prefix, without hyphens at the ends of lines.
+// cutPrefix returns the part of the key after its prefix. It removes hyphens, which people add where
+// they break a line.
 func (k typedKey) cutPrefix() string {
 	return strings.ReplaceAll(k.text[min(len(k.text), len(k.findPrefix())):], "-", "")
 }
 
-// parse does not pass on the errors of age, which may quote the key.
+// parse converts k into an age identity, or returns an error that helps to locate the typo. It does not
+// pass on the age library's errors, because they may quote the private key.
 func (k typedKey) parse() (age.Identity, error) {
 	prefix, secret := k.findPrefix(), k.cutPrefix()
 	odd := strings.IndexFunc(secret, func(r rune) bool { return !strings.ContainsRune(secretLetters, r) })
@@ -119,6 +125,7 @@ func (k typedKey) parse() (age.Identity, error) {
 	case len(secret) != secretLength:
 		return nil, fmt.Errorf("the key has a typo: it has %d characters instead of %d", len(prefix+secret), len(prefix)+secretLength)
 	}
+
 	ids, err := age.ParseIdentities(strings.NewReader(prefix + secret))
 	if err != nil {
 		return nil, errors.New("the key has a typo: its checksum is wrong. Compare it with the original, character by character")

@@ -17,7 +17,7 @@ import (
 	"rolekey/internal/input/usertext"
 )
 
-// MaxKeys is the number of keys that one text, and one file that names its recipients, can have.
+// MaxKeys is the maximum number of keys in one input text, and in one file that lists its recipients.
 const MaxKeys = 16
 
 var (
@@ -27,13 +27,14 @@ var (
 )
 
 var (
-	// pgpBlock matches an armored block, also if a line break before or after it is missing.
+	// pgpBlock matches an armored OpenPGP block, even if the line break before or after it is missing.
 	pgpBlock = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`(?s)-----BEGIN PGP .*?(-----END PGP [A-Z ]+-----|\z)`)
 	})
-	// keyStart matches the beginning of an age key, or of an OpenPGP key in one line.
+	// keyStart matches the beginning of an age public key, or of an OpenPGP key in the single-line
+	// "openpgp:" form.
 	keyStart = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i:age1[a-z0-9]{16})|` + pgpPrefix) })
-	// otherStart matches the beginning of an ssh key, or of any block.
+	// otherStart matches the beginning of an SSH key, or the BEGIN or END line of an armored block.
 	otherStart = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`(ssh-|ecdsa-|sk-)\S+\s+AAAA|^AAAA|---- ?(BEGIN|END) `)
 	})
@@ -51,13 +52,16 @@ func Accept(text string, now time.Time) (Recipient, error) {
 	return list[0], nil
 }
 
-// AcceptAll reads the keys that somebody gives, of any kinds and in the forms in which people save
-// them, and returns each once, as it is stored. It uses all keys or none. It refuses a key that
-// has expired, and encrypts on trial to every part of a key that will be used.
+// AcceptAll parses and validates user-supplied public keys, which may be of mixed kinds and in any of
+// their usual file formats. It returns them in their stored form, without duplicates.
+//
+// If any key is unusable, the whole input is rejected. A key is unusable if it has expired, or if a
+// trial encryption to it, or to a subkey that will be used, fails.
 func AcceptAll(text []byte, now time.Time) ([]Recipient, error) {
 	if len(text) > MaxText {
 		return nil, fmt.Errorf("it is larger than %d bytes", MaxText)
 	}
+
 	return guard(func() ([]Recipient, error) {
 		var found keyList
 		if err := found.read(text); err != nil {
@@ -66,6 +70,7 @@ func AcceptAll(text []byte, now time.Time) ([]Recipient, error) {
 		if len(found) == 0 {
 			return nil, errNoKeys
 		}
+
 		for i, r := range found {
 			var err error
 			if found[i], err = r.accept(now); err != nil {
@@ -86,10 +91,11 @@ func (r Recipient) accept(now time.Time) (Recipient, error) {
 	return r, r.try()
 }
 
-// keyList collects the different keys in a text.
+// keyList collects the distinct keys found in an input.
 type keyList []Recipient
 
-// add takes the result of a parser.
+// add appends r to l unless it is a duplicate, and fails if l is full. A non-nil err is returned as is,
+// so that a parser's results can be passed in directly.
 func (l *keyList) add(r Recipient, err error) error {
 	switch {
 	case err != nil:
@@ -116,7 +122,8 @@ func (l *keyList) read(data []byte) error {
 		return errPrivate
 	}
 
-	text := string(usertext.Trim(bytes.ReplaceAll(decoded, []byte("\u00a0"), []byte(" ")))) // from web pages
+	// Keys copied from web pages may contain non-breaking spaces.
+	text := string(usertext.Trim(bytes.ReplaceAll(decoded, []byte("\u00a0"), []byte(" "))))
 	blocks := pgpBlock().FindAllString(text, -1)
 	for _, block := range blocks {
 		if err := l.readBlock(block); err != nil {
@@ -124,10 +131,11 @@ func (l *keyList) read(data []byte) error {
 		}
 	}
 
-	// Empty lines take the place of the blocks, so that errors have the right numbers.
+	// Replace the OpenPGP blocks with empty lines, so that errors in the remaining text have the right
+	// line numbers.
 	rest := pgpBlock().ReplaceAllStringFunc(text, func(block string) string { return strings.Repeat("\n", strings.Count(block, "\n")) })
 	if len(blocks) > 0 && !holdsKey(rest) {
-		return nil // a mail around the key, or what gpg --fingerprint prints
+		return nil // ignore surrounding prose, such as an email or the output of gpg --fingerprint
 	}
 	return l.readLines(rest)
 }
@@ -159,6 +167,7 @@ func (l *keyList) readPackets(packets []byte) error {
 		if err != nil {
 			return err
 		}
+
 		key, err := checkEntity(e)
 		if err == nil {
 			err = l.add(key.makeRecipient())
@@ -166,6 +175,7 @@ func (l *keyList) readPackets(packets []byte) error {
 		if err != nil {
 			return err
 		}
+
 		next, err := in.Next()
 		if errors.Is(err, io.EOF) {
 			return nil
@@ -177,7 +187,8 @@ func (l *keyList) readPackets(packets []byte) error {
 	}
 }
 
-// readLines reads keys that are one word, and leaves the other lines to the reader of ssh keys.
+// readLines adds the keys in text to l, in input order. It parses age keys and single-line OpenPGP keys
+// itself, and passes all other lines to the SSH key parser.
 func (l *keyList) readLines(text string) error {
 	if r, ok := joinFolded(text); ok {
 		return l.add(r, nil)
@@ -209,13 +220,14 @@ func (l *keyList) readLines(text string) error {
 	return nil
 }
 
-// lineKey is a key that begins in a line.
+// lineKey pairs the number of the line on which a key begins with a function that parses the key.
 type lineKey struct {
 	line  int
 	parse func() (Recipient, error)
 }
 
-// joinFolded reads a text that is one word which a mail program has folded.
+// joinFolded tries to parse text as a single age or "openpgp:" key that may have been wrapped across
+// lines, as mail programs do. It reports whether that succeeded.
 func joinFolded(text string) (Recipient, bool) {
 	word := usertext.Word([]byte(text))
 	if !isKeyWord(word) || len(keyStart().FindAllString(word, 2)) > 1 || otherStart().MatchString(text) {
@@ -225,7 +237,8 @@ func joinFolded(text string) (Recipient, bool) {
 	return r, err == nil
 }
 
-// parseLoneWord reads the word that a line consists of, unless the line has a second key.
+// parseLoneWord parses word, the normalized content of line, as an age or "openpgp:" key. It returns an
+// error if the line contains a second key.
 func parseLoneWord(line, word string) (Recipient, error) {
 	if len(keyStart().FindAllString(word, 2)) > 1 || otherStart().MatchString(line) {
 		return Recipient{}, errSeveralInLine
@@ -233,14 +246,14 @@ func parseLoneWord(line, word string) (Recipient, error) {
 	return parseWord(word)
 }
 
-// parseSSHLines returns the ssh keys in the lines, which may be none.
+// parseSSHLines returns the SSH keys in lines. Finding no keys is not an error.
 func parseSSHLines(lines []string) ([]pubkeys.Key, error) {
 	keys, err := pubkeys.Parse([]byte(strings.Join(lines, "\n")))
 	if errors.Is(err, pubkeys.ErrEmpty) {
 		return nil, nil
 	}
 	if at := (*pubkeys.LineError)(nil); errors.As(err, &at) && errors.Is(err, pubkeys.ErrNoKey) && !otherStart().MatchString(lines[at.Line-1]) {
-		at.Err = errNoKey // it need not be an ssh key
+		at.Err = errNoKey // use the message that lists all accepted kinds of keys, not just SSH
 	}
 	return keys, err
 }

@@ -21,16 +21,17 @@ import (
 
 const (
 	pgpHeader = "-----BEGIN PGP "
-	pgpPrefix = "openpgp:" // of Recipient.Text; base64 of the packets follows
+	pgpPrefix = "openpgp:" // begins Recipient.Text for an OpenPGP key; the packets follow in base64
 
-	// seipd2Mark ends the text if the key announces version 2 of encrypted data. Release
-	// 0.2.0 panics when it encrypts to such a key, and may run on another candidate or after a
-	// rollback. With the mark it cannot read the key, and leaves out only this recipient.
+	// seipd2Suffix is appended to Recipient.Text if the key advertises version 2 of the encrypted data
+	// packet (SEIPD). Release 0.2.0 panics when it encrypts to such a key, and may be running on
+	// another candidate or after a rollback. The suffix makes the key unreadable for that release,
+	// which then just skips this recipient.
 	seipd2Suffix = ":seipd2"
 )
 
-// isBinaryPGP reports whether the text is the output of gpg --export without --armor. It
-// begins with the packet of a public or private key.
+// isBinaryPGP reports whether text looks like the output of gpg --export without --armor: it begins
+// with the tag of a public or private key packet, and is not valid UTF-8.
 func isBinaryPGP(text string) bool {
 	return text != "" && strings.IndexByte("\x94\x95\x96\x98\x99\x9a\xc5\xc6", text[0]) >= 0 && !utf8.ValidString(text)
 }
@@ -46,7 +47,8 @@ func parseArmored(text string) (Recipient, error) {
 	return parsePGP(packets)
 }
 
-// decodeArmor returns the packets in the first block of a text, which must be a public key.
+// decodeArmor returns the OpenPGP packets in the first armored block of text. The block must be a
+// public key.
 func decodeArmor(text string) ([]byte, error) {
 	block, err := armor.Decode(strings.NewReader(text))
 	if err != nil {
@@ -70,9 +72,9 @@ func parseLine(word string) (Recipient, error) {
 	return key.makeRecipient()
 }
 
-// readLine reads the Text of a Recipient.
+// readLine parses an OpenPGP key in the single-line form that is stored in Recipient.Text.
 func readLine(word string) (pgpKey, error) {
-	// Word has removed the padding.
+	// Decode without padding, because usertext.Word strips any "=" characters from the input.
 	packets, err := base64.RawStdEncoding.DecodeString(strings.TrimSuffix(strings.TrimPrefix(word, pgpPrefix), seipd2Suffix))
 	if err != nil {
 		return pgpKey{}, errors.New("the OpenPGP key is damaged or not complete")
@@ -88,14 +90,15 @@ func parsePGP(packets []byte) (Recipient, error) {
 	return key.makeRecipient()
 }
 
-// pgpKey is an OpenPGP key with what is needed to encrypt to it.
+// pgpKey is a parsed OpenPGP public key, together with the user ID and the subkeys that are used to
+// encrypt to it.
 type pgpKey struct {
 	entity  *openpgp.Entity
-	name    *openpgp.Identity // may be nil
-	subkeys []subkey          // at least one; the preferred one is first
+	name    *openpgp.Identity // the key's preferred user ID; may be nil
+	subkeys []subkey          // keys that can encrypt, most preferred first; never empty
 }
 
-// readPGP reads the only key in the packets.
+// readPGP parses packets, which must contain exactly one OpenPGP public key.
 func readPGP(packets []byte) (pgpKey, error) {
 	in := packet.NewReader(bytes.NewReader(packets))
 	e, err := readEntity(in)
@@ -120,7 +123,8 @@ func readEntity(in *packet.Reader) (*openpgp.Entity, error) {
 	return e, nil
 }
 
-// checkEntity refuses a key that is revoked, or that nothing can be encrypted to.
+// checkEntity converts e into a pgpKey. It returns an error if the key is revoked or cannot be used for
+// encryption.
 func checkEntity(e *openpgp.Entity) (pgpKey, error) {
 	name := fmt.Sprintf("OpenPGP key %X", e.PrimaryKey.Fingerprint)
 	for _, r := range e.Revocations {
@@ -135,7 +139,8 @@ func checkEntity(e *openpgp.Entity) (pgpKey, error) {
 	return pgpKey{e, id, listSubkeys(e)}, nil
 }
 
-// makeRecipient returns the key in one line.
+// makeRecipient converts k into a Recipient, whose Text holds a minimal copy of the key on a single
+// line.
 func (k pgpKey) makeRecipient() (Recipient, error) {
 	r := Recipient{Kind: OpenPGP, Fingerprint: fmt.Sprintf("%X", k.entity.PrimaryKey.Fingerprint), Text: pgpPrefix}
 	var b bytes.Buffer
@@ -146,6 +151,7 @@ func (k pgpKey) makeRecipient() (Recipient, error) {
 	if k.subkeys[0].PrimarySelfSignature.SEIPDv2 {
 		r.Text += seipd2Suffix
 	}
+
 	r.Expires = findLongest(k.subkeys).end
 	if k.name != nil {
 		r.Comment = k.name.Name
@@ -153,8 +159,9 @@ func (k pgpKey) makeRecipient() (Recipient, error) {
 	return r, nil
 }
 
-// oneName removes all names of a key except the one that its owner prefers, or made last.
-// The library would choose any of several equal ones, each time another.
+// oneName removes all user IDs from e except one, which it returns. It prefers a primary user ID, and
+// then the most recently signed. This keeps results deterministic, since the library would pick among
+// equally ranked IDs at random.
 func oneName(e *openpgp.Entity) (best *openpgp.Identity) {
 	var of *packet.Signature
 	for _, name := range slices.Sorted(maps.Keys(e.Identities)) {
@@ -172,7 +179,8 @@ func oneName(e *openpgp.Entity) (best *openpgp.Identity) {
 
 func isPrimary(sig *packet.Signature) bool { return sig.IsPrimaryId != nil && *sig.IsPrimaryId }
 
-// reason returns the cause of a failed selection without the key IDs around it.
+// reason extracts the underlying cause from the library's error about selecting an encryption key,
+// dropping the key IDs in its message. Other errors are returned unchanged.
 func reason(err error) error {
 	var failed pgperrors.ErrEncryptionKeySelection
 	if p := (*pgperrors.ErrEncryptionKeySelection)(nil); errors.As(err, &p) {
@@ -183,12 +191,13 @@ func reason(err error) error {
 	return cmp.Or(failed.PrimaryKeyErr, failed.EncSelectionErr)
 }
 
-// shorten returns the entity with only what is needed to encrypt to it: one name, the keys
-// for encryption, and their newest signatures.
+// shorten returns a copy of the key with only what is needed to encrypt to it: one user ID, the
+// encryption subkeys, and their newest signatures.
 func (k pgpKey) shorten() *openpgp.Entity {
 	only := func(sig *packet.Signature) []*packet.VerifiableSignature {
 		return []*packet.VerifiableSignature{packet.NewVerifiableSig(sig)}
 	}
+
 	short := &openpgp.Entity{PrimaryKey: k.entity.PrimaryKey, Identities: map[string]*openpgp.Identity{}}
 	if direct, err := k.entity.LatestValidDirectSignature(time.Time{}, nil); err == nil {
 		short.DirectSignatures = only(direct)
@@ -198,6 +207,7 @@ func (k pgpKey) shorten() *openpgp.Entity {
 			short.Identities[id.Name] = &openpgp.Identity{Primary: short, Name: id.Name, UserId: id.UserId, SelfCertifications: only(sig)}
 		}
 	}
+
 	for _, s := range k.subkeys {
 		if !s.IsPrimary() {
 			short.Subkeys = append(short.Subkeys, openpgp.Subkey{Primary: short, PublicKey: s.PublicKey, Bindings: only(s.SelfSignature)})

@@ -12,7 +12,8 @@ import (
 	"rolekey/internal/input/usertext"
 )
 
-// ageLikeName matches a name that begins like an age identity, and is too short for one.
+// ageLikeName matches a word that begins like an age private key but is too short to be one, such as a
+// file name.
 var ageLikeName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)age-secret-key-[\w-]{0,32}([^\w-]|$)`) })
 
 // HoldsPrivateKey reports whether data has a private key: as text in any encoding that package
@@ -41,7 +42,8 @@ func isPrivatePGP(data []byte) bool {
 	return private && err == nil
 }
 
-// HoldsKey reports whether data has a public or a private key, or is encrypted as a recovery key is.
+// HoldsKey reports whether data contains a public or private key. It also returns true for age and
+// OpenPGP messages, since they could be an encrypted recovery key.
 func HoldsKey(data []byte) bool {
 	if HoldsPrivateKey(data) || IsAge(data) || IsPGPMessage(data) {
 		return true
@@ -49,7 +51,7 @@ func HoldsKey(data []byte) bool {
 	if text, err := usertext.Decode(data); (err == nil && pubkeys.ContainsKey(string(text))) || containsText(data, " PUBLIC KEY") {
 		return true
 	}
-	found, _ := guard(func() (keyList, error) { // OpenPGP in its binary form
+	found, _ := guard(func() (keyList, error) { // look for OpenPGP keys in binary form
 		var found keyList
 		err := found.read(data)
 		return found, err

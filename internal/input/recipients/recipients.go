@@ -1,9 +1,9 @@
-// Package recipients encrypts small secrets to the public keys that people have: age, ssh
-// and OpenPGP. What it encrypts, the usual programs decrypt: age -d or gpg -d.
+// Package recipients encrypts small secrets to people's age, SSH and OpenPGP public keys. The output
+// can be decrypted with the standard tools, age -d or gpg -d.
 //
-// It reads no clock. So the same text always gives the same Recipient, on every node. [Accept]
-// checks a key before it is stored, and [Load] prepares a stored one for use. A panic of a
-// library becomes an error, because people give any file.
+// The package reads no clock, so the same text always gives the same Recipient on every node. [Accept]
+// checks a key before it is stored, and [Load] prepares a stored key for use. Users may supply
+// arbitrary files, so panics in the underlying libraries are turned into errors.
 //
 // All functions may be called concurrently.
 package recipients
@@ -21,23 +21,25 @@ import (
 // Kind is the kind of a public key.
 type Kind string
 
-// The kinds. Files for age and ssh keys are in age's format.
+// The supported kinds of keys. Secrets for both age and SSH keys are encrypted in age's file format.
 const (
 	Age     Kind = "age"
 	SSH     Kind = "ssh"
 	OpenPGP Kind = "openpgp"
 )
 
-// Recipient is a public key that a secret can be encrypted to. It holds only plain values.
+// Recipient is a public key to which a secret can be encrypted. It is plain data, and holds no parsed
+// key objects.
 type Recipient struct {
 	Kind        Kind
-	Fingerprint string    // as the program of its kind shows it
-	Text        string    // the key in one line; Parse reads it again
-	Comment     string    // what the key says about its owner; nobody has checked that
-	Expires     time.Time // zero: never
+	Fingerprint string    // in the format that age, ssh-keygen or gpg displays
+	Text        string    // the key's stored, single-line form, which Parse accepts
+	Comment     string    // SSH key comment or OpenPGP user ID; unverified
+	Expires     time.Time // zero if the key never expires
 }
 
-// MaxText limits a text with public keys, in bytes. An OpenPGP key may have many signatures of other people.
+// MaxText is the maximum size in bytes of an input with public keys. It is large because an OpenPGP key
+// may carry many signatures by other people.
 const MaxText = 1 << 20
 
 // String returns the fingerprint, and the comment if there is one.
@@ -63,8 +65,8 @@ var (
 		"an ssh-ed25519 or ssh-rsa public key, or an OpenPGP public key (gpg --export --armor NAME)")
 )
 
-// Parse reads one public key that is stored; new input goes through [Accept]. The errors of both
-// quote the text only where it is part of a public key, because somebody may give a private one.
+// Parse parses one stored public key; use [Accept] for new input. The errors of both functions quote
+// only text that is part of a public key, because a user might supply a private key by mistake.
 func Parse(text string) (Recipient, error) {
 	r, err := guard(func() (Recipient, error) { return parse(text) })
 	if err != nil {
@@ -73,8 +75,8 @@ func Parse(text string) (Recipient, error) {
 	return r, nil
 }
 
-// Load reads a stored key, and returns it as it is used at this time. With the error that it has
-// expired or that a trial encryption fails, it still returns the key.
+// Load parses a stored key and prepares it for encryption at the time now (see [Recipient.At]). If the
+// key has expired or a trial encryption fails, Load returns the key together with the error.
 func Load(text string, now time.Time) (Recipient, error) {
 	r, err := Parse(text)
 	if err != nil {
@@ -87,7 +89,7 @@ func Load(text string, now time.Time) (Recipient, error) {
 	return r, r.try()
 }
 
-// Try returns why nothing can be encrypted to a stored key, or nil. Its dates do not matter.
+// Try checks that a stored key can be parsed and encrypted to. It ignores the key's validity dates.
 func Try(text string) error {
 	r, err := Parse(text)
 	if err != nil {
@@ -96,7 +98,7 @@ func Try(text string) error {
 	return r.try()
 }
 
-// try encrypts to the key once. Some keys can be parsed and still be of no use.
+// try makes a trial encryption to r, because some keys parse correctly but cannot be encrypted to.
 func (r Recipient) try() error {
 	if _, err := Encrypt([]Recipient{r}, cluster.NewSecret([]byte("trial"))); err != nil {
 		return fmt.Errorf("nothing can be encrypted to the key %s: %w", r, errors.Unwrap(err))
@@ -104,8 +106,8 @@ func (r Recipient) try() error {
 	return nil
 }
 
-// guard returns the result of fn, or an error if it panics. The error does not have the value of
-// the panic, which might contain parts of a private key.
+// guard calls fn, and converts a panic into an error. The error omits the panic's value, which might
+// contain parts of a private key.
 func guard[T any](fn func() (T, error)) (result T, err error) {
 	defer func() {
 		if recover() != nil {
@@ -122,11 +124,14 @@ func parse(text string) (Recipient, error) {
 	if isBinaryPGP(text) {
 		return parsePGP([]byte(text))
 	}
+
 	decoded, err := usertext.Decode([]byte(text))
 	if err != nil {
 		return Recipient{}, err
 	}
-	text = strings.ReplaceAll(string(usertext.Trim(decoded)), "\u00a0", " ") // from web pages
+
+	// Keys copied from web pages may contain non-breaking spaces.
+	text = strings.ReplaceAll(string(usertext.Trim(decoded)), "\u00a0", " ")
 	upper := strings.ToUpper(text)
 	switch {
 	case strings.Contains(upper, "AGE-SECRET-KEY"), strings.Contains(upper, "PRIVATE KEY"), strings.Contains(upper, "PUTTY-USER-KEY-FILE"):
@@ -134,13 +139,15 @@ func parse(text string) (Recipient, error) {
 	case strings.Contains(text, pgpHeader):
 		return parseArmored(text)
 	}
+
 	if word := usertext.Word([]byte(text)); isKeyWord(word) {
 		return parseWord(word)
 	}
 	return parseSSH(text)
 }
 
-// isKeyWord reports whether a word is meant as an age key, or as an OpenPGP key in one line.
+// isKeyWord reports whether word begins like an age public key, or like an OpenPGP key in the
+// single-line "openpgp:" form.
 func isKeyWord(word string) bool {
 	return strings.HasPrefix(word, pgpPrefix) || strings.HasPrefix(strings.ToLower(word), agePrefix)
 }
@@ -152,7 +159,8 @@ func parseWord(word string) (Recipient, error) {
 	return parseAge(word)
 }
 
-// ListFingerprints returns the fingerprints of keys, or nil if one cannot be read.
+// ListFingerprints returns the fingerprint of each key in texts, or nil if any of them cannot be
+// parsed.
 func ListFingerprints(texts ...string) (list []string) {
 	for _, text := range texts {
 		r, err := Parse(text)

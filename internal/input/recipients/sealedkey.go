@@ -10,11 +10,12 @@ import (
 	"filippo.io/age/armor"
 )
 
-// ErrNoSealedKey says that a file of age is not encrypted to an OpenPGP key.
+// ErrNoSealedKey is returned if an age file has no OpenPGP recipients.
 var ErrNoSealedKey = errors.New("it is not encrypted to an OpenPGP key")
 
-// SealedKey is an identity that opens files of [NewWriter] for people with OpenPGP keys. The
-// function decrypts the OpenPGP message in the header, which holds an age identity.
+// SealedKey is an age.Identity with which the owner of an OpenPGP key can decrypt a file written by
+// [NewWriter]. The function is given the OpenPGP message from the file's header, and must return its
+// plaintext, which is an age private key.
 type SealedKey func(message []byte) ([]byte, error)
 
 // Unwrap implements age.Identity.
@@ -23,11 +24,13 @@ func (decrypt SealedKey) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
 		if s.Type != pgpStanza {
 			continue
 		}
+
 		text, err := decrypt(s.Body)
 		if err != nil {
 			return nil, err
 		}
 		defer clear(text)
+
 		ids, err := parseAgeIdentities(text)
 		if err != nil {
 			return nil, errors.New("the OpenPGP message in its header holds no identity")
@@ -37,13 +40,15 @@ func (decrypt SealedKey) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
 	return nil, age.ErrIncorrectIdentity
 }
 
-// FindSealedKey returns the OpenPGP message in the header of a file of age, which may be armored.
+// FindSealedKey returns the OpenPGP message that [NewWriter] stored in the header of an age file. The
+// file may be binary or armored.
 func FindSealedKey(file io.Reader) (message []byte, err error) {
 	in := bufio.NewReader(file)
 	file = in
 	if isArmored(in) {
 		file = armor.NewReader(in)
 	}
+
 	_, err = age.Decrypt(file, SealedKey(func(found []byte) ([]byte, error) {
 		message = bytes.Clone(found)
 		return nil, age.ErrIncorrectIdentity
@@ -58,6 +63,6 @@ func FindSealedKey(file io.Reader) (message []byte, err error) {
 }
 
 func isArmored(in *bufio.Reader) bool {
-	start, _ := in.Peek(len(armor.Header)) // the next read has the error again
+	start, _ := in.Peek(len(armor.Header)) // any error recurs on the next read
 	return string(start) == armor.Header
 }

@@ -8,25 +8,26 @@ import (
 	openpgp "github.com/ProtonMail/go-crypto/openpgp/v2"
 )
 
-// subkey is a part of an OpenPGP key that can encrypt. That may be the primary key.
+// subkey is an encryption-capable component of an OpenPGP key: a subkey, or the primary key itself.
 type subkey struct {
 	openpgp.Key
-	end time.Time // zero: never
+	end time.Time // expiry time; zero if the subkey never expires
 }
 
 func (s subkey) hasBegun(now time.Time) bool { return !now.Before(s.PublicKey.CreationTime) }
 
 func (s subkey) hasEnded(now time.Time) bool { return !s.end.IsZero() && !now.Before(s.end) }
 
-// outlasts reports whether s ends later than the other one.
+// outlasts reports whether s expires later than other.
 func (s subkey) outlasts(other subkey) bool {
 	return !other.end.IsZero() && (s.end.IsZero() || s.end.After(other.end))
 }
 
-// listSubkeys returns the parts that can encrypt and are not revoked, in the order in which gpg
+// listSubkeys returns the keys of e that can encrypt and are not revoked, in the order in which gpg
 // prefers them: the newest subkey first, the primary key last.
 func listSubkeys(e *openpgp.Entity) (list []subkey) {
-	// The library only tells which key it would choose. So it gets one at a time.
+	// The library cannot list the usable subkeys; it only returns the one that it would choose. So test
+	// each subkey on a copy of the entity that has no other.
 	offer := func(subkeys []openpgp.Subkey) {
 		one := *e
 		one.Subkeys = subkeys
@@ -34,6 +35,7 @@ func listSubkeys(e *openpgp.Entity) (list []subkey) {
 			list = append(list, subkey{key, findEnd(e, key)})
 		}
 	}
+
 	for i := range e.Subkeys {
 		offer(e.Subkeys[i : i+1])
 	}
@@ -42,7 +44,8 @@ func listSubkeys(e *openpgp.Entity) (list []subkey) {
 	return list
 }
 
-// findEnd returns when the first of the signatures or keys expires that encryption needs.
+// findEnd returns when key stops being usable for encryption: the earliest expiry of the key itself,
+// the primary key of e, and their self-signatures. It returns the zero time if none of them expires.
 func findEnd(e *openpgp.Entity, key openpgp.Key) (end time.Time) {
 	limit := func(from time.Time, seconds *uint32) {
 		if seconds == nil || *seconds == 0 {
@@ -52,6 +55,7 @@ func findEnd(e *openpgp.Entity, key openpgp.Key) (end time.Time) {
 			end = at
 		}
 	}
+
 	signatures := []*packet.Signature{key.PrimarySelfSignature}
 	if direct, err := e.LatestValidDirectSignature(time.Time{}, nil); err == nil {
 		signatures = append(signatures, direct)
@@ -60,12 +64,13 @@ func findEnd(e *openpgp.Entity, key openpgp.Key) (end time.Time) {
 		limit(e.PrimaryKey.CreationTime, sig.KeyLifetimeSecs)
 		limit(sig.CreationTime, sig.SigLifetimeSecs)
 	}
+
 	limit(key.PublicKey.CreationTime, key.SelfSignature.KeyLifetimeSecs)
 	limit(key.SelfSignature.CreationTime, key.SelfSignature.SigLifetimeSecs)
 	return end
 }
 
-// findLongest returns the subkey that ends last.
+// findLongest returns the subkey that expires last. list must not be empty.
 func findLongest(list []subkey) subkey {
 	longest := list[0]
 	for _, s := range list {
@@ -76,8 +81,8 @@ func findLongest(list []subkey) subkey {
 	return longest
 }
 
-// chooseSubkey returns the preferred subkey that is valid at this time. If there is none, it
-// returns the one that ends last: its owner can still decrypt with it.
+// chooseSubkey returns the first subkey in list that is valid at now. If none is valid, it returns the
+// one that expires last, since the owner can still decrypt with it.
 func chooseSubkey(list []subkey, now time.Time) subkey {
 	for _, s := range list {
 		if s.hasBegun(now) && !s.hasEnded(now) {
@@ -87,7 +92,8 @@ func chooseSubkey(list []subkey, now time.Time) subkey {
 	return findLongest(list)
 }
 
-// dropUnneeded returns the subkeys that chooseSubkey may return from this time on.
+// dropUnneeded returns the subkeys that chooseSubkey could pick at now or later. It drops expired
+// subkeys, and subkeys whose remaining validity is covered by a more preferred one.
 func dropUnneeded(list []subkey, now time.Time) (needed []subkey) {
 	for _, s := range list {
 		replaces := func(preferred subkey) bool { return preferred.hasBegun(now) && !s.outlasts(preferred) }
@@ -98,15 +104,17 @@ func dropUnneeded(list []subkey, now time.Time) (needed []subkey) {
 	return needed
 }
 
-// withSubkeys returns the key with only these subkeys.
+// withSubkeys returns a copy of k that has only the subkeys in list.
 func (k pgpKey) withSubkeys(list ...subkey) pgpKey { return pgpKey{k.entity, k.name, list} }
 
-// At returns the key as it is used at this time: an OpenPGP key has only the subkey left that
-// gpg would choose. Expires stays that of the whole key.
+// At returns r prepared for encryption at the time now. An OpenPGP key is reduced to the subkey that
+// gpg would choose, while Expires still describes the whole key. Other kinds of keys are returned
+// unchanged.
 func (r Recipient) At(now time.Time) Recipient {
 	if r.Kind != OpenPGP {
 		return r
 	}
+
 	chosen, err := guard(func() (Recipient, error) {
 		key, err := readLine(r.Text)
 		if err != nil {
@@ -114,19 +122,20 @@ func (r Recipient) At(now time.Time) Recipient {
 		}
 		return key.withSubkeys(chooseSubkey(key.subkeys, now)).makeRecipient()
 	})
-	if err == nil { // otherwise Encrypt reports it
+	if err == nil { // on error keep r unchanged; Encrypt will report the problem
 		r.Text = chosen.Text
 	}
 	return r
 }
 
-// acceptSubkeys returns an OpenPGP key that has not expired with the subkeys that will be used,
-// after a trial of each.
+// acceptSubkeys reduces r, an unexpired OpenPGP key, to the subkeys that may be used from now on. It
+// returns an error if a trial encryption to any of them fails.
 func acceptSubkeys(r Recipient, now time.Time) (Recipient, error) {
 	key, err := readLine(r.Text)
 	if err != nil {
 		return Recipient{}, err
 	}
+
 	needed := dropUnneeded(key.subkeys, now)
 	for _, s := range needed {
 		one, err := key.withSubkeys(s).makeRecipient()
@@ -137,5 +146,6 @@ func acceptSubkeys(r Recipient, now time.Time) (Recipient, error) {
 			return Recipient{}, err
 		}
 	}
+
 	return key.withSubkeys(needed...).makeRecipient()
 }
