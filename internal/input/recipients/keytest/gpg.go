@@ -10,20 +10,24 @@ import (
 	"rolekey/internal/testing/suite"
 )
 
-// GPG is a home folder of GnuPG.
+// GPG runs GnuPG for a test, with Home as its home directory.
 type GPG struct {
 	Home string
 	t    testing.TB
 }
 
-// NewGPG makes a home folder that lasts until the test ends. It skips the test without gpg.
+// NewGPG creates a temporary GnuPG home directory, which is removed when the test ends. It skips the
+// test if gpg is not installed.
 func NewGPG(t testing.TB) GPG {
 	t.Helper()
 	suite.RequirePrograms(t, "gpg")
-	home, err := os.MkdirTemp("", "gpg") // t.TempDir is too long for the agent's socket
+
+	// t.TempDir is not used, because its path is too long for the socket of gpg-agent.
+	home, err := os.MkdirTemp("", "gpg")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Cleanup(func() {
 		if out, err := exec.Command("gpgconf", "--homedir", home, "--kill", "all").CombinedOutput(); err != nil {
 			t.Errorf("stop the agent: %v\n%s", err, out)
@@ -35,7 +39,7 @@ func NewGPG(t testing.TB) GPG {
 	return GPG{home, t}
 }
 
-// Run runs gpg without questions, and returns what it prints.
+// Run runs gpg non-interactively and returns its standard output. It fails the test if gpg fails.
 func (g GPG) Run(stdin []byte, args ...string) []byte {
 	g.t.Helper()
 	cmd := exec.Command("gpg", append([]string{"--homedir", g.Home, "--batch", "--quiet", "--no-tty", "--yes", "--passphrase", "", "--pinentry-mode", "loopback"}, args...)...)

@@ -1,4 +1,4 @@
-// Package keytest makes keys of people for tests.
+// Package keytest provides test keys of the kinds that administrators use to receive encrypted data.
 package keytest
 
 import (
@@ -12,20 +12,23 @@ import (
 	openpgp "github.com/ProtonMail/go-crypto/openpgp/v2"
 )
 
-// Public keys that are well-formed, but points of low order: nothing can be encrypted to them.
+// These public keys are well-formed, but nothing can be encrypted to them, because they are curve
+// points of low order.
 const (
 	UselessAge = "age1qqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqq5cu47z"
 	UselessSSH = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"
 )
 
-// PGP is an OpenPGP key that announces version 2 of encrypted data, as those of Sequoia do.
+// PGP is an OpenPGP key for tests. Like the keys that Sequoia generates, it advertises support for
+// version 2 (AEAD) of the encrypted data packet.
 type PGP struct {
 	*openpgp.Entity
 	t      testing.TB
 	config packet.Config
 }
 
-// NewPGP makes a key of version 4 or 6, with one subkey for encryption. Neither expires.
+// NewPGP generates an OpenPGP key of version 4 or 6 with one encryption subkey. Neither the key nor the
+// subkey expires.
 func NewPGP(t testing.TB, name string, version int, created time.Time) *PGP {
 	t.Helper()
 	k := &PGP{t: t, config: packet.Config{Algorithm: packet.PubKeyAlgoEdDSA, AEADConfig: &packet.AEADConfig{}, Time: func() time.Time { return created }}}
@@ -45,7 +48,8 @@ func (k *PGP) check(err error) {
 	}
 }
 
-// AddSubkey adds a subkey for encryption, and returns its ID. With the life 0 it never expires.
+// AddSubkey adds an encryption subkey and returns its key ID. The subkey is valid for the duration
+// life, or never expires if life is 0.
 func (k *PGP) AddSubkey(created time.Time, life time.Duration) uint64 {
 	k.t.Helper()
 	config := k.config
