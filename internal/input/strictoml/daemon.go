@@ -11,17 +11,20 @@ import (
 	"github.com/BurntSushi/toml"
 )
 
-// ListWarnings says what is doubtful in the configuration file of a daemon. Release 0.3.0 starts with
-// such a file, so it is not refused.
+// ListWarnings returns warnings about a daemon's configuration file: path is a dangling symlink, or two
+// keys differ only in case. These problems are not errors, because release 0.3.0 starts with such a
+// file.
 func ListWarnings(path string) (warnings []string) {
 	text, err := readFile(path)
 	if target, linkErr := os.Readlink(path); linkErr == nil && errors.Is(err, fs.ErrNotExist) {
 		return []string{fmt.Sprintf("%s is a link to %q, which is missing, so the defaults apply and the daemon listens on all addresses", path, target)}
 	}
+
 	doc, err := Parse(path, text)
 	if err != nil {
-		return nil // DecodeFile reports it
+		return nil // DecodeFile reports the syntax error
 	}
+
 	seen := map[string]string{}
 	for _, key := range doc.Keys {
 		name := toml.Key(key).String()
@@ -35,7 +38,7 @@ func ListWarnings(path string) (warnings []string) {
 	return warnings
 }
 
-// Addresses is a list of IP addresses whose errors are in plain words.
+// Addresses is a list of IP addresses that gives user-friendly errors when it is decoded from TOML.
 type Addresses []netip.Addr
 
 // UnmarshalTOML implements toml.Unmarshaler.
@@ -44,6 +47,7 @@ func (a *Addresses) UnmarshalTOML(value any) error {
 	if !ok {
 		return errors.New(`want a list: ["192.0.2.11"]`)
 	}
+
 	*a = Addresses{}
 	for _, item := range items {
 		text := fmt.Sprint(item)
@@ -59,7 +63,8 @@ func (a *Addresses) UnmarshalTOML(value any) error {
 	return nil
 }
 
-// Networks is a list of IP addresses and networks whose errors are in plain words.
+// Networks is a list of IP addresses and networks that gives user-friendly errors when it is decoded
+// from TOML.
 type Networks []netip.Prefix
 
 // UnmarshalTOML implements toml.Unmarshaler.
@@ -68,6 +73,7 @@ func (n *Networks) UnmarshalTOML(value any) error {
 	if !ok {
 		return errors.New(`want a list: ["192.0.2.50"]`)
 	}
+
 	*n = Networks{}
 	for _, item := range items {
 		text := fmt.Sprint(item)
@@ -75,6 +81,7 @@ func (n *Networks) UnmarshalTOML(value any) error {
 		if address, err := netip.ParseAddr(text); err == nil && address.Zone() == "" {
 			network = netip.PrefixFrom(address, address.BitLen())
 		}
+
 		switch {
 		case !network.IsValid() || network.Addr().Is4In6():
 			return fmt.Errorf("%.80q is no IP address or network; want one such as 192.0.2.50 or 192.0.2.0/24", text)

@@ -8,25 +8,28 @@ import (
 	"github.com/BurntSushi/toml"
 )
 
-// Document is a text whose keys are not known in advance. It is immutable.
+// Document is a parsed TOML file whose keys are not known in advance. It is immutable.
 type Document struct {
-	Keys [][]string // tables and keys, in the order of the text
+	Keys [][]string // full path of each table and key, in file order
 
 	text string
 	root map[string]any
 }
 
-// Parse parses text, the content of the file at path. It accepts the same forms as Decode.
+// Parse parses text, the content of the file at path. Like Decode, it accepts any text encoding that
+// package usertext supports.
 func Parse(path, text string) (*Document, error) {
 	text, err := prepareText(path, text)
 	if err != nil {
 		return nil, err
 	}
+
 	d := &Document{text: text}
 	meta, err := toml.Decode(d.text, &d.root)
 	if err != nil {
 		return nil, explainSyntax(path, text, err)
 	}
+
 	for _, k := range meta.Keys() {
 		d.Keys = append(d.Keys, k)
 	}
@@ -44,20 +47,25 @@ func (d *Document) Value(key ...string) any {
 	return value
 }
 
-// Line returns the line of a key, or of the first key below it; 0 if there is none.
+// Line returns the number of the line on which key, or the first key nested in it, is defined. It
+// returns 0 if there is no such key.
 func (d *Document) Line(key ...string) int { return d.FindItemLine(0, key...) }
 
-// FindItemLine returns the line of item n, from 1, of a key's list. Without such an item it is Line.
+// FindItemLine returns the line number of the nth item (counting from 1) of the list that is the value
+// of key. If there is no such item, it returns the line of the key itself, as Line does.
 func (d *Document) FindItemLine(n int, key ...string) int {
 	i := slices.IndexFunc(d.Keys, func(k []string) bool { return len(k) >= len(key) && slices.Equal(k[:len(key)], key) })
 	if i < 0 {
 		return 0
 	}
+
 	var at toml.ParseError
 	if !errors.As(refuse(d.text, d.Keys[i]), &at) {
 		return 0
 	}
-	start := min(at.Position.Start, len(d.text)) // Position.Line is where a string ends
+
+	// Compute the line from the offset, because Position.Line is the last line of a multi-line string.
+	start := min(at.Position.Start, len(d.text))
 	if list, _ := d.Value(key...).([]any); 0 < n && n <= len(list) {
 		start = len(strings.TrimSuffix(d.text[:start], "["))
 		start += findItem(d.text[start:], n)
@@ -65,12 +73,13 @@ func (d *Document) FindItemLine(n int, key ...string) int {
 	return findLine(d.text, start)
 }
 
-// refuser accepts no value.
+// refuser is a toml.Unmarshaler that rejects every value.
 type refuser struct{}
 
 func (refuser) UnmarshalTOML(any) error { return errors.New("refused") }
 
-// refuse has the parser refuse the value of a key, because only errors tell the line.
+// refuse provokes a decoding error for the value of key and returns that error. It is used to locate
+// the key, because the TOML parser reveals positions only in errors.
 func refuse(text string, key []string) error {
 	var table map[string]toml.Primitive
 	meta, err := toml.Decode(text, &table)

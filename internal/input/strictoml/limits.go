@@ -11,14 +11,14 @@ import (
 	"rolekey/internal/input/usertext"
 )
 
-// MaxFile is the size of the largest file that DecodeFile reads.
+// MaxFile is the maximum size in bytes of a file that DecodeFile reads.
 const MaxFile = 256 << 10
 
-// maxDepth limits the nesting of tables and lists, and the parts of a key. The parser needs time
-// and memory that grow with the square of both.
+// maxDepth limits the nesting depth of tables and lists, and the number of parts in a dotted key. The
+// parser's time and memory use grow quadratically with both.
 const maxDepth = 16
 
-// DecodeFile is Decode for the file at path.
+// DecodeFile reads the file at path and decodes it with Decode.
 func DecodeFile(path string, into any) error {
 	text, err := readFile(path)
 	if err != nil {
@@ -27,7 +27,8 @@ func DecodeFile(path string, into any) error {
 	return Decode(path, text, into)
 }
 
-// DecodeKnownKeys is DecodeFile for the file of another program, which judges the other keys.
+// DecodeKnownKeys is like DecodeFile, but ignores unknown keys. It is meant for the configuration file
+// of another program, which validates those keys itself.
 func DecodeKnownKeys(path string, into any) error {
 	text, err := readFile(path)
 	if err != nil {
@@ -47,20 +48,23 @@ func readFile(path string) (string, error) {
 	return prepareText(path, string(text))
 }
 
-// prepareText returns the text for the parser, or refuses it.
+// prepareText normalizes the encoding and line endings of text for the parser. It returns an error if
+// the text cannot be decoded or is nested deeper than maxDepth.
 func prepareText(path, text string) (string, error) {
 	decoded, err := usertext.Decode([]byte(text))
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", path, err)
 	}
-	text = strings.ReplaceAll(string(decoded), "\n\ufeff", "\n") // cat joins files with their byte order marks
+	// Remove byte order marks at the start of a line, which appear when files are joined with cat.
+	text = strings.ReplaceAll(string(decoded), "\n\ufeff", "\n")
 	if at := findExcessDepth(text); at >= 0 {
 		return "", fmt.Errorf("%s:%d: more than %d nested tables, lists or parts of a key", path, findLine(text, at), maxDepth)
 	}
 	return text, nil
 }
 
-// findExcessDepth returns the offset at which text exceeds maxDepth, or -1.
+// findExcessDepth returns the offset in text at which the nesting or a dotted key first exceeds
+// maxDepth, or -1 if the limit is never exceeded.
 func findExcessDepth(text string) int {
 	depth, dots := 0, 0
 	for at, token := range scanTokens(text) {
@@ -74,6 +78,7 @@ func findExcessDepth(text string) int {
 		case '\n', ',':
 			dots = 0
 		}
+
 		if depth > maxDepth || dots > maxDepth {
 			return at
 		}
@@ -81,7 +86,8 @@ func findExcessDepth(text string) int {
 	return -1
 }
 
-// commentOrString matches a comment or a string of one of the four kinds, also one without an end.
+// commentOrString matches a TOML comment or any of TOML's four kinds of string at the start of the
+// input, even if the string is unterminated.
 var commentOrString = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(?:#.*` +
 		`|"""(?s:\\.|[^\\])*?(?:"{3,5}|\\?\z)|'''(?s:.)*?(?:'{3,5}|\z)` +

@@ -5,11 +5,12 @@ import (
 	"strings"
 )
 
-// The parser tells where it has stopped, which may be far below the mistake. The functions in this file
-// find the places for error messages. They never decide what a text means.
+// The TOML parser reports the position at which it stopped, which may be many lines after the actual
+// mistake. The functions in this file find better positions for error messages. They never affect how a
+// file is interpreted.
 
-// scanTokens yields the strings and the other characters of a text with their offsets, without
-// comments and blanks.
+// scanTokens yields the tokens of a TOML text with their offsets. A token is a whole quoted string or
+// any other single byte. Comments, spaces and tabs are skipped.
 func scanTokens(text string) iter.Seq2[int, string] {
 	return func(yield func(int, string) bool) {
 		for at := 0; at < len(text); {
@@ -36,7 +37,8 @@ func countDepth(token string) int {
 	return 0
 }
 
-// findLine returns the line of an offset. A line break belongs to the line that it ends.
+// findLine returns the number of the line that contains the byte offset at, counting from 1. A line
+// break belongs to the line that it terminates.
 func findLine(text string, at int) int {
 	return strings.Count(text[:max(0, min(at, len(text)))], "\n") + 1
 }
@@ -44,8 +46,8 @@ func findLine(text string, at int) int {
 // statement is a table header, or a key with its value.
 type statement struct {
 	text   string
-	line   int  // the first
-	isOpen bool // the text ends inside it
+	line   int  // number of the statement's first line
+	isOpen bool // true if the file ends before the statement is complete
 }
 
 // findStatement returns the statement that includes line n. The text before that line must be valid.
@@ -53,6 +55,7 @@ func findStatement(text string, n int) statement {
 	start := 0
 	depth := 0
 	line := 1
+
 	for at, token := range scanTokens(text + "\n") {
 		depth += countDepth(token)
 		if token == "\n" && depth <= 0 {
@@ -63,18 +66,23 @@ func findStatement(text string, n int) statement {
 		}
 		line += strings.Count(token, "\n")
 	}
+
 	return statement{text[start:], findLine(text, start), true}
 }
 
-// findMissingComma returns the line of a string that another one follows in line n, or 0.
+// findMissingComma detects two strings with no comma between them, the second of which is the first
+// string on line n. It returns the line on which the earlier string ends, or 0 if there is no such
+// pair.
 func (s statement) findMissingComma(n int) int {
 	line := s.line
 	previous := 0
+
 	for _, token := range scanTokens(s.text) {
 		isString := token[0] == '"' || token[0] == '\''
 		if line == n && isString {
 			return previous
 		}
+
 		line += strings.Count(token, "\n")
 		if isString {
 			previous = line
@@ -85,7 +93,8 @@ func (s statement) findMissingComma(n int) int {
 	return 0
 }
 
-// findItem returns the offset of item n, from 1, of the first list in a text; 0 if there is none.
+// findItem returns the offset of the nth item (counting from 1) of the first list in text, or 0 if
+// there is no such item.
 func findItem(text string, n int) int {
 	depth := 0
 	isNext := false
@@ -93,12 +102,14 @@ func findItem(text string, n int) int {
 		if token == "\n" {
 			continue
 		}
+
 		if isNext {
 			n--
 			if n == 0 {
 				return at
 			}
 		}
+
 		depth += countDepth(token)
 		if depth == 0 && token == "]" {
 			break

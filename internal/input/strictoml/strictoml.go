@@ -1,5 +1,5 @@
-// Package strictoml reads configuration files in TOML (toml.io, v1.0). It refuses unknown
-// keys and guesses nothing, and its errors name the line. Its functions may be used
+// Package strictoml reads configuration files in TOML (toml.io, v1.0). It rejects unknown keys, does
+// not guess what malformed input means, and reports errors with line numbers. Its functions may be used
 // concurrently.
 package strictoml
 
@@ -10,9 +10,9 @@ import (
 	"github.com/BurntSushi/toml"
 )
 
-// Decode decodes text, the content of the file at path, into a struct. The text may have
-// any form that package usertext accepts. Errors begin with the path and, if known, the
-// line.
+// Decode decodes text, the content of the file at path, into a struct, and rejects unknown keys. The
+// text may use any encoding that package usertext supports. Errors begin with the path and, if it is
+// known, the line number.
 func Decode(path, text string, into any) error {
 	text, err := prepareText(path, text)
 	if err != nil {
@@ -33,6 +33,7 @@ func unknownKey(path, text string, key toml.Key) error {
 	table := strings.Join(key[:len(key)-1], ".")
 	here := table == ""
 	n := 0
+
 	for l := range strings.Lines(text) {
 		n++
 		name, isTable, ok := word(l)
@@ -47,11 +48,12 @@ func unknownKey(path, text string, key toml.Key) error {
 			return fmt.Errorf("%s:%d: unknown key %q", path, n, key)
 		}
 	}
+
 	return fmt.Errorf("%s: unknown key %q", path, key)
 }
 
-// word returns the key or the table at the beginning of a line. It is used only for error
-// texts, after the parser has checked the text.
+// word returns the name of the key or table that a line of TOML begins with; table is true for a table
+// header. It is used only to build error messages, after the parser has validated the text.
 func word(line string) (name string, table, ok bool) {
 	line = strings.TrimSpace(line)
 	switch {

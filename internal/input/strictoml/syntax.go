@@ -15,13 +15,15 @@ import (
 // ErrOtherFormat is the error for a line that looks like YAML, JSON, Markdown or authorized_keys.
 var ErrOtherFormat = errors.New("the file must be TOML")
 
-// AdviceOnBackslash is for a text in which an escape was probably not meant.
+// AdviceOnBackslash is appended to error messages about a string in which a backslash was probably not
+// intended as an escape.
 const AdviceOnBackslash = `in double quotes a backslash begins an escape; use single quotes, as in 'corp\bob'`
 
-// ErrNoStatement is the error for a line that cannot begin anything.
+// ErrNoStatement is the error for a line that is neither a table header nor the start of a key/value
+// pair.
 var ErrNoStatement = errors.New("the line is neither a table header nor KEY = VALUE")
 
-// CheckConflictMarkers refuses a text with a line that version control writes for a failed merge.
+// CheckConflictMarkers returns an error if text contains a merge conflict marker, such as "<<<<<<<".
 func CheckConflictMarkers(path, text string) error {
 	at := regexp.MustCompile(`(?m)^[ \t]*(<{4,}|>{4,}|\|{4,}|%{7,}|(={4,}|\+{7,})( |$))`).FindStringIndex(text)
 	if at == nil {
@@ -31,16 +33,19 @@ func CheckConflictMarkers(path, text string) error {
 		"and delete the others and all markers", path, findLine(text, at[0]))
 }
 
-// explainSyntax returns the parser's error with the path and, if known, the line and the key.
+// explainSyntax turns an error from the TOML parser into a user-friendly error that contains the path
+// and, if they are known, the line number and the key.
 func explainSyntax(path, text string, err error) error {
 	perr, ok := errors.AsType[toml.ParseError](err)
 	if !ok {
 		return fmt.Errorf("%s: %s", path, plainKinds.Replace(err.Error()))
 	}
 
-	// Position.Line is the next line if the parser has stopped at a line break.
+	// If the parser stopped at a line break, Position.Line is one too high. Correct it using the
+	// offset.
 	n := max(1, min(perr.Position.Line, findLine(text, perr.Position.Start+perr.Position.Len-1)))
-	if isValid(text) { // the type of a field has refused its value
+	if isValid(text) {
+		// The syntax is valid, so the value was rejected by the type of the destination field.
 		return fmt.Errorf("%s:%d: %w", path, n, nameKey(perr.LastKey, perr.Message))
 	}
 	if err := CheckConflictMarkers(path, text); err != nil {
@@ -55,7 +60,9 @@ func explainSyntax(path, text string, err error) error {
 	switch key := regexp.MustCompile(`^((?:[\w. \t-]|"[^"\n]*"|'[^'\n]*')+)=`).FindStringSubmatch(s.text); {
 	case key == nil:
 		n, err = s.line, explainHeader(s, perr)
-	case isValid(s.text): // the table above is not named, because the key may be meant for another
+	case isValid(s.text):
+		// The statement is valid by itself, so its key is a duplicate. The message omits the name of
+		// the enclosing table, because the user may have meant the key for a different table.
 		n, err = s.line, fmt.Errorf("%.80q is set twice in one table: keep one, "+
 			"or add the table header that is missing above this line", strings.TrimSpace(key[1]))
 	default:
@@ -78,7 +85,8 @@ func nameKey(key, message string) error {
 }
 
 const (
-	// closedByNextValue matches a text of several lines that ends with the opening quotes of another.
+	// closedByNextValue matches a multi-line string whose closing quotes are missing, so that the
+	// opening triple quotes of a later value terminate it.
 	closedByNextValue  = `\n\s*\w+ += *("{3}|'{3})$`
 	notUTF8            = "the line is not UTF-8 text: save the file as UTF-8"
 	invisibleCharacter = `^([^#"']|"[^"]*"|'[^']*')*([^\PZ ]|\p{Cf})`
@@ -88,11 +96,12 @@ const (
 	adviceOnQuotes     = `the line has a typographic quote, but only " and ' begin and end a text`
 )
 
-// explainHeader says what is wrong with a line that sets no key. The parser's key is that of the
-// table above, so it is left out.
+// explainHeader returns a user-friendly error for a statement that is not a key/value pair, such as a
+// malformed table header. The error omits perr.LastKey, which refers to the previous table.
 func explainHeader(s statement, perr toml.ParseError) error {
 	line, _, _ := strings.Cut(strings.Trim(s.text, " \t"), "\n")
 	matches := func(pattern string) bool { return regexp.MustCompile(pattern).MatchString(line) }
+
 	switch name := regexp.MustCompile(`^\[(\w+)\.([^]"']*[^]"'\w.\s-][^]"']*)\]`).FindStringSubmatch(line); {
 	case !utf8.ValidString(line):
 		return errors.New(notUTF8)
@@ -112,7 +121,8 @@ func explainHeader(s statement, perr toml.ParseError) error {
 	return ErrNoStatement
 }
 
-// explainValue returns the line and the text for a value in whose line n the parser has stopped.
+// explainValue improves the parser's error message for a malformed value in s, given that the parser
+// stopped on line n. It returns the line number and the message to report.
 func explainValue(s statement, n int, message string) (int, string) {
 	lines := strings.Split(strings.TrimSpace(s.text), "\n")
 	i := min(n-s.line, len(lines)-1)
