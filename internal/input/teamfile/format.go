@@ -7,7 +7,7 @@ import (
 	"unicode"
 )
 
-// Format returns the file that lists these people.
+// Format returns the text of a team file with one TOML table for each of the given people.
 func Format(people []Person) string {
 	tables := make([]string, len(people))
 	for i, p := range people {
@@ -19,6 +19,7 @@ func Format(people []Person) string {
 func formatPerson(p Person) string {
 	var b strings.Builder
 	add := func(field, value string) { fmt.Fprintf(&b, "%s = %s\n", field, value) }
+
 	fmt.Fprintf(&b, "[%s]\n", Place{Name: p.Name})
 	if len(p.Keys) > 0 {
 		add(FieldKeys, formatKeys(p.Keys))
@@ -35,10 +36,11 @@ func formatPerson(p Person) string {
 	if !p.Until.IsZero() {
 		add(FieldUntil, strings.TrimSuffix(p.Until.UTC().Format(time.RFC3339Nano), "T00:00:00Z"))
 	}
+
 	return b.String()
 }
 
-// formatKeys gives each key a line, so that a diff shows which one changes.
+// formatKeys formats keys as a TOML list with one key per line, so that a diff shows which key changed.
 func formatKeys(keys []Key) string {
 	text := "[\n"
 	for _, k := range keys {
@@ -55,7 +57,7 @@ func formatList(list []string) string {
 	return "[" + strings.Join(quoted, ", ") + "]"
 }
 
-// quoteText returns a basic string of TOML that has only printable characters.
+// quoteText quotes text as a TOML basic string, escaping all non-printable characters.
 func quoteText(text string) string {
 	var b strings.Builder
 	for _, r := range text {

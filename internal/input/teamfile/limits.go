@@ -8,7 +8,7 @@ import (
 	"rolekey/cluster"
 )
 
-// The words in the lists on and from.
+// Prefixes and keywords that may appear in a person's "on" and "from" lists.
 const (
 	nodePrefix = "node:"
 	tagPrefix  = "tag:"
@@ -17,7 +17,8 @@ const (
 	anywhere   = "anywhere"
 )
 
-// Node is what the lists on and from depend on.
+// Node holds the properties of a cluster node that are needed to resolve the entries of a person's "on"
+// and "from" lists.
 type Node struct {
 	Name      cluster.Name
 	UUID      cluster.NodeID
@@ -27,14 +28,16 @@ type Node struct {
 
 type nodeList []Node
 
-// findNode returns the node that node:NAME means, or nil. As on the master, NAME may be the UUID, or the
-// first labels of only one name.
+// findNode returns the node to which an entry of the form "node:NAME" refers, or nil if there is none.
+// As on the master, NAME may be the node's full name, its UUID, or the leading DNS labels of its name
+// if they are unambiguous.
 func (l nodeList) findNode(entry string) *Node {
 	ref, ok := strings.CutPrefix(entry, nodePrefix)
 	if !ok {
 		return nil
 	}
-	name, _ := cluster.ParseName(ref) // no node has the empty name
+
+	name, _ := cluster.ParseName(ref) // an invalid name yields "", which matches no node
 	var found []*Node
 	for i, n := range l {
 		if n.Name == name || strings.EqualFold(n.UUID.String(), ref) {
@@ -44,13 +47,15 @@ func (l nodeList) findNode(entry string) *Node {
 			found = append(found, &l[i])
 		}
 	}
+
 	if len(found) != 1 {
 		return nil
 	}
 	return found[0]
 }
 
-// intersectScopes returns selectors that open only the nodes which a member's scope opens and the wanted one selects.
+// intersectScopes narrows the scope of m (the nodes on which m may log in) to the nodes that the
+// selectors in wanted also match. It returns the selectors of the narrowed scope.
 func (l nodeList) intersectScopes(m Member, wanted []string) (on []string) {
 	if len(wanted) == 0 || slices.Contains(wanted, allNodes) {
 		return m.On
@@ -82,7 +87,8 @@ func (l nodeList) intersectScopes(m Member, wanted []string) (on []string) {
 	return on
 }
 
-// resolveSelectors returns the valid selectors, with the full names of nodes.
+// resolveSelectors drops the selectors that specify neither an existing node nor a valid tag, and
+// returns the rest with node names written in full.
 func (l nodeList) resolveSelectors(selectors []string) (valid []string) {
 	for _, entry := range selectors {
 		if n := l.findNode(entry); n != nil {
@@ -94,14 +100,16 @@ func (l nodeList) resolveSelectors(selectors []string) (valid []string) {
 	return valid
 }
 
-// isSelectedBy takes resolved selectors. n may be nil.
+// isSelectedBy reports whether any of the selectors matches the name or a tag of n. The selectors must
+// contain full node names, as returned by resolveSelectors. It returns false if n is nil.
 func (n *Node) isSelectedBy(selectors []string) bool {
 	return n != nil && (slices.Contains(selectors, nodePrefix+string(n.Name)) ||
 		slices.ContainsFunc(n.Tags, func(tag string) bool { return slices.Contains(selectors, tagPrefix+tag) }))
 }
 
-// intersectPlaces returns the places that both lists allow, and false if the present list allows some
-// and none of them is left.
+// intersectPlaces intersects two "from" lists, which limit the source addresses of a person's logins:
+// present is the cluster's list and wanted is the team file's. ok is false if present allows some
+// addresses but the intersection allows none.
 func (l nodeList) intersectPlaces(present, wanted []string) (from []string, ok bool) {
 	allowed := l.listNetworks(wanted...)
 	if len(wanted) == 0 || slices.Contains(wanted, anywhere) || slices.ContainsFunc(allowed, func(p netip.Prefix) bool { return p.Bits() == 0 }) {
@@ -133,7 +141,8 @@ func (l nodeList) intersectPlaces(present, wanted []string) (from []string, ok b
 	return from, len(l.listNetworks(from...)) > 0 || slices.Equal(from, present)
 }
 
-// listNetworks returns the addresses that entries of the list from stand for.
+// listNetworks resolves entries of a "from" list to IP networks. A "node:NAME" entry yields that node's
+// addresses, and invalid entries are skipped.
 func (l nodeList) listNetworks(entries ...string) (networks []netip.Prefix) {
 	for _, entry := range entries {
 		if n := l.findNode(entry); n != nil {
@@ -147,7 +156,8 @@ func (l nodeList) listNetworks(entries ...string) (networks []netip.Prefix) {
 	return networks
 }
 
-// parseNetwork reads a network or an address.
+// parseNetwork parses a network in CIDR notation or a single IP address, and reports whether text is
+// valid.
 func parseNetwork(text string) (netip.Prefix, bool) {
 	if a, err := netip.ParseAddr(text); err == nil {
 		return netip.PrefixFrom(a.Unmap(), a.Unmap().BitLen()), true
@@ -156,7 +166,8 @@ func parseNetwork(text string) (netip.Prefix, bool) {
 	return p.Masked(), err == nil
 }
 
-// intersectNetworks returns the parts of the networks that are allowed. One that is allowed as a whole stays as it is.
+// intersectNetworks returns the parts of networks that lie within allowed. A network that lies entirely
+// within one allowed network is returned unchanged.
 func intersectNetworks(networks, allowed []netip.Prefix) (common []netip.Prefix) {
 	for _, p := range networks {
 		if slices.ContainsFunc(allowed, func(a netip.Prefix) bool { return a.Overlaps(p) && a.Bits() <= p.Bits() }) {

@@ -8,27 +8,34 @@ import (
 	"rolekey/internal/times"
 )
 
-// Member is a person as the cluster has it.
+// Member describes an administrator as currently stored in the cluster, for comparison with a team
+// file.
 type Member struct {
 	Person
 	HasCertificate bool
-	OpenNodes      []cluster.Name // that the person's scope opens
+	OpenNodes      []cluster.Name // nodes to which the person's scope gives access
 }
 
-// Loss is the access that a file takes from a person.
+// Loss describes the access that a person loses when a team file is applied.
 type Loss struct {
 	Before Person
-	// After has only the access that both the cluster and the file give. It is nil if there is none.
+
+	// After is the person with only the access that both the cluster and the team file allow. It is nil
+	// if no access remains.
 	After *Person
-	// IsListed is true if the file has the person, perhaps under another name.
+
+	// IsListed is true if the team file lists the person, possibly under a new name.
 	IsListed bool
-	// MovesTo has the places of the file if they have nothing in common with the present ones. No table
-	// allows logins from nowhere, so After keeps the present places.
+
+	// MovesTo is the team file's "from" list (the allowed source addresses) if that list does not
+	// overlap the person's current one. In that case After keeps the current list, because a Person
+	// cannot express that no address is allowed.
 	MovesTo []string
 }
 
-// ListLosses compares the file with a cluster. It does not judge the file: a node, tag or network
-// that does not exist gives no access. People whose tables cannot be read lose nothing.
+// ListLosses compares the team file with the cluster's current administrators (members) and returns the
+// access that they would lose. It does not validate the file: an entry for a nonexistent node, tag or
+// network simply gives no access. People whose tables could not be parsed (f.Unread) lose nothing.
 func (f *File) ListLosses(members []Member, nodes []Node) (losses []Loss) {
 	for _, m := range members {
 		if slices.Contains(f.Unread, m.Name) {
@@ -43,7 +50,9 @@ func (f *File) ListLosses(members []Member, nodes []Node) (losses []Loss) {
 	return losses
 }
 
-// findTable returns the table with a member's name, or else the one that renames the member, or nil.
+// findTable returns the team file's entry for m, or nil if there is none. If no entry has m's name, it
+// looks for a rename: an entry that shares an SSH key or the recipient key with m, under a name that is
+// not in members.
 func (f *File) findTable(m Member, members []Member) *Person {
 	i := slices.IndexFunc(f.People, func(p Person) bool { return p.Name == m.Name })
 	if i < 0 {
@@ -58,7 +67,8 @@ func (f *File) findTable(m Member, members []Member) *Person {
 	return &f.People[i]
 }
 
-// compareTables returns what a table takes from a member, and whether that is anything.
+// compareTables compares the current access of m with want, the person's entry in the team file. It
+// returns the resulting Loss, and true if m loses any access.
 func compareTables(m Member, want Person, nodes nodeList) (Loss, bool) {
 	after := m.Person
 	l := Loss{Before: m.Person, After: &after, IsListed: true}
@@ -88,7 +98,8 @@ func compareTables(m Member, want Person, nodes nodeList) (Loss, bool) {
 	return l, true
 }
 
-// intersectKeys returns the present keys that are wanted, with the stricter of each option.
+// intersectKeys returns the keys that appear in both present and wanted. If the options of a key differ
+// between the lists, the stricter value is used.
 func intersectKeys(present, wanted []Key) (keys []Key) {
 	for _, k := range present {
 		if i := slices.IndexFunc(wanted, func(w Key) bool { return w.Equal(k.SSHKey) }); i >= 0 {
@@ -100,7 +111,8 @@ func intersectKeys(present, wanted []Key) (keys []Key) {
 	return keys
 }
 
-// isSameRecipient compares fingerprints, because a cluster stores an OpenPGP key without its expired parts.
+// isSameRecipient reports whether a and b are the same public encryption key. It compares fingerprints
+// if the texts differ, because the cluster stores an OpenPGP key without its expired parts.
 func isSameRecipient(a, b string) bool {
 	if a == b {
 		return true
@@ -110,7 +122,8 @@ func isSameRecipient(a, b string) bool {
 	return errA == nil && errB == nil && keyA.Fingerprint == keyB.Fingerprint
 }
 
-// ApplyLosses returns the tables of the members after the losses.
+// ApplyLosses returns the entries of members with their access reduced as losses specifies. People who
+// lose all access are omitted.
 func ApplyLosses(members []Member, losses []Loss) (people []Person) {
 	for _, m := range members {
 		if i := slices.IndexFunc(losses, func(l Loss) bool { return l.Before.Name == m.Name }); i < 0 {

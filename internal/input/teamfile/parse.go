@@ -16,31 +16,34 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// maxUnread is the number of wrong tables after which no more are read. Each error costs a search for its line.
+// maxUnread is the number of invalid tables after which the remaining tables are skipped. It bounds the
+// parsing time, because each error requires a search for its line number.
 const maxUnread = 20
 
-// File is a parsed file. Its form is right, unless it is that of a PartialError.
+// File is a parsed team file. It is well-formed, unless it was obtained from a PartialError.
 type File struct {
-	People []Person // in the order of the text; at least one
-	Unread []string // people whose tables have an error
-	// Warnings are about text that gives the intended access, but is probably not meant.
+	People []Person // the people in file order; never empty
+	Unread []string // names of people whose tables are invalid or were skipped
+
+	// Warnings describes probable mistakes that do not affect the access that the file gives.
 	Warnings []string
 
 	path string
 	doc  *strictoml.Document
 }
 
-// PartialError is the error of a file of which it is known whom it lists.
+// PartialError is the error that Parse returns if a team file is invalid, but the complete list of the
+// people in it could still be determined.
 type PartialError struct {
 	error
-	File *File // only for ListLosses
+	File *File // partly parsed file; use it only to call ListLosses
 }
 
 // Unwrap returns the cause for errors.Is.
 func (e *PartialError) Unwrap() error { return e.error }
 
-// Parse reads text, the content of the file at path, in any form that package usertext accepts.
-// Errors begin with the path and the line. They never quote a private key.
+// Parse parses text, the content of the team file at path, in any encoding that package usertext
+// supports. Errors begin with the path and the line number. They never quote a private key.
 func Parse(path string, text []byte) (*File, error) {
 	decoded, err := usertext.Decode(text)
 	if err != nil {
@@ -69,7 +72,8 @@ func Parse(path string, text []byte) (*File, error) {
 	}
 
 	switch conflict := strictoml.CheckConflictMarkers(path, string(decoded)); {
-	case conflict != nil: // within a text of several lines
+	case conflict != nil:
+		// The file is valid TOML, so the merge conflict marker is inside a multi-line string.
 		return nil, cmp.Or(private, conflict)
 	case len(f.People) == 0 || slices.ContainsFunc(f.doc.Keys, f.mayHidePerson):
 		return nil, err
@@ -77,7 +81,8 @@ func Parse(path string, text []byte) (*File, error) {
 	return nil, &PartialError{err, f}
 }
 
-// readPeople reads all tables that it can, and returns the first error of each.
+// readPeople fills f.People from the file's tables, and records the people whose tables are invalid in
+// f.Unread. The returned error joins the first error of each invalid table.
 func (f *File) readPeople() error {
 	var errs []error
 	seen := map[string]bool{}
@@ -121,7 +126,8 @@ func (f *File) readPeople() error {
 	return errors.Join(errs...)
 }
 
-// mayHidePerson reports whether a key may belong to a person whose table has a wrong heading, or none.
+// mayHidePerson reports whether a TOML key may belong to a person whose [admin.NAME] header is
+// malformed or missing. In that case f.People may be incomplete.
 func (f *File) mayHidePerson(key []string) bool {
 	switch f.doc.Value(key...).(type) {
 	case map[string]any, []map[string]any:
@@ -133,12 +139,13 @@ func (f *File) mayHidePerson(key []string) bool {
 	return len(key) > 1 || slices.Contains(Fields, key[0])
 }
 
-// checkKey refuses a key that the file cannot have.
+// checkKey returns an error if key is not a TOML key or table that a team file may contain.
 func (f *File) checkKey(key toml.Key) error {
 	isTable := func(depth int) bool {
 		_, ok := f.doc.Value(key[:min(depth, len(key))]...).(map[string]any)
 		return ok
 	}
+
 	switch {
 	case len(key) < 3 && slices.Contains(Fields, key[len(key)-1]) && !isTable(2):
 		return fmt.Errorf("%s belongs to nobody: want a line [admin.NAME] above it", key[len(key)-1])
@@ -158,13 +165,14 @@ func (f *File) checkKey(key toml.Key) error {
 	return fmt.Errorf("unknown key %.80q: a person has %s", key.String(), strings.Join(Fields, ", "))
 }
 
-// refuse returns an error about a place.
+// refuse prefixes err with the file's path and with the line number and TOML key of the position at.
 func (f *File) refuse(at Place, err error) error {
 	return fmt.Errorf("%s: %s: %w", f.nameLine(f.findLine(at)), safetext.Line(at.String()), err)
 }
 
-// Locate returns the path and the line of the place with which an error of the master begins, or
-// only the path.
+// Locate returns the position in the file, as "path:line", to which an error message from the master
+// refers. Such a message begins with a Place, for example "admin.alice.on: ". If no Place matches,
+// Locate returns only the path.
 func (f *File) Locate(message string) string {
 	for _, p := range f.People {
 		for _, at := range listPlaces(p) {
@@ -176,7 +184,8 @@ func (f *File) Locate(message string) string {
 	return f.path
 }
 
-// AddLines puts the result of Locate before each line of an error of the master.
+// AddLines prefixes each line of an error message from the master with the file position that Locate
+// finds for it.
 func (f *File) AddLines(message string) string {
 	lines := strings.Split(message, "\n")
 	for i, line := range lines {
@@ -205,7 +214,8 @@ func (f *File) nameLine(line int) string {
 	return fmt.Sprintf("%s:%d", f.path, line)
 }
 
-// findLine returns the line of a place, or that of the person if the table lacks the key.
+// findLine returns the line number of the position at. If the person's table does not contain that
+// field, it returns the line number of the table.
 func (f *File) findLine(at Place) int {
 	if line := f.doc.FindItemLine(at.Item, at.listKey()...); line > 0 {
 		return line

@@ -1,6 +1,7 @@
-// Package teamfile reads and writes the file that lists all administrators of a cluster. It
-// checks the form of the file; the master judges its content. It reads no clock and no time
-// zone, so a file means the same on every machine.
+// Package teamfile reads and writes the team file, a TOML file that lists all administrators of a
+// cluster. The package checks that the file is well-formed, and leaves it to the master to validate the
+// content. It uses neither the clock nor the local time zone, so a file means the same on every
+// machine.
 package teamfile
 
 import (
@@ -14,13 +15,14 @@ import (
 	"rolekey/cluster"
 )
 
-// MaxFile is the size of the largest file, in bytes.
+// MaxFile is the maximum size of a team file in bytes.
 const MaxFile = 16 << 20
 
-// table is the table that has one table for each person.
+// table is the name of the top-level TOML table, which contains a subtable [admin.NAME] for each
+// person.
 const table = "admin"
 
-// The keys of a person's table.
+// Names of the TOML keys in a person's [admin.NAME] table.
 const (
 	FieldKeys      = "ssh_keys"
 	FieldRecipient = "recipient"
@@ -29,16 +31,16 @@ const (
 	FieldUntil     = "until"
 )
 
-// Fields lists the keys of a person's table.
+// Fields lists the TOML keys that a person's [admin.NAME] table may contain.
 var Fields = []string{FieldKeys, FieldRecipient, FieldOn, FieldFrom, FieldUntil}
 
-// Person is the table of one person.
+// Person is one administrator's entry in a team file, the table [admin.NAME].
 type Person struct {
 	Name      string    `json:"name"`
 	Keys      []Key     `json:"ssh_keys,omitempty"`
 	Recipient string    `json:"recipient,omitempty"`
-	On        []string  `json:"on,omitempty"`   // absent: all nodes
-	From      []string  `json:"from,omitempty"` // absent: anywhere
+	On        []string  `json:"on,omitempty"`   // nodes that the person may log in to; empty means all
+	From      []string  `json:"from,omitempty"` // allowed sources of logins; empty means anywhere
 	Until     time.Time `json:"until,omitzero"`
 }
 
@@ -54,14 +56,15 @@ func (k Key) String() string {
 	return strings.TrimSpace(strings.Join([]string{k.KeyOptions.String(), k.Type, base64.StdEncoding.EncodeToString(k.Blob), k.Comment}, " "))
 }
 
-// Place is a part of a file. An error of the master begins with it.
+// Place identifies a position in a team file: a person's table, one of its fields, or an item of a
+// list. The master begins its error messages about the file with a Place.
 type Place struct {
 	Name  string
-	Field string // "": the person's table
-	Item  int    // of a list, from 1; 0: the whole value
+	Field string // TOML key in the person's table; "" means the whole table
+	Item  int    // position in a list, counting from 1; 0 means the whole value
 }
 
-// String returns the place as in admin.alice.ssh_keys[2].
+// String formats p as a dotted TOML key, for example admin.alice.ssh_keys[2].
 func (p Place) String() string {
 	text := toml.Key(p.listKey()).String()
 	if p.Item > 0 {

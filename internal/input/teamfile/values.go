@@ -15,13 +15,15 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// maxComment is more than a cluster keeps of the comment of a key, in bytes.
+// maxComment is the length in bytes to which the comment of an SSH key is truncated during parsing. The
+// cluster stores even less of a comment.
 const maxComment = 1024
 
-// lastYear is the last year that a cluster can store.
+// lastYear is the latest year that the cluster can store in an expiry time.
 const lastYear = 2199
 
-// earliestEnd stands for all earlier times, which a cluster cannot store.
+// earliestEnd is the earliest expiry time that parsing returns. Earlier times are raised to it, because
+// the cluster cannot store them.
 var earliestEnd = time.Date(2000, 1, 2, 0, 0, 0, 0, time.UTC)
 
 var (
@@ -37,12 +39,14 @@ func (f *File) readPerson(p *Person) (err error) {
 	if p.Keys, err = f.readKeys(p.Name); err != nil {
 		return err
 	}
+
 	if p.On, err = f.readLimit(Place{Name: p.Name, Field: FieldOn}, "all nodes"); err != nil {
 		return err
 	}
 	if p.From, err = f.readLimit(Place{Name: p.Name, Field: FieldFrom}, "logins from anywhere"); err != nil {
 		return err
 	}
+
 	if p.Recipient, err = readValue(f, Place{Name: p.Name, Field: FieldRecipient}, parseRecipient); err != nil {
 		return err
 	}
@@ -50,7 +54,8 @@ func (f *File) readPerson(p *Person) (err error) {
 	return err
 }
 
-// readValue returns the value at a place; the zero value if there is none.
+// readValue converts the TOML value at the position at with parse. It returns the zero value if the
+// file has no value there.
 func readValue[T any](f *File, at Place, parse func(any) (T, error)) (v T, err error) {
 	if raw := f.doc.Value(at.listKey()...); raw != nil {
 		if v, err = parse(raw); err != nil {
@@ -60,12 +65,14 @@ func readValue[T any](f *File, at Place, parse func(any) (T, error)) (v T, err e
 	return v, nil
 }
 
-// readList returns the strings at a place; nil if the table lacks the key.
+// readList returns the list of strings at the position at, or nil if the person's table does not
+// contain that field.
 func (f *File) readList(at Place) ([]string, error) {
 	raw := f.doc.Value(at.listKey()...)
 	if raw == nil {
 		return nil, nil
 	}
+
 	items, ok := raw.([]any)
 	list := make([]string, len(items))
 	for i := 0; ok && i < len(items); i++ {
@@ -80,7 +87,8 @@ func (f *File) readList(at Place) ([]string, error) {
 	return list, nil
 }
 
-// readLimit refuses an empty list, which could mean no limit as well as no access.
+// readLimit reads a person's "on" or "from" list. It rejects an empty list, which could mean either no
+// restriction or no access. For that error message, unlimited describes what omitting the field allows.
 func (f *File) readLimit(at Place, unlimited string) ([]string, error) {
 	list, err := f.readList(at)
 	if list != nil && len(list) == 0 {
@@ -97,6 +105,7 @@ func (f *File) readKeys(name string) (keys []Key, err error) {
 	for i, line := range lines {
 		key, err := parseKey(line)
 		at := Place{name, FieldKeys, i + 1}
+
 		switch {
 		case errors.Is(err, pubkeys.ErrSeveral):
 			return nil, f.refuse(at, errSeveral)
@@ -117,7 +126,7 @@ func (f *File) readKeys(name string) (keys []Key, err error) {
 func parseKey(text string) (Key, error) {
 	k, err := pubkeys.ParseOne([]byte(text))
 	if inner, ok := errors.AsType[*pubkeys.LineError](err); ok {
-		err = inner.Err // its line is not that of the file
+		err = inner.Err // drop the line number, which is relative to text, not to the file
 	}
 	if err != nil {
 		return Key{}, err
@@ -135,7 +144,8 @@ func parseRecipient(raw any) (string, error) {
 	return key.Text, err
 }
 
-// parseUntil reads a time. One without an offset is in UTC.
+// parseUntil parses the value of "until", the time at which a person's access expires. A time without
+// an offset is taken as UTC, and "never" yields the zero time.
 func parseUntil(raw any) (t time.Time, err error) {
 	switch v := raw.(type) {
 	case time.Time:
@@ -148,6 +158,7 @@ func parseUntil(raw any) (t time.Time, err error) {
 	default:
 		err = errTime
 	}
+
 	switch {
 	case err != nil:
 		return time.Time{}, err
@@ -159,8 +170,9 @@ func parseUntil(raw any) (t time.Time, err error) {
 	return t.UTC().Truncate(time.Millisecond), nil
 }
 
-// convertTime undoes that the parser puts a time without an offset into this machine's zone. The
-// name of its location tells the kind of the value.
+// convertTime reinterprets a TOML date or date-time without an offset as UTC, because the parser puts
+// such values into this machine's time zone. It rejects a time of day without a date. The parser
+// indicates the kind of value in the name of t's Location.
 func convertTime(t time.Time) (time.Time, error) {
 	switch t.Location().String() {
 	case "time-local":
