@@ -11,7 +11,8 @@ import (
 
 const day = 24 * time.Hour
 
-// units are those of package time, and days, weeks and years of a fixed length.
+// units maps each unit suffix to its duration. It has the units of time.ParseDuration, plus days, weeks
+// and years of a fixed length.
 var units = map[string]time.Duration{
 	"ns": time.Nanosecond, "us": time.Microsecond, "µs": time.Microsecond, "μs": time.Microsecond, "ms": time.Millisecond,
 	"s": time.Second, "m": time.Minute, "h": time.Hour, "d": day, "w": 7 * day, "y": 365 * day,
@@ -29,19 +30,21 @@ const maxDuration = 100
 // durationPart matches the first number of a duration, and its unit.
 var durationPart = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^([0-9]+\.?[0-9]*|\.[0-9]+)([^0-9.]+)`) })
 
-// ParseDuration reads what time.ParseDuration reads, and also the units d (24 hours), w (7 days)
-// and y (365 days). It refuses a sum that a time.Duration cannot hold.
+// ParseDuration is like time.ParseDuration, but also accepts the units d (24 hours), w (7 days) and y
+// (365 days). It returns ErrLongDuration if the result overflows a time.Duration.
 func ParseDuration(text string) (time.Duration, error) {
 	rest, negative := strings.CutPrefix(text, "-")
 	if !negative {
 		rest = strings.TrimPrefix(rest, "+")
 	}
+
 	if rest == "0" {
 		return 0, nil
 	}
 	if rest == "" || len(rest) > maxDuration {
 		return 0, ErrDuration
 	}
+
 	sum, err := addParts(rest)
 	switch {
 	case err != nil:
@@ -54,7 +57,8 @@ func ParseDuration(text string) (time.Duration, error) {
 	return time.Duration(sum.Int64()), nil
 }
 
-// addParts returns the nanoseconds of all parts of a duration.
+// addParts sums the number-and-unit pairs in a duration such as "1d12h", and returns the total in
+// nanoseconds.
 func addParts(text string) (*big.Int, error) {
 	sum := new(big.Int)
 	for text != "" {
@@ -62,7 +66,7 @@ func addParts(text string) (*big.Int, error) {
 		if part == nil || units[part[2]] == 0 {
 			return nil, ErrDuration
 		}
-		n, _ := new(big.Rat).SetString(part[1]) // the pattern allows only decimal numbers
+		n, _ := new(big.Rat).SetString(part[1]) // cannot fail: durationPart matches only decimal numbers
 		n.Mul(n, big.NewRat(int64(units[part[2]]), 1))
 		sum.Add(sum, new(big.Int).Quo(n.Num(), n.Denom()))
 		text = text[len(part[0]):]

@@ -6,17 +6,19 @@ import (
 	"time"
 )
 
-// TimeLayout is the form in which the commands print times for people.
+// TimeLayout is the layout of times in the human-readable output of commands.
 const TimeLayout = "2006-01-02 15:04:05 -0700"
 
-// clockLayouts are the forms of a date with a time of day. The last two are those of sshd's
-// option expiry-time.
+// clockLayouts are the accepted layouts of a date with a time of day. The last two are the formats of
+// sshd's expiry-time option.
 var clockLayouts = []string{time.DateTime, "2006-01-02 15:04", "2006-01-02T15:04:05", "2006-01-02T15:04", "20060102150405", "200601021504"}
 
-// dateLayouts are the forms of a date, which means the beginning of that day.
+// dateLayouts are the accepted layouts of a date without a time of day. Such a date means the beginning
+// of that day.
 var dateLayouts = []string{time.DateOnly, "20060102"}
 
-// zoneLayouts are the forms of an offset. Names of zones other than UTC are ambiguous.
+// zoneLayouts are the accepted layouts of a time zone suffix. Zone names other than UTC are not
+// accepted, because they are ambiguous.
 var zoneLayouts = []string{"Z07:00", " Z07:00", "Z0700", " Z0700", " UTC"}
 
 // Errors of ParseTime.
@@ -25,14 +27,16 @@ var (
 	ErrNoZone = errors.New(`want a time with its offset, such as "2027-03-01 18:00 +0100" or 2027-03-01T18:00:00Z`)
 )
 
-// ParseTime reads a time in every form that Rolekey prints or writes: RFC 3339, TimeLayout, and
-// those of sshd and of Ganeti's job logs. Seconds, the time of day and the offset may be missing.
-// A time without an offset is in the zone local, and is refused if local is nil.
+// ParseTime parses a time in any format that Rolekey prints or writes: RFC 3339, TimeLayout, and the
+// formats of sshd and of Ganeti's job logs. The seconds, the time of day and the UTC offset are
+// optional. A time without an offset is interpreted in the time zone local, or rejected if local is
+// nil.
 func ParseTime(text string, local *time.Location) (time.Time, error) {
 	text = strings.Join(strings.Fields(text), " ")
 	if t, ok := parseFirst(zonedLayouts(), text, time.UTC); ok {
 		return t, nil
 	}
+
 	if local == nil {
 		return time.Time{}, ErrNoZone
 	}
@@ -44,7 +48,7 @@ func ParseTime(text string, local *time.Location) (time.Time, error) {
 	return time.Time{}, ErrTime
 }
 
-// zonedLayouts returns all forms with an offset.
+// zonedLayouts returns all accepted time layouts that include a time zone.
 func zonedLayouts() (layouts []string) {
 	for _, clock := range clockLayouts {
 		for _, zone := range zoneLayouts {
@@ -57,7 +61,7 @@ func zonedLayouts() (layouts []string) {
 	return layouts
 }
 
-// parseFirst reads text in the first of the layouts that fits.
+// parseFirst parses text with the first layout that matches, and reports whether any did.
 func parseFirst(layouts []string, text string, zone *time.Location) (time.Time, bool) {
 	for _, layout := range layouts {
 		if t, err := time.ParseInLocation(layout, text, zone); err == nil && hasAllDigits(layout, text) {

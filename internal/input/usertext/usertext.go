@@ -1,6 +1,6 @@
-// Package usertext reads what users supply: times, durations, and files in the forms in which
-// editors, Windows, spreadsheets and mail programs save them. It uses input whole, or refuses it.
-// Its functions may be used concurrently.
+// Package usertext parses user input: times, durations, and text files in the encodings that editors,
+// Windows, spreadsheets and mail programs produce. It either accepts an input completely or rejects it,
+// and never uses just a part. Its functions may be used concurrently.
 package usertext
 
 import (
@@ -30,7 +30,8 @@ func Read(path string, stdin io.Reader, limit int64) ([]byte, error) {
 	return text, nil
 }
 
-// ReadPEM is Read for files with PEM blocks. It also calls Trim.
+// ReadPEM is like Read, but also trims the white space around each line. It is meant for files that
+// contain PEM blocks.
 func ReadPEM(path string, stdin io.Reader, limit int64) ([]byte, error) {
 	text, err := Read(path, stdin, limit)
 	return Trim(text), err
@@ -58,9 +59,11 @@ func Decode(b []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if bytes.IndexByte(b, 0) >= 0 {
 		return nil, errors.New("it contains zero bytes, so it is not UTF-8 text: save it as UTF-8")
 	}
+
 	b = bytes.TrimPrefix(b, []byte("\ufeff"))
 	b = bytes.ReplaceAll(b, []byte("\r\n"), []byte("\n"))
 	return bytes.ReplaceAll(b, []byte("\r"), []byte("\n")), nil
@@ -78,8 +81,8 @@ func fromUTF16(b []byte, order binary.ByteOrder) ([]byte, error) {
 	return []byte(string(runes)), nil
 }
 
-// Lines returns the lines of a decoded text with their numbers, without surrounding
-// blanks. It skips empty lines and those that begin with #.
+// Lines yields the lines of text with their line numbers, trimmed of surrounding white space. It skips
+// empty lines and lines that begin with #. The text should have been normalized with Decode.
 func Lines(text []byte) iter.Seq2[int, string] {
 	return func(yield func(int, string) bool) {
 		n := 0
@@ -93,8 +96,9 @@ func Lines(text []byte) iter.Seq2[int, string] {
 	}
 }
 
-// Word returns a text that consists of one word, without everything that people and mail
-// programs add: line breaks, blanks, invisible characters, quotes and comment lines.
+// Word extracts a value that should be a single word from text that was pasted or mailed. It removes
+// what people and mail programs add: line breaks, spaces, invisible characters, quotes and comment
+// lines.
 func Word(text []byte) string {
 	var word strings.Builder
 	for _, line := range Lines(text) {
@@ -105,7 +109,8 @@ func Word(text []byte) string {
 
 func inWord(r rune) rune {
 	if unicode.IsSpace(r) || unicode.In(r, unicode.Cf, unicode.Quotation_Mark) || strings.ContainsRune("`<>=", r) {
-		return -1 // quoted-printable wraps lines with =
+		// Drop the character. "=" is included because quoted-printable mail uses it to wrap lines.
+		return -1
 	}
 	return r
 }
