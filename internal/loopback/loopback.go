@@ -1,6 +1,6 @@
-// Package loopback picks the source address for a connection to this machine's sshd that will not log in.
-// sshd, sshguard and fail2ban block the addresses of such clients, so it must be one that carries no
-// traffic between machines.
+// Package loopback picks the source address for connections to the local sshd that end without a login.
+// sshd, sshguard and fail2ban block the source addresses of such connections, so the address must not
+// be one that is used for traffic between machines.
 package loopback
 
 import (
@@ -10,8 +10,9 @@ import (
 	"slices"
 )
 
-// PickAddress returns a random address in 127.254.0.0/16, or ::1, the only loopback address of IPv6.
-// It returns the zero address if to is not known to be this machine's.
+// PickAddress returns a loopback source address for a connection to the local address to. For IPv4 it
+// picks a random address in 127.254.0.0/16, and for IPv6 it returns ::1, the only choice. It returns
+// the zero address if the destination is not known to belong to this machine.
 func PickAddress(to netip.Addr) netip.Addr {
 	to = to.Unmap()
 	switch {
@@ -36,7 +37,7 @@ func isLocal(a netip.Addr) bool {
 	if a.IsLoopback() {
 		return true
 	}
-	own, _ := net.InterfaceAddrs() // with an error, no address is known to be local
+	own, _ := net.InterfaceAddrs() // on error the list is empty, so the result is false
 	return slices.ContainsFunc(own, func(o net.Addr) bool {
 		network, ok := o.(*net.IPNet)
 		return ok && network.IP.Equal(a.AsSlice())
