@@ -1,6 +1,7 @@
-// Package machinekey proves that a machine has the private half of a key that root's ssh offers by
-// default. The machine signs a claim that names it. That needs no challenge, because a machine that
-// could sign once may have a copy of the key.
+// Package machinekey proves that a machine holds the private half of one of root's default SSH keys,
+// such as ~/.ssh/id_ed25519. The machine uses the key to sign a claim, a fixed message that identifies
+// the cluster and the node. No fresh challenge is needed, because a machine that could sign once may
+// still have a copy of the key.
 package machinekey
 
 import (
@@ -20,14 +21,17 @@ import (
 	"rolekey/internal/sshparse"
 )
 
-// maxFile is more than the largest private key that ssh accepts.
+// maxFile is the size limit in bytes for reading a key file. It exceeds the size of the largest private
+// key that ssh accepts.
 const maxFile = 64 << 10
 
-// PostQuantumFile is a default key from OpenSSH 10.6 on.
+// PostQuantumFile is the name of the post-quantum key file in ~/.ssh that OpenSSH 10.6 and later use by
+// default.
 const PostQuantumFile = "id_mldsa44_ed25519"
 
-// algorithms has the signature algorithm for each key type that all releases can verify. Older
-// masters ignore a claim of another type, and would conclude that the machine has no key.
+// algorithms maps each supported key type to its signature algorithm. It is limited to the types that
+// all releases of Rolekey can verify, because older masters ignore signatures of other types and would
+// conclude that the machine has no key.
 var algorithms = map[string]string{
 	ssh.KeyAlgoRSA:      ssh.KeyAlgoRSASHA256,
 	ssh.KeyAlgoECDSA256: ssh.KeyAlgoECDSA256,
@@ -36,7 +40,8 @@ var algorithms = map[string]string{
 	ssh.KeyAlgoED25519:  ssh.KeyAlgoED25519,
 }
 
-// errUnproved replaces the parser's errors, which may quote the file.
+// errUnproved is the error for a key with which Sign cannot sign. It is returned in place of the
+// parser's errors, which may quote the private key file.
 var errUnproved = errors.New("the key is damaged, or of a type with which Rolekey cannot sign")
 
 // ListDefaultFiles returns the names of the keys in ~/.ssh that ssh uses without a security token.
@@ -44,14 +49,15 @@ func ListDefaultFiles() []string {
 	return []string{"id_rsa", "id_ecdsa", "id_dsa", "id_ed25519", PostQuantumFile}
 }
 
-// FormatClaim returns what a node of a cluster signs. It is useless for a login: what a login signs
-// begins with the length of a session ID, and these first four bytes are far too large for that.
+// FormatClaim returns the message that a node of the cluster id signs to prove that it holds a key. The
+// signature cannot be abused for an SSH login: the data signed for a login begins with the length of a
+// session ID, and the first four bytes of this message would be far too large a length.
 func FormatClaim(id cluster.UUID, node cluster.NodeID) []byte {
 	return fmt.Appendf(nil, "rolekey machine key of a member 1\x00%s\x00%s", id, node)
 }
 
-// ReadFile reads a key file through links, as ssh does. It returns nil if the path leads to no
-// regular file. The caller must clear the result.
+// ReadFile reads a private key file, following symlinks as ssh does. It returns nil and no error if
+// path does not lead to a regular file. The caller must zero the returned bytes after use.
 func ReadFile(path string) ([]byte, error) {
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, syscall.ELOOP) || (err == nil && !info.Mode().IsRegular()) {
@@ -64,9 +70,11 @@ func ReadFile(path string) ([]byte, error) {
 	return atomicfile.ReadPlain(target, maxFile)
 }
 
-// Sign signs a claim with the private key in a file's text, and returns the signature in the wire
-// format of SSH. An empty text or a key with a passphrase yields neither a signature nor an error.
-// After an error, ssh may still be able to use the key. public is nil if the text does not show a key.
+// Sign signs claim with the private key in text, the content of a key file. It returns the public key
+// and the signature in SSH wire format; public is nil if no key can be extracted from text.
+//
+// If text is empty or the key has a passphrase, Sign returns neither a signature nor an error. An error
+// does not imply that ssh cannot use the key.
 func Sign(text, claim []byte) (public ssh.PublicKey, signature []byte, err error) {
 	public, hasPassphrase := sshparse.InspectPrivateKey(text)
 	if hasPassphrase || len(bytes.TrimSpace(text)) == 0 {
@@ -87,7 +95,7 @@ func Sign(text, claim []byte) (public ssh.PublicKey, signature []byte, err error
 	return public, ssh.Marshal(signed), nil
 }
 
-// Verify reports whether a key has signed a claim.
+// Verify reports whether signature, in SSH wire format, is a valid signature of claim by key.
 func Verify(key cluster.SSHKey, claim, signature []byte) bool {
 	var signed ssh.Signature
 	public, err := ssh.ParsePublicKey(key.Blob)
