@@ -5,7 +5,8 @@ import (
 	"sync"
 )
 
-// bounded limits the number of open connections, and closes those beyond it.
+// bounded is a listener that limits the number of open connections. Connections over the limit are
+// closed as soon as they are accepted.
 type bounded struct {
 	net.Listener
 	room chan struct{}

@@ -18,11 +18,12 @@ func Counter(name, help string, labels ...string) Desc {
 	return Desc{prometheus.NewDesc(name, help, labels, nil), prometheus.CounterValue}
 }
 
-// Add adds one value to a scrape, with a value for each label. Label values must come
-// from a small set.
+// Add is a callback that reports one sample of the metric d during a scrape. labels holds a value for
+// each of the metric's labels, and those values must come from a small set.
 type Add func(d Desc, value float64, labels ...string)
 
-// collector gets the values from the daemon at each scrape.
+// collector is a prometheus.Collector that fetches the current metric values from the daemon at each
+// scrape.
 type collector struct {
 	descs   []Desc
 	collect func(Add)

@@ -34,19 +34,20 @@ var (
 	commonDescs = []Desc{buildInfo, features, mapAge, mapForks, refusals, certificate, goroutines, auditLost}
 )
 
-// Common holds the values that both daemons have. Without a map, the values about it are
-// omitted.
+// Common holds the values of the metrics that both noded and masterd export. Version, Fresh and Age
+// describe the candidate map. If there is no map, Version is zero and the age metric is omitted.
 type Common struct {
 	Version      cluster.Version
 	Fresh        bool
 	Age          time.Duration
 	Forks        int
 	Refusals     map[string]int64
-	Certificates map[string]time.Time // the end of each kind of certificate
+	Certificates map[string]time.Time // expiry time of each kind of certificate
 	AuditLost    int64
 }
 
-// public adds the values that GET /v1/health shows to everybody.
+// public reports the metrics that any client may see, because GET /v1/health already makes their values
+// public.
 func (c *Common) public(add Add) {
 	add(mapEpoch, float64(c.Version.Epoch))
 	add(mapVersion, float64(c.Version.Version))
@@ -58,12 +59,14 @@ func (c *Common) local(add Add) {
 	add(features, cluster.FeatureLevel)
 	add(goroutines, float64(runtime.NumGoroutine()))
 	add(auditLost, float64(c.AuditLost))
+
 	for reason, n := range c.Refusals {
 		add(refusals, float64(n), reason)
 	}
 	for kind, end := range c.Certificates {
 		add(certificate, float64(end.Unix()), kind)
 	}
+
 	add(mapForks, float64(c.Forks))
 	if !c.Version.IsZero() {
 		add(mapAge, c.Age.Seconds())

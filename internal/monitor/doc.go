@@ -1,9 +1,10 @@
 // Package monitor serves /metrics, /healthz and /readyz for a daemon.
 //
-// Clients on this machine see everything. Others see only what GET /v1/health of the
-// daemon shows to everybody. The package counts nothing itself, but asks the daemon at
-// each scrape. The server has limits for all its resources. If its port is in use, the
-// daemon continues, because enforcing revocations must not depend on monitoring.
+// Clients on this machine see everything, and the clients listed in Config.Clients see all metrics.
+// Other clients see only the information that the daemon's GET /v1/health makes public. The package
+// keeps no counters itself, but queries the daemon at each scrape. All of the server's resources are
+// bounded. If the port is in use, the daemon keeps running, because enforcing revocations must not
+// depend on monitoring.
 //
 // All functions may be used concurrently.
 package monitor

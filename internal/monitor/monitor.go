@@ -17,16 +17,16 @@ import (
 	"go.uber.org/zap"
 )
 
-// Default ports.
+// Default ports of the daemons' monitoring endpoints.
 const (
 	NodedPort   = 1814
 	MasterdPort = 1815
 )
 
-// Bounds.
+// Resource limits and timeouts of the monitoring server.
 const (
 	maxConns    = 16
-	maxScrapes  = 4 // at once
+	maxScrapes  = 4 // maximum number of concurrent scrapes
 	headerBytes = 8 << 10
 	readLimit   = 5 * time.Second
 	writeLimit  = 30 * time.Second
@@ -37,15 +37,22 @@ const (
 // Config configures a Server. The functions are called at each request, must not block,
 // and may be called concurrently.
 type Config struct {
-	Addr    netip.AddrPort // zero: nothing is served
-	Clients []netip.Prefix // other machines that get all metrics
+	Addr    netip.AddrPort // address to listen on; the zero value disables monitoring
+	Clients []netip.Prefix // remote clients that may read all metrics
 	Common  func() Common
 	Descs   []Desc // the metrics that Collect may add
 	Collect func(Add)
-	Ready   func() error                                                 // nil: the daemon can do its work
-	Fault   func() string                                                // what keeps the daemon from its work, and a restart does not mend; nil or "": nothing
-	Listen  func(ctx context.Context, addr string) (net.Listener, error) // nil: TCP
-	Log     *zap.Logger
+
+	// Ready returns nil if the daemon can do its work, and otherwise the reason why it cannot.
+	Ready func() error
+
+	// Fault describes a problem that keeps the daemon from working and that a restart would not fix. It
+	// returns "" if there is no such problem. Fault may be nil.
+	Fault func() string
+
+	// Listen opens the server's listener. If it is nil, the server listens on TCP.
+	Listen func(ctx context.Context, addr string) (net.Listener, error)
+	Log    *zap.Logger
 }
 
 // Server is the monitoring endpoint of a daemon.
@@ -61,6 +68,7 @@ func New(cfg Config) (*Server, error) {
 			return new(net.ListenConfig).Listen(ctx, "tcp", addr)
 		}
 	}
+
 	s := &Server{cfg: cfg}
 	public := &collector{publicDescs, func(add Add) { c := cfg.Common(); c.public(add) }}
 	own := &collector{append(commonDescs[:len(commonDescs):len(commonDescs)], cfg.Descs...), func(add Add) {
@@ -68,6 +76,7 @@ func New(cfg Config) (*Server, error) {
 		c.local(add)
 		cfg.Collect(add)
 	}}
+
 	var err error
 	if s.public, err = handler(public); err != nil {
 		return nil, err
@@ -90,9 +99,9 @@ func handler(list ...prometheus.Collector) (http.Handler, error) {
 	}), nil
 }
 
-// DefaultAddr returns the default monitoring address of a daemon. This is the first of
-// its addresses if that is a loopback address, as when several nodes share a machine, and
-// otherwise the usual loopback address.
+// DefaultAddr returns the default monitoring address for a daemon that listens on addrs. It uses
+// addrs[0] if that is a loopback address, as when several nodes share a machine, and otherwise
+// 127.0.0.1.
 func DefaultAddr(addrs []netip.Addr, port uint16) netip.AddrPort {
 	if len(addrs) > 0 && addrs[0].IsLoopback() {
 		return netip.AddrPortFrom(addrs[0], port)
@@ -100,20 +109,22 @@ func DefaultAddr(addrs []netip.Addr, port uint16) netip.AddrPort {
 	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), port)
 }
 
-// ParseAddr parses metrics_address from a configuration. nil means the default, and the
-// empty string disables monitoring. With clients, the default is an address that they can reach.
+// ParseAddr parses text, the value of the configuration key metrics_address. An empty string yields the
+// zero address, which disables monitoring. A nil text selects the default: DefaultAddr or, if remote
+// clients are configured, an address that they can reach.
 func ParseAddr(text *string, addrs []netip.Addr, port uint16, clients ...netip.Prefix) (netip.AddrPort, error) {
 	switch {
 	case text == nil && len(clients) > 0:
 		if len(addrs) > 0 {
 			return netip.AddrPortFrom(addrs[0], port), nil
 		}
-		return netip.AddrPortFrom(netip.IPv4Unspecified(), port), nil // Go listens on IPv6, too
+		return netip.AddrPortFrom(netip.IPv4Unspecified(), port), nil // for 0.0.0.0, Go listens on IPv6 as well
 	case text == nil:
 		return DefaultAddr(addrs, port), nil
 	case *text == "":
 		return netip.AddrPort{}, nil
 	}
+
 	a, err := netip.ParseAddrPort(*text)
 	if err != nil || a.Port() == 0 {
 		return a, fmt.Errorf("metrics_address: %q is not ADDRESS:PORT, such as \"127.0.0.1:%d\"", *text, port)
@@ -127,11 +138,13 @@ func (s *Server) Run(ctx context.Context) error {
 		<-ctx.Done()
 		return context.Cause(ctx)
 	}
+
 	for said := false; ; said = true {
 		err := s.serve(ctx)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
+
 		if !said {
 			s.cfg.Log.Warn("monitoring is not served; trying again", zap.Stringer("address", s.cfg.Addr), zap.Error(err))
 		}
@@ -182,6 +195,7 @@ func (s *Server) Handler() http.Handler {
 		}
 		s.public.ServeHTTP(w, r)
 	})
+
 	mux.HandleFunc("GET /healthz", s.serveHealth)
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
 		switch err := cmp.Or(s.cfg.Ready(), s.findFault()); {
@@ -196,7 +210,8 @@ func (s *Server) Handler() http.Handler {
 	return mux
 }
 
-// serveHealth answers 200 also with a fault, because a supervisor would restart the daemon in vain.
+// serveHealth handles /healthz. It responds with 200 even if Config.Fault reports a problem, because an
+// error status would make a supervisor restart the daemon, which would not help.
 func (s *Server) serveHealth(w http.ResponseWriter, r *http.Request) {
 	switch err := s.findFault(); {
 	case err == nil:
@@ -239,6 +254,7 @@ func fromHere(r *http.Request) bool {
 	if from.Addr().Unmap().IsLoopback() {
 		return true
 	}
+
 	at, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
 	if !ok {
 		return false
