@@ -1,5 +1,5 @@
-// Package newer reports data that a later release of Rolekey wrote. Such data is not damaged: it
-// must stay as it is, and the only remedy is an upgrade.
+// Package newer provides the errors for data that was written by a newer release of Rolekey. Such data
+// is not corrupt: it must be left unchanged, and the only remedy is an upgrade.
 package newer
 
 import (
@@ -9,24 +9,27 @@ import (
 	"rolekey/cluster"
 )
 
-// Advice ends every message about such data. It is in the message, not only in the hint, because
-// logs and other nodes show no hints.
+// Advice is appended to every error message about data from a newer release. It is part of the message,
+// and not just of the error's hint, because logs and other nodes do not show hints.
 const Advice = "upgrade this node"
 
-// Hint says how to follow Advice.
+// Hint is attached to errors about data from a newer release, and tells the user which release to
+// install.
 const Hint = "install the newest release of Rolekey that this cluster has run"
 
-// Errorf returns the error for data of a later release. The arguments name the data, as in
-// "format 7".
+// Errorf returns the error for data that was written by a newer release. format and args describe the
+// data, for example "format 7".
 func Errorf(format string, args ...any) error {
 	return cluster.Errorf(cluster.CodeUnsupportedFormat, "%s is from a newer release of Rolekey: %s", fmt.Sprintf(format, args...), Advice).WithHint(Hint)
 }
 
-// Is reports whether err, which came from reading data, says that its format is unknown.
+// Is reports whether err, an error from reading data, means that this release does not support the
+// data's format.
 func Is(err error) bool { return cluster.CodeOf(err) == cluster.CodeUnsupportedFormat }
 
-// CheckFormat returns an error if text is a JSON object whose member "format" is above known.
-// Call it before strict decoding: a later format may have any other members.
+// CheckFormat returns an error if text is a JSON object whose "format" field is greater than known, the
+// newest supported format version. Call it before strict decoding, because a newer format may have
+// entirely different fields.
 func CheckFormat(text []byte, known int) error {
 	var head struct {
 		Format int `json:"format"`
@@ -37,7 +40,8 @@ func CheckFormat(text []byte, known int) error {
 	return Errorf("format %d", head.Format)
 }
 
-// CheckLevel returns an error if this release does not know a feature level.
+// CheckLevel returns an error if level is higher than the highest feature level that this release
+// supports.
 func CheckLevel(level int) error {
 	if level <= cluster.FeatureLevel {
 		return nil
