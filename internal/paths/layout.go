@@ -1,22 +1,23 @@
-// Package paths defines the paths of all files, and opens Unix sockets with paths of any
+// Package paths defines the paths of all of Rolekey's files, and opens Unix sockets with paths of any
 // length.
 //
-// All paths can be moved below another root (--root, ROLEKEY_ROOT), so that a development
-// cluster can run many nodes on one machine. Below such a root, the path of a socket is
-// often longer than the 107 bytes in sockaddr_un (unix(7)). So sockets are opened
-// relative to an open folder, through /proc/self/fd.
+// All paths can be relocated to another root directory (--root, ROLEKEY_ROOT), so that a development
+// cluster can run many nodes on one machine. A relocated socket path is often longer than the 107 bytes
+// that sockaddr_un allows (see unix(7)). Sockets are therefore opened relative to an open directory,
+// through /proc/self/fd.
 //
 // All functions may be used concurrently.
 package paths
 
 import "path/filepath"
 
-// Layout returns the paths below a root. The zero Layout is that of the real system.
+// Layout provides the paths of Rolekey's files under a root directory. The zero Layout gives the
+// standard system paths.
 type Layout struct {
-	Root string // absolute, or empty for /
+	Root string // absolute path of the root directory; empty means /
 }
 
-// In moves an absolute path of the real system below the root.
+// In returns the location of an absolute system path under l.Root.
 func (l Layout) In(path string) string { return filepath.Join("/", l.Root, path) }
 
 // ConfigDir holds the local configuration files.
@@ -28,10 +29,10 @@ func (l Layout) NodedConfig() string { return l.In("/etc/rolekey/noded.toml") }
 // MasterdConfig is masterd's local configuration.
 func (l Layout) MasterdConfig() string { return l.In("/etc/rolekey/masterd.toml") }
 
-// HooksDir holds the administrator's hooks, in Ganeti's arrangement.
+// HooksDir holds the administrator's hook scripts, in the same directory layout as Ganeti's.
 func (l Layout) HooksDir() string { return l.In("/etc/rolekey/hooks") }
 
-// StateDir holds all state. A node that loses it must join again.
+// StateDir holds all persistent state. A node that loses this directory must join the cluster again.
 func (l Layout) StateDir() string { return l.In("/var/lib/rolekey") }
 
 // NodeDir holds the node's certificates, their keys and the cluster's CA.
@@ -46,25 +47,28 @@ func (l Layout) ServerCert() string { return l.In("/var/lib/rolekey/node/server.
 // ServerKey is the private key of ServerCert.
 func (l Layout) ServerKey() string { return l.In("/var/lib/rolekey/node/server.key") }
 
-// IdentityCert is the certificate with which the node calls others.
+// IdentityCert is the client certificate that the node presents when it calls other nodes.
 func (l Layout) IdentityCert() string { return l.In("/var/lib/rolekey/node/node.pem") }
 
 // IdentityKey is the private key of IdentityCert.
 func (l Layout) IdentityKey() string { return l.In("/var/lib/rolekey/node/node.key") }
 
-// MapDir holds the verified map, the roster and evidence of forks.
+// MapDir holds the verified candidate map, the roster (the list of all nodes), and evidence of
+// conflicting maps.
 func (l Layout) MapDir() string { return l.In("/var/lib/rolekey/map") }
 
-// CurrentMap is the envelope of the newest verified map.
+// CurrentMap is the file with the newest verified candidate map and its signatures.
 func (l Layout) CurrentMap() string { return l.In("/var/lib/rolekey/map/current.json") }
 
-// RosterDir holds the roster's buckets, by hash.
+// RosterDir holds the buckets into which the roster (the list of all nodes) is split, each stored under
+// its hash.
 func (l Layout) RosterDir() string { return l.In("/var/lib/rolekey/map/roster") }
 
-// EvidenceDir holds pairs of maps that prove a fork.
+// EvidenceDir holds pairs of conflicting candidate maps, as evidence that the map's history has forked.
 func (l Layout) EvidenceDir() string { return l.In("/var/lib/rolekey/map/evidence") }
 
-// SSHDir holds the node's cluster SSH key; normal nodes have none.
+// SSHDir holds the SSH key with which a master candidate logs in to other nodes. Regular nodes have no
+// such key.
 func (l Layout) SSHDir() string { return l.In("/var/lib/rolekey/ssh") }
 
 // SSHKey is the private half of the cluster SSH key.
@@ -82,23 +86,24 @@ func (l Layout) CandidateCert() string { return l.In("/var/lib/rolekey/masterd/c
 // CandidateKey is the private key of CandidateCert.
 func (l Layout) CandidateKey() string { return l.In("/var/lib/rolekey/masterd/candidate.key") }
 
-// NextCandidateKey is the next client key during a renewal.
+// NextCandidateKey is the new key that will replace CandidateKey when a renewal completes.
 func (l Layout) NextCandidateKey() string { return l.CandidateKey() + ".next" }
 
-// SigningKey signs maps and beacons.
+// SigningKey is the private key with which a master candidate signs maps and beacons.
 func (l Layout) SigningKey() string { return l.In("/var/lib/rolekey/masterd/signing.key") }
 
-// NextSigningKey is the next signing key during a renewal.
+// NextSigningKey is the new key that will replace SigningKey when a renewal completes.
 func (l Layout) NextSigningKey() string { return l.SigningKey() + ".next" }
 
-// Keyring holds the data keys of state at rest.
+// Keyring holds the keys that encrypt masterd's state on disk.
 func (l Layout) Keyring() string { return l.In("/var/lib/rolekey/masterd/keyring") }
 
-// UnlockDir holds the key that locks the keyring, once for each person who can unlock it
-// and encrypted to that person.
+// UnlockDir holds copies of the key that locks the keyring. There is one copy for each person who may
+// unlock the keyring, encrypted to that person.
 func (l Layout) UnlockDir() string { return l.In("/var/lib/rolekey/masterd/unlock") }
 
-// NextUnlockDir becomes UnlockDir when the keyring is locked with another key.
+// NextUnlockDir is the staging directory that replaces UnlockDir when the keyring is locked with a new
+// key.
 func (l Layout) NextUnlockDir() string { return l.UnlockDir() + ".next" }
 
 // RaftDB is the raft log and stable store.
@@ -107,20 +112,24 @@ func (l Layout) RaftDB() string { return l.In("/var/lib/rolekey/masterd/raft.db"
 // SnapshotDir holds raft snapshots.
 func (l Layout) SnapshotDir() string { return l.In("/var/lib/rolekey/masterd/snapshots") }
 
-// RecoveryDir holds a recovered state from its commit until it is in force.
+// RecoveryDir holds the recovered cluster state between the time when a recovery is committed and the
+// time when it takes effect.
 func (l Layout) RecoveryDir() string { return l.In("/var/lib/rolekey/masterd/recovery") }
 
-// RecoveryNote is the map that was last offered to the recovery keys for signing.
+// RecoveryNote records the candidate map that a recovery last submitted for signing with the recovery
+// keys.
 func (l Layout) RecoveryNote() string { return l.In("/var/lib/rolekey/masterd/recovery.json") }
 
 // BackupNote describes the last backup that this candidate has made.
 func (l Layout) BackupNote() string { return l.In("/var/lib/rolekey/masterd/last-backup.json") }
 
-// CandidateFiles lists all files of a candidate in the order in which they must be
-// removed when the node loses that role. A crash may happen after any of them. The keys
-// come first, because somebody may know them. The certificate tells the node that it has
-// lost the role, so that it removes the remaining files before it makes new keys. The
-// keyring comes last, because the files that it seals are useless without it.
+// CandidateFiles lists all files of a master candidate, in the order in which they must be removed when
+// the node loses that role. The order allows for a crash after any removal.
+//
+// The private keys come first, because they may be compromised. The certificate is kept almost to the
+// end: from it the node detects that it has lost the role, and removes the remaining files before it
+// generates new keys. The keyring comes last, because the files that it encrypts cannot be read without
+// it.
 func (l Layout) CandidateFiles() []string {
 	return []string{
 		l.SigningKey(), l.NextSigningKey(), l.CandidateKey(), l.NextCandidateKey(),
@@ -129,15 +138,16 @@ func (l Layout) CandidateFiles() []string {
 	}
 }
 
-// SSConf is a file with one fact about the cluster for other programs, with Ganeti's
-// name.
+// SSConf returns the path of an ssconf file, which publishes one fact about the cluster to other
+// programs. The files are named as in Ganeti.
 func (l Layout) SSConf(name string) string { return l.In("/var/lib/rolekey/ssconf_" + name) }
 
 // InitMarker exists while `gnt-cluster init` or a join is running, so that a later run
 // can clean up after an interrupted one.
 func (l Layout) InitMarker() string { return l.In("/var/lib/rolekey/init-in-progress") }
 
-// GrantsDir holds the files that this node's services get, in a folder for each grant.
+// GrantsDir holds the files that the cluster delivers to this node's services, with one subdirectory
+// per grant.
 func (l Layout) GrantsDir() string { return l.In("/var/lib/rolekey/grants") }
 
 // LogDir holds the audit logs, and the daemons' logs if they do not use the journal.
@@ -152,7 +162,8 @@ func (l Layout) MasterdAudit() string { return l.In("/var/log/rolekey/masterd-au
 // RunDir holds the sockets.
 func (l Layout) RunDir() string { return l.In("/run/rolekey") }
 
-// LockKey is the open key of a locked keyring. It is in memory, so a reboot loses it.
+// LockKey is the plaintext key that unlocks a locked keyring. The file is on an in-memory file system,
+// so it disappears at reboot.
 func (l Layout) LockKey() string { return l.In("/run/rolekey/lock.key") }
 
 // NodedSock is noded's control socket.
@@ -171,7 +182,8 @@ func (l Layout) SSHDropIn() string { return l.In("/etc/ssh/ssh_config.d/50-rolek
 // SSHDDropIn configures sshd to ask noded for keys.
 func (l Layout) SSHDDropIn() string { return l.In("/etc/ssh/sshd_config.d/50-rolekey.conf") }
 
-// SSHDAuthInfo configures sshd to tell by which key a session was made.
+// SSHDAuthInfo is the drop-in file that makes sshd expose the key with which each session was
+// authenticated.
 func (l Layout) SSHDAuthInfo() string {
 	return l.In("/etc/ssh/sshd_config.d/50-rolekey-authinfo.conf")
 }

@@ -15,10 +15,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// dirRef is an open folder. Its path through /proc is short.
+// dirRef is an open directory. Its files can be reached by short paths under /proc/self/fd, however
+// long the directory's own path is.
 type dirRef struct{ fd int }
 
-// sub returns a path of a file in the folder that is short enough for sockaddr_un.
+// sub returns a path to the file name in the directory that is short enough for sockaddr_un.
 func (d dirRef) sub(name string) string {
 	return "/proc/self/fd/" + strconv.Itoa(d.fd) + "/" + name
 }
@@ -32,9 +33,9 @@ func (d dirRef) unlink(name string) error {
 
 func (d dirRef) close() error { return unix.Close(d.fd) }
 
-// DialUnix connects to the socket at path. Its error wraps the system's error, such as
-// ECONNREFUSED, or fs.ErrNotExist. Check PeerUID before you send a secret or trust an
-// answer.
+// DialUnix connects to the Unix socket at path. Its error wraps the system's error, such as
+// ECONNREFUSED or fs.ErrNotExist. Callers must check PeerUID before they send a secret or trust a
+// response.
 func DialUnix(ctx context.Context, path string) (net.Conn, error) {
 	dir, err := openDir(filepath.Dir(path))
 	if err != nil {
@@ -63,10 +64,10 @@ func withoutAddr(err error) error {
 	return err
 }
 
-// ListenUnix listens on a socket at path with exactly this mode. It replaces the socket
-// of a dead process. If a process answers there, or has opened the same path, the error
-// wraps syscall.EADDRINUSE. It never replaces a file that is not a socket. Closing the
-// listener removes the socket.
+// ListenUnix listens on a Unix socket at path, which gets exactly the permissions in mode. It replaces
+// a stale socket left by a dead process, but never a file that is not a socket. If another process
+// accepts connections on the socket or holds its lock file, the error wraps syscall.EADDRINUSE. Closing
+// the listener removes the socket.
 //
 // The mode is not sufficient as access control, so check PeerUID of accepted connections.
 func ListenUnix(path string, mode os.FileMode) (net.Listener, error) {
@@ -81,9 +82,9 @@ func ListenUnix(path string, mode os.FileMode) (net.Listener, error) {
 	return l, nil
 }
 
-// listenIn takes a lock for the lifetime of the listener. Without the lock, two starting
-// processes could both find the old socket dead, and the second would remove the new
-// socket of the first.
+// listenIn creates the listening socket in dir, and holds a lock file for the lifetime of the listener.
+// Without the lock, two processes that start together could both find the old socket stale, and the
+// second would remove the socket that the first has just created.
 func listenIn(dir dirRef, path string, mode os.FileMode) (*unixListener, error) {
 	name := filepath.Base(path)
 	lock, err := takeLock(dir, "."+name+".lock")
@@ -112,13 +113,14 @@ func takeLock(dir dirRef, name string) (*os.File, error) {
 	return lock, nil
 }
 
-// releaseLock unlocks before it closes, because a child that is being started has a copy of
-// the descriptor until it has executed its program.
+// releaseLock unlocks and closes the lock file. Closing alone might not release the lock, because a
+// newly forked child holds a copy of the descriptor until it calls exec.
 func releaseLock(lock *os.File) error {
 	return errors.Join(unix.Flock(int(lock.Fd()), unix.LOCK_UN), lock.Close())
 }
 
-// Such a child still holds the lock for a moment if the last owner was killed.
+// Number of attempts to take a socket's lock, and the delay between them. If the previous owner was
+// killed, a child that it had just forked may briefly still hold the lock.
 const (
 	lockTries = 25
 	lockPause = 4 * time.Millisecond
@@ -134,12 +136,13 @@ func flock(fd int) (err error) {
 	return err
 }
 
-// bind creates the socket under a temporary name and renames it. So the socket never
-// exists under its own name with another mode, or before it listens.
+// bind creates the listening socket under a temporary name and then renames it to name. Clients
+// therefore never see the socket with the wrong mode, or before it is listening.
 func bind(dir dirRef, name string, mode os.FileMode) (net.Listener, error) {
 	if err := checkStale(dir, name); err != nil {
 		return nil, err
 	}
+
 	temp := "." + name + ".tmp"
 	if err := dir.unlink(temp); err != nil {
 		return nil, err
@@ -149,6 +152,7 @@ func bind(dir dirRef, name string, mode os.FileMode) (net.Listener, error) {
 		return nil, withoutAddr(err)
 	}
 	l.SetUnlinkOnClose(false)
+
 	err = os.Chmod(dir.sub(temp), mode.Perm())
 	if err == nil {
 		err = unix.Renameat(dir.fd, temp, dir.fd, name)
@@ -172,6 +176,7 @@ func checkStale(dir dirRef, name string) error {
 	if st.Mode&unix.S_IFMT != unix.S_IFSOCK {
 		return errors.New("there is a file that is not a socket")
 	}
+
 	conn, err := dialIn(context.Background(), dir, name)
 	if err == nil {
 		return errors.Join(fmt.Errorf("a process answers there: %w", syscall.EADDRINUSE), conn.Close())
@@ -182,8 +187,8 @@ func checkStale(dir dirRef, name string) error {
 	return nil
 }
 
-// unixListener knows the real path of its socket, and removes the socket when it is
-// closed.
+// unixListener is a listener that reports the real path of its socket instead of the /proc path, and
+// removes the socket when it is closed.
 type unixListener struct {
 	net.Listener
 	path string
@@ -205,13 +210,13 @@ func (l *unixListener) Close() error {
 	return l.err
 }
 
-// maxSunPath is the longest path of a socket for programs that do not use this package
-// (unix(7)).
+// maxSunPath is the maximum length of a socket path in sockaddr_un (see unix(7)). Programs that do not
+// use this package cannot connect to longer paths.
 const maxSunPath = 107
 
-// Reach returns a path with which other programs can connect to a listener. If the real
-// path is too long, the result leads through an open folder of this process. Only root
-// can use such a path, and only while this process runs.
+// Reach returns a path by which other programs can connect to l. If the socket's real path is too long,
+// the result goes through a directory descriptor of this process, in /proc/PID/fd. Only the root
+// account can use such a path, and only while this process runs.
 func Reach(l net.Listener) string {
 	path := l.Addr().String()
 	if u, ok := l.(*unixListener); ok && len(path) > maxSunPath {

@@ -7,12 +7,13 @@ import (
 	"net"
 )
 
-// openDir fails as on any machine without daemons, so no socket is opened.
+// openDir always fails on macOS, so no socket is ever opened. The error wraps fs.ErrNotExist, as on a
+// Linux machine without the daemons.
 func openDir(string) (dirRef, error) {
 	return dirRef{}, fmt.Errorf("the daemons run only on Linux: %w", fs.ErrNotExist)
 }
 
-// PeerUID fails, so no local process is trusted as a daemon.
+// PeerUID always fails on macOS, so that no local process is trusted as one of Rolekey's daemons.
 func PeerUID(net.Conn) (uint32, error) {
 	return 0, fmt.Errorf("read peer credentials: %w", errors.ErrUnsupported)
 }

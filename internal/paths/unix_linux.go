@@ -41,9 +41,9 @@ func PeerUID(conn net.Conn) (uint32, error) {
 		return 0, fmt.Errorf("read peer credentials: %w", err)
 	}
 
-	// For other sockets the kernel returns the uid of nobody. The process id is no help:
-	// it is 0 for a process outside of this pid namespace, such as one of the host if this
-	// daemon runs in a container.
+	// Check the address family, because for other kinds of socket SO_PEERCRED succeeds with the uid of
+	// nobody. Testing for a pid of 0 would not work: the pid is also 0 for a peer outside this pid
+	// namespace, such as a host process when the daemon runs in a container.
 	if family != unix.AF_UNIX {
 		return 0, errors.New("read peer credentials: not a Unix socket")
 	}
