@@ -1,8 +1,9 @@
-// Package pending describes the work that a daemon has yet to do by itself.
+// Package pending describes the background work that a daemon has not finished yet.
 //
-// A daemon derives the list on request, by comparing what is wanted with what is done. So no
-// moment lies between two pieces of work in which the list is empty. Work that is due only at a
-// later time, such as the next renewal, is not pending. Nothing in the daemons depends on the list.
+// A daemon computes its list of pending work on request, by comparing the desired state with the actual
+// state. The list is therefore never briefly empty between one piece of work and the next. Work that
+// becomes due only later, such as the next renewal, is not pending. The list is purely informational:
+// nothing in the daemons depends on it.
 package pending
 
 import (
@@ -12,69 +13,74 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// Query is the parameter by which a request for a daemon's local status asks for the list.
+// Query is the URL query parameter that adds the list of pending work to a daemon's local status
+// response.
 const Query = "pending"
 
-// Kind says what is to be done.
+// Kind identifies a type of pending work.
 type Kind string
 
-// The work of noded.
+// Kinds of pending work that noded reports.
 const (
-	Map          Kind = "map"          // get a fresh map and its roster, enforce and store them
-	SSHD         Kind = "sshd"         // switch or test how sshd learns the keys
-	SSHFiles     Kind = "ssh-files"    // write SSH's files, or read them after a change
-	Sessions     Kind = "sessions"     // end the sessions of revoked keys
-	RoleKeys     Kind = "role-keys"    // destroy keys that the map does not list
-	Certificates Kind = "certificates" // renew certificates; the master reports it, too
+	Map          Kind = "map"          // fetch, enforce and store a fresh candidate map and its roster
+	SSHD         Kind = "sshd"         // change or test how sshd obtains the authorized keys
+	SSHFiles     Kind = "ssh-files"    // write the managed SSH files, or reread them after a change
+	Sessions     Kind = "sessions"     // terminate SSH sessions that were opened with revoked keys
+	RoleKeys     Kind = "role-keys"    // destroy private keys that the candidate map does not list
+	Certificates Kind = "certificates" // renew certificates; the master also uses this kind
 	OwnEntry     Kind = "own-entry"    // store this node's name and addresses
-	HostKeys     Kind = "host-keys"    // tell the master of sshd's host keys
-	Address      Kind = "address"      // take or release the cluster address
+	HostKeys     Kind = "host-keys"    // report sshd's host keys to the master
+	Address      Kind = "address"      // acquire or release the cluster's IP address
 	SSConf       Kind = "ssconf"       // write the ssconf files
-	GossipKeys   Kind = "gossip-keys"  // fetch and drop gossip keys
-	Gossip       Kind = "gossip"       // make contact with a node
-	Grants       Kind = "grants"       // write the files of services
-	Units        Kind = "units"        // reload or restart a unit
-	Masterd      Kind = "masterd"      // have masterd follow the map
+	GossipKeys   Kind = "gossip-keys"  // fetch new gossip keys and drop old ones
+	Gossip       Kind = "gossip"       // establish gossip contact with another node
+	Grants       Kind = "grants"       // write the files that grants deliver to services
+	Units        Kind = "units"        // reload or restart a systemd unit
+	Masterd      Kind = "masterd"      // bring the local masterd up to date with the candidate map
 )
 
-// The work of masterd on a candidate.
+// Kinds of pending work that masterd reports on any master candidate.
 const (
 	Election Kind = "election" // find a master
-	Raft     Kind = "raft"     // replicate the log
-	Lock     Kind = "lock"     // lock the candidates' data as the cluster wants
+	Raft     Kind = "raft"     // replicate the raft log
+	Lock     Kind = "lock"     // apply the cluster's autolock configuration to the candidates' data
 )
 
-// The work of the master.
+// Kinds of pending work that masterd reports on the master.
 const (
 	Job           Kind = "job"            // finish a job
-	Publication   Kind = "publication"    // have a committed map signed
-	Delivery      Kind = "delivery"       // have a node confirm the newest map
-	Voters        Kind = "voters"         // give and take votes
+	Publication   Kind = "publication"    // collect the voters' signatures for a committed map
+	Delivery      Kind = "delivery"       // get a node to confirm the newest map
+	Voters        Kind = "voters"         // add or remove voters
 	CandidateKeys Kind = "candidate-keys" // confirm or replace the keys of candidates
-	FeatureLevel  Kind = "feature-level"  // raise the level, or record a node's hold of it
-	Isolation     Kind = "isolation"      // begin or end the isolation of a node
-	Recovery      Kind = "recovery"       // ask or promote a node after a recovery
-	Access        Kind = "access"         // ask a node for remaining access
-	Rotation      Kind = "rotation"       // rotate an authority for services
+	FeatureLevel  Kind = "feature-level"  // raise the feature level, or record that a node holds it back
+	Isolation     Kind = "isolation"      // begin or end barring a node from candidacy because of a scope
+	Recovery      Kind = "recovery"       // query or promote a node after a cluster recovery
+	Access        Kind = "access"         // ask a node which revoked credentials may still work
+	Rotation      Kind = "rotation"       // rotate the key of a service CA
 )
 
 // Work is one piece of pending work.
 type Work struct {
 	Kind Kind         `json:"work"`
-	Node cluster.Name `json:"node,omitempty"` // the node that it waits for, if it is for one
-	// Problem says, for people, why the work has not succeeded so far. The daemon goes on trying.
+	Node cluster.Name `json:"node,omitempty"` // node that the work is waiting for, if any
+
+	// Problem is a human-readable reason why the work has not succeeded so far. The daemon keeps
+	// retrying.
 	Problem string `json:"problem,omitempty"`
 }
 
-// maxProblem bounds a problem, which may quote another node.
+// maxProblem is the maximum length of Work.Problem in bytes. The text is bounded because it may quote
+// another node.
 const maxProblem = 500
 
-// Report returns a list with one piece of work. problem may be empty.
+// Report returns a list that contains a single Work with the given fields. problem may be empty, and is
+// shortened if it is too long.
 func Report(kind Kind, node cluster.Name, problem string) []Work {
 	return []Work{{kind, node, safetext.Shorten(problem, maxProblem)}}
 }
 
-// ReportIf returns a list with one piece of work if it is due, and otherwise nil.
+// ReportIf returns a list with a single Work of the given kind if due is true, and otherwise nil.
 func ReportIf(due bool, kind Kind) []Work {
 	if !due {
 		return nil
@@ -82,8 +88,9 @@ func ReportIf(due bool, kind Kind) []Work {
 	return Report(kind, "", "")
 }
 
-// Progress records the input for which a loop has last done its work. It serves loops whose
-// result cannot be compared with the input directly. The zero value has done nothing. It is safe
+// Progress records the input that a background loop last processed, so that the loop's work can be
+// reported as pending once the input changes. It is meant for loops whose result cannot be compared
+// with their input directly. The zero value means that nothing has been processed yet. Progress is safe
 // for concurrent use.
 type Progress[T comparable] struct {
 	mu    sync.Mutex
@@ -92,7 +99,8 @@ type Progress[T comparable] struct {
 	err   error
 }
 
-// Finish notes the end of an attempt. The loop must have read input before the attempt.
+// Finish records the outcome of an attempt to process input; err is nil on success. The caller must
+// have read input before it began the attempt.
 func (p *Progress[T]) Finish(input T, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -101,14 +109,15 @@ func (p *Progress[T]) Finish(input T, err error) {
 	p.err = err
 }
 
-// Reopen notes that the work must be done again, although the input is the same.
+// Reopen marks the work as pending again, even though the input has not changed.
 func (p *Progress[T]) Reopen() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.done = false
 }
 
-// Report returns the work unless it is done for this input.
+// Report returns nil if the given input has been processed successfully. Otherwise it returns one Work
+// of the given kind, with the error of the last attempt if that failed.
 func (p *Progress[T]) Report(kind Kind, input T) []Work {
 	p.mu.Lock()
 	defer p.mu.Unlock()
