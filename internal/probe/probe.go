@@ -1,5 +1,6 @@
-// Package probe has the messages of "noded probe", which tests whether a node accepts a call that only
-// master candidates may make. The daemon that holds the key makes the call, and returns only its outcome.
+// Package probe defines the messages of "noded probe", which tests whether a node accepts a call that
+// only master candidates may make. The local daemon that holds the client certificate's private key
+// makes the call, and returns only its outcome.
 package probe
 
 import (
@@ -10,42 +11,44 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// Path is on both daemons' sockets. POST a Request to noded, or a Target to masterd, to get a Result.
+// Path is the URL path of the probe endpoint on the Unix sockets of both daemons. POST a Request to
+// noded, or a Target to masterd, to get a Result.
 const Path = "/local/v1/probe"
 
-// CallLimit is how long a node may take to answer.
+// CallLimit is the timeout for the test call to the probed node.
 const CallLimit = 20 * time.Second
 
-// Limits of what another node says, in bytes.
+// Maximum lengths in bytes of Result.Code and Result.Reason, whose text may come from the probed node.
 const (
 	maxCode   = 64
 	maxReason = 512
 )
 
-// Request names a node as the user did.
+// Request asks noded to probe a node. Node is the node's name as the user typed it.
 type Request struct {
 	Node string `json:"node"`
 }
 
-// Target is a node of the roster.
+// Target identifies the node to probe, by the ID and the name under which the roster lists it.
 type Target struct {
 	Node cluster.NodeID `json:"node"`
 	Name cluster.Name   `json:"name"`
 }
 
-// Certificate is the kind of the caller's certificate.
+// Certificate is the kind of client certificate with which a probe call was made.
 type Certificate string
 
-// The kinds of certificates.
+// The kinds of client certificate: that of a master candidate, or the identity certificate that every
+// node has.
 const (
 	Candidate Certificate = "candidate"
 	Identity  Certificate = "identity"
 )
 
-// Outcome says what the target did.
+// Outcome describes how the probed node responded to the test call.
 type Outcome string
 
-// The outcomes.
+// The possible outcomes of a probe.
 const (
 	Accepted Outcome = "accepted"
 	Refused  Outcome = "refused"
@@ -58,11 +61,12 @@ type Result struct {
 	Certificate Certificate    `json:"certificate"`
 	Digest      cluster.Digest `json:"digest"`
 	Outcome     Outcome        `json:"outcome"`
-	Code        cluster.Code   `json:"code"`   // of a refusal
+	Code        cluster.Code   `json:"code"`   // error code, if the node refused the call
 	Reason      string         `json:"reason"` // why the call was not accepted
 }
 
-// DescribeCall returns the result of a call that used the certificate der and returned err.
+// DescribeCall builds the Result of a probe call to the node to. der is the DER-encoded client
+// certificate that was used, and err is the error that the call returned.
 func DescribeCall(to Target, kind Certificate, der []byte, err error) Result {
 	result := Result{
 		Target:      to,
@@ -81,8 +85,9 @@ func DescribeCall(to Target, kind Certificate, der []byte, err error) Result {
 	result.Outcome = NoAnswer
 	result.Reason = safetext.Shorten(safetext.Line(failure.Message), maxReason)
 
-	// Only a server's refusal has a request ID. The code cannot tell: the client uses the same codes,
-	// for example when it rejects the server's certificate.
+	// Recognize a refusal by its request ID, which only errors from the server carry. The error code is
+	// not enough, because the client produces the same codes, for example when it rejects the server's
+	// certificate.
 	if failure.RequestID != "" {
 		result.Outcome = Refused
 		result.Code = cluster.Code(safetext.Shorten(safetext.Line(string(failure.Code)), maxCode))
