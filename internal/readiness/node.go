@@ -13,27 +13,34 @@ import (
 	"rolekey/internal/atomicfile"
 )
 
-// NotePath is a path on masterd's unix socket: POST BackupNote. The command that has stored a backup
-// returns the note that came with it, so a backup that did not reach its file is not noted.
+// NotePath is the URL path on masterd's Unix socket for recording a completed backup. The backup
+// command receives a BackupNote along with the backup, and POSTs it back once it has stored the file. A
+// backup that was never written is therefore not recorded.
 const NotePath = "/local/v1/backup-note"
 
-// MaxNote limits a stored BackupNote, in bytes, so that it fits into an acknowledgement. That is enough
-// for 1400 secrets; with more, the last backup may be unknown.
+// MaxNote is the maximum size in bytes of a stored BackupNote, chosen so that the note fits into a
+// node's acknowledgement to the master. It is enough for 1400 secrets. If the cluster has more, the
+// last backup may be reported as unknown.
 const MaxNote = 16 << 10
 
-// Node is what a node tells candidates. A member is zero if the node does not know, or runs a release
-// before 0.5.0.
+// Node holds the facts that a node reports to master candidates about its readiness for an emergency. A
+// field is zero if the node does not know the value, or runs a release before 0.5.0.
 type Node struct {
 	HasEmergencyKey *bool       `json:"has_emergency_key,omitempty"`
-	Backup          *BackupNote `json:"backup,omitempty"` // zero: the candidate has noted none
-	// Account is where people log in: "root", or the name of a shared account. Read it with GetAccount.
+	Backup          *BackupNote `json:"backup,omitempty"` // last backup; an empty note if none is recorded
+
+	// Account is the account in which administrators log in: "root" or the name of a shared account.
+	// Read it with GetAccount, which validates it.
 	Account string `json:"account,omitempty"`
-	// EmergencyKeys has the fingerprints of the keys for which HasEmergencyKey is true, those of
-	// administrators last. Releases before 0.7.0 do not send it.
+
+	// EmergencyKeys lists the fingerprints of the node's emergency SSH keys, the keys that make
+	// HasEmergencyKey true. Keys that belong to administrators come last. Releases before 0.7.0 do not
+	// send this field.
 	EmergencyKeys *[]string `json:"emergency_keys,omitempty"`
 }
 
-// MaxEmergencyKeys is the length at which Node.EmergencyKeys is cut.
+// MaxEmergencyKeys is the maximum number of fingerprints in Node.EmergencyKeys. Longer lists are
+// truncated.
 const MaxEmergencyKeys = 16
 
 var accountName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_.-]{0,63}$`) })
@@ -41,7 +48,7 @@ var accountName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompi
 // IsAccountName reports whether a name is safe in a command line and in ssh's configuration.
 func IsAccountName(name string) bool { return accountName().MatchString(name) }
 
-// GetAccount returns the account that the node has named, or "" if that is no valid name.
+// GetAccount returns the login account that the node reported, or "" if it is not a valid account name.
 func (n Node) GetAccount() string {
 	if !IsAccountName(n.Account) {
 		return ""
@@ -49,22 +56,26 @@ func (n Node) GetAccount() string {
 	return n.Account
 }
 
-// GetAccountOrRoot returns the account for advice, which assumes root if the node names none.
+// GetAccountOrRoot is like GetAccount, but returns "root" if the node reported no valid account. It is
+// meant for advice shown to users.
 func (n Node) GetAccountOrRoot() string { return cmp.Or(n.GetAccount(), "root") }
 
-// BackupNote describes a backup. It has no secret.
+// BackupNote holds the metadata of a backup. It contains nothing secret.
 type BackupNote struct {
 	Time    time.Time       `json:"time,omitzero"`
-	Version cluster.Version `json:"version,omitzero"` // of its newest map
-	Index   uint64          `json:"index,omitempty"`  // in raft's log
-	// Keys has the first KeyIDSize bytes of a digest for each CA, each secret and the recovery key.
+	Version cluster.Version `json:"version,omitzero"` // version of the newest candidate map in the backup
+	Index   uint64          `json:"index,omitempty"`  // raft log index of the backed-up state
+
+	// Keys identifies the key material in the backup. It is the concatenation of one digest for each
+	// CA, each secret and the recovery key, each truncated to KeyIDSize bytes.
 	Keys []byte `json:"keys,omitempty"`
 }
 
 // KeyIDSize is the size of each entry in BackupNote.Keys.
 const KeyIDSize = 8
 
-// ReadNote returns Node.Backup from a candidate's file.
+// ReadNote reads a candidate's record of its last backup from the file at path, for use as Node.Backup.
+// It returns an empty note if the file does not exist, and nil if the file is unreadable or invalid.
 func ReadNote(path string) *BackupNote {
 	var note BackupNote
 	text, err := atomicfile.ReadPlain(path, MaxNote)
@@ -78,7 +89,8 @@ func ReadNote(path string) *BackupNote {
 	return &note
 }
 
-// IsValid reports whether the note describes a backup, and can be encoded again.
+// IsValid reports whether the note has a time and a map version, is not oversized, and can be
+// re-encoded as JSON.
 func (n *BackupNote) IsValid() bool {
 	_, err := n.Time.UTC().MarshalText()
 	return err == nil && !n.Time.IsZero() && !n.Version.IsZero() && len(n.Keys) <= MaxNote

@@ -1,5 +1,5 @@
-// Package readiness has the types in which nodes and the master say how well a cluster is prepared
-// for an emergency. Package masterd/internal/health makes the Report.
+// Package readiness defines the types with which nodes and the master report how well a cluster is
+// prepared for an emergency. Package masterd/internal/health computes the Report.
 package readiness
 
 import (
@@ -9,44 +9,50 @@ import (
 	"rolekey/internal/finding"
 )
 
-// CodeRecipientsUnknown says that it is not known who can open the recovery key.
+// CodeRecipientsUnknown is the finding code used when it is not known who can decrypt the recovery key.
 const CodeRecipientsUnknown finding.Code = "recovery-recipients-unknown"
 
-// Report is the part of the status on readiness.
+// Report is the section of the cluster status that describes how well the cluster is prepared for an
+// emergency.
 type Report struct {
 	Backup       Backup        `json:"backup"`
-	EmergencyKey *EmergencyKey `json:"emergency_key,omitempty"` // nil: the cluster does not manage SSH
+	EmergencyKey *EmergencyKey `json:"emergency_key,omitempty"` // nil if the cluster does not manage SSH
 	Voters       int           `json:"voters"`
 	RecoveryKey  RecoveryKey   `json:"recovery_key"`
 	Notices      finding.List  `json:"notices"`
 }
 
-// State is what is known of the last backup, or of the recovery key.
+// State indicates whether the last backup, or the recovery key, exists and is up to date.
 type State string
 
-// The states.
+// The possible states of a backup or of the recovery key.
 const (
 	Unknown  State = "unknown"
 	None     State = "none"
 	Current  State = "current"
-	Outdated State = "outdated" // it should be replaced
+	Outdated State = "outdated" // exists, but should be replaced
 )
 
-// Backup describes the newest backup of which a candidate tells.
+// Backup describes the newest backup that any master candidate has reported.
 type Backup struct {
 	State State        `json:"state"`
-	Time  time.Time    `json:"time,omitzero"` // by the clock of Node
+	Time  time.Time    `json:"time,omitzero"` // creation time, according to the clock of Node
 	Node  cluster.Name `json:"node,omitempty"`
-	Newer []KeyKind    `json:"newer,omitempty"` // what the backup lacks
-	// AuthorityChanges counts the maps since the backup that a restore must verify one by one.
-	AuthorityChanges int            `json:"authority_changes,omitempty"`
-	UnknownOn        []cluster.Name `json:"unknown_on,omitempty"` // candidates that may have made a later one
+	Newer []KeyKind    `json:"newer,omitempty"` // kinds of keys that have changed since the backup
+
+	// AuthorityChanges is the number of maps since the backup that changed the map's signing authority,
+	// such as the set of voters. A restore must verify these maps one by one.
+	AuthorityChanges int `json:"authority_changes,omitempty"`
+
+	// UnknownOn lists the candidates whose last backup is unknown. They may have made a more recent
+	// backup.
+	UnknownOn []cluster.Name `json:"unknown_on,omitempty"`
 }
 
-// KeyKind is something whose change outdates a backup.
+// KeyKind is a category of key material. A backup becomes outdated when such material changes.
 type KeyKind string
 
-// The kinds.
+// The kinds of key material in a backup.
 const (
 	KindClusterCA   KeyKind = "cluster-ca"
 	KindServiceCA   KeyKind = "service-ca"
@@ -54,15 +60,17 @@ const (
 	KindRecoveryKey KeyKind = "recovery-key"
 )
 
-// EmergencyKey names the nodes that are not known to have an emergency key.
+// EmergencyKey lists the nodes that are not known to have an emergency key, an SSH key that works
+// without Rolekey.
 type EmergencyKey struct {
 	MissingOn []cluster.Name `json:"missing_on"`
 	UnknownOn []cluster.Name `json:"unknown_on"`
-	// PersonalOn has the nodes on which only keys of administrators work without Rolekey.
+	// PersonalOn lists the nodes on which the only SSH keys that work without Rolekey are
+	// administrators' personal keys.
 	PersonalOn []cluster.Name `json:"personal_on,omitempty"`
 }
 
-// RecoveryKey says who can open the recovery key.
+// RecoveryKey describes the state of the cluster's recovery key and who can decrypt it.
 type RecoveryKey struct {
 	State      State       `json:"state"`
 	Recipients []Recipient `json:"recipients,omitempty"`
@@ -75,7 +83,7 @@ type Recipient struct {
 	Revoked     bool   `json:"revoked"`
 }
 
-// HidePeople returns the report without names and keys of people.
+// HidePeople returns a copy of the report from which people's names and key fingerprints are removed.
 func (r Report) HidePeople() Report {
 	public := r
 	public.RecoveryKey.Recipients = nil
