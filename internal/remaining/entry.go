@@ -1,6 +1,10 @@
-// Package remaining defines the list of remaining access: every revoked credential that may
-// still work. The master computes the list in one place. Commands, jobs, verify, the status
-// page and the metrics show it, and decide nothing of their own.
+// Package remaining defines the list of remaining access: every revoked credential that may still work.
+// The master computes the list in one place. Commands, jobs, verify, the status page and the metrics
+// only display it, and make no assessment of their own.
+//
+// The holder of an entry is the person, node or other party whose credential was revoked. To dismiss an
+// entry is to take it off the list without ending the access. A sighting is remaining access that a
+// node has reported to the master.
 package remaining
 
 import (
@@ -11,61 +15,66 @@ import (
 	"rolekey/internal/finding"
 )
 
-// HolderKind says who or what had a credential.
+// HolderKind classifies the owner of a revoked credential.
 type HolderKind string
 
-// The kinds of holders.
+// The kinds of owner that a revoked credential can have.
 const (
 	Person   HolderKind = "person"
 	Node     HolderKind = "node"
 	RAPIUser HolderKind = "rapi-user"
-	// Cluster holds the keys that belong to no single person or node.
+	// Cluster is the holder kind for keys that belong to no single person or node.
 	Cluster HolderKind = "cluster"
-	// Authority stands for an authority's roots, and for its certificates whose holders are not known.
+	// Authority is the holder kind for the root keys of a service CA, and for those of the CA's
+	// certificates whose owners are unknown.
 	Authority HolderKind = "authority"
-	// Secret stands for a secret of grants, by its name.
+	// Secret is the holder kind for a secret that grants distribute to services. Holder.Name is the
+	// name of the secret.
 	Secret HolderKind = "secret"
 )
 
-// The holders of kind Cluster.
+// Predefined holders for remaining access that concerns the whole cluster instead of one person or
+// node.
 var (
-	SharedSSHKey = Holder{Cluster, "shared-ssh-key"} // the one key of all candidates
-	UnlockKey    = Holder{Cluster, "unlock-key"}     // the recipient key for a safe
-	Forgotten    = Holder{Cluster, "history"}        // records that the state had no room for
+	SharedSSHKey = Holder{Cluster, "shared-ssh-key"} // the SSH key that all master candidates share
+	UnlockKey    = Holder{Cluster, "unlock-key"}     // the spare key for autolock, meant to be kept in a safe
+	Forgotten    = Holder{Cluster, "history"}        // revocation records dropped from the state for lack of space
 	Recovery     = Holder{Cluster, "recovery"}       // revocations that a recovery may have undone
-	Restore      = Holder{Cluster, "restore"}        // the same for a restore whose map no node confirmed
+	Restore      = Holder{Cluster, "restore"}        // revocations possibly undone by a restore whose map no node confirmed
 )
 
-// restoreText says what the entry of Restore means. It is about no single credential.
+// restoreText describes an entry whose holder is Restore. Such an entry needs its own wording, because
+// it does not concern one particular credential.
 const restoreText = "removed people and nodes may have access again"
 
-// Holder is whose credential was revoked.
+// Holder identifies the owner of a revoked credential, such as a person or a node.
 type Holder struct {
 	Kind HolderKind `json:"kind"`
 	Name string     `json:"name"`
 }
 
-// Credential is what may still work.
+// Credential is the kind of key, secret or session that may still give access after a revocation.
 type Credential string
 
 // The kinds of credentials.
 const (
-	SSHKey       Credential = "ssh-key"       // a new login
+	SSHKey       Credential = "ssh-key"       // a key that may still allow new SSH logins
 	Connection   Credential = "connection"    // an open SSH connection, with or without a session
-	Process      Credential = "process"       // what an ended session left behind
-	RecipientKey Credential = "recipient-key" // unlocks the disk of a candidate
+	Process      Credential = "process"       // a process left running after its SSH session ended
+	RecipientKey Credential = "recipient-key" // a key that can decrypt a master candidate's data
 	Certificate  Credential = "certificate"
-	Password     Credential = "password" // of a user of the remote API
-	Grant        Credential = "grant"    // the files that the services of a node have
+	Password     Credential = "password" // the password of a remote API user
+	Grant        Credential = "grant"    // the files that were delivered to a node's services
 	RecoveryKey  Credential = "recovery-key"
-	RootKey      Credential = "root-key" // signs the certificates of an authority for services
-	SecretValue  Credential = "value"    // of a secret
+	RootKey      Credential = "root-key" // the private key with which a service CA signs certificates
+	SecretValue  Credential = "value"    // the value of a secret that grants distribute
 )
 
-// Reason says why a credential may still work.
+// Reason explains why a revoked credential may still work.
 type Reason string
 
-// The reasons.
+// The reasons why a revoked credential may still work. Their comments are copied into the user
+// reference.
 const (
 	// The node has not confirmed the revocation. The entry stays after the key has expired there, because
 	// connections made with the key may still be open. Restart noded on the node, or set the node offline if
@@ -168,58 +177,75 @@ const (
 	DemotionIgnored Reason = "demotion-ignored"
 )
 
-// Severity says what an entry means for exit codes and for verify.
+// Severity determines how an entry of remaining access affects exit codes and the result of
+// "gnt-cluster verify".
 type Severity string
 
-// The severities.
+// The severities, from most to least serious.
 const (
-	// Open entries make a person's removal exit with 3, and are errors in verify.
+	// Open entries make the command that removes a person exit with status 3. "gnt-cluster verify"
+	// reports them as errors.
 	Open Severity = "open"
-	// Waiting entries are on members that are set offline, run an earlier release, or have what
-	// only root can judge, such as another source of keys. They make a person's removal exit with 3,
-	// are warnings in verify, and can be dismissed.
+	// Waiting entries concern cluster nodes that are set offline, run an earlier release, or have
+	// something that only the administrator can assess, such as another source of SSH keys. They make
+	// the command that removes a person exit with status 3. "gnt-cluster verify" reports them as
+	// warnings, and they can be dismissed.
 	Waiting Severity = "waiting"
-	// Listed entries change no exit code, are warnings in verify, and can be dismissed.
+	// Listed entries do not affect any exit status. "gnt-cluster verify" reports them as warnings, and
+	// they can be dismissed.
 	Listed Severity = "listed"
 )
 
-// IsDismissible reports whether root may take entries of this severity off the list.
+// IsDismissible reports whether the administrator may remove entries of this severity from the list of
+// remaining access.
 func (s Severity) IsDismissible() bool { return s == Waiting || s == Listed }
 
 // Entry is one revoked credential that may still work on one node.
 type Entry struct {
-	// ID is short, and stays the same while the cause does, also after a change of master.
+	// ID is a short identifier of the entry. It is stable as long as the entry's cause is unchanged,
+	// even if another node becomes master.
 	ID         string       `json:"id"`
 	Holder     Holder       `json:"holder"`
 	Credential Credential   `json:"credential"`
-	Keys       []string     `json:"keys,omitempty"` // SHA256 fingerprints, if it is about SSH keys
-	Node       cluster.Name `json:"node,omitempty"` // empty: outside the cluster, or in all of it
+	Keys       []string     `json:"keys,omitempty"` // SHA256 fingerprints of the SSH keys concerned, if any
+	Node       cluster.Name `json:"node,omitempty"` // affected node; empty if cluster-wide or outside the cluster
 	Reason     Reason       `json:"reason"`
 	Severity   Severity     `json:"severity"`
-	Detail     string       `json:"detail"` // the reason for people, as one line of printable text
-	Until      *time.Time   `json:"until"`  // when it ends by itself; nil: never, or not known
-	Remedy     string       `json:"remedy"` // the command that closes it, and where to run it
-	// EndUnknown says why Until is not known, if a clock is wrong.
+	Detail     string       `json:"detail"` // human-readable explanation, as one line of printable text
+	Until      *time.Time   `json:"until"`  // when the access expires; nil if never or unknown
+	Remedy     string       `json:"remedy"` // the command that ends the access, and where to run it
+
+	// EndUnknown is set if a wrong clock makes the expiry time (Until) unknown, and explains the
+	// problem.
 	EndUnknown string `json:"end_unknown,omitempty"`
 
-	// The master that computes an entry adds these parts for its finding. They are neither stored nor sent.
-	Remedies []finding.Remedy `json:"-"` // from which Remedy is derived
-	Brief    *string          `json:"-"` // Detail without what the reason and the nodes say; nil: all of it
-	Nodes    []cluster.Name   `json:"-"` // of an entry about several nodes
-	People   []string         `json:"-"` // whom it names besides the holder
-	// Causes are the IDs of the sessions, sources of keys, accounts or machines behind the entry. Root
-	// can dismiss each of them for all entries, also later ones.
+	// The master sets the following fields when it computes the entry, and uses them to build the
+	// entry's finding (see AsFinding). They are neither stored nor sent.
+	Remedies []finding.Remedy `json:"-"` // structured remedies, from which the Remedy text is derived
+
+	// Brief is a shorter form of Detail that omits what Reason and the node names already convey. If it
+	// is nil, Detail is used.
+	Brief *string `json:"-"`
+
+	Nodes  []cluster.Name `json:"-"` // affected nodes, if the entry concerns several
+	People []string       `json:"-"` // people other than Holder whom the entry mentions
+
+	// Causes lists the IDs of the sessions, key sources, accounts or machines that give rise to the
+	// entry. The administrator can dismiss a cause by its ID, which applies to all current and future
+	// entries.
 	Causes []string `json:"-"`
-	// CauseDetails has the detail of each cause if there are several, also of those that Detail only counts.
+
+	// CauseDetails holds a description of each cause if the entry has several. It includes the causes
+	// that Detail only counts and does not spell out.
 	CauseDetails map[string]string `json:"-"`
 }
 
-// String returns the entry as one line for people, with its time in UTC.
+// String returns the entry as one human-readable line, with the expiry time in UTC.
 func (e Entry) String() string {
 	return e.Describe(func(t time.Time) string { return t.UTC().Format(time.RFC3339) })
 }
 
-// Describe returns the entry as one line for people.
+// Describe returns the entry as one human-readable line. It formats the expiry time with formatTime.
 func (e Entry) Describe(formatTime func(time.Time) string) string {
 	where, until := "", " It does not expire."
 	if e.Node != "" {
@@ -230,11 +256,12 @@ func (e Entry) Describe(formatTime func(time.Time) string) string {
 	} else if e.EndUnknown != "" {
 		until = " Its end is not known, because " + e.EndUnknown + "."
 	} else if e.Reason == KnownRoot {
-		until = "" // the remedy says whether it does
+		until = "" // e.Remedy already states whether the access expires
 	}
+
 	what := string(e.Credential) + " of " + string(e.Holder.Kind) + " " + e.Holder.Name
 	if e.isAboutMachine() {
-		what = "the cluster's SSH keys" // that the machine accepts, not its own
+		what = "the cluster's SSH keys" // the keys that the machine accepts, not the machine's own key
 	}
 	claim := what + " may still work" + where
 	if e.Holder == Restore {
@@ -243,7 +270,8 @@ func (e Entry) Describe(formatTime func(time.Time) string) string {
 	return claim + ": " + e.Detail + "." + until + " To close it: " + e.Remedy
 }
 
-// AppendDoubt adds to a detail why the entry's end is not known, if it is not.
+// AppendDoubt appends to detail the reason why the entry's expiry time is unknown. It returns detail
+// unchanged if e.EndUnknown is empty.
 func (e Entry) AppendDoubt(detail string) string {
 	if e.EndUnknown == "" {
 		return detail
@@ -254,7 +282,7 @@ func (e Entry) AppendDoubt(detail string) string {
 	return detail + "the end is not known, because " + e.EndUnknown
 }
 
-// List is the remaining access, sorted by holder, node and reason.
+// List is a list of revoked credentials that may still work, sorted by holder, node and reason.
 type List []Entry
 
 // SelectHolder returns the entries of one holder. The result is never nil.
@@ -267,12 +295,13 @@ func (l List) SelectPeople() List {
 	return slices.DeleteFunc(append(List{}, l...), func(e Entry) bool { return e.Holder.Kind != Person })
 }
 
-// OmitReason returns the entries that have another reason.
+// OmitReason returns a copy of l without the entries whose reason is r.
 func (l List) OmitReason(r Reason) List {
 	return slices.DeleteFunc(slices.Clone(l), func(e Entry) bool { return e.Reason == r })
 }
 
-// IsPending reports whether an entry is on a member node, so that a removal is not complete.
+// IsPending reports whether l has an entry that is more severe than Listed. Such an entry means that
+// access remains on a cluster node, so a removal is not yet complete.
 func (l List) IsPending() bool {
 	return slices.ContainsFunc(l, func(e Entry) bool { return e.Severity != Listed })
 }

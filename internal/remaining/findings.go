@@ -8,8 +8,9 @@ import (
 	"rolekey/internal/finding"
 )
 
-// KindHolder is the subject for a node or the cluster as the holder of a credential. Subjects of
-// finding.KindNode are where the credential may work.
+// KindHolder is the kind of a finding's subject that identifies a node, or the cluster, as the owner of
+// a revoked credential. In contrast, subjects of finding.KindNode are the nodes on which the credential
+// may still work.
 const KindHolder finding.Kind = "holder"
 
 var credentialNames = map[Credential]string{
@@ -18,7 +19,7 @@ var credentialNames = map[Credential]string{
 	SecretValue: "a secret that a former master candidate knows",
 }
 
-// reasonPhrases follow the words "may still work".
+// reasonPhrases maps a reason to the phrase that follows "may still work" in the text of a finding.
 var reasonPhrases = map[Reason]string{
 	Unreachable:    " on a node that does not answer",
 	Offline:        " on an offline node",
@@ -38,7 +39,7 @@ var reasonPhrases = map[Reason]string{
 	Recovered:      " since the recovery",
 }
 
-// AsFinding returns the entry as a finding. Its code is "remaining-" and the reason.
+// AsFinding converts the entry to a finding, whose code is "remaining-" followed by e.Reason.
 func (e Entry) AsFinding() finding.Finding {
 	f := finding.Finding{
 		Code:     finding.Code("remaining-" + e.Reason),
@@ -54,10 +55,14 @@ func (e Entry) AsFinding() finding.Finding {
 	if e.isAboutMachine() {
 		f.Text = "the cluster's SSH keys may still work" + reasonPhrases[e.Reason]
 	}
-	if e.Reason == RemovedMachine && e.IsLasting() { // the other entries form a group that keeps its date
+	if e.Reason == RemovedMachine && e.IsLasting() {
+		// Use a different text, so that this finding is not grouped with the ones that do expire and
+		// their group can still show an expiry date.
 		f.Text += ", and does not expire"
 	}
-	if e.Reason == OtherAccount { // the key and the connections of an account are dismissed together, so they form one group
+	if e.Reason == OtherAccount {
+		// Use the same text for an account's key and for its connections. They are dismissed together,
+		// so their findings should be shown as one group.
 		f.Text = credentialNames[SSHKey] + " may still work" + reasonPhrases[e.Reason]
 	}
 	if e.Holder == Restore {
@@ -91,36 +96,42 @@ func (e Entry) AsFinding() finding.Finding {
 	return f
 }
 
-// IsLasting reports whether the entry is known to have no end.
+// IsLasting reports whether the access that the entry describes is known never to expire.
 func (e Entry) IsLasting() bool { return e.Until == nil && e.EndUnknown == "" }
 
-// isAboutMachine reports whether the entry is about the keys that a removed machine accepts.
+// isAboutMachine reports whether the entry concerns the SSH keys that a removed or cloned machine still
+// accepts, as opposed to a key that the machine owns.
 func (e Entry) isAboutMachine() bool {
 	return (e.Reason == RemovedMachine || e.Reason == CopiedMachine) && e.Credential == SSHKey && e.Holder == Holder{Node, string(e.Node)}
 }
 
-// listSubjects returns the nodes and the holder. The nodes have the detail, or else the holder.
+// listSubjects returns the subjects of the entry's finding: the affected nodes and the credential's
+// holder. The detail text is attached to e.Node if that is set, and otherwise to the holder.
 func (e Entry) listSubjects() (subjects []finding.Subject) {
 	if e.Brief != nil {
 		e.Detail = *e.Brief
 	}
 	e.Detail = e.AppendDoubt(e.Detail)
+
 	holder := finding.Subject{Kind: finding.Kind(e.Holder.Kind), Name: e.Holder.Name, Detail: e.Detail}
 	if e.Holder.Kind == Node || e.Holder.Kind == Cluster {
 		holder.Kind = KindHolder
 	}
+
 	if e.Node != "" {
 		subjects = finding.AboutNode(e.Node, e.Detail)
 		holder.Detail = ""
 	}
 	subjects = append(subjects, finding.About(finding.KindNode, e.Nodes...)...)
+
 	if e.Holder == (Holder{Node, string(e.Node)}) || e.Holder == (Holder{Person, HiddenName}) {
 		return subjects
 	}
 	return append(subjects, holder)
 }
 
-// FormatDismissal returns the command that takes entries off the list.
+// FormatDismissal returns the command line that removes the entries with the given IDs from the list of
+// remaining access.
 func FormatDismissal(ids ...string) string {
 	return strings.Join(append([]string{finding.DismissCommand}, ids...), " ")
 }

@@ -7,19 +7,23 @@ import (
 	"rolekey/internal/finding"
 )
 
-// HiddenName stands for the name of a person in a list for those who may not know it.
+// HiddenName replaces a person's name in lists shown to callers who are not allowed to see names.
 const HiddenName = "(hidden)"
 
-// HidePeople returns the list without names and keys of people. IDs go, too, because they would
-// confirm a guessed name, and so does the order by name.
+// HidePeople returns a copy of the list without people's names and keys. It also clears the IDs of
+// people's entries and sorts the list again, because an ID or the order by name could confirm a guessed
+// name.
 func (l List) HidePeople() List {
 	out := append(List{}, l...)
 	for i, e := range out {
 		if e.Holder.Kind == Person {
 			e.ID, e.Holder.Name = "", HiddenName
-		} else if e.Reason != RemovedMachine { // its entry says whose keys it accepts
+		} else if e.Reason != RemovedMachine {
+			// Leave other entries unchanged. The entry of a removed machine is redacted, however,
+			// because it reveals whose keys the machine accepts.
 			continue
 		}
+
 		e.Keys = nil
 		e.Brief = nil
 		e.Detail = string(e.Reason)
@@ -31,14 +35,16 @@ func (l List) HidePeople() List {
 		e.Remedies = []finding.Remedy{finding.RunInCluster("gnt-cluster remaining").WithCondition("for details, with the permission admin")}
 		out[i] = e
 	}
+
 	slices.SortStableFunc(out, func(a, b Entry) int {
 		return cmp.Or(cmp.Compare(a.Holder.Name, b.Holder.Name), cmp.Compare(a.Node, b.Node), cmp.Compare(a.Reason, b.Reason))
 	})
 	return out
 }
 
-// HideAccounts returns a finding about the search for revoked keys without the details, because the
-// names of accounts are those of people.
+// HideAccounts redacts a finding about the search for revoked keys, keeping only node names as its
+// subjects. The subjects' details are removed because they contain account names, which reveal people's
+// names.
 func HideAccounts(f finding.Finding) finding.Finding {
 	f.Subjects = finding.About(finding.KindNode, f.ListNames(finding.KindNode)...)
 	f.People = nil

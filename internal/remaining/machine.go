@@ -8,36 +8,43 @@ import (
 	"rolekey/cluster"
 )
 
-// LevelMachines is the feature level from which the state has the RootKeys of each machine, and records
-// which incarnation of a node has lost a key or knows a secret.
+// LevelMachines is the lowest feature level at which the cluster state stores each machine's RootKeys.
+// From this level on, the state also records which incarnation of a node had a key revoked or knows a
+// secret.
 const LevelMachines = 10
 
-// LevelReplaced is the feature level from which the state records a replaced machine as a removed one.
+// LevelReplaced is the lowest feature level at which the cluster state records a node's previous
+// machine as removed when other hardware replaces it.
 const LevelReplaced = 12
 
-// MaxRootKeys limits the RootKeys of one machine.
+// MaxRootKeys is the maximum number of SSH keys recorded in the RootKeys of one machine.
 const MaxRootKeys = 32
 
-// RootKeys are the SSH keys in root's default files that a machine has proved to have. Rolekey did not
-// issue them, but lines on other nodes may admit them. A later reply removes no key: the machine may
-// have a copy, and may be hostile by the time that it loses its role.
+// RootKeys records the SSH keys in root's default key files, such as ~/.ssh/id_ed25519, that a machine
+// has proved it holds. Rolekey did not issue these keys, but authorized_keys on other nodes may accept
+// them.
+//
+// A key stays recorded even if a later report omits it, because the machine may have kept a copy, and
+// may be hostile by the time it loses its role.
 type RootKeys struct {
-	Files    map[string]string `json:"files,omitempty"`    // of the private halves, by fingerprint; never modified
-	Complete bool              `json:"complete,omitempty"` // its last reply had all its keys
+	Files    map[string]string `json:"files,omitempty"`    // private key file by fingerprint; never modified in place
+	Complete bool              `json:"complete,omitempty"` // true if the machine's last report covered all its keys
 }
 
-// ShortenToID returns the hash of a text as IDs of entries and causes have it.
+// ShortenToID returns a short hexadecimal hash of text, for use in Entry.ID and Entry.Causes.
 func ShortenToID(text string) string {
 	const idBytes = 6
 	sum := cluster.DigestOf([]byte(text))
 	return hex.EncodeToString(sum[:idBytes])
 }
 
-// IdentifyMachine returns the ID that dismisses all that a removed machine may still accept.
+// IdentifyMachine returns the ID with which the administrator can dismiss all remaining access on a
+// removed machine at once.
 func IdentifyMachine(node cluster.NodeID) string { return "machine-" + ShortenToID(node.String()) }
 
-// DeriveMachineID returns the ID that the machine of a node's incarnation gets when other hardware
-// replaces it. The state stores the result, so the hashed text must not change.
+// DeriveMachineID returns a synthetic node ID for a machine that has been replaced by other hardware.
+// The ID is derived from the node and the incarnation that ran on the machine. The cluster state stores
+// the result, so the hashed text must not change.
 func DeriveMachineID(node cluster.NodeID, incarnation uint64) cluster.NodeID {
 	sum := cluster.DigestOf(fmt.Appendf(nil, "replaced machine %s %d", node, incarnation))
 	return cluster.NodeID(sum[:len(node)])

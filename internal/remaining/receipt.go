@@ -8,26 +8,29 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// The findings that say what the list rests on. They leave nothing open.
+// Codes of informational findings, which describe the checks behind the list of remaining access. These
+// findings do not mark a change as incomplete.
 const (
 	CodeReceipt     finding.Code = "receipt"      // what the nodes have done about removed keys
-	CodeNotSearched finding.Code = "not-searched" // why a check gave no answer, and what to do about it
-	CodeNotChecked  finding.Code = "not-checked"  // a check that gave no answer
-	CodeKeyComment  finding.Code = "key-comment"  // an unknown key whose comment names a removed person
-	// CodeSummary says in one line what remains of the access of a node or of people, and what was not checked.
+	CodeNotSearched finding.Code = "not-searched" // why a check produced no result, and how to fix that
+	CodeNotChecked  finding.Code = "not-checked"  // identifies a check that produced no result
+	CodeKeyComment  finding.Code = "key-comment"  // an unknown SSH key whose comment mentions a removed person
+	// CodeSummary is the code of a one-line summary of the access that a node or people still have, and
+	// of what was not checked.
 	CodeSummary finding.Code = "access-summary"
 )
 
 const notChecked = "not checked: "
 
-// DescribeUnchecked returns the finding about a check that gave no answer. The detail of a node names
-// the directory, account or listener.
+// DescribeUnchecked returns the finding that a check, described by what, produced no result on the
+// given nodes. Each node's Detail specifies the directory, account or listener that was not checked.
 func DescribeUnchecked(what string, nodes []finding.Subject) finding.Finding {
 	return finding.Finding{Code: CodeNotChecked, Severity: finding.OK, Advisory: true, Subjects: nodes, Text: notChecked + what}
 }
 
-// FormatSummary joins what was found and what the findings call not checked. It returns a bare "none"
-// only if there is neither.
+// FormatSummary returns a one-line summary of the remaining access in found, followed by whatever list
+// reports as not checked. It returns plain "none" only if nothing was found and nothing was left
+// unchecked.
 func FormatSummary(found []string, list finding.List) string {
 	switch unchecked := FormatUnchecked(list); {
 	case unchecked == "" && len(found) == 0:
@@ -41,7 +44,8 @@ func FormatSummary(found []string, list finding.List) string {
 	}
 }
 
-// FormatUnchecked returns a text such as "not checked: an sshd (0.0.0.0:22 on node2)", or "".
+// FormatUnchecked summarizes the CodeNotChecked findings in list, for example as "not checked: an sshd
+// (0.0.0.0:22 on node2)". It returns "" if there are none.
 func FormatUnchecked(list finding.List) string {
 	var parts []string
 	for _, f := range list.SelectCode(CodeNotChecked) {
@@ -53,11 +57,13 @@ func FormatUnchecked(list finding.List) string {
 	return safetext.Line(notChecked + strings.Join(parts, ", "))
 }
 
-// formatPlaces names the nodes in parentheses. Those with the same detail stand together.
+// formatPlaces lists the nodes in subjects in parentheses, grouped by their Detail, for example "
+// (0.0.0.0:22 on node2, node3)". It returns "" if subjects is empty.
 func formatPlaces(subjects []finding.Subject) string {
 	if len(subjects) == 0 {
 		return ""
 	}
+
 	var places []string
 	nodes := map[string][]string{}
 	for _, s := range subjects {
@@ -66,6 +72,7 @@ func formatPlaces(subjects []finding.Subject) string {
 		}
 		nodes[s.Detail] = append(nodes[s.Detail], s.Name)
 	}
+
 	for i, detail := range places {
 		places[i] = safetext.JoinItems(slices.Compact(nodes[detail]), finding.MaxNamed, ", ")
 		if detail != "" {
