@@ -1,5 +1,5 @@
-// Package restoreplan defines what a restore reports: how certain its map is, and who has access
-// in the result.
+// Package restoreplan defines the report of a restore from a backup: whether nodes confirmed that the
+// restore starts from the newest candidate map, and who has access in the restored cluster.
 package restoreplan
 
 import (
@@ -8,36 +8,46 @@ import (
 	"rolekey/cluster"
 )
 
-// Report is the part of a restore's answer that a recovery does not have.
+// Report holds the information that a restore from a backup returns in addition to the result of an
+// ordinary recovery.
 type Report struct {
 	Backup time.Time `json:"backup_time"`
-	// Confirmed has the nodes that proved their identity and hold the map that the restore
-	// continues from. If there are none, later removals may be undone.
+
+	// Confirmed lists the nodes that proved their identity and hold the candidate map from which the
+	// restore continues. If it is empty, the restore may undo removals that were made after that map.
 	Confirmed []cluster.Name `json:"confirmed_by"`
-	// Newer has the nodes that claim a newer map, or another map of the same version.
+
+	// Newer lists the nodes that claim to hold a newer map than the restore starts from, or a different
+	// map with the same version.
 	Newer []cluster.Name `json:"newer"`
-	// Reminds is set if status and verify warn that no node has confirmed the map.
+
+	// Reminds is true if, after the restore, the status and verify commands will warn that no node
+	// confirmed the restored map.
 	Reminds bool `json:"reminds"`
 
 	People []Person `json:"people"`
 	Nodes  []Node   `json:"nodes"`
-	// NotFollowing says why nodes that answered do not follow the restored cluster.
+
+	// NotFollowing lists the nodes that responded but do not accept the restored cluster's map, each
+	// with the reason.
 	NotFollowing map[cluster.Name]string `json:"not_following"`
 	Warnings     []string                `json:"warnings"`
-	// ReplacedKeys are the digests of public recovery keys that only earlier maps list.
+
+	// ReplacedKeys holds the digests of superseded public recovery keys, which only earlier maps list.
 	ReplacedKeys []cluster.Digest `json:"replaced_recovery_keys,omitempty"`
 
-	// Refusals are the reasons for which a dry run says that the restore would refuse.
+	// Refusals is set by a dry run, and lists the reasons why a real restore would be refused.
 	Refusals []Refusal `json:"refusals"`
-	// Interrupted is set by a dry run if this machine has committed a restore, which the next
-	// one completes. The report is empty then.
+
+	// Interrupted is set by a dry run if an earlier restore on this machine was committed but not
+	// finished. The next restore will complete it. The rest of the report is then empty.
 	Interrupted bool `json:"interrupted,omitempty"`
 }
 
-// Change compares an entry of the result with the backup.
+// Change describes how a person or a node in the restored cluster differs from the backup.
 type Change string
 
-// The changes.
+// The ways in which a restored person or node can differ from the backup.
 const (
 	Unchanged Change = ""
 	New       Change = "new"
@@ -45,7 +55,8 @@ const (
 	Changed   Change = "changed"
 )
 
-// Person is a person or a user of the remote API. The unlock key has no name.
+// Person describes the access of an administrator or a remote API user after a restore. An entry with
+// an empty Name represents the cluster's unlock key.
 type Person struct {
 	Name        string   `json:"name"`
 	Change      Change   `json:"change"`
@@ -53,31 +64,33 @@ type Person struct {
 	Lost        []string `json:"lost,omitempty"`
 	NewKeys     []string `json:"new_keys,omitempty"` // fingerprints of SSH keys
 	RemovedKeys []string `json:"removed_keys,omitempty"`
-	OtherLimits bool     `json:"other_limits,omitempty"` // its scope or its end has changed
+	OtherLimits bool     `json:"other_limits,omitempty"` // true if the person's scope or expiry time has changed
 }
 
-// Node is a node of the result or of the backup. It has changed if it is another machine.
+// Node describes a node that is in the restored cluster or in the backup. Its Change is Changed if the
+// node is a different machine than in the backup.
 type Node struct {
 	Name   cluster.Name `json:"name"`
 	Change Change       `json:"change"`
-	Role   string       `json:"role"` // in the result
+	Role   string       `json:"role"` // the node's role in the restored cluster
 }
 
-// Reason says why a restore refuses.
+// Reason identifies why a restore is refused.
 type Reason string
 
-// The reasons.
+// The reasons for refusing a restore.
 const (
-	Member        Reason = "member" // this machine is in a cluster
+	Member        Reason = "member" // this machine already belongs to a cluster
 	RunningMaster Reason = "running-master"
 	NewerMap      Reason = "newer-map"
 	RecoveryKey   Reason = "recovery-key"
 )
 
-// IsExpectedInRehearsal reports whether the reason only says that the cluster is alive.
+// IsExpectedInRehearsal reports whether r merely means that the cluster is still running, which is
+// normal when a restore is rehearsed with a dry run.
 func (r Reason) IsExpectedInRehearsal() bool { return r == Member || r == RunningMaster }
 
-// Refusal is an error with which the restore ends.
+// Refusal is an error that stops a restore, together with its machine-readable reason.
 type Refusal struct {
 	Reason Reason         `json:"reason"`
 	Error  *cluster.Error `json:"error"`
