@@ -2,8 +2,8 @@ package safetext
 
 import "strings"
 
-// QuoteWord returns a text as one argument for a POSIX shell. It omits the quotes if the text has
-// only characters that mean nothing special in an argument.
+// QuoteWord quotes s as a single argument for a POSIX shell. It omits the quotes if no character of s
+// is special to the shell.
 func QuoteWord(s string) string { return QuoteUnlessPlain(s, "/._+:,@%=-") }
 
 // QuoteUnlessPlain is like QuoteWord, but omits the quotes only if the text consists of ASCII
@@ -19,6 +19,6 @@ func QuoteUnlessPlain(s, punctuation string) string {
 	return s
 }
 
-// QuoteWordAlways returns a text in single quotes, as one word for a POSIX shell. Installed hooks
-// contain the result and are compared byte for byte, so its form must not change.
+// QuoteWordAlways puts s in single quotes, as one word for a POSIX shell. The output format must not
+// change, because hook scripts that are already installed contain it and are compared byte for byte.
 func QuoteWordAlways(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }

@@ -1,15 +1,16 @@
-// Package safetext makes text from other sources, such as nodes, hooks and files, safe to
-// print. The result cannot move the cursor, set a title, change the reading direction, or
-// add a line that looks like one of the program's own.
+// Package safetext makes untrusted text, such as that from nodes, hooks and files, safe to print on a
+// terminal. The result cannot move the cursor, set the window title, change the reading direction, or
+// add a line that looks like the program's own output.
 //
-// Unsafe characters are replaced by escapes in the notation of JSON, such as \u001b for
-// ESC, so a JSON document keeps its meaning. A byte that is not valid UTF-8 becomes an
-// escape such as \xff. Escaping a text twice has the same result as escaping it once.
+// Unsafe characters are replaced by JSON-style escapes, such as \u001b for ESC, so a JSON document
+// keeps its meaning. A byte that is not valid UTF-8 becomes an escape such as \xff. Escaping a text
+// twice has the same result as escaping it once.
 //
-// The package also quotes words for a shell (QuoteWord), and limits the length of lists
-// (JoinNames) and texts (CutText, Shorten). These functions do not replace unsafe characters.
+// The package also quotes words for a shell (QuoteWord), and limits the length of lists (JoinNames) and
+// texts (CutText, Shorten). These functions do not replace unsafe characters.
 //
-// All functions may be used concurrently. A Writer may be if its Out may be.
+// All functions may be used concurrently. Concurrent writes to a Writer need synchronization by the
+// caller.
 package safetext
 
 import (
@@ -21,14 +22,15 @@ import (
 	"unicode/utf8"
 )
 
-// Text escapes everything except line breaks and tabs.
+// Text escapes the characters in s that are unsafe to print, but keeps line breaks and tabs.
 func Text(s string) string { return escape(s, "\n\t") }
 
-// Line turns a text into one line: it escapes line breaks and tabs, too.
+// Line is like Text, but also escapes line breaks and tabs, so the result is a single line.
 func Line(s string) string { return escape(s, "") }
 
-// Block keeps the lines of a text, but puts a mark before every line after the first,
-// unless it has one. So none of them looks like a line of the program.
+// Block escapes s as Text does, and prefixes every line after the first with mark, unless the line
+// already begins with it. The prefix keeps those lines from being mistaken for the program's own
+// output.
 func Block(s, mark string) string {
 	lines := strings.Split(strings.TrimRight(Text(s), "\n"), "\n")
 	for i, l := range lines[1:] {
@@ -42,6 +44,7 @@ func escape(s, keep string) string {
 	if bad < 0 {
 		return s
 	}
+
 	var b strings.Builder
 	for ; bad >= 0; bad = next(s, keep) {
 		b.WriteString(s[:bad])
@@ -65,7 +68,8 @@ func next(s, keep string) int {
 	return -1
 }
 
-// notation returns the escape of a character, or of an invalid byte.
+// notation returns the escape sequence for r. If r is utf8.RuneError, it escapes the invalid byte
+// raw[0] instead.
 func notation(r rune, raw string) string {
 	switch {
 	case r == utf8.RuneError:
@@ -81,14 +85,14 @@ func notation(r rune, raw string) string {
 	return fmt.Sprintf(`\u%04x`, r)
 }
 
-// Args makes the text of every format argument safe and turns it into one line, so only
-// the format itself can contain line breaks. Numbers, widths and flags work as usual.
+// Args wraps Printf arguments so that each one is escaped with Line when it is formatted. Only the
+// format string can then produce line breaks. Numbers, widths and flags work as usual.
 func Args(args []any) []any {
 	out := make([]any, len(args))
 	for i, a := range args {
 		switch a.(type) {
 		case int, int64, uint64, bool, arg:
-			out[i] = a // also for a * in the format
+			out[i] = a // needs no escaping, and a "*" width requires an unwrapped integer
 		default:
 			out[i] = arg{a}
 		}
@@ -101,16 +105,16 @@ type arg struct{ v any }
 
 // Format implements fmt.Formatter.
 func (a arg) Format(s fmt.State, verb rune) {
-	io.WriteString(s, Line(fmt.Sprintf(fmt.FormatString(s, verb), a.v))) // fmt keeps the error
+	io.WriteString(s, Line(fmt.Sprintf(fmt.FormatString(s, verb), a.v))) // fmt handles write errors itself
 }
 
 // Writer escapes text in the same way as Text. Each call of Write must contain whole
 // characters.
 type Writer struct {
 	Out  io.Writer
-	Edit func(string) string // changes the text first; nil: nothing does
+	Edit func(string) string // if not nil, transforms the text before it is escaped
 
-	lost error // why text was lost first
+	lost error // first error from writing to Out; see Lost
 }
 
 // Write implements io.Writer.
@@ -125,7 +129,7 @@ func (w *Writer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// plain writes to a Writer without a change.
+// plain writes to the Out of a Writer without escaping, and records write errors in that Writer.
 type plain struct{ w *Writer }
 
 // Write implements io.Writer.
@@ -137,8 +141,8 @@ func (p plain) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// Plain returns a writer for bytes that a Writer must not change. It returns other writers
-// unchanged.
+// Plain returns a writer that bypasses the editing and escaping of w, if w is a *Writer. Any other
+// writer is returned unchanged.
 func Plain(w io.Writer) io.Writer {
 	if safe, ok := w.(*Writer); ok {
 		return plain{safe}
@@ -146,8 +150,8 @@ func Plain(w io.Writer) io.Writer {
 	return w
 }
 
-// Lost returns the first error of a Writer, for programs that print without looking at each
-// error. A full disk must not look like success.
+// Lost returns the first write error of w if w is a *Writer, and otherwise nil. Programs that do not
+// check each print call use it so that output lost to a full disk is not reported as success.
 func Lost(w io.Writer) error {
 	if safe, ok := w.(*Writer); ok && safe.lost != nil {
 		return fmt.Errorf("print: %w", safe.lost)
@@ -155,7 +159,8 @@ func Lost(w io.Writer) error {
 	return nil
 }
 
-// Raw returns the writer inside a Writer, for callers that must know what it is. It returns other writers unchanged.
+// Raw returns the underlying writer of w if w is a *Writer, for callers that need to inspect the real
+// destination. Any other writer is returned unchanged.
 func Raw(w io.Writer) io.Writer {
 	if safe, ok := w.(*Writer); ok {
 		return safe.Out

@@ -5,8 +5,8 @@ import (
 	"unicode/utf8"
 )
 
-// CutText returns a text of at most limit bytes unchanged. It cuts a longer one at the last
-// character boundary within the limit, and appends the mark, which does not count toward the limit.
+// CutText truncates s to at most limit bytes, at a character boundary, and appends mark, which does not
+// count toward the limit. If s already fits, it is returned unchanged.
 func CutText(s string, limit int, mark string) string {
 	if len(s) <= limit {
 		return s
@@ -17,19 +17,19 @@ func CutText(s string, limit int, mark string) string {
 	return s[:limit] + mark
 }
 
-// CutToValidUTF8 returns the first limit bytes of a text, without those that are not valid UTF-8
-// and would change when encoded as JSON. Replicas of different releases compute their state with
-// it, so its result must never change.
+// CutToValidUTF8 truncates s to limit bytes and drops any invalid UTF-8, which JSON encoding would
+// alter. Its behavior must never change, because raft replicas that run different releases use it to
+// compute their state.
 func CutToValidUTF8(s string, limit int) string {
 	return strings.ToValidUTF8(s[:min(len(s), limit)], "")
 }
 
-// omitted stands for the end of a text that Shorten has cut.
+// omitted is the marker that Shorten appends to a truncated text.
 const omitted = " …"
 
-// Shorten returns a text of at most limit bytes. A longer one is cut after its last whole clause,
-// which a semicolon ends, so that no command in a hint is left half. Without a clause in the
-// second half it is cut after a word, or else after a character. The cut is marked.
+// Shorten truncates s to at most limit bytes, including an ellipsis that marks the cut. It prefers to
+// cut after a semicolon, so that a command quoted in a hint is not left incomplete. If that would use
+// less than half of the available space, it cuts after a word or, failing that, after a character.
 func Shorten(s string, limit int) string {
 	if len(s) <= limit {
 		return s
@@ -37,6 +37,7 @@ func Shorten(s string, limit int) string {
 	if limit < len(omitted) {
 		return ""
 	}
+
 	room := limit - len(omitted)
 	if i := strings.LastIndex(s[:room+1], "; "); i >= room/2 {
 		return s[:i+1] + omitted
