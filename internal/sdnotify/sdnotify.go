@@ -24,7 +24,7 @@ func Stopping() error { return send("STOPPING=1") }
 
 // Status sets the line that `systemctl status` shows.
 func Status(format string, args ...any) error {
-	// A line break would start another variable.
+	// Collapse white space, because in the sd_notify protocol a line break starts a new variable.
 	text := strings.Join(strings.Fields(fmt.Sprintf(format, args...)), " ")
 	return send("STATUS=" + text)
 }
@@ -46,13 +46,14 @@ func WatchdogInterval() time.Duration {
 	return time.Duration(usec) * time.Microsecond / 2
 }
 
-// RunWatchdog calls Watchdog regularly until ctx ends, as long as alive returns true. If
-// the service manager does not expect it, it returns nil at once.
+// RunWatchdog calls Watchdog periodically until ctx is done, skipping the call whenever alive returns
+// false. It returns nil immediately if the service manager has not enabled the watchdog.
 func RunWatchdog(ctx context.Context, alive func() bool) error {
 	every := WatchdogInterval()
 	if every <= 0 {
 		return nil
 	}
+
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 	for {
@@ -61,7 +62,7 @@ func RunWatchdog(ctx context.Context, alive func() bool) error {
 			return nil
 		case <-tick.C:
 			if !alive() {
-				continue // without a report, the service manager restarts the daemon
+				continue // skip the notification, so that the service manager restarts the daemon
 			}
 			if err := Watchdog(); err != nil {
 				return err
@@ -75,12 +76,15 @@ func send(state string) error {
 	if path == "" {
 		return nil
 	}
-	// Package net turns a leading @ into the abstract namespace itself.
+
+	// A leading @ in path needs no special handling: package net treats it as an abstract socket
+	// address.
 	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
 		return fmt.Errorf("notify service manager: %w", err)
 	}
 	defer conn.Close()
+
 	if _, err := conn.Write([]byte(state)); err != nil {
 		return fmt.Errorf("notify service manager: %w", err)
 	}
