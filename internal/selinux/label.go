@@ -8,22 +8,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// LabelNew gives a file or folder that the caller has just made the label that the policy wants.
-// The kernel gives it that of its folder, which is wrong for ~/.ssh, for example.
+// LabelNew gives a newly created file or directory the SELinux label that the policy specifies for it.
+// By default it inherits the label of its parent directory, which is wrong for ~/.ssh, for example.
 //
-// Nothing changes if the folder itself differs from the policy: an administrator has then used
-// chcon(1), and what is inherited is what works.
+// LabelNew does nothing if the parent's own label differs from the policy. In that case an
+// administrator has used chcon(1), and the inherited label is the one that works.
 //
-// A failure is not returned, because it must not stop a change of keys. FindProblems reports the
-// label that results.
+// Errors are ignored, because they must not prevent a change of keys. If the resulting label is wrong,
+// FindProblems reports it.
 func LabelNew(path string) {
 	if Enabled() {
 		labelAs(path, path)
 	}
 }
 
-// LabelReplacement is LabelNew for a temporary file that is about to be renamed to path. If it has
-// inherited the type that path has, no program is started.
+// LabelReplacement is like LabelNew, but labels the temporary file temp, which is about to be renamed
+// to path. If temp already has the same SELinux type as path, it does nothing, which avoids running an
+// external program.
 func LabelReplacement(temp, path string) {
 	if !Enabled() {
 		return
@@ -34,7 +35,8 @@ func LabelReplacement(temp, path string) {
 	}
 }
 
-// labelAs gives file the label that the policy wants for path.
+// labelAs gives file the SELinux label that the policy specifies for path, unless the label of path's
+// parent directory itself differs from the policy.
 func labelAs(file, path string) {
 	info, err := os.Lstat(file)
 	if err != nil {
@@ -44,6 +46,7 @@ func labelAs(file, path string) {
 	if info.IsDir() {
 		kind = "dir"
 	}
+
 	if want, differs := compareLabel(file, path, kind); differs {
 		folder, err := filepath.EvalSymlinks(filepath.Dir(path))
 		if _, custom := compareLabel(folder, folder, "dir"); err == nil && !custom {
@@ -52,8 +55,9 @@ func labelAs(file, path string) {
 	}
 }
 
-// compareLabel returns the label that the policy wants for path, and whether file is known to have
-// another type.
+// compareLabel returns the SELinux label that the policy specifies for path. differs is true if file
+// currently has a different type, and false if it has the same type or either label cannot be
+// determined.
 func compareLabel(file, path, kind string) (want label, differs bool) {
 	have, err := readLabel(file)
 	if err != nil {

@@ -16,24 +16,28 @@ import (
 // socketType is the type that Rolekey's policy module gives noded's socket.
 const socketType = "rolekey_socket_t"
 
-// Problem is something for which SELinux denies access when it is enforcing.
+// Problem is a misconfiguration that makes SELinux deny access in enforcing mode.
 type Problem struct {
-	Text   string // for people; names of files in it may have any characters
-	Remedy string // a command line for root's shell on this machine
+	Text   string // human-readable description; file names in it are not escaped
+	Remedy string // shell command that fixes the problem, to be run as root on this machine
 }
 
-// FindProblems checks that Rolekey's policy module is loaded, and the labels of the grants, of noded's
-// socket, and of the files for sshd and ssh. keyFiles are those that noded writes keys to. It changes
-// nothing. It finds nothing if SELinux is disabled, or below another root, for which the policy has
-// no rules.
+// FindProblems checks that Rolekey's SELinux policy module is loaded, and that the grants directory,
+// noded's socket and the files for sshd and ssh are labeled correctly. keyFiles lists the files to
+// which noded writes SSH keys.
+//
+// FindProblems changes nothing. It reports no problems if SELinux is disabled, or if at has a root
+// directory other than /, for which the policy has no rules.
 func FindProblems(ctx context.Context, at paths.Layout, keyFiles []string) ([]Problem, error) {
 	if !Enabled() || at.In("/") != "/" {
 		return nil, nil
 	}
+
 	socket, err := lookUpLabel(ctx, at.NodedSock(), "sock_file")
 	if err != nil {
 		return nil, err
 	}
+
 	forSSH, err := findMismatches(ctx, listSSHFiles(at, keyFiles)...)
 	if err != nil {
 		return nil, err
@@ -42,6 +46,7 @@ func FindProblems(ctx context.Context, at paths.Layout, keyFiles []string) ([]Pr
 	if socket.typeName() != socketType {
 		return append(problems, describeMissingModule(at)), nil
 	}
+
 	own, err := findMismatches(ctx, "-R", at.GrantsDir(), at.NodedSock())
 	if len(own) > 0 {
 		problems = append(problems, Problem{summarizeMismatches(own), formatRestoreOwn(at)})
@@ -49,7 +54,8 @@ func FindProblems(ctx context.Context, at paths.Layout, keyFiles []string) ([]Pr
 	return problems, err
 }
 
-// listSSHFiles returns the files that sshd and ssh read, each after its folder.
+// listSSHFiles returns the paths of keyFiles and of the other managed files that sshd and ssh read,
+// each preceded by its directory. It omits duplicates and paths that do not exist.
 func listSSHFiles(at paths.Layout, keyFiles []string) (list []string) {
 	own := []string{filepath.Join(at.RootHome(), ".ssh", "known_hosts"), at.SSHDropIn(), at.SSHDDropIn(), at.SSHDAuthInfo()}
 	for _, file := range slices.Concat(keyFiles, own) {
@@ -62,15 +68,17 @@ func listSSHFiles(at paths.Layout, keyFiles []string) (list []string) {
 	return list
 }
 
-// mismatch is a file that has another type than the policy wants.
+// mismatch describes a file whose SELinux type (have) differs from the type that the policy specifies
+// (want).
 type mismatch struct{ path, have, want string }
 
-// isIncurable reports whether sshd could not read the file with the policy's type either. Such a file
-// works only by chcon(1), and restorecon would lock root out.
+// isIncurable reports whether sshd would be unable to read the file if it had the SELinux type that the
+// policy specifies. Such a file works only with a label set by chcon(1), so running restorecon on it
+// would lock root out.
 func (m mismatch) isIncurable() bool { return m.want != "ssh_home_t" && m.want != "etc_t" }
 
-// findMismatches asks restorecon what it would change. It leaves out the types that the policy calls
-// customizable, such as those for containers.
+// findMismatches finds mislabeled files by running restorecon with args in dry-run mode. restorecon
+// skips files whose type the policy marks as customizable, such as the types for containers.
 func findMismatches(ctx context.Context, args ...string) ([]mismatch, error) {
 	if len(args) == 0 {
 		return nil, nil
@@ -90,7 +98,8 @@ func parseMismatches(out string) (list []mismatch) {
 	return list
 }
 
-// describeMismatches returns one problem for all files, or none.
+// describeMismatches returns a single Problem that covers all mislabeled files in list, or nil if list
+// is empty.
 func describeMismatches(list []mismatch) []Problem {
 	if len(list) == 0 {
 		return nil
@@ -126,7 +135,7 @@ func formatRestoreOwn(at paths.Layout) string {
 	return "restorecon -Ri " + at.GrantsDir() + " " + at.NodedSock()
 }
 
-// quoteWord makes a path one word of a shell's command line.
+// quoteWord quotes path, if necessary, for use as one argument in a shell command.
 func quoteWord(path string) string {
 	return safetext.QuoteUnlessPlain(path, "_./-")
 }

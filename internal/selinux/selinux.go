@@ -1,9 +1,9 @@
-// Package selinux gives new files the labels that SELinux's policy wants, and finds wrong labels
-// that keep sshd or a service from Rolekey's files.
+// Package selinux gives new files the labels that the SELinux policy specifies, and finds wrong labels
+// that prevent sshd or a service from accessing Rolekey's files.
 //
-// It asks the policy through matchpathcon(8) and restorecon(8), so the administrator's rules
-// (semanage fcontext) count. Where SELinux is disabled, it does nothing and starts no program.
-// All functions may be called concurrently.
+// It queries the policy through matchpathcon(8) and restorecon(8), so the administrator's local rules
+// (semanage fcontext) are respected. If SELinux is disabled, it does nothing and starts no program. All
+// functions may be called concurrently.
 package selinux
 
 import (
@@ -21,7 +21,8 @@ import (
 const (
 	enforceFile = "/sys/fs/selinux/enforce"
 	attribute   = "security.selinux"
-	// toolTime limits one run of a tool, which reads all file contexts of the policy.
+	// toolTime is the timeout for one run of matchpathcon or restorecon, each of which reads all file
+	// contexts of the policy.
 	toolTime = 30 * time.Second
 )
 
@@ -40,7 +41,8 @@ func Enforcing() bool {
 // label is a security context: user, role, type, and perhaps a level.
 type label string
 
-// typeName returns the part of a label that decides who may use a file; "" if there is none.
+// typeName returns the type field of the label, which determines who may access a file. It returns ""
+// if the label has no type.
 func (l label) typeName() string {
 	if parts := strings.SplitN(string(l), ":", 4); len(parts) >= 3 {
 		return parts[2]
@@ -58,25 +60,30 @@ func readLabel(path string) (label, error) {
 	return label(strings.TrimRight(string(buf[:n]), "\x00")), nil
 }
 
-// lookUpLabel returns the label that the policy wants for a path, which need not exist. kind is
-// file, dir or sock_file. The label has no type if the policy has no rule.
+// lookUpLabel returns the SELinux label that the policy specifies for path, which need not exist. kind
+// is "file", "dir" or "sock_file". If the policy has no rule for path, the returned label has no type
+// field.
 func lookUpLabel(ctx context.Context, path, kind string) (label, error) {
 	out, err := runTool(ctx, "matchpathcon", "-n", "-m", kind, "--", path)
 	return label(strings.TrimSpace(out)), err
 }
 
-// runTool runs a program of SELinux, which is in /usr/sbin or /sbin on all distributions.
+// runTool runs an SELinux utility and returns its standard output. It looks in /usr/sbin and then
+// /sbin, which covers all distributions.
 func runTool(ctx context.Context, name string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, toolTime)
 	defer cancel()
+
 	path := filepath.Join("/usr/sbin", name)
 	if _, err := os.Stat(path); err != nil {
 		path = filepath.Join("/sbin", name)
 	}
+
 	cmd := exec.CommandContext(ctx, path, args...)
 	var complaint strings.Builder
 	cmd.Env = []string{"LC_ALL=C"}
 	cmd.Stderr = &complaint
+
 	out, err := cmd.Output()
 	if err != nil {
 		return "", fmt.Errorf("%s: %w: %.300s", name, err, strings.TrimSpace(complaint.String()))
