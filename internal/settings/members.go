@@ -10,14 +10,14 @@ import (
 	"rolekey/cluster"
 )
 
-// member is a field of a struct, as JSON sees it.
+// member describes a struct field by its JSON name and its index in the struct.
 type member struct {
 	name     string
 	index    int
-	optional bool // the zero value is left out
+	optional bool // true if the JSON tag has omitempty or omitzero
 }
 
-// memberCache maps the type of a struct to its members.
+// memberCache caches the results of listMembers. It maps a struct's reflect.Type to a []member.
 var memberCache sync.Map
 
 func listMembers(t reflect.Type) []member {
@@ -35,7 +35,9 @@ func listMembers(t reflect.Type) []member {
 
 func (s *Setting) hasName(name string) bool { return name == s.Member || name == s.Alias }
 
-// findField returns the field of a struct that holds the setting and nothing else.
+// findField returns the field of the struct doc whose JSON name is s.Member or s.Alias. Fields that
+// combine several settings (s.Groups) do not match. optional is true if JSON omits the field's zero
+// value.
 func findField[T any](s *Setting, doc *T) (field reflect.Value, optional, found bool) {
 	v := reflect.ValueOf(doc).Elem()
 	for _, m := range listMembers(v.Type()) {
@@ -46,8 +48,8 @@ func findField[T any](s *Setting, doc *T) (field reflect.Value, optional, found 
 	return reflect.Value{}, false, false
 }
 
-// Read returns the value of a setting in a struct. ok is false if the struct has no such
-// member, or its JSON would have null or leave it out.
+// Read returns the value of the setting s in the struct doc. ok is false if doc has no field for the
+// setting, or if the field would be null or omitted in JSON.
 func Read[T any](s *Setting, doc *T) (v Value, ok bool) {
 	field, optional, found := findField(s, doc)
 	nullable := field.Kind() == reflect.Pointer || field.Kind() == reflect.Interface
@@ -57,6 +59,7 @@ func Read[T any](s *Setting, doc *T) (v Value, ok bool) {
 	if nullable {
 		field = field.Elem()
 	}
+
 	switch {
 	case field.CanInt():
 		return Value{Number: field.Int()}, true
@@ -68,7 +71,8 @@ func Read[T any](s *Setting, doc *T) (v Value, ok bool) {
 	return Value{Word: field.String()}, true
 }
 
-// ReadOrDefault returns the value of a setting in a struct, or the default if it is left out.
+// ReadOrDefault returns the value of the setting s in the struct doc, or s.Default if doc does not
+// specify it.
 func ReadOrDefault[T any](s *Setting, doc *T) Value {
 	if v, ok := Read(s, doc); ok {
 		return v
@@ -76,17 +80,19 @@ func ReadOrDefault[T any](s *Setting, doc *T) Value {
 	return s.Default
 }
 
-// Write sets the member of a struct that holds the setting, if there is one. It does not write a
-// Text.
+// Write stores v in the field of the struct doc that holds the setting s. It does nothing if there is
+// no such field, or if the setting is of kind Text.
 func Write[T any](s *Setting, doc *T, v Value) {
 	field, _, found := findField(s, doc)
 	if !found || s.Kind == Text {
 		return
 	}
+
 	if field.Kind() == reflect.Pointer {
 		field.Set(reflect.New(field.Type().Elem()))
 		field = field.Elem()
 	}
+
 	switch {
 	case field.CanInt():
 		field.SetInt(v.Number)
@@ -99,8 +105,8 @@ func Write[T any](s *Setting, doc *T, v Value) {
 	}
 }
 
-// WriteSparse is like Write, but leaves an optional member out if the value is the default.
-// Then releases that do not know the member can read the struct.
+// WriteSparse is like Write, but zeroes an optional field if v is the setting's default. The field is
+// then omitted from JSON, so releases that do not know it can still decode the struct.
 func WriteSparse[T any](s *Setting, doc *T, v Value) {
 	if field, optional, _ := findField(s, doc); optional && v == s.Default {
 		field.SetZero()
@@ -109,7 +115,8 @@ func WriteSparse[T any](s *Setting, doc *T, v Value) {
 	Write(s, doc, v)
 }
 
-// Copy copies the settings that are not left out of a struct to those members that another has.
+// Copy copies each setting that is present in the struct from to the matching field of the struct to,
+// if there is one. Like Write, it skips settings of kind Text.
 func Copy[To, From any](to *To, from *From) {
 	for _, s := range table {
 		if v, ok := Read(s, from); ok {
@@ -118,9 +125,9 @@ func Copy[To, From any](to *To, from *From) {
 	}
 }
 
-// ListChanged returns the settings that a patch changes. A patch is a struct in which every
-// member that is not zero changes something. A member that is not declared counts as a setting of
-// the highest feature level that only root may change.
+// ListChanged returns the settings that patch changes. A patch is a struct in which every non-zero
+// field requests a change. A field that matches no declared setting is treated as a setting that needs
+// the highest feature level and that only root on the master may change.
 func ListChanged[T any](patch *T) (changed []*Setting) {
 	v := reflect.ValueOf(patch).Elem()
 	for _, m := range listMembers(v.Type()) {
@@ -139,7 +146,8 @@ func findByMember(name string) []*Setting {
 	return found
 }
 
-// FindLevel returns the feature level that a request with this patch needs.
+// FindLevel returns the lowest feature level at which the cluster accepts the changes of settings in
+// patch.
 func FindLevel[T any](patch *T) int {
 	level := 1
 	for _, s := range ListChanged(patch) {
@@ -148,7 +156,8 @@ func FindLevel[T any](patch *T) int {
 	return level
 }
 
-// FindLogLevel returns the feature level from which every replica can read a patch.
+// FindLogLevel returns the lowest feature level at which every replica can read patch from the raft
+// log.
 func FindLogLevel[T any](patch *T) int {
 	level := 1
 	for _, s := range ListChanged(patch) {

@@ -1,9 +1,10 @@
-// Package settings declares each setting of a cluster once: its option, default, range, feature
-// level and help, and whether the remote API may change it.
+// Package settings declares each cluster setting in one place: its command-line option, default, range,
+// feature level and help text, and whether the remote API may change it.
 //
-// The requests, the replicated state and the signed map keep their own structs, because those are
-// released formats. The functions in members.go find a setting in them by its JSON name, and the
-// tests in tests/settings fail if a struct lacks a setting or has one that is not declared here.
+// The requests, the replicated state and the signed map keep their own structs, because their formats
+// are fixed by earlier releases. The functions in members.go find a setting in these structs by its
+// JSON name. The tests in tests/settings fail if a struct lacks a setting, or has one that is not
+// declared here.
 package settings
 
 import (
@@ -15,96 +16,104 @@ import (
 
 // Setting is the declaration of one setting.
 type Setting struct {
-	Flag      string // option of gnt-cluster modify, without dashes
+	Flag      string // name of the "gnt-cluster modify" option, without leading dashes
 	Shorthand string
 	Help      string
-	Label     string // in gnt-cluster info; empty: Name
+	Label     string // label shown by "gnt-cluster info"; if empty, Name() is used
 
 	Member string   // JSON name in the remote API
-	Alias  string   // JSON name in other structs, if it differs
-	Groups []string // JSON members that change it together with another setting
+	Alias  string   // JSON name in other structs, if it differs from Member
+	Groups []string // JSON names of fields that change this and another setting together
 	In     Place
 
 	Kind       Kind
 	Default    Value
-	Words      []string // the values of a Word
-	MayBeEmpty bool     // gnt-cluster init takes an empty word as the default
-	Min, Max   Value    // the range of a number or duration; zero: another check covers it
-	MinStored  Value    // if an earlier release accepted less than Min
+	Words      []string // allowed values, if Kind is Word
+	MayBeEmpty bool     // if true, "gnt-cluster init" treats an empty value as the default
+	Min, Max   Value    // allowed range of a number or duration; zero if validated elsewhere
+	MinStored  Value    // minimum for stored values, if an earlier release accepted less than Min
 
-	Level    int // feature level that a change needs
-	LogLevel int // if replicas of a lower level can already read a change
-	// WordLevels are the feature levels of the words that need a higher one than Level.
+	Level    int // feature level required to change the setting
+	LogLevel int // feature level at which replicas can read a change, if lower than Level
+
+	// WordLevels maps each value in Words that requires a higher feature level than Level to that
+	// level.
 	WordLevels map[string]int
 	RAPI       Access
 
-	// Lax is the word that allows more. A recovery reports it if it returns, as it does with a
-	// longer duration.
+	// Lax is the most permissive value of a Word or Switch setting. A recovery reports it if the
+	// setting reverts to this value, just as it reports a duration that becomes longer.
 	Lax string
-	// Strict is the word that allows less than all others, if there are more than two.
+
+	// Strict is the most restrictive value of a setting that has more than two possible values.
 	Strict string
-	// IsMinimum says that a lower number allows more.
+
+	// IsMinimum is true if the setting is a required minimum, so that a lower number is more
+	// permissive.
 	IsMinimum bool
 
-	// The job's log gets these messages when the setting changes to the word that is the key.
+	// Warnings and Notes map a value of the setting to a message, which is written to the job's log
+	// when the setting is changed to that value.
 	Warnings, Notes map[string]string
 }
 
 // Kind is the type of a setting's value.
 type Kind int
 
-// The kinds.
+// The types of value that a setting can have.
 const (
 	Number   Kind = iota + 1
-	Duration      // in whole seconds
+	Duration      // a duration in whole seconds
 	Days          // a Duration that is shown in days
 	Word          // one of Setting.Words
 	Switch        // Yes or No
-	Text          // a part of the cluster address, which has its own parser
+	Text          // the cluster's IP address or its network device, which are parsed separately
 )
 
-// Place is a set of the places that have a setting. Every setting is also in the answer to
-// GET /2/info.
+// Place is a bit set of the data structures that contain a setting. In addition, every setting appears
+// in the response to GET /2/info.
 type Place uint8
 
-// The places.
+// The data structures in which a setting can appear.
 const (
 	InParams Place = 1 << iota // state.Params, state.ParamsPatch and wire.ClusterModify
 	InInit                     // rpc.InitRequest
-	InMap                      // candmap.Map, from the setting's level on
+	InMap                      // candmap.Map, once the cluster has reached Setting.Level
 	InRoster                   // candmap.Settings
-	InMarks                    // the roster's marks, by which a recovery learns the value of a Switch
+	InMarks                    // the roster's access hashes, from which a recovery learns the value of a Switch
 )
 
 // Access says which changes a caller of the remote API may make.
 type Access int
 
-// The kinds of access. The zero value allows nothing.
+// The levels of access that the remote API can have to a setting. The zero value, RootOnly, allows no
+// change through the API.
 const (
 	RootOnly Access = iota
 	MayLower
 	MayChange
 )
 
-// The words of a Switch.
+// The two values of a setting of kind Switch.
 const (
 	Yes = "yes"
 	No  = "no"
 )
 
-// Value is the value of a setting: a number (of seconds, for a duration) or a word.
+// Value is the value of a setting. Numeric settings use Number, which holds seconds for a duration. All
+// other settings use Word.
 type Value struct {
 	Number int64
 	Word   string
 }
 
-// FromDuration returns the value for a duration.
+// FromDuration converts d to a Value, truncated to whole seconds.
 func FromDuration(d time.Duration) Value { return Value{Number: int64(d / time.Second)} }
 
-// FromWord returns the value for a word.
+// FromWord converts a string to the Value of a setting of kind Word.
 func FromWord[T ~string](word T) Value { return Value{Word: string(word)} }
 
-// FromBool returns the value of a Switch.
+// FromBool converts on to the Value of a setting of kind Switch: Yes or No.
 func FromBool(on bool) Value {
 	if on {
 		return Value{Word: Yes}
@@ -122,15 +131,15 @@ func declare(s Setting) *Setting {
 	return &s
 }
 
-// List returns all settings, in the order of gnt-cluster info.
+// List returns all settings, in the order in which "gnt-cluster info" shows them.
 func List() []*Setting { return slices.Clone(table) }
 
-// ListIn returns the settings that a place has.
+// ListIn returns the settings that appear in any of the data structures in the set p.
 func ListIn(p Place) []*Setting {
 	return slices.DeleteFunc(List(), func(s *Setting) bool { return !s.IsIn(p) })
 }
 
-// IsIn reports whether one of the places has the setting.
+// IsIn reports whether the setting appears in any of the data structures in the set p.
 func (s *Setting) IsIn(p Place) bool { return s.In&p != 0 }
 
 // IsDuration reports whether the value is a number of seconds.
@@ -139,7 +148,7 @@ func (s *Setting) IsDuration() bool { return s.Kind == Duration || s.Kind == Day
 // Name returns the setting's name for messages.
 func (s *Setting) Name() string { return strings.ReplaceAll(s.Flag, "-", " ") }
 
-// Format returns a value in a form that the setting's option takes.
+// Format formats v in the syntax that the setting's command-line option accepts.
 func (s *Setting) Format(v Value) string {
 	switch {
 	case s.IsDuration():
@@ -150,11 +159,12 @@ func (s *Setting) Format(v Value) string {
 	return v.Word
 }
 
-// Check returns why the setting must not be changed to a value, or nil.
+// Check returns an error if v is not an acceptable new value for the setting.
 func (s *Setting) Check(v Value) error { return s.checkValue(v, s.Min) }
 
-// CheckStored returns why a state must not contain a value, or nil. Every replica applies it
-// to the whole log, so the range of a released setting must not change.
+// CheckStored returns an error if the replicated state must not contain v as the setting's value. Every
+// replica applies this check to the whole raft log, so the range of a setting must not change once it
+// has been released.
 func (s *Setting) CheckStored(v Value) error {
 	if s.MinStored != (Value{}) {
 		return s.checkValue(v, s.MinStored)
@@ -174,10 +184,12 @@ func (s *Setting) checkValue(v, least Value) error {
 	return fmt.Errorf("%s %s: want %s to %s", s.Name(), s.Format(v), s.Format(least), s.Format(s.Max))
 }
 
-// IsSafeguard reports whether some values of the setting allow more than others.
+// IsSafeguard reports whether the setting affects security, in that some of its values are more
+// permissive than others.
 func (s *Setting) IsSafeguard() bool { return s.IsDuration() || s.Lax != "" || s.IsMinimum }
 
-// RateLaxity returns a number that is higher for a value that allows more.
+// RateLaxity returns a score for comparing values of the setting. The more permissive v is, the higher
+// the score.
 func (s *Setting) RateLaxity(v Value) int64 {
 	switch {
 	case s.Lax != "" && v.Word == s.Lax:
@@ -190,5 +202,5 @@ func (s *Setting) RateLaxity(v Value) int64 {
 	return v.Number
 }
 
-// FindValueLevel returns the feature level that the setting needs to have a value.
+// FindValueLevel returns the feature level that the cluster needs before the setting can be set to v.
 func (s *Setting) FindValueLevel(v Value) int { return max(s.Level, s.WordLevels[v.Word]) }

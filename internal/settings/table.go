@@ -8,7 +8,8 @@ import (
 
 const day = 24 * time.Hour
 
-// Values that other packages export as constants.
+// The maximum of PoolSize and the default of PeopleLease. They are constants so that other packages can
+// re-export them as constants.
 const (
 	MaxPool            = 64
 	DefaultPeopleLease = 30 * day
@@ -16,7 +17,8 @@ const (
 
 var addressMembers = []string{"master_address", "no_master_address"}
 
-// The settings, in the order of gnt-cluster info. In the reference, each comment follows the Help.
+// The cluster settings, in the order in which "gnt-cluster info" shows them. The generated reference
+// prints the comment of each setting after its Help text.
 var (
 	// A shorter lease makes a revocation take effect sooner on unreachable nodes. However, the nodes' maps
 	// also become stale sooner when the master is down. See docs/concepts.rst#leases.
@@ -123,7 +125,7 @@ var (
 		Level:      3,
 	})
 	// The default is the smallest size of the key type.
-	SSHKeyBits = declare(Setting{ // the range depends on the type: cluster.ParseSSHKeySpec
+	SSHKeyBits = declare(Setting{ // no Min or Max: cluster.ParseSSHKeySpec checks the size for each key type
 		Flag:   "ssh-key-bits",
 		Member: "ssh_key_bits",
 		Alias:  "key_bits",
@@ -288,7 +290,7 @@ var (
 	})
 	// After a reboot, a candidate then waits for "gnt-cluster unlock"; a restart of the daemons needs no
 	// unlocking. See docs/unlock.rst#turn-on-autolock.
-	Autolock = declare(Setting{ // a job of its own changes it, because it needs a proof and renews keys
+	Autolock = declare(Setting{ // changed by a dedicated job, which needs a proof of unlocking and renews keys
 		Flag:    "autolock",
 		Member:  "autolock",
 		In:      InRoster,
