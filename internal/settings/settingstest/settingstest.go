@@ -1,4 +1,5 @@
-// Package settingstest lets a test try every setting, including those that are declared later.
+// Package settingstest runs a test for every declared cluster setting, so that settings added in the
+// future are covered automatically.
 package settingstest
 
 import (
@@ -7,8 +8,9 @@ import (
 	"rolekey/internal/settings"
 )
 
-// RunEach runs a subtest for each setting of a place, with a valid value that is not the default.
-// It leaves out the cluster address and the kind of SSH key, whose parts are valid only together.
+// RunEach runs test as a subtest for each setting in settings.ListIn(p), with a valid value other than
+// the default. It skips the settings that are valid only in pairs: the cluster address and its device,
+// and the SSH key type and size.
 func RunEach(t *testing.T, p settings.Place, test func(*testing.T, *settings.Setting, settings.Value)) {
 	t.Helper()
 	for _, s := range settings.ListIn(p) {
@@ -33,8 +35,8 @@ func pickValue(s *settings.Setting) settings.Value {
 	return s.Min
 }
 
-// Make returns a struct in which one setting is set. It ends the test if the struct cannot hold
-// the value.
+// Make returns a struct of type T in which only the setting s is set, to v. It fails the test if T
+// cannot hold that value.
 func Make[T any](t *testing.T, s *settings.Setting, v settings.Value) (doc T) {
 	t.Helper()
 	settings.Write(s, &doc, v)
@@ -42,7 +44,7 @@ func Make[T any](t *testing.T, s *settings.Setting, v settings.Value) (doc T) {
 	return doc
 }
 
-// Want ends the test unless a setting has a value in a struct.
+// Want fails the test unless the setting s has the value want in the struct doc.
 func Want[T any](t *testing.T, s *settings.Setting, doc *T, want settings.Value) {
 	t.Helper()
 	if got, ok := settings.Read(s, doc); !ok {
