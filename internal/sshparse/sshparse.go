@@ -1,6 +1,6 @@
-// Package sshparse extends the parsers of golang.org/x/crypto/ssh to key types that OpenSSH has and
-// the library lacks: DSA and ML-DSA. Such a key has a fingerprint and can be offered to sshd, but
-// verifies no signature.
+// Package sshparse extends the parsers of golang.org/x/crypto/ssh to key types that OpenSSH supports
+// but that library lacks: DSA and ML-DSA. Such keys are parsed as opaque data. They have a fingerprint
+// and can be offered to sshd, but cannot verify signatures.
 package sshparse
 
 import (
@@ -16,12 +16,14 @@ import (
 // keyFormat describes the wire format of a key type.
 type keyFormat struct {
 	name        string
-	certificate string // the name of its certificates
-	fields      int    // the number of strings after the name
-	isOpaque    bool   // the library may lack the type
+	certificate string // type name of certificates for keys of this type
+	fields      int    // number of length-prefixed strings that follow the type name
+	isOpaque    bool   // true if x/crypto/ssh may be unable to parse this type
 }
 
-// keyFormats also has the library's types, because an opaque key may have signed their certificates.
+// keyFormats lists the wire formats of the known key types. It includes the types that x/crypto/ssh
+// supports, because that library cannot parse their certificates if a key of an unsupported type signed
+// them.
 var keyFormats = []keyFormat{
 	{"ssh-dss", "ssh-dss-cert-v01@openssh.com", 4, true},
 	{ssh.KeyAlgoMLDSA44Ed25519, ssh.CertAlgoMLDSA44Ed25519, 1, true},
@@ -34,7 +36,8 @@ var keyFormats = []keyFormat{
 	{ssh.KeyAlgoSKECDSA256, ssh.CertAlgoSKECDSA256v01, 3, false},
 }
 
-// opaqueKey is a key or a certificate in wire format.
+// opaqueKey is an ssh.PublicKey that holds a key or certificate in SSH wire format without interpreting
+// it. It cannot verify signatures.
 type opaqueKey struct {
 	Name   string
 	Fields []byte `ssh:"rest"`
@@ -65,8 +68,8 @@ func ParseKey(blob []byte) (ssh.PublicKey, error) {
 	return nil, err
 }
 
-// SplitCertificate returns the key in a certificate, and the key that it names as its signer. It
-// verifies nothing. ok is false for a plain key.
+// SplitCertificate returns the certified key of an SSH certificate and the CA key that the certificate
+// claims to be signed by. It does not verify the certificate. ok is false for a plain key.
 func SplitCertificate(certificate ssh.PublicKey) (key, authority ssh.PublicKey, ok bool) {
 	if c, ok := certificate.(*ssh.Certificate); ok {
 		return c.Key, c.SignatureKey, true
@@ -86,7 +89,7 @@ func SplitCertificate(certificate ssh.PublicKey) (key, authority ssh.PublicKey, 
 			Options, Extensions, Reserved []byte
 			Signer, Signature             []byte
 		}
-		fields, _ := skipStrings(opaque.Fields, 1) // the nonce
+		fields, _ := skipStrings(opaque.Fields, 1) // skip the certificate's nonce
 		rest, ok := skipStrings(fields, format.fields)
 		if ok && ssh.Unmarshal(rest, &tail) == nil && ssh.Unmarshal(tail.Signer, &signer) == nil {
 			return opaqueKey{format.name, fields[:len(fields)-len(rest)]}, signer, true
@@ -95,7 +98,8 @@ func SplitCertificate(certificate ssh.PublicKey) (key, authority ssh.PublicKey, 
 	return nil, nil, false
 }
 
-// skipStrings returns what follows n strings in wire format.
+// skipStrings skips n length-prefixed strings in SSH wire format and returns the rest of data. ok is
+// false if data is too short.
 func skipStrings(data []byte, n int) (rest []byte, ok bool) {
 	for range n {
 		var next opaqueKey
@@ -107,7 +111,8 @@ func skipStrings(data []byte, n int) (rest []byte, ok bool) {
 	return data, true
 }
 
-// placeholder takes the place of an opaque key, so that the library reads the rest of the line.
+// placeholder is a dummy key that ParseLine substitutes for a key of an unsupported type, so that
+// x/crypto/ssh can parse the line's options and comment.
 const placeholder = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"
 
 // ParseLine reads a line of authorized_keys, or a .pub file.
@@ -134,8 +139,9 @@ func ParseLine(line string) (key ssh.PublicKey, comment string, options []string
 	return nil, "", nil, err
 }
 
-// InspectPrivateKey reads the part of a private key file that is not encrypted. public is nil
-// unless the file has OpenSSH's own format.
+// InspectPrivateKey returns the public key in a private key file and reports whether the file is
+// protected by a passphrase, without decrypting anything. public is nil unless the file is in OpenSSH's
+// own format.
 func InspectPrivateKey(text []byte) (public ssh.PublicKey, hasPassphrase bool) {
 	block, _ := pem.Decode(text)
 	if block == nil {
@@ -153,6 +159,6 @@ func InspectPrivateKey(text []byte) (public ssh.PublicKey, hasPassphrase bool) {
 	if !isOpenSSH || ssh.Unmarshal(body, &header) != nil {
 		return nil, block.Type == "ENCRYPTED PRIVATE KEY" || strings.Contains(block.Headers["Proc-Type"], "ENCRYPTED")
 	}
-	public, _ = ParseKey([]byte(header.Public)) // nil for an unknown type
+	public, _ = ParseKey([]byte(header.Public)) // public stays nil if the key type is unknown
 	return public, header.Cipher != "none"
 }
