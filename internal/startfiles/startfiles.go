@@ -1,6 +1,6 @@
-// Package startfiles compares the files that a daemon needs for its next start with what it uses,
-// and writes them again from its memory. A daemon reads them only once, so their loss has no
-// effect until it is restarted.
+// Package startfiles checks that the files that a daemon needs for its next start still match what the
+// daemon holds in memory, and can rewrite them from memory. A daemon reads these files only once, so a
+// lost file would otherwise go unnoticed until a restart.
 package startfiles
 
 import (
@@ -16,44 +16,45 @@ import (
 	"rolekey/internal/task"
 )
 
-// The calls on masterd's socket.
+// The requests on masterd's Unix socket that check and repair its startup files.
 const (
-	Query       = "files"                   // the parameter that adds a Report to the state of its keys
-	RewritePath = "/local/v1/rewrite-files" // POST
+	Query       = "files"                   // query parameter that adds a Report to masterd's key status
+	RewritePath = "/local/v1/rewrite-files" // POST here to rewrite faulty files from memory
 )
 
-// Kind selects the remedy of a fault.
+// Kind classifies a faulty startup file by how it can be repaired.
 type Kind string
 
-// The kinds.
+// The kinds of faulty startup files.
 const (
-	Config       Kind = "config"        // only the administrator can correct it
-	NodeFile     Kind = "node-file"     // noded can write it again
-	Foreign      Kind = "foreign"       // a NodeFile with the certificate of another node
-	CandidateKey Kind = "candidate-key" // masterd can write it again
-	Keyring      Kind = "keyring"       // masterd can write it again, and all its state depends on it
-	State        Kind = "state"         // only another candidate or a backup can replace it
-	Forbidden    Kind = "forbidden"     // State that masterd has no permission to read or write
-	Folder       Kind = "folder"        // masterd's whole folder, which only the start of its unit can create
-	Unopened     Kind = "unopened"      // a key or keyring that masterd does not have in memory either
+	Config       Kind = "config"        // a configuration file, which only the administrator can correct
+	NodeFile     Kind = "node-file"     // a file that noded can rewrite from memory
+	Foreign      Kind = "foreign"       // a NodeFile that contains another node's certificate
+	CandidateKey Kind = "candidate-key" // a key file that masterd can rewrite from memory
+	Keyring      Kind = "keyring"       // the keyring, on which all of masterd's state depends; masterd can rewrite it
+	State        Kind = "state"         // the cluster state, which only another candidate or a backup can replace
+	Forbidden    Kind = "forbidden"     // a State file that masterd has no permission to read or write
+	Folder       Kind = "folder"        // masterd's whole directory, which is created only when its systemd unit starts
+	Unopened     Kind = "unopened"      // a key or keyring that masterd cannot rewrite, because it is not in memory
 )
 
-// Fault is a file with which the next start would fail, or would lose something.
+// Fault describes a missing or wrong file that would make a daemon fail, or lose data, at its next
+// start.
 type Fault struct {
 	Kind Kind   `json:"kind"`
-	Text string `json:"text"` // for people
+	Text string `json:"text"` // human-readable description of the fault
 }
 
-// Report is the result for one node. Releases up to 0.6.0 send none.
+// Report is the result of checking one node's startup files. Releases up to 0.6.0 do not send it.
 type Report struct {
 	Faults    []Fault `json:"faults,omitempty"`
-	Intact    bool    `json:"intact,omitempty"`    // masterd has the current state, and could load it again
-	Unchecked string  `json:"unchecked,omitempty"` // for people: why a candidate's masterd has not answered
+	Intact    bool    `json:"intact,omitempty"`    // true if masterd has the current state and could reload it from disk
+	Unchecked string  `json:"unchecked,omitempty"` // human-readable reason why a candidate's masterd did not answer
 
-	OlderMasterd bool `json:"older_masterd,omitempty"` // its release does not compare its files
+	OlderMasterd bool `json:"older_masterd,omitempty"` // true if masterd's release is too old to check its files
 }
 
-// HasFault reports whether a fault has one of the kinds. r may be nil.
+// HasFault reports whether r contains a fault of any of the given kinds. r may be nil.
 func (r *Report) HasFault(kinds ...Kind) bool {
 	return r != nil && slices.ContainsFunc(r.Faults, func(f Fault) bool { return slices.Contains(kinds, f.Kind) })
 }
@@ -64,16 +65,16 @@ var (
 	ErrForeign = errors.New("it is the certificate of another node")
 )
 
-// File is a file or folder that a start reads.
+// File is a file or directory that a daemon reads at startup.
 type File struct {
 	Path    string
 	Kind    Kind
-	Compare func() error // changes nothing
-	Rewrite func() error // nil: the daemon does not have the content
+	Compare func() error // checks the file against the daemon's memory, without changing it
+	Rewrite func() error // restores the file from memory; nil if the daemon lacks the content
 }
 
-// A daemon that replaces a file changes its disk and its memory one after the other. So a
-// difference counts only if it lasts.
+// Number of attempts to compare a file, and the delay between them. Only a persistent difference is a
+// fault, because a daemon that replaces a file does not update its disk and its memory atomically.
 const (
 	tries = 10
 	pause = 100 * time.Millisecond
@@ -108,12 +109,13 @@ func findFailures(ctx context.Context, files []File) []failure {
 
 func (f File) compare() error {
 	if info, err := os.Stat(f.Path); err == nil && info.Mode()&fs.ModeNamedPipe != 0 {
-		return errors.New("it is a named pipe") // reading it would block
+		return errors.New("it is a named pipe") // f.Compare would block when reading a pipe
 	}
 	return f.Compare()
 }
 
-// FindFaults compares the files, and changes none.
+// FindFaults returns a Fault for each of the files whose Compare function keeps failing. It does not
+// modify any file.
 func FindFaults(ctx context.Context, files []File) (faults []Fault) {
 	for _, f := range findFailures(ctx, files) {
 		fault := Fault{Kind: f.Kind, Text: f.Path + ": " + f.err.Error()}
@@ -127,11 +129,12 @@ func FindFaults(ctx context.Context, files []File) (faults []Fault) {
 		}
 		faults = append(faults, fault)
 	}
+
 	return faults
 }
 
-// RewriteFaulty writes those of the faulty files again whose content the daemon has. It tells note
-// the result for each.
+// RewriteFaulty rewrites each file that fails its comparison, provided that the daemon has the content
+// in memory. It calls note with the result of each rewrite.
 func RewriteFaulty(ctx context.Context, files []File, note func(done string, err error)) {
 	for _, f := range findFailures(ctx, files) {
 		if f.Rewrite != nil && ctx.Err() == nil {
@@ -140,7 +143,8 @@ func RewriteFaulty(ctx context.Context, files []File, note func(done string, err
 	}
 }
 
-// RequireEqual returns the error of reading a file, or else ErrDiffers unless its content is equal.
+// RequireEqual is a helper for File.Compare functions. It returns err, the error from reading the file,
+// if that is not nil. Otherwise it returns ErrDiffers if equal is false.
 func RequireEqual(equal bool, err error) error {
 	if err == nil && !equal {
 		return ErrDiffers
@@ -148,7 +152,8 @@ func RequireEqual(equal bool, err error) error {
 	return err
 }
 
-// DescribeCause returns the text under which the faults of a kind are grouped.
+// DescribeCause returns the summary message under which faults of kind k are grouped when they are
+// reported.
 func (k Kind) DescribeCause() string {
 	if k == Keyring || k == State || k == Forbidden || k == Folder {
 		return "masterd cannot load its copy of the cluster state at the next start"
@@ -156,8 +161,9 @@ func (k Kind) DescribeCause() string {
 	return "a file that the next start needs is missing or wrong"
 }
 
-// ListRemedies returns the steps that are safe whatever the other nodes hold. For State, Folder and
-// Unopened, the caller adds those that replace it. The backup is made on the node backupOn.
+// ListRemedies returns the repair steps for a kind of fault that are safe regardless of what data the
+// other nodes hold. For State, Folder and Unopened, the caller adds the steps that replace the lost
+// data. backupOn is the node on which the user is advised to make a backup.
 func ListRemedies(kind Kind, backupOn string) []finding.Remedy {
 	const warning = "do not restart the daemons or the machine yet"
 	repair := finding.RunInCluster("gnt-cluster verify --repair")
