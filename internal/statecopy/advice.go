@@ -8,10 +8,12 @@ import (
 	"rolekey/cluster"
 )
 
-// Runbook names the section of the manual that has all steps.
+// Runbook is the section of the manual with the full procedure for a cluster that has no master left.
 const Runbook = "docs/runbooks.rst#if-no-master-is-left"
 
-// Refuse returns the refusal of a recovery on a reverted disk, or nil if no other candidate is preferred.
+// Refuse returns the error that refuses a recovery from this node's reverted disk, because another
+// candidate may have a better copy of the cluster state. It returns nil if FindPreferred finds no such
+// candidate.
 func (r Report) Refuse() error {
 	p := r.FindPreferred()
 	if p == nil {
@@ -21,7 +23,8 @@ func (r Report) Refuse() error {
 		WithHint("%s", r.adviseRecoveryOn(p))
 }
 
-// Advise returns the steps for a reverted or damaged candidate of a cluster without a master.
+// Advise returns recovery instructions for the administrator, for use when the cluster has no master
+// and this candidate's disk is damaged or was reverted to an older state.
 func (r Report) Advise() string {
 	var steps []string
 	switch p := r.FindPreferred(); {
@@ -40,7 +43,8 @@ func (r Report) Advise() string {
 	return strings.Join(append(steps, r.AdviseBackup()), "; ")
 }
 
-// DescribeOwn returns the sentence by which a person compares this copy with another.
+// DescribeOwn returns a sentence that states how recent this node's copy of the cluster state is, so
+// that the administrator can compare it with other candidates' copies.
 func (r Report) DescribeOwn() string {
 	return fmt.Sprintf("This node's log ends in %s, and its last known change was at %s.", r.Own, formatTime(r.Changed))
 }
@@ -72,7 +76,8 @@ func (r Report) adviseRecoveryOn(p *Peer) string {
 	return text
 }
 
-// listUncompared returns the candidates that have not said where their logs end.
+// listUncompared returns the names of the candidates that have not reported the last position of their
+// raft log.
 func (r Report) listUncompared() (names []string) {
 	for _, p := range r.Peers {
 		if p.End == nil {
@@ -82,8 +87,10 @@ func (r Report) listUncompared() (names []string) {
 	return names
 }
 
-// ListDoubts names the copies that may be better than this one although no log shows that, and says how to
-// find out. It gives rules instead of a node, so that two candidates never send root to each other.
+// ListDoubts returns warnings about candidates whose copy of the cluster state may be better than this
+// node's, although the reported log positions do not show it. Each warning explains how to compare the
+// copies. It does not recommend a node, so that two candidates never refer the administrator to each
+// other.
 func (r Report) ListDoubts() (doubts []string) {
 	if names := r.listUncompared(); len(names) > 0 {
 		doubts = append(doubts, strings.Join(names, ", ")+" could not be compared: if such a candidate is neither lost nor distrusted, "+
@@ -99,7 +106,8 @@ func (r Report) ListDoubts() (doubts []string) {
 	return doubts
 }
 
-// AdviseBackup names a backup as the alternative to a recovery, with the times that are known.
+// AdviseBackup returns advice to restore a newer backup as an alternative to a recovery. The text
+// includes the times of this disk's last change and last backup, if they are known.
 func (r Report) AdviseBackup() string {
 	const advice = "if you have a backup that is newer than every usable copy, restore that instead"
 
@@ -114,7 +122,9 @@ func (r Report) AdviseBackup() string {
 		facts = append(facts, recorded)
 	case r.isBackupNewer():
 		facts = append(facts, recorded+", which is newer than this disk")
-	default: // a revert also takes back the record
+	default:
+		// A newer backup may exist, because reverting the disk also reverts its record of the last
+		// backup.
 		facts = append(facts, recorded+", but a later one may exist")
 	}
 

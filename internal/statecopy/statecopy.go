@@ -1,9 +1,10 @@
-// Package statecopy compares the candidates' copies of the cluster's state. A recovery keeps one copy
-// and erases the others, so the status, the refusal of gnt-cluster recover and its plan all take their
-// advice from here. The package does no I/O.
+// Package statecopy compares the master candidates' copies of the cluster state, and advises which one
+// to recover from. A recovery keeps one copy and erases the others, so the advice must be consistent:
+// the status output, and both the refusal and the plan of "gnt-cluster recover", take it from this
+// package. The package does no I/O.
 //
-// What another candidate says about its copy is only a claim. It never removes a warning, and no text
-// of that candidate is shown.
+// What another candidate reports about its copy is an unverified claim. Such a claim never suppresses a
+// warning, and no text supplied by that candidate is shown.
 package statecopy
 
 import (
@@ -13,16 +14,18 @@ import (
 	"rolekey/cluster"
 )
 
-// End says where a raft log ends. It is zero for a candidate without a usable copy.
+// End describes the last position of a candidate's raft log. It is zero if the candidate has no usable
+// copy of the cluster state.
 type End struct {
-	Map   cluster.Version `json:"map,omitzero"`    // the newest map that the snapshot and the log yield
-	Hash  cluster.Digest  `json:"hash,omitzero"`   // the hash of that map
-	Index uint64          `json:"index,omitempty"` // the index of the last entry
+	Map   cluster.Version `json:"map,omitzero"`    // version of the newest candidate map in the snapshot and log
+	Hash  cluster.Digest  `json:"hash,omitzero"`   // hash of the newest candidate map
+	Index uint64          `json:"index,omitempty"` // index of the last log entry
 }
 
-// IsNewerThan reports whether this log ends in a newer map than the other, or in the same map and is
-// longer. Length alone proves nothing, because the log of a reverted disk grows again. Two maps with
-// one version and different hashes are a fork, of which neither side is newer.
+// IsNewerThan reports whether e has a newer map than other, or the same map and a higher log index. The
+// index alone proves nothing, because the log keeps growing after a disk is reverted to an old
+// snapshot. If the maps have the same version but different hashes, the logs have forked and neither is
+// newer.
 func (e End) IsNewerThan(other End) bool {
 	if e.Map != other.Map {
 		return e.Map.Newer(other.Map)
@@ -30,16 +33,21 @@ func (e End) IsNewerThan(other End) bool {
 	return !e.Map.IsZero() && e.Hash == other.Hash && e.Index > other.Index
 }
 
-// String returns the two numbers by which a person can compare copies.
+// String returns the map version and the log index, by which an administrator can compare copies of the
+// cluster state.
 func (e End) String() string { return fmt.Sprintf("map %s, entry %d", e.Map, e.Index) }
 
-// Peer is what another candidate says about its copy.
+// Peer holds what another master candidate reports about its copy of the cluster state.
 type Peer struct {
 	Name cluster.Name `json:"name"`
-	// End is nil if the candidate does not answer, or if its release does not report it.
+
+	// End is the last position of the candidate's raft log. It is nil if the candidate does not answer,
+	// or runs a release that does not report the position.
 	End *End `json:"end,omitempty"`
+
 	// HasLog is true if the candidate answers, and its log is not empty.
 	HasLog bool `json:"has_log,omitempty"`
+
 	// CannotStore is true if the candidate reports a fault of its disk.
 	CannotStore bool `json:"cannot_store,omitempty"`
 }
@@ -51,22 +59,30 @@ type Backup struct {
 	Index uint64          `json:"index"`
 }
 
-// Report is what one candidate knows about all copies.
+// Report holds what one master candidate knows about its own copy of the cluster state and about the
+// other candidates' copies.
 type Report struct {
 	Own End `json:"own"`
-	// Changed is the time of the last change on this disk that somebody asked for, or zero if unknown.
+
+	// Changed is the time of the last user-requested change in this node's copy of the state, or zero
+	// if it is unknown.
 	Changed time.Time `json:"changed,omitzero"`
-	// IsOutdated is true if this disk is known to be reverted, or lacks the newest map.
+
+	// IsOutdated is true if this node's disk is known to have been reverted to an older state, or lacks
+	// the newest map.
 	IsOutdated bool `json:"outdated,omitempty"`
-	// Backup is zero if this node has recorded none.
+
+	// Backup is the last backup that this node has recorded, or zero if there is none.
 	Backup Backup `json:"backup,omitzero"`
+
 	// Peers lists the other candidates, except evicted ones.
 	Peers []Peer `json:"peers,omitempty"`
 }
 
-// FindPreferred returns the candidate to recover on instead of this one, or nil. That is the candidate
-// with the newest of the newer copies. If there is none, it is a candidate that could recover but does not
-// say where its log ends; its End is nil.
+// FindPreferred returns the candidate on which a recovery should run instead of this node, or nil if
+// there is none. It picks the candidate with the newest copy of the state, if that is newer than this
+// node's. Otherwise it picks a candidate that could run a recovery but has not reported its log
+// position, so that its End is nil.
 func (r Report) FindPreferred() *Peer {
 	var newest, untold *Peer
 	best := r.Own
@@ -89,7 +105,8 @@ func (r Report) FindPreferred() *Peer {
 // LosesChanges reports whether a recovery from this disk is known to lose later changes.
 func (r Report) LosesChanges() bool { return r.IsOutdated || r.isBackupNewer() }
 
-// isBackupNewer needs no hash, because the backup was made from this disk's own history.
+// isBackupNewer reports whether the last recorded backup is newer than this node's raft log. The map
+// hashes are assumed to match, because the backup was made from this disk's own history.
 func (r Report) isBackupNewer() bool {
 	return End{Map: r.Backup.Map, Hash: r.Own.Hash, Index: r.Backup.Index}.IsNewerThan(r.Own)
 }
