@@ -7,8 +7,9 @@ import (
 	"strings"
 )
 
-// Contain calls fn, which works on one item, such as a job, a node or a grant. If fn panics, only
-// that item fails: Contain returns an error of one line that says where the bug is.
+// Contain calls fn and returns its error. If fn panics, Contain returns a one-line error with the
+// location of the panic. Use it around the work on one item, such as a job, a node or a grant, so that
+// a bug fails only that item.
 func Contain(fn func() error) error {
 	var result error
 	if p, ok := CatchPanic(func() error { result = fn(); return nil }).(*PanicError); ok {
@@ -17,12 +18,15 @@ func Contain(fn func() error) error {
 	return result
 }
 
-// ContainFunc is [Contain] for work without a result.
+// ContainFunc is like [Contain], for a function that does not return an error.
 func ContainFunc(fn func()) error { return Contain(func() error { fn(); return nil }) }
 
-// findPanic names the innermost calls of the panic that its caller has recovered from.
+// findPanic returns the source locations of the innermost stack frames of the current panic. It must be
+// called directly by the deferred function that recovered from the panic.
 func findPanic() string {
-	const skipped, named = 3, 3 // Callers, findPanic and the deferred function
+	// Skip the frames of runtime.Callers, findPanic and the deferred function, and report up to three
+	// frames.
+	const skipped, named = 3, 3
 	var calls [16]uintptr
 	var places []string
 	frames := runtime.CallersFrames(calls[:runtime.Callers(skipped, calls[:])])

@@ -7,14 +7,15 @@ import (
 	"sync"
 )
 
-// Unlimited is the limit of a fan-out that starts all items at once. Use it where no item may wait
-// for a slot: calls to nodes that do not answer hold their slots until they time out.
+// Unlimited is the concurrency limit that makes [ForEach], [Map] and [Collect] start all items at once.
+// Use it if no item may be delayed by others: with a lower limit, calls to unresponsive nodes occupy
+// their slots until they time out.
 const Unlimited = math.MaxInt
 
-// ForEach calls do for each item, and returns when all calls have ended. The calls start in the
-// order of items, and at most limit of them run at once; a limit below 1 counts as 1. No item is
-// skipped: do must itself return early when its context has ended. A panic is passed on as by
-// [Fanout].
+// ForEach calls do concurrently for each item, and returns when all calls have finished. The calls
+// start in the order of items, and at most limit of them run at once; a limit below 1 is treated as 1.
+// No item is skipped, so do itself must return early if its context is done. A panic in do is re-raised
+// in the caller, as with [Fanout].
 func ForEach[T any](items []T, limit int, do func(i int, item T)) {
 	slots := make(chan struct{}, max(1, min(limit, len(items))))
 	var all Fanout
@@ -50,14 +51,15 @@ func Collect[T, R any](items []T, limit int, do func(T) (R, error)) []Result[T, 
 	})
 }
 
-// Stream starts the calls for all items at once, and yields their results as they arrive. It is for
-// callers that need only the first answers, such as a majority: when the loop ends, the context of
-// the other calls ends, and nobody waits for them. So a panic cannot be passed on. It becomes the
-// error of its item, as with [Contain].
+// Stream calls do concurrently for all items, and yields the results as they arrive. It is meant for
+// callers that need only the first results, such as those of a majority. When the caller stops
+// iterating, the outstanding calls are canceled but not waited for. A panic in do therefore cannot be
+// re-raised in the caller, and becomes the item's error, as with [Contain].
 func Stream[T, R any](ctx context.Context, items []T, do func(context.Context, T) (R, error)) iter.Seq[Result[T, R]] {
 	return func(yield func(Result[T, R]) bool) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
+
 		results := make(chan Result[T, R], len(items))
 		for _, item := range items {
 			go func() {
@@ -66,6 +68,7 @@ func Stream[T, R any](ctx context.Context, items []T, do func(context.Context, T
 				results <- r
 			}()
 		}
+
 		for range items {
 			if !yield(<-results) {
 				return
@@ -74,17 +77,18 @@ func Stream[T, R any](ctx context.Context, items []T, do func(context.Context, T
 	}
 }
 
-// Fanout runs different functions at once, like a sync.WaitGroup; for the items of a list, use
-// [ForEach]. A panic does not end the process: the other functions go on, and then Wait panics in
-// the goroutine that owns the work. So a [Contain] or a [Group] around the owner sees it, and nobody
-// takes the work for done. The zero value is ready for use.
+// Fanout runs functions concurrently and waits for them, like a sync.WaitGroup. To process the items of
+// a slice, use [ForEach]. The zero value is ready for use.
+//
+// If a function panics, the others keep running, and Wait re-raises the panic in its own goroutine. An
+// enclosing [Contain] or [Group] can then catch the panic, and the work is not mistaken for complete.
 type Fanout struct {
 	wg     sync.WaitGroup
 	once   sync.Once
 	failed error
 }
 
-// Go starts fn.
+// Go runs fn in a new goroutine.
 func (f *Fanout) Go(fn func()) {
 	f.wg.Go(func() {
 		if err := CatchPanic(func() error { fn(); return nil }); err != nil {
@@ -93,7 +97,8 @@ func (f *Fanout) Go(fn func()) {
 	})
 }
 
-// Wait waits for all work, and then repeats the first panic.
+// Wait waits for all functions started with Go. If any of them panicked, it re-raises the first panic
+// as a *PanicError.
 func (f *Fanout) Wait() {
 	f.wg.Wait()
 	if f.failed != nil {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Pause waits for d. If ctx ends earlier, it returns the cause.
+// Pause sleeps for d. If ctx is done first, it returns context.Cause(ctx).
 func Pause(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -17,8 +17,8 @@ func Pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// Until calls done at once, and then again after each pause, until it returns true or an
-// error, or until ctx ends.
+// Until polls done, first immediately and then at intervals of pause, until done returns true or an
+// error, or ctx is canceled.
 func Until(ctx context.Context, pause time.Duration, done func() (bool, error)) error {
 	tick := time.NewTicker(pause)
 	defer tick.Stop()

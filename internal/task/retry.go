@@ -6,10 +6,11 @@ import (
 	"time"
 )
 
-// Backoff describes pauses that double from First up to Max. It has no state.
+// Backoff describes exponential backoff: the delay starts at First and doubles up to Max. It holds no
+// state.
 type Backoff struct{ First, Max time.Duration }
 
-// Next returns the pause that follows last. Pass 0 for the first pause.
+// Next returns the delay to use after the previous delay, last. Pass 0 to get the first delay.
 func (b Backoff) Next(last time.Duration) time.Duration {
 	return min(max(2*last, b.First), b.Max)
 }
@@ -22,8 +23,8 @@ func Jitter(d time.Duration) time.Duration {
 	return d/2 + rand.N(d)
 }
 
-// Retry calls try at once, and again after each pause of b, until it reports that it is done or
-// returns an error. If ctx ends during a pause, Retry returns the cause.
+// Retry calls try until it returns true or an error, waiting between attempts as b specifies. The first
+// attempt is immediate. If ctx is done during a wait, Retry returns context.Cause(ctx).
 func Retry(ctx context.Context, b Backoff, try func() (done bool, err error)) error {
 	for pause := b.Next(0); ; pause = b.Next(pause) {
 		if done, err := try(); done || err != nil {

@@ -23,11 +23,11 @@ var errGoexit = errors.New("task called runtime.Goexit")
 type PanicError struct {
 	Value any    // what was given to panic
 	Stack []byte // the stack of the task at the panic
-	place string // its innermost calls
+	place string // source locations of the innermost frames of the panic
 }
 
-// Error implements error. The text contains the stack, because a panic is a bug, and
-// people look for its cause in the log.
+// Error implements error. The message includes the stack trace, because a panic is a bug that has to be
+// diagnosed from the log.
 func (e *PanicError) Error() string { return fmt.Sprintf("panic: %v\n%s", e.Value, e.Stack) }
 
 // Unwrap returns the value of the panic if it is an error.
@@ -36,7 +36,7 @@ func (e *PanicError) Unwrap() error {
 	return err
 }
 
-// Group is a set of tasks that end together.
+// Group runs tasks in goroutines that share a context. If one task fails, all the others are canceled.
 type Group struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
@@ -45,7 +45,7 @@ type Group struct {
 	err    error
 }
 
-// New returns an empty group whose tasks end when ctx does.
+// New returns an empty Group whose tasks are canceled when ctx is done.
 func New(ctx context.Context) *Group {
 	g := &Group{}
 	g.ctx, g.cancel = context.WithCancelCause(ctx)
@@ -56,10 +56,10 @@ func New(ctx context.Context) *Group {
 // failed.
 func (g *Group) Context() context.Context { return g.ctx }
 
-// Go starts fn as a task. name appears in its error.
+// Go runs fn in a new goroutine as a task of the group. If fn fails, its error is prefixed with name.
 func (g *Group) Go(name string, fn func(ctx context.Context) error) {
 	g.wg.Go(func() {
-		// This runs in a defer, because nothing else runs after Goexit.
+		// Record the result in a deferred call, so that it is also recorded if fn calls runtime.Goexit.
 		err := errGoexit
 		defer func() { g.finish(name, err) }()
 		err = CatchPanic(func() error { return fn(g.ctx) })
@@ -69,8 +69,8 @@ func (g *Group) Go(name string, fn func(ctx context.Context) error) {
 // Stop cancels all tasks. That does not count as a failure.
 func (g *Group) Stop() { g.cancel(context.Canceled) }
 
-// Wait waits for every task, ends the context, and returns the error of the task that
-// failed first, or nil. Do not use the group after it.
+// Wait waits for all tasks, cancels the group's context, and returns the error of the first task that
+// failed, or nil. The group must not be used afterwards.
 func (g *Group) Wait() error {
 	g.wg.Wait()
 	g.cancel(context.Canceled)
@@ -87,7 +87,8 @@ func (g *Group) finish(name string, err error) {
 	})
 }
 
-// asked reports whether err only says that the group's context has ended.
+// asked reports whether err is merely the result of the group's context being done, and so is not a
+// failure of the task.
 func (g *Group) asked(err error) bool {
 	if g.ctx.Err() == nil {
 		return false
@@ -95,13 +96,13 @@ func (g *Group) asked(err error) bool {
 	return errors.Is(err, g.ctx.Err()) || errors.Is(err, context.Cause(g.ctx))
 }
 
-// CatchPanic calls fn, and returns its panic as a PanicError. [Contain] gives an error that can
-// be shown to people.
+// CatchPanic calls fn and returns its error, or a *PanicError if fn panics. For a one-line error that
+// is suitable for users, use [Contain].
 func CatchPanic(fn func() error) (err error) {
 	defer func() {
 		switch v := recover().(type) {
 		case nil:
-		case *PanicError: // from a Fanout
+		case *PanicError: // already wrapped, and re-raised by Fanout.Wait
 			err = v
 		default:
 			err = &PanicError{Value: v, Stack: debug.Stack(), place: findPanic()}
