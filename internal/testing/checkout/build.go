@@ -16,8 +16,8 @@ import (
 	"rolekey/internal/testing/suite"
 )
 
-// Artifact is something that the Makefile builds for tests, in a directory of its own below
-// bin/test.
+// Artifact is a set of programs or packages that the Makefile builds for tests. Each artifact has its
+// own directory under bin/test.
 type Artifact struct {
 	name     string
 	makeArgs []string
@@ -27,13 +27,15 @@ type Artifact struct {
 	err  error
 }
 
-// withSlack lengthens the short time limits of the daemons; see package slack.
+// withSlack is the make argument that extends the daemons' short timeouts by 3 seconds; see package
+// slack.
 const withSlack = "LDFLAGS=-X rolekey/internal/slack.linked=3s"
 
 var (
 	// Programs are the programs as they are shipped.
 	Programs = &Artifact{name: "programs", makeArgs: []string{"programs"}}
-	// LabPrograms have longer time limits, which a busy machine does not reach.
+	// LabPrograms are the programs built with longer timeouts, so that tests do not time out on a busy
+	// machine.
 	LabPrograms = &Artifact{name: "lab", makeArgs: []string{"programs", withSlack}}
 	// RacePrograms are LabPrograms with the race detector, which needs a C compiler.
 	RacePrograms = &Artifact{name: "race", makeArgs: []string{
@@ -47,8 +49,9 @@ var (
 	ARM64Program = &Artifact{name: "arm64", makeArgs: []string{"programs", "PROGRAMS=rolekey", "GOARCH=arm64"}}
 )
 
-// ListRaceFlags returns the options of the go command that turn on the race detector. To save time,
-// it checks neither libraries that only compute, nor unsafe pointers, which the product does not use.
+// ListRaceFlags returns the go command's flags for building with the race detector. To save time, they
+// exclude purely computational libraries from instrumentation, and disable the checks of unsafe
+// pointers, which Rolekey does not use.
 func ListRaceFlags() []string {
 	flags := []string{"-race", "-gcflags=all=-d=checkptr=0"}
 	for _, library := range []string{
@@ -61,8 +64,9 @@ func ListRaceFlags() []string {
 	return flags
 }
 
-// Build returns the directory of the artifact, and builds it first if any file of the tree has
-// changed since the last build. A process looks at the tree only once.
+// Build returns the artifact's directory, after building the artifact if any source file has changed
+// since the last build. Only the first call in a process checks the source tree; later calls return the
+// same result.
 func (a *Artifact) Build() (string, error) {
 	DisableTestCache()
 	a.once.Do(func() {
@@ -74,7 +78,7 @@ func (a *Artifact) Build() (string, error) {
 	return a.dir, a.err
 }
 
-// MustBuild is Build for a test, which fails on an error.
+// MustBuild is like Build, but fails the test on an error.
 func (a *Artifact) MustBuild(t testing.TB) string {
 	t.Helper()
 	suite.RequirePrograms(t, "make")
@@ -91,25 +95,31 @@ func (a *Artifact) buildIn(root string) (string, error) {
 		return "", err
 	}
 	defer lock.Close()
+
 	sources, err := hashSources(root)
 	if err != nil {
 		return "", fmt.Errorf("read the source tree: %w", err)
 	}
+
 	bin := filepath.Join("bin", "test", a.name)
 	dir := filepath.Join(root, bin)
 	stamp := filepath.Join(dir, "sources.sha256")
 	if built, err := os.ReadFile(stamp); err == nil && string(built) == sources {
 		return dir, nil
 	}
-	// Programs are replaced in place, because a running cluster may start them at any time. A
-	// package has its version in its name, so the old one would stay.
+
+	// Remove the old stamp and packages. A package's file name contains its version, so a new build
+	// would not overwrite it. Programs are not removed but replaced in place, because a running test
+	// cluster may start them at any time.
 	for _, outdated := range []string{stamp, filepath.Join(dir, "packages")} {
 		if err := os.RemoveAll(outdated); err != nil {
 			return "", err
 		}
 	}
+
 	cmd := exec.Command("make", slices.Concat([]string{"-s", "BIN=" + bin}, a.makeArgs)...)
-	// The result must not depend on how the test itself was built or started.
+	// Reset the build variables, so that the artifact does not depend on how the test itself was built
+	// or started.
 	cmd.Dir, cmd.Env = root, append(os.Environ(), "MAKEFLAGS=", "GOFLAGS=", "LDFLAGS=", "CGO_ENABLED=0", "VERSION=")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build %s: %w\n%s", bin, err, out)
@@ -121,6 +131,7 @@ func (a *Artifact) buildIn(root string) (string, error) {
 func hashSources(root string) (string, error) {
 	sum := sha256.New()
 	fmt.Fprintln(sum, runtime.Version())
+
 	tree := os.DirFS(root)
 	err := fs.WalkDir(tree, ".", func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
@@ -129,10 +140,12 @@ func hashSources(root string) (string, error) {
 		if entry.IsDir() && slices.Contains([]string{".git", ".cache", "bin"}, path) {
 			return fs.SkipDir
 		}
-		info, err := fs.Stat(tree, path) // fails for a link that an editor uses as a lock
+
+		info, err := fs.Stat(tree, path) // fails for dangling symlinks, such as editors' lock files
 		if err != nil || !info.Mode().IsRegular() || strings.HasSuffix(path, "_test.go") {
 			return nil
 		}
+
 		content, err := fs.ReadFile(tree, path)
 		fmt.Fprintf(sum, "%q %v %x\n", path, info.Mode(), sha256.Sum256(content))
 		return err

@@ -1,8 +1,9 @@
-// Package checkout gives tests the programs that they start: those of this source tree, which it
-// builds, and an sshd.
+// Package checkout provides the external programs that tests run. It builds Rolekey's programs from
+// this source tree, and finds or downloads an sshd.
 //
-// A test never gets a program that was built from other sources, and Go's cache never answers for a
-// test that has asked for a program. Several processes may use the package at the same time.
+// A test never gets a program that was built from different sources, and "go test" never reuses a
+// cached result for a test that requested a build. Several processes may use the package at the same
+// time.
 package checkout
 
 import (
@@ -32,7 +33,7 @@ func FindRoot() (string, error) {
 	return "", errors.New("the working directory is not in Rolekey's source tree")
 }
 
-// MustFindRoot is FindRoot for a test, which fails on an error.
+// MustFindRoot is like FindRoot, but fails the test on an error.
 func MustFindRoot(t testing.TB) string {
 	t.Helper()
 	root, err := FindRoot()
@@ -42,34 +43,37 @@ func MustFindRoot(t testing.TB) string {
 	return root
 }
 
-// DisableTestCache keeps `go test` from storing the result of this package's tests. Go does not see
-// which files a child process reads, so it would repeat that result after they have changed. A test
-// may call it, or TestMain before flag.Parse.
+// DisableTestCache prevents `go test` from caching the result of the running test binary. Go does not
+// track the files that child processes read, so it would reuse the result even after those files
+// change. Call it from a test, or from TestMain before flag.Parse.
 //
-// Go stores a result only together with the log of the files that the tests have opened.
+// It works by suppressing the log of the files that the tests opened, without which Go caches no
+// result.
 func DisableTestCache() {
 	const option = "-test.testlogfile="
 	i := slices.IndexFunc(os.Args, func(arg string) bool { return strings.HasPrefix(arg, option) })
 	switch {
 	case i < 0:
 	case flag.Parsed():
-		_ = os.Remove(strings.TrimPrefix(os.Args[i], option)) // an earlier call may have removed it
+		_ = os.Remove(strings.TrimPrefix(os.Args[i], option)) // an earlier call may already have removed the log
 	default:
 		os.Args = slices.Delete(os.Args, i, i+1)
 	}
 }
 
-// acquireLock waits until no other process holds the lock with this name. Closing the file
-// releases it.
+// acquireLock takes an exclusive lock on the file .cache/NAME.lock under root, blocking while another
+// process holds it. Closing the returned file releases the lock.
 func acquireLock(root, name string) (*os.File, error) {
 	dir := filepath.Join(root, ".cache")
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
+
 	lock, err := os.OpenFile(filepath.Join(dir, name+".lock"), os.O_RDONLY|os.O_CREATE, 0o644)
 	if err != nil {
 		return nil, err
 	}
+
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		lock.Close()
 		return nil, fmt.Errorf("lock %s: %w", lock.Name(), err)

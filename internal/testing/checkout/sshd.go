@@ -13,15 +13,16 @@ import (
 	"rolekey/internal/testing/suite"
 )
 
-// sshdVariable names the sshd of tests and of devcluster. The value noSSHD says that there is none.
+// sshdVariable is the environment variable with the path of the sshd that tests and devcluster use. The
+// value noSSHD means that no sshd is available.
 const (
 	sshdVariable = "ROLEKEY_SSHD"
 	noSSHD       = "none"
 )
 
-// FindSSHD returns the sshd that $ROLEKEY_SSHD names, or else that of the machine. If there is
-// none, it downloads the system's packages into .cache. It sets the variable for child processes,
-// so they do not repeat a download that has failed.
+// FindSSHD returns the path of an sshd: the value of $ROLEKEY_SSHD, or else the installed sshd. If
+// there is neither, it downloads the distribution's OpenSSH packages into .cache. It stores the outcome
+// in $ROLEKEY_SSHD, so that child processes do not repeat a failed download.
 func FindSSHD() (string, error) {
 	switch path := os.Getenv(sshdVariable); path {
 	case "":
@@ -30,15 +31,17 @@ func FindSSHD() (string, error) {
 	default:
 		return filepath.Abs(path)
 	}
+
 	path, err := fetchSSHDOnce()
 	if err != nil {
-		DisableTestCache() // or the skip would outlast the installation of sshd
+		// Do not cache the test result, or the test would remain skipped after sshd is installed.
+		DisableTestCache()
 		return "", errors.Join(fmt.Errorf("there is no sshd, and %w", err), os.Setenv(sshdVariable, noSSHD))
 	}
 	return path, os.Setenv(sshdVariable, path)
 }
 
-// RequireSSHD is FindSSHD for a test, which is skipped if no sshd is available.
+// RequireSSHD is like FindSSHD, but skips the test if no sshd is available.
 func RequireSSHD(t testing.TB) string {
 	t.Helper()
 	path, err := FindSSHD()
@@ -48,7 +51,8 @@ func RequireSSHD(t testing.TB) string {
 	return path
 }
 
-// installers has the command that installs OpenSSH with each package manager. The first is the default.
+// installers lists the command that installs OpenSSH for each package manager. The first command is
+// suggested if none of the package managers is found.
 var installers = []string{
 	"apt-get update && apt-get install openssh-server",
 	"dnf install openssh-server openssh-clients",
@@ -57,7 +61,8 @@ var installers = []string{
 	"apk add openssh",
 }
 
-// FormatSSHNotice returns what the demo and the tests print first and last after an error of FindSSHD.
+// FormatSSHNotice returns a notice that SSH was not tested because FindSSHD failed with cause, and how
+// to install sshd. The demo and the tests print it at their start and at their end.
 func FormatSSHNotice(cause error) string {
 	install := installers[0]
 	for _, command := range installers {
@@ -69,8 +74,9 @@ func FormatSSHNotice(cause error) string {
 	return fmt.Sprintf("SSH was not tried: %v. To install sshd, run as root:\n    %s\n", cause, install)
 }
 
-// UseDownloadedSSHD returns the sshd that FindSSHD has downloaded into the source tree at root, if any.
-// It appends the programs that came with it to $PATH.
+// UseDownloadedSSHD returns the path of the sshd that FindSSHD has downloaded into the source tree at
+// root, or an error if there is none. It also appends the directory of the other downloaded OpenSSH
+// programs to $PATH.
 func UseDownloadedSSHD(root string) (string, error) {
 	dir := filepath.Join(root, ".cache", "openssh")
 	path := filepath.Join(dir, "bin", "sshd")
@@ -87,6 +93,7 @@ func fetchSSHD() (string, error) {
 	if _, err := os.Stat(installed); err == nil {
 		return installed, nil
 	}
+
 	root, err := FindRoot()
 	if err != nil {
 		return "", err
@@ -96,6 +103,7 @@ func fetchSSHD() (string, error) {
 		return "", err
 	}
 	defer lock.Close()
+
 	const script = "tools/install/fetch-sshd.sh"
 	if out, err := exec.Command(filepath.Join(root, script)).CombinedOutput(); err != nil {
 		text := strings.TrimSpace(err.Error() + "\n" + string(out))
