@@ -1,5 +1,5 @@
-// Package hints checks the command lines in the programs' texts, such as hints and
-// remedies, against the real commands. It is for tests.
+// Package hints lets tests check that the command lines quoted in Rolekey's messages, such as hints and
+// remedies, are valid for the real commands.
 package hints
 
 import (
@@ -17,13 +17,15 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Text is a text of a program. X stands for values that are inserted at run time.
+// Text is a string from the source code or the documentation that may contain command lines. Values
+// that are filled in at run time are replaced by "X".
 type Text struct {
 	Where string // file and line
 	Text  string
 }
 
-// Texts returns the texts in the repository's programs, without tests.
+// Texts returns the string literals in the Go files under root, excluding tests and the test cluster's
+// code.
 func Texts(root string) ([]Text, error) {
 	var all []Text
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
@@ -35,11 +37,13 @@ func Texts(root string) ([]Text, error) {
 		case d.IsDir() || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go"):
 			return nil
 		}
+
 		files := token.NewFileSet()
 		file, err := parser.ParseFile(files, path, nil, parser.SkipObjectResolution)
 		if err != nil {
 			return err
 		}
+
 		ast.Inspect(file, func(n ast.Node) bool {
 			text, ok := literal(n)
 			if ok {
@@ -52,7 +56,8 @@ func Texts(root string) ([]Text, error) {
 	return all, err
 }
 
-// literal returns a text constant, which may consist of several parts.
+// literal returns the value of n if n is a string literal or a concatenation that includes one. Format
+// verbs and non-literal operands are replaced by "X".
 func literal(n ast.Node) (string, bool) {
 	switch n := n.(type) {
 	case *ast.BasicLit:
@@ -81,11 +86,13 @@ func or(text string, ok bool) string {
 
 var verb = regexp.MustCompile(`%(\.\d+)?[a-z]`)
 
-// Check returns the errors in the command lines of a text that call the program.
+// Check finds the command lines in text that invoke program, and returns an error message for each
+// invalid one.
 func Check(program *cobra.Command, text string) (wrong []string) {
 	if cmd, rest, err := program.Find(strings.Fields(text)[min(1, len(strings.Fields(text))):]); err == nil && len(rest) == 0 && cmd.CommandPath() == text {
-		return nil // only the name of a command
+		return nil // text is just a command's name, not an invocation
 	}
+
 	text = wrapped.ReplaceAllString(text, "$1 $2")
 	name := regexp.MustCompile(`(?:^|[^-./\w])` + program.Name() + ` +([^\n]*)`)
 	for found := name.FindStringSubmatchIndex(text); found != nil; found = name.FindStringSubmatchIndex(text) {
@@ -109,24 +116,30 @@ var end = regexp.MustCompile(`[;,:'")]( |$)|(^| )(&&|[|<>#({]|--( |$))|\.?$|  `)
 func check(program *cobra.Command, line string) error {
 	line = substitution.ReplaceAllString(line, "X")
 	line = line[:end.FindStringIndex(line)[0]]
+
 	cmd, words, err := program.Find(strings.Fields(line))
 	if err != nil || len(words) == 0 && cmd == program {
 		return err
 	}
+
 	args, prose, err := split(cmd, words)
 	if err != nil || prose {
 		return err
 	}
+
 	if strings.HasSuffix(cmd.Name(), "-tags") && slices.Contains(words, "--from") {
-		args = append(args, "TAG") // the file supplies the tags
+		args = append(args, "TAG") // --from reads the tags from a file, so add a dummy tag
 	}
 	return cmd.ValidateArgs(args)
 }
 
-// word matches prose. Some commands take such arguments, too.
+// word matches a plain lowercase word, which is taken to be prose that follows a command line, although
+// some commands accept such words as arguments.
 var word = regexp.MustCompile(`^[a-z]+$`)
 
-// split separates flags from arguments, and stops where the sentence continues.
+// split checks that the flags in words exist for cmd, and returns the positional arguments. prose is
+// true if the arguments should not be validated, because the command line runs on into ordinary text or
+// has --help.
 func split(cmd *cobra.Command, words []string) (args []string, prose bool, err error) {
 	for i := 0; i < len(words); i++ {
 		w := words[i]
@@ -137,12 +150,14 @@ func split(cmd *cobra.Command, words []string) (args []string, prose bool, err e
 			args = append(args, w)
 			continue
 		}
+
 		name, _, hasValue := strings.Cut(strings.TrimLeft(w, "-"), "=")
 		flag := cmd.Flag(name)
 		if !strings.HasPrefix(w, "--") {
 			flag = cmd.Flags().ShorthandLookup(name)
 		}
-		if name == "help" { // it needs no arguments
+
+		if name == "help" { // with --help, a command needs no arguments
 			return nil, true, nil
 		}
 		if flag == nil {

@@ -10,7 +10,8 @@ import (
 )
 
 var (
-	// commandLine is a line of an example; where it is noded's, behind a prompt.
+	// commandLine matches a gnt-* or noded command in an indented example in the documentation. A noded
+	// command matches only after a shell prompt.
 	commandLine = regexp.MustCompile(`^ +(?:[\w.]*[#$] )?(gnt-\w+ \w.*)$|^ +[\w.]*[#$] (noded\b.*)$`)
 	quoted      = regexp.MustCompile(`"[^"]*"`)
 )
@@ -22,6 +23,7 @@ func FindPages(root string) (paths []string, err error) {
 		if err != nil || path == root {
 			return err
 		}
+
 		name := d.Name()
 		if d.IsDir() && (strings.HasPrefix(name, ".") || name == "bin" || name == "testdata" || name == "vendor") {
 			return fs.SkipDir
@@ -57,6 +59,7 @@ func examples(path, text string) (all []Text) {
 		if found == nil {
 			continue
 		}
+
 		command := found[1] + found[2]
 		for strings.HasSuffix(command, `\`) && i+1 < len(lines) {
 			i++
