@@ -7,38 +7,43 @@ import (
 	"strings"
 )
 
-// Block drops all packets to one port of the named nodes, and from them to that port of
-// all others, for tcp and udp, like a misconfigured firewall. Heal ends it. It needs
-// isolation loopback; without namespaces it returns ErrNoNamespaces.
+// Block drops all TCP and UDP packets with the given destination port between the named nodes and all
+// other nodes, in both directions, like a misconfigured firewall. Heal removes the block. Block
+// requires IsolationLoopback with namespaces, and otherwise returns ErrNoNamespaces.
 func (c *Cluster) Block(ctx context.Context, port uint16, nodes ...string) error {
 	return c.do(ctx, request{Op: opBlock, Nodes: nodes, Port: port})
 }
 
-// block adds the rules that heal removes.
+// block adds routing rules that drop packets to port between the named nodes and all other nodes. It
+// records the rules in h.blocked so that unblock can remove them.
 func (h *holder) block(names []string, port uint16) error {
 	cut, ok := h.cut.(*ruleCutter)
 	if !ok {
 		return kindf(kindNoNamespaces, "blocked ports need a network namespace that all nodes share: %s", h.spec.Reason)
 	}
+
 	h.cutMu.Lock()
 	defer h.cutMu.Unlock()
+
 	var lines []string
 	for _, name := range names {
 		n, err := h.find(name)
 		if err != nil {
 			return err
 		}
+
 		for _, other := range h.nodes {
 			if other == n || slices.Contains(names, other.Name) || slices.Contains(names, other.Short()) {
 				continue
 			}
 			for _, way := range [][2]string{{n.Address, other.Address}, {other.Address, n.Address}} {
-				for _, proto := range []string{"6", "17"} { // TCP and UDP; ip knows their names only from /etc/protocols
+				for _, proto := range []string{"6", "17"} { // TCP and UDP, by number because ip needs /etc/protocols for the names
 					lines = append(lines, fmt.Sprintf("pref %d from %s to %s ipproto %s dport %d %s", prefCut, way[0], way[1], proto, port, cut.action))
 				}
 			}
 		}
 	}
+
 	if err := ipRules(h.spawn, cut.ip, "add", lines); err != nil {
 		return err
 	}
@@ -46,7 +51,7 @@ func (h *holder) block(names []string, port uint16) error {
 	return nil
 }
 
-// unblock removes all blocks. The caller holds cutMu.
+// unblock removes all routing rules that block has added. The caller must hold cutMu.
 func (h *holder) unblock() error {
 	if len(h.blocked) == 0 {
 		return nil

@@ -8,8 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The network of isolation netns: a bridge in the holder's network namespace,
-// and the holder's own end, from which tests and the wait for sshd come.
+// The network that connects the nodes with IsolationNetns. The bridge is in the network namespace of
+// the holder (the cluster's supervisor process). bridgeV4 and bridgeV6 are the holder's own addresses,
+// from which tests and the sshd readiness check connect.
 const (
 	bridgeDevice = "br0"
 	bridgeV4     = "10.77.0.254"
@@ -17,10 +18,10 @@ const (
 	machineNet   = "10.77.0"
 )
 
-// machineV6 is the second address of node i.
+// machineV6 returns the IPv6 address of node i with IsolationNetns.
 func machineV6(i int) string { return fmt.Sprintf("fd77::%x", i) }
 
-// prefixed returns an address of the bridge's network with its prefix length.
+// prefixed appends the prefix length of the bridge's network to address.
 func prefixed(address string) string {
 	if isV6(address) {
 		return address + "/64"
@@ -33,7 +34,8 @@ func isV6(address string) bool {
 	return err == nil && a.Is6()
 }
 
-// nodad makes an IPv6 address usable at once.
+// nodad returns the "ip addr add" option that disables duplicate address detection, so that an IPv6
+// address is usable immediately. It returns "" for an IPv4 address.
 func nodad(address string) string {
 	if isV6(address) {
 		return " nodad"
@@ -41,15 +43,18 @@ func nodad(address string) string {
 	return ""
 }
 
-// enterBridge prepares the namespaces of a holder whose nodes are machines.
+// enterBridge prepares this process's namespaces for IsolationNetns: it makes mounts private and
+// creates the bridge that connects the nodes. It returns the path of the ip program.
 func enterBridge() (ip string, err error) {
 	if ip, err = findIP(); err != nil {
 		return "", err
 	}
-	// Without this the mounts would spread to the host's namespace.
+
+	// Make all mounts private, so that later mounts do not propagate to the host's namespace.
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return "", kindf(kindNoNamespaces, "make mounts private: %v", err)
 	}
+
 	lines := []string{
 		"link set lo up",
 		"link add " + bridgeDevice + " type bridge forward_delay 0 stp_state 0 mcast_snooping 0",
@@ -64,8 +69,8 @@ func enterBridge() (ip string, err error) {
 	return ip, nil
 }
 
-// routeCutter cuts machines off from each other. Each gets a route to the other that
-// leads to a device which drops packets silently.
+// routeCutter implements network partitions for IsolationNetns. It gives each node of a pair a route
+// that sends packets for the other node to a device that drops them silently.
 type routeCutter struct{ ip string }
 
 func (c routeCutter) apply(s *spawner, verb string, pairs [][2]*node) error {
@@ -82,6 +87,7 @@ func (c routeCutter) apply(s *spawner, verb string, pairs [][2]*node) error {
 			}
 		}
 	}
+
 	for n, b := range batches {
 		if err := ipBatch(s, c.ip, n.machine, b.String()); err != nil {
 			return fmt.Errorf("on %s: %w", n.Name, err)

@@ -25,10 +25,11 @@ func Open(ctx context.Context, dir string) (*Cluster, error) {
 	return c, nil
 }
 
-// Dir returns the cluster's folder.
+// Dir returns the cluster's directory.
 func (c *Cluster) Dir() string { return c.dir }
 
-// State returns the content of cluster.json from the holder.
+// State fetches the current state of the cluster from its supervisor process. The result has the same
+// form as cluster.json.
 func (c *Cluster) State(ctx context.Context) (*State, error) {
 	r, err := c.call(ctx, request{Op: opStatus})
 	if err != nil {
@@ -55,38 +56,37 @@ func (c *Cluster) Node(ctx context.Context, name string) (Node, error) {
 	return st.Node(name)
 }
 
-// Start starts the daemons of a node that are not running, and returns when they are
-// ready.
+// Start starts any daemons of the named nodes that are not running, and waits until they are ready.
 func (c *Cluster) Start(ctx context.Context, nodes ...string) error {
 	return c.do(ctx, request{Op: opStart, Nodes: nodes})
 }
 
-// Stop shuts a node down. It sends SIGTERM to the daemons and waits for their end, and
-// then sends SIGKILL to the SSH sessions.
+// Stop shuts down the named nodes. It sends SIGTERM to their daemons, waits for the daemons to exit,
+// and then kills the SSH sessions with SIGKILL.
 func (c *Cluster) Stop(ctx context.Context, nodes ...string) error {
 	return c.do(ctx, request{Op: opStop, Nodes: nodes})
 }
 
-// Kill ends a daemon of a node, or All, with SIGKILL. It returns when the
-// daemon has ended. SSH sessions outlive their sshd, except with All.
+// Kill sends SIGKILL to the named daemon of a node and waits for it to exit. Killing sshd leaves its
+// SSH sessions running. If daemon is All, Kill kills all daemons and the sessions.
 func (c *Cluster) Kill(ctx context.Context, node, daemon string) error {
 	return c.Signal(ctx, node, daemon, syscall.SIGKILL)
 }
 
-// Signal sends a signal to a daemon of a node, or to All. SIGSTOP and SIGCONT
-// pause and resume it.
+// Signal sends sig to the named daemon of a node, or to all the node's processes if daemon is All. Use
+// SIGSTOP and SIGCONT to pause and resume a daemon.
 func (c *Cluster) Signal(ctx context.Context, node, daemon string, sig syscall.Signal) error {
 	return c.do(ctx, request{Op: opKill, Nodes: []string{node}, Daemon: daemon, Signal: int(sig)})
 }
 
-// Partition cuts the named nodes off from all others, in both directions and silently.
-// They can still reach each other. Several partitions add up. Without namespaces it
-// returns ErrNoNamespaces.
+// Partition silently drops all packets between the named nodes and all other nodes, in both directions.
+// The named nodes can still reach each other. Successive partitions accumulate. If the cluster has no
+// namespaces, Partition returns ErrNoNamespaces.
 func (c *Cluster) Partition(ctx context.Context, nodes ...string) error {
 	return c.do(ctx, request{Op: opPartition, Nodes: nodes})
 }
 
-// Heal ends all partitions, and all blocks.
+// Heal undoes all earlier calls of Partition and Block.
 func (c *Cluster) Heal(ctx context.Context) error { return c.do(ctx, request{Op: opHeal}) }
 
 func (c *Cluster) do(ctx context.Context, req request) error {
@@ -94,7 +94,7 @@ func (c *Cluster) do(ctx context.Context, req request) error {
 	return err
 }
 
-// call makes one request that has one answer.
+// call sends req to the cluster's supervisor process and returns its single reply.
 func (c *Cluster) call(ctx context.Context, req request) (reply, error) {
 	conn, err := c.dial(ctx)
 	if err != nil {
@@ -103,6 +103,7 @@ func (c *Cluster) call(ctx context.Context, req request) (reply, error) {
 	defer conn.Close()
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	defer stop()
+
 	if err := writeRequest(conn, req, nil); err != nil {
 		return reply{}, errors.Join(ctx.Err(), err)
 	}
@@ -135,13 +136,15 @@ func (c *Cluster) dial(ctx context.Context) (*net.UnixConn, error) {
 	return conn, nil
 }
 
-// Sweep removes what a killed holder left in dir: run files, and processes with a node's
-// root in their command line. It returns ErrNotRunning if there is nothing.
+// Sweep cleans up the cluster in dir after its supervisor process was killed. It removes the runtime
+// files, and kills each recorded daemon whose command line contains its node's root directory, along
+// with its descendants. It returns ErrNotRunning if dir has no readable cluster.json.
 func Sweep(dir string) error {
 	st, err := ReadState(dir)
 	if err != nil {
 		return fmt.Errorf("%s: %w", dir, ErrNotRunning)
 	}
+
 	for _, n := range st.Nodes {
 		for _, name := range daemonNames {
 			pid := n.PIDs.Get(name)
@@ -152,10 +155,11 @@ func Sweep(dir string) error {
 		}
 		removeRunFiles(n)
 	}
+
 	return errors.Join(os.Remove(statePath(dir)), removeIfThere(socketPath(dir)))
 }
 
-// Purge removes the files of a cluster that is not running from dir.
+// Purge removes the cluster's files from dir. The cluster must not be running.
 func Purge(dir string) error { return purgeDir(dir) }
 
 func procOf(pid int) []procID {

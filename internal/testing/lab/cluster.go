@@ -18,40 +18,55 @@ import (
 	"rolekey/internal/testing/checkout"
 )
 
-// MaxNodes is the size of the largest cluster, which one byte of the address limits.
+// MaxNodes is the maximum number of nodes in a cluster. A node's number must fit into the last byte of
+// its IPv4 address.
 const MaxNodes = 250
 
 // Config configures a cluster. Nodes is required.
 type Config struct {
 	Nodes int
-	// Dir is the cluster's folder. No cluster may be running in it. The files of an
-	// earlier cluster are replaced. Empty means a temporary folder that is removed with
-	// the cluster.
+
+	// Dir is the cluster's directory. No cluster may be running in it, and the files of an earlier
+	// cluster are replaced. If Dir is empty, Up uses a temporary directory that is removed with the
+	// cluster.
 	Dir string
-	// Isolation is IsolationLoopback, the default, or IsolationNetns, which returns
-	// ErrNeedsRoot without root.
+
+	// Isolation is IsolationLoopback (the default) or IsolationNetns. With IsolationNetns, Up returns
+	// ErrNeedsRoot unless it runs as root.
 	Isolation string
-	// Bin holds noded, masterd and the commands. By default, Up builds them from the source
-	// tree: for a test with longer time limits (see package slack), and otherwise as they are shipped.
+
+	// Bin is the directory that contains noded, masterd and the commands. If it is empty, Up builds
+	// them from the source tree: with longer timeouts in a test (see package slack), and otherwise as
+	// they are shipped.
 	Bin string
-	// Ports default to Rolekey's own, and for sshd to 2222 with loopback.
+
+	// Ports are the ports of the daemons. The default is cluster.DefaultPorts, except that sshd uses
+	// port 2222 with IsolationLoopback.
 	Ports cluster.Ports
-	// CandidatePoolSize, MapLease and InitArgs are passed to gnt-cluster init. Zero values
-	// mean its defaults.
+
+	// CandidatePoolSize, MapLease and InitArgs are passed to "gnt-cluster init". Zero values select
+	// that command's defaults.
 	CandidatePoolSize int
 	MapLease          time.Duration
 	InitArgs          []string
-	// NoNamespaces uses the host's loopback even where namespaces work.
+
+	// NoNamespaces makes the cluster use the host's loopback interface even if namespaces are
+	// available.
 	NoNamespaces bool
+
 	// NoSSH starts no sshd, and creates the cluster with --no-ssh-setup. It needs IsolationLoopback.
 	NoSSH bool
+
 	// Bare starts the daemons without creating a cluster.
 	Bare bool
+
 	// Detach lets the cluster outlive the process that called Up.
 	Detach bool
-	// ReadyLimit bounds the start of one daemon (default 30 s), FormLimit the
-	// forming of the whole cluster (default 1 minute and 10 s per node).
+
+	// ReadyLimit is the timeout for starting one daemon (default 30 s). FormLimit is the timeout for
+	// initializing the cluster and joining all nodes (default 1 minute plus 10 s per node).
 	ReadyLimit, FormLimit time.Duration
+
 	// Progress receives a line for each step, and the last lines of the relevant logs when
 	// a step fails. It may be nil.
 	Progress io.Writer
@@ -63,15 +78,18 @@ type Cluster struct {
 	temp     bool
 	progress io.Writer
 
-	// These belong to the process that called Up; they are nil after Open.
+	// lifeline is the standard input of the holder, the cluster's supervisor process. Closing it stops
+	// a cluster that is not detached. Only Up sets lifeline and gone; they are nil in a Cluster
+	// returned by Open.
 	lifeline io.Closer
-	gone     <-chan struct{} // closed when the holder has ended
+	gone     <-chan struct{} // closed when the cluster's supervisor process has exited
 }
 
 func (c Config) withDefaults() (Config, error) {
 	if c.Nodes < 1 || c.Nodes > MaxNodes {
 		return c, fmt.Errorf("%d nodes: want 1 to %d", c.Nodes, MaxNodes)
 	}
+
 	switch c.Isolation {
 	case "", IsolationLoopback:
 		c.Isolation = IsolationLoopback
@@ -85,6 +103,7 @@ func (c Config) withDefaults() (Config, error) {
 	default:
 		return c, fmt.Errorf("isolation %q: want loopback or netns", c.Isolation)
 	}
+
 	if c.Ports == (cluster.Ports{}) {
 		c.Ports = cluster.DefaultPorts
 		if c.Isolation == IsolationLoopback {
@@ -94,12 +113,14 @@ func (c Config) withDefaults() (Config, error) {
 	if !c.Ports.Valid() {
 		return c, errors.New("ports: one is missing or used twice")
 	}
+
 	if c.Bin == "" {
 		var err error
 		if c.Bin, err = c.preparePrograms(); err != nil {
 			return c, err
 		}
 	}
+
 	if c.ReadyLimit == 0 {
 		c.ReadyLimit = 30 * time.Second
 	}
@@ -112,8 +133,8 @@ func (c Config) withDefaults() (Config, error) {
 	return c, nil
 }
 
-// preparePrograms builds the default programs and returns their folder. It fetches an sshd if the
-// machine has none.
+// preparePrograms builds Rolekey's programs from the source tree and returns their directory. Unless
+// c.NoSSH is set, it also downloads an sshd if the host has none.
 func (c Config) preparePrograms() (string, error) {
 	programs := checkout.Programs
 	if testing.Testing() {
@@ -126,8 +147,8 @@ func (c Config) preparePrograms() (string, error) {
 	return bin, err
 }
 
-// Up starts a cluster and returns when all nodes have the same fresh map. After an error
-// it removes everything except the files in a given Dir.
+// Up starts a cluster and waits until all nodes have the same fresh candidate map. On failure it cleans
+// up everything, except that it keeps the files if the caller specified cfg.Dir.
 func Up(ctx context.Context, cfg Config) (*Cluster, error) {
 	if !mainCalled {
 		return nil, errors.New("lab.Up needs lab.Main at the start of the program")
@@ -136,10 +157,12 @@ func Up(ctx context.Context, cfg Config) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c := &Cluster{progress: cfg.Progress, temp: cfg.Dir == ""}
 	if c.dir, err = prepareDir(cfg.Dir); err != nil {
 		return nil, err
 	}
+
 	if cfg.Bin, err = filepath.Abs(cfg.Bin); err == nil {
 		err = errors.Join(checkDir(c.dir), checkDir(cfg.Bin))
 	}
@@ -150,6 +173,7 @@ func Up(ctx context.Context, cfg Config) (*Cluster, error) {
 		c.removeTemp()
 		return nil, err
 	}
+
 	if err := c.bringUp(ctx, cfg); err != nil {
 		c.abandon()
 		return nil, err
@@ -157,7 +181,8 @@ func Up(ctx context.Context, cfg Config) (*Cluster, error) {
 	return c, nil
 }
 
-// bringUp starts the daemons of all nodes at once and forms the cluster.
+// bringUp starts the daemons of all nodes concurrently. Unless cfg.Bare is set, it then initializes the
+// cluster and joins the nodes.
 func (c *Cluster) bringUp(ctx context.Context, cfg Config) error {
 	st, err := c.State(ctx)
 	if err != nil {
@@ -166,6 +191,7 @@ func (c *Cluster) bringUp(ctx context.Context, cfg Config) error {
 	if st.Lax != "" && !cfg.NoSSH {
 		fmt.Fprintf(c.progress, "warning: sshd runs with StrictModes off, since %s and no mount namespace hides it\n", st.Lax)
 	}
+
 	fmt.Fprintf(c.progress, "starting %d nodes in %s\n", len(st.Nodes), c.dir)
 	g, gctx := errgroup.WithContext(ctx)
 	for _, n := range st.Nodes {
@@ -174,6 +200,7 @@ func (c *Cluster) bringUp(ctx context.Context, cfg Config) error {
 	if err := g.Wait(); err != nil {
 		return err
 	}
+
 	if !cfg.Bare {
 		if err := c.form(ctx, cfg, st.Nodes); err != nil {
 			return err
@@ -184,11 +211,13 @@ func (c *Cluster) bringUp(ctx context.Context, cfg Config) error {
 			return err
 		}
 	}
+
 	fmt.Fprintf(c.progress, "cluster is up: %d nodes\n", len(st.Nodes))
 	return nil
 }
 
-// abandon stops everything that Up has started, even if its context has ended.
+// abandon stops everything that a failed Up has started. It works even if the context of Up is already
+// done.
 func (c *Cluster) abandon() {
 	c.lifeline.Close()
 	<-c.gone
@@ -221,17 +250,19 @@ func (c *Cluster) Shutdown(ctx context.Context) error {
 	defer conn.Close()
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	defer stop()
+
 	if err := writeRequest(conn, request{Op: opDown}, nil); err != nil {
 		return err
 	}
 	if _, err := readReply(json.NewDecoder(conn)); err != nil {
 		return err
 	}
+
 	return c.awaitGone(ctx)
 }
 
-// awaitGone waits until the holder releases the lock of the folder, which is its last
-// action.
+// awaitGone waits for the cluster's supervisor process to exit. If another process started the
+// supervisor, awaitGone polls the lock on the cluster's directory, which the supervisor releases last.
 func (c *Cluster) awaitGone(ctx context.Context) error {
 	if c.gone != nil {
 		select {
@@ -242,6 +273,7 @@ func (c *Cluster) awaitGone(ctx context.Context) error {
 			return fmt.Errorf("wait for holder: %w", ctx.Err())
 		}
 	}
+
 	err := task.Retry(ctx, task.Backoff{First: 5 * time.Millisecond, Max: 200 * time.Millisecond}, func() (bool, error) {
 		f, err := lockDir(c.dir)
 		if f != nil {

@@ -20,10 +20,11 @@ import (
 // stopLimit is how long a daemon may take to end after SIGTERM.
 const stopLimit = 30 * time.Second
 
-// daemon is a daemon of a node, whether or not it is running. The node's lock guards it.
+// daemon tracks one of a node's daemons, whether or not it is running. It is guarded by node.mu.
 type daemon struct {
 	name string
-	proc atomic.Pointer[process] // nil before the first start; read without the lock
+	proc atomic.Pointer[process] // latest process, or nil if never started; may be read without the lock
+
 	// sessions are the processes that a killed sshd left behind. SSH sessions survive
 	// their sshd, as on a real machine.
 	sessions []procID
@@ -39,8 +40,8 @@ func (d *daemon) livePID() int {
 	return 0
 }
 
-// startDaemon starts a daemon and waits until it is ready. sshd is ready when it sends
-// its greeting; the others report it with sd_notify(3).
+// startDaemon starts a daemon and waits until it is ready. sshd is ready when it sends its SSH banner.
+// noded and masterd report readiness with sd_notify(3).
 func (h *holder) startDaemon(ctx context.Context, n *node, d *daemon) error {
 	log, err := os.OpenFile(n.Log(d.name), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 	if err != nil {
@@ -52,6 +53,7 @@ func (h *holder) startDaemon(ctx context.Context, n *node, d *daemon) error {
 		return fmt.Errorf("open null device: %w", err)
 	}
 	defer null.Close()
+
 	c := h.daemonCommand(n, d.name)
 	c.files = []*os.File{null, log, log}
 	var ready *notifySocket
@@ -61,6 +63,7 @@ func (h *holder) startDaemon(ctx context.Context, n *node, d *daemon) error {
 		}
 		c.env = append(c.env, "NOTIFY_SOCKET="+ready.address)
 	}
+
 	p, err := h.spawn.start(c)
 	if err != nil {
 		if ready != nil {
@@ -68,6 +71,7 @@ func (h *holder) startDaemon(ctx context.Context, n *node, d *daemon) error {
 		}
 		return err
 	}
+
 	d.proc.Store(p)
 	h.watch(p, ready)
 	return h.awaitReady(ctx, n, d, ready)
@@ -78,7 +82,7 @@ func (h *holder) daemonCommand(n *node, name string) command {
 		return h.machineCommand(n, name)
 	}
 	if name == SSHD {
-		// In the foreground; stderr is the log.
+		// Run sshd in the foreground (-D) and make it log to stderr (-e).
 		argv := []string{h.tools.SSHD, "-D", "-e", "-f", filepath.Join(n.Root, "etc/ssh/sshd_config")}
 		env := append(h.nodeEnv(n, os.Environ()), h.tools.SSHDEnv...)
 		return command{path: h.tools.SSHD, argv: argv, env: env, dir: n.Root}
@@ -87,8 +91,8 @@ func (h *holder) daemonCommand(n *node, name string) command {
 	return command{path: path, argv: []string{path, "--root", n.Root}, env: h.nodeEnv(n, os.Environ()), dir: n.Root}
 }
 
-// watch publishes the pid of p now and its end later, and reads the daemon's
-// notifications as long as it lives.
+// watch updates cluster.json with the pid of the new daemon p, and again when p exits. Until then it
+// reads the daemon's sd_notify messages from ready, if that is not nil.
 func (h *holder) watch(p *process, ready *notifySocket) {
 	h.publish()
 	h.group.Go(func() {
@@ -109,12 +113,14 @@ func (h *holder) awaitReady(ctx context.Context, n *node, d *daemon, ready *noti
 	p := d.proc.Load()
 	ctx, cancel := context.WithTimeout(ctx, h.spec.readyLimit())
 	defer cancel()
+
 	var said <-chan struct{}
 	if ready != nil {
 		said = ready.ready
 	} else {
 		said = greeting(ctx, n.Address, n.SSHPort)
 	}
+
 	select {
 	case <-said:
 		return nil
@@ -125,9 +131,9 @@ func (h *holder) awaitReady(ctx context.Context, n *node, d *daemon, ready *noti
 	}
 }
 
-// notifySocket receives the notifications of one daemon. Its name is in the abstract
-// namespace, so the length of DIR does not matter. If the daemon has its own network
-// namespace, and so its own abstract names, the socket is a file.
+// notifySocket receives the sd_notify messages of one daemon. It normally has an abstract address, so
+// that the path length of the cluster's directory does not matter. If the daemon has its own network
+// namespace, the socket is a file instead, because abstract addresses are local to a network namespace.
 type notifySocket struct {
 	address string
 	conn    *net.UnixConn
@@ -150,12 +156,14 @@ func listenNotify(n *node, daemon string) (*notifySocket, error) {
 		defer dir.Close()
 		local = short
 	}
+
 	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: local, Net: "unixgram"})
 	if err != nil {
 		return nil, fmt.Errorf("listen for notifications: %w", err)
 	}
+
 	if n.machine != nil {
-		if err := os.Chmod(local, 0o666); err != nil { // masterd is not root
+		if err := os.Chmod(local, 0o666); err != nil { // masterd does not run as root, but must write to the socket
 			conn.Close()
 			return nil, fmt.Errorf("open notifications to all: %w", err)
 		}
@@ -163,7 +171,8 @@ func listenNotify(n *node, daemon string) (*notifySocket, error) {
 	return &notifySocket{address: address, conn: conn, ready: make(chan struct{})}, nil
 }
 
-// read reads until the socket is closed, so that the daemon never blocks.
+// read closes s.ready when the daemon sends READY=1. It keeps reading until the socket is closed, so
+// that the daemon never blocks on a notification.
 func (s *notifySocket) read() {
 	buf := make([]byte, 8192)
 	said := false
@@ -172,6 +181,7 @@ func (s *notifySocket) read() {
 		if err != nil {
 			return
 		}
+
 		for line := range bytes.SplitSeq(buf[:n], []byte("\n")) {
 			if string(line) == "READY=1" && !said {
 				said = true
@@ -208,8 +218,8 @@ func greets(ctx context.Context, address string) bool {
 	return err == nil && string(buf) == "SSH-"
 }
 
-// stopDaemons sends SIGTERM to the daemons of a node in order. If one does not end in
-// time, it sends SIGKILL and returns an error.
+// stopDaemons stops masterd, noded and sshd on a node with SIGTERM, in that order, and kills their
+// descendants. If a daemon does not exit within stopLimit, stopDaemons kills it and returns an error.
 func (h *holder) stopDaemons(n *node) error {
 	var errs []error
 	for _, d := range []*daemon{n.daemons[Masterd], n.daemons[Noded], n.daemons[SSHD]} {
@@ -217,12 +227,14 @@ func (h *holder) stopDaemons(n *node) error {
 		if pid := d.livePID(); pid != 0 {
 			tree = append(tree, descendants(pid)...)
 		}
+
 		if err := h.stopOne(d); err != nil {
 			errs = append(errs, fmt.Errorf("stop %s on %s: %w", d.name, n.Name, err))
 		}
 		killTree(tree, syscall.SIGKILL)
 		d.sessions = nil
 	}
+
 	killTree(n.machine.orphans(), syscall.SIGKILL)
 	return errors.Join(errs...)
 }
@@ -232,16 +244,19 @@ func (h *holder) stopOne(d *daemon) error {
 	if p == nil {
 		return nil
 	}
+
 	if err := h.spawn.signal(p, syscall.SIGTERM, false); err != nil {
 		return ignoreDone(err)
 	}
-	// A paused daemon would not receive SIGTERM.
+	// Resume the daemon in case it was paused with SIGSTOP, or it would not handle the SIGTERM.
 	_ = h.spawn.signal(p, syscall.SIGCONT, false)
+
 	select {
 	case <-p.done:
 		return nil
 	case <-time.After(stopLimit):
 	}
+
 	if err := h.spawn.signal(p, syscall.SIGKILL, true); err != nil {
 		return ignoreDone(err)
 	}
@@ -249,8 +264,7 @@ func (h *holder) stopOne(d *daemon) error {
 	return fmt.Errorf("it ignored SIGTERM for %v and was killed", stopLimit)
 }
 
-// signalDaemon sends a signal to one daemon. After SIGKILL it waits for the end of the
-// daemon.
+// signalDaemon sends sig to one daemon. If sig is SIGKILL, it waits for the daemon to exit.
 func (h *holder) signalDaemon(d *daemon, sig syscall.Signal) error {
 	p := d.proc.Load()
 	if p == nil {
@@ -259,6 +273,7 @@ func (h *holder) signalDaemon(d *daemon, sig syscall.Signal) error {
 	if sig == syscall.SIGKILL && d.name == SSHD {
 		d.sessions = append(d.sessions, descendants(p.pid)...)
 	}
+
 	if err := h.spawn.signal(p, sig, false); err != nil {
 		return ignoreDone(err)
 	}
@@ -268,8 +283,7 @@ func (h *holder) signalDaemon(d *daemon, sig syscall.Signal) error {
 	return nil
 }
 
-// signalAll sends sig to every process of a node, as a power cut or a frozen
-// machine would.
+// signalAll sends sig to every process of a node, to simulate a power failure or a frozen machine.
 func (h *holder) signalAll(n *node, sig syscall.Signal) error {
 	var errs []error
 	for _, name := range daemonNames {
@@ -278,21 +292,24 @@ func (h *holder) signalAll(n *node, sig syscall.Signal) error {
 		if pid := d.livePID(); pid != 0 {
 			tree = descendants(pid)
 		}
+
 		errs = append(errs, h.signalDaemon(d, sig))
 		killTree(append(tree, d.sessions...), sig)
 		if sig == syscall.SIGKILL {
 			d.sessions = nil
 		}
 	}
+
 	killTree(n.machine.orphans(), sig)
 	return errors.Join(errs...)
 }
 
-// killTree signals the listed processes, if their pids still belong to them.
+// killTree sends sig to each process in tree that is still running. It skips pids that have been
+// reused.
 func killTree(tree []procID, sig syscall.Signal) {
 	for _, p := range tree {
 		if p.running() {
-			_ = syscall.Kill(p.pid, sig) // it may end at any time
+			_ = syscall.Kill(p.pid, sig) // ignore the error: the process may have just exited
 		}
 	}
 }
@@ -311,6 +328,7 @@ func tail(path string, lines int) string {
 		return "(no log: " + err.Error() + ")"
 	}
 	defer f.Close()
+
 	if st, err := f.Stat(); err == nil && st.Size() > 64<<10 {
 		_, _ = f.Seek(-64<<10, io.SeekEnd)
 	}
@@ -318,6 +336,7 @@ func tail(path string, lines int) string {
 	if err != nil {
 		return "(no log: " + err.Error() + ")"
 	}
+
 	all := strings.Split(strings.TrimRight(string(b), "\n"), "\n")
 	return "    " + strings.Join(all[max(0, len(all)-lines):], "\n    ")
 }

@@ -10,13 +10,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Dial connects like a process on the node. If the node has its own network namespace,
-// this needs root. address must not contain a host name.
+// Dial opens a TCP connection to address as if from a process on the node. If the node has its own
+// network namespace, this requires root. address must not contain a host name.
 func (n Node) Dial(ctx context.Context, d *net.Dialer, address string) (conn net.Conn, err error) {
 	if n.Init == 0 {
 		return d.DialContext(ctx, "tcp", address)
 	}
-	// A thread of its own, which is given back only as it was.
+
+	// Switch namespaces on a dedicated, locked thread. The thread is unlocked for reuse only if its
+	// original namespace was restored.
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -27,16 +29,19 @@ func (n Node) Dial(ctx context.Context, d *net.Dialer, address string) (conn net
 			return
 		}
 		defer home.Close()
+
 		if err = enterNetwork(n.Init); err != nil {
 			err = fmt.Errorf("enter network of %s: %w", n.Name, err)
 			return
 		}
-		// A socket stays in the namespace in which it was made.
+
+		// The socket stays in the node's namespace even after this thread has switched back.
 		conn, err = d.DialContext(ctx, "tcp", address)
 		if unix.Setns(int(home.Fd()), unix.CLONE_NEWNET) == nil {
 			runtime.UnlockOSThread()
 		}
 	}()
+
 	<-done
 	return conn, err
 }

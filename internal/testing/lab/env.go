@@ -13,16 +13,16 @@ import (
 	"rolekey/cluster"
 )
 
-// holderEnv marks a process that Up started as a holder, initEnv one that a
-// holder started as the first of a node, helperEnv one that runs a function of
-// the calling program.
+// These environment variables tell a re-executed copy of the calling program what to run: the cluster's
+// supervisor (holderEnv), the init process of a node (initEnv), or a Helper function (helperEnv).
 const (
 	holderEnv = "ROLEKEY_LAB_HOLDER"
 	initEnv   = "ROLEKEY_LAB_INIT"
 	helperEnv = "ROLEKEY_LAB_HELPER"
 )
 
-// getenv returns the last value of a name in env.
+// getenv returns the value of the variable name in env. If name appears more than once, the last value
+// wins.
 func getenv(env []string, name string) string {
 	value := ""
 	for _, e := range env {
@@ -33,8 +33,9 @@ func getenv(env []string, name string) string {
 	return value
 }
 
-// without returns env without variables that the cluster must not see: the user's SSH
-// agent, another node's root, and the socket of another service manager.
+// without returns a copy of env without the variables in names. It also drops the variables that the
+// cluster's processes must not inherit, such as the user's SSH agent, another node's ROLEKEY_ROOT, and
+// another service manager's NOTIFY_SOCKET.
 func without(env []string, names ...string) []string {
 	var out []string
 	for _, e := range env {
@@ -50,13 +51,14 @@ func without(env []string, names ...string) []string {
 	return out
 }
 
-// execEnv changes env to that of root's shell on node n.
+// execEnv returns env with ROLEKEY_ROOT, PATH and HOME set as in a root shell on node n, for
+// IsolationLoopback.
 func execEnv(n Node, bin string, env []string) []string {
 	path := nodePath(n, bin, getenv(env, "PATH"))
 	return append(without(env, "PATH", "HOME"), "ROLEKEY_ROOT="+n.Root, "PATH="+path, "HOME="+filepath.Join(n.Root, "root"))
 }
 
-// nodeEnv changes env to that of root on node n.
+// nodeEnv returns env adjusted for a process that runs as root on node n, in either isolation mode.
 func (h *holder) nodeEnv(n *node, env []string) []string {
 	if n.machine != nil {
 		return machineEnv(env)
@@ -64,8 +66,8 @@ func (h *holder) nodeEnv(n *node, env []string) []string {
 	return execEnv(n.Node, h.state.Bin, env)
 }
 
-// livePIDs returns the pids of the running daemons. It takes no lock, because the caller
-// of publish may hold the node's lock.
+// livePIDs returns the pids of the node's running daemons. It must not take n.mu, because
+// holder.publish calls it while that lock may already be held.
 func (n *node) livePIDs() PIDs {
 	var p PIDs
 	for name, d := range n.daemons {
@@ -78,7 +80,7 @@ func (n *node) livePIDs() PIDs {
 
 // labNet holds the addresses and ports of a cluster.
 type labNet struct {
-	prefix string // "127.77.0"
+	prefix string // first three bytes of the nodes' IPv4 addresses, such as "127.77.0"
 	ports  cluster.Ports
 }
 
@@ -92,9 +94,9 @@ func (l labNet) addresses(i int) []string {
 	return []string{l.address(i)}
 }
 
-// chooseNet chooses the addresses. In its own namespace a cluster can use all of
-// 127.0.0.0/8. On the host's loopback it uses a random part of it, and other ports where
-// the usual ones are in use on all addresses.
+// chooseNet chooses the addresses and ports of a cluster. A cluster in its own network namespace gets a
+// fixed prefix. A cluster on the host's loopback interface gets a random unused prefix in 127.0.0.0/8,
+// and different ports if another program listens on the usual ones on all addresses.
 func chooseNet(s spec) (labNet, error) {
 	l := labNet{prefix: "127.77.0", ports: s.Ports}
 	if s.Machines {
@@ -104,6 +106,7 @@ func chooseNet(s spec) (labNet, error) {
 	if s.Namespaces {
 		return l, nil
 	}
+
 	for range 20 {
 		l.prefix = fmt.Sprintf("127.%d.%d", 1+rand.IntN(254), rand.IntN(256))
 		ports, err := freePorts(l.address(1), s.Ports)
@@ -127,14 +130,14 @@ func (l labNet) unused(nodes int, p cluster.Ports) bool {
 	return true
 }
 
-// freePorts replaces each port that is in use on address.
+// freePorts returns p with each port that is in use on address replaced by a random free port.
 func freePorts(address string, p cluster.Ports) (cluster.Ports, error) {
 	for _, port := range []*uint16{&p.Noded, &p.Masterd, &p.Gossip, &p.RAPI, &p.SSH} {
 		for try := 0; !bindable(address, *port); try++ {
 			if try == 20 {
 				return p, errors.New("find free port: 20 random ports were in use")
 			}
-			*port = uint16(20000 + rand.IntN(10000)) // below the ephemeral ports
+			*port = uint16(20000 + rand.IntN(10000)) // stay below the kernel's ephemeral port range
 		}
 	}
 	if !p.Valid() {

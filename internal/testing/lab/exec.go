@@ -21,12 +21,15 @@ const outputDelay = 5 * time.Second
 
 // Cmd is a command to run inside a cluster.
 type Cmd struct {
-	// Node is the node on which to run the command, with ROLEKEY_ROOT, HOME, and the
-	// node's own ssh in PATH. Empty means inside the namespaces, but on no node.
+	// Node is the node on which to run the command. The command gets the node's ROLEKEY_ROOT and HOME,
+	// and the node's own ssh in PATH. If Node is empty, the command runs in the cluster's namespaces,
+	// but not on any node.
 	Node string
 	Args []string
+
 	// Env is added to the caller's environment.
 	Env []string
+
 	// Stdin is empty by default. Stdout and Stderr are discarded by default.
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
@@ -44,8 +47,8 @@ func (c *Cluster) Exec(ctx context.Context, node string, argv ...string) (Result
 	return c.Run(ctx, Cmd{Node: node, Args: argv})
 }
 
-// Run runs a command and waits for it. The result contains the output for which cmd has
-// no Stdout or Stderr. If ctx ends, the command is killed.
+// Run runs a command and waits for it. Standard output and standard error are captured in the Result,
+// unless cmd.Stdout or cmd.Stderr redirects them. If ctx is done, the command is killed.
 func (c *Cluster) Run(ctx context.Context, cmd Cmd) (Result, error) {
 	var out, errOut bytes.Buffer
 	if cmd.Stdout == nil {
@@ -54,6 +57,7 @@ func (c *Cluster) Run(ctx context.Context, cmd Cmd) (Result, error) {
 	if cmd.Stderr == nil {
 		cmd.Stderr = &errOut
 	}
+
 	p, err := c.Spawn(ctx, cmd)
 	if err != nil {
 		return Result{Code: -1}, err
@@ -64,8 +68,9 @@ func (c *Cluster) Run(ctx context.Context, cmd Cmd) (Result, error) {
 
 // Process is a command that runs inside the cluster.
 type Process struct {
-	// Stdin is set if Cmd.Stdin was nil, Stdout if Cmd.Stdout was. The caller
-	// may read Stdout until its end, and must read it if much is printed.
+	// Stdin and Stdout are pipes to and from the command. Each is set only if the corresponding field
+	// of Cmd was nil. The caller may read Stdout until EOF, and must read it if the command prints more
+	// than a pipe can buffer.
 	Stdin  io.WriteCloser
 	Stdout io.ReadCloser
 
@@ -75,15 +80,15 @@ type Process struct {
 	stop   func() bool
 	ctx    context.Context
 	copies sync.WaitGroup
-	pipes  []*os.File // our ends, read by copies
+	pipes  []*os.File // read ends of the output pipes, drained by the goroutines in copies
 
 	once sync.Once
 	code int
 	err  error
 }
 
-// Spawn starts a command and returns at once. Kill and the end of ctx end its whole
-// process group. Call Wait afterwards.
+// Spawn starts a command without waiting for it. Calling Process.Kill or canceling ctx kills the
+// command's whole process group. The caller must call Wait on the result.
 func (c *Cluster) Spawn(ctx context.Context, cmd Cmd) (*Process, error) {
 	p := &Process{ctx: ctx, code: -1}
 	files, err := p.connectPipes(cmd)
@@ -99,8 +104,8 @@ func (c *Cluster) Spawn(ctx context.Context, cmd Cmd) (*Process, error) {
 	return p, nil
 }
 
-// SpawnFiles starts a command that uses the given files directly, as on the command line,
-// instead of those in cmd. Call Wait afterwards.
+// SpawnFiles is like Spawn, but the command inherits stdin, stdout and stderr directly, as it would
+// from a shell. The streams in cmd are ignored. The caller must call Wait on the result.
 func (c *Cluster) SpawnFiles(ctx context.Context, cmd Cmd, stdin, stdout, stderr *os.File) (*Process, error) {
 	p := &Process{ctx: ctx, code: -1}
 	if err := p.begin(c, cmd, []*os.File{stdin, stdout, stderr}); err != nil {
@@ -114,6 +119,7 @@ func (p *Process) begin(c *Cluster, cmd Cmd, files []*os.File) error {
 	if err != nil {
 		dir = "/"
 	}
+
 	var replaced []string
 	for _, variable := range cmd.Env {
 		name, _, _ := strings.Cut(variable, "=")
@@ -123,11 +129,13 @@ func (p *Process) begin(c *Cluster, cmd Cmd, files []*os.File) error {
 	if cmd.Node != "" {
 		req.Nodes = []string{cmd.Node}
 	}
+
 	if p.conn, err = c.dial(p.ctx); err != nil {
 		return err
 	}
 	p.stop = context.AfterFunc(p.ctx, func() { p.conn.Close() })
 	p.dec = json.NewDecoder(p.conn)
+
 	var r reply
 	if err = writeRequest(p.conn, req, files); err == nil {
 		r, err = readReply(p.dec)
@@ -141,7 +149,8 @@ func (p *Process) begin(c *Cluster, cmd Cmd, files []*os.File) error {
 	return nil
 }
 
-// connectPipes makes the files of the command.
+// connectPipes connects pipes to the streams in cmd, and returns the files to pass to the command as
+// its stdin, stdout and stderr.
 func (p *Process) connectPipes(cmd Cmd) (files []*os.File, err error) {
 	in, ours, err := os.Pipe()
 	if err != nil {
@@ -149,6 +158,7 @@ func (p *Process) connectPipes(cmd Cmd) (files []*os.File, err error) {
 	}
 	files = append(files, in)
 	p.feed(cmd.Stdin, ours)
+
 	out, theirs, err := os.Pipe()
 	if err != nil {
 		return files, fmt.Errorf("make pipe: %w", err)
@@ -159,6 +169,7 @@ func (p *Process) connectPipes(cmd Cmd) (files []*os.File, err error) {
 	} else {
 		p.drain(cmd.Stdout, out)
 	}
+
 	if cmd.Stderr == nil {
 		null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
 		if err != nil {
@@ -166,6 +177,7 @@ func (p *Process) connectPipes(cmd Cmd) (files []*os.File, err error) {
 		}
 		return append(files, null), nil
 	}
+
 	out, theirs, err = os.Pipe()
 	if err != nil {
 		return files, fmt.Errorf("make pipe: %w", err)
@@ -174,15 +186,16 @@ func (p *Process) connectPipes(cmd Cmd) (files []*os.File, err error) {
 	return append(files, theirs), nil
 }
 
-// feed copies src to the command, or leaves the pipe to the caller. Nobody waits for the
-// copy, because a blocking source may outlive the command.
+// feed copies src to pipe, the command's standard input, in the background. If src is nil, it exposes
+// the pipe as p.Stdin instead. Nothing waits for the copy, because a read from src may still block
+// after the command has exited.
 func (p *Process) feed(src io.Reader, pipe *os.File) {
 	if src == nil {
 		p.Stdin = pipe
 		return
 	}
 	go func() {
-		_, _ = io.Copy(pipe, src) // a command may read less than it is given
+		_, _ = io.Copy(pipe, src) // ignore the error: the command need not read all its input
 		pipe.Close()
 	}()
 }
@@ -217,18 +230,20 @@ func (p *Process) Signal(sig syscall.Signal) error {
 // Kill ends the command and its process group with SIGKILL.
 func (p *Process) Kill() error { return p.Signal(syscall.SIGKILL) }
 
-// Wait waits for the end of the command and of its output, and returns the exit code. It
-// may be called repeatedly. It closes Stdin, because most commands wait for its end.
-// Stdout stays readable.
+// Wait waits until the command has exited and its output has been copied, and returns the exit code. It
+// first closes p.Stdin, because most commands wait for EOF. p.Stdout stays readable. Wait may be called
+// repeatedly.
 func (p *Process) Wait() (int, error) {
 	p.once.Do(func() {
 		if p.Stdin != nil {
 			p.Stdin.Close()
 		}
+
 		r, err := readReply(p.dec)
 		p.stop()
 		p.conn.Close()
 		p.finishOutput()
+
 		switch {
 		case err != nil && p.ctx.Err() != nil:
 			p.err = fmt.Errorf("exec: %w", p.ctx.Err())
@@ -243,10 +258,11 @@ func (p *Process) Wait() (int, error) {
 	return p.code, p.err
 }
 
-// finishOutput reads the rest of the output, with a time limit.
+// finishOutput waits up to outputDelay for the command's remaining output to be copied, and closes the
+// pipes.
 func (p *Process) finishOutput() {
 	for _, f := range p.pipes {
-		_ = f.SetReadDeadline(time.Now().Add(outputDelay)) // pipes have deadlines
+		_ = f.SetReadDeadline(time.Now().Add(outputDelay)) // ignore the error: pipes support deadlines
 	}
 	p.copies.Wait()
 	closeAll(p.pipes)

@@ -6,7 +6,8 @@ import (
 	"path/filepath"
 )
 
-// cleanFiles removes the files that mark a running cluster, or all files if requested.
+// cleanFiles removes the files that mark the cluster as running. If h.purge is set, it removes all of
+// the cluster's files.
 func (h *holder) cleanFiles() {
 	for _, n := range h.state.Nodes {
 		removeRunFiles(n)
@@ -32,12 +33,12 @@ func purgeDir(dir string) error {
 		return fmt.Errorf("%s is not a cluster's directory: %w", dir, err)
 	}
 	err := removeFiles(dir)
-	_ = os.Remove(dir) // not empty: the rest is somebody else's
+	_ = os.Remove(dir) // fails if unrelated files remain, which must be kept
 	return err
 }
 
-// removeFiles removes the cluster's files from dir. The file that marks it as a cluster's
-// folder comes last.
+// removeFiles removes the cluster's files from dir. It removes privateDir last, because that
+// subdirectory is what identifies dir as a cluster's directory.
 func removeFiles(dir string) error {
 	paths, err := filepath.Glob(filepath.Join(dir, "node[0-9]*"))
 	if err != nil {

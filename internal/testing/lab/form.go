@@ -23,15 +23,18 @@ const maxVoters = 7
 func (c *Cluster) form(ctx context.Context, cfg Config, nodes []Node) error {
 	ctx, cancel := context.WithTimeout(ctx, cfg.FormLimit)
 	defer cancel()
+
 	first := nodes[0]
 	fmt.Fprintf(c.progress, "%s: init %s\n", first.Name, ClusterName)
 	if _, err := c.step(ctx, first, "", initCommand(cfg, first)...); err != nil {
 		return c.explain(err, first)
 	}
+
 	pool := cmp.Or(cfg.CandidatePoolSize, defaultPool)
 	if err := c.admitAll(ctx, nodes, max(pool, joinsAtOnce)); err != nil {
 		return err
 	}
+
 	fmt.Fprintf(c.progress, "waiting for one map on all nodes\n")
 	uuids, err := c.converge(ctx, first, len(nodes), min(len(nodes), pool))
 	if err != nil {
@@ -45,10 +48,12 @@ func initCommand(cfg Config, first Node) []string {
 	for _, a := range first.Addresses {
 		argv = append(argv, "--address", a)
 	}
+
 	namesRecipient := func(arg string) bool { return strings.HasPrefix(arg, "--recovery-recipient") }
 	if !slices.ContainsFunc(cfg.InitArgs, namesRecipient) {
 		argv = append(argv, "--no-recovery-key")
 	}
+
 	if cfg.NoSSH {
 		argv = append(argv, "--no-ssh-setup")
 	}
@@ -61,10 +66,13 @@ func initCommand(cfg Config, first Node) []string {
 	return append(argv, cfg.InitArgs...)
 }
 
-// joinsAtOnce is how many nodes of a large cluster join at the same time, as they do with Ansible's forks.
+// joinsAtOnce is the number of nodes of a large cluster that join concurrently, as they would in a
+// parallel Ansible run.
 const joinsAtOnce = 10
 
-// admitAll adds the first nodes one after another, so that they become the candidates.
+// admitAll joins all nodes after nodes[0] to the cluster. The nodes before index inOrder join one at a
+// time, so that the first nodes become the master candidates. The rest join in concurrent groups of
+// joinsAtOnce.
 func (c *Cluster) admitAll(ctx context.Context, nodes []Node, inOrder int) error {
 	groups := slices.Collect(slices.Chunk(nodes[1:min(inOrder, len(nodes))], 1))
 	for _, group := range slices.AppendSeq(groups, slices.Chunk(nodes[min(inOrder, len(nodes)):], joinsAtOnce)) {
@@ -90,7 +98,7 @@ func (c *Cluster) admitGroup(ctx context.Context, first Node, group []Node) (err
 	})...)
 }
 
-// The exit codes of a command that has not reached a master in office.
+// Exit codes with which a command reports that it did not reach an active master.
 const (
 	exitNoQuorum  = 4
 	exitNotMaster = 11
@@ -101,14 +109,16 @@ type stepError struct {
 	code int
 }
 
-// stepOnMaster is step for a command that may be repeated. It begins at a node, and follows the master's role.
-// If ctx ends, the error includes the last answer.
+// stepOnMaster runs a command that must reach the master and is safe to repeat. It tries the node on
+// first. While the command exits with exitNoQuorum or exitNotMaster, it looks up the current master and
+// retries there. If ctx is done first, the error includes that of the last attempt.
 func (c *Cluster) stepOnMaster(ctx context.Context, on Node, argv ...string) (out string, err error) {
 	ended := task.Retry(ctx, task.Backoff{First: 20 * time.Millisecond, Max: time.Second}, func() (bool, error) {
 		answer, stepErr := c.step(ctx, on, "", argv...)
 		if stepErr != nil && ctx.Err() != nil {
 			return true, errors.Join(stepErr, context.Cause(ctx))
 		}
+
 		out, err = answer, stepErr
 		if failed, _ := errors.AsType[stepError](err); failed.code != exitNoQuorum && failed.code != exitNotMaster {
 			return true, nil
@@ -119,7 +129,7 @@ func (c *Cluster) stepOnMaster(ctx context.Context, on Node, argv ...string) (ou
 	return out, errors.Join(err, ended)
 }
 
-// findMaster returns the master that a node names, or else that node.
+// findMaster asks the node ask which node is the master. If it gets no usable answer, it returns ask.
 func (c *Cluster) findMaster(ctx context.Context, ask Node) Node {
 	name, _ := c.step(ctx, ask, "", "gnt-cluster", "getmaster")
 	if master, err := c.Node(ctx, strings.TrimSpace(name)); err == nil {
@@ -128,8 +138,8 @@ func (c *Cluster) findMaster(ctx context.Context, ask Node) Node {
 	return ask
 }
 
-// step runs one command, which must succeed. It does not show the input, which may be an
-// join token.
+// step runs a command on node n and returns its standard output. A non-zero exit code is an error.
+// Errors do not include input, the command's standard input, because it may be a join token.
 func (c *Cluster) step(ctx context.Context, n Node, input string, argv ...string) (string, error) {
 	r, err := c.Run(ctx, Cmd{Node: n.Name, Args: argv, Stdin: strings.NewReader(input)})
 	if err != nil {
@@ -141,8 +151,8 @@ func (c *Cluster) step(ctx context.Context, n Node, input string, argv ...string
 	return r.Stdout, nil
 }
 
-// clusterMap is the part of gnt-cluster map --json that says whether all nodes
-// hold one fresh map.
+// clusterMap holds the fields of the output of "gnt-cluster map --json" that are needed to check that
+// all nodes have the same fresh map.
 type clusterMap struct {
 	Candidates []struct {
 		Voter bool `json:"voter"`
@@ -156,12 +166,12 @@ type clusterMap struct {
 	} `json:"nodes"`
 }
 
-// Voters returns how many of the candidates vote once a cluster has settled. Before that,
-// it may not survive the loss of one.
+// Voters returns the number of voters that a cluster with the given number of master candidates
+// eventually has. Until it has that many, the cluster may not survive the loss of a candidate.
 func Voters(candidates int) int { return min((candidates+1)/2*2-1, maxVoters) }
 
-// settled returns nil if all nodes have the same fresh map with the right numbers of
-// candidates and voters. Otherwise it says what is missing.
+// settled returns nil if the cluster has the expected numbers of nodes, candidates and voters, and all
+// nodes have the same fresh map. Otherwise the error describes the first unmet condition.
 func (m *clusterMap) settled(nodes, candidates int) error {
 	if len(m.Nodes) != nodes {
 		return fmt.Errorf("%d nodes of %d", len(m.Nodes), nodes)
@@ -169,6 +179,7 @@ func (m *clusterMap) settled(nodes, candidates int) error {
 	if len(m.Candidates) != candidates {
 		return fmt.Errorf("%d candidates of %d", len(m.Candidates), candidates)
 	}
+
 	votes := 0
 	for _, c := range m.Candidates {
 		if c.Voter {
@@ -178,6 +189,7 @@ func (m *clusterMap) settled(nodes, candidates int) error {
 	if want := Voters(candidates); votes != want {
 		return fmt.Errorf("%d voters of %d", votes, want)
 	}
+
 	for _, n := range m.Nodes {
 		switch {
 		case !n.Fresh:
@@ -190,8 +202,9 @@ func (m *clusterMap) settled(nodes, candidates int) error {
 	return nil
 }
 
-// AwaitMap waits until gnt-cluster map on the given node shows the given numbers of nodes
-// and candidates, with the same fresh map on all nodes, and with all the votes.
+// AwaitMap waits until "gnt-cluster map" shows the given numbers of nodes and candidates, the matching
+// number of voters, and the same fresh map on all nodes. It starts by running the command on the named
+// node.
 func (c *Cluster) AwaitMap(ctx context.Context, node string, nodes, candidates int) error {
 	n, err := c.Node(ctx, node)
 	if err != nil {
@@ -201,8 +214,8 @@ func (c *Cluster) AwaitMap(ctx context.Context, node string, nodes, candidates i
 	return err
 }
 
-// converge asks, at growing intervals, until the map has settled. It returns
-// the nodes' UUIDs.
+// converge polls "gnt-cluster map" with backoff until the cluster has the given numbers of nodes and
+// candidates, and all nodes have the same fresh map. It returns the nodes' UUIDs by name.
 func (c *Cluster) converge(ctx context.Context, on Node, nodes, candidates int) (map[string]string, error) {
 	var last error
 	var uuids map[string]string
@@ -211,13 +224,15 @@ func (c *Cluster) converge(ctx context.Context, on Node, nodes, candidates int) 
 		if err == nil {
 			err = m.settled(nodes, candidates)
 		}
+
 		if err == nil {
 			uuids = m.uuids()
 		} else if ctx.Err() == nil {
-			last, on = err, c.findMaster(ctx, on) // only it knows the maps of all nodes
+			last, on = err, c.findMaster(ctx, on) // only the master knows which map each node has
 		}
 		return err == nil, nil
 	})
+
 	if err != nil {
 		return nil, fmt.Errorf("wait for one map on all nodes: %w: last answer: %v", ctx.Err(), last)
 	}

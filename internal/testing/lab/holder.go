@@ -21,17 +21,18 @@ import (
 	"rolekey/cluster"
 )
 
-// spec is the configuration that a new holder reads from standard input. The input then
-// stays open; its end means that the process that called Up has ended.
+// spec is the configuration that a new holder (the cluster's supervisor process) reads as JSON from
+// standard input. Standard input then stays open, and EOF on it means that the process that called Up
+// has exited.
 type spec struct {
 	Dir        string        `json:"dir"`
 	Nodes      int           `json:"nodes"`
 	Bin        string        `json:"bin"`
 	Ports      cluster.Ports `json:"ports"`
-	Machines   bool          `json:"machines"` // isolation netns
+	Machines   bool          `json:"machines"` // true for IsolationNetns
 	Namespaces bool          `json:"namespaces"`
-	Reason     string        `json:"reason"` // why there are none
-	Purge      bool          `json:"purge"`  // remove DIR when the caller is gone
+	Reason     string        `json:"reason"` // why Namespaces is false
+	Purge      bool          `json:"purge"`  // remove the files in Dir when the process that called Up exits
 	ReadyMS    int64         `json:"ready_ms"`
 	Tools      *sshTools     `json:"tools"`
 }
@@ -45,54 +46,57 @@ func (s spec) isolation() string {
 
 func (s spec) readyLimit() time.Duration { return time.Duration(s.ReadyMS) * time.Millisecond }
 
-// holder runs one cluster.
+// holder is the supervisor process of one cluster. It starts the daemons and serves the requests of
+// Cluster.
 type holder struct {
 	spec  spec
 	user  *labUser
 	tools *sshTools
 	spawn *spawner
-	cut   cutter // nil without namespaces
-	lax   string // why StrictModes must be off; empty: it is on
+	cut   cutter // creates network partitions; nil if there are no namespaces
+	lax   string // why sshd's StrictModes must be off; empty if it is on
 	lock  *os.File
 
-	// Of isolation netns alone.
+	// The following fields are used only with IsolationNetns.
 	ip       string
 	accounts *accounts
 	usePAM   bool
-	pam      string // what the machine lacks
+	pam      string // PAM configuration for sshd, if the host has none
 
 	listener *net.UnixListener
-	group    sync.WaitGroup // every goroutine that ends before the holder does
+	group    sync.WaitGroup // goroutines that must finish before the process exits
 	ctx      context.Context
 	cancel   context.CancelFunc
 
-	mu       sync.Mutex // covers state, detached and purge
+	mu       sync.Mutex // guards state, detached and purge
 	state    *State
 	detached bool
 	purge    bool
 
-	cutMu   sync.Mutex // orders changes of the routing rules
-	blocked []string   // rules of blocked ports; cutMu covers them
+	cutMu   sync.Mutex // serializes changes to the routing rules
+	blocked []string   // routing rules that block ports; guarded by cutMu
 	nodes   []*node
 }
 
-// node is one node. mu serialises changes of its daemons.
+// node is the supervisor's runtime state for one cluster node. mu serializes starting, stopping and
+// signaling the node's daemons.
 type node struct {
 	Node
-	machine *machine // nil with isolation loopback
+	machine *machine // the node's own namespaces; nil with IsolationLoopback
 	mu      sync.Mutex
 	daemons map[string]*daemon
 }
 
-// Which namespaces a process is in is, for all others, a question to its first
-// thread, so no goroutine may take that one into a node's: it is main's own.
+// init locks the main goroutine to the main thread in the cluster's supervisor process, so that no
+// other goroutine can move that thread into a node's namespaces. Other processes see the main thread's
+// namespaces as those of the whole process.
 func init() {
 	if os.Getenv(holderEnv) != "" {
 		runtime.LockOSThread()
 	}
 }
 
-// holderMain is the main function of the holder. It returns the exit code.
+// holderMain is the main function of the cluster's supervisor process. It returns the exit code.
 func holderMain() int {
 	syscall.CloseOnExec(3)
 	report := os.NewFile(3, "report")
@@ -102,12 +106,14 @@ func holderMain() int {
 		fmt.Fprintln(os.Stderr, "read spec:", err)
 		return 1
 	}
+
 	h, err := newHolder(s)
 	if err != nil {
-		killDescendants()                                             // nothing of a failed start outlives it
-		_ = json.NewEncoder(report).Encode(reply{Error: toWire(err)}) // nobody to tell
+		killDescendants()                                             // leave no processes behind after a failed start
+		_ = json.NewEncoder(report).Encode(reply{Error: toWire(err)}) // a write error cannot be reported anywhere
 		return 1
 	}
+
 	go h.followCaller()
 	if err := json.NewEncoder(report).Encode(reply{State: h.state}); err != nil {
 		h.cancel()
@@ -116,17 +122,19 @@ func holderMain() int {
 	return h.run()
 }
 
-// newHolder makes the namespaces, the trees and the socket.
+// newHolder sets up a cluster's namespaces, the directory tree of each node, and the control socket.
 func newHolder(s spec) (*holder, error) {
 	u, err := currentUser()
 	if err != nil {
 		return nil, err
 	}
+
 	h := &holder{spec: s, user: u, tools: s.Tools}
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	if h.lock, err = lockDir(s.Dir); err != nil {
 		return nil, err
 	}
+
 	if err := h.settle(); err != nil {
 		return nil, err
 	}
@@ -136,13 +144,15 @@ func newHolder(s spec) (*holder, error) {
 	if err := h.makeNodes(); err != nil {
 		return nil, err
 	}
+
 	if h.listener, err = listenUnix(socketPath(s.Dir)); err != nil {
 		return nil, err
 	}
 	return h, h.state.write()
 }
 
-// settle enters the namespaces or looks what the host will allow.
+// settle prepares the network and the user accounts for the cluster's isolation mode. Without
+// namespaces, it also checks whether the host's directory permissions allow sshd's StrictModes.
 func (h *holder) settle() (err error) {
 	if h.spec.Machines {
 		return h.settleMachines()
@@ -159,14 +169,15 @@ func (h *holder) settle() (err error) {
 		}
 		h.tools.SSHDEnv = append(h.tools.SSHDEnv, env...)
 	}
+
 	if h.tools.SSHD == "" {
 		return nil
 	}
 	return h.user.preparePrivsep()
 }
 
-// settleMachines makes the network of nodes that are machines, and looks what
-// they get of this one.
+// settleMachines prepares a cluster for IsolationNetns. It creates the bridge, and reads the host's PAM
+// configuration and accounts, from which those of the nodes are derived.
 func (h *holder) settleMachines() (err error) {
 	if h.ip, err = enterBridge(); err != nil {
 		return err
@@ -180,7 +191,8 @@ func (h *holder) settleMachines() (err error) {
 	return err
 }
 
-// lockDir makes sure that one holder owns the directory.
+// lockDir takes an exclusive lock on dir, so that only one cluster can run in it. Closing the returned
+// file releases the lock.
 func lockDir(dir string) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(privateDir(dir), "lock"), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -193,12 +205,14 @@ func lockDir(dir string) (*os.File, error) {
 	return f, nil
 }
 
-// makeNodes chooses addresses and writes the trees.
+// makeNodes chooses the nodes' addresses and creates their directory trees. With IsolationNetns it also
+// creates their namespaces.
 func (h *holder) makeNodes() error {
 	net, err := chooseNet(h.spec)
 	if err != nil {
 		return err
 	}
+
 	h.state = &State{
 		Isolation: h.spec.isolation(), Namespaces: h.cut != nil, Reason: h.spec.Reason, Dir: h.spec.Dir, Bin: h.spec.Bin,
 		Holder: os.Getpid(), Ports: net.ports, Lax: h.lax, Cuts: [][2]string{}, Nodes: []Node{},
@@ -210,16 +224,19 @@ func (h *holder) makeNodes() error {
 			Root: filepath.Join(h.spec.Dir, short), User: h.user.name,
 		})
 	}
+
 	for _, n := range h.state.Nodes {
 		if err := h.makeTree(n); err != nil {
 			return err
 		}
+
 		daemons := map[string]*daemon{}
 		for _, name := range daemonNames {
 			daemons[name] = &daemon{name: name}
 		}
 		h.nodes = append(h.nodes, &node{Node: n, daemons: daemons})
 	}
+
 	if h.spec.Machines {
 		return h.bootMachines()
 	}
@@ -233,17 +250,20 @@ func (h *holder) makeTree(n Node) error {
 	return makeTree(n, h.state, h.tools)
 }
 
-// run serves until the cluster ends, and then ends all its processes.
+// run serves requests until the cluster is told to shut down, and then kills all of the cluster's
+// processes. It returns the exit code.
 func (h *holder) run() int {
 	stop := make(chan os.Signal, 1)
 	signal.Notify(stop, syscall.SIGTERM, syscall.SIGINT)
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
+
 	h.group.Go(func() { h.watchDir() })
 	h.group.Go(func() { h.accept() })
 	select {
 	case <-stop:
 	case <-h.ctx.Done():
 	}
+
 	h.cancel()
 	h.listener.Close()
 	killDescendants()
@@ -266,10 +286,10 @@ func (h *holder) accept() {
 	}
 }
 
-// followCaller ends the cluster when the process that called Up ends. Nobody waits for
-// this goroutine, because it blocks on standard input.
+// followCaller shuts down the cluster when the process that called Up exits, unless the cluster is
+// detached. Nothing waits for this goroutine, because it blocks on standard input.
 func (h *holder) followCaller() {
-	_, _ = io.Copy(io.Discard, os.Stdin) // any end is the end
+	_, _ = io.Copy(io.Discard, os.Stdin) // block until EOF; a read error is treated the same way
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !h.detached {
@@ -278,7 +298,7 @@ func (h *holder) followCaller() {
 	}
 }
 
-// watchDir ends the cluster when its folder or its socket is removed.
+// watchDir shuts down the cluster when its directory or its control socket is removed.
 func (h *holder) watchDir() {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -294,9 +314,9 @@ func (h *holder) watchDir() {
 	}
 }
 
-// killDescendants kills all descendants: daemons, SSH sessions, commands of exec, and
-// their children. Daemons get no SIGTERM, because the cluster is being removed, and they
-// must survive kill -9 anyway.
+// killDescendants sends SIGKILL to all descendants of this process: daemons, SSH sessions, commands
+// started by clients, and their children. The daemons get no SIGTERM first, because the cluster is
+// being removed and they must tolerate kill -9 anyway.
 func killDescendants() {
 	limit := time.Now().Add(10 * time.Second)
 	for time.Now().Before(limit) {
@@ -305,17 +325,17 @@ func killDescendants() {
 			return
 		}
 		killTree(left, syscall.SIGKILL)
-		time.Sleep(5 * time.Millisecond) // why-sleep: the kernel tells of no end of a process that is not our child
+		time.Sleep(5 * time.Millisecond) // why-sleep: poll, because wait(2) reports only the exit of direct children
 	}
 }
 
-// publish writes the pids to cluster.json.
+// publish updates cluster.json with the current pids of the daemons.
 func (h *holder) publish() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.state = h.snapshot()
 	if h.ctx.Err() != nil {
-		return // the file is going away
+		return // the cluster is shutting down, which removes cluster.json
 	}
 	if err := h.state.write(); err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -15,9 +15,12 @@ import (
 	"rolekey/internal/testing/waittest"
 )
 
-// AwaitIdle waits until no daemon has pending work. From then on, verify on a healthy cluster is
-// clean. Nodes whose noded is stopped are not asked; the others have work for them unless they are
-// offline. After the limit, the error says what is pending, and why.
+// AwaitIdle waits until no daemon has pending background work. After that, "gnt-cluster verify" reports
+// no problems on a healthy cluster. If the timeout limit expires first, the error lists what is pending
+// and why.
+//
+// Nodes whose noded is stopped are not queried. Unless they are set offline, however, the other nodes
+// still have pending work for them.
 func (c *Cluster) AwaitIdle(ctx context.Context, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -36,12 +39,14 @@ func (c *Cluster) checkIdle(ctx context.Context) error {
 	return pendingtest.CheckIdle(nodes, func(n Node) (string, error) { return fetchStatus(ctx, n) })
 }
 
-// fetchStatus returns what pendingtest.Command prints. It asks noded's socket, because a process
-// for each question would take the processors from the daemons that the test waits for.
+// fetchStatus returns the JSON status of a node, as pendingtest.Command would print it. It queries
+// noded's socket directly, because starting a process for every poll would take CPU time from the
+// daemons that the test is waiting for.
 func fetchStatus(ctx context.Context, n Node) (string, error) {
 	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return paths.DialUnix(ctx, paths.Layout{Root: n.Root}.NodedSock())
 	}}
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://noded/local/v1/status?"+pending.Query+"=1", nil)
 	if err != nil {
 		return "", err
@@ -51,6 +56,7 @@ func fetchStatus(ctx context.Context, n Node) (string, error) {
 		return "", fmt.Errorf("ask noded on %s for its status: %w", n.Name, err)
 	}
 	defer resp.Body.Close()
+
 	body, err := io.ReadAll(resp.Body)
 	if resp.StatusCode != http.StatusOK {
 		return "", fmt.Errorf("ask noded on %s for its status: %s: %s", n.Name, resp.Status, body)

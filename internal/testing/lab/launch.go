@@ -13,8 +13,9 @@ import (
 	"syscall"
 )
 
-// prepareDir creates the folder. It resolves links in the name, because sshd compares
-// resolved names.
+// prepareDir creates the cluster's directory, a temporary one if dir is empty, and clears out any
+// earlier cluster. It returns the absolute path with symlinks resolved, because sshd compares resolved
+// paths.
 func prepareDir(dir string) (string, error) {
 	var err error
 	if dir == "" {
@@ -25,12 +26,14 @@ func prepareDir(dir string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("create cluster directory: %w", err)
 	}
+
 	if dir, err = filepath.Abs(dir); err == nil {
 		dir, err = filepath.EvalSymlinks(dir)
 	}
 	if err != nil {
 		return "", fmt.Errorf("resolve cluster directory: %w", err)
 	}
+
 	if err := os.Chmod(dir, 0o755); err != nil {
 		return "", fmt.Errorf("protect cluster directory: %w", err)
 	}
@@ -56,11 +59,13 @@ func clearDir(dir string) error {
 		}
 		return nil
 	}
+
 	lock, err := lockDir(dir)
 	if err != nil {
 		return err
 	}
 	defer lock.Close()
+
 	if err := Sweep(dir); err != nil && !errors.Is(err, ErrNotRunning) {
 		return err
 	}
@@ -70,18 +75,20 @@ func clearDir(dir string) error {
 	return nil
 }
 
-// startHolder starts the holder in its own namespaces, or without them if the kernel does
-// not allow them.
+// startHolder starts the cluster's supervisor process in new namespaces. With IsolationLoopback, it
+// falls back to running without namespaces if the kernel does not allow them.
 func (c *Cluster) startHolder(ctx context.Context, cfg Config) error {
 	tools, err := findSSH(cfg)
 	if err != nil {
 		return err
 	}
+
 	s := spec{
 		Tools: tools, Dir: c.dir, Nodes: cfg.Nodes, Bin: cfg.Bin, Ports: cfg.Ports, Purge: c.temp,
 		ReadyMS: cfg.ReadyLimit.Milliseconds(), Namespaces: !cfg.NoNamespaces, Reason: "they were switched off",
 		Machines: cfg.Isolation == IsolationNetns,
 	}
+
 	if s.Machines {
 		s.Reason = ""
 		return c.tryHolder(ctx, s, namespaceAttr())
@@ -103,11 +110,13 @@ func (c *Cluster) tryHolder(ctx context.Context, s spec, attr *syscall.SysProcAt
 		return fmt.Errorf("open holder's log: %w", err)
 	}
 	defer log.Close()
+
 	report, theirs, err := os.Pipe()
 	if err != nil {
 		return fmt.Errorf("make pipe: %w", err)
 	}
 	defer report.Close()
+
 	exe, err := os.Executable()
 	if err != nil {
 		return fmt.Errorf("find own program: %w", err)
@@ -115,7 +124,7 @@ func (c *Cluster) tryHolder(ctx context.Context, s spec, attr *syscall.SysProcAt
 	cmd := exec.Command(exe)
 	cmd.Args = []string{"devcluster-holder", s.Dir}
 	cmd.Env = append(os.Environ(), holderEnv+"=1")
-	cmd.Dir = "/" // a folder that nobody removes
+	cmd.Dir = "/" // a working directory that is never removed
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.ExtraFiles = []*os.File{theirs}
 	cmd.SysProcAttr = attr
@@ -123,17 +132,20 @@ func (c *Cluster) tryHolder(ctx context.Context, s spec, attr *syscall.SysProcAt
 	if err != nil {
 		return fmt.Errorf("make pipe: %w", err)
 	}
+
 	err = cmd.Start()
 	theirs.Close()
 	if err != nil {
 		lifeline.Close()
 		return startError(err, attr)
 	}
+
 	gone := make(chan struct{})
 	go func() {
-		_ = cmd.Wait() // its log says how it ended
+		_ = cmd.Wait() // ignore the error: failures appear in the process's log
 		close(gone)
 	}()
+
 	if err := greetHolder(ctx, s, lifeline, report); err != nil {
 		lifeline.Close()
 		<-gone
@@ -143,7 +155,8 @@ func (c *Cluster) tryHolder(ctx context.Context, s spec, attr *syscall.SysProcAt
 	return nil
 }
 
-// startError marks the error if the kernel does not allow namespaces.
+// startError wraps an error from starting the cluster's supervisor process. The result matches
+// ErrNoNamespaces if the kernel refused to create the namespaces in attr.
 func startError(err error, attr *syscall.SysProcAttr) error {
 	for _, e := range []error{syscall.EPERM, syscall.EACCES, syscall.EINVAL, syscall.ENOSPC, syscall.ENOSYS, syscall.EUSERS} {
 		if attr.Cloneflags != 0 && errors.Is(err, e) {
@@ -153,13 +166,16 @@ func startError(err error, attr *syscall.SysProcAttr) error {
 	return fmt.Errorf("start holder: %w", err)
 }
 
-// greetHolder sends the spec and waits for the report.
+// greetHolder sends the configuration s to a newly started supervisor process, and waits for it to
+// report whether the setup succeeded.
 func greetHolder(ctx context.Context, s spec, lifeline io.Writer, report *os.File) error {
 	stop := context.AfterFunc(ctx, func() { report.Close() })
 	defer stop()
+
 	if err := json.NewEncoder(lifeline).Encode(s); err != nil {
 		return fmt.Errorf("start holder: %w; its log ends with:\n%s", err, tail(holderLogPath(s.Dir), 8))
 	}
+
 	var r reply
 	if err := json.NewDecoder(bufio.NewReader(report)).Decode(&r); err != nil {
 		return fmt.Errorf("start holder: no report: %w; its log ends with:\n%s", errors.Join(ctx.Err(), err), tail(holderLogPath(s.Dir), 8))

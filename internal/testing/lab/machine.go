@@ -13,17 +13,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// machineSpaces are the namespaces that a node has with isolation netns.
+// machineSpaces holds the clone flags for the namespaces that each node gets with IsolationNetns.
 const machineSpaces = unix.CLONE_NEWNET | unix.CLONE_NEWNS | unix.CLONE_NEWPID | unix.CLONE_NEWUTS | unix.CLONE_NEWIPC
 
-// machine is a node with isolation netns. It has its own namespaces, which exist as long
-// as their first process (pid_namespaces(7)). When the holder ends, the kernel ends that
-// process and all others in the namespaces, and then removes the mounts and devices.
+// machine represents the namespaces of one node with IsolationNetns. They exist as long as their init
+// process (see pid_namespaces(7)). When the cluster's supervisor exits, the kernel kills init and all
+// other processes in the namespaces, and then removes the mounts and devices.
 type machine struct {
 	init  *process
-	stdin *os.File    // init ends when this is closed
-	said  *os.File    // init's report
-	forks chan func() // run on a thread in the namespaces
+	stdin *os.File    // standard input of init; closing it makes init exit
+	said  *os.File    // pipe on which init reports the result of its setup
+	forks chan func() // functions to run on a thread inside the node's namespaces
 }
 
 // bootMachines creates the namespaces of all nodes at the same time.
@@ -41,11 +41,13 @@ func (h *holder) bootMachines() error {
 	if err := ipBatch(h.spawn, h.ip, nil, wires.String()); err != nil {
 		return kindf(kindNoNamespaces, "connect the nodes: %v", err)
 	}
+
 	for _, n := range h.nodes {
 		if err := json.NewEncoder(n.machine.stdin).Encode(h.machineSpec(n)); err != nil {
 			return fmt.Errorf("set up %s: %w", n.Name, err)
 		}
 	}
+
 	for _, n := range h.nodes {
 		if err := n.machine.settle(n.Name); err != nil {
 			return err
@@ -61,12 +63,14 @@ func (h *holder) machineSpec(n *node) machineSpec {
 	}
 }
 
-// startInit starts the first process of a node, which waits for its spec.
+// startInit starts the init process of a node in new namespaces. The process then waits for a
+// machineSpec on its standard input.
 func (h *holder) startInit(n *node) (*machine, error) {
 	exe, err := os.Executable()
 	if err != nil {
 		return nil, fmt.Errorf("find own program: %w", err)
 	}
+
 	stdin, ours, err := os.Pipe()
 	if err != nil {
 		return nil, fmt.Errorf("make pipe: %w", err)
@@ -78,6 +82,7 @@ func (h *holder) startInit(n *node) (*machine, error) {
 		return nil, fmt.Errorf("make pipe: %w", err)
 	}
 	defer report.Close()
+
 	p, err := h.spawn.start(command{
 		path: exe, argv: []string{"devcluster-init", n.Name}, env: append(os.Environ(), initEnv+"=1"), dir: "/",
 		files: []*os.File{stdin, os.Stdout, os.Stderr, report}, spaces: machineSpaces,
@@ -93,7 +98,8 @@ func (h *holder) startInit(n *node) (*machine, error) {
 	return &machine{init: p, stdin: ours, said: said, forks: make(chan func())}, nil
 }
 
-// settle waits for init's report, and puts a thread into its namespaces.
+// settle waits for the node's init process to finish its setup, and then starts the thread that forks
+// processes inside the node's namespaces.
 func (m *machine) settle(name string) error {
 	defer m.said.Close()
 	var r reply
@@ -104,6 +110,7 @@ func (m *machine) settle(name string) error {
 		r.Error.Text = "set up " + name + ": " + r.Error.Text
 		return r.Error
 	}
+
 	entered := make(chan error)
 	go m.forkLoop(entered)
 	if err := <-entered; err != nil {
@@ -112,34 +119,38 @@ func (m *machine) settle(name string) error {
 	return nil
 }
 
-// forkLoop forks inside the namespaces, on a thread that ends with the holder.
+// forkLoop moves a locked thread into the node's namespaces, reports the result on entered, and then
+// runs the functions from m.forks on that thread until the process exits.
 func (m *machine) forkLoop(entered chan<- error) {
 	runtime.LockOSThread()
 	err := m.enter()
 	entered <- err
 	if err != nil {
-		return // this also ends the thread
+		return // the goroutine is still locked, so its thread exits too
 	}
 	for fork := range m.forks {
 		fork()
 	}
 }
 
-// enter moves the calling thread into the namespaces. Only its children enter the process
-// id namespace.
+// enter moves the calling thread into the node's namespaces. The pid namespace is an exception: it
+// applies only to children that the thread forks afterwards.
 func (m *machine) enter() error {
 	fd, err := unix.PidfdOpen(m.init.pid, 0)
 	if err != nil {
 		return fmt.Errorf("open process: %w", err)
 	}
 	defer unix.Close(fd)
-	// A thread that shares its working directory cannot change mounts.
+
+	// Unshare the file system attributes first: a thread that shares its working directory with other
+	// threads cannot enter another mount namespace.
 	if err := unix.Unshare(unix.CLONE_FS); err != nil {
 		return fmt.Errorf("unshare: %w", err)
 	}
 	if err := unix.Prctl(unix.PR_SET_TIMERSLACK, timerSlack, 0, 0, 0); err != nil {
 		return fmt.Errorf("set timer slack: %w", err)
 	}
+
 	return os.NewSyscallError("setns", unix.Setns(fd, machineSpaces))
 }
 
@@ -152,18 +163,20 @@ func (m *machine) orphans() []procID {
 	return descendants(m.init.pid)
 }
 
-// lookUp finds the program of c, on the thread that will execute it.
+// lookUp resolves c.argv[0] and stores the program's path in c.path. It must run on the thread that
+// will start the command, so that it sees the same mounts.
 func lookUp(c *command) (err error) {
 	if c.in != nil {
 		if st, err := os.Stat(c.dir); err != nil || !st.IsDir() {
-			c.dir = "/root" // the node does not have the caller's folder
+			c.dir = "/root" // the caller's working directory does not exist on the node
 		}
 	}
 	c.path, err = lookPath(c.argv[0], c.dir, c.env)
 	return err
 }
 
-// machineEnv changes env to that of root's shell on the node.
+// machineEnv returns env with PATH, HOME and the user name set as in a root shell on a node with
+// IsolationNetns.
 func machineEnv(env []string) []string {
 	path := defaultPath
 	if p := getenv(env, "PATH"); p != "" {
@@ -173,14 +186,14 @@ func machineEnv(env []string) []string {
 		"PATH="+path, "HOME=/root", "USER=root", "LOGNAME=root")
 }
 
-// machineCommand returns the command for a daemon. As in an installation, it uses the
-// standard paths, and masterd does not run as root.
+// machineCommand returns the command that starts the named daemon on a node with IsolationNetns. As in
+// a real installation, the daemon uses the standard paths, and masterd does not run as root.
 func (h *holder) machineCommand(n *node, name string) command {
 	c := command{in: n.machine, env: machineEnv(os.Environ()), dir: "/"}
 	switch name {
 	case SSHD:
 		c.path = systemSSHD
-		c.argv = []string{c.path, "-D", "-e"} // in the foreground; stderr is the log
+		c.argv = []string{c.path, "-D", "-e"} // run in the foreground and log to stderr
 	case Masterd:
 		c.cred = &syscall.Credential{Uid: uint32(h.accounts.UID), Gid: uint32(h.accounts.GID)}
 		fallthrough

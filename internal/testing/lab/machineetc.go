@@ -9,19 +9,20 @@ import (
 	"strings"
 )
 
-// masterdUser is the user of masterd, as in tools/install/sysusers.conf.
+// masterdUser is the account under which masterd runs, as declared in tools/install/sysusers.conf.
 const masterdUser = "rolekey"
 
-// accounts are the users and groups of every node: those of this machine, and those that
-// an installation adds.
+// accounts holds the /etc/passwd and /etc/group that every node gets: the host's entries, plus the
+// accounts that masterd and sshd need.
 type accounts struct {
 	Passwd string `json:"passwd"`
 	Group  string `json:"group"`
-	UID    int    `json:"uid"` // of masterd
+	UID    int    `json:"uid"` // uid of masterd's account
 	GID    int    `json:"gid"`
 }
 
-// readAccounts reads this machine's accounts and adds those of an installation.
+// readAccounts reads the host's users and groups, and adds the accounts for masterd and sshd if they
+// are missing.
 func readAccounts() (*accounts, error) {
 	passwd, err := os.ReadFile("/etc/passwd")
 	if err != nil {
@@ -37,6 +38,7 @@ func readAccounts() (*accounts, error) {
 func makeAccounts(passwd, group string) (*accounts, error) {
 	users, usedUIDs := table(passwd)
 	groups, usedGIDs := table(group)
+
 	g := row(groups, masterdUser)
 	if g == nil {
 		g = []string{masterdUser, "x", freeUID(usedGIDs), ""}
@@ -48,15 +50,18 @@ func makeAccounts(passwd, group string) (*accounts, error) {
 		users = append(users, u)
 		usedUIDs[u[2]] = true
 	}
+
 	if row(users, privsepUser) == nil {
 		users = append(users, []string{privsepUser, "x", freeUID(usedUIDs), "65534", "", privsepDir, "/usr/sbin/nologin"})
 	}
+
 	if r := row(users, "root"); len(r) == 7 {
 		r[5] = "/root"
 		if strings.HasSuffix(r[6], "nologin") || strings.HasSuffix(r[6], "false") {
 			r[6] = "/bin/sh"
 		}
 	}
+
 	a := &accounts{Passwd: lines(users), Group: lines(groups)}
 	if _, err := fmt.Sscan(u[2]+" "+u[3], &a.UID, &a.GID); err != nil {
 		return nil, fmt.Errorf("read account %s: %w", masterdUser, err)
@@ -94,13 +99,15 @@ func lines(rows [][]string) string {
 	return b.String()
 }
 
-// writeEtc writes those files of /etc that differ on the node. They are in memory, because
-// this machine's passwords must not be copied to DIR.
+// writeEtc writes the files in /etc that differ between the node and the host. They go to the node's
+// in-memory overlay, because the host's password hashes must not be copied into the cluster's
+// directory.
 func (s *machineSpec) writeEtc() error {
 	shadow, err := os.ReadFile("/etc/shadow")
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("read shadow: %w", err)
 	}
+
 	files := map[string]string{
 		"/etc/hostname": s.Node.Name + "\n",
 		"/etc/hosts":    hostsFile(s.Nodes),
@@ -115,6 +122,7 @@ func (s *machineSpec) writeEtc() error {
 			return fmt.Errorf("write the node's own %s: %w", path, err)
 		}
 	}
+
 	if s.PAM == "" {
 		return nil
 	}
@@ -124,7 +132,8 @@ func (s *machineSpec) writeEtc() error {
 	return nil
 }
 
-// unlockRoot makes logins by key possible if the password field locks root's account.
+// unlockRoot returns the content of a shadow file with root's account unlocked, so that sshd allows
+// logins by key. Password logins remain impossible.
 func unlockRoot(shadow string) string {
 	rows, _ := table(shadow)
 	if r := row(rows, "root"); r != nil && strings.HasPrefix(r[1], "!") {
@@ -145,9 +154,9 @@ func hostsFile(nodes []Node) string {
 	return b.String()
 }
 
-// findPAM reports whether sshd can use PAM here. It needs a configuration, either this
-// machine's or that of the package from which sshd was unpacked, and all files that this
-// includes. text is the configuration if this machine has none.
+// findPAM reports whether sshd can use PAM on this host. That requires a pam.d/sshd file, from the host
+// or from the unpacked sshd package, and all the files that it includes. If the file comes from the
+// package, text is its content; otherwise text is empty.
 func findPAM(t *sshTools) (text string, ok bool) {
 	const dir = "/etc/pam.d"
 	b, err := os.ReadFile(filepath.Join(dir, "sshd"))
@@ -162,6 +171,7 @@ func findPAM(t *sshTools) (text string, ok bool) {
 	if err != nil {
 		return "", false
 	}
+
 	for line := range bytes.Lines(b) {
 		f := strings.Fields(string(line))
 		if len(f) != 2 || f[0] != "@include" {

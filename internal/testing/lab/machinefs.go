@@ -11,29 +11,30 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// overlaid are folders of this machine in which a node sees the machine's files. Its own
-// changes are in memory, and are lost when the node ends.
+// overlaid lists the host directories that each node sees through an overlay mount. A node's changes to
+// them are kept in memory, and are lost when the node's namespaces are destroyed.
 var overlaid = []string{"/etc", "/var", "/usr/sbin"}
 
-// nodesOwn are folders that are part of the node's tree, so that tests can read and write
-// them through Node.Root. A parent comes before its children.
+// nodesOwn lists the directories that are bind-mounted from the node's own tree, so that tests can read
+// and write them under Node.Root. A parent must be listed before its children.
 var nodesOwn = []string{
 	"/root", "/run", "/tmp", "/etc/ssh", "/etc/rolekey", "/var/lib/rolekey", "/var/log/rolekey",
 }
 
-// programDir is the folder with the cluster's programs on a node. Their original folder may
-// be in root's home, which masterd's user cannot enter.
+// programDir is where the directory with Rolekey's programs is mounted on a node. The original path is
+// not used because it may be in root's home, which masterd's user cannot enter.
 const programDir = "/run/devcluster/bin"
 
 // systemSSHD is the standard path of sshd, which noded runs to read its configuration.
 const systemSSHD = "/usr/sbin/sshd"
 
-// mountAll mounts the folders that differ from node to node. If the nodes need something
-// that these mounts hide, it mounts that at its old path again.
+// mountAll mounts the directories that differ from node to node. If these mounts hide a host file or
+// directory that the node needs, mountAll mounts it again at its original path.
 func (s *machineSpec) mountAll() error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("make mounts private: %w", err)
 	}
+
 	var own, kept places
 	defer own.close()
 	defer kept.close()
@@ -50,6 +51,7 @@ func (s *machineSpec) mountAll() error {
 	if err := own.open(s.Bin, programDir); err != nil {
 		return err
 	}
+
 	if err := overlay(filepath.Join(privateDir(s.Dir), "over")); err != nil {
 		return err
 	}
@@ -63,15 +65,17 @@ func (s *machineSpec) mountAll() error {
 			return err
 		}
 	}
+
 	return mountKernelFiles()
 }
 
-// kept returns the files and folders that keep their paths on a node, because tests and
-// tools use them. It leaves out the folders that are replaced.
+// kept returns the host files and directories that must stay visible at their original paths on a node,
+// because tests and tools use them. It omits directories that are, or contain, one of the node's own
+// mount points.
 func (s *machineSpec) kept() []string {
 	list := append([]string{s.Dir, s.Bin}, sshdFolders(s.Tools)...)
 	if exe, err := os.Executable(); err == nil {
-		list = append(list, exe) // so that helpers can run
+		list = append(list, exe) // Helper functions run by re-executing this program
 	}
 	for _, p := range s.Tools.Client {
 		list = append(list, p)
@@ -79,22 +83,23 @@ func (s *machineSpec) kept() []string {
 	return slices.DeleteFunc(list, holdsReplaced)
 }
 
-// sshdFolders returns the folders of an unpacked sshd that is not installed.
+// sshdFolders returns the paths that an sshd needs if it was unpacked instead of installed: the program
+// itself and the directories that may be the top of its package. It returns nil for the system's sshd.
 func sshdFolders(t *sshTools) []string {
 	if t.SSHD == systemSSHD {
 		return nil
 	}
 	list := []string{t.SSHD}
 	dir := filepath.Dir(t.SSHD)
-	for range 2 { // …/bin/sshd, or …/usr/sbin/sshd with its libraries
+	for range 2 { // sshd is PREFIX/bin/sshd or PREFIX/usr/sbin/sshd, with its libraries under PREFIX
 		dir = filepath.Dir(dir)
 		list = append(list, dir)
 	}
 	return list
 }
 
-// holdsReplaced reports whether a folder is a replaced one or contains one. Such a folder
-// cannot be mounted at its old path.
+// holdsReplaced reports whether dir is, or contains, a directory that a node replaces with its own
+// mount. The host's version of such a directory cannot be mounted at its original path.
 func holdsReplaced(dir string) bool {
 	for _, p := range append([]string{"/proc", "/dev/pts"}, append(overlaid, nodesOwn...)...) {
 		if dir == p || strings.HasPrefix(p, strings.TrimSuffix(dir, "/")+"/") {
@@ -104,12 +109,13 @@ func holdsReplaced(dir string) bool {
 	return false
 }
 
-// places are files and folders that are opened before mounts hide them.
+// places is a list of files and directories to bind-mount. They are opened in advance, because other
+// mounts may hide their paths.
 type places []place
 
 type place struct {
 	fd   int
-	path string // where to mount it
+	path string // mount point for the file or directory that fd refers to
 }
 
 func (l *places) open(source, path string) error {
@@ -127,7 +133,7 @@ func (l places) close() {
 	}
 }
 
-// bind mounts the file or folder at its path. It creates the path if necessary.
+// bind bind-mounts the open file or directory at p.path, creating the mount point if necessary.
 func (p place) bind() error {
 	if err := p.makeMountPoint(); err != nil {
 		return fmt.Errorf("make mount point: %w", err)
@@ -138,7 +144,7 @@ func (p place) bind() error {
 	return nil
 }
 
-// reappear mounts the file or folder at its old path if a mount hides it there.
+// reappear bind-mounts the open file or directory at its original path, if another mount has hidden it.
 func (p place) reappear() error {
 	var was, is unix.Stat_t
 	if err := unix.Fstat(p.fd, &was); err != nil {
@@ -158,6 +164,7 @@ func (p place) makeMountPoint() error {
 	if st.Mode&unix.S_IFMT == unix.S_IFDIR {
 		return os.MkdirAll(p.path, 0o755)
 	}
+
 	if err := os.MkdirAll(filepath.Dir(p.path), 0o755); err != nil {
 		return err
 	}
@@ -168,16 +175,20 @@ func (p place) makeMountPoint() error {
 	return f.Close()
 }
 
-// overlay makes folders writable for the node. The changes are in memory, below base.
+// overlay mounts a writable overlay on each directory in overlaid. The node's changes are stored in a
+// tmpfs that is mounted at base.
 func overlay(base string) error {
 	if err := unix.Mount("tmpfs", base, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=0755"); err != nil {
 		return fmt.Errorf("mount memory for the node's changes: %w", err)
 	}
-	// Mount options cannot be quoted, so the names in them are short.
+
+	// Change into base so that the mount options can use short relative paths. Paths in mount options
+	// cannot be quoted.
 	if err := os.Chdir(base); err != nil {
 		return fmt.Errorf("enter the node's layer: %w", err)
 	}
 	defer os.Chdir("/")
+
 	for i, dir := range overlaid {
 		dir, err := filepath.EvalSymlinks(dir)
 		if err != nil {
@@ -187,6 +198,7 @@ func overlay(base string) error {
 		if err != nil {
 			return fmt.Errorf("look at %s: %w", dir, err)
 		}
+
 		upper, work := fmt.Sprintf("upper%d", i), fmt.Sprintf("work%d", i)
 		if err := errors.Join(os.Mkdir(upper, 0o755), os.Chmod(upper, st.Mode().Perm()), os.Mkdir(work, 0o700)); err != nil {
 			return fmt.Errorf("make the node's layer: %w", err)
@@ -199,11 +211,12 @@ func overlay(base string) error {
 	return nil
 }
 
-// mountKernelFiles gives the node its own view of processes, and terminals.
+// mountKernelFiles gives the node its own /proc, pseudo-terminals and /dev/shm.
 func mountKernelFiles() error {
 	if err := unix.Mount("proc", "/proc", "proc", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, ""); err != nil {
 		return fmt.Errorf("mount /proc: %w", err)
 	}
+
 	err := unix.Mount("devpts", "/dev/pts", "devpts", unix.MS_NOSUID|unix.MS_NOEXEC, "newinstance,ptmxmode=0666,mode=0620,gid=5")
 	if err != nil {
 		return fmt.Errorf("mount /dev/pts: %w", err)
@@ -213,6 +226,7 @@ func mountKernelFiles() error {
 			return fmt.Errorf("mount /dev/ptmx: %w", err)
 		}
 	}
+
 	if st, err := os.Stat("/dev/shm"); err != nil || !st.IsDir() {
 		return nil
 	}
@@ -222,16 +236,18 @@ func mountKernelFiles() error {
 	return nil
 }
 
-// installPrograms mounts Rolekey's programs and OpenSSH at their standard paths.
+// installPrograms makes Rolekey's programs and OpenSSH available in the node's /usr/sbin, through
+// symlinks and a wrapper script for sshd.
 func (s *machineSpec) installPrograms() error {
 	for _, name := range programs {
 		if _, err := os.Stat(filepath.Join(programDir, name)); err != nil {
-			continue // a test that needs the program provides it
+			continue // skip a missing program; a test that needs it supplies it
 		}
 		if err := replace("/usr/sbin/"+name, func(path string) error { return os.Symlink(filepath.Join(programDir, name), path) }); err != nil {
 			return err
 		}
 	}
+
 	for name, path := range s.Tools.Client {
 		if _, err := os.Stat(filepath.Join("/usr/bin", name)); err == nil {
 			continue
@@ -240,17 +256,19 @@ func (s *machineSpec) installPrograms() error {
 			return err
 		}
 	}
+
 	if s.Tools.SSHD == systemSSHD {
 		return nil
 	}
-	if err := os.MkdirAll("/var/empty", 0o755); err != nil { // upstream's builds have it for /run/sshd
+	if err := os.MkdirAll("/var/empty", 0o755); err != nil { // upstream OpenSSH builds use this directory instead of /run/sshd
 		return fmt.Errorf("create sshd's privilege separation directory: %w", err)
 	}
-	script := "#!/bin/sh\n" + s.Tools.formatSSHD() + " -f /etc/ssh/sshd_config \"$@\"\n" // a build may have another default
+	// Pass -f, because this build of sshd may have a different default configuration file.
+	script := "#!/bin/sh\n" + s.Tools.formatSSHD() + " -f /etc/ssh/sshd_config \"$@\"\n"
 	return replace(systemSSHD, func(path string) error { return os.WriteFile(path, []byte(script), 0o755) })
 }
 
-// programs are the programs of an installation.
+// programs lists the executables that an installation of Rolekey provides.
 var programs = []string{"rolekey", "noded", "masterd", "gnt-cluster", "gnt-node", "gnt-job"}
 
 func replace(path string, write func(path string) error) error {

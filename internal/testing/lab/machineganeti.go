@@ -8,18 +8,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hideGaneti takes this machine's Ganeti out of a node's view. A node that saw it would refuse
-// the ports that are Ganeti's by default, and might take this machine's cluster for its own.
+// hideGaneti hides the host's Ganeti installation from a node. Otherwise the node would refuse to use
+// Ganeti's default ports, and might mistake the host's Ganeti cluster for its own.
 func hideGaneti() error {
 	folders := []string{"/etc/ganeti", "/var/lib/ganeti", "/usr/lib/ganeti", "/usr/local/lib/ganeti"}
 	if len(listGanetiPrograms("/usr/local/sbin")) > 0 {
-		folders = append(folders, "/usr/local/sbin") // the node has no layer over it
+		// Hide the whole directory. It has no overlay, so removing single programs would delete them on
+		// the host.
+		folders = append(folders, "/usr/local/sbin")
 	}
+
 	for _, program := range listGanetiPrograms("/usr/sbin") {
 		if err := os.Remove(program); err != nil {
 			return fmt.Errorf("hide Ganeti: %w", err)
 		}
 	}
+
 	for _, folder := range folders {
 		if _, err := os.Stat(folder); err != nil {
 			continue
@@ -31,9 +35,9 @@ func hideGaneti() error {
 	return nil
 }
 
-// listGanetiPrograms returns the files of a folder that have the names of Ganeti's programs.
+// listGanetiPrograms returns the paths of the files in folder that are named like Ganeti's programs.
 func listGanetiPrograms(folder string) []string {
-	daemons, _ := filepath.Glob(filepath.Join(folder, "ganeti-*")) // the patterns are valid
+	daemons, _ := filepath.Glob(filepath.Join(folder, "ganeti-*")) // Glob fails only for a malformed pattern
 	commands, _ := filepath.Glob(filepath.Join(folder, "gnt-*"))
 	return append(daemons, commands...)
 }

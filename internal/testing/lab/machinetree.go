@@ -12,11 +12,12 @@ import (
 	"rolekey/cluster"
 )
 
-// installed is a folder that the system or tools/install/tmpfiles.conf creates.
+// installed describes a directory that exists on a real node, where the operating system or
+// tools/install/tmpfiles.conf creates it.
 type installed struct {
 	path    string
 	mode    os.FileMode
-	masterd byte // 'u': masterd's own, 'g': of its group, 0: root's
+	masterd byte // owner: 'u' for masterd's user, 'g' for root with masterd's group, 0 for root
 }
 
 var installedDirs = []installed{
@@ -42,7 +43,8 @@ var installedDirs = []installed{
 	{"var/log/rolekey/masterd", 0o750, 'u'},
 }
 
-// masterdAudit is the only file that an installation creates.
+// masterdAudit is the path of masterd's audit log. It is the only regular file that an installation
+// creates along with installedDirs.
 const masterdAudit = "var/log/rolekey/masterd-audit.log"
 
 // makeMachineTree creates the node's own files, as an installation and the machine's first
@@ -57,6 +59,7 @@ func (h *holder) makeMachineTree(n Node) error {
 			return fmt.Errorf("create directory of %s: %w", n.Name, err)
 		}
 	}
+
 	audit := filepath.Join(n.Root, masterdAudit)
 	if err := os.WriteFile(audit, nil, 0o640); err != nil {
 		return fmt.Errorf("create audit log of %s: %w", n.Name, err)
@@ -64,6 +67,7 @@ func (h *holder) makeMachineTree(n Node) error {
 	if err := h.own(audit, 'u', 0o640); err != nil {
 		return fmt.Errorf("create audit log of %s: %w", n.Name, err)
 	}
+
 	if err := newHostKey(n.HostKey(), "root@"+n.Name); err != nil {
 		return err
 	}
@@ -74,10 +78,12 @@ func (h *holder) makeMachineTree(n Node) error {
 	if err := writeHostKey(filepath.Join(n.Root, "etc/ssh/ssh_host_ecdsa_key"), "root@"+n.Name, key, key.Public()); err != nil {
 		return err
 	}
+
 	return h.writeMachineConfigs(n)
 }
 
-// own sets owner and mode, independently of the umask.
+// own sets the owner and mode of path, regardless of the umask. masterd selects the owner: 'u' for
+// masterd's user and group, 'g' for root with masterd's group, and 0 for root.
 func (h *holder) own(path string, masterd byte, mode os.FileMode) error {
 	uid, gid := 0, 0
 	switch masterd {
@@ -92,8 +98,8 @@ func (h *holder) own(path string, masterd byte, mode os.FileMode) error {
 	return os.Chmod(path, mode)
 }
 
-// machineConfig returns noded.toml and masterd.toml with the settings that differ from the
-// defaults.
+// machineConfig is the content of noded.toml and masterd.toml for a node with IsolationNetns. It has
+// only the settings that differ from the defaults.
 type machineConfig struct {
 	Addresses []string     `toml:"addresses"`
 	LogLevel  string       `toml:"log_level"`
@@ -106,8 +112,11 @@ func (h *holder) writeMachineConfigs(n Node) error {
 	if err != nil {
 		return err
 	}
+
 	ports := h.state.Ports
-	if ports.SSH = cluster.DefaultPorts.SSH; ports != cluster.DefaultPorts { // noded asks sshd for its port
+	// Configure ports only if they differ from the defaults. The SSH port is ignored in the comparison,
+	// because noded learns it from sshd.
+	if ports.SSH = cluster.DefaultPorts.SSH; ports != cluster.DefaultPorts {
 		all := portsConfig(h.state.Ports)
 		c.Ports = &all
 	}
@@ -115,6 +124,7 @@ func (h *holder) writeMachineConfigs(n Node) error {
 	if err != nil {
 		return err
 	}
+
 	for path, content := range map[string]string{
 		"etc/rolekey/noded.toml":   noded,
 		"etc/rolekey/masterd.toml": masterd,
@@ -128,8 +138,8 @@ func (h *holder) writeMachineConfigs(n Node) error {
 	return nil
 }
 
-// machineSSHD is an sshd_config like those of distributions. It leaves the path of
-// authorized_keys and the addresses of sshd at sshd's defaults.
+// machineSSHD returns an sshd_config similar to those of Linux distributions. It keeps sshd's defaults
+// for the path of authorized_keys and for the listen addresses.
 func machineSSHD(port int, pam bool) string {
 	lines := []string{
 		"Include /etc/ssh/sshd_config.d/*.conf",

@@ -11,15 +11,17 @@ import (
 // cluster. It returns the exit code.
 type Helper func(args []string) int
 
-// mainCalled prevents that a program without a call of Main starts itself endlessly.
+// mainCalled records that Main has run. Up requires this, because a program that does not call Main
+// would re-execute itself endlessly.
 var mainCalled bool
 
-// Main must be the first call in main or TestMain of every program that uses Up. In the
-// processes that this package starts, it does their work and exits. In all others it
-// returns at once. helpers may be nil.
+// Main must be the first call in main or TestMain of every program that uses Up. This package
+// re-executes the program to run the cluster's supervisor, a node's init process, or one of helpers. In
+// such a process, Main does that work and exits. Otherwise it returns immediately. helpers may be nil.
 func Main(helpers map[string]Helper) {
 	mainCalled = true
 	checkout.DisableTestCache()
+
 	if os.Getenv(holderEnv) != "" {
 		os.Unsetenv(holderEnv)
 		os.Exit(holderMain())
@@ -28,11 +30,13 @@ func Main(helpers map[string]Helper) {
 		os.Unsetenv(initEnv)
 		os.Exit(initMain())
 	}
+
 	name := os.Getenv(helperEnv)
 	if name == "" {
 		return
 	}
 	os.Unsetenv(helperEnv)
+
 	f := helpers[name]
 	if f == nil {
 		fmt.Fprintf(os.Stderr, "lab.Main has no helper %q\n", name)
@@ -41,8 +45,8 @@ func Main(helpers map[string]Helper) {
 	os.Exit(f(os.Args[1:]))
 }
 
-// HelperCmd returns the command that runs a Helper of this program on a node, for Run and
-// Spawn. Without a node it runs only in the namespaces of the cluster.
+// HelperCmd returns a Cmd, for Run or Spawn, that runs the Helper called name on a node. If node is
+// empty, the Helper runs in the cluster's namespaces, but not on any node.
 func HelperCmd(node, name string, args ...string) (Cmd, error) {
 	exe, err := os.Executable()
 	if err != nil {

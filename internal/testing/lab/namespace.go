@@ -13,7 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Priorities of the routing rules, and the table whose packets are dropped.
+// Policy routing for partitions. The rules that cut nodes off (priority prefCut) come before the rule
+// for the "local" table (prefLocal). They select the routing table tablePit, which sends packets to
+// pitDevice to be dropped.
 const (
 	prefCut   = 10
 	prefLocal = 100
@@ -21,9 +23,9 @@ const (
 	pitDevice = "pit0"
 )
 
-// namespaceAttr returns the attributes that start the holder in its own namespaces. Root
-// needs no user namespace. An ordinary user keeps his id in a user namespace, and gets
-// capabilities only there.
+// namespaceAttr returns the attributes that start the cluster's supervisor in new network and mount
+// namespaces. A user other than root also needs a user namespace, in which the process keeps its uid
+// and gains the necessary capabilities.
 func namespaceAttr() *syscall.SysProcAttr {
 	attr := &syscall.SysProcAttr{Setsid: true, Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS}
 	if os.Geteuid() == 0 {
@@ -32,28 +34,32 @@ func namespaceAttr() *syscall.SysProcAttr {
 	attr.Cloneflags |= syscall.CLONE_NEWUSER
 	attr.UidMappings = []syscall.SysProcIDMap{{ContainerID: os.Getuid(), HostID: os.Getuid(), Size: 1}}
 	attr.GidMappings = []syscall.SysProcIDMap{{ContainerID: os.Getgid(), HostID: os.Getgid(), Size: 1}}
-	// Without these, an execve by a user other than root would drop all capabilities.
+	// Make the capabilities ambient, because execve would otherwise drop them for a user other than
+	// root.
 	attr.AmbientCaps = []uintptr{unix.CAP_NET_ADMIN, unix.CAP_SYS_ADMIN}
 	return attr
 }
 
-// enterNamespaces sets up the holder's namespaces: the loopback device, the routing rules
-// and the private files. All errors are of kind kindNoNamespaces, because the cluster can
-// also work without namespaces.
+// enterNamespaces configures this process's new namespaces for IsolationLoopback: the loopback device,
+// the routing rules, and private copies of the account files. All its errors match ErrNoNamespaces, so
+// that the cluster is then started without namespaces.
 func enterNamespaces(dir string, u *labUser) (cutter, error) {
 	ip, err := findIP()
 	if err != nil {
 		return nil, err
 	}
-	// To cut off an address of this machine, a rule must come before the table "local". By
-	// default that table's rule is the first one.
+
+	// Move the rule for the "local" routing table from priority 0 to prefLocal. Partition rules must
+	// come before it to have an effect on local addresses.
 	err = runIP(ip, "link set lo up", fmt.Sprintf("rule add pref %d lookup local", prefLocal), "rule del pref 0")
 	if err != nil {
 		return nil, kindf(kindNoNamespaces, "set up the network namespace: %v", err)
 	}
+
 	if err := u.mountPrivateFiles(dir); err != nil {
 		return nil, kindf(kindNoNamespaces, "set up the mount namespace: %v", err)
 	}
+
 	c := &ruleCutter{ip: ip, action: "blackhole"}
 	if err := digPit(ip); err == nil {
 		c.action = fmt.Sprintf("lookup %d", tablePit)
@@ -61,14 +67,15 @@ func enterNamespaces(dir string, u *labUser) (cutter, error) {
 	return c, nil
 }
 
-// digPit creates a device that drops packets without an error for the sender. With a rule of
-// type blackhole, connect(2) would fail at once with EINVAL, unlike in a real partition.
-// So that is only the fallback for kernels without such a device.
+// digPit creates a device that drops packets without an error for the sender, and makes it the default
+// route of tablePit. A blackhole rule is only the fallback for kernels without such a device, because
+// it makes connect(2) fail immediately with EINVAL, unlike a real partition.
 func digPit(ip string) error {
 	if err := makePit(ip); err != nil {
 		return err
 	}
-	// A small MTU would reduce the path MTU of connections that survive the partition.
+	// Raise the device's MTU, because a small one would lower the path MTU of connections that survive
+	// the partition.
 	_ = runIP(ip, "link set "+pitDevice+" mtu 65535")
 	if err := os.WriteFile("/proc/sys/net/ipv4/conf/"+pitDevice+"/route_localnet", []byte("1"), 0); err != nil {
 		return fmt.Errorf("route 127.0.0.0/8 to the device for partitions: %w", err)
@@ -76,7 +83,8 @@ func digPit(ip string) error {
 	return runIP(ip, fmt.Sprintf("route add default dev %s table %d", pitDevice, tablePit))
 }
 
-// makePit creates the device.
+// makePit creates pitDevice, the network device that drops packets during a partition. It uses the
+// first of several device types that the kernel supports.
 func makePit(ip string) error {
 	var errs []error
 	for _, kind := range []string{"dummy", "ifb", "veth peer name pit1"} {
@@ -92,7 +100,7 @@ func makePit(ip string) error {
 func openPit(ip string, pair bool) error {
 	lines := []string{"link set " + pitDevice + " arp off up"}
 	if pair {
-		// The other end drops the packets, because no address there matches.
+		// Bring up the veth peer as well. It drops the packets, because it has no matching address.
 		lines = append(lines, "link set pit1 up")
 	}
 	return runIP(ip, lines...)
@@ -119,7 +127,8 @@ func runIP(ip string, lines ...string) error {
 	return nil
 }
 
-// cutter starts and ends partitions between pairs of nodes. verb is add or del.
+// cutter creates and removes network partitions between pairs of nodes. The verb of apply is "add" or
+// "del".
 type cutter interface {
 	apply(s *spawner, verb string, pairs [][2]*node) error
 }
@@ -140,12 +149,13 @@ func (c *ruleCutter) apply(s *spawner, verb string, pairs [][2]*node) error {
 	return ipBatch(s, c.ip, nil, b.String())
 }
 
-// ipBatch runs commands of ip(8) in the namespaces of a node, or of the holder if the
-// machine is nil.
+// ipBatch runs lines as a batch of ip(8) commands in the namespaces of the node in. If in is nil, it
+// uses the namespaces of this process.
 func ipBatch(s *spawner, ip string, in *machine, lines string) error {
 	if lines == "" {
 		return nil
 	}
+
 	stdin, err := tempFile(lines)
 	if err != nil {
 		return err
@@ -156,6 +166,7 @@ func ipBatch(s *spawner, ip string, in *machine, lines string) error {
 		return err
 	}
 	defer out.Close()
+
 	p, err := s.start(command{path: ip, argv: []string{"ip", "-batch", "-"}, files: []*os.File{stdin, out, out}, in: in, privileged: in == nil})
 	if err != nil {
 		return err

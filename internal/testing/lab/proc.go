@@ -11,7 +11,7 @@ import (
 // procID identifies a process even if its pid is used again.
 type procID struct {
 	pid   int
-	start uint64 // clock ticks since boot
+	start uint64 // start time of the process, in clock ticks since boot
 }
 
 // procStat is the part of /proc/PID/stat that this package needs (proc(5)).
@@ -26,11 +26,14 @@ func readStat(pid int) (procStat, bool) {
 	if err != nil {
 		return procStat{}, false
 	}
-	// The second field, the name, can contain blanks and brackets.
+
+	// Skip past the last ')', because the second field, the command name, can contain spaces and
+	// parentheses.
 	f := bytes.Fields(b[bytes.LastIndexByte(b, ')')+1:])
 	if len(f) < 20 {
 		return procStat{}, false
 	}
+
 	ppid, err1 := strconv.Atoi(string(f[1]))
 	start, err2 := strconv.ParseUint(string(f[19]), 10, 64)
 	if err1 != nil || err2 != nil {
@@ -52,6 +55,7 @@ func descendants(pid int) []procID {
 	if err != nil {
 		return nil
 	}
+
 	children := map[int][]procStat{}
 	for _, e := range entries {
 		n, err := strconv.Atoi(e.Name())
@@ -62,6 +66,7 @@ func descendants(pid int) []procID {
 			children[st.ppid] = append(children[st.ppid], st)
 		}
 	}
+
 	return collect(children, pid, nil)
 }
 

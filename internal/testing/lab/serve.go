@@ -17,15 +17,18 @@ import (
 // serve handles one connection.
 func (h *holder) serve(conn *net.UnixConn) {
 	defer conn.Close()
-	// The request is canceled when the connection ends, on either side.
+	// Unblock reads when the cluster shuts down. That cancels the request just as if the client had
+	// disconnected.
 	stop := context.AfterFunc(h.ctx, func() { conn.CloseRead() })
 	defer stop()
+
 	req, files, err := readRequest(conn)
 	defer closeAll(files)
 	if err != nil {
 		answer(conn, reply{Error: toWire(err)})
 		return
 	}
+
 	if req.Op == opExec {
 		h.serveExec(conn, req, files)
 		return
@@ -34,6 +37,7 @@ func (h *holder) serve(conn *net.UnixConn) {
 		answer(conn, reply{Error: toWire(err)})
 		return
 	}
+
 	h.mu.Lock()
 	st := h.snapshot()
 	h.mu.Unlock()
@@ -92,6 +96,7 @@ func (h *holder) eachNode(names []string, do func(*node) error) error {
 		}
 		nodes = append(nodes, n)
 	}
+
 	for _, n := range nodes {
 		if err := locked(n, do); err != nil {
 			return err
@@ -131,6 +136,7 @@ func (h *holder) killNode(n *node, daemon string, sig syscall.Signal) error {
 	if sig == 0 {
 		sig = syscall.SIGKILL
 	}
+
 	var err error
 	switch d := n.daemons[daemon]; {
 	case daemon == All:
@@ -140,6 +146,7 @@ func (h *holder) killNode(n *node, daemon string, sig syscall.Signal) error {
 	default:
 		err = h.signalDaemon(d, sig)
 	}
+
 	h.publish()
 	return err
 }
@@ -156,13 +163,16 @@ func (h *holder) identify(uuids map[string]string) error {
 	return nil
 }
 
-// partition cuts the named nodes off from all others. Earlier partitions stay until heal.
+// partition cuts the named nodes off from all others. Earlier partitions remain in effect until heal is
+// called.
 func (h *holder) partition(names []string) error {
 	if h.cut == nil {
 		return kindf(kindNoNamespaces, "partitions need a network namespace, and this cluster has none: %s", h.spec.Reason)
 	}
+
 	h.cutMu.Lock()
 	defer h.cutMu.Unlock()
+
 	off := map[string]bool{}
 	for _, name := range names {
 		n, err := h.find(name)
@@ -171,6 +181,7 @@ func (h *holder) partition(names []string) error {
 		}
 		off[n.Name] = true
 	}
+
 	h.mu.Lock()
 	old := slices.Clone(h.state.Cuts)
 	h.mu.Unlock()
@@ -185,6 +196,7 @@ func (h *holder) partition(names []string) error {
 			}
 		}
 	}
+
 	if err := h.cut.apply(h.spawn, "add", cuts); err != nil {
 		return err
 	}
@@ -192,19 +204,22 @@ func (h *holder) partition(names []string) error {
 	return nil
 }
 
-// heal ends all partitions and blocks.
+// heal removes all network partitions and unblocks all ports.
 func (h *holder) heal() error {
 	h.cutMu.Lock()
 	defer h.cutMu.Unlock()
+
 	if err := h.unblock(); err != nil {
 		return err
 	}
+
 	h.mu.Lock()
 	cuts := slices.Clone(h.state.Cuts)
 	h.mu.Unlock()
 	if len(cuts) == 0 {
 		return nil
 	}
+
 	var pairs [][2]*node
 	for _, c := range cuts {
 		a, err := h.find(c[0])
@@ -217,6 +232,7 @@ func (h *holder) heal() error {
 		}
 		pairs = append(pairs, [2]*node{a, b})
 	}
+
 	if err := h.cut.apply(h.spawn, "del", pairs); err != nil {
 		return err
 	}
@@ -231,9 +247,9 @@ func (h *holder) setCuts(cuts [][2]string) {
 	h.publish()
 }
 
-// serveExec runs a command with the client's three files, on a node or only in the
-// cluster's namespaces. It kills the command when the connection ends. Each 4-byte message
-// is a signal for the command.
+// serveExec runs a command for a client, on a node or just in the cluster's namespaces. files holds the
+// command's stdin, stdout and stderr. Each further byte from the client is a signal number to send to
+// the command. The command is killed when the connection closes.
 func (h *holder) serveExec(conn *net.UnixConn, req request, files []*os.File) {
 	p, err := h.startExec(req, files)
 	closeAll(files)
@@ -254,7 +270,7 @@ func (h *holder) followClient(conn *net.UnixConn, p *process) {
 	buf := make([]byte, 1)
 	for {
 		if _, err := conn.Read(buf); err != nil {
-			_ = h.spawn.signal(p, syscall.SIGKILL, true) // fails if it has ended
+			_ = h.spawn.signal(p, syscall.SIGKILL, true) // fails if the command has already exited
 			return
 		}
 		_ = h.spawn.signal(p, syscall.Signal(buf[0]), true)
@@ -276,7 +292,8 @@ func (h *holder) startExec(req request, files []*os.File) (*process, error) {
 	return h.spawn.start(c)
 }
 
-// lookPath finds a program in the PATH of env instead of the holder's.
+// lookPath is like exec.LookPath, but searches the PATH in env instead of this process's PATH. It
+// resolves a relative path against dir.
 func lookPath(name, dir string, env []string) (string, error) {
 	candidates := []string{name}
 	switch {
@@ -291,6 +308,7 @@ func lookPath(name, dir string, env []string) (string, error) {
 			}
 		}
 	}
+
 	for _, c := range candidates {
 		if p, err := exec.LookPath(c); err == nil {
 			return p, nil

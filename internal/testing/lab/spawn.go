@@ -12,19 +12,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// spawner starts the holder's children and reaps them. It also reaps orphans, which the
-// kernel gives to a subreaper. It calls wait4(-1), so nothing else in the holder may wait
-// for a child.
+// spawner starts and reaps the children of the cluster's supervisor process. As a subreaper it also
+// reaps orphaned descendants. It calls wait4(-1), so nothing else in the process may wait for a child.
 type spawner struct {
-	// mu is held during fork and reap. While it is held, no pid is used again, so a signal
-	// reaches the right process.
+	// mu is held while forking, reaping and signaling. A child's pid cannot be reused while mu is held,
+	// so a signal reaches the right process.
 	mu    sync.Mutex
 	alive map[int]*process
 
-	forks chan func() // functions that run on the thread without capabilities
+	forks chan func() // functions to run on forkLoop's thread, which has no ambient capabilities
 }
 
-// process is one child. status is valid after done is closed.
+// process is a child process started by a spawner. status is valid once done is closed.
 type process struct {
 	pid    int
 	done   chan struct{}
@@ -37,27 +36,31 @@ type command struct {
 	argv, env  []string
 	dir        string
 	files      []*os.File // stdin, stdout, stderr
-	privileged bool       // keep the capabilities in the holder's namespaces
+	privileged bool       // if true, the command inherits this process's capabilities
 
-	in      *machine             // where it runs; nil: in the holder's namespaces
-	cred    *syscall.Credential  // nil: the holder's own user
-	spaces  uintptr              // new namespaces, by their flags of clone(2)
-	prepare func(*command) error // runs before the command, in the same place
+	in      *machine             // node in whose namespaces to run; nil for this process's namespaces
+	cred    *syscall.Credential  // user to run as; nil for the current user
+	spaces  uintptr              // clone(2) flags for the namespaces to create
+	prepare func(*command) error // if not nil, called before the fork, in the command's namespaces
 }
 
-// newSpawner starts two goroutines, which run as long as the process.
+// newSpawner makes this process a subreaper and returns a spawner. Its two goroutines, one to fork and
+// one to reap, run until the process exits.
 func newSpawner() (*spawner, error) {
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		return nil, fmt.Errorf("become subreaper: %w", err)
 	}
+
 	s := &spawner{alive: map[int]*process{}, forks: make(chan func())}
 	childEnded := make(chan os.Signal, 1)
 	signal.Notify(childEnded, syscall.SIGCHLD)
+
 	ready := make(chan error)
 	go s.forkLoop(ready)
 	if err := <-ready; err != nil {
 		return nil, err
 	}
+
 	go func() {
 		for range childEnded {
 			s.reap()
@@ -69,9 +72,9 @@ func newSpawner() (*spawner, error) {
 // timerSlack is the timer slack in nanoseconds that the daemons' systemd units set.
 const timerSlack = 1_000_000
 
-// forkLoop forks on one thread that never ends, because PR_SET_PDEATHSIG takes effect when
-// the forking thread ends. Only this thread drops the ambient capabilities, so that the
-// daemons do not get them.
+// forkLoop runs the functions from s.forks on a locked thread that never exits, because
+// PR_SET_PDEATHSIG fires when the forking thread exits. It drops the ambient capabilities on this
+// thread only, so that the daemons do not inherit them.
 func (s *spawner) forkLoop(ready chan<- error) {
 	runtime.LockOSThread()
 	err := unix.Prctl(unix.PR_CAP_AMBIENT, unix.PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0)
@@ -84,6 +87,7 @@ func (s *spawner) forkLoop(ready chan<- error) {
 		}
 	}
 	ready <- err
+
 	for fork := range s.forks {
 		fork()
 	}
@@ -94,13 +98,15 @@ func (s *spawner) start(c command) (*process, error) {
 	if c.privileged {
 		return s.fork(c, 0)
 	}
+
 	forks, pdeathsig := s.forks, syscall.SIGKILL
 	if c.in != nil {
-		// These processes end with the first process of their namespaces, which gets the signal.
-		// Go checks whether the parent has ended already, and would kill them: in the
-		// namespace, the parent has no process id.
+		// Set no parent-death signal for a process on a node. The node's init process has one, and its
+		// exit kills everything in the pid namespace. With the signal set, Go would kill the child at
+		// once: the parent has no pid in that namespace, so it appears to have exited.
 		forks, pdeathsig = c.in.forks, 0
 	}
+
 	var p *process
 	var err error
 	done := make(chan struct{})
@@ -120,6 +126,7 @@ func (s *spawner) start(c command) (*process, error) {
 func (s *spawner) fork(c command, pdeathsig syscall.Signal) (*process, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	fds := make([]uintptr, len(c.files))
 	for i, f := range c.files {
 		fds[i] = f.Fd()
@@ -136,15 +143,17 @@ func (s *spawner) fork(c command, pdeathsig syscall.Signal) (*process, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start %s: %w", c.path, err)
 	}
+
 	p := &process{pid: pid, done: make(chan struct{})}
 	s.alive[pid] = p
 	return p, nil
 }
 
-// reap waits for all children that have ended.
+// reap collects the exit status of all children that have exited, without blocking.
 func (s *spawner) reap() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for {
 		var st syscall.WaitStatus
 		pid, err := syscall.Wait4(-1, &st, syscall.WNOHANG, nil)
@@ -154,6 +163,7 @@ func (s *spawner) reap() {
 		if err != nil || pid <= 0 {
 			return
 		}
+
 		if p := s.alive[pid]; p != nil {
 			delete(s.alive, pid)
 			p.status = st
@@ -162,14 +172,16 @@ func (s *spawner) reap() {
 	}
 }
 
-// signal sends sig to the process, or with group to the process group that it leads. It
-// returns os.ErrProcessDone if the process has ended.
+// signal sends sig to p or, if group is true, to the process group that p leads. It returns
+// os.ErrProcessDone if p has exited.
 func (s *spawner) signal(p *process, sig syscall.Signal, group bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.alive[p.pid] != p {
 		return os.ErrProcessDone
 	}
+
 	pid := p.pid
 	if group {
 		pid = -pid
@@ -190,7 +202,7 @@ func (p *process) ended() bool {
 	}
 }
 
-// code returns the exit code as a shell shows it.
+// code returns the exit code of the process or, as in a shell, 128+N if signal N killed it.
 func (p *process) code() int {
 	if p.status.Signaled() {
 		return 128 + int(p.status.Signal())

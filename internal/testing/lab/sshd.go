@@ -21,12 +21,15 @@ import (
 
 // sshTools are the OpenSSH programs of a cluster.
 type sshTools struct {
-	SSHD    string            `json:"sshd"` // absolute: sshd executes itself again; empty with Config.NoSSH
-	SSHDEnv []string          `json:"env"`  // the variables that sshd needs
+	// SSHD is the path of sshd, or empty with Config.NoSSH. It must be absolute, because sshd
+	// re-executes itself.
+	SSHD    string            `json:"sshd"`
+	SSHDEnv []string          `json:"env"` // additional environment variables that sshd needs
 	Client  map[string]string `json:"client"`
 }
 
-// formatSSHD returns the start of a shell command that replaces the shell by sshd.
+// formatSSHD returns a shell command that exports SSHDEnv and execs sshd. The caller appends the
+// arguments.
 func (t *sshTools) formatSSHD() string {
 	var b strings.Builder
 	for _, variable := range t.SSHDEnv {
@@ -42,8 +45,9 @@ func findSSHD(bin string) (string, error) {
 			return p, nil
 		}
 	}
+
 	trees := []string{filepath.Dir(bin)}
-	if root, err := checkout.FindRoot(); err == nil { // devcluster also runs outside the source tree
+	if root, err := checkout.FindRoot(); err == nil { // may fail, since devcluster can run outside the source tree
 		trees = append(trees, root)
 	}
 	for _, root := range trees {
@@ -51,6 +55,7 @@ func findSSHD(bin string) (string, error) {
 			return p, nil
 		}
 	}
+
 	return "", errors.New("find sshd: there is none in $ROLEKEY_SSHD (an absolute path), /usr/sbin or .cache/openssh: " +
 		"install openssh-server, or run make demo in the repository")
 }
@@ -61,12 +66,14 @@ func findSSH(cfg Config) (t *sshTools, err error) {
 	if cfg.NoSSH {
 		return t, nil
 	}
+
 	if t.SSHD, err = findSSHD(cfg.Bin); err != nil {
 		return nil, err
 	}
 	if path := libraryPath(t.SSHD); path != "" {
 		t.SSHDEnv = []string{"LD_LIBRARY_PATH=" + path}
 	}
+
 	for _, name := range []string{"ssh", "scp", "sftp"} {
 		p, err := exec.LookPath(name)
 		if err != nil {
@@ -80,8 +87,8 @@ func findSSH(cfg Config) (t *sshTools, err error) {
 	return t, nil
 }
 
-// libraryPath returns the library folders of an unpacked sshd, because the system may not
-// have these libraries.
+// libraryPath returns the LD_LIBRARY_PATH for an sshd that was unpacked instead of installed, because
+// the system may lack its libraries. It returns "" for the system's sshd.
 func libraryPath(sshd string) string {
 	prefix := filepath.Dir(filepath.Dir(filepath.Dir(sshd)))
 	if prefix == "/" {
@@ -89,7 +96,7 @@ func libraryPath(sshd string) string {
 	}
 	var dirs []string
 	for _, pattern := range []string{"usr/lib/*-linux-gnu*", "lib/*-linux-gnu*", "usr/lib64"} {
-		found, _ := filepath.Glob(filepath.Join(prefix, pattern)) // the pattern is valid
+		found, _ := filepath.Glob(filepath.Join(prefix, pattern)) // Glob fails only for a malformed pattern
 		dirs = append(dirs, found...)
 	}
 	return strings.Join(dirs, ":")
@@ -113,6 +120,7 @@ func writeHostKey(path, comment string, priv crypto.PrivateKey, pub crypto.Publi
 	if err != nil {
 		return fmt.Errorf("encode host key: %w", err)
 	}
+
 	if err := os.WriteFile(path, pem.EncodeToMemory(block), 0o600); err != nil {
 		return fmt.Errorf("write host key: %w", err)
 	}
@@ -123,8 +131,9 @@ func writeHostKey(path, comment string, priv crypto.PrivateKey, pub crypto.Publi
 	return nil
 }
 
-// sshdConfig returns the sshd_config of a node. It differs from that of a real node only in
-// the user, the paths, the port and the key exchange, and in StrictModes if State.Lax says so.
+// sshdConfig returns the sshd_config of a node with IsolationLoopback. It differs from that of a real
+// node only in the user, the paths, the port and the key exchange, and in turning StrictModes off if
+// strict is false.
 func sshdConfig(n Node, path string, strict bool) string {
 	q := func(s string) string { return `"` + s + `"` }
 	lines := []string{
@@ -150,9 +159,10 @@ func sshdConfig(n Node, path string, strict bool) string {
 	return strings.Join(lines, "\n") + "\n" + chooseKeyExchange()
 }
 
-// chooseKeyExchange returns a line for sshd_config in tests. With the default key exchange of
-// OpenSSH 9 a login takes several times the processor time, and many at once take seconds. The
-// benchmarks and the tests on whole Debian systems keep the default, except those with Ganeti.
+// chooseKeyExchange returns an sshd_config line that selects a cheap key exchange in tests, and ""
+// otherwise. With OpenSSH 9's default, a login takes several times as much CPU time, and many
+// concurrent logins take seconds. The benchmarks keep the default, as do the tests on whole Debian
+// systems, except those with Ganeti.
 func chooseKeyExchange() string {
 	if testing.Testing() {
 		return "KexAlgorithms ecdh-sha2-nistp256\n"
@@ -160,8 +170,9 @@ func chooseKeyExchange() string {
 	return ""
 }
 
-// sshConfig replaces /etc/ssh/ssh_config and ~/.ssh/config for root on a node. Its Host
-// lines replace DNS. Port, identity and all other settings come from Rolekey's own file.
+// sshConfig returns the ssh client configuration that root on node n uses instead of
+// /etc/ssh/ssh_config and ~/.ssh/config. Its Host entries map node names to addresses, in place of DNS.
+// The port, the identity and all other settings come from the drop-in file that Rolekey writes.
 func sshConfig(n Node, nodes []Node) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Include \"%s/etc/ssh/ssh_config.d/*.conf\"\n", n.Root)

@@ -10,14 +10,14 @@ import (
 	"rolekey/cluster"
 )
 
-// Isolations. With loopback, the nodes share the machine and its user. With netns, each
-// node is like a separate machine; only root can create these.
+// The values of Config.Isolation. With IsolationLoopback, all nodes share the host and run as the
+// current user. With IsolationNetns, which requires root, each node behaves like a separate machine.
 const (
 	IsolationLoopback = "loopback"
 	IsolationNetns    = "netns"
 )
 
-// Daemons of a node, in the order of their start.
+// The names of a node's daemons, in the order in which they are started.
 const (
 	SSHD    = "sshd"
 	Noded   = "noded"
@@ -34,37 +34,41 @@ const (
 	ClusterName = "dev." + Domain
 )
 
-// State is the content of DIR/cluster.json.
+// State describes a running cluster. It is stored as cluster.json in the cluster's directory.
 type State struct {
 	Isolation  string        `json:"isolation"`
-	Namespaces bool          `json:"namespaces"` // false: no partitions
+	Namespaces bool          `json:"namespaces"` // whether the cluster has its own namespaces, which partitions need
 	Reason     string        `json:"reason,omitempty"`
 	Lax        string        `json:"strict_modes_off,omitempty"` // why sshd's StrictModes is off
 	Dir        string        `json:"dir"`
 	Bin        string        `json:"bin"`
-	Holder     int           `json:"holder"` // pid
+	Holder     int           `json:"holder"` // pid of the cluster's supervisor process
 	Ports      cluster.Ports `json:"ports"`
 	Cuts       [][2]string   `json:"cuts"` // pairs of nodes that cannot reach each other
 	Nodes      []Node        `json:"nodes"`
 }
 
-// Node is one node of State.
+// Node describes one node of a running test cluster.
 type Node struct {
 	Name      string   `json:"name"`
 	UUID      string   `json:"uuid"` // empty until the node has joined
 	Address   string   `json:"address"`
-	Addresses []string `json:"addresses"` // all of them, Address first
+	Addresses []string `json:"addresses"` // all addresses of the node, starting with Address
 	SSHPort   int      `json:"ssh_port"`
-	// Root is the --root of the node's daemons. With isolation netns the daemons have none,
-	// and Root is the path of the node's own files on this machine.
+
+	// Root is the host directory that holds the node's files. With IsolationLoopback it is passed to
+	// the daemons as --root. With IsolationNetns its subdirectories are mounted at the standard paths
+	// instead.
 	Root string `json:"root"`
 	User string `json:"user"`
-	// Init is the first process in the node's namespaces (only with isolation netns).
+
+	// Init is the pid of the first process in the node's namespaces. It is 0 unless the cluster uses
+	// IsolationNetns.
 	Init int  `json:"init,omitempty"`
 	PIDs PIDs `json:"pids"`
 }
 
-// PIDs are the running daemons of a node; 0 means not running.
+// PIDs holds the process IDs of a node's daemons. A pid of 0 means that the daemon is not running.
 type PIDs struct {
 	Noded   int `json:"noded"`
 	Masterd int `json:"masterd"`
@@ -119,21 +123,21 @@ func (n Node) KnownHosts() string { return filepath.Join(n.Root, "root/.ssh/know
 // HostKey returns the path of the node's private SSH host key.
 func (n Node) HostKey() string { return filepath.Join(n.Root, "etc/ssh/ssh_host_ed25519_key") }
 
-// File returns the path on this machine of a file of the node.
+// File converts a path on the node to the corresponding path on the host.
 func (n Node) File(path string) string { return filepath.Join(n.Root, path) }
 
-// Short returns the name without the domain. The node's folder has this name.
+// Short returns the node's name without the domain, which is also the name of the node's directory.
 func (n Node) Short() string { return strings.TrimSuffix(n.Name, "."+Domain) }
 
-// joinedAs returns the UUID that the node has in its cluster. It changes when a node is
-// removed and added again.
+// joinedAs reads the node's current UUID from its identity file. The UUID changes when a node is
+// removed from the cluster and added again.
 func joinedAs(n Node) string {
 	var id struct {
 		Node string `json:"node"`
 	}
 	b, err := os.ReadFile(n.File("/var/lib/rolekey/node/identity.json"))
 	if err != nil || json.Unmarshal(b, &id) != nil {
-		return "" // it is in no cluster
+		return "" // the node is not a member of any cluster
 	}
 	return id.Node
 }

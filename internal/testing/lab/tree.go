@@ -12,7 +12,7 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// nodedConfig is noded.toml.
+// nodedConfig is the content of a test node's noded.toml.
 type nodedConfig struct {
 	Addresses []string    `toml:"addresses"`
 	LogLevel  string      `toml:"log_level"`
@@ -20,7 +20,8 @@ type nodedConfig struct {
 	SSH       sshSection  `toml:"ssh"`
 }
 
-// masterdConfig is masterd.toml. masterd learns its ports from noded.
+// masterdConfig is the content of a test node's masterd.toml. It has no ports, because masterd learns
+// them from noded.
 type masterdConfig struct {
 	Addresses []string `toml:"addresses"`
 	LogLevel  string   `toml:"log_level"`
@@ -42,8 +43,8 @@ type sshSection struct {
 	SSHD           string   `toml:"sshd"`
 }
 
-// treeDirs are the folders of a node's root. Others must not be able to write to them,
-// because StrictModes checks all folders above authorized_keys.
+// treeDirs lists the directories to create under a node's root directory. They must not be writable by
+// others, because sshd's StrictModes checks all directories above authorized_keys.
 var treeDirs = []struct {
 	path string
 	mode os.FileMode
@@ -60,7 +61,8 @@ var treeDirs = []struct {
 	{"var/log/rolekey", 0o755},
 }
 
-// makeTree creates the root of node n.
+// makeTree creates the directories, host key, configuration files and SSH wrapper scripts of node n for
+// IsolationLoopback.
 func makeTree(n Node, st *State, tools *sshTools) error {
 	for _, d := range treeDirs {
 		path := filepath.Join(n.Root, d.path)
@@ -72,12 +74,14 @@ func makeTree(n Node, st *State, tools *sshTools) error {
 			return fmt.Errorf("create directory of %s: %w", n.Name, err)
 		}
 	}
+
 	if err := newHostKey(n.HostKey(), "root@"+n.Name); err != nil {
 		return err
 	}
 	if err := writeConfigs(n, st); err != nil {
 		return err
 	}
+
 	if tools.SSHD == "" {
 		return nil
 	}
@@ -99,6 +103,7 @@ func writeConfigs(n Node, st *State) error {
 	if err != nil {
 		return err
 	}
+
 	for path, content := range map[string]string{
 		"etc/rolekey/noded.toml":   noded,
 		"etc/rolekey/masterd.toml": masterd,
@@ -120,20 +125,22 @@ func encodeTOML(v any) (string, error) {
 	return b.String(), nil
 }
 
-// defaultPath is the end of the PATH of SSH sessions, after the folders of the node and of
-// the cluster.
+// defaultPath lists the standard system directories for PATH. In SSH sessions they follow the
+// directories with the node's wrapper scripts and Rolekey's programs.
 const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-// nodePath returns the PATH on a node: its wrappers, Rolekey's programs, and the rest.
+// nodePath returns the PATH for commands on node n: the node's SSH wrapper scripts, then Rolekey's
+// programs in bin, then rest.
 func nodePath(n Node, bin, rest string) string {
 	return filepath.Join(n.Root, "bin") + ":" + bin + ":" + rest
 }
 
-// writeWrappers writes programs that behave as on a separate machine: ssh uses the node's
-// address and files, and sshd -T shows the node's configuration.
+// writeWrappers writes wrapper scripts that make the OpenSSH programs behave as if n were a separate
+// machine: ssh uses the node's address and files, and "sshd -T" shows the node's configuration.
 func writeWrappers(n Node, t *sshTools) error {
 	config := safetext.QuoteWordAlways(filepath.Join(n.Root, "etc/ssh/ssh_config"))
 	own := safetext.QuoteWordAlways(filepath.Join(n.Root, "bin/ssh"))
+
 	for name, line := range map[string]string{
 		"ssh":  fmt.Sprintf("exec %s -b %s -F %s \"$@\"", safetext.QuoteWordAlways(t.Client["ssh"]), n.Address, config),
 		"scp":  fmt.Sprintf("exec %s -S %s \"$@\"", safetext.QuoteWordAlways(t.Client["scp"]), own),
@@ -148,8 +155,8 @@ func writeWrappers(n Node, t *sshTools) error {
 	return nil
 }
 
-// checkDir refuses names that sshd_config and ssh_config cannot quote. They have no escape
-// for a quotation mark, and they expand % and $.
+// checkDir rejects a path with characters that cannot be quoted in sshd_config and ssh_config. These
+// formats have no escape for a quotation mark, and they expand % and $.
 func checkDir(dir string) error {
 	if i := strings.IndexAny(dir, "\"'\\%$*?[]:\n\r\t#"); i >= 0 {
 		return fmt.Errorf("cluster directory %q: sshd's configuration cannot contain the character %q", dir, dir[i])
@@ -157,20 +164,22 @@ func checkDir(dir string) error {
 	return nil
 }
 
-// strictModesRefuse returns why StrictModes would refuse authorized_keys below dir, or "".
-// Like sshd it checks all folders up to the home folder or the root.
+// strictModesRefuse returns the reason why sshd's StrictModes would reject an authorized_keys file
+// under dir, or "" if there is none. Like sshd, it checks every directory from dir up to home or /.
 func strictModesRefuse(dir, home string, uid int) string {
 	for p := dir; ; p = filepath.Dir(p) {
 		st, err := os.Stat(p)
 		if err != nil {
 			return err.Error()
 		}
+
 		if st.Mode()&0o022 != 0 {
 			return p + " is writable by others"
 		}
 		if owner := ownerOf(st); owner != 0 && owner != uid {
 			return fmt.Sprintf("%s belongs to uid %d", p, owner)
 		}
+
 		if p == "/" || p == home {
 			return ""
 		}

@@ -13,7 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// privsepUser and privsepDir are constants of sshd.
+// privsepUser and privsepDir are the account and the directory that sshd is built to use for privilege
+// separation.
 const (
 	privsepUser = "sshd"
 	privsepDir  = "/run/sshd"
@@ -23,10 +24,11 @@ const (
 type labUser struct {
 	name     string
 	uid, gid int
-	home     string // with links resolved, as in sshd
+	home     string // home directory, with symlinks resolved as sshd does
 }
 
-// currentUser returns the user, with the name that sshd will use.
+// currentUser returns the user who runs this process, with the login name under which sshd will know
+// that user.
 func currentUser() (*labUser, error) {
 	u := &labUser{uid: os.Getuid(), gid: os.Getgid()}
 	if b, err := os.ReadFile("/etc/passwd"); err == nil {
@@ -35,15 +37,18 @@ func currentUser() (*labUser, error) {
 			return u, nil
 		}
 	}
+
 	if cur, err := user.LookupId(itoa(u.uid)); err == nil {
 		u.name, u.home = cur.Username, resolved(cur.HomeDir)
 		return u, nil
 	}
-	u.name = "lab" // mountPrivateFiles adds this account
+
+	u.name = "lab" // the uid has no account, so mountPrivateFiles adds one with this name
 	return u, nil
 }
 
-// resolved resolves links. It returns "" for a home folder that does not exist.
+// resolved returns dir with symlinks resolved, or "" if that fails, as for a home directory that does
+// not exist.
 func resolved(dir string) string {
 	real, err := filepath.EvalSymlinks(dir)
 	if err != nil {
@@ -52,7 +57,8 @@ func resolved(dir string) string {
 	return real
 }
 
-// passwdLine returns the line of a uid in passwd(5).
+// passwdLine returns the fields of the entry for uid in b, the content of a passwd file, or nil if
+// there is none.
 func passwdLine(b []byte, uid string) []string {
 	for line := range strings.SplitSeq(string(b), "\n") {
 		if f := strings.Split(line, ":"); len(f) == 7 && f[2] == uid {
@@ -62,19 +68,21 @@ func passwdLine(b []byte, uid string) []string {
 	return nil
 }
 
-// mountPrivateFiles changes the user's account, only for the processes of this cluster:
-//   - The home folder is the cluster's directory. StrictModes checks all folders from
-//     authorized_keys up to the home folder, and would refuse a folder that others can
-//     write to, such as /tmp. Also, ssh and login shells do not read the user's real files.
+// mountPrivateFiles mounts edited copies of the account files in /etc, which only the processes of this
+// cluster see. In these copies:
+//   - The user's home is the cluster's directory. sshd's StrictModes checks all directories from
+//     authorized_keys up to the home directory, and would reject one that others can write to, such
+//     as /tmp. The change also keeps ssh and login shells from reading the user's real files.
 //   - The account for sshd's privilege separation exists.
-//   - The account is not locked.
-//   - An ordinary user is not in the group tty, because a user namespace with one user
+//   - If the user is root, the account is not locked.
+//   - For any other user, the group tty does not exist, because a process in a single-user namespace
 //     cannot change a terminal's group to it.
 func (u *labUser) mountPrivateFiles(dir string) error {
-	// Otherwise these mounts would also appear in the host's namespace.
+	// Make all mounts private, so that the following mounts do not propagate to the host's namespace.
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("make mounts private: %w", err)
 	}
+
 	passwd, err := os.ReadFile("/etc/passwd")
 	if err != nil {
 		return fmt.Errorf("read passwd: %w", err)
@@ -82,15 +90,17 @@ func (u *labUser) mountPrivateFiles(dir string) error {
 	if err := bindFile(dir, "/etc/passwd", u.editPasswd(passwd, dir)); err != nil {
 		return err
 	}
+
 	if u.uid != 0 {
 		return u.hideGroupTTY(dir)
 	}
 	return u.unlock(dir)
 }
 
-// writeAccountsForSSHD replaces mountPrivateFiles in a cluster without namespaces. It returns the variables
-// by which a downloaded sshd reads the cluster's passwd file; see tools/install/fetch-sshd.sh. An installed
-// sshd ignores them, and has its account on the machine.
+// writeAccountsForSSHD writes an edited passwd file for a cluster without namespaces, which cannot use
+// mountPrivateFiles. It returns the nss_wrapper environment variables that make a downloaded sshd read
+// that file; see tools/install/fetch-sshd.sh. An installed sshd ignores them, but its account already
+// exists on the host.
 func (u *labUser) writeAccountsForSSHD(dir string) (env []string, err error) {
 	passwd, err := os.ReadFile("/etc/passwd")
 	if err != nil {
@@ -103,7 +113,8 @@ func (u *labUser) writeAccountsForSSHD(dir string) (env []string, err error) {
 	return []string{"NSS_WRAPPER_PASSWD=" + own, "NSS_WRAPPER_GROUP=/etc/group"}, nil
 }
 
-// editPasswd returns the passwd file of the cluster.
+// editPasswd returns a copy of the passwd file in, with u's home directory set to home and u's shell
+// set to /bin/sh. It adds entries for u and for sshd's privilege separation if they are missing.
 func (u *labUser) editPasswd(in []byte, home string) []byte {
 	var out [][]string
 	used := map[string]bool{}
@@ -119,12 +130,14 @@ func (u *labUser) editPasswd(in []byte, home string) []byte {
 		}
 		out = append(out, f)
 	}
+
 	if !found {
 		out = append(out, []string{u.name, "x", itoa(u.uid), itoa(u.gid), "", home, "/bin/sh"})
 	}
 	if !privsep {
 		out = append(out, []string{privsepUser, "x", freeUID(used), "65534", "", privsepDir, "/usr/sbin/nologin"})
 	}
+
 	var b bytes.Buffer
 	for _, f := range out {
 		b.WriteString(strings.Join(f, ":") + "\n")
@@ -152,7 +165,7 @@ func (u *labUser) hideGroupTTY(dir string) error {
 	return bindFile(dir, "/etc/group", []byte(strings.Join(lines, "")))
 }
 
-// unlock makes logins by key possible if the password field locks the account.
+// unlock mounts a private /etc/shadow if u's account is locked, so that sshd allows logins by key.
 func (u *labUser) unlock(dir string) error {
 	shadow, err := os.ReadFile("/etc/shadow")
 	if errors.Is(err, os.ErrNotExist) {
@@ -161,13 +174,16 @@ func (u *labUser) unlock(dir string) error {
 	if err != nil {
 		return fmt.Errorf("read shadow: %w", err)
 	}
+
 	locked := u.name + ":!"
 	lines := strings.SplitAfter(string(shadow), "\n")
 	i := slices.IndexFunc(lines, func(l string) bool { return strings.HasPrefix(l, locked) })
 	if i < 0 {
 		return nil
 	}
-	// Copy only this line, because DIR must not contain the hashes of other users.
+
+	// Copy only this user's line, because the cluster's directory must not contain other users'
+	// password hashes.
 	f := strings.SplitN(lines[i], ":", 3)
 	return bindFile(dir, "/etc/shadow", []byte(f[0]+":*:"+f[2]))
 }

@@ -12,11 +12,11 @@ import (
 	"syscall"
 )
 
-// maxMessage limits the size of a request or reply. The largest part of any is the
-// environment of an exec.
+// maxMessage limits the size in bytes of a request on the control socket. The largest part of any
+// request is the environment for opExec.
 const maxMessage = 8 << 20
 
-// Operations of the holder's socket.
+// The operations that clients can request on the control socket of the cluster's supervisor process.
 const (
 	opStatus    = "status"
 	opStart     = "start"
@@ -31,8 +31,8 @@ const (
 	opDown      = "down"
 )
 
-// request is a client's request. Each connection has one. Before it comes one byte, which
-// carries the file descriptors of an exec.
+// request is the JSON message that a client sends on the control socket, one per connection. It is
+// preceded by a single byte, whose ancillary data carries the file descriptors for opExec.
 type request struct {
 	Op     string            `json:"op"`
 	Nodes  []string          `json:"nodes,omitempty"`
@@ -45,8 +45,8 @@ type request struct {
 	UUIDs  map[string]string `json:"uuids,omitempty"`
 }
 
-// reply is the holder's answer. An exec gets two, the first with PID and the second with
-// Exit. All other requests get one.
+// reply is the response to a request on the control socket. An opExec request gets two replies, the
+// first with PID and the second with Exit. All other requests get one.
 type reply struct {
 	PID   int       `json:"pid,omitempty"`
 	Exit  *int      `json:"exit,omitempty"`
@@ -77,7 +77,8 @@ var ErrUnknownNode error = &labError{Kind: kindUnknownNode, Text: "no such node"
 // ErrNotFound means that a command does not exist.
 var ErrNotFound error = &labError{Kind: kindNotFound, Text: "command not found"}
 
-// ErrNeedsRoot means that only root can create the namespaces of isolation netns.
+// ErrNeedsRoot is returned if a user other than root requests IsolationNetns, whose namespaces only
+// root can create.
 var ErrNeedsRoot = errors.New("isolation netns needs root: become root, or use isolation loopback")
 
 // ErrNotRunning means that no cluster runs in the directory.
@@ -92,12 +93,13 @@ func (e *labError) Is(target error) bool {
 	return errors.As(target, &t) && t.Kind != "" && t.Kind == e.Kind
 }
 
-// kindf returns an error with a kind.
+// kindf returns a labError of the given kind with a formatted message.
 func kindf(kind, format string, args ...any) error {
 	return &labError{Kind: kind, Text: fmt.Sprintf(format, args...)}
 }
 
-// toWire converts an error for the socket, and keeps its kind.
+// toWire converts err to a labError that can be sent in a reply. If err wraps a labError, its Kind is
+// preserved.
 func toWire(err error) *labError {
 	out := &labError{Text: err.Error()}
 	var e *labError
@@ -107,8 +109,9 @@ func toWire(err error) *labError {
 	return out
 }
 
-// viaDir returns a short name for DIR/name. The kernel allows 107 bytes in a socket's
-// address, but DIR alone can have 120. The caller must close dir after using the name.
+// viaDir opens the directory of path and returns a short equivalent of path under /proc/self/fd. A
+// socket address may have only 107 bytes, but the cluster's directory alone can have 120. The caller
+// must close dir after using the short path.
 func viaDir(path string) (short string, dir *os.File, err error) {
 	dir, err = os.OpenFile(filepath.Dir(path), syscall.O_DIRECTORY, 0)
 	if err != nil {
@@ -117,11 +120,13 @@ func viaDir(path string) (short string, dir *os.File, err error) {
 	return fmt.Sprintf("/proc/self/fd/%d/%s", dir.Fd(), filepath.Base(path)), dir, nil
 }
 
-// listenUnix creates a socket at path, only for its owner. It replaces an old one.
+// listenUnix listens on a Unix socket at path that only its owner may use. It replaces an existing
+// socket.
 func listenUnix(path string) (*net.UnixListener, error) {
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("remove old socket: %w", err)
 	}
+
 	short, dir, err := viaDir(path)
 	if err != nil {
 		return nil, err
@@ -131,8 +136,9 @@ func listenUnix(path string) (*net.UnixListener, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listen on %s: %w", path, err)
 	}
-	// The short name is invalid after dir is closed. So the holder removes the socket by its
-	// real name.
+
+	// Do not unlink on Close, because the short path is invalid once dir is closed. cleanFiles removes
+	// the socket by its real path.
 	l.SetUnlinkOnClose(false)
 	if err := os.Chmod(path, 0o600); err != nil {
 		l.Close()
@@ -166,6 +172,7 @@ func writeRequest(conn *net.UnixConn, req request, files []*os.File) error {
 	if len(fds) > 0 {
 		oob = syscall.UnixRights(fds...)
 	}
+
 	if _, _, err := conn.WriteMsgUnix([]byte{'R'}, oob, nil); err != nil {
 		return fmt.Errorf("send request: %w", err)
 	}
@@ -190,6 +197,7 @@ func readRequest(conn *net.UnixConn) (req request, files []*os.File, err error) 
 	if n != 1 || first[0] != 'R' {
 		return req, files, errors.New("read request: the message is not a request")
 	}
+
 	dec := json.NewDecoder(io.LimitReader(conn, maxMessage))
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(&req); err != nil {
@@ -206,6 +214,7 @@ func receivedFiles(oob []byte) ([]*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read file descriptors: %w", err)
 	}
+
 	var files []*os.File
 	for i := range msgs {
 		fds, err := syscall.ParseUnixRights(&msgs[i])
