@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Conn is one end of a stream. Besides net.Conn it has those methods of
+// Conn is one end of a simulated TCP connection. It implements net.Conn, and also the methods of
 // *net.TCPConn that servers use.
 type Conn struct {
 	host          *Host
@@ -22,7 +22,7 @@ type Conn struct {
 	closed bool
 }
 
-// newPair connects two hosts.
+// newPair creates a connection between two hosts, and returns its client end and its server end.
 func newPair(client, server *Host, from, to netip.AddrPort) (*Conn, *Conn) {
 	there, back := newHalf(client, server), newHalf(server, client)
 	return &Conn{host: client, local: from, remote: to, in: back, out: there, linger: -1},
@@ -41,8 +41,8 @@ func (c *Conn) Write(p []byte) (int, error) {
 	return n, c.wrap("write", err)
 }
 
-// Close implements net.Conn. The peer reads what was written and then the end
-// of the stream, or ECONNRESET if SetLinger(0) came before.
+// Close implements net.Conn. The peer reads the data already written and then gets io.EOF. After
+// SetLinger(0), Close resets the connection instead, and the peer gets ECONNRESET.
 func (c *Conn) Close() error {
 	c.mu.Lock()
 	closed, linger := c.closed, c.linger
@@ -51,6 +51,7 @@ func (c *Conn) Close() error {
 	if closed {
 		return c.wrap("close", net.ErrClosed)
 	}
+
 	if linger == 0 {
 		c.out.reset()
 		c.in.leave(syscall.ECONNRESET)
@@ -68,7 +69,7 @@ func (c *Conn) kill() {
 	_ = c.Close() // fails only if it is closed already
 }
 
-// CloseWrite ends the stream to the peer; reading goes on.
+// CloseWrite shuts down the writing side of the connection. Reading remains possible.
 func (c *Conn) CloseWrite() error {
 	if c.isClosed() {
 		return c.wrap("close", net.ErrClosed)
@@ -77,8 +78,8 @@ func (c *Conn) CloseWrite() error {
 	return nil
 }
 
-// SetLinger says what Close does: 0 resets the stream, any other value ends it
-// in order.
+// SetLinger sets the behavior of Close. If sec is 0, Close resets the connection; otherwise it shuts
+// the connection down gracefully.
 func (c *Conn) SetLinger(sec int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -10,31 +10,30 @@ import (
 	"time"
 )
 
-// bufferSize limits the data in one direction of a stream.
+// bufferSize is the maximum number of unread bytes that are buffered in each direction of a connection.
 const bufferSize = 4 << 20
 
-// segment is a piece of a stream on its way. A segment with err instead of
-// data ends the stream with that error.
+// segment is a chunk of stream data in transit, which becomes readable at the time ready. A segment
+// that has err instead of data terminates the stream with that error.
 type segment struct {
 	data  []byte
 	err   error
 	ready time.Time
 }
 
-// half is one direction of a stream: the writer's end at one host and the
-// reader's at the other.
+// half is one direction of a connection: a buffer that one host writes to and the other reads from.
 type half struct {
 	net              *Network
 	sender, receiver *Host
 	from, to         netip.Addr
 
 	mu       sync.Mutex
-	changed  chan struct{} // closed and replaced at every change below
+	changed  chan struct{} // closed and replaced whenever the other fields guarded by mu change
 	queue    []segment
 	size     int
-	wrote    error // why the writer may not write any more
-	read     error // why the reader may not read any more
-	gone     error // what the writer gets once it can know that the reader is gone
+	wrote    error // if not nil, the error that all further writes return
+	read     error // if not nil, the error that all further reads return
+	gone     error // write error after the reader has closed; withheld while the return link is blocked
 	readEnd  time.Time
 	writeEnd time.Time
 }
@@ -57,12 +56,13 @@ func (h *half) set(edit func()) {
 	h.wake()
 }
 
-// wait releases mu until something changes or the earliest of the times is reached. Zero
-// times are ignored.
+// wait releases h.mu and blocks until h or the network's links change, or until the earliest non-zero
+// time in times. It locks h.mu again before it returns.
 func (h *half) wait(l *links, times ...time.Time) {
 	changed := h.changed
 	h.mu.Unlock()
 	defer h.mu.Lock()
+
 	var timeout <-chan time.Time
 	if first := earliest(times); !first.IsZero() {
 		timer := time.NewTimer(time.Until(first))
@@ -91,6 +91,7 @@ func passed(t time.Time) bool { return !t.IsZero() && !time.Now().Before(t) }
 func (h *half) Read(p []byte) (int, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	for {
 		links := h.net.links.Load()
 		if h.read != nil {
@@ -99,12 +100,14 @@ func (h *half) Read(p []byte) (int, error) {
 		if passed(h.readEnd) {
 			return 0, os.ErrDeadlineExceeded
 		}
+
 		var next time.Time
 		if len(h.queue) > 0 && !links.blocks(h.from, h.to) {
 			if next = h.queue[0].ready; !time.Now().Before(next) {
 				return h.take(p)
 			}
 		}
+
 		if len(p) == 0 {
 			return 0, nil
 		}
@@ -112,11 +115,13 @@ func (h *half) Read(p []byte) (int, error) {
 	}
 }
 
-// take moves what is ready into p, or returns how the stream ended.
+// take moves the data that has arrived from the queue into p. If the queue starts with the end of the
+// stream, it returns that segment's error instead.
 func (h *half) take(p []byte) (n int, err error) {
 	if err := h.queue[0].err; err != nil {
 		return 0, err
 	}
+
 	now := time.Now()
 	for n < len(p) && len(h.queue) > 0 && h.queue[0].err == nil && !now.Before(h.queue[0].ready) {
 		s := &h.queue[0]
@@ -126,6 +131,7 @@ func (h *half) take(p []byte) (n int, err error) {
 			h.queue = h.queue[1:]
 		}
 	}
+
 	h.size -= n
 	h.wake()
 	return n, nil
@@ -135,11 +141,13 @@ func (h *half) take(p []byte) (n int, err error) {
 func (h *half) Write(p []byte) (n int, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	for {
 		links := h.net.links.Load()
 		if err := h.writeError(links); err != nil {
 			return n, err
 		}
+
 		if room := bufferSize - h.size; room > 0 && n < len(p) {
 			k := min(room, len(p)-n)
 			h.push(links, segment{data: append([]byte(nil), p[n:n+k]...)})
@@ -164,8 +172,8 @@ func (h *half) writeError(l *links) error {
 	return nil
 }
 
-// push appends a segment; it never overtakes an earlier one. The caller holds
-// mu.
+// push queues a segment and computes its arrival time, which is never earlier than that of the previous
+// segment. The caller must hold h.mu.
 func (h *half) push(l *links, s segment) {
 	s.ready = l.stream(h.sender, h.receiver, len(s.data))
 	if len(h.queue) > 0 {
@@ -178,7 +186,8 @@ func (h *half) push(l *links, s segment) {
 	h.wake()
 }
 
-// finish ends the stream after what was written; the writer then gets err.
+// finish closes the writing side. The reader gets io.EOF after the data already written, and further
+// writes return err.
 func (h *half) finish(err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -191,11 +200,12 @@ func (h *half) finish(err error) {
 	h.push(h.net.links.Load(), segment{err: io.EOF})
 }
 
-// reset ends the stream with ECONNRESET and drops what has not arrived, as
-// the loss of the sender's buffer does.
+// reset terminates the stream with ECONNRESET for the reader. Data that has not arrived yet is dropped,
+// as if the sender's buffer had been lost.
 func (h *half) reset() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	links := h.net.links.Load()
 	h.wrote = net.ErrClosed
 	arrived := h.queue[:0:0]
@@ -209,10 +219,12 @@ func (h *half) reset() {
 	for _, s := range arrived {
 		h.size += len(s.data)
 	}
+
 	h.push(links, segment{err: syscall.ECONNRESET})
 }
 
-// leave says that the reader is gone; the writer gets err once it can know.
+// leave closes the reading side. Further writes return err, except while the link back to the writer is
+// blocked.
 func (h *half) leave(err error) {
 	h.set(func() {
 		h.read = net.ErrClosed
@@ -222,7 +234,7 @@ func (h *half) leave(err error) {
 	})
 }
 
-// abort ends the stream at both ends now.
+// abort makes both reads and writes fail with err immediately, regardless of latency and partitions.
 func (h *half) abort(err error) {
 	h.set(func() {
 		if h.wrote == nil {

@@ -11,10 +11,11 @@ import (
 	"time"
 )
 
-// synTimeout is how long a dial without a deadline tries, as on Linux.
+// synTimeout is the time after which a dial over a blocked link gives up. It matches the connect
+// timeout of Linux.
 const synTimeout = 127 * time.Second
 
-// firstEphemeral is the lowest port that the network itself hands out.
+// firstEphemeral is the lowest port number that is assigned automatically.
 const firstEphemeral = 49152
 
 // Host is one machine with one address.
@@ -35,8 +36,8 @@ type Host struct {
 // Addr returns the host's address.
 func (h *Host) Addr() netip.Addr { return h.addr }
 
-// Listen accepts streams. The address is the host's own or unspecified; port 0
-// picks a free one.
+// Listen opens a simulated TCP listener. The IP address in addr must be the host's own or unspecified.
+// Port 0 selects a free port.
 func (h *Host) Listen(network string, addr netip.AddrPort) (net.Listener, error) {
 	fail := func(err error) error {
 		return &net.OpError{Op: "listen", Net: network, Addr: tcpAddr(addr), Err: err}
@@ -44,18 +45,20 @@ func (h *Host) Listen(network string, addr netip.AddrPort) (net.Listener, error)
 	if network != "tcp" && network != "tcp4" && network != "tcp6" {
 		return nil, fail(net.UnknownNetworkError(network))
 	}
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	port, err := h.bind(addr, func(p uint16) bool { return h.listeners[p] != nil })
 	if err != nil {
 		return nil, fail(err)
 	}
+
 	l := &listener{host: h, addr: netip.AddrPortFrom(h.addr, port), backlog: make(chan *Conn, 1024), done: make(chan struct{})}
 	h.listeners[port] = l
 	return l, nil
 }
 
-// ListenPacket opens a packet connection, by the same rules as Listen.
+// ListenPacket opens a simulated UDP socket. It interprets addr as Listen does.
 func (h *Host) ListenPacket(addr netip.AddrPort) (net.PacketConn, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -83,8 +86,8 @@ func (h *Host) bind(addr netip.AddrPort, used func(uint16) bool) (uint16, error)
 	return addr.Port(), nil
 }
 
-// ephemeral returns a free port of the dynamic range; the caller holds mu. A
-// test that has all 16384 of them listening would loop.
+// ephemeral returns a free port from the ephemeral range. It loops forever if all 16384 ports are in
+// use. The caller must hold h.mu.
 func (h *Host) ephemeral(used func(uint16) bool) uint16 {
 	for {
 		h.nextPort++
@@ -97,8 +100,8 @@ func (h *Host) ephemeral(used func(uint16) bool) uint16 {
 	}
 }
 
-// DialContext has the form that net/http and others want; the network must be
-// TCP and the address an IP and a port.
+// DialContext is like Dial, but has the signature of net.Dialer.DialContext, for use with net/http and
+// similar packages. network must be TCP, and address must be an IP address with a port.
 func (h *Host) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	addr, err := netip.ParseAddrPort(address)
 	if err != nil {
@@ -107,8 +110,8 @@ func (h *Host) DialContext(ctx context.Context, network, address string) (net.Co
 	return h.Dial(ctx, addr)
 }
 
-// Dial connects to a listener. While the link is blocked it waits, until ctx
-// ends.
+// Dial connects to the listener at addr. If the link is blocked, Dial waits until it heals, ctx is
+// done, or synTimeout expires.
 func (h *Host) Dial(ctx context.Context, addr netip.AddrPort) (net.Conn, error) {
 	conn, err := h.dial(ctx, addr)
 	if err != nil {
@@ -121,6 +124,7 @@ func (h *Host) dial(ctx context.Context, addr netip.AddrPort) (net.Conn, error) 
 	if h.isDown() {
 		return nil, syscall.ENETDOWN
 	}
+
 	limit, cancel := context.WithTimeoutCause(ctx, synTimeout, syscall.ETIMEDOUT)
 	defer cancel()
 	if err := h.handshake(limit, addr.Addr()); err != nil {
@@ -129,6 +133,7 @@ func (h *Host) dial(ctx context.Context, addr netip.AddrPort) (net.Conn, error) 
 		}
 		return nil, err
 	}
+
 	target := h.net.lookup(addr.Addr())
 	if target == nil {
 		return nil, syscall.EHOSTUNREACH
@@ -136,7 +141,8 @@ func (h *Host) dial(ctx context.Context, addr netip.AddrPort) (net.Conn, error) 
 	return h.connect(target, addr)
 }
 
-// handshake waits until a packet has gone there and back.
+// handshake simulates the TCP handshake by waiting for one round trip to the address to. It keeps
+// waiting while the link is blocked.
 func (h *Host) handshake(ctx context.Context, to netip.Addr) error {
 	for {
 		links := h.net.links.Load()
@@ -150,17 +156,19 @@ func (h *Host) handshake(ctx context.Context, to netip.Addr) error {
 			defer timer.Stop()
 			arrived = timer.C
 		}
+
 		select {
 		case <-arrived:
 			return nil
-		case <-links.changed: // try again, as a retransmission does
+		case <-links.changed: // the links have changed: retry, like a retransmitted SYN
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 }
 
-// connect hands one end of a new stream to the listener.
+// connect creates a connection to addr on target, queues the server end for the listener, and returns
+// the client end.
 func (h *Host) connect(target *Host, addr netip.AddrPort) (*Conn, error) {
 	h.mu.Lock()
 	local := netip.AddrPortFrom(h.addr, h.ephemeral(func(p uint16) bool { return h.listeners[p] != nil }))
@@ -176,10 +184,11 @@ func (h *Host) connect(target *Host, addr netip.AddrPort) (*Conn, error) {
 	return near, nil
 }
 
-// accept queues a stream for the listener on port, if there is one.
+// accept adds c to the backlog of the listener on port, and reports whether that succeeded.
 func (h *Host) accept(port uint16, c *Conn) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	l := h.listeners[port]
 	if l == nil || h.down {
 		return false
@@ -239,6 +248,7 @@ func (h *Host) Stop() {
 		open = append(open, p)
 	}
 	h.mu.Unlock()
+
 	for _, o := range open {
 		_ = o.Close() // fails only if it is closed already
 	}

@@ -39,7 +39,7 @@ func (l *listener) Close() error {
 		delete(l.host.listeners, l.addr.Port())
 		l.host.mu.Unlock()
 		close(l.done)
-		l.drain() // nothing is added any more
+		l.drain() // the listener is unregistered, so its backlog cannot grow
 	})
 	return err
 }

@@ -47,8 +47,8 @@ func New() *Network {
 	return n
 }
 
-// Host returns the host with this address, and creates it if necessary. Use several hosts
-// for a machine with several addresses.
+// Host returns the host with the given address, and creates it if necessary. To simulate a machine with
+// several addresses, use several hosts.
 func (n *Network) Host(addr netip.Addr) *Host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -67,14 +67,14 @@ func (n *Network) lookup(addr netip.Addr) *Host {
 	return n.hosts[addr]
 }
 
-// links is an immutable description of the links. changed is closed when a newer one
-// replaces it.
+// links is an immutable snapshot of the network's conditions: latency, bandwidth, packet loss and
+// partitions. changed is closed when a newer snapshot replaces this one.
 type links struct {
 	latency time.Duration
-	rate    int   // bytes a second that each host can send; zero: no limit
-	loss    *loss // nil: none
+	rate    int   // bytes per second that each host can send; 0 means unlimited
+	loss    *loss // nil if no packets are lost
 	blocked map[[2]netip.Addr]bool
-	group   map[netip.Addr]int // nil without a partition
+	group   map[netip.Addr]int // partition group of each host; nil if there is no partition
 	changed chan struct{}
 }
 
@@ -86,7 +86,8 @@ func (l *links) blocks(from, to netip.Addr) bool {
 	return l.blocked[[2]netip.Addr{from, to}] || l.group[from] != l.group[to]
 }
 
-// change replaces the description of the links, and wakes all who wait for a change.
+// change applies edit to a copy of the network's link conditions, installs the copy, and wakes all
+// goroutines that are waiting for a change.
 func (n *Network) change(edit func(*links)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -104,9 +105,9 @@ func (n *Network) change(edit func(*links)) {
 // delay within one host.
 func (n *Network) SetLatency(d time.Duration) { n.change(func(l *links) { l.latency = d }) }
 
-// Partition splits the network: hosts of different groups cannot reach each other. Hosts
-// that are in no group form one more group. A new partition replaces the previous one,
-// but does not change Block.
+// Partition splits the network so that hosts in different groups cannot reach each other. Hosts that
+// are in none of the groups form one more group. A new partition replaces the previous one, but does
+// not affect links that were blocked with Block.
 func (n *Network) Partition(groups ...[]netip.Addr) {
 	n.change(func(l *links) {
 		l.group = map[netip.Addr]int{}
@@ -150,9 +151,9 @@ func (n *Network) Reset(a, b netip.Addr) {
 	}
 }
 
-// Close stops every host and ends every stream at both ends at once, with all data on its
-// way. In a bubble, call it last: the clock of the bubble stops when its main goroutine
-// returns, and a reader of delayed data would wait for ever.
+// Close stops every host and immediately aborts both ends of every connection, discarding data in
+// transit. Call it at the end of a synctest bubble: the bubble's clock stops when its main goroutine
+// returns, so a goroutine waiting for delayed data would block forever.
 func (n *Network) Close() {
 	n.mu.Lock()
 	hosts := make([]*Host, 0, len(n.hosts))
@@ -160,6 +161,7 @@ func (n *Network) Close() {
 		hosts = append(hosts, h)
 	}
 	n.mu.Unlock()
+
 	for _, h := range hosts {
 		for _, c := range h.conns() {
 			c.in.abort(net.ErrClosed)

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	maxPacket  = 65507 // what fits into one UDP datagram over IPv4
-	maxPackets = 4096  // per receiver; more are dropped
+	maxPacket  = 65507 // maximum payload of a UDP datagram over IPv4, in bytes
+	maxPackets = 4096  // length of a socket's receive queue; further packets are dropped
 )
 
 type packet struct {
@@ -21,7 +21,7 @@ type packet struct {
 	ready time.Time
 }
 
-// packetConn is a net.PacketConn.
+// packetConn is a simulated UDP socket that implements net.PacketConn.
 type packetConn struct {
 	host *Host
 	addr netip.AddrPort
@@ -46,7 +46,7 @@ func (p *packetConn) set(edit func()) {
 	p.changed = make(chan struct{})
 }
 
-// ReadFrom implements net.PacketConn. What does not fit into b is lost.
+// ReadFrom implements net.PacketConn. A packet that is larger than b is truncated.
 func (p *packetConn) ReadFrom(b []byte) (int, net.Addr, error) {
 	for {
 		got, changed, next, err := p.poll()
@@ -60,10 +60,12 @@ func (p *packetConn) ReadFrom(b []byte) (int, net.Addr, error) {
 	}
 }
 
-// poll returns a packet that has arrived, or what to wait for.
+// poll dequeues the next packet if it has arrived. Otherwise it returns a channel and a time (zero for
+// none); the caller should poll again when the channel is closed or the time is reached.
 func (p *packetConn) poll() (*packet, <-chan struct{}, time.Time, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	switch {
 	case p.closed:
 		return nil, nil, time.Time{}, net.ErrClosed
@@ -72,6 +74,7 @@ func (p *packetConn) poll() (*packet, <-chan struct{}, time.Time, error) {
 	case len(p.queue) == 0:
 		return nil, p.changed, p.readEnd, nil
 	}
+
 	first := p.queue[0]
 	if !passed(first.ready) {
 		return nil, p.changed, earliest([]time.Time{p.readEnd, first.ready}), nil
@@ -102,11 +105,13 @@ func (p *packetConn) WriteTo(b []byte, addr net.Addr) (int, error) {
 	if err := p.canSend(len(b)); err != nil {
 		return 0, p.wrap("write", err)
 	}
+
 	links := p.host.net.links.Load()
 	target := p.host.net.lookup(to.Addr())
 	if target == nil || links.blocks(p.host.addr, to.Addr()) {
 		return len(b), nil
 	}
+
 	target.mu.Lock()
 	dst := target.packets[to.Port()]
 	target.mu.Unlock()

@@ -7,29 +7,31 @@ import (
 	"time"
 )
 
-// What Linux does about lost packets of a stream, in short: a packet that others follow is
-// sent again after one more round trip. The last ones of a write, and those that open a
-// connection, are sent again after a timeout that doubles.
+// Parameters of a simplified model of TCP retransmission in Linux. A lost packet that is followed by
+// enough other packets is resent after one extra round trip. The last packets of a write, and handshake
+// packets, are resent after a timeout that doubles with each loss.
 const (
-	packetData  = 1448 // bytes of a stream in one packet
-	packetHead  = 52   // bytes of its headers
-	followers   = 3    // packets that must follow for a quick repetition
+	packetData  = 1448 // maximum payload bytes in one TCP packet
+	packetHead  = 52   // header bytes per packet
+	followers   = 3    // packets that must follow a lost one to trigger fast retransmit
 	retransmit  = 200 * time.Millisecond
 	dialTimeout = time.Second
-	mostLost    = 15 // losses of one packet in a row
+	mostLost    = 15 // maximum number of consecutive losses of the same packet
 )
 
-// Traffic counts the packets of a host, with headers and repetitions.
+// Traffic counts the packets and bytes that a host has sent and received, including headers and
+// retransmissions.
 type Traffic struct {
 	SentPackets, SentBytes         int64
 	ReceivedPackets, ReceivedBytes int64
 }
 
-// wire is the network card of a host.
+// wire simulates the network card of a host. It counts traffic and tracks the send queue for rate
+// limiting.
 type wire struct {
 	mu      sync.Mutex
 	traffic Traffic
-	idle    time.Time // when all that was sent has left
+	idle    time.Time // time at which all queued data will have been transmitted
 }
 
 // Traffic returns what the host has sent to and received from others.
@@ -46,8 +48,8 @@ type loss struct {
 	rand  *rand.Rand
 }
 
-// SetLoss makes all links between hosts lose this share of the packets. Streams repeat
-// what was lost, and are late.
+// SetLoss makes all links between hosts lose the given fraction of packets, chosen randomly from seed.
+// Stream connections retransmit lost packets, so their data is only delayed.
 func (n *Network) SetLoss(share float64, seed uint64) {
 	n.change(func(l *links) {
 		l.loss = nil
@@ -57,7 +59,8 @@ func (n *Network) SetLoss(share float64, seed uint64) {
 	})
 }
 
-// SetRate limits how many bytes a second each host can send to others. Zero: no limit.
+// SetRate limits the number of bytes per second that each host can send to other hosts. Zero means no
+// limit.
 func (n *Network) SetRate(bytes int) { n.change(func(l *links) { l.rate = bytes }) }
 
 // hits reports whether a packet is lost.
@@ -70,7 +73,7 @@ func (l *loss) hits() bool {
 	return l.rand.Float64() < l.share
 }
 
-// repeated returns how often a packet is lost in a row.
+// repeated randomly determines how many times in a row a packet is lost, up to mostLost.
 func (l *loss) repeated() (n int) {
 	for n < mostLost && l.hits() {
 		n++
@@ -78,11 +81,13 @@ func (l *loss) repeated() (n int) {
 	return n
 }
 
-// stream sends data of a stream, and returns when all of it has arrived.
+// stream accounts for sending size bytes over a TCP connection, and returns the time at which all of
+// them will have arrived. It does not block.
 func (l *links) stream(from, to *Host, size int) time.Time {
 	if from == to {
 		return time.Now()
 	}
+
 	packets := max(1, (size+packetData-1)/packetData)
 	var late time.Duration
 	again := 0
@@ -91,6 +96,7 @@ func (l *links) stream(from, to *Host, size int) time.Time {
 		if n == 0 {
 			continue
 		}
+
 		again += n
 		wait := l.oneWay(from.addr, to.addr) + l.oneWay(to.addr, from.addr)
 		if packets-1-i < followers || n > 1 {
@@ -98,13 +104,15 @@ func (l *links) stream(from, to *Host, size int) time.Time {
 		}
 		late = max(late, wait)
 	}
+
 	each := (size + packets - 1) / packets
 	left := l.send(from, packets+again, size+again*each+(packets+again)*packetHead)
 	to.receive(packets, size+packets*packetHead)
 	return left.Add(l.oneWay(from.addr, to.addr) + late)
 }
 
-// datagram sends one packet, and returns when it arrives, or that it does not.
+// datagram accounts for sending one UDP packet of size bytes, and returns its arrival time or reports
+// that it is lost.
 func (l *links) datagram(from, to *Host, size int) (arrives time.Time, lost bool) {
 	if from == to {
 		return time.Now(), false
@@ -130,13 +138,16 @@ func backoff(first time.Duration, n int) time.Duration {
 	return first * time.Duration(1<<n-1)
 }
 
-// send counts packets that leave, and returns when the last one has left.
+// send adds outgoing packets to the traffic counters of from, and returns the time at which the last of
+// them leaves the host under the rate limit.
 func (l *links) send(from *Host, packets, bytes int) time.Time {
 	w := &from.wire
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	w.traffic.SentPackets += int64(packets)
 	w.traffic.SentBytes += int64(bytes)
+
 	now := time.Now()
 	if l.rate == 0 {
 		return now
