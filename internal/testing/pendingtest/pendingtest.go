@@ -11,10 +11,10 @@ import (
 	"rolekey/internal/pending"
 )
 
-// Command prints the status of a node's daemons.
+// Command is the shell command that prints the status of a node's daemons as JSON.
 const Command = "noded status --json"
 
-// status is the part of Command's output that is read.
+// status holds the fields of the output of "noded status --json" that this package needs.
 type status struct {
 	State   string
 	Name    cluster.Name
@@ -23,11 +23,13 @@ type status struct {
 	Pending []pending.Work
 }
 
-// CheckIdle returns nil if the daemons of the nodes have no pending work, and otherwise says what
-// they wait for. run runs Command on a node. Machines that are in no cluster are left out.
+// CheckIdle returns nil if no daemon on the given nodes has pending work, and otherwise an error that
+// describes the work. run must run Command on a node and return its output. Machines that belong to no
+// cluster are ignored.
 //
-// The nodes answer one after another, and work passes between them. So all must hold the same map,
-// and the master is asked once more at the end.
+// The nodes are queried one at a time, so work could move to a node that has already answered. To
+// detect that, CheckIdle requires all nodes to hold the same map, and queries the master again at the
+// end.
 func CheckIdle[N any](nodes []N, run func(N) (string, error)) error {
 	var first *status
 	master := -1
@@ -39,6 +41,7 @@ func CheckIdle[N any](nodes []N, run func(N) (string, error)) error {
 		if s.State != "member" {
 			continue
 		}
+
 		if first == nil {
 			first = s
 		}
@@ -46,6 +49,7 @@ func CheckIdle[N any](nodes []N, run func(N) (string, error)) error {
 			master = i
 		}
 	}
+
 	if first == nil {
 		return nil
 	}
@@ -56,7 +60,8 @@ func CheckIdle[N any](nodes []N, run func(N) (string, error)) error {
 	return err
 }
 
-// readIdle returns the status of a node that has no pending work, and the same map as other.
+// readIdle fetches the status of a node. It returns an error if the node has pending work, or is a
+// cluster member with a different map than other. other may be nil.
 func readIdle[N any](node N, run func(N) (string, error), other *status) (*status, error) {
 	out, err := run(node)
 	if err != nil {
@@ -66,6 +71,7 @@ func readIdle[N any](node N, run func(N) (string, error), other *status) (*statu
 	if err := json.Unmarshal([]byte(out), s); err != nil {
 		return nil, fmt.Errorf("read %s: %w", Command, err)
 	}
+
 	switch {
 	case len(s.Pending) > 0:
 		return nil, fmt.Errorf("%s has pending work: %s", s.Name, describeWork(s.Pending))
