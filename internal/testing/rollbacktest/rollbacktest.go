@@ -1,7 +1,8 @@
-// Package rollbacktest checks that older releases can read the local files of this one.
+// Package rollbacktest checks that, after a rollback, older releases can read the local files that this
+// release writes.
 //
-// Releases refuse a file with a member that they do not know, and no feature level protects local
-// files. So such a file never gets another member; new data goes into a new file.
+// A release rejects a file with an unknown JSON field, and feature levels do not cover local files. An
+// existing file must therefore never gain a field; new data goes into a new file.
 package rollbacktest
 
 import (
@@ -13,8 +14,9 @@ import (
 	"testing"
 )
 
-// CheckFile fails the test unless a document with every member of Current can be decoded strictly
-// into Released. That is the file as the releases know it, spelled out in the test and never changed.
+// CheckFile fails the test unless a JSON document with every field of Current can be decoded into
+// Released without unknown fields. Released is the file's structure in earlier releases, which the test
+// must declare itself and never change.
 func CheckFile[Current, Released any](t testing.TB) {
 	t.Helper()
 	if err := decodeExample[Current, Released](); err != nil {
@@ -28,11 +30,13 @@ func decodeExample[Current, Released any]() error {
 	return decoder.Decode(new(Released))
 }
 
-// formatExample returns JSON with all members of a type, and with one element in each list and map.
+// formatExample returns an example JSON value for typ that has all struct fields, and one element in
+// each list and map.
 func formatExample(typ reflect.Type) string {
 	if reflect.PointerTo(typ).Implements(reflect.TypeFor[encoding.TextMarshaler]()) {
 		return `""`
 	}
+
 	switch typ.Kind() {
 	case reflect.Pointer:
 		return formatExample(typ.Elem())
