@@ -1,12 +1,13 @@
-// Package seeded makes property tests try the same cases in each run. A package with such tests
-// imports it for this effect. RAPID_SEED selects other cases, and 0 random ones, as in `make fuzz`.
+// Package seeded fixes the random seed of property tests, so that they try the same cases in each run.
+// Import it for this side effect. Set the environment variable RAPID_SEED to choose another seed, or to
+// 0 for a random one, as `make fuzz` does.
 package seeded
 
 import (
 	"flag"
 	"os"
 
-	_ "pgregory.net/rapid" // it defines the flag
+	_ "pgregory.net/rapid" // registers the flag rapid.seed
 )
 
 func init() {
