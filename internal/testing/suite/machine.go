@@ -14,13 +14,15 @@ import (
 type Privilege int
 
 const (
-	// RootNamespaces is being root, with mounts and namespaces. Root in an ordinary container lacks it.
+	// RootNamespaces is the privilege of running as root with permission to create mounts and
+	// namespaces. Root in an ordinary container lacks it.
 	RootNamespaces Privilege = iota
-	// UserNamespaces is creating a user namespace, and mounting in it.
+	// UserNamespaces is the privilege of creating a user namespace and mounting file systems in it.
 	UserNamespaces
 )
 
-// RequirePrivilege calls ReportMissing if the machine denies the privilege.
+// RequirePrivilege skips or fails the test, as ReportMissing does, if this machine does not grant the
+// privilege p.
 func RequirePrivilege(t testing.TB, p Privilege) {
 	t.Helper()
 	if err := probeMachine()[p]; err != nil {
@@ -28,8 +30,8 @@ func RequirePrivilege(t testing.TB, p Privilege) {
 	}
 }
 
-// probeMachine finds out what the machine allows, and returns why it denies a privilege. It tries each,
-// because capabilities, seccomp, security modules and sysctls can all forbid it.
+// probeMachine returns an error for each Privilege that this machine denies. It finds out by trying to
+// use each privilege, because capabilities, seccomp, security modules and sysctls can all forbid it.
 var probeMachine = sync.OnceValue(func() map[Privilege]error {
 	denied := map[Privilege]error{}
 	if os.Geteuid() != 0 {
@@ -47,9 +49,10 @@ var probeMachine = sync.OnceValue(func() map[Privilege]error {
 	return denied
 })
 
-// tryNamespaces runs a process in these namespaces, and in a mount namespace.
+// tryNamespaces checks that a process can be started in the new namespaces that attr requests, plus a
+// new mount namespace.
 func tryNamespaces(attr syscall.SysProcAttr) error {
-	attr.Unshareflags = syscall.CLONE_NEWNS // with this field, Go also calls mount(2)
+	attr.Unshareflags = syscall.CLONE_NEWNS // with Unshareflags, Go also calls mount(2), so that is tested too
 	cmd := exec.Command("/bin/sh", "-c", ":")
 	cmd.SysProcAttr = &attr
 	err := cmd.Run()

@@ -1,7 +1,8 @@
-// Package suite lets a test say by itself which runs include it.
+// Package suite lets each test declare which test suite it belongs to.
 //
-// There are three suites, and each includes those before it. A test belongs to Quick unless it
-// calls Require. So no test can be left out by a list that somebody forgot to change.
+// There are three suites, Quick, Slow and Systems, and each includes the previous ones. A test belongs
+// to Quick unless it calls Require. There is no central list of tests, so a test cannot be left out
+// because somebody forgot to add it.
 package suite
 
 import (
@@ -20,26 +21,30 @@ type Suite string
 const (
 	// Quick is what `go test ./...` and `make test` run.
 	Quick Suite = "quick"
-	// Slow adds the other tests of CI: those that take more than two seconds, and most clusters.
+	// Slow adds the remaining tests that CI runs: tests that take more than two seconds, and most tests
+	// that start a cluster.
 	Slow Suite = "slow"
-	// Systems adds what takes too long for CI: other systems, and the remaining rows of long tables.
+	// Systems adds the tests that take too long for CI: tests with other systems, and the cases of
+	// large table-driven tests that CI skips.
 	Systems Suite = "systems"
 )
 
 // order lists the suites from the smallest to the largest.
 var order = []Suite{Quick, Slow, Systems}
 
-// targets names the target of the Makefile that runs each suite.
+// targets maps each suite to the Makefile target that runs it.
 var targets = map[Suite]string{Quick: "test", Slow: "test-all", Systems: "test-systems"}
 
-// Variable is the variable of the environment that selects a suite.
+// Variable is the name of the environment variable that selects the suite to run.
 const Variable = "ROLEKEY_SUITE"
 
 // A test that this package skips has one of these attributes in the output of `go test -json`.
 const (
-	// AttrSuite has the suite that includes the test as its value.
+	// AttrSuite marks a test that was skipped because its suite is not selected. The attribute's value
+	// is the name of that suite.
 	AttrSuite = "suite"
-	// AttrNoRace asks for another run of the test, without the race detector.
+	// AttrNoRace marks a test that was skipped under the race detector, and should be run again without
+	// it.
 	AttrNoRace = "norace"
 )
 
@@ -60,8 +65,9 @@ func Includes(s Suite) bool {
 	return slices.Index(order, s) <= slices.Index(order, findSelected())
 }
 
-// findSelected returns the suite of this run. Unless the variable is set, -run selects Slow,
-// because whoever names a test expects it to run. So does a program that is not a test.
+// findSelected returns the suite to run, which is $ROLEKEY_SUITE if that is set. Otherwise tests
+// default to Quick, but -run without -short selects Slow, because whoever names a test expects it to
+// run. A program that is not a test also defaults to Slow.
 func findSelected() Suite {
 	if name := os.Getenv(Variable); name != "" {
 		s, err := Parse(name)
@@ -76,7 +82,8 @@ func findSelected() Suite {
 	return Slow
 }
 
-// Require skips the test, with the commands that run it, unless this run includes the suite.
+// Require skips the test unless this run includes the suite s. The skip message shows the commands that
+// would run the test.
 func Require(t testing.TB, s Suite) {
 	t.Helper()
 	if !Includes(s) {
@@ -85,7 +92,8 @@ func Require(t testing.TB, s Suite) {
 	}
 }
 
-// KeepInCI leaves a row of a long table to the suite Systems, unless keep is true.
+// KeepInCI is for the cases of a large table-driven test. Unless keep is true, it skips the case in
+// every suite but Systems, which CI does not run.
 func KeepInCI(t testing.TB, keep bool) {
 	t.Helper()
 	if !keep {
@@ -93,8 +101,9 @@ func KeepInCI(t testing.TB, keep bool) {
 	}
 }
 
-// AvoidRaceDetector skips the test if the race detector is on; `make test-all` then runs it without.
-// It is for tests that repeat the same code so often that they would take minutes.
+// AvoidRaceDetector skips the test if the race detector is enabled; `make test-all` then reruns the
+// test without it. Use it for tests that repeat the same code so often that they would take minutes
+// under the race detector.
 func AvoidRaceDetector(t testing.TB) {
 	t.Helper()
 	if raceEnabled {
@@ -103,7 +112,8 @@ func AvoidRaceDetector(t testing.TB) {
 	}
 }
 
-// RequirePrograms calls ReportMissing unless all these programs are installed.
+// RequirePrograms skips or fails the test, as ReportMissing does, unless all the named programs are in
+// PATH.
 func RequirePrograms(t testing.TB, names ...string) {
 	t.Helper()
 	for _, name := range names {
@@ -116,8 +126,8 @@ func RequirePrograms(t testing.TB, names ...string) {
 // MissingAdvice says how to run the tests that ReportMissing skips.
 const MissingAdvice = "To run what lacks a program or a privilege, use Debian outside a container: sudo make test-tools test-all"
 
-// ReportMissing ends a test that lacks a program or a permission. That is a failure in the suite
-// Systems, and a skip in the others.
+// ReportMissing stops a test that cannot run because a program or a privilege is missing. It fails the
+// test in the Systems suite, and skips it in the others.
 func ReportMissing(t testing.TB, format string, args ...any) {
 	t.Helper()
 	if Includes(Systems) {
@@ -126,8 +136,8 @@ func ReportMissing(t testing.TB, format string, args ...any) {
 	t.Skipf("%s\n%s", fmt.Sprintf(format, args...), MissingAdvice)
 }
 
-// ChoosePart returns which of several parts of a package has a test. That depends only on the name, so a
-// new test moves no other.
+// ChoosePart assigns a test to a shard when a package's tests are split into parts shards. The result
+// depends only on the test's name, so adding a test does not move any other.
 func ChoosePart(test string, parts int) int {
 	return int(crc32.ChecksumIEEE([]byte(test)) % uint32(parts))
 }
