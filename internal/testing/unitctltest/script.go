@@ -12,13 +12,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Script is a systemctl in sh for a node whose files are below Root, such as one of a development
-// cluster. It ignores Unit.Load, Reload, StartLimit, CrashesAfter and NoProcess,
-// and a service that dies does so at once.
+// Script is a fake systemctl, implemented as a shell script, for a node whose files are under Root,
+// such as a node of a development cluster. It ignores the Unit fields Load, Reload, StartLimit,
+// CrashesAfter and NoProcess. A service that is configured to die does so immediately, without
+// DeathDelay.
 type Script struct{ Root string }
 
-// program keeps the files UNIT.conf, .state, .started and .calls in its folder. /proc/uptime counts
-// the time of suspends, which the monotonic clock does not.
+// program is the format string for the fake systemctl script, which stores each unit in the files
+// UNIT.conf, .state, .started and .calls in run/systemd/system. The %d is the time in microseconds that
+// the machine has spent suspended. The script subtracts it from /proc/uptime to get the monotonic
+// clock.
 const program = `#!/bin/sh
 cd "${0%%/*}/../../run/systemd/system" || exit 1
 verb=$1; shift
@@ -67,11 +70,13 @@ func (s Script) locateFile(unit, suffix string) string {
 	return filepath.Join(s.Root, "run/systemd/system", unit+suffix)
 }
 
-// Install adds a unit, which is active at once. Of a unit that exists, it changes the behaviour.
+// Install adds a unit that behaves as u specifies and is immediately active. If the unit already
+// exists, only its behavior is changed.
 func (s Script) Install(name string, u Unit) error {
 	if err := s.writeProgram(); err != nil {
 		return err
 	}
+
 	if _, err := os.Stat(s.locateFile(name, ".conf")); err != nil {
 		for suffix, text := range map[string]string{".state": "active\n", ".started": "1\n", ".calls": ""} {
 			if err := os.WriteFile(s.locateFile(name, suffix), []byte(text), 0o644); err != nil {
@@ -79,6 +84,7 @@ func (s Script) Install(name string, u Unit) error {
 			}
 		}
 	}
+
 	conf := fmt.Sprintf("can_reload=%s fails_reload=%t dies_on_reload=%t dies_on_start=%t start_time=%.3f reload_time=%.3f\n",
 		map[bool]string{false: "yes", true: "no"}[u.CannotReload], u.FailsReload, u.DiesOnReload, u.DiesOnStart, u.StartTime.Seconds(), u.ReloadTime.Seconds())
 	return os.WriteFile(s.locateFile(name, ".conf"), []byte(conf), 0o644)
@@ -97,11 +103,11 @@ func (s Script) writeProgram() error {
 	return os.WriteFile(s.locateProgram(), fmt.Appendf(nil, program, suspended.Microseconds()), 0o755)
 }
 
-// Start starts or restarts a unit as root does, and returns when it is active. Its start is dated
-// up to 10 ms early.
+// Start starts or restarts a unit, as an administrator would by hand, and waits until the unit is
+// active. The recorded start time may be up to 10 ms too early.
 func (s Script) Start(name string) error { return s.runCommand("start", name) }
 
-// Stop stops a unit as root does.
+// Stop stops a unit, as an administrator would by hand.
 func (s Script) Stop(name string) error { return s.runCommand("stop", name) }
 
 func (s Script) runCommand(verb, unit string) error {
@@ -118,6 +124,6 @@ func (s Script) CountRestarts(name string) int { return s.countCalls(name, "rest
 func (s Script) CountReloads(name string) int { return s.countCalls(name, "reload") }
 
 func (s Script) countCalls(unit, verb string) int {
-	text, _ := os.ReadFile(s.locateFile(unit, ".calls")) // a unit that does not exist has had none
+	text, _ := os.ReadFile(s.locateFile(unit, ".calls")) // an unknown unit has no file, which gives a count of 0
 	return strings.Count(string(text), verb)
 }

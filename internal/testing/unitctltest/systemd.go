@@ -1,5 +1,5 @@
-// Package unitctltest simulates systemd for tests: Systemd within the process, also in virtual
-// time, and Script for a noded that is a process of its own.
+// Package unitctltest simulates systemd for tests. Systemd is an in-process fake, which also works in
+// virtual time. Script is a fake systemctl for a noded that runs as a separate process.
 package unitctltest
 
 import (
@@ -13,26 +13,26 @@ import (
 	"rolekey/internal/wake"
 )
 
-// Unit says how a service behaves.
+// Unit configures the behavior of a simulated service.
 type Unit struct {
-	CannotReload bool          // it has no ExecReload
-	FailsReload  bool          // its ExecReload fails
-	DiesOnReload bool          // it ends DeathDelay after a reload that has succeeded
-	DiesOnStart  bool          // it fails DeathDelay after it has become active
-	StartTime    time.Duration // until it is active
-	CrashesAfter time.Duration // each start fails after this time, and systemd repeats it at once; 0: none does
-	NoProcess    bool          // it is active without a process
+	CannotReload bool          // the unit has no ExecReload
+	FailsReload  bool          // the unit's ExecReload fails
+	DiesOnReload bool          // the service exits DeathDelay after a successful reload
+	DiesOnStart  bool          // the service fails DeathDelay after becoming active
+	StartTime    time.Duration // time from a start until the service is active
+	CrashesAfter time.Duration // if not 0, the service keeps crashing after this time and is restarted at once
+	NoProcess    bool          // the unit is active without having a process
 	ReloadTime   time.Duration
-	StartLimit   int    // of starts without a reset, beyond which it fails; 0: none
-	Reload       func() // takes the place of Load for a reload
-	Load         func() // is called when it reads its files; it must not call the Systemd
+	StartLimit   int    // starts allowed between resets before the unit fails; 0 means unlimited
+	Reload       func() // if not nil, called instead of Load on a reload
+	Load         func() // called when the service reads its files; must not call Systemd's methods
 }
 
-// DeathDelay is how long a service that dies is still active.
+// DeathDelay is how long a service with DiesOnStart or DiesOnReload stays active before it dies.
 const DeathDelay = 200 * time.Millisecond
 
-// Systemd is a unitctl.Manager in memory. The zero value is a machine without systemd, until the
-// first unit is installed. It may be used concurrently.
+// Systemd is an in-memory implementation of unitctl.Manager. The zero value behaves like a machine
+// without systemd until the first unit is installed. It is safe for concurrent use.
 type Systemd struct {
 	mu       sync.Mutex
 	services map[string]*service
@@ -43,22 +43,24 @@ type Systemd struct {
 	shows    int
 }
 
-// service is an installed unit. Its state follows from the time, so it needs no goroutine.
+// service is an installed unit. Its state is computed from the current time on demand, so it needs no
+// goroutine.
 type service struct {
 	Unit
 	started           time.Duration
-	ready, reloaded   time.Time // the ends of its last start and reload
-	ends              time.Time // zero: never
-	fails             bool      // when it ends
+	ready, reloaded   time.Time // times at which the latest start and reload complete
+	ends              time.Time // time at which the service stops; zero means never
+	fails             bool      // whether the service is marked as failed when it stops
 	reloads, restarts int
-	starts            int           // since the last reset
-	crashesAfter      time.Duration // as at its last start
+	starts            int           // number of starts since the last ResetUnit
+	crashesAfter      time.Duration // value of Unit.CrashesAfter at the last start
 }
 
 func (v *service) readStatus() unitctl.Status {
 	if v == nil {
 		return unitctl.Status{State: unitctl.Absent}
 	}
+
 	s, now := unitctl.Status{State: unitctl.Active, Started: v.started, Activated: v.started + v.StartTime, CannotReload: v.CannotReload}, time.Now()
 	switch {
 	case !v.ends.IsZero() && !now.Before(v.ends):
@@ -90,7 +92,8 @@ func (s *Systemd) lock() (unlock func()) {
 	return s.mu.Unlock
 }
 
-// advanceClock never returns a time twice, so that events in virtual time have an order.
+// advanceClock returns the simulated monotonic time since boot. Each call advances the clock by at
+// least a microsecond, so that events remain ordered even while virtual time stands still.
 func (s *Systemd) advanceClock() time.Duration {
 	if s.booted.IsZero() {
 		s.booted = time.Now()
@@ -112,7 +115,8 @@ func (s *Systemd) startService(v *service) {
 	v.loadFiles()
 }
 
-// Install adds a unit, which is active at once. Of a unit that exists, it changes the behaviour.
+// Install adds a unit that behaves as u specifies and is immediately active. If the unit already
+// exists, only its behavior is changed.
 func (s *Systemd) Install(name string, u Unit) {
 	defer s.lock()()
 	if v := s.services[name]; v != nil {
@@ -126,13 +130,14 @@ func (s *Systemd) Install(name string, u Unit) {
 	s.services[name].loadFiles()
 }
 
-// Start starts or restarts a unit as root does. It does not wait until the unit is active.
+// Start starts or restarts a unit, as an administrator would by hand. It does not wait until the unit
+// is active.
 func (s *Systemd) Start(name string) {
 	defer s.lock()()
 	s.startService(s.services[name])
 }
 
-// Stop stops a unit as root does.
+// Stop stops a unit, as an administrator would by hand.
 func (s *Systemd) Stop(name string) { s.endService(name, false) }
 
 // Crash makes a unit fail.
@@ -143,7 +148,8 @@ func (s *Systemd) endService(name string, fails bool) {
 	s.services[name].ends, s.services[name].fails = time.Now(), fails
 }
 
-// Reboot begins another boot, in which the units start that were running.
+// Reboot simulates a reboot: it changes the boot ID, resets the monotonic clock, and starts the units
+// that were running again.
 func (s *Systemd) Reboot() {
 	defer s.lock()()
 	s.boots, s.booted, s.clock = s.boots+1, time.Now(), 0
@@ -154,7 +160,8 @@ func (s *Systemd) Reboot() {
 	}
 }
 
-// SetSilent makes all requests fail, or work again.
+// SetSilent simulates an unresponsive systemd. While silent is true, all requests to show, reload,
+// reset or restart units fail.
 func (s *Systemd) SetSilent(silent bool) {
 	defer s.lock()()
 	s.silent = silent
@@ -207,7 +214,8 @@ func (s *Systemd) ShowUnits(_ context.Context, units ...string) (list []unitctl.
 	return list, nil
 }
 
-// ReloadUnit implements unitctl.Manager. As in systemd, a start or reload that runs takes its place.
+// ReloadUnit implements unitctl.Manager. As in systemd, if a start or reload is already in progress, it
+// waits for that job instead of beginning a new reload.
 func (s *Systemd) ReloadUnit(ctx context.Context, name string) error {
 	return s.runJob(ctx, name, func(v *service, now unitctl.Status) (time.Time, error) {
 		switch {
@@ -218,6 +226,7 @@ func (s *Systemd) ReloadUnit(ctx context.Context, name string) error {
 		case now.Busy:
 			return v.reloaded, nil
 		}
+
 		v.reloads, v.reloaded = v.reloads+1, time.Now().Add(v.ReloadTime)
 		if v.DiesOnReload {
 			v.ends, v.fails = v.reloaded.Add(DeathDelay), false
@@ -251,7 +260,8 @@ func (s *Systemd) RestartUnit(ctx context.Context, name string) error {
 	})
 }
 
-// runJob begins a job and waits for its end. The job continues if ctx ends.
+// runJob calls begin to start a simulated systemd job on the named unit, and waits until the completion
+// time that begin returns. If ctx is done first, runJob returns but the job continues.
 func (s *Systemd) runJob(ctx context.Context, name string, begin func(*service, unitctl.Status) (end time.Time, err error)) error {
 	unlock := s.lock()
 	end, err := time.Time{}, errors.Join(context.Cause(ctx), s.checkAnswers())
