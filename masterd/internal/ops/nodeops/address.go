@@ -16,15 +16,15 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Ganeti's classes of errors that package roles does not use.
+// Error classes from Ganeti that this package needs in addition to the ones in package roles.
 const (
 	alreadyExists roles.Class = "already_exists"
 	notUnique     roles.Class = "resource_not_unique"
 	environment   roles.Class = "environment_error"
 )
 
-// renameNode changes the name in map and roster, from which everything else is derived.
-// The node renews its own certificates when it sees the new name.
+// renameNode changes a node's name in the candidate map and the roster. All other uses of the name are
+// derived from these two documents. The node renews its own certificates when it sees the new name.
 func renameNode(ctx context.Context, r *engine.Run, op ops.NodeRenameRequest) (json.RawMessage, error) {
 	s := r.State()
 	n, err := roles.Find(s, op.Node)
@@ -54,8 +54,9 @@ func renameNode(ctx context.Context, r *engine.Run, op ops.NodeRenameRequest) (j
 	return commitAddress(ctx, r, n, state.NodeAddress{Node: n.UUID, Name: &name}, [][2]string{{"name", string(name)}})
 }
 
-// setAddress carries out the part of opcode.NodeSetParams that moves a node. A request
-// may not change the role as well, because each of the two is an entry of the log.
+// setAddress handles an opcode.NodeSetParams request that changes a node's addresses or SSH port. It
+// refuses a request that also changes the node's role, because the two changes are separate entries in
+// the raft log.
 func setAddress(ctx context.Context, r *engine.Run, op ops.NodeModifyRequest) (json.RawMessage, error) {
 	for _, f := range []*bool{op.MasterCandidate, op.Drained, op.Offline, op.MasterCapable, op.VMCapable} {
 		if f != nil {
@@ -100,7 +101,8 @@ func setAddress(ctx context.Context, r *engine.Run, op ops.NodeModifyRequest) (j
 	return commitAddress(ctx, r, n, change, results)
 }
 
-// describeAddresses returns the job's result, under Ganeti's names where it has some.
+// describeAddresses returns the name-value pairs that report an address change in the job's result. It
+// uses Ganeti's field names for the primary and the secondary address.
 func describeAddresses(old, now []netip.Addr) [][2]string {
 	out := [][2]string{}
 	if old[0] != now[0] {
@@ -130,10 +132,13 @@ func joinAddrs(addrs []netip.Addr) string {
 	return strings.Join(text, ", ")
 }
 
-// checkAddresses refuses addresses at which the other nodes would not reach this one.
-// The server that answers there must have the key that the roster lists for the node.
+// checkAddresses returns an error if other nodes would not reach node n at addrs. Unless force is set
+// or n is offline, it connects to each new address and checks that the server there has the key that
+// the roster lists for n.
 func checkAddresses(ctx context.Context, r *engine.Run, n *state.Node, addrs []netip.Addr, force bool) error {
-	local := slices.ContainsFunc(n.Addresses, netip.Addr.IsLoopback) // a cluster on one machine has only such addresses
+	// A cluster that runs on a single machine uses loopback addresses, so a node that already has one
+	// may get other local addresses.
+	local := slices.ContainsFunc(n.Addresses, netip.Addr.IsLoopback)
 	for _, a := range addrs {
 		if (a.IsLoopback() || a.IsLinkLocalUnicast()) && !local {
 			return ops.Prereq(roles.WrongInput, "Node %s cannot have address %s: other nodes do not reach it there", n.Name, a)
@@ -172,9 +177,11 @@ func commitAddress(ctx context.Context, r *engine.Run, n *state.Node, change sta
 		}
 		return json.Marshal(results)
 	}
+
 	if err := r.PrepareCommit(ctx, n, false); err != nil {
 		return nil, err
 	}
+
 	left := &engine.Checkpoint{Op: r.Index, Node: *n, Results: results, Steps: []roles.Step{engine.MakePostStep(n.UUID)}}
 	result, err := r.Commit(ctx, left, func(u *state.JobUpdate) (string, any) {
 		change.Job = u

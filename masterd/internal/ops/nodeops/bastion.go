@@ -15,11 +15,12 @@ import (
 	"rolekey/masterd/state"
 )
 
-// A bastion is a node from which people log in, by --from node:NAME. They lose that place when the node
-// is removed, and those of its addresses that it gives up. Its name and its role do not matter to them.
+// A bastion is a node from which people are allowed to log in (--from node:NAME). They can no longer
+// log in from it once it is removed, nor from an address that it gives up. Changing its name or its
+// role does not affect their access.
 
-// planRemoval plans the removal of a node. Unless it is forced, it leaves a person who can log in to the
-// master.
+// planRemoval plans the removal of a node. Unless op.Force is set, it refuses to remove the last node
+// from which an administrator can log in to the master.
 func planRemoval(s *state.State, op ops.NodeRemoveRequest, now time.Time) (roles.Plan, error) {
 	p, err := roles.PlanRemove(s, op.Node)
 	if err != nil {
@@ -47,7 +48,8 @@ func refuseLastBastion(p roles.Plan) error {
 	return e
 }
 
-// warnOfLostAddresses names the people who cannot log in from an address that a node gives up.
+// warnOfLostAddresses warns about each person who can no longer log in from one of node n's current
+// addresses once they are replaced by addrs.
 func warnOfLostAddresses(r *engine.Run, n *state.Node, addrs []netip.Addr) {
 	s := r.State()
 	moved := *n
@@ -61,7 +63,8 @@ func warnOfLostAddresses(r *engine.Run, n *state.Node, addrs []netip.Addr) {
 	}
 }
 
-// ListBastionUsers returns the people who may log in from a present or removed node.
+// ListBastionUsers returns the people whose allowed login origins (--from) include a given node. ref is
+// the name or UUID of a current or removed node.
 func ListBastionUsers(s *state.State, ref string) (people []*state.Admin) {
 	var id cluster.NodeID
 	if n := s.Find(ref); n != nil {

@@ -20,9 +20,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// runDestroyStep follows the commit of a demotion. It asks the node to destroy its candidate keys, and
-// waits until raft no longer counts its vote. If the keys remain, the job reports that and goes on:
-// the node may be down or hostile, and the map has already taken its role.
+// runDestroyStep runs after a demotion has been committed. It asks the node to destroy its candidate
+// keys, and waits until raft no longer counts its vote. If the keys are not destroyed, the job reports
+// this and continues: the node may be down or hostile, and the new map has already revoked its role.
 func runDestroyStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error {
 	warning := destroyKeys(ctx, r, left)
 	err := awaitVoteLoss(ctx, r, left.Node.Name)
@@ -30,8 +30,8 @@ func runDestroyStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint)
 	return err
 }
 
-// runLeaveStep follows the commit of a removal. It replaces the gossip key, tells the node that it is
-// removed, and waits until raft no longer counts its vote.
+// runLeaveStep runs after the removal of a node has been committed. It starts the replacement of the
+// gossip key, notifies the node of its removal, and waits until raft no longer counts its vote.
 func runLeaveStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error {
 	warning := errors.Join(rotateops.RotateGossip(ctx, r), dismissNode(ctx, r, &left.Node))
 	err := awaitVoteLoss(ctx, r, left.Node.Name)
@@ -39,12 +39,14 @@ func runLeaveStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) e
 	return err
 }
 
-// destroyKeys asks a former candidate to destroy its keys. The error says what may remain.
+// destroyKeys asks a demoted node to destroy its candidate keys. A non-nil error describes what may be
+// left on the node.
 func destroyKeys(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error {
 	n := r.State().Node(left.Node.UUID)
 	isCandidateAgain := n != nil && n.Flags.MasterCandidate
 	if isCandidateAgain {
-		return nil // an earlier master has given it new keys
+		// A previous master has promoted the node again, so its keys are new and must be kept.
+		return nil
 	}
 	reply, err := r.Master.KeyDestroy(ctx, left.Node.UUID)
 	return nodekeys.Remains(left.Node.Name, reply, err)
@@ -62,15 +64,15 @@ func dismissNode(ctx context.Context, r *engine.Run, gone *state.Node) error {
 	return err
 }
 
-// How often checkLoss asks the voters, and the pause in between. A voter may need a moment to answer
-// if it has just started or its machine is busy.
+// lossTries is how many times checkLoss polls the voters, and lossPause is the delay between attempts.
+// A voter may need a moment to answer if it has just started or its machine is busy.
 const (
 	lossTries = 4
 	lossPause = 400 * time.Millisecond
 )
 
-// checkLoss returns an error if the voters would have no working majority without a node. It also
-// returns the view of the voters that it has judged.
+// checkLoss returns an error if the voters would have no working majority without node id. It also
+// returns the snapshot of the voters on which the result is based.
 func checkLoss(ctx context.Context, r *engine.Run, id cluster.NodeID) (v roles.View, err error) {
 	tries := 0
 	err = task.Retry(ctx, task.Backoff{First: lossPause, Max: lossPause}, func() (bool, error) {
@@ -85,9 +87,9 @@ func checkLoss(ctx context.Context, r *engine.Run, id cluster.NodeID) (v roles.V
 	return v, err
 }
 
-// awaitRaftRemoval waits until raft has removed a node that was a candidate before. The node's
-// log was destroyed with that role, and a voter without its log could vote twice in a
-// term.
+// awaitRaftRemoval waits until node id is no longer in raft's configuration, so that a former candidate
+// can safely be promoted again. Its raft log was destroyed when it was demoted, and a voter without its
+// log could vote twice in one term.
 func awaitRaftRemoval(ctx context.Context, r *engine.Run, id cluster.NodeID) error {
 	return r.AwaitRaft(ctx, engine.RaftLimit, func(v roles.View) error {
 		if slices.Contains(v.RaftVoters, id) || slices.Contains(v.RaftNonvoters, id) {
@@ -98,9 +100,9 @@ func awaitRaftRemoval(ctx context.Context, r *engine.Run, id cluster.NodeID) err
 	})
 }
 
-// awaitVotes waits until raft counts only the votes of the map's voters. While it counts the vote
-// of a node that has lost its role, the loss of one more voter may cost the majority, and only
-// gnt-cluster recover would help.
+// awaitVotes waits until every raft voter is also a voter in the candidate map. While raft still counts
+// the vote of a demoted node, losing one more voter may cost the majority, which only gnt-cluster
+// recover could repair.
 func awaitVotes(ctx context.Context, r *engine.Run) error {
 	return r.AwaitRaft(ctx, engine.VotesLimit, func(v roles.View) error {
 		for _, id := range v.RaftVoters {
@@ -114,9 +116,9 @@ func awaitVotes(ctx context.Context, r *engine.Run) error {
 	})
 }
 
-// awaitVoteLoss waits until raft no longer counts the vote of a node that has lost its role. If that
-// takes too long, the job reports it and goes on. Only a job that adds the node again fails, because
-// the machine may be about to lose its disk while raft still needs its vote.
+// awaitVoteLoss waits until raft no longer counts the vote of a demoted node. On a timeout, the job
+// normally reports the problem and continues. A job that re-adds the node fails instead, because the
+// machine's disk may be about to be wiped while raft still needs its vote.
 func awaitVoteLoss(ctx context.Context, r *engine.Run, node cluster.Name) error {
 	err := awaitVotes(ctx, r)
 	switch {
@@ -131,26 +133,33 @@ func awaitVoteLoss(ctx context.Context, r *engine.Run, node cluster.Name) error 
 	return p
 }
 
-// refillLimit is how long a job waits for the votes of the candidates that it has promoted.
+// refillLimit is how long a job waits for the candidates that it has promoted to become voters.
 const refillLimit = 5 * time.Second
 
-// awaitThreeVoters waits until a cluster that has lost one of three voters has three again, if it has
-// enough candidates. If that takes too long, or a revocation waits, the job says that it has not.
+// awaitThreeVoters waits until a cluster that has lost one of its three voters has three again,
+// provided that it has enough candidates. It gives up after refillLimit, or when a revocation job is
+// waiting, and then warns that the master is the only voter.
 func awaitThreeVoters(ctx context.Context, r *engine.Run) {
 	isSingle := func() bool { return len(r.State().Voters()) == 1 && len(r.State().Candidates()) >= 3 }
 	limited, cancel := slack.WithTimeout(ctx, refillLimit)
 	defer cancel()
+
 	changed := r.Master.Watch()
-	if !isSingle() || r.Master.Voting(ctx).CaughtUp == nil { // a master that cannot tell who has the log gives no votes
+	if !isSingle() || r.Master.Voting(ctx).CaughtUp == nil {
+		// There is nothing to wait for. If CaughtUp is nil, the master cannot tell which nodes have
+		// replicated the log, so it adds no voters.
 		return
 	}
+
 	for isSingle() && !r.IsRevocationWaiting() && engine.AwaitChannel(limited, changed) == nil {
 		changed = r.Master.Watch()
 	}
 	if !isSingle() {
-		_, _ = r.Master.Republish(limited) // only to wait for the map that lists them
+		// Wait until the map that lists the new voters has been published.
+		_, _ = r.Master.Republish(limited)
 		return
 	}
+
 	r.ReportWarning("single-voter", nil, "only the master votes until the other candidates have got their votes; stop no candidate before that",
 		finding.RunInCluster("gnt-node list").WithCondition("to see the voters"))
 }

@@ -11,8 +11,9 @@ import (
 	"rolekey/masterd/roles"
 )
 
-// dryRunCommand checks the command of a plan, and says what the plan would do. The command of
-// a promotion cannot be checked, because the node has made no keys.
+// dryRunCommand validates the raft command for a role change without committing it, and logs what the
+// change would do. It skips the validation for a promotion, whose command needs keys that the node does
+// not create in a dry run.
 func dryRunCommand(ctx context.Context, r *engine.Run, change roleChange, results [][2]string) (json.RawMessage, error) {
 	p := change.plan
 	if !p.Has(roles.StepKeysCreate) {
@@ -20,6 +21,7 @@ func dryRunCommand(ctx context.Context, r *engine.Run, change roleChange, result
 			return nil, err
 		}
 	}
+
 	result, err := dryRunPlan(ctx, r, p, results)
 	if err == nil && p.Demotes() {
 		kind, body := change.makeCommand(nil)
@@ -31,7 +33,7 @@ func dryRunCommand(ctx context.Context, r *engine.Run, change roleChange, result
 	return result, err
 }
 
-// dryRunPlan says what the steps of a plan would do.
+// dryRunPlan logs what each step of p would do, and returns results as JSON.
 func dryRunPlan(ctx context.Context, r *engine.Run, p roles.Plan, results [][2]string) (json.RawMessage, error) {
 	for _, step := range p.Steps {
 		switch step.Kind {

@@ -16,8 +16,9 @@ import (
 
 var errAway = errors.New("it does not answer, or is offline")
 
-// runIsolationStep completes or ends the isolation of a node. If the node does not answer, the
-// leader does that later.
+// runIsolationStep completes or ends a node's isolation after its master_capable flag has changed. An
+// isolated node cannot become a candidate and holds none of a candidate's keys or data. If the node
+// does not answer, the leader finishes this step later in the background.
 func runIsolationStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error {
 	switch n := r.State().Node(left.Node.UUID); {
 	case n == nil:
@@ -29,16 +30,19 @@ func runIsolationStep(ctx context.Context, r *engine.Run, left *engine.Checkpoin
 	return nil
 }
 
-// completeIsolation has a node destroy any candidate's state, and logs who is root there then.
+// completeIsolation asks node n to destroy any keys and data that it has left from being a master
+// candidate. It then logs which people have root access to n through their scopes.
 func completeIsolation(ctx context.Context, r *engine.Run, n *state.Node) {
 	var err error
 	if n.Isolation == state.IsolationConfirmed || n.Isolation == state.IsolationComplete {
 		err = settleIsolation(ctx, r, n, destroyState)
 	}
+
 	n = r.State().Node(n.UUID)
 	if n == nil || ctx.Err() != nil {
 		return
 	}
+
 	if n.Isolation == state.IsolationConfirmed {
 		r.Report(finding.Finding{
 			Code:     "isolation-pending",
@@ -50,8 +54,9 @@ func completeIsolation(ctx context.Context, r *engine.Run, n *state.Node) {
 	logScopedAccess(r, n, r.State().ListScopedAccess(n))
 }
 
-// endIsolation promotes a node that has lost its mark if the pool has room, once scoped people have
-// no access there.
+// endIsolation handles a node that has been made master capable again after being in a scope. Once the
+// people with a scope have no access left on the node, it promotes the node if the candidate pool has
+// room.
 func endIsolation(ctx context.Context, r *engine.Run, n *state.Node) {
 	err := settleIsolation(ctx, r, n, confirmMap)
 	n = r.State().Node(n.UUID)
@@ -82,11 +87,13 @@ func warnOfEnding(r *engine.Run, n *state.Node, why error) {
 	})
 }
 
-// reportIsolation ends a request about master_capable that has no step of isolation, because it is
-// repeated or came over the remote API.
+// reportIsolation reports the access of scoped people to a node, after a request that sets
+// master_capable but runs no isolation step. This is the case if the request repeats an earlier one or
+// came over the remote API.
 func reportIsolation(r *engine.Run, p roles.Plan) {
 	switch n := r.State().Node(p.Node); {
-	case n == nil || n.Flags.MasterCapable != p.NewFlags.MasterCapable: // a dry run
+	case n == nil || n.Flags.MasterCapable != p.NewFlags.MasterCapable:
+		// The node is gone, or the flag was not changed because this is a dry run.
 	case !n.Flags.MasterCapable:
 		logScopedAccess(r, n, r.State().ListScopedAccess(n))
 	case n.Isolation == state.IsolationEnding:
@@ -94,21 +101,27 @@ func reportIsolation(r *engine.Run, p roles.Plan) {
 	}
 }
 
-// settleIsolation asks a node whose isolation waits for an answer, and records that.
+// settleIsolation gets the confirmation that node n must give before its isolation (see
+// state.Isolation) can advance. It calls ask to contact the node, and commits the confirmation if ask
+// succeeds.
 func settleIsolation(ctx context.Context, r *engine.Run, n *state.Node, ask func(context.Context, *engine.Run, *state.Node) error) error {
 	if !n.Isolation.IsPending() {
-		return r.ConfirmMap(ctx) // the leader has recorded the answer
+		// The leader has already recorded the node's confirmation in the background.
+		return r.ConfirmMap(ctx)
 	}
 	if n.Flags.Offline || r.IsAway(n) {
 		return errAway
 	}
+
 	if err := ask(ctx, r, n); err != nil {
 		return err
 	}
+
 	_, err := r.CommitPhase(ctx, state.KindNodeIsolation, func(u *state.JobUpdate) any {
 		return state.NodeIsolation{Node: n.UUID, Serial: n.Serial, Job: u}
 	})
-	if cluster.CodeOf(err) == cluster.CodeConflict { // the leader may have been first
+	if cluster.CodeOf(err) == cluster.CodeConflict {
+		// The leader's background check may have committed the same confirmation first.
 		return errors.Join(err, r.ConfirmMap(ctx))
 	}
 	return err
@@ -132,7 +145,8 @@ func confirmMap(ctx context.Context, r *engine.Run, n *state.Node) error {
 	return nil
 }
 
-// dryRunIsolation says what the step would do, and who would be root on the node.
+// dryRunIsolation logs what runIsolationStep would do, and which people would have root access to the
+// node through their scopes.
 func dryRunIsolation(r *engine.Run, p roles.Plan) {
 	if p.Unmark {
 		r.LogDryRun(fmt.Sprintf("end the sessions of scoped people on node %s, "+
@@ -145,7 +159,8 @@ func dryRunIsolation(r *engine.Run, p roles.Plan) {
 	logScopedAccess(r, &n, r.State().ListScopedAccess(&n))
 }
 
-// logTaggedAccess logs what new tags mean for scoped people. s is the state with these tags.
+// logTaggedAccess logs how adding tags to node id affects the access of people whose scope selects
+// nodes by one of these tags. s must already include the new tags.
 func logTaggedAccess(r *engine.Run, s *state.State, id cluster.NodeID, tags []string) {
 	n := s.Node(id)
 	if n == nil {
@@ -157,13 +172,14 @@ func logTaggedAccess(r *engine.Run, s *state.State, id cluster.NodeID, tags []st
 	}))
 }
 
-// logScopedAccess names the people who are root on a node, and those who are not although their
-// scope selects it.
+// logScopedAccess logs the people in list who have root access to node n. It warns about people whose
+// scope selects n but gives them no access there.
 func logScopedAccess(r *engine.Run, n *state.Node, list []state.ScopedAccess) {
 	verb := "gives"
 	if r.DryRun {
 		verb = "would give"
 	}
+
 	for _, a := range list {
 		if a.Admin.Expired(r.Now()) {
 			continue

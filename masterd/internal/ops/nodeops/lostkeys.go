@@ -9,12 +9,14 @@ import (
 	"rolekey/masterd/state"
 )
 
-// MatchLostKeys returns a test for the entries about the keys that a node has lost by leaving
-// scopes. It returns nil if there are no such keys. n may be nil.
+// MatchLostKeys returns a predicate that selects the remaining-access entries for keys that were
+// revoked on node n because n left their owners' scopes. It returns nil if n is nil or there are no
+// such keys.
 func MatchLostKeys(s *state.State, n *state.Node) func(remaining.Entry) bool {
 	if n == nil {
 		return nil
 	}
+
 	lost := map[string]bool{}
 	for _, k := range s.Revocations.ListPartialOn(n.UUID) {
 		lost[k.Fingerprint] = true
@@ -22,13 +24,15 @@ func MatchLostKeys(s *state.State, n *state.Node) func(remaining.Entry) bool {
 	if len(lost) == 0 {
 		return nil
 	}
+
 	return func(e remaining.Entry) bool {
 		isHere := string(e.Node) == string(n.Name) || e.Reason == remaining.OtherSource
 		return isHere && slices.ContainsFunc(e.Keys, func(key string) bool { return lost[key] })
 	}
 }
 
-// previewLostKeys adds these entries to the list of a dry run whose command would yield next.
+// previewLostKeys adds to a dry run's preview the access that would remain for keys that are revoked on
+// node n because n leaves a scope. next is the state that the change would produce.
 func previewLostKeys(ctx context.Context, r *engine.Run, next *state.State, n *state.Node) {
 	matches := MatchLostKeys(next, n)
 	if matches == nil {

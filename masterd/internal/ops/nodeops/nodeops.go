@@ -1,5 +1,9 @@
-// Package nodeops has the plans and steps of the operations about nodes: their roles, addresses,
-// host keys and tags.
+// Package nodeops implements the job operations that change nodes: their roles, addresses, host keys
+// and tags. Each operation has a plan, which checks the request and commits the change, and may have
+// steps that run after the commit.
+//
+// A node must be isolated before people with a scope can be root on it. Isolation bars the node from
+// becoming a master candidate, and the node confirms that it holds none of a candidate's keys or data.
 package nodeops
 
 import (
@@ -17,7 +21,7 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Operations binds the declarations to their plans.
+// Operations binds each node operation that package ops declares to the function that implements it.
 var Operations = []engine.Operation{
 	engine.Bind(ops.NodeSetParams, modifyNode),
 	engine.Bind(ops.NodeRename, renameNode),
@@ -30,7 +34,7 @@ var Operations = []engine.Operation{
 	engine.Bind(ops.TagsDel, deleteTags),
 }
 
-// Steps lists the steps that follow the commit of a role.
+// Steps lists the job steps that can run after a role change has been committed.
 var Steps = []engine.Step{
 	{Kind: roles.StepKeysInstall, Run: runInstallStep},
 	{Kind: roles.StepKeysDestroy, Run: runDestroyStep},
@@ -44,6 +48,7 @@ func modifyNode(ctx context.Context, r *engine.Run, op ops.NodeModifyRequest) (j
 	if op.Moves() {
 		return setAddress(ctx, r, op)
 	}
+
 	var last roles.Plan
 	req := op.ToModify(r.Options)
 	req.GanetiSync = r.Job.Actor == state.GanetiSyncActor
@@ -51,21 +56,24 @@ func modifyNode(ctx context.Context, r *engine.Run, op ops.NodeModifyRequest) (j
 		if n := s.Find(op.Node); n != nil && n.StaysOut && r.Job.Actor == state.SelfActor {
 			return roles.Plan{}, ops.Prereq(roles.WrongState, "An administrator has demoted node %s meanwhile", n.Name)
 		}
+
 		last, err = planAllowedChange(ctx, r, s, req)
 		if err == nil && op.RoleRegular {
 			last = planEndOfMaintenance(ctx, r, s, req, last)
 		}
 		return last, err
 	})
+
 	if err == nil && op.MasterCapable != nil && !last.Has(roles.StepIsolation) {
 		reportIsolation(r, last)
 	}
 	return result, err
 }
 
-// planEndOfMaintenance is the one exception to the rule that master_candidate=false leaves a node
-// regular. Ganeti's clients end a maintenance with the role "regular", and expect that the node is
-// promoted if the pool has room. In every other case it returns regular, the plan by that rule.
+// planEndOfMaintenance plans a request for the role "regular". Ganeti's clients send this request to
+// end a node's maintenance, and expect the node to be promoted if the candidate pool has room. This is
+// the one exception to the rule that master_candidate=false leaves a node regular. If the exception
+// does not apply, the plan passed as regular is returned unchanged.
 func planEndOfMaintenance(
 	ctx context.Context, r *engine.Run, s *state.State, req roles.Modify, regular roles.Plan,
 ) roles.Plan {
@@ -74,6 +82,7 @@ func planEndOfMaintenance(
 	if err != nil || !p.Promotes() || roles.Pool(s).Now >= s.Params.CandidatePoolSize {
 		return regular
 	}
+
 	if regular.Has(roles.StepPool) {
 		p.Steps = append(p.Steps, roles.Step{Kind: roles.StepPool, Node: p.Node})
 	}
@@ -90,23 +99,26 @@ func planEndOfMaintenance(
 	return p
 }
 
-// addNode runs after the first contact of an admitted node. The pre phase of its hooks
-// ran when the node's join token was made.
+// addNode finishes adding a node after it has joined and made its first contact. It runs only the post
+// hooks, because the pre hooks ran when the node's join token was created.
 func addNode(ctx context.Context, r *engine.Run, op ops.NodeRequest) (json.RawMessage, error) {
 	n, err := roles.Find(r.State(), op.Node)
 	if err != nil {
 		return nil, err
 	}
+
 	plan, err := planAllowedJoin(ctx, r, n.UUID)
 	if err != nil {
 		return nil, err
 	}
+
 	result, err := runPlan(ctx, r, appendPostStep(plan))
 	if n := r.State().Node(n.UUID); err == nil && n != nil && n.Flags.MasterCapable {
 		logScopedAccess(r, n, r.State().ListScopedAccess(n))
 	} else if err == nil && n != nil {
 		completeIsolation(ctx, r, n)
 	}
+
 	if err == nil && plan.NoOp() {
 		r.RunPostHooks(ctx, n)
 	}
@@ -121,8 +133,8 @@ func removeNode(ctx context.Context, r *engine.Run, op ops.NodeRemoveRequest) (j
 	return changeRole(ctx, r, func(s *state.State) (roles.Plan, error) { return planRemoval(s, op, r.Now()) })
 }
 
-// FindRemoved returns the removed node that a name or UUID refers to, the newest if
-// there are several. ok is false if a present node has that name or UUID.
+// FindRemoved looks up a removed node by name or UUID. If several match, it returns the most recently
+// removed one. ok is false if none matches, or if ref refers to a node that is still in the cluster.
 func FindRemoved(s *state.State, ref string) (found state.Tombstone, ok bool) {
 	if _, err := roles.Find(s, ref); err == nil {
 		return found, false
@@ -130,7 +142,8 @@ func FindRemoved(s *state.State, ref string) (found state.Tombstone, ok bool) {
 	if name, err := cluster.ParseName(ref); err == nil {
 		ref = string(name)
 	}
-	for _, t := range s.Removed { // the oldest first
+	// s.Removed is sorted oldest first, so the last match is the newest.
+	for _, t := range s.Removed {
 		if name := string(t.Name); name == ref || strings.HasPrefix(name, ref+".") || t.UUID.String() == ref {
 			found, ok = t, true
 		}

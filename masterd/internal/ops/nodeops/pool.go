@@ -18,7 +18,8 @@ func runPoolStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) er
 	return nil
 }
 
-// FillPool promotes other nodes to make up for the one that left.
+// FillPool promotes nodes until the pool of master candidates has its configured size, as far as
+// possible. left is the node that has just left the pool; it is not promoted.
 func FillPool(ctx context.Context, r *engine.Run, left cluster.NodeID) error {
 	promote := func(id cluster.NodeID) error { return promoteNode(ctx, r, id) }
 	if promoted := chooseForPool(r, r.State(), promote, left); len(promoted) > 0 {
@@ -33,8 +34,9 @@ func FillPool(ctx context.Context, r *engine.Run, left cluster.NodeID) error {
 	return nil
 }
 
-// PreviewPool names the nodes that FillPool would promote in a state. It also counts the other nodes
-// that the same command demotes, because their dry runs do not change the state.
+// PreviewPool reports, for a dry run, the nodes that FillPool would promote in state s. It treats the
+// other nodes that the same command demotes as having left the pool too, because their dry runs do not
+// change the state.
 func PreviewPool(ctx context.Context, r *engine.Run, s *state.State, left cluster.NodeID) {
 	check := func(id cluster.NodeID) error {
 		if err := r.Master.Answers(ctx, id); err != nil {
@@ -47,8 +49,9 @@ func PreviewPool(ctx context.Context, r *engine.Run, s *state.State, left cluste
 	}
 }
 
-// chooseForPool tries nodes until the pool is full without the leaving ones, and returns those for which
-// try has succeeded. It tries none if the job came over RAPI and RAPI may not promote nodes.
+// chooseForPool calls try on eligible nodes until enough have succeeded to fill the candidate pool, and
+// returns their names. The nodes in leaving do not count towards the pool. It tries no node if the job
+// came over the remote API and that API is not allowed to promote nodes.
 func chooseForPool(
 	r *engine.Run, s *state.State, try func(cluster.NodeID) error, leaving ...cluster.NodeID,
 ) (chosen []cluster.Name) {
@@ -57,6 +60,7 @@ func chooseForPool(
 		r.ReportMessages(roles.NoPromotionNotice(want))
 		return nil
 	}
+
 	excluded := listExcluded(r)
 	for _, id := range ids {
 		if len(chosen) == want || slices.Contains(excluded, id) {
@@ -73,7 +77,8 @@ func chooseForPool(
 
 // listExcluded returns the nodes that the operation must not promote.
 func listExcluded(r *engine.Run) (ids []cluster.NodeID) {
-	op, _ := ops.NodeSetParams.Decode(r.Body()) // other operations exclude none
+	// The requests of other operations have no NoPromote field, so they exclude no nodes.
+	op, _ := ops.NodeSetParams.Decode(r.Body())
 	for _, ref := range op.NoPromote {
 		if n := r.State().Find(ref); n != nil && n.UUID != r.State().Master {
 			ids = append(ids, n.UUID)

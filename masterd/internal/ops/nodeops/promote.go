@@ -17,7 +17,8 @@ import (
 	"rolekey/pki"
 )
 
-// promotionNote is what roles.StepKeysInstall needs to know.
+// promotionNote is stored in the job's checkpoint to pass a promoted node's new certificate to the step
+// that installs it (roles.StepKeysInstall).
 type promotionNote struct {
 	Cert []byte `json:"cert,omitempty"`
 }
@@ -30,7 +31,8 @@ func runInstallStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint)
 	return err
 }
 
-// promoteNode promotes a node in a step. The engine repeats no step, so it repeats an outdated plan itself.
+// promoteNode promotes a node from within a job step. If a concurrent change makes the plan outdated,
+// it retries with a new plan, because the engine does not retry steps.
 func promoteNode(ctx context.Context, r *engine.Run, id cluster.NodeID) (err error) {
 	for range engine.MaxPlans {
 		if err = runPromotion(ctx, r, id); !errors.Is(err, state.ErrOutdated) {
@@ -60,19 +62,23 @@ func runPromotion(ctx context.Context, r *engine.Run, id cluster.NodeID) error {
 
 	defer announcePromotion(r, p)()
 	_, err = r.CommitPhase(ctx, state.KindNodeChange, func(u *state.JobUpdate) any {
-		body.Job = u // it also tells who asked: a request over RAPI brings no grants
+		// The job update also identifies the requester. A node that is promoted over the remote API
+		// gains no grants from the promotion.
+		body.Job = u
 		return body
 	})
 	if err != nil {
 		return err
 	}
 
-	r.ReportError(ctx, "candidate-not-ready", installKeys(ctx, r, n, der)) // it is a candidate in any case
+	// Report a failure instead of returning it, because the promotion is already committed.
+	r.ReportError(ctx, "candidate-not-ready", installKeys(ctx, r, n, der))
 	return nil
 }
 
-// announcePromotion must precede the commit of every promotion, and the returned function must follow it.
-// That function withdraws the announcement if the node has not become a candidate.
+// announcePromotion adds the notice of a promotion to the job, to be stored with the next commit. Call
+// it before committing any promotion, and call afterCommit afterwards. afterCommit withdraws the notice
+// if the node has not become a candidate.
 func announcePromotion(r *engine.Run, p roles.Plan) (afterCommit func()) {
 	withdraw := r.ReportWithCommit(describePromotion(r.State(), textform.Promoted, p.Name))
 	return func() {
@@ -89,8 +95,9 @@ func describePromotion(s *state.State, verb string, node cluster.Name) finding.F
 	return textform.DescribePromotion(verb, node, s.HeadMap().SSHReach)
 }
 
-// createKeys has the node make its keys, checks them, and issues the certificate. These
-// keys open nothing until the map lists them.
+// createKeys asks a node to create its candidate keys, checks them, and issues its candidate
+// certificate. It returns the public keys and the DER-encoded certificate. The keys give no access
+// until the map lists them.
 func createKeys(ctx context.Context, r *engine.Run, id cluster.NodeID) (*state.CandidateKeys, []byte, error) {
 	if err := checkNotRevoked(r, id); err != nil {
 		return nil, nil, err
@@ -105,7 +112,8 @@ func createKeys(ctx context.Context, r *engine.Run, id cluster.NodeID) (*state.C
 	s := r.State()
 	n := s.Node(id)
 	req := nodekeys.KeyRequest(s, n, nil)
-	// The node gets a shared key only after the commit, from installKeys.
+	// If the candidates share an SSH key, it is not sent here. installKeys sends it after the promotion
+	// has been committed.
 	keys, err := nodekeys.WithRetry(r.Master, engine.IsTransient).KeyCreate(ctx, id, req)
 	if err != nil {
 		return nil, nil, fmt.Errorf("node %s does not make its candidate keys: %w", n.Name, err)
@@ -150,9 +158,9 @@ func createKeys(ctx context.Context, r *engine.Run, id cluster.NodeID) (*state.C
 	return &state.CandidateKeys{Client: []cluster.Digest{cluster.DigestOf(der)}, Signing: keys.Signing, SSH: nodekeys.ListEntryKeys(s, keys.SSH)}, der, nil
 }
 
-// installKeys has the node use its certificate, and gives it the SSH key that all candidates
-// share. It gets that key only after the commit of its role, because the key is replaced
-// when a node loses the role.
+// installKeys tells a promoted node to use its candidate certificate, and sends it the candidates'
+// shared SSH key, if there is one. That key is sent only after the promotion has been committed: it is
+// replaced when a node loses the role, but would not be replaced after a failed promotion.
 func installKeys(ctx context.Context, r *engine.Run, node *state.Node, cert []byte) error {
 	s := r.State()
 	if n := s.Node(node.UUID); n == nil || n.Keys == nil || !slices.Contains(n.Keys.Client, cluster.DigestOf(cert)) {
@@ -168,8 +176,9 @@ func installKeys(ctx context.Context, r *engine.Run, node *state.Node, cert []by
 	return nil
 }
 
-// checkNotRevoked refuses to promote a node whose role was taken by a revocation that has
-// overtaken this job.
+// checkNotRevoked returns an error if the administrator has revoked the role of node id in a job that
+// was submitted after this one but has overtaken it in the queue. Promoting the node would undo that
+// revocation.
 func checkNotRevoked(r *engine.Run, id cluster.NodeID) error {
 	s := r.State()
 	for later := r.Job.ID + 1; later < s.NextJob; later++ {
@@ -187,8 +196,8 @@ func takesRoleOf(s *state.State, j *state.Job, id cluster.NodeID) bool {
 	})
 }
 
-// destroyLeftoverKeys destroys the keys that an interrupted promotion left on a node. Its failure needs
-// no warning, because noded destroys them later, and such keys open nothing.
+// destroyLeftoverKeys asks a node to destroy any keys left by an interrupted promotion. Errors are
+// ignored, because such keys give no access and noded destroys them later by itself.
 func destroyLeftoverKeys(ctx context.Context, r *engine.Run, id cluster.NodeID) {
 	if n := r.State().Node(id); n == nil || n.Flags.MasterCandidate || n.Flags.Offline || ctx.Err() != nil {
 		return

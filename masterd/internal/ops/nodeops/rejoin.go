@@ -13,10 +13,10 @@ import (
 	"rolekey/masterd/state"
 )
 
-// readdNode takes a node's role away before its machine, which was set up anew or has
-// lost its disk, joins again. A candidate is set offline: then no job waits for it, and
-// it is not promoted before it has joined. Other nodes have no role to lose. The node's
-// identity is replaced when it is admitted.
+// readdNode revokes a node's role before its machine joins the cluster again, after a reinstallation or
+// the loss of its disk. A candidate is set offline, so that no job waits for it and it is not promoted
+// before it has rejoined. Other nodes have no role to revoke. The node's identity is replaced later,
+// when it joins.
 func readdNode(ctx context.Context, r *engine.Run, op ops.NodeRequest) (json.RawMessage, error) {
 	s := r.State()
 	n, err := roles.Find(s, op.Node)
@@ -28,6 +28,7 @@ func readdNode(ctx context.Context, r *engine.Run, op ops.NodeRequest) (json.Raw
 		p.Hint = "make another candidate the master first: gnt-cluster master-failover on it"
 		return nil, p
 	}
+
 	r.Rejoining = string(n.Name)
 	if !n.Flags.MasterCandidate {
 		if err := awaitVoteLoss(ctx, r, n.Name); err != nil {
@@ -35,6 +36,7 @@ func readdNode(ctx context.Context, r *engine.Run, op ops.NodeRequest) (json.Raw
 		}
 		return endUnchanged(ctx, r, n.UUID, [][2]string{})
 	}
+
 	if err := r.PrepareCommit(ctx, n, true); err != nil {
 		return nil, err
 	}
@@ -60,6 +62,7 @@ func planReadd(s *state.State, n *state.Node) roles.Plan {
 		},
 		Results: []roles.Flag{{Name: "master_candidate"}, {Name: "offline", Value: true}},
 	}
+
 	p.NewFlags.MasterCandidate = false
 	p.NewFlags.Drained = false
 	p.NewFlags.Offline = true
@@ -67,11 +70,12 @@ func planReadd(s *state.State, n *state.Node) roles.Plan {
 	return p
 }
 
-// stepPromote gives the node its role back after a re-keying.
+// stepPromote is the job step that promotes a node again after rekeyNode has demoted it to replace its
+// keys.
 const stepPromote roles.StepKind = "promote"
 
-// rekeyNode gives a candidate new keys after it has lost its own. The node loses the
-// role, which makes the old keys worthless, and gets it again.
+// rekeyNode gives new keys to a candidate whose keys have gone missing. It demotes the node, which
+// revokes the old keys, and then promotes it again.
 func rekeyNode(ctx context.Context, r *engine.Run, op ops.NodeRequest) (json.RawMessage, error) {
 	s := r.State()
 	n, err := roles.Find(s, op.Node)
@@ -79,7 +83,7 @@ func rekeyNode(ctx context.Context, r *engine.Run, op ops.NodeRequest) (json.Raw
 		return nil, err
 	}
 	if !n.Flags.MasterCandidate || n.UUID == s.Master {
-		return json.Marshal([][2]string{}) // its role has changed meanwhile
+		return json.Marshal([][2]string{}) // the node's role has changed since the job was submitted
 	}
 
 	p := roles.Plan{

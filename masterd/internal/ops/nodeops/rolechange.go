@@ -17,8 +17,8 @@ import (
 // creates the node's keys before the commit, because the new map must list them. A demotion destroys
 // them after the commit (demote.go), so that it takes effect without the node's help.
 
-// changeRole carries out a plan between the two phases of its hooks. It plans again after
-// the pre phase, during which the state may have changed.
+// changeRole runs the pre hooks, applies the role change that plan returns, and runs the post hooks. It
+// calls plan a second time after the pre hooks, because the state may have changed while they ran.
 func changeRole(
 	ctx context.Context, r *engine.Run, plan func(*state.State) (roles.Plan, error),
 ) (json.RawMessage, error) {
@@ -26,6 +26,7 @@ func changeRole(
 	if err != nil {
 		return nil, err
 	}
+
 	n := r.State().Node(p.Node)
 	willCommit := n != nil && !p.NoOp() && !r.DryRun
 	if willCommit {
@@ -36,13 +37,16 @@ func changeRole(
 			return nil, err
 		}
 	}
+
 	return runPlan(ctx, r, appendPostStep(p))
 }
 
-// runPlan runs the steps of a plan up to its commit. The commit notes the others, and
-// the engine runs them.
+// runPlan runs the steps of p up to and including the commit. The remaining steps are stored in the
+// job's checkpoint with that commit, and the engine runs them.
 func runPlan(ctx context.Context, r *engine.Run, p roles.Plan) (json.RawMessage, error) {
-	if err := probeNode(ctx, r, p); err != nil { // first, because the messages announce the change
+	// Probe the node before logging the plan's messages, so that the job does not announce a change
+	// that it then refuses.
+	if err := probeNode(ctx, r, p); err != nil {
 		return nil, err
 	}
 
@@ -102,7 +106,7 @@ func runPlan(ctx context.Context, r *engine.Run, p roles.Plan) (json.RawMessage,
 	return nil, errors.New("the plan commits nothing")
 }
 
-// probeNode returns an error if a node that will be online does not answer.
+// probeNode returns an error if p brings a node online and that node does not answer.
 func probeNode(ctx context.Context, r *engine.Run, p roles.Plan) error {
 	if !p.Has(roles.StepProbe) {
 		return nil
@@ -125,17 +129,19 @@ func probeNode(ctx context.Context, r *engine.Run, p roles.Plan) error {
 	return refusal
 }
 
-// roleChange is a plan, with the results of the checks and steps that precede its commit. These take
-// time, in which the voters or the node may change. The commit is refused unless precondition still holds.
+// roleChange holds a planned role change and the results of the checks and steps that precede its
+// commit. The voters or the node may change while those run, so the commit is refused unless
+// precondition still holds.
 type roleChange struct {
 	plan         roles.Plan
 	precondition *state.Premise
-	voters       []cluster.NodeID     // the map's voters after a loss of role; nil: as before
+	voters       []cluster.NodeID     // the map's voters after a demotion; nil means unchanged
 	keys         *state.CandidateKeys // the new public keys of a promoted node
-	cert         []byte               // its new candidate certificate
+	cert         []byte               // the new candidate certificate of a promoted node
 }
 
-// makeCommand is the engine.Command that makes the change.
+// makeCommand returns the kind and body of the raft command that applies the role change. It has the
+// signature of an engine.Command.
 func (c roleChange) makeCommand(u *state.JobUpdate) (string, any) {
 	if c.plan.Remove {
 		body := state.NodeRemove{Node: c.plan.Node, Job: u, Premise: c.precondition}
@@ -144,6 +150,7 @@ func (c roleChange) makeCommand(u *state.JobUpdate) (string, any) {
 		}
 		return state.KindNodeRemove, body
 	}
+
 	body := c.plan.Change(c.voters)
 	body.Keys = c.keys
 	body.Candidate = c.cert
@@ -152,7 +159,7 @@ func (c roleChange) makeCommand(u *state.JobUpdate) (string, any) {
 	return state.KindNodeChange, body
 }
 
-// appendPostStep appends the post phase to a plan, unless the plan changes nothing.
+// appendPostStep appends the step that runs the post hooks to p, unless p changes nothing.
 func appendPostStep(p roles.Plan) roles.Plan {
 	if !p.NoOp() {
 		p.Steps = append(p.Steps, engine.MakePostStep(p.Node))
@@ -160,8 +167,8 @@ func appendPostStep(p roles.Plan) roles.Plan {
 	return p
 }
 
-// takesRole reports whether a plan takes a role away. The node that loses one does not run
-// the pre phase: its scripts could veto the change or delay it.
+// takesRole reports whether p demotes a node, drains it or sets it offline. Such a node does not run
+// the pre hooks, because its scripts could veto or delay the change.
 func takesRole(p roles.Plan) bool {
 	was, is := p.OldFlags, p.NewFlags
 	goesOffline := is.Offline && !was.Offline
@@ -169,7 +176,7 @@ func takesRole(p roles.Plan) bool {
 	return p.Demotes() || goesOffline || getsDrained
 }
 
-// endUnchanged ends an operation whose node is already as requested, or already removed.
+// endUnchanged finishes an operation whose node is already in the requested state, or already removed.
 func endUnchanged(ctx context.Context, r *engine.Run, id cluster.NodeID, results [][2]string) (json.RawMessage, error) {
 	known := roles.KnownSharedKeys(r.State(), id)
 	skipsRotation := len(known) == 0 || r.NoRotate || r.DryRun
@@ -190,7 +197,8 @@ func listPairs(flags []roles.Flag) [][2]string {
 	return out
 }
 
-// commitChange commits the change, runs the steps that are left, and waits for voters that it has cost.
+// commitChange commits the role change and runs the remaining steps. If the change leaves only one
+// voter, it then waits for other candidates to become voters.
 func (c roleChange) commitChange(ctx context.Context, r *engine.Run, left *engine.Checkpoint) (json.RawMessage, error) {
 	result, err := r.Commit(ctx, left, c.makeCommand)
 	if err == nil && len(c.voters) == 1 {

@@ -12,13 +12,15 @@ import (
 	"rolekey/masterd/state"
 )
 
-// checkScopedAccess refuses to promote a node that has left a scope, unless it reports now that no
-// scoped person has access there. createKeys calls it, so it applies to every promotion.
+// checkScopedAccess returns an error if node id must not be promoted because a person with a scope may
+// still be root on it. A node that has left a scope must send a new report that shows no such access.
+// createKeys calls this function, so the check applies to every promotion.
 func checkScopedAccess(ctx context.Context, r *engine.Run, id cluster.NodeID) error {
 	n := r.State().Node(id)
 	if n == nil {
 		return nil
 	}
+
 	open, err := r.Master.RefreshScopedAccess(ctx, n)
 	const refusal = "Node %s cannot be a master candidate while a scoped person may be root there: "
 	var p *roles.PrereqError
@@ -35,8 +37,9 @@ func checkScopedAccess(ctx context.Context, r *engine.Run, id cluster.NodeID) er
 	return p
 }
 
-// planAllowedChange plans a change of flags. If checkScopedAccess refuses a promotion that was not
-// asked for, the plan has the rest of the change and a warning.
+// planAllowedChange plans a change of a node's flags, and checks any resulting promotion with
+// checkScopedAccess. If the check fails for an explicitly requested promotion, it returns the error. If
+// the promotion would only be a side effect, it plans the rest of the change and adds a warning.
 func planAllowedChange(ctx context.Context, r *engine.Run, s *state.State, req roles.Modify) (roles.Plan, error) {
 	p, err := roles.PlanModify(s, req)
 	if err != nil || !p.Promotes() {
@@ -52,7 +55,8 @@ func planAllowedChange(ctx context.Context, r *engine.Run, s *state.State, req r
 	return p, err
 }
 
-// planAllowedJoin is roles.PlanJoin, with a warning instead of a promotion that checkScopedAccess refuses.
+// planAllowedJoin returns the plan of roles.PlanJoin for a node that has just joined. If that plan
+// promotes the node and checkScopedAccess refuses, the promotion is replaced by a warning.
 func planAllowedJoin(ctx context.Context, r *engine.Run, id cluster.NodeID) (roles.Plan, error) {
 	p, err := roles.PlanJoin(r.State(), id)
 	if err != nil || !p.Promotes() {

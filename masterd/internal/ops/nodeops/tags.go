@@ -19,6 +19,7 @@ func setTags(ctx context.Context, r *engine.Run, op wire.Tags) (json.RawMessage,
 	if err != nil {
 		return nil, err
 	}
+
 	after := len(op.Tags)
 	for _, t := range listTags(r, n) {
 		if !slices.Contains(op.Tags, t) {
@@ -28,6 +29,7 @@ func setTags(ctx context.Context, r *engine.Run, op wire.Tags) (json.RawMessage,
 	if most := r.State().MaxTags(); after > most {
 		return nil, ops.Prereq(roles.WrongState, "There would be %d tags, and the limit is %d", after, most)
 	}
+
 	return changeTags(ctx, r, n, op.Tags, nil)
 }
 
@@ -44,8 +46,8 @@ func deleteTags(ctx context.Context, r *engine.Run, op wire.Tags) (json.RawMessa
 	return changeTags(ctx, r, n, nil, op.Tags)
 }
 
-// checkTags checks a request about tags, and sorts these. The node is nil if the
-// operation is about the cluster.
+// checkTags validates a request to add or remove tags, and sorts and deduplicates op.Tags. It returns
+// the target node, or nil if the request is for the cluster's tags.
 func checkTags(r *engine.Run, op *wire.Tags) (n *state.Node, err error) {
 	switch op.Kind {
 	case ops.TagsOfCluster:
@@ -56,6 +58,7 @@ func checkTags(r *engine.Run, op *wire.Tags) (n *state.Node, err error) {
 	default:
 		return nil, ops.Prereq(roles.WrongInput, "Objects of kind '%.40s' have no tags", op.Kind)
 	}
+
 	slices.Sort(op.Tags)
 	op.Tags = slices.Compact(op.Tags)
 	if len(op.Tags) == 0 {
@@ -74,7 +77,8 @@ func listTags(r *engine.Run, n *state.Node) []string {
 	return n.Tags
 }
 
-// changeTags commits the change together with the end of the operation.
+// changeTags adds and removes tags on node n, or on the cluster if n is nil. The same raft entry also
+// marks the operation as finished.
 func changeTags(ctx context.Context, r *engine.Run, n *state.Node, add, del []string) (json.RawMessage, error) {
 	result := json.RawMessage("null")
 	command := func(u *state.JobUpdate) (string, any) {
@@ -114,7 +118,9 @@ func changeTags(ctx context.Context, r *engine.Run, n *state.Node, add, del []st
 	if n != nil {
 		logTaggedAccess(r, r.State(), n.UUID, add)
 	}
-	if s := r.State(); spread.All > 0 && (s.Grants != nil || len(s.HeadMap().ScopeNodes) > 0) { // grants and scopes depend on the tags
+	// Grants and scopes select nodes by tag. If either is in use, report which nodes have received the
+	// new map.
+	if s := r.State(); spread.All > 0 && (s.Grants != nil || len(s.HeadMap().ScopeNodes) > 0) {
 		r.ReportSpread(spread)
 	}
 	return result, nil
