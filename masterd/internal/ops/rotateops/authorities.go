@@ -22,37 +22,42 @@ import (
 	"rolekey/masterd/state"
 )
 
-// The master rotates the authorities for services outside the jobs: see package rotation. A job
-// gives root's order, and accompanies the rotations as long as they make progress. It names those
-// that it leaves waiting.
+// The master rotates the service CAs in the background, outside any job (see package rotation). A
+// renewal job passes on the administrator's request and drives the rotations for as long as they make
+// progress. It then reports the rotations that are still unfinished.
 
-// StepRenewAuthorities renews the authorities for services.
+// StepRenewAuthorities is the job step that renews the service CAs.
 const StepRenewAuthorities roles.StepKind = "renew-authorities"
 
-// phaseLimit is how long a job accompanies a phase in which no further service follows. It gives up
-// after grantops.ServicesFailed if nothing is under way, or if another job waits.
+// phaseLimit is how long a job keeps waiting in one phase of a CA rotation while no further service
+// confirms the phase. The job uses the timeout grantops.ServicesFailed instead if no service is making
+// progress, or if another job is waiting.
 const phaseLimit = 30 * time.Second
 
-// maxWaiting is the number of rotations that a result describes.
+// maxWaiting is the maximum number of unfinished CA rotations that a job's result describes
+// individually.
 const maxWaiting = 8
 
-// rotationOrder is what root has said about the authorities, beside renewal.Services.
+// rotationOrder holds the options that the administrator gave for renewing the service CAs. The root
+// certificates to replace are stored separately, in renewal.Services.
 type rotationOrder struct {
-	Authority string                    `json:"authority,omitempty"` // "": all
-	Steps     map[string]cluster.Digest `json:"steps,omitempty"`     // see rotation.Order
+	Authority string                    `json:"authority,omitempty"` // the CA to renew; empty means all service CAs
+	Steps     map[string]cluster.Digest `json:"steps,omitempty"`     // for --step, the stage that each CA is to leave; see rotation.Order
 	Now       bool                      `json:"now,omitempty"`
-	Vouched   bool                      `json:"vouched,omitempty"` // see state.GrantRotation
-	Exposed   bool                      `json:"exposed,omitempty"`
+	// Vouched is set if the administrator confirms the rotation on behalf of services that cannot
+	// confirm it themselves. See state.GrantRotation.
+	Vouched bool `json:"vouched,omitempty"`
+	Exposed bool `json:"exposed,omitempty"`
 }
 
 func (o *rotationOrder) coversAuthority(authority string) bool {
 	return o.Authority == "" || o.Authority == authority
 }
 
-// HasAuthorities reports whether there are authorities for services.
+// HasAuthorities reports whether the cluster has any service CAs.
 func HasAuthorities(s *state.State) bool { return len(rotation.ListAuthorities(s)) > 0 }
 
-// checkRotation returns an error if the members about the authorities do not fit.
+// checkRotation validates the options in op that concern service CAs (--step, --now and --authority).
 func checkRotation(op ops.RenewRequest, s *state.State) error {
 	switch {
 	case !op.Authorities && (op.Step || op.Now || op.Authority != ""):
@@ -71,13 +76,15 @@ func checkRotation(op ops.RenewRequest, s *state.State) error {
 	return nil
 }
 
-// asksForAll reports whether the operation has all that renew-crypto --all asks for. Whoever gives that
-// option has not thought of any one service.
+// asksForAll reports whether op requests everything that renew-crypto --all does. Such a request is not
+// treated as a confirmation on behalf of services, because its author has not considered any particular
+// service.
 func asksForAll(op ops.RenewRequest) bool {
 	return op.ClusterCertificate && op.SigningKeys && op.GossipKey && op.SSHKeys && op.Authorities
 }
 
-// noteRotation records the order. A step replaces no root, and is valid for the present stages only.
+// noteRotation stores op's options for the service CAs in n. A --step request asks for no new root
+// certificate. It records each CA's current stage, so that it can advance the CA from that stage only.
 func (n *renewal) noteRotation(s *state.State, op ops.RenewRequest) {
 	n.Rotation = rotationOrder{Authority: op.Authority, Now: op.Now, Vouched: op.Authorities && !asksForAll(op)}
 	if !op.Authorities || op.Step {
@@ -93,8 +100,9 @@ func (n *renewal) noteRotation(s *state.State, op ops.RenewRequest) {
 	}
 }
 
-// listOldAuthorities returns the authorities that have got no new root since the renewal began. With
-// --now they are those that still have an old one: a loss of role may have begun a rotation meanwhile.
+// listOldAuthorities returns the service CAs covered by the renewal that have not received a new root
+// certificate since it began. With --now, it returns every covered CA that still has an old root
+// certificate, because a demotion may have started a gradual rotation in the meantime.
 func (n *renewal) listOldAuthorities(s *state.State) (names []string) {
 	isOld := func(root state.GrantRoot) bool { return slices.Contains(n.Services, cluster.DigestOf(root.Cert)) }
 	for _, a := range rotation.ListAuthorities(s) {
@@ -105,7 +113,8 @@ func (n *renewal) listOldAuthorities(s *state.State) (names []string) {
 	return names
 }
 
-// renewAuthorities gives the order, unless an earlier master has, and accompanies the rotations.
+// renewAuthorities starts the renewal of the service CAs, unless a previous master has already done so.
+// It then drives the rotations while they make progress, and reports the outcome.
 func renewAuthorities(ctx context.Context, r *engine.Run, left *checkpoint) error {
 	d := r.Master.Rotator()
 	order := &left.Renew.Rotation
@@ -138,7 +147,8 @@ func renewAuthorities(ctx context.Context, r *engine.Run, left *checkpoint) erro
 	return err
 }
 
-// hasBegun reports whether an earlier master has changed an authority for this renewal.
+// hasBegun reports whether a previous master has already changed a service CA for this renewal. old is
+// the result of listOldAuthorities.
 func (n *renewal) hasBegun(s *state.State, old []string) bool {
 	return slices.ContainsFunc(rotation.ListAuthorities(s), func(a state.GrantAuthority) bool {
 		isRequested := a.Rotation != nil && a.Rotation.Requested
@@ -150,7 +160,8 @@ func (o *rotationOrder) selectRotations(all []grants.Rotation) []grants.Rotation
 	return slices.DeleteFunc(all, func(r grants.Rotation) bool { return !o.coversAuthority(r.Authority) })
 }
 
-// requestRoots begins the rotations, after it has named the services for which root vouches.
+// requestRoots starts a rotation of each service CA in names. If the administrator's command serves as
+// the confirmation for services that cannot give one, it first lists those services in a warning.
 func requestRoots(ctx context.Context, r *engine.Run, d *rotator.Driver, names []string, order *rotationOrder) error {
 	if order.Vouched && warnOfVouched(r, d.Survey(ctx), names) {
 		if err := r.FlushLog(ctx); err != nil {
@@ -166,12 +177,14 @@ func requestRoots(ctx context.Context, r *engine.Run, d *rotator.Driver, names [
 	return nil
 }
 
-// replaceAuthorities replaces all roots at once, after it has named the services that this cuts off.
+// replaceAuthorities immediately replaces all root certificates of the service CAs in names, without a
+// transition period. It first warns about the services that will lose their connections as a result.
 func replaceAuthorities(ctx context.Context, r *engine.Run, d *rotator.Driver, names []string) error {
 	warnOfCutOff(r, d.Survey(ctx), names)
 	if err := r.FlushLog(ctx); err != nil {
 		return err
 	}
+
 	if s := r.State(); s.FeatureLevel < state.LevelServices || (s.Grants != nil && !s.Grants.Held.IsZero()) {
 		names = []string{""}
 	}
@@ -193,8 +206,8 @@ func makeRotationCommit(r *engine.Run) rotator.Commit {
 	}
 }
 
-// commitRotation commits a step for the job's actor. It names the services that the step leaves
-// behind first.
+// commitRotation commits one step of a service CA's rotation on behalf of the job's submitter. If the
+// step proceeds without some services' confirmation, it first warns that they will be cut off.
 func commitRotation(ctx context.Context, r *engine.Run, planned rotation.Change, command state.AuthoritiesChange) error {
 	if len(planned.Skipped) > 0 {
 		warnOfServices(r, "services-cut-off", "these services have not confirmed the phase, and are cut off until they load their files", planned.Skipped)
@@ -207,11 +220,15 @@ func commitRotation(ctx context.Context, r *engine.Run, planned rotation.Change,
 	return err
 }
 
-// accompanyRotations takes the steps that become possible, and returns the rotations that wait.
+// accompanyRotations advances the rotations of the service CAs until they finish or stop making
+// progress. It returns the rotations that are still unfinished.
 func accompanyRotations(ctx context.Context, r *engine.Run, d *rotator.Driver, order *rotationOrder) ([]grants.Rotation, error) {
 	began := time.Now()
-	moved, busy := began, began // when there was last progress, and when something was last under way
-	fewest := math.MaxInt       // services that were awaited since the last step
+	// moved is the time of the last progress. busy is the last time at which work, such as a reload,
+	// was still under way.
+	moved, busy := began, began
+	// fewest is the lowest number of services that the rotations have waited for since the last step.
+	fewest := math.MaxInt
 	for pause := engine.FollowBackoff.First; ; pause = engine.FollowBackoff.Next(pause) {
 		p, err := d.Advance(ctx, rotation.Order{Steps: order.Steps, Now: order.Now}, makeRotationCommit(r))
 		if err != nil && (cluster.CodeOf(err) != cluster.CodeConflict || time.Since(moved) >= phaseLimit) {
@@ -230,7 +247,9 @@ func accompanyRotations(ctx context.Context, r *engine.Run, d *rotator.Driver, o
 		}
 
 		waiting := order.selectRotations(p.Rotations)
-		if n := countAwaited(waiting); err == nil && n < fewest { // three restarts in turn take longer than phaseLimit
+		// Each service that confirms the phase resets the timeout, because three restarts in sequence
+		// already take longer than phaseLimit.
+		if n := countAwaited(waiting); err == nil && n < fewest {
 			moved = time.Now()
 			fewest = n
 		}
@@ -252,7 +271,7 @@ func countAwaited(list []grants.Rotation) (n int) {
 	return n
 }
 
-// reportRotations records the rotations that the job leaves waiting.
+// reportRotations adds the unfinished CA rotations to the job's findings and result.
 func reportRotations(r *engine.Run, left *checkpoint, waiting []grants.Rotation) {
 	warnOfUnprovable(r, left.Renew, waiting)
 	for i, w := range waiting {

@@ -14,7 +14,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// stepTexts describes the steps in a job's progress.
+// stepTexts maps each step of a service CA's rotation to its description in the job's progress
+// messages.
 var stepTexts = map[string]string{
 	state.AuthoritiesRequest: "a next root is ordered",
 	state.AuthoritiesPrepare: "the next root is published",
@@ -25,7 +26,8 @@ var stepTexts = map[string]string{
 	state.AuthoritiesAdopt:   "the recovered state has the roots and revocations that the nodes have",
 }
 
-// warnOfServices warns about services, with one subject for each unit or grant.
+// warnOfServices reports one warning about the services in list. It groups them by grant and unit, and
+// lists the nodes of each group.
 func warnOfServices(r *engine.Run, code finding.Code, text string, list []grants.Awaited) {
 	var order []grants.Awaited
 	nodes := map[grants.Awaited][]string{}
@@ -36,6 +38,7 @@ func warnOfServices(r *engine.Run, code finding.Code, text string, list []grants
 		}
 		nodes[key] = append(nodes[key], string(a.Node))
 	}
+
 	var services []string
 	for _, key := range order {
 		services = append(services, key.NameService()+" on "+engine.JoinNodes(nodes[key]))
@@ -43,7 +46,9 @@ func warnOfServices(r *engine.Run, code finding.Code, text string, list []grants
 	r.ReportWarning(code, finding.About(restarts.KindService, services...), text)
 }
 
-// warnOfUnconfirmed names the unconfirmed units of the rotations that a job begins or continues.
+// warnOfUnconfirmed warns about systemd units that are stopped or cannot be shown to load new root
+// certificates. It covers the CAs whose rotation the job has started (begun) or found in progress
+// (continued).
 func warnOfUnconfirmed(r *engine.Run, begun []string, continued []grants.Rotation) {
 	names := slices.Clone(begun)
 	for _, w := range continued {
@@ -52,7 +57,8 @@ func warnOfUnconfirmed(r *engine.Run, begun []string, continued []grants.Rotatio
 	grantops.WarnOfUnconfirmed(r, r.State(), names)
 }
 
-// warnOfCutOff names the services that lose their connections if the roots are replaced at once.
+// warnOfCutOff warns that the root certificates of the CAs in names are replaced without a transition,
+// and lists the services that will lose their connections.
 func warnOfCutOff(r *engine.Run, in rotation.Input, names []string) {
 	for _, name := range names {
 		const effect = "services refuse one another until they have loaded their new files, and clients outside the cluster need the new ca.pem"
@@ -63,8 +69,9 @@ func warnOfCutOff(r *engine.Run, in rotation.Input, names []string) {
 	}
 }
 
-// warnOfVouched names the services for which the command counts as root's confirmation, and reports
-// whether there are any.
+// warnOfVouched warns about services that cannot confirm that they have loaded new files, and for which
+// the administrator's command is accepted as confirmation. It reports whether there are any such
+// services.
 func warnOfVouched(r *engine.Run, in rotation.Input, names []string) bool {
 	var list []grants.Awaited
 	for _, name := range names {
@@ -79,7 +86,9 @@ func warnOfVouched(r *engine.Run, in rotation.Input, names []string) bool {
 	return len(list) > 0
 }
 
-// warnOfUnrecorded warns of orders that must wait, and that the state cannot record.
+// warnOfUnrecorded warns about each CA whose renewal must wait for its current rotation, if the feature
+// level is too low to store the request in the replicated state. Such a request is lost if the master
+// changes.
 func warnOfUnrecorded(r *engine.Run, names []string) {
 	s := r.State()
 	for _, name := range names {
@@ -91,7 +100,9 @@ func warnOfUnrecorded(r *engine.Run, names []string) {
 	}
 }
 
-// warnOfUnprovable names the services that may still trust a root that root's step has dropped.
+// warnOfUnprovable warns about services that may still trust an old root certificate after the
+// administrator's --step has removed it. These are the services that cannot confirm what they have
+// loaded.
 func warnOfUnprovable(r *engine.Run, n *renewal, waiting []grants.Rotation) {
 	in := rotation.Input{State: r.State()}
 	var list []grants.Awaited
@@ -107,7 +118,7 @@ func warnOfUnprovable(r *engine.Run, n *renewal, waiting []grants.Rotation) {
 	}
 }
 
-// dryRunRotation says what the order would do.
+// dryRunRotation logs what the requested renewal of the service CAs would do.
 func dryRunRotation(ctx context.Context, r *engine.Run, n *renewal) error {
 	d := r.Master.Rotator()
 	in := d.Survey(ctx)
@@ -137,19 +148,21 @@ func dryRunRotation(ctx context.Context, r *engine.Run, n *renewal) error {
 	return nil
 }
 
-// dryRunStep says which phases would end, and which rotations would go on waiting.
+// dryRunStep logs which CA rotations --step would advance, and which would keep waiting.
 func dryRunStep(r *engine.Run, in rotation.Input, order *rotationOrder) {
 	in.Order = rotation.Order{Steps: order.Steps, Now: order.Now}
 	rotations := order.selectRotations(rotation.MakePlan(in).Rotations)
 	if len(rotations) == 0 {
 		r.LogDryRun("take no step, because no authority for services is being renewed")
 	}
+
 	for _, w := range rotations {
 		change := rotation.PlanAuthority(in, w.Authority)
 		if change == nil {
 			r.LogDryRun("leave this waiting: " + w.String())
 			continue
 		}
+
 		r.LogDryRun(fmt.Sprintf("take this step of authority %s: %s", w.Authority, stepTexts[change.Step]))
 		if len(change.Skipped) > 0 {
 			warnOfServices(r, "services-cut-off",
@@ -158,8 +171,9 @@ func dryRunStep(r *engine.Run, in rotation.Input, order *rotationOrder) {
 	}
 }
 
-// describeWaiting returns the finding for a rotation that a renewal leaves unfinished. Only one that
-// needs root offers its command, because that of the others cuts services off.
+// describeWaiting returns the finding for a CA rotation that a renewal leaves unfinished. It suggests
+// w.Command only if the rotation needs a manual step by the administrator. For other rotations, that
+// command would force the next phase and cut services off.
 func describeWaiting(w grants.Rotation) finding.Finding {
 	text := "the renewal is not finished, and needs a step by root"
 	remedy := finding.RunInCluster(w.Command)
@@ -175,6 +189,7 @@ func describeWaiting(w grants.Rotation) finding.Finding {
 	default:
 		remedy.Condition = "when all services and clients have loaded their new files"
 	}
+
 	return finding.Finding{
 		Code:     "rotation-waits",
 		Subjects: []finding.Subject{{Kind: finding.KindAuthority, Name: w.Authority, Detail: w.DescribeWait()}},

@@ -21,9 +21,9 @@ import (
 	"rolekey/rpc"
 )
 
-// renewCA replaces the certificate authority and, with it, the certificates of all
-// nodes. It waits for no absent node: it marks the node, and the previous authority
-// stays trusted until the node is back.
+// renewCA replaces the cluster CA and the certificates of all nodes. It does not wait for an
+// unreachable node. Instead it marks the node for a later renewal, and the previous CA stays trusted
+// until the node is back, for at most RenewLimit.
 func renewCA(ctx context.Context, r *engine.Run, left *checkpoint) error {
 	since := left.Renew.Since
 	if !isCANewer(r.State(), since, r.Now()) {
@@ -31,16 +31,21 @@ func renewCA(ctx context.Context, r *engine.Run, left *checkpoint) error {
 			return err
 		}
 	}
-	warnOfWorkstations(ctx, r) // also if the rest fails or is canceled
+
+	// Warn before renewing the nodes' certificates: API clients need the new CA even if the rest of the
+	// job fails or is canceled.
+	warnOfWorkstations(ctx, r)
 	g := &certRotation{Run: r, since: since, onward: true}
 	if err := g.runPasses(ctx); err != nil {
 		return err
 	}
 	g.reportResult(left.Renew, "the cluster's CA, and the certificates")
+
 	return retireCA(ctx, r)
 }
 
-// warnOfWorkstations names the clients of the remote API that need the new authority, and their commands.
+// warnOfWorkstations warns about each client of the remote API that needs the new cluster CA's
+// certificate, and explains how to install it.
 func warnOfWorkstations(ctx context.Context, r *engine.Run) {
 	s := r.State()
 	now := r.Now()
@@ -56,7 +61,8 @@ func warnOfWorkstations(ctx context.Context, r *engine.Run) {
 	master := string(s.NameOf(s.Master))
 	source := caupdate.Source() + " of " + master
 	formatFetch := sync.OnceValue(func() string {
-		own, _ := r.Master.Inspect(ctx, s.Master) // without an answer the advice is for root
+		// If the query fails, the suggested command uses the root account.
+		own, _ := r.Master.Inspect(ctx, s.Master)
 		return caupdate.FormatFetch(own.Readiness.GetAccountOrRoot(), master)
 	})
 
@@ -78,13 +84,14 @@ func warnOfWorkstations(ctx context.Context, r *engine.Run) {
 	}
 }
 
-// isCANewer reports whether the authority that issues certificates was made after a time.
+// isCANewer reports whether the current cluster CA was created after since.
 func isCANewer(s *state.State, since, now time.Time) bool {
 	cert, err := pki.ParseCertDER(s.CA.Cert)
 	return err == nil && !mustReplace(pki.IssuedAt(cert), since, now)
 }
 
-// switchCA has all nodes trust the next authority, and then issues certificates with it.
+// switchCA creates the next cluster CA, waits for the reachable nodes to trust it, and then makes it
+// the CA that issues certificates.
 func switchCA(ctx context.Context, r *engine.Run, order *renewal) error {
 	commit := func(c state.CAChange) error { return commitCAChange(ctx, r, c) }
 	if err := dropKnownCA(ctx, r); err != nil {
@@ -95,7 +102,7 @@ func switchCA(ctx context.Context, r *engine.Run, order *renewal) error {
 		if r.IsCanceling() {
 			return engine.ErrCanceled
 		}
-		if len(r.State().CA.Old) > 0 { // an earlier change has not ended
+		if len(r.State().CA.Old) > 0 { // an earlier CA rotation is still unfinished
 			if err := finishCAChange(ctx, r, order); err != nil {
 				return err
 			}
@@ -138,13 +145,15 @@ func makeCA(r *engine.Run, since time.Time) (*state.NextCA, error) {
 	return &state.NextCA{Cert: ca.Cert.Raw, Key: key}, err
 }
 
-// awaitTrust waits until every node that answers trusts all authorities.
+// awaitTrust waits, for at most certLimit, until every reachable node trusts all root certificates of
+// the cluster CA, including the next one.
 func awaitTrust(ctx context.Context, r *engine.Run) {
 	s := r.State()
 	var want []cluster.Digest
 	for _, der := range s.CA.Roots() {
 		want = append(want, cluster.DigestOf(der))
 	}
+
 	g := &certRotation{Run: r, missed: map[cluster.NodeID]error{}}
 	nodes := s.SortedNodes()
 	g.callNodes(ctx, nodes, func(ctx context.Context, n *state.Node) error {
@@ -154,11 +163,13 @@ func awaitTrust(ctx context.Context, r *engine.Run) {
 		}
 		return err
 	})
+
 	g.reportPhase("trust in the next authority", len(nodes)-len(g.missed), nodes)
 }
 
-// finishCAChange ends an earlier change of the authority, or says why it cannot. Only the renewal of
-// exposed keys goes on with a third authority, because after a restore it would wait for the lost nodes.
+// finishCAChange completes an earlier rotation of the cluster CA. It returns an error if some nodes
+// still need the previous CA. The exception is a renewal of exposed keys, which may proceed with a
+// third CA: after a restore, it would otherwise wait for nodes that no longer exist.
 func finishCAChange(ctx context.Context, r *engine.Run, order *renewal) error {
 	g := &certRotation{Run: r, onward: true}
 	if err := g.runPasses(ctx); err != nil {
@@ -167,6 +178,7 @@ func finishCAChange(ctx context.Context, r *engine.Run, order *renewal) error {
 	if err := retireCA(ctx, r); err != nil {
 		return err
 	}
+
 	s := r.State()
 	if mayOverlap := order.Rotation.Exposed && s.HasRoomForCA(); len(s.CA.Old) > 0 && !mayOverlap {
 		return fmt.Errorf("the previous authority is still trusted, because these nodes need it: "+
@@ -175,7 +187,8 @@ func finishCAChange(ctx context.Context, r *engine.Run, order *renewal) error {
 	return nil
 }
 
-// retireCA ends the trust in the previous authority, unless a node still needs it.
+// retireCA makes the cluster stop trusting its previous CA. If any node still needs that CA, it only
+// reports a warning.
 func retireCA(ctx context.Context, r *engine.Run) error {
 	s := r.State()
 	if len(s.CA.Old) == 0 {
@@ -186,6 +199,7 @@ func retireCA(ctx context.Context, r *engine.Run) error {
 			fmt.Sprintf("the previous authority stays trusted for at most %d days, until these nodes are renewed", RenewLimit/(24*time.Hour)))
 		return nil
 	}
+
 	err := commitCAChange(ctx, r, state.CAChange{Step: state.CARetire})
 	if err == nil {
 		r.AddProgress("certificate authority: the previous one is retired")
@@ -193,7 +207,7 @@ func retireCA(ctx context.Context, r *engine.Run) error {
 	return err
 }
 
-// listHolders returns the nodes that still need the previous authority.
+// listHolders returns the names of the nodes that still need the previous cluster CA.
 func listHolders(r *engine.Run, s *state.State) (names []cluster.Name) {
 	for _, n := range s.SortedNodes() {
 		if needsFormer(s, n, r.Now()) {
@@ -218,11 +232,13 @@ func planRenewDue(ctx context.Context, r *engine.Run, _ ops.NoRequest) (json.Raw
 	return r.Commit(ctx, r.NewCheckpoint(stepRenewDue), engine.UpdateOnly)
 }
 
-// stepRenewDue is the only step of opcode.ClusterRenewDue.
+// stepRenewDue is the job step that renews the certificates and keys that are due. It is the only step
+// of opcode.ClusterRenewDue.
 const stepRenewDue roles.StepKind = "renew-due"
 
 func renewDue(ctx context.Context, r *engine.Run) error {
-	if r.State().CA.Next != nil { // left of a canceled change
+	if r.State().CA.Next != nil {
+		// Discard the next CA, which is left over from a canceled rotation.
 		if err := commitCAChange(ctx, r, state.CAChange{Step: state.CAAbort}); err != nil {
 			return err
 		}

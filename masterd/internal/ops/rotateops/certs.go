@@ -21,30 +21,31 @@ import (
 	"rolekey/rpc"
 )
 
-// Limits of a renewal of certificates.
+// Limits for renewing the nodes' certificates.
 const (
-	certLimit  = 5 * time.Second // for the nodes to answer
-	certPasses = 3               // more than one, because nodes may join meanwhile
-	certChunk  = 192             // the most certificates in one entry of the log
+	certLimit  = 5 * time.Second // timeout for one round of calls to the nodes
+	certPasses = 3               // maximum passes over the nodes; new nodes may join during a pass
+	certChunk  = 192             // maximum number of certificates in one raft log entry
 )
 
-// certRotation replaces certificates of nodes in phases. Each phase follows from the state
-// and the answers of the nodes, so a renewal is resumed by starting it again. See
+// certRotation replaces the nodes' certificates in phases. Each phase is computed from the replicated
+// state and the nodes' answers, so an interrupted renewal is resumed by simply starting it again. See
 // masterd/internal/ops/rotateops/README.rst.
 type certRotation struct {
 	*engine.Run
-	since  time.Time      // replace certificates issued before; zero: only those that are due
-	only   cluster.NodeID // zero: all nodes
-	onward bool           // the renewal cannot be canceled any more
+	since  time.Time      // replace certificates issued before this time; if zero, only those that are due
+	only   cluster.NodeID // the node to renew; zero means all nodes
+	onward bool           // true if the renewal can no longer be canceled
 	missed map[cluster.NodeID]error
 
-	postdated bool // also replace certificates that begin in the future
-	// issued has the certificates that this run has made. Their dates do not show that they are
-	// new if the renewal was dated by a clock that was ahead.
+	postdated bool // if true, also replace certificates that are not valid yet
+	// issued holds the digests of the certificates that this run has issued, so that it does not
+	// replace them again. Their dates would make them look old if the renewal's start time came from a
+	// clock that was ahead.
 	issued map[cluster.Digest]bool
 }
 
-// renewCertificates replaces the certificates of one node or of all.
+// renewCertificates replaces the certificates of the node that the renewal specifies, or of all nodes.
 func renewCertificates(ctx context.Context, r *engine.Run, left *checkpoint) error {
 	g := &certRotation{Run: r, since: left.Renew.Since, only: left.Renew.Node}
 	if err := g.runPasses(ctx); err != nil {
@@ -57,15 +58,18 @@ func renewCertificates(ctx context.Context, r *engine.Run, left *checkpoint) err
 func (g *certRotation) runPasses(ctx context.Context) error {
 	g.missed = map[cluster.NodeID]error{}
 	g.issued = map[cluster.Digest]bool{}
+
 	for range certPasses {
 		if err := g.runPass(ctx); err != nil {
 			return err
 		}
+
 		rest := slices.ContainsFunc(g.listNodes(), func(n *state.Node) bool { return len(g.listDueKinds(g.State(), n)) > 0 })
 		if rest && g.mustStop() {
 			return engine.ErrCanceled
 		}
-		// A certificate that a node renewed by itself meanwhile leaves an old key listed.
+		// Run another pass if an old key is still listed next to a new one. This happens if a node has
+		// renewed a certificate by itself during the pass.
 		if !rest && !slices.ContainsFunc(g.listNodes(), func(n *state.Node) bool { return len(listPendingCerts(n)) > 0 }) {
 			break
 		}
@@ -73,11 +77,12 @@ func (g *certRotation) runPasses(ctx context.Context) error {
 	return nil
 }
 
-// mustStop reports whether no new certificate may be begun.
+// mustStop reports whether the renewal has been canceled and must not issue any more certificates.
 func (g *certRotation) mustStop() bool { return !g.onward && g.IsCanceling() }
 
-// runPass runs all phases once. If the renewal is canceled, it only finishes what the map
-// lists already.
+// runPass runs each phase of the renewal once: prepare keys, issue certificates, install them, and
+// retire the old ones. If the renewal has been canceled, it only finishes switching to the new
+// certificates that the map already lists.
 func (g *certRotation) runPass(ctx context.Context) error {
 	if !g.mustStop() {
 		answers := g.prepareKeys(ctx)
@@ -90,6 +95,7 @@ func (g *certRotation) runPass(ctx context.Context) error {
 			}
 		}
 	}
+
 	used := g.installCerts(ctx)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -97,7 +103,7 @@ func (g *certRotation) runPass(ctx context.Context) error {
 	return g.retireCerts(ctx, used)
 }
 
-// listNodes returns the nodes to renew, without those that it failed to reach.
+// listNodes returns the nodes to renew, excluding nodes for which this run has already failed.
 func (g *certRotation) listNodes() (out []*state.Node) {
 	for _, n := range g.State().SortedNodes() {
 		if (g.only.IsZero() || n.UUID == g.only) && g.missed[n.UUID] == nil {
@@ -107,16 +113,19 @@ func (g *certRotation) listNodes() (out []*state.Node) {
 	return out
 }
 
-// callNodes calls do for many nodes at once, and notes the errors.
+// callNodes calls do for the nodes in parallel, and records their errors in g.missed. Offline nodes are
+// recorded as missed without being called.
 func (g *certRotation) callNodes(ctx context.Context, nodes []*state.Node, do func(ctx context.Context, n *state.Node) error) {
 	ctx, cancel := context.WithTimeout(ctx, certLimit)
 	defer cancel()
+
 	errs := task.Map(nodes, task.Unlimited, func(n *state.Node) error {
 		if n.Flags.Offline {
 			return engine.ErrOffline
 		}
 		return nodekeys.RetryWhileBehind(ctx, func() error { return do(ctx, n) })
 	})
+
 	for i, err := range errs {
 		if err != nil {
 			g.missed[nodes[i].UUID] = err
@@ -124,7 +133,8 @@ func (g *certRotation) callNodes(ctx context.Context, nodes []*state.Node, do fu
 	}
 }
 
-// prepareKeys has the nodes make keys for their new certificates.
+// prepareKeys asks the nodes whose certificates are due to create new keys. It returns their replies,
+// which contain the certificate requests.
 func (g *certRotation) prepareKeys(ctx context.Context) map[cluster.NodeID]rpc.CertPrepareReply {
 	s := g.State()
 	var nodes []*state.Node
@@ -154,7 +164,8 @@ func (g *certRotation) prepareKeys(ctx context.Context) map[cluster.NodeID]rpc.C
 	return answers
 }
 
-// issueCerts issues the certificates, and lists them beside those in use.
+// issueCerts issues certificates for the requests in answers, and commits them so that the cluster
+// accepts both the old and the new certificates.
 func (g *certRotation) issueCerts(ctx context.Context, answers map[cluster.NodeID]rpc.CertPrepareReply) error {
 	s := g.State()
 	ca, err := pki.ParseCA(s.CA.Cert, s.CA.Key)
@@ -165,7 +176,9 @@ func (g *certRotation) issueCerts(ctx context.Context, answers map[cluster.NodeI
 	i := issuer{s: s, ca: ca, at: chooseIssueTime(g.since, g.Now()), pins: listPins(s)}
 	var certs []state.NodeCerts
 	for _, n := range g.listNodes() {
-		if ctx.Err() != nil { // a thousand nodes take half a second, and a revocation may be waiting
+		// Check for cancellation before each node. Issuing certificates for a thousand nodes takes half
+		// a second, and a revocation may be waiting for this job.
+		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 		reply, ok := answers[n.UUID]
@@ -187,10 +200,12 @@ func (g *certRotation) issueCerts(ctx context.Context, answers map[cluster.NodeI
 	return g.commitInChunks(ctx, state.NodesCerts{Certs: certs})
 }
 
-// commitInChunks commits a phase in entries that fit into the log, and whose rosters do not fill the
-// master's link for long. The marks go with the last one.
+// commitInChunks commits body in chunks of at most certChunk certificates. This keeps each entry within
+// the raft log's size limit, and keeps the roster updates from saturating the master's network link for
+// long. body.Stale is committed with the last chunk.
 func (g *certRotation) commitInChunks(ctx context.Context, body state.NodesCerts) error {
-	// A node that misses a chunk fetches the buckets that it has changed, so these are to be few.
+	// Sort by roster bucket so that each chunk changes few buckets. A node that misses a chunk has to
+	// fetch every bucket that the chunk changed.
 	slices.SortStableFunc(body.Certs, func(a, b state.NodeCerts) int { return candmap.FindBucket(a.Node) - candmap.FindBucket(b.Node) })
 	for ; len(body.Certs) > certChunk; body.Certs = body.Certs[certChunk:] {
 		if err := g.commitCerts(ctx, state.NodesCerts{Certs: body.Certs[:certChunk]}); err != nil {
@@ -206,14 +221,15 @@ func (g *certRotation) commitInChunks(ctx context.Context, body state.NodesCerts
 func (g *certRotation) commitCerts(ctx context.Context, body state.NodesCerts) error {
 	_, err := g.CommitPhase(ctx, state.KindNodesCerts, func(u *state.JobUpdate) any { body.Job = u; return body })
 	if errors.Is(err, state.ErrOvertaken) {
-		return nil // the next pass finds it again
+		// A concurrent renewal has changed a node's keys. The next pass retries the work.
+		return nil
 	}
 	return err
 }
 
-// installCerts has the nodes use the certificates that the map lists, and returns which ones
-// they confirmed. Before that, all nodes must know all of these certificates: a node
-// that does not would refuse the others.
+// installCerts tells the nodes to switch to their new certificates, and returns the certificates that
+// each node has confirmed. It first waits for the nodes to receive the newest roster, because a node
+// that does not know the new certificates would reject its peers.
 func (g *certRotation) installCerts(ctx context.Context) map[cluster.NodeID][]rpc.InstalledCert {
 	s := g.State()
 	var nodes []*state.Node
@@ -253,20 +269,23 @@ func (g *certRotation) installCerts(ctx context.Context) map[cluster.NodeID][]rp
 	return used
 }
 
-// awaitRoster waits until all nodes that answer use the newest roster, also those that are
-// not renewed. Of these, one that does not answer does not delay the renewal.
+// awaitRoster waits until all reachable nodes use the newest roster, including nodes whose certificates
+// are not being renewed. A node that fails is added to g.missed only if it has certificates to install,
+// so other unreachable nodes do not hold up the renewal.
 func (g *certRotation) awaitRoster(ctx context.Context, s *state.State) {
 	every := &certRotation{Run: g.Run, missed: map[cluster.NodeID]error{}}
 	every.callNodes(ctx, s.SortedNodes(), func(ctx context.Context, n *state.Node) error {
 		if g.missed[n.UUID] != nil {
 			return nil
 		}
+
 		reply, err := g.Master.CertPrepare(ctx, n.UUID, rpc.CertPrepareRequest{Incarnation: n.Incarnation})
 		if err == nil && reply.Roster != s.Roster().Hash() {
 			err = cluster.Errorf(cluster.CodeConflict, "it does not use the newest roster yet")
 		}
 		return err
 	})
+
 	for id, err := range every.missed {
 		if n := s.Node(id); g.missed[id] == nil && (g.only.IsZero() || id == g.only) && len(listPendingCerts(n)) > 0 {
 			g.missed[id] = err
@@ -274,8 +293,8 @@ func (g *certRotation) awaitRoster(ctx context.Context, s *state.State) {
 	}
 }
 
-// retireCerts removes the old certificates from the map where the new ones are in use, and
-// marks the nodes where something is left to do.
+// retireCerts removes the old certificates from the map for the nodes that have switched to new ones.
+// Nodes whose renewal is incomplete are marked for a later renewal.
 func (g *certRotation) retireCerts(ctx context.Context, used map[cluster.NodeID][]rpc.InstalledCert) error {
 	s := g.State()
 	var body state.NodesCerts
@@ -287,7 +306,7 @@ func (g *certRotation) retireCerts(ctx context.Context, used map[cluster.NodeID]
 		retired := 0
 		for _, c := range used[n.UUID] {
 			if !bytes.Equal(c.Certificate, selectCert(n, c.Kind)) {
-				continue // the node has renewed it by itself meanwhile
+				continue // the node has renewed this certificate by itself in the meantime
 			}
 			if pin, err := FindPin(n, c); err == nil {
 				body.Certs = append(body.Certs, state.NodeCerts{Node: n.UUID, Kind: c.Kind, Pins: []cluster.Digest{pin}, Was: n.Pins(c.Kind)})
@@ -323,7 +342,8 @@ func (g *certRotation) reportPhase(phase string, done int, nodes []*state.Node) 
 	g.Update.Progress = append(g.Update.Progress, safetext.Shorten(text, state.MaxLogText))
 }
 
-// reportResult reports the result for the nodes.
+// reportResult reports each node that still has its old certificates, and logs how many nodes were
+// renewed.
 func (g *certRotation) reportResult(order *renewal, what string) {
 	s := g.State()
 	for _, n := range s.SortedNodes() {
@@ -349,13 +369,14 @@ func (g *certRotation) reportResult(order *renewal, what string) {
 	}
 
 	order.logRenewed(g.Run, what, countsNodes, s.SortedNodes(), func(n *state.Node) bool {
-		// A canceled renewal does not mark the nodes that it has missed.
+		// Check the certificates as well as RenewBefore, because a canceled renewal does not set
+		// RenewBefore on the nodes that it has missed.
 		return n.RenewBefore.IsZero() && len(g.listDueKinds(s, n))+len(listPendingCerts(n)) == 0
 	})
 }
 
-// listDueKinds returns the kinds of a node's certificates that must be replaced and have no
-// successor yet.
+// listDueKinds returns the kinds of node n's certificates that must be replaced and for which no
+// replacement has been issued yet.
 func (g *certRotation) listDueKinds(s *state.State, n *state.Node) []string {
 	since := n.RenewBefore
 	if since.Before(g.since) && (g.only.IsZero() || n.UUID == g.only) {

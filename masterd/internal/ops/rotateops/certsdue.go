@@ -13,25 +13,26 @@ import (
 	"rolekey/rpc"
 )
 
-// RenewLimit is how long a renewal waits for a node that it has not reached. The
-// previous authority stays trusted for as long. A node that returns later must be added
-// again.
+// RenewLimit is how long a node that has missed a certificate renewal has to come back. The previous
+// cluster CA stays trusted for that long. A node that returns later must be added again.
 const RenewLimit = 30 * 24 * time.Hour
 
-// renewAhead is how far in the future a certificate may have been issued. Certificates
-// count whole seconds, so one that was issued in the second of a renewal's start counts
-// as issued in the next, and the clocks of masters differ. A certificate beyond that
-// came from a wrong clock.
+// renewAhead is how far in the future a certificate's issue time may lie before it is attributed to a
+// wrong clock. Some tolerance is needed because the masters' clocks differ, and because certificate
+// times are whole seconds: a certificate issued in the second in which a renewal starts is dated to the
+// next second.
 const renewAhead = 5 * time.Second
 
-// findRenewalStart returns the time of a renewal's start. Everything issued before is
-// replaced, including what an earlier renewal issued within the same second.
+// findRenewalStart returns the start time to record for a new renewal, which replaces every certificate
+// issued up to that time. The result may be slightly later than now, so that it also covers
+// certificates that an earlier renewal issued within the same second.
 func findRenewalStart(s *state.State, now time.Time) time.Time {
 	since := candmap.Stamp(now)
 	ders := [][]byte{s.CA.Cert}
 	for _, n := range s.Nodes {
 		ders = append(ders, n.Certs.Server, n.Certs.Identity, n.Certs.Candidate)
 	}
+
 	for _, der := range ders {
 		if cert, err := pki.ParseCertDER(der); err == nil {
 			if at := pki.IssuedAt(cert); at.After(since) && !at.After(now.Add(renewAhead)) {
@@ -42,18 +43,20 @@ func findRenewalStart(s *state.State, now time.Time) time.Time {
 	return since
 }
 
-// mustReplace reports whether a certificate is older than a renewal, or was issued by a
-// wrong clock.
+// mustReplace reports whether a renewal that started at since must replace a certificate with the given
+// issue time. This is the case if the certificate predates the renewal, or is dated so far ahead that
+// its issuer's clock was wrong.
 func mustReplace(issued, since, now time.Time) bool {
 	return issued.Before(computeCutoff(since)) || issued.After(now.Add(2*renewAhead))
 }
 
-// computeCutoff returns the time from which on certificates count as new. They are dated in
-// whole seconds.
+// computeCutoff returns the earliest issue time at which a certificate is considered newer than since.
+// This is the next whole second, because certificate times have no fractions.
 func computeCutoff(since time.Time) time.Time { return since.Truncate(time.Second).Add(time.Second) }
 
-// chooseIssueTime returns the date for the certificates of a renewal: late enough to count as new,
-// unless the renewal was dated by a clock that was ahead.
+// chooseIssueTime returns the issue time for the certificates of a renewal that started at since. It is
+// now, or slightly later if the certificates would otherwise not be considered new. If since came from
+// a clock that was far ahead, the result is now regardless.
 func chooseIssueTime(since, now time.Time) time.Time {
 	if cutoff := computeCutoff(since); now.Before(cutoff) && !mustReplace(cutoff, since, now) {
 		return cutoff
@@ -61,8 +64,9 @@ func chooseIssueTime(since, now time.Time) time.Time {
 	return now
 }
 
-// chooseMark returns RenewBefore for a node whose certificates of these kinds a renewal has missed. It
-// covers them even if the renewal was dated by a clock that is behind.
+// chooseMark returns the RenewBefore time for node n after a renewal has failed to replace its
+// certificates of the given kinds. It is the later of since and their issue times, so they are replaced
+// even if since came from a clock that was behind. If since is zero, so is the result.
 func chooseMark(n *state.Node, kinds []string, since time.Time) time.Time {
 	if since.IsZero() {
 		return since
@@ -75,13 +79,13 @@ func chooseMark(n *state.Node, kinds []string, since time.Time) time.Time {
 	return since
 }
 
-// isPostdated reports whether a certificate begins in the future.
+// isPostdated reports whether the certificate's validity period starts after now.
 func isPostdated(der []byte, now time.Time) bool {
 	cert, err := pki.ParseCertDER(der)
 	return err == nil && now.Before(cert.NotBefore)
 }
 
-// HasPostdatedCert reports whether a certificate of the node begins in the future.
+// HasPostdatedCert reports whether any of node n's certificates is not valid yet.
 func HasPostdatedCert(n *state.Node, now time.Time) bool {
 	return slices.ContainsFunc(ListCertKinds(n), func(kind string) bool { return isPostdated(selectCert(n, kind), now) })
 }
@@ -113,13 +117,16 @@ func isCertDue(s *state.State, n *state.Node, kind string, since, now time.Time)
 	if err != nil {
 		return !since.IsZero()
 	}
+
 	if !since.IsZero() && mustReplace(id.Issued(), since, now) {
 		return true
 	}
 	if ca, err := pki.ParseCertDER(s.CA.Cert); err == nil && !bytes.Equal(ca.SubjectKeyId, cert.AuthorityKeyId) {
 		return true
 	}
-	// The node renews the other kinds by itself.
+
+	// Only candidate certificates are renewed here for their age or a changed name or address. Nodes
+	// renew their server and identity certificates themselves.
 	return kind == state.CertCandidate && (!now.Before(id.RenewAt()) || id.Name != n.Name || !slices.Equal(id.Addresses, n.Addresses))
 }
 
@@ -149,12 +156,14 @@ func FindPin(n *state.Node, c rpc.InstalledCert) (cluster.Digest, error) {
 	return pin, nil
 }
 
-// listPendingCerts returns those of a node's newest certificates that are listed beside older
-// ones.
+// listPendingCerts returns node n's new certificates whose renewal is unfinished: the map or the roster
+// still lists an older certificate of the same kind.
 func listPendingCerts(n *state.Node) (certs []rpc.InstalledCert) {
 	for _, kind := range ListCertKinds(n) {
 		if len(n.Pins(kind)) < 2 {
-			continue // as usual: the master asks for all nodes, every second
+			// Skip parsing in the common case, because the master runs this check for every node every
+			// second.
+			continue
 		}
 		c := rpc.InstalledCert{Kind: kind, Certificate: selectCert(n, kind)}
 		if _, err := FindPin(n, c); err == nil {
@@ -164,8 +173,8 @@ func listPendingCerts(n *state.Node) (certs []rpc.InstalledCert) {
 	return certs
 }
 
-// CertsDue reports whether opcode.ClusterRenewDue would renew anything. reachable tells
-// which nodes answer. If deep is set, it also checks the dates of all certificates.
+// CertsDue reports whether an opcode.ClusterRenewDue job would have anything to do. reachable reports
+// whether a node answers. If deep is set, CertsDue also checks the dates of all certificates.
 func CertsDue(s *state.State, now time.Time, reachable func(cluster.NodeID) bool, deep bool) bool {
 	if s.FeatureLevel < state.LevelRenew {
 		return false
@@ -181,8 +190,8 @@ func CertsDue(s *state.State, now time.Time, reachable func(cluster.NodeID) bool
 	return s.CA.Next != nil || (deep && len(s.CA.Old) > 0 && !needed)
 }
 
-// CADue reports whether the authority must be replaced. That is at two thirds of its
-// life, so that no certificate ends early with it.
+// CADue reports whether the cluster CA is old enough to be replaced. It is replaced after two thirds of
+// its lifetime, so that its expiry does not shorten the validity of any certificate.
 func CADue(s *state.State, now time.Time) bool {
 	cert, err := pki.ParseCertDER(s.CA.Cert)
 	return err == nil && s.CA.Next == nil && len(s.CA.Old) == 0 &&

@@ -11,7 +11,7 @@ import (
 	"rolekey/rpc"
 )
 
-// issuer issues certificates for the requests of nodes.
+// issuer issues certificates in response to the nodes' certificate requests.
 type issuer struct {
 	s    *state.State
 	ca   *pki.CA
@@ -19,7 +19,7 @@ type issuer struct {
 	pins map[cluster.Digest]cluster.NodeID // the node that each key belongs to
 }
 
-// listPins returns the keys that the roster lists, and the node of each.
+// listPins maps the hash of each server and identity key in the roster to the node that owns the key.
 func listPins(s *state.State) map[cluster.Digest]cluster.NodeID {
 	pins := map[cluster.Digest]cluster.NodeID{}
 	for _, n := range s.SortedNodes() {
@@ -34,16 +34,18 @@ var certKinds = map[string]pki.Kind{
 	state.CertServer: pki.KindServer, state.CertIdentity: pki.KindIdentity, state.CertCandidate: pki.KindCandidate,
 }
 
-// issueAll issues the certificates that one node asks for. They must be of the kinds that the
-// node was told to ask for.
+// issueAll issues a certificate for each of node n's requests. It returns an error unless the requests
+// match kinds, the certificate kinds that the master asked the node to prepare.
 func (i *issuer) issueAll(n *state.Node, kinds []string, requests []rpc.CertRequest) (out []state.NodeCerts, err error) {
 	if len(requests) != len(kinds) {
 		return nil, fmt.Errorf("node %s answers %d requests for certificates instead of %d", n.Name, len(requests), len(kinds))
 	}
+
 	for at, req := range requests {
 		if req.Kind != kinds[at] {
 			return nil, fmt.Errorf("node %s asks for a certificate that it was not asked about", n.Name)
 		}
+
 		c, err := i.issueCert(n, req)
 		if err != nil {
 			return nil, fmt.Errorf("node %s: %w", n.Name, err)
@@ -65,7 +67,8 @@ func (i *issuer) issueCert(n *state.Node, req rpc.CertRequest) (state.NodeCerts,
 		used = req.Used
 	}
 
-	// The key may be listed already if the node was about to renew by itself.
+	// Reject a key that is already in use. The roster may already list the new key for this node,
+	// however, if the node had started to renew the certificate by itself.
 	owner, known := i.pins[csr.Pin]
 	if (known && (owner != n.UUID || !slices.Contains(pins, csr.Pin))) || csr.Pin == used {
 		return state.NodeCerts{}, fmt.Errorf("it asks for a %s certificate for a key that is in use", req.Kind)

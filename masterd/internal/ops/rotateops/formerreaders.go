@@ -12,39 +12,45 @@ import (
 	"rolekey/masterd/state"
 )
 
-// keyAccess is a set of the ways in which somebody could read new keys.
+// keyAccess is a bit set of the ways in which a person or node could have read the keys that a renewal
+// has created.
 type keyAccess uint8
 
 const (
-	asCandidate    keyAccess = 1 << iota // a node that had the replicated state
-	asRootNode                           // a node whose SSH key opened other nodes
-	asOfflineNode                        // a node that was set offline, and is not removed
-	asPerson                             // root on the candidates, or a recipient key for their disks
-	asScopedPerson                       // root on normal nodes only
+	asCandidate    keyAccess = 1 << iota // a node that held a copy of the replicated state
+	asRootNode                           // a node whose SSH key gave it root access to other nodes
+	asOfflineNode                        // a node that was set offline but not removed
+	asPerson                             // a person who was root on the candidates or could decrypt their disks
+	asScopedPerson                       // a person who was root only on nodes that are not candidates
 
 	readsState = asCandidate | asRootNode | asPerson
 )
 
-// formerReaders has those who have lost access during a renewal, with what they could read until then.
+// formerReaders maps each person or node whose access was revoked during a renewal to the ways in which
+// it could read new keys until then.
 type formerReaders map[remaining.Holder]keyAccess
 
-// findFormerReaders returns those who have lost access to the keys of a renewal since a time. The record
-// counts whole seconds, so it may also name one who lost it just before.
+// findFormerReaders returns the people and nodes that could read a renewal's keys and whose access was
+// revoked at or after since. Revocation times are stored in whole seconds, so the result may include a
+// revocation from just before since.
 func findFormerReaders(s *state.State, job *state.Job, since, now time.Time) formerReaders {
 	w := formerReaders{}
 	record := s.ListRevocations()
 	since = candmap.Stamp(since)
 	places := record.Nodes.IndexPlaces()
+
 	for _, k := range slices.Concat(record.Keys, record.Partial, listNewLimits(s, &record, since)) {
 		if !k.Time.Before(since) && k.IsRevoked(now) && (k.Expires.IsZero() || k.Expires.After(since)) {
 			w.add(k.Holder, judgeKey(s, places, &k))
 		}
 	}
+
 	for _, k := range record.Recipients {
 		if k.Holder.Kind == remaining.Person && !k.Time.Before(since) {
 			w.add(k.Holder, asPerson)
 		}
 	}
+
 	for _, n := range listSetOffline(s, job, since) {
 		w.add(remaining.Holder{Kind: remaining.Node, Name: string(n.Name)}, asOfflineNode)
 	}
@@ -57,7 +63,7 @@ func (w formerReaders) add(h remaining.Holder, i keyAccess) {
 	}
 }
 
-// includes reports whether anybody had one of these kinds of access.
+// includes reports whether any person or node in w had one of the kinds of access in wanted.
 func (w formerReaders) includes(wanted keyAccess) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(w)), func(i keyAccess) bool { return i&wanted != 0 })
 }
@@ -68,11 +74,13 @@ func (w formerReaders) sortHolders() []remaining.Holder {
 	})
 }
 
-// judgeKey returns what the holder of a revoked key could read with it. A candidate's SSH key counts
-// also if it opened nodes only while that candidate was the master, because the master may have changed.
+// judgeKey returns the kinds of access that the revoked key k gave its holder. A candidate's SSH key is
+// treated as giving root on other nodes even if only the master's key is accepted, because that
+// candidate may have been the master in the meantime.
 func judgeKey(s *state.State, places state.NodePlaces, k *state.RevokedKey) keyAccess {
 	opens := func(n *state.Node) bool { return k.Has(places.Find(n.UUID)) }
 	isPerson := k.Holder.Kind == remaining.Person
+
 	switch {
 	case isPerson && slices.ContainsFunc(s.Candidates(), opens):
 		return asPerson
@@ -82,14 +90,17 @@ func judgeKey(s *state.State, places state.NodePlaces, k *state.RevokedKey) keyA
 		return 0
 	case k.Credential == remaining.SSHKey:
 		return asRootNode
-	case s.Params.SSHSetup && s.Params.SSHReach != cluster.ReachNone: // a shared key has no record for the node
+	case s.Params.SSHSetup && s.Params.SSHReach != cluster.ReachNone:
+		// Assume that the candidate also had SSH access. If the SSH key is shared, no revocation record
+		// links it to this node.
 		return asCandidate | asRootNode
 	}
 	return asCandidate
 }
 
-// listNewLimits returns the limits that people have got since a time, as revoked keys. Their records
-// have a version and no time, so they are compared with the last earlier map that the state keeps.
+// listNewLimits returns the login restrictions, such as --from, that were imposed on people after
+// since, in the form of revoked keys. A restriction is recorded with a map version but no time, so its
+// version is compared with the last stored map from before since.
 func listNewLimits(s *state.State, record *state.Revocations, since time.Time) (list []state.RevokedKey) {
 	if len(record.Narrowed) == 0 {
 		return nil
@@ -113,8 +124,9 @@ func findMapBefore(s *state.State, at time.Time) cluster.Version {
 	return cluster.Version{}
 }
 
-// listSetOffline returns the members that later jobs have set offline or added again since a time. A
-// normal node has no credential that the record of revocations would list.
+// listSetOffline returns the nodes that were set offline or re-added after since, by jobs newer than
+// job. It has to search the jobs, because a regular node has no credential that would appear in the
+// revocation records.
 func listSetOffline(s *state.State, job *state.Job, since time.Time) (nodes []*state.Node) {
 	for _, j := range s.Jobs {
 		if j.ID <= job.ID || !j.HasCommitted() || (!j.End.IsZero() && j.End.Before(since)) {

@@ -18,8 +18,9 @@ import (
 	"rolekey/rpc"
 )
 
-// A phase waits up to this long for nodes that answer and have not followed yet, and
-// up to followAsk for one answer. It does not wait for nodes that do not answer.
+// followLimit is how long a phase of the gossip key rotation waits for reachable nodes to apply the
+// change. followAsk is the timeout for one query to a node. A phase does not wait for unreachable
+// nodes.
 const (
 	followLimit = 10 * time.Second
 	followAsk   = 3 * time.Second
@@ -51,13 +52,15 @@ func renewGossip(ctx context.Context, r *engine.Run, left *checkpoint) error {
 				err = setGossipKeys(ctx, r, keys[0])
 			}
 		}
+
 		if err != nil {
 			return err
 		}
 	}
 }
 
-// switchGossipKey has nodes encrypt with the second key once they know it.
+// switchGossipKey waits for the nodes to receive the new key, keys[1], and then makes it the key that
+// they encrypt with. If the job is canceled first, it removes the new key instead.
 func switchGossipKey(ctx context.Context, r *engine.Run, keys []cluster.Secret) error {
 	if !r.IsCanceling() {
 		if _, err := awaitGossipKeys(ctx, r, "overlap"); err != nil {
@@ -84,7 +87,8 @@ func setGossipKeys(ctx context.Context, r *engine.Run, keys ...cluster.Secret) e
 	return err
 }
 
-// awaitGossipKeys waits until the nodes that answer have the present keys.
+// awaitGossipKeys waits until the reachable nodes have the current gossip keys. followed is true for
+// each node that has them.
 func awaitGossipKeys(ctx context.Context, r *engine.Run, phase string) (followed map[cluster.NodeID]bool, err error) {
 	var want []cluster.Digest
 	for _, k := range r.State().GossipKeys() {
@@ -93,11 +97,13 @@ func awaitGossipKeys(ctx context.Context, r *engine.Run, phase string) (followed
 	return awaitNodes(ctx, r, "gossip key: "+phase, func(s rpc.NodeState) bool { return slices.Equal(s.GossipKeys, want) })
 }
 
-// awaitNodes waits, for a limited time, until the nodes that answer have followed a change,
-// and reports how many have.
+// awaitNodes polls the online nodes, for at most followLimit, until has returns true for the state of
+// each reachable node. It adds the outcome to the job's progress. followed is true for each node that
+// met the condition.
 func awaitNodes(ctx context.Context, r *engine.Run, phase string, has func(rpc.NodeState) bool) (followed map[cluster.NodeID]bool, err error) {
 	bounded, cancel := context.WithTimeout(ctx, followLimit)
 	defer cancel()
+
 	online := slices.DeleteFunc(slices.Clone(r.State().SortedNodes()), func(n *state.Node) bool { return n.Flags.Offline })
 	var missed []string
 	followed = map[cluster.NodeID]bool{}
@@ -107,6 +113,7 @@ func awaitNodes(ctx context.Context, r *engine.Run, phase string, has func(rpc.N
 			missed = append(missed, fmt.Sprintf("%s %s", online[i].Name, why))
 		}
 	}
+
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
@@ -114,11 +121,13 @@ func awaitNodes(ctx context.Context, r *engine.Run, phase string, has func(rpc.N
 	return followed, nil
 }
 
-// awaitNode waits for one node, and returns why it stopped waiting.
+// awaitNode polls a node until has returns true for its state. It returns "" on success, and otherwise
+// the reason for giving up.
 func awaitNode(ctx context.Context, r *engine.Run, node cluster.NodeID, has func(rpc.NodeState) bool) (why string) {
 	err := task.Retry(ctx, engine.FollowBackoff, func() (bool, error) {
 		asking, cancel := context.WithTimeout(ctx, followAsk)
 		defer cancel()
+
 		s, err := r.Master.Inspect(asking, node)
 		if err != nil && !engine.IsNotReady(err) {
 			why = "unreachable"
@@ -131,18 +140,21 @@ func awaitNode(ctx context.Context, r *engine.Run, node cluster.NodeID, has func
 	return why
 }
 
-// RotateGossip replaces the gossip key that a removed node knows. It submits a job for
-// that, so that the removal does not wait.
+// RotateGossip replaces the gossip key after a node's removal, because the removed node still knows the
+// key. If the feature level allows, it submits a separate job for this, so that the removal does not
+// have to wait.
 func RotateGossip(ctx context.Context, r *engine.Run) error {
 	s := r.State()
 	if s.FeatureLevel < state.LevelRenew {
 		_, err := r.Change(ctx, state.KindGossipChange, state.GossipChange{Key: newGossipKey()})
 		return err
 	}
+
 	op, err := ops.ClusterRenewCrypto.Encode(ops.RenewRequest{Renew: wire.Renew{GossipKey: true}, AfterRemoval: true}, opcode.Options{})
 	if err != nil {
 		return err
 	}
+
 	for j := range s.ActiveJobs() {
 		if j.Status == state.JobQueued && slices.Contains(j.Summary, op.Summary) {
 			return nil

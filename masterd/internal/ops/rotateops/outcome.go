@@ -12,16 +12,18 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Each part of a renewal ends with one line in the job's log, which renew-crypto prints. The line
-// counts what the state or the nodes confirm, so a resumed job may repeat it.
+// For each kind of key that it replaces, a renewal writes one summary line to the job's log, which
+// renew-crypto prints. The numbers in the line come from the state or from the nodes' answers, so a
+// resumed job can safely write it again.
 
-// What a part counts.
+// The nouns for the summary line of a renewal, as in "on 3 of 5 nodes".
 const (
 	countsNodes      = "nodes"
 	countsCandidates = "master candidates"
 )
 
-// logRenewed says on how many of the nodes that the renewal concerns something is renewed.
+// logRenewed logs how many of the nodes that the renewal covers satisfy isRenewed. what describes the
+// renewed key or certificate, and counted is the plural noun for the nodes.
 func (n *renewal) logRenewed(r *engine.Run, what, counted string, nodes []*state.Node, isRenewed func(*state.Node) bool) {
 	done, all := 0, 0
 	for _, node := range nodes {
@@ -32,6 +34,7 @@ func (n *renewal) logRenewed(r *engine.Run, what, counted string, nodes []*state
 			}
 		}
 	}
+
 	switch {
 	case n.Node.IsZero():
 		r.Log(fmt.Sprintf(" - INFO: Renewed %s on %d of %d %s", what, done, all, counted))
@@ -42,13 +45,15 @@ func (n *renewal) logRenewed(r *engine.Run, what, counted string, nodes []*state
 	}
 }
 
-// logRenewedAuthorities names the authorities whose rotation has ended. If the renewal has ordered no
-// new roots, it concerns only the rotations that it found under way.
+// logRenewedAuthorities logs the service CAs whose rotation has finished. If the renewal requested no
+// new root certificates, it considers only the rotations in found, which were already in progress.
+// waiting lists the unfinished rotations.
 func (n *renewal) logRenewedAuthorities(r *engine.Run, found, waiting []grants.Rotation) {
 	has := func(list []grants.Rotation, name string) bool {
 		return slices.ContainsFunc(list, func(w grants.Rotation) bool { return w.Authority == name })
 	}
 	isOld := func(root state.GrantRoot) bool { return slices.Contains(n.Services, cluster.DigestOf(root.Cert)) }
+
 	var names []string
 	for _, a := range rotation.ListAuthorities(r.State()) {
 		isOrdered := len(n.Services) > 0 && n.Rotation.coversAuthority(a.Name)
@@ -56,6 +61,7 @@ func (n *renewal) logRenewedAuthorities(r *engine.Run, found, waiting []grants.R
 			names = append(names, a.Name)
 		}
 	}
+
 	switch len(names) {
 	case 0:
 	case 1:

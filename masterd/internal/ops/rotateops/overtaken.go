@@ -20,18 +20,21 @@ import (
 	"rolekey/pki"
 )
 
-// A revocation suspends a renewal. Whoever loses access by it may know the keys that the renewal has
-// made until then. The renewal makes the next authority and the shared SSH key again, and names those
-// who may know other keys. All of that follows from the state, so any master can resume it.
+// A revocation suspends a running renewal. The person or node whose access is revoked may know the keys
+// that the renewal has created so far. When the renewal resumes, it regenerates the next cluster CA and
+// the shared SSH key, and reports who may know the other new keys. All of this is derived from the
+// replicated state, so any master can resume the renewal.
 
-// exposure says who can read the new keys of a part, and which option replaces them.
+// exposure describes, for one kind of renewed key, who can read the new keys and which renew-crypto
+// option replaces them again.
 type exposure struct {
 	option  string
 	readers keyAccess
 }
 
-// exposures leaves out the nodes where their revocation replaces the keys: the loss of the role
-// rotates the authorities for services, and a removal the gossip key. A demoted node may know that.
+// exposures lists, for each step of a renewal, who can read the new keys. It omits nodes where revoking
+// the node replaces the keys anyway: a demotion rotates the service CAs, and a removal rotates the
+// gossip key. A node that is merely demoted is allowed to know the gossip key.
 var exposures = map[roles.StepKind]exposure{
 	stepRenewCA:          {"--new-cluster-certificate", readsState | asScopedPerson},
 	stepRenewCerts:       {"--new-node-certificates", asRootNode | asPerson | asScopedPerson},
@@ -50,8 +53,9 @@ func isStateKnown(r *engine.Run) bool {
 	return j != nil && findFormerReaders(s, j, j.Start, r.Now()).includes(readsState)
 }
 
-// dropKnownCA drops a next authority whose key may be known. It waits until raft has removed former
-// candidates, which would get the following key, too.
+// dropKnownCA discards the prepared next cluster CA if somebody whose access was revoked during the job
+// may know its key. After such a revocation it also waits until raft has removed any former candidates,
+// which would otherwise receive the replacement key too.
 func dropKnownCA(ctx context.Context, r *engine.Run) error {
 	if !isStateKnown(r) {
 		return nil
@@ -64,8 +68,9 @@ func dropKnownCA(ctx context.Context, r *engine.Run) error {
 	return r.AwaitRaft(ctx, engine.RaftLimit, rotator.CheckReplicas)
 }
 
-// listKnownShared returns the shared SSH keys that a renewal must not keep, because they may be known.
-// A loss of the role has not replaced them if it failed or had --no-rotate.
+// listKnownShared returns the shared SSH keys that a renewal must replace because somebody whose access
+// was revoked during the job may know them. A demotion normally replaces these keys itself, but it may
+// have failed or used --no-rotate.
 func listKnownShared(r *engine.Run, left *checkpoint) []cluster.SSHKey {
 	if left.Renew == nil || len(r.State().Shared) == 0 || !isStateKnown(r) {
 		return nil
@@ -73,23 +78,30 @@ func listKnownShared(r *engine.Run, left *checkpoint) []cluster.SSHKey {
 	return roles.SharedSSHKeys(r.State())
 }
 
-// warnOfKnownKeys names those who may know keys that a resumed renewal keeps. Root decides about another
-// renewal: each change of the authority concerns the clients of the remote API, and none can begin while
-// an offline node needs the previous one. The jobs that follow a removal promise nothing about others.
+// warnOfKnownKeys runs when a renewal is resumed. It reports the people and nodes whose access was
+// revoked in the meantime and who may know new keys that the renewal keeps.
+//
+// Whether to renew again is left to the administrator: every change of the cluster CA affects the
+// clients of the remote API, and no change can start while an offline node needs the previous CA. The
+// automatic renewals that follow a removal report nothing, because they give no guarantee about anybody
+// but the removed node.
 func warnOfKnownKeys(r *engine.Run, stored *engine.Checkpoint) error {
 	left, err := readCheckpoint(stored)
 	if err != nil || left.Renew == nil {
 		return err
 	}
+
 	op, err := ops.ClusterRenewCrypto.Decode(r.Body())
 	if err != nil || op.AfterRemoval || op.AuthoritiesDue {
 		return err
 	}
+
 	s := r.State()
 	begun := left.listBegunParts(s, r.Now())
 	if len(begun) == 0 {
 		return nil
 	}
+
 	w := findFormerReaders(s, r.Job, findFirstKeyTime(s, r.Job, left), r.Now())
 	for _, h := range w.sortHolders() {
 		known := slices.DeleteFunc(slices.Clone(begun), func(part roles.StepKind) bool { return exposures[part].readers&w[h] == 0 })
@@ -100,25 +112,31 @@ func warnOfKnownKeys(r *engine.Run, stored *engine.Checkpoint) error {
 	return nil
 }
 
-// listBegunParts returns the parts that may have made keys which the renewal will keep.
+// listBegunParts returns the steps of an interrupted renewal that may already have created keys that
+// the renewal will keep.
 func (left *checkpoint) listBegunParts(s *state.State, now time.Time) (parts []roles.StepKind) {
 	for _, step := range left.Steps {
 		if findPart(step.Kind) == nil || !left.Renew.mayHaveKeys(s, step.Kind, now) {
 			break
 		}
-		if step.Kind != stepSSHKeys || s.Params.SSHKeyMode != cluster.KeyShared { // see listKnownShared
+		// Leave out a shared SSH key, which the resumed renewal replaces again if it may be known (see
+		// listKnownShared).
+		if step.Kind != stepSSHKeys || s.Params.SSHKeyMode != cluster.KeyShared {
 			parts = append(parts, step.Kind)
 		}
 	}
 	return parts
 }
 
-// mayHaveKeys reports whether a part may have made keys. The state does not show those that nodes
-// prepare, and a resumed renewal uses them.
+// mayHaveKeys reports whether the given step of the renewal may already have created new keys. It
+// assumes so for keys that the nodes create, because the state does not show a node's prepared keys and
+// a resumed renewal reuses them.
 func (n *renewal) mayHaveKeys(s *state.State, part roles.StepKind, now time.Time) bool {
 	switch part {
 	case stepRenewCA:
-		return isCANewer(s, n.Since, now) // see dropKnownCA
+		// A CA that has only been prepared does not count, because dropKnownCA discards it if its key
+		// may be known.
+		return isCANewer(s, n.Since, now)
 	case stepRenewGossip:
 		return slices.ContainsFunc(s.GossipKeys(), func(k cluster.Secret) bool { return !slices.Contains(n.Gossip, cluster.DigestOf(k.Reveal())) })
 	case StepRenewAuthorities:
@@ -132,8 +150,10 @@ func (n *renewal) mayHaveKeys(s *state.State, part roles.StepKind, now time.Time
 	return true
 }
 
-// findFirstKeyTime returns a time before which the renewal has made no key that it keeps. A new
-// authority is its first one. If that is dated at the cutoff, it may have been made earlier.
+// findFirstKeyTime returns a lower bound for the creation time of the keys that the renewal keeps. A
+// new cluster CA is created first, so its issue time is used if there is one. Otherwise the result is
+// the job's start time. The start time is also used if the CA is dated exactly at computeCutoff,
+// because that date may have been rounded up.
 func findFirstKeyTime(s *state.State, j *state.Job, left *checkpoint) time.Time {
 	cert, err := pki.ParseCertDER(s.CA.Cert)
 	if err == nil && left.Steps[0].Kind == stepRenewCA && pki.IssuedAt(cert).After(computeCutoff(left.Renew.Since)) {
@@ -142,7 +162,8 @@ func findFirstKeyTime(s *state.State, j *state.Job, left *checkpoint) time.Time 
 	return j.Start
 }
 
-// reportKnownKeys reports somebody who may know new keys, with the command that replaces them.
+// reportKnownKeys reports that h, a person or node whose access was revoked, may know the new keys. It
+// suggests command as the way to replace them.
 func reportKnownKeys(r *engine.Run, h remaining.Holder, i keyAccess, command string) {
 	about := finding.AboutNode(h.Name, "")
 	result := h.Name
@@ -170,7 +191,7 @@ func reportKnownKeys(r *engine.Run, h remaining.Holder, i keyAccess, command str
 	}, opcode.ResultIncomplete, result)
 }
 
-// formatCommand returns the command that repeats these parts of a renewal.
+// formatCommand returns the renew-crypto command line that repeats the given steps of the renewal op.
 func formatCommand(op ops.RenewRequest, parts []roles.StepKind) string {
 	words := []string{"gnt-cluster renew-crypto"}
 	for _, part := range parts {
@@ -182,6 +203,7 @@ func formatCommand(op ops.RenewRequest, parts []roles.StepKind) string {
 			words = append(words, "--now")
 		}
 	}
+
 	if op.Node != "" {
 		words = append(words, "--node", op.Node)
 	}

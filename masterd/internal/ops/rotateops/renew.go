@@ -14,7 +14,7 @@ import (
 	"rolekey/masterd/state"
 )
 
-// The parts of a renewal.
+// The job steps of a renewal. Each replaces one kind of key or certificate.
 const (
 	stepRenewCA      roles.StepKind = "renew-ca"
 	stepRenewCerts   roles.StepKind = "renew-certs"
@@ -23,19 +23,21 @@ const (
 	stepRenewRAPI    roles.StepKind = "renew-rapi"
 )
 
-// renewPart is one thing that a renewal replaces, in phases with one commit each: make
-// the new keys, list them beside the old ones, use them, list them alone. do resumes
-// what an earlier master has left. If the job is canceled, do restores the old keys and
-// returns ErrCanceled; once the new keys are in use, it goes on to the end.
+// renewPart describes one kind of key or certificate that a renewal can replace.
+//
+// The function do replaces it in phases, with one commit each: create the new keys, accept both old and
+// new keys, switch to the new keys, and drop the old ones. It resumes any work that a previous master
+// left unfinished. If the job is canceled, do restores the old keys and returns ErrCanceled, unless the
+// new keys are already in use, in which case it runs to completion.
 type renewPart struct {
 	kind  roles.StepKind
 	what  string
 	asked func(ops.RenewRequest) bool
-	node  bool // it can be renewed for one node alone
+	node  bool // true if this kind of key can be renewed for a single node
 	do    func(ctx context.Context, r *engine.Run, left *checkpoint) error
 }
 
-// renewParts lists the parts in the order of the renewal.
+// renewParts lists the kinds of keys and certificates in the order in which a renewal replaces them.
 var renewParts = []renewPart{
 	{stepRenewCA, "the cluster's certificate authority", func(op ops.RenewRequest) bool { return op.ClusterCertificate }, false, renewCA},
 	{stepRenewCerts, "certificates of nodes", func(op ops.RenewRequest) bool { return op.NodeCertificates && !op.ClusterCertificate }, true, renewCertificates},
@@ -99,7 +101,8 @@ func renewCrypto(ctx context.Context, r *engine.Run, op ops.RenewRequest) (json.
 	return commitRenewal(ctx, r, op, left)
 }
 
-// checkRenewable returns an error if this part cannot be renewed.
+// checkRenewable returns an error if the keys that p describes cannot be renewed on node. A zero node
+// means the whole cluster.
 func (p *renewPart) checkRenewable(s *state.State, node cluster.NodeID) error {
 	n := s.Node(node)
 	switch {
@@ -119,7 +122,8 @@ func (p *renewPart) checkRenewable(s *state.State, node cluster.NodeID) error {
 	return nil
 }
 
-// commitRenewal commits the note of what to replace, and replaces it.
+// commitRenewal commits a job checkpoint that records the keys to replace, and then runs the steps that
+// replace them.
 func commitRenewal(ctx context.Context, r *engine.Run, op ops.RenewRequest, left *checkpoint) (json.RawMessage, error) {
 	s := r.State()
 	patch, err := makeSSHPatch(s, op, r.RAPI)
@@ -164,7 +168,7 @@ func commitRenewal(ctx context.Context, r *engine.Run, op ops.RenewRequest, left
 	return result, nil
 }
 
-// dryRunRenewal says what a renewal would replace.
+// dryRunRenewal logs what a renewal would replace.
 func dryRunRenewal(ctx context.Context, r *engine.Run, left *checkpoint) (json.RawMessage, error) {
 	for _, step := range left.Steps {
 		if step.Kind != StepRenewAuthorities {
@@ -184,7 +188,8 @@ func describeScope(r *engine.Run, left *checkpoint) string {
 	return " of node " + string(r.NameNode(left.Renew.Node))
 }
 
-// makeSSHPatch returns the change of parameters that a new kind of SSH key needs.
+// makeSSHPatch returns the change to the cluster parameters for a request that specifies a new SSH key
+// type or size. The patch is empty if neither changes.
 func makeSSHPatch(s *state.State, op ops.RenewRequest, remote bool) (state.ParamsPatch, error) {
 	var p state.ParamsPatch
 	if op.SSHKeyType == nil && op.SSHKeyBits == nil {
@@ -196,17 +201,20 @@ func makeSSHPatch(s *state.State, op ops.RenewRequest, remote bool) (state.Param
 	if op.Node != "" {
 		return p, ops.Prereq(roles.WrongInput, "All SSH keys are of one kind: it cannot be changed for one node")
 	}
+
 	var err error
 	if p.SSHKey, err = ops.ResolveSSHKeySpec(s, op.SSHKeyType, op.SSHKeyBits); err != nil {
 		return p, err
 	}
+
 	if *p.SSHKey == s.Params.SSH().KeySpec() {
 		return state.ParamsPatch{}, nil
 	}
 	return p, roles.CheckParams(s, p, remote)
 }
 
-// renewOnePart renews one part, unless the job was canceled in an earlier one.
+// renewOnePart runs the renewal step of the given kind. It does nothing if the job was canceled during
+// an earlier step.
 func renewOnePart(ctx context.Context, r *engine.Run, left *checkpoint, kind roles.StepKind) error {
 	p := findPart(kind)
 	if left.IsCanceled() {
@@ -221,8 +229,8 @@ func renewOnePart(ctx context.Context, r *engine.Run, left *checkpoint, kind rol
 	return nil
 }
 
-// renewRAPI has every candidate make a new certificate for RAPI at once. A certificate
-// that the administrator installed is removed.
+// renewRAPI tells all candidates to create new certificates for the remote API immediately. If the
+// administrator has installed a custom certificate, that certificate is removed.
 func renewRAPI(ctx context.Context, r *engine.Run, left *checkpoint) error {
 	last := r.State().RAPI
 	doneByEarlierMaster := len(last.Cert) == 0 && !last.Since.Before(left.Renew.Since) && !last.Since.After(r.Now())
@@ -230,6 +238,7 @@ func renewRAPI(ctx context.Context, r *engine.Run, left *checkpoint) error {
 		if r.IsCanceling() {
 			return engine.ErrCanceled
 		}
+
 		r.AddProgress("remote API: every master candidate makes a new certificate")
 		u := r.BuildUpdate()
 		if _, err := r.Change(ctx, state.KindRAPICert, state.RAPICertChange{Job: &u}); err != nil {
@@ -237,6 +246,8 @@ func renewRAPI(ctx context.Context, r *engine.Run, left *checkpoint) error {
 		}
 		r.ClearUpdate()
 	}
-	r.Log(" - INFO: Ordered a new certificate for the remote API on each master candidate") // none confirms it
+
+	// The message says "Ordered" rather than "Renewed" because the candidates send no confirmation.
+	r.Log(" - INFO: Ordered a new certificate for the remote API on each master candidate")
 	return nil
 }

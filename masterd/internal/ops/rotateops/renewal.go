@@ -13,21 +13,20 @@ import (
 	"rolekey/masterd/state"
 )
 
-// renewal notes what to replace: the keys and certificates that were there when the
-// renewal began. So the renewal can be repeated at any time, and does not replace
-// anything twice.
+// renewal records what a renewal job must replace: the keys and certificates that existed when it
+// began. This allows the job to be restarted at any point without replacing anything twice.
 type renewal struct {
 	Since    time.Time           `json:"since"`
-	Node     cluster.NodeID      `json:"node,omitzero"`     // zero: all
-	SSH      []cluster.Digest    `json:"ssh,omitempty"`     // digests of the keys' blobs
-	SSHWas   *cluster.SSHKeySpec `json:"ssh_was,omitempty"` // the kind of key before, if that changes
+	Node     cluster.NodeID      `json:"node,omitzero"`     // the node to renew; zero means all nodes
+	SSH      []cluster.Digest    `json:"ssh,omitempty"`     // digests of the SSH public keys to replace
+	SSHWas   *cluster.SSHKeySpec `json:"ssh_was,omitempty"` // previous SSH key type and size; nil if unchanged
 	Gossip   []cluster.Digest    `json:"gossip,omitempty"`
 	Signing  []cluster.Digest    `json:"signing,omitempty"`
-	Services []cluster.Digest    `json:"services,omitempty"` // certificates of the authorities for services
+	Services []cluster.Digest    `json:"services,omitempty"` // digests of the service CAs' root certificates to replace
 	Rotation rotationOrder       `json:"rotation,omitzero"`
 }
 
-// noteKeys records the present keys as those to replace.
+// noteKeys records the current keys in s as the ones that the renewal must replace.
 func (n *renewal) noteKeys(s *state.State) {
 	for _, k := range s.Shared {
 		n.SSH = append(n.SSH, digestBlob(k.Public))
@@ -58,7 +57,7 @@ func (n *renewal) noteKeys(s *state.State) {
 	}
 }
 
-// coversNode reports whether the renewal concerns a node.
+// coversNode reports whether the renewal applies to node id.
 func (n *renewal) coversNode(id cluster.NodeID) bool { return n.Node.IsZero() || n.Node == id }
 
 func digestBlob(k cluster.SSHKey) cluster.Digest { return cluster.DigestOf(k.Blob) }
@@ -69,10 +68,12 @@ func (left *checkpoint) listRetired(s *state.State) []cluster.SSHKey {
 	if left.Renew == nil {
 		return old
 	}
+
 	known := roles.SharedSSHKeys(s)
 	for _, n := range s.Candidates() {
 		known = append(known, n.Keys.SSH...)
 	}
+
 	for _, k := range known {
 		if slices.Contains(left.Renew.SSH, digestBlob(k)) && !roles.HasSSHKey(old, k) {
 			old = append(old, k)
@@ -81,10 +82,12 @@ func (left *checkpoint) listRetired(s *state.State) []cluster.SSHKey {
 	return old
 }
 
-// LockRenews lists the parts of a renewal that replace what a candidate keeps locked.
+// LockRenews lists the renewal steps that replace the secrets that autolock protects on a candidate's
+// disk.
 var LockRenews = []roles.StepKind{stepRenewCA, stepRenewSigning, stepSSHKeys, StepRenewAuthorities, stepRenewRAPI}
 
-// NoteExposedKeys records the present keys for RenewExposedKeys.
+// NoteExposedKeys records the current keys in the job's checkpoint, so that RenewExposedKeys can
+// replace them later.
 func NoteExposedKeys(r *engine.Run, left *engine.Checkpoint) {
 	s := r.State()
 	exposed := &renewal{Since: findRenewalStart(s, r.Now()), Rotation: rotationOrder{Exposed: true}}
@@ -99,6 +102,7 @@ func RenewExposedKeys(ctx context.Context, r *engine.Run, stored *engine.Checkpo
 	if err != nil {
 		return err
 	}
+
 	for _, kind := range LockRenews {
 		if kind == stepRenewRAPI && len(s.RAPI.Cert) > 0 {
 			r.ReportWarning("rapi-key-known", nil, "The key of your own certificate for the remote API was readable on the disks",

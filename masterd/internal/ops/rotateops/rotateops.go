@@ -1,5 +1,6 @@
-// Package rotateops has the plans and steps that replace keys and certificates. Each rotation has
-// safety rules of its own; see masterd/internal/ops/rotateops/README.rst.
+// Package rotateops implements the job operations and steps that replace keys and certificates. A
+// renewal consists of parts, each of which is a job step that replaces one kind of key. Each kind has
+// its own safety rules; see masterd/internal/ops/rotateops/README.rst.
 package rotateops
 
 import (
@@ -11,14 +12,14 @@ import (
 	"rolekey/masterd/roles"
 )
 
-// Operations binds the declarations to their plans.
+// Operations binds each renewal operation that package ops declares to the function that implements it.
 var Operations = []engine.Operation{
 	engine.Bind(ops.ClusterRenewCrypto, renewCrypto).OnResume(warnOfKnownKeys),
 	engine.Bind(ops.ClusterRenewDue, planRenewDue),
 	engine.Bind(ops.ClusterSSHKeys, planSSHKeys),
 }
 
-// Steps lists the rotations.
+// Steps lists the job steps that replace keys and certificates.
 var Steps = []engine.Step{
 	makePartStep(stepRenewCA),
 	makePartStep(stepRenewCerts),
@@ -30,14 +31,14 @@ var Steps = []engine.Step{
 	{Kind: stepRenewDue, Run: func(ctx context.Context, r *engine.Run, _ *engine.Checkpoint) error { return renewDue(ctx, r) }},
 }
 
-// rotationNote is what these steps need to know.
+// rotationNote is the data that this package's job steps keep in the job's checkpoint.
 type rotationNote struct {
 	Retire []cluster.SSHKey `json:"retire,omitempty"` // the keys that stepSSHKeys removes
-	Now    bool             `json:"now,omitempty"`    // stepSSHKeys removes them without waiting for logins
+	Now    bool             `json:"now,omitempty"`    // if true, remove old SSH keys without waiting for logins in progress
 	Renew  *renewal         `json:"renew,omitempty"`
 }
 
-// checkpoint is a checkpoint with its note.
+// checkpoint combines a job's checkpoint with the rotationNote that is stored in it.
 type checkpoint struct {
 	*engine.Checkpoint
 	rotationNote
@@ -48,7 +49,7 @@ func readCheckpoint(left *engine.Checkpoint) (*checkpoint, error) {
 	return &checkpoint{left, note}, err
 }
 
-// makePartStep returns the step that renews one part.
+// makePartStep returns the job step that renews one kind of key or certificate (see renewParts).
 func makePartStep(kind roles.StepKind) engine.Step {
 	return engine.Step{Kind: kind, Run: func(ctx context.Context, r *engine.Run, stored *engine.Checkpoint) error {
 		left, err := readCheckpoint(stored)

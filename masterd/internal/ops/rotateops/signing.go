@@ -18,12 +18,13 @@ import (
 	"rolekey/rpc"
 )
 
-// renewSigning replaces the keys with which candidates sign maps. Each candidate makes a
-// next key beside its present one, and one map lists all the next keys. A majority of
-// the old keys and a majority of the new ones must sign that map, and each voter signs
-// with both of its own. So any majority of voters can do it, even if the others keep
-// their keys. When the map is published, the old keys are destroyed. A candidate that
-// does not answer is marked, and gets its new key when it answers.
+// renewSigning replaces the keys with which candidates sign maps. Each candidate creates a new key
+// while keeping its current one, and a single map introduces all the new keys. That map must be signed
+// by a majority of the old keys and a majority of the new ones. Each voter signs with both of its keys,
+// so any majority of the voters is enough, even if the others keep their old keys.
+//
+// The old keys are destroyed once the map is published. A candidate that does not answer is marked for
+// a later renewal, and gets its new key when it is back.
 func renewSigning(ctx context.Context, r *engine.Run, left *checkpoint) error {
 	if err := replaceSigning(ctx, r, left, areOthersRenewed(r, left)); err != nil {
 		return err
@@ -34,8 +35,8 @@ func renewSigning(ctx context.Context, r *engine.Run, left *checkpoint) error {
 	return nil
 }
 
-// areOthersRenewed reports whether a resumed renewal has replaced keys, and marked all candidates that
-// still have an old one.
+// areOthersRenewed reports whether a resumed renewal has already replaced some signing keys, and has
+// marked every candidate that still has an old key for a later renewal.
 func areOthersRenewed(r *engine.Run, left *checkpoint) bool {
 	old := listOldSigners(r, left)
 	isRenewed := func(n *state.Node) bool {
@@ -44,7 +45,8 @@ func areOthersRenewed(r *engine.Run, left *checkpoint) bool {
 	return slices.ContainsFunc(r.State().Candidates(), isRenewed) && !slices.ContainsFunc(old, func(n *state.Node) bool { return !n.Keys.RenewSigning })
 }
 
-// renewMissedSigning replaces the signing keys of marked candidates.
+// renewMissedSigning replaces the signing keys of the candidates that missed an earlier renewal
+// (Keys.RenewSigning).
 func renewMissedSigning(ctx context.Context, r *engine.Run) error {
 	left := &checkpoint{r.NewCheckpoint(), rotationNote{Renew: &renewal{}}}
 	for _, n := range r.State().Candidates() {
@@ -58,12 +60,14 @@ func renewMissedSigning(ctx context.Context, r *engine.Run) error {
 	return replaceSigning(ctx, r, left, true)
 }
 
-// replaceSigning replaces the keys that the renewal has noted; marked says whether their
-// candidates are marked already.
+// replaceSigning replaces the signing keys that are listed in left.Renew.Signing. marked is true if the
+// candidates that own them are already marked as having missed a renewal.
 func replaceSigning(ctx context.Context, r *engine.Run, left *checkpoint, marked bool) error {
 	if len(listOldSigners(r, left)) > 0 {
 		if r.IsCanceling() {
-			return engine.ErrCanceled // the next keys that exist have no effect: no map lists them
+			// There is nothing to undo. Any new keys that the candidates have created have no effect,
+			// because no map lists them.
+			return engine.ErrCanceled
 		}
 
 		fresh, missed := prepareSigning(ctx, r, left)
@@ -103,14 +107,17 @@ func listOldSigners(r *engine.Run, left *checkpoint) (nodes []*state.Node) {
 	return nodes
 }
 
-// prepareSigning has candidates make their next key, and returns which of them failed.
+// prepareSigning asks the candidates that have an old signing key to create a new one. It returns the
+// new public keys in fresh, and the errors of the other candidates in missed.
 func prepareSigning(ctx context.Context, r *engine.Run, left *checkpoint) (fresh map[cluster.NodeID]candmap.SigningKey, missed map[cluster.NodeID]error) {
 	ctx, cancel := context.WithTimeout(ctx, prepareLimit)
 	defer cancel()
+
 	s := r.State()
 	fresh = map[cluster.NodeID]candmap.SigningKey{}
 	missed = map[cluster.NodeID]error{}
 	answers := task.Collect(listOldSigners(r, left), task.Unlimited, func(n *state.Node) (candmap.SigningKey, error) { return askSigningKey(ctx, r, s, n) })
+
 	for _, a := range answers {
 		switch {
 		case a.Err != nil:
@@ -146,7 +153,8 @@ func describeMissed(r *engine.Run, missed map[cluster.NodeID]error) (list []stri
 	return list
 }
 
-// commitSigning lists the next keys in one map, and marks the candidates that have none.
+// commitSigning commits a single map that lists the new signing keys in fresh. It also marks the
+// candidates in missed for a later renewal, unless marked indicates that this has already been done.
 func commitSigning(ctx context.Context, r *engine.Run, fresh map[cluster.NodeID]candmap.SigningKey, missed map[cluster.NodeID]error, marked bool) error {
 	s := r.State()
 	var body state.NodesCerts
@@ -174,7 +182,9 @@ func commitSigning(ctx context.Context, r *engine.Run, fresh map[cluster.NodeID]
 		return nil
 	case len(body.Certs) == 0:
 		return errors.New("no master candidate has made a new one")
-	case !marked && ready > 0 && ready <= voters/2 && len(fresh) > 1: // the renewal is for all candidates
+	case !marked && ready > 0 && ready <= voters/2 && len(fresh) > 1:
+		// More than one new key means that the renewal covers all candidates rather than a single node,
+		// so a majority of the voters must take part.
 		return fmt.Errorf("only %d of %d voters have made a new one; a majority must", ready, voters)
 	}
 
@@ -190,11 +200,12 @@ func commitSigning(ctx context.Context, r *engine.Run, fresh map[cluster.NodeID]
 	return nil
 }
 
-// retireSigning has candidates destroy the keys that the map does not list any more. The
-// master later asks those again that do not answer.
+// retireSigning asks the candidates to destroy the signing keys that the map no longer lists. The
+// master retries later for candidates that do not answer.
 func retireSigning(ctx context.Context, r *engine.Run, left *checkpoint) error {
 	bounded, cancel := context.WithTimeout(ctx, prepareLimit)
 	defer cancel()
+
 	s := r.State()
 	renewed := slices.DeleteFunc(slices.Clone(s.Candidates()), func(n *state.Node) bool {
 		return !left.Renew.coversNode(n.UUID) || slices.Contains(left.Renew.Signing, cluster.DigestOf(n.Keys.Signing))
@@ -202,12 +213,14 @@ func retireSigning(ctx context.Context, r *engine.Run, left *checkpoint) error {
 	answers := task.Collect(renewed, task.Unlimited, func(n *state.Node) (rpc.CandidateKeys, error) {
 		return nodekeys.WithRetry(r.Master, engine.IsNotReady).KeyCreate(bounded, n.UUID, nodekeys.KeyRequest(s, n, n.Certs.Candidate))
 	})
+
 	var missed []string
 	for _, a := range answers {
 		if a.Err != nil {
 			missed = append(missed, fmt.Sprintf("%s: %v", a.Item.Name, a.Err))
 		}
 	}
+
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}

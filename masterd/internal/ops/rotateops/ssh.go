@@ -16,24 +16,26 @@ import (
 	"rolekey/sshkeys"
 )
 
-// stepSSHKeys replaces the SSH keys of candidates where the parameters want others, and
-// removes keys that must go.
+// stepSSHKeys is the job step that replaces the candidates' SSH keys if they do not match the cluster
+// parameters, and removes the keys that the job has marked for retirement.
 const stepSSHKeys roles.StepKind = "ssh-roll"
 
-// SSHRotation replaces SSH keys in three phases, each with one entry of the log and one map:
-// nodes make new keys; the map lists old and new ones; it lists only the new ones. Each
-// phase follows from the state and the answers of the nodes, which repeat their answers.
-// So a rotation is resumed by starting it again.
+// SSHRotation replaces the candidates' SSH keys in three phases: the nodes create new keys, the map
+// lists both old and new keys, and finally the map lists only the new keys. Each change of the listed
+// keys takes one raft log entry and one map.
+//
+// Each phase is computed from the replicated state and the nodes' answers, and a node that is asked
+// again gives the same answer. An interrupted rotation is therefore resumed by starting it again.
 type SSHRotation struct {
 	*engine.Run
 	left   *checkpoint
 	old    []cluster.SSHKey // the keys to remove
-	shared *cluster.SSHKey  // the key for all candidates; nil: one for each, or none
+	shared *cluster.SSHKey  // the new key that all candidates share; nil if they share no key
 	fresh  map[cluster.NodeID]cluster.SSHKey
 	missed map[cluster.NodeID]error
 }
 
-// Limits of the first phase. Making an RSA key takes time.
+// Timeouts for the candidates to create their new keys. RSA keys take much longer to generate.
 const (
 	prepareLimit    = 10 * time.Second
 	prepareLimitRSA = time.Minute
@@ -72,8 +74,9 @@ func rotateSSHKeys(ctx context.Context, r *engine.Run, left *checkpoint) error {
 	return nil
 }
 
-// describeRetry says who repeats a rotation whose first phase failed. The state does not record that
-// a renewal was wanted, so the master cannot.
+// describeRetry returns the part of an error message that says who will retry after the creation of SSH
+// keys has failed. The administrator has to repeat an explicit renewal: the state does not record the
+// request, so the master cannot retry it.
 func (g *SSHRotation) describeRetry() string {
 	if g.left.Renew != nil {
 		return "; repeat gnt-cluster renew-crypto"
@@ -81,8 +84,9 @@ func (g *SSHRotation) describeRetry() string {
 	return ", and the master tries again"
 }
 
-// prepareKeys has all candidates make or get their new key. It does not wait for those that
-// do not answer, except the master: it must be able to log in when the old key is gone.
+// prepareKeys asks each candidate to create its new SSH key, or sends it the shared one. Candidates
+// that fail are recorded in g.missed and skipped. A failure on the master is returned as an error,
+// because the master must still be able to log in once the old key is gone.
 func (g *SSHRotation) prepareKeys(ctx context.Context) error {
 	s := g.State()
 	if s.Params.SSHKeyMode == cluster.KeyShared {
@@ -114,8 +118,9 @@ func (g *SSHRotation) prepareKeys(ctx context.Context) error {
 	return g.missed[s.Master]
 }
 
-// chooseShared returns the shared key to introduce, or makes one. The state has it
-// before any node does.
+// chooseShared sets g.shared to the SSH key that the candidates will share. It reuses the newest stored
+// key if that is suitable, and otherwise generates one. A new key is committed to the state before any
+// node receives it.
 func (g *SSHRotation) chooseShared(ctx context.Context) error {
 	s := g.State()
 	spec := s.Params.SSH().KeySpec()
@@ -126,10 +131,12 @@ func (g *SSHRotation) chooseShared(ctx context.Context) error {
 			return nil
 		}
 	}
+
 	key, err := nodekeys.NewSharedKey(spec)
 	if err != nil {
 		return err
 	}
+
 	keep := s.Shared[max(0, len(s.Shared)-1):]
 	next := append(keep[:len(keep):len(keep)], key)
 	if _, err := g.CommitPhase(ctx, state.KindSharedKeys, func(u *state.JobUpdate) any { return state.SharedKeysChange{Keys: next, Job: u} }); err != nil {
@@ -139,7 +146,8 @@ func (g *SSHRotation) chooseShared(ctx context.Context) error {
 	return nil
 }
 
-// askKey has one candidate make or get its new key.
+// askKey asks candidate n to create its new SSH key, or sends it the shared one. It returns the public
+// key.
 func (g *SSHRotation) askKey(ctx context.Context, s *state.State, n *state.Node) (key cluster.SSHKey, err error) {
 	req := nodekeys.KeyRequest(s, n, n.Certs.Candidate)
 	req.SSHKey = nodekeys.MakeSSHOrder(s, g.shared, g.listAvoided(n))
@@ -153,14 +161,15 @@ func (g *SSHRotation) askKey(ctx context.Context, s *state.State, n *state.Node)
 	if err != nil {
 		return key, err
 	}
+
 	if g.left.Renew != nil && slices.Contains(g.left.Renew.SSH, digestBlob(keys.SSH[0])) {
 		return key, fmt.Errorf("node %s answers with the SSH key that it had before", n.Name)
 	}
 	return keys.SSH[0], nil
 }
 
-// listAvoided returns the keys that this node must not keep: those of the keys to remove that
-// it may have.
+// listAvoided returns the SSH keys that node n must not keep, namely the keys being retired that n may
+// hold.
 func (g *SSHRotation) listAvoided(n *state.Node) []cluster.SSHKey {
 	if g.left.Renew == nil {
 		return g.old
@@ -168,8 +177,9 @@ func (g *SSHRotation) listAvoided(n *state.Node) []cluster.SSHKey {
 	return slices.DeleteFunc(slices.Clone(n.Keys.SSH), func(k cluster.SSHKey) bool { return !roles.HasSSHKey(g.old, k) })
 }
 
-// dropCopies ignores a new key that another node or a person has already. No map may list
-// such a key, and the node that claims it must not delay the others.
+// dropCopies discards each new SSH key that already belongs to another node or to a person, and records
+// its node in g.missed. A map must not list such a duplicate, and the node that submitted it must not
+// delay the rotation for the others.
 func (g *SSHRotation) dropCopies(s *state.State) {
 	if g.shared != nil {
 		return
@@ -200,14 +210,17 @@ func (g *SSHRotation) dropCopies(s *state.State) {
 	}
 }
 
-// listBothKeys lists the new keys beside the old ones, in one map.
+// listBothKeys commits one map that lists the new SSH keys alongside the old ones. Unless g.left.Now is
+// set, it then waits for logins that may still use the old keys.
 func (g *SSHRotation) listBothKeys(ctx context.Context) error {
 	spread, err := g.commitKeys(ctx, g.selectBoth)
-	if isRefused(err) { // the state has changed since
+	if isRefused(err) { // retry once, because the state may have changed concurrently
 		spread, err = g.commitKeys(ctx, g.selectBoth)
 	}
 	if isRefused(err) {
-		return nil // an interrupted rotation has left keys that do not fit into one map; retire removes them
+		// An interrupted rotation has left keys that cannot all be listed in one map. Skip this phase;
+		// retireKeys removes them.
+		return nil
 	}
 	if err != nil || g.left.Now || !g.hasOldKeys() {
 		return err
@@ -228,7 +241,8 @@ func isRefused(err error) bool {
 	return c == cluster.CodeConflict || c == cluster.CodeBadFormat
 }
 
-// retireKeys lists only the new keys, and warns of nodes that may not know any of them.
+// retireKeys commits a map that lists only the new SSH keys. It warns about unreachable nodes, which
+// may still accept only the old keys.
 func (g *SSHRotation) retireKeys(ctx context.Context) error {
 	old := g.hasOldKeys()
 	spread, err := g.commitKeys(ctx, g.selectFinal)
@@ -242,7 +256,8 @@ func (g *SSHRotation) retireKeys(ctx context.Context) error {
 	return nil
 }
 
-// commitKeys commits the SSH keys of all candidates as one map, if any of them changes.
+// commitKeys sets each candidate's SSH keys to the result of want, in a single new map. It commits
+// nothing if no keys change.
 func (g *SSHRotation) commitKeys(ctx context.Context, want func(*state.State, *state.Node) []cluster.SSHKey) (engine.Spread, error) {
 	s := g.State()
 	var body state.SSHKeysChange
@@ -252,17 +267,19 @@ func (g *SSHRotation) commitKeys(ctx context.Context, want func(*state.State, *s
 		if slices.EqualFunc(next, old, cluster.SSHKey.Equal) {
 			continue
 		}
+
 		lost := len(next) > 0 && len(old) > 0 && len(roles.WithoutSSHKeys(next, old)) == len(next)
 		body.Lists = append(body.Lists, state.NodeSSHKeys{Node: n.UUID, SSH: next, Lost: lost})
 	}
+
 	if len(body.Lists) == 0 {
 		return engine.Spread{}, nil
 	}
 	return g.CommitPhase(ctx, state.KindSSHKeys, func(u *state.JobUpdate) any { body.Job = u; return body })
 }
 
-// findNewKey returns the key that a candidate will have in the end. A shared key is for all of
-// them, also for those that get it later.
+// findNewKey returns the SSH key that candidate n will have after the rotation, or false if n has no
+// new key. A shared key applies to all candidates, including those that have not received it yet.
 func (g *SSHRotation) findNewKey(n *state.Node) (cluster.SSHKey, bool) {
 	if g.shared != nil {
 		return *g.shared, true
@@ -271,8 +288,9 @@ func (g *SSHRotation) findNewKey(n *state.Node) (cluster.SSHKey, bool) {
 	return k, ok
 }
 
-// selectBoth returns a candidate's keys for the second phase. A shared key stays in the lists
-// of all.
+// selectBoth returns the SSH keys to list for candidate n while both old and new keys are accepted. If
+// n already has two keys, one must make room for the new key. A shared key is kept, so that it stays
+// listed for all candidates.
 func (g *SSHRotation) selectBoth(s *state.State, n *state.Node) []cluster.SSHKey {
 	old := n.Keys.SSH
 	key, ok := g.findNewKey(n)
@@ -287,8 +305,8 @@ func (g *SSHRotation) selectBoth(s *state.State, n *state.Node) []cluster.SSHKey
 	return []cluster.SSHKey{old[1], key}
 }
 
-// selectFinal returns a candidate's keys for the last phase. A node without a new key keeps
-// the old one, unless others have that key too or it must be removed.
+// selectFinal returns the SSH keys to list for candidate n at the end of the rotation. A node without a
+// new key keeps its old key, unless that key is shared or is being retired.
 func (g *SSHRotation) selectFinal(s *state.State, n *state.Node) []cluster.SSHKey {
 	if !s.Params.SSHSetup {
 		return []cluster.SSHKey{}
@@ -315,7 +333,8 @@ func (g *SSHRotation) forgetSharedKeys(ctx context.Context) error {
 	return err
 }
 
-// reportResult reports the result for each node.
+// reportResult reports each candidate that has not received a new SSH key, and logs a summary of the
+// rotation.
 func (g *SSHRotation) reportResult() {
 	s := g.State()
 	for _, n := range s.Candidates() {
@@ -349,7 +368,7 @@ func (g *SSHRotation) reportResult() {
 	}
 }
 
-// logRenewedKeys counts the candidates that have answered with a new key which the map lists.
+// logRenewedKeys logs how many candidates have confirmed a new SSH key that the map lists.
 func (g *SSHRotation) logRenewedKeys() {
 	s := g.State()
 	what := "the SSH key"

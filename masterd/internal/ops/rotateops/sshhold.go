@@ -11,16 +11,15 @@ import (
 	"rolekey/rpc"
 )
 
-// A login that began with the old key must not fail because only the new key is left. So
-// both keys are accepted until no such login is under way. First, no candidate may have
-// an ssh process left that could have read its configuration before the new key was in
-// it, and has not connected yet. Then, every login that was under way on any node must
-// be decided.
+// Timing of the overlap during which both the old and the new SSH keys are accepted, so that a login
+// that started with an old key does not fail. The overlap ends after two checks. First, no candidate
+// may have an ssh process that has not connected yet and may have read its configuration before the new
+// key was added. Then every login that was in progress on any node must have succeeded or failed.
 //
-// Both keys are accepted for at least OverlapFloor, because a node does not see
-// everything, and for at most OverlapHold, also when a node cannot tell. Meanwhile the
-// map is delivered again, every OverlapPause, to nodes that have not confirmed it. The
-// key of a lost role is removed at once.
+// The overlap lasts at least OverlapFloor, because nodes cannot detect every such login. It lasts at
+// most OverlapHold, even if a node cannot perform the checks. Meanwhile, the map is resent every
+// OverlapPause to nodes that have not acknowledged it. There is no overlap for a demoted node's key,
+// which is removed immediately.
 const (
 	OverlapFloor = 300 * time.Millisecond
 	OverlapHold  = 5 * time.Second
@@ -62,7 +61,7 @@ func (g *SSHRotation) holdOldKeys(ctx context.Context, spread engine.Spread) (er
 		}
 
 		if task.Pause(limit, OverlapPause) != nil {
-			return context.Cause(ctx) // nil: the time is over
+			return context.Cause(ctx) // nil if only OverlapHold has expired, which is not an error
 		}
 
 		if spread.Done == spread.All {
@@ -78,6 +77,7 @@ func (g *SSHRotation) holdOldKeys(ctx context.Context, spread engine.Spread) (er
 // canceled. stop ends the goroutine behind it and waits for it.
 func (g *SSHRotation) limitHold(ctx context.Context) (limit context.Context, stop func()) {
 	limit, cancel := slack.WithTimeout(ctx, OverlapHold)
+
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -91,11 +91,13 @@ func (g *SSHRotation) limitHold(ctx context.Context) (limit context.Context, sto
 			}
 		}
 	}()
+
 	return limit, func() { cancel(); <-done }
 }
 
-// listUnsettled has nodes wait until nothing on them needs the old keys, and returns those
-// where something still may.
+// listUnsettled asks the nodes to wait until no SSH login in progress needs the old keys, and returns
+// the nodes that could not confirm this. They check their outgoing ssh processes if clients is true,
+// and otherwise their incoming logins.
 func (g *SSHRotation) listUnsettled(ctx context.Context, at cluster.Version, nodes []cluster.NodeID, clients bool) (left []cluster.NodeID) {
 	end, _ := ctx.Deadline()
 	req := rpc.SSHSettleRequest{Version: at, Clients: clients, WaitMS: time.Until(end).Milliseconds()}

@@ -10,8 +10,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// mayRollBack reports whether a renewal is canceled and can still go back: the map lists
-// all the keys that it replaces.
+// mayRollBack reports whether the renewal has been canceled and can still be undone, because the map
+// still lists the old SSH keys.
 func (g *SSHRotation) mayRollBack() bool {
 	return g.left.Renew != nil && g.IsCanceling() && !slices.ContainsFunc(g.State().Candidates(), func(n *state.Node) bool {
 		return g.left.Renew.coversNode(n.UUID) && len(n.Keys.SSH) > 0 && len(g.listKept(n)) == 0
@@ -23,9 +23,9 @@ func (g *SSHRotation) listKept(n *state.Node) []cluster.SSHKey {
 	return slices.DeleteFunc(slices.Clone(n.Keys.SSH), func(k cluster.SSHKey) bool { return !roles.HasSSHKey(g.old, k) })
 }
 
-// rollBack lists only the old keys again, and restores the parameters. If the map does not
-// list the new keys yet, it does so first: a node destroys a key when a map has listed
-// it and a later one does not.
+// rollBack undoes a canceled renewal by restoring the old SSH keys and the cluster parameters. If the
+// map does not list the new keys yet, it first commits a map that does. This makes the nodes discard
+// them, because a node destroys a key when one map has listed it and a later map does not.
 func (g *SSHRotation) rollBack(ctx context.Context) error {
 	_, err := g.commitKeys(ctx, g.selectBoth)
 	if err != nil && !isRefused(err) {

@@ -18,9 +18,9 @@ func isSharing(r *engine.Run) bool {
 	return s.Params.SSHSetup && (s.Params.SSHKeyMode == cluster.KeyShared || len(s.Shared) > 0)
 }
 
-// AddSharedKeyStep adds the replacement of the shared SSH key to the steps after a loss of role.
-// It comes first, before any step that waits for the node: until then, the key that the
-// node knows opens the other nodes from the addresses of a candidate.
+// AddSharedKeyStep adds a job step that replaces the candidates' shared SSH key after a demotion. The
+// step runs first, before any step that waits for the demoted node. That node knows the key, and until
+// it is replaced, the key gives access to the other nodes from any candidate's address.
 func AddSharedKeyStep(r *engine.Run, left *engine.Checkpoint) {
 	switch {
 	case !isSharing(r):
@@ -32,13 +32,14 @@ func AddSharedKeyStep(r *engine.Run, left *engine.Checkpoint) {
 	RetireSharedKeys(left, roles.SharedSSHKeys(r.State()))
 }
 
-// WarnOfSharedKey says that a former candidate knows the shared SSH key.
+// WarnOfSharedKey warns that node, a former candidate, still knows the shared SSH key.
 func WarnOfSharedKey(r *engine.Run, node cluster.Name) {
 	r.ReportWarning("shared-key-known", finding.AboutNode(node, "anybody with this key and the address of a candidate can still log in to every node"),
 		"knows the SSH key that the master candidates share", finding.RunInCluster("gnt-cluster renew-crypto --new-ssh-keys").WithCondition("to replace it"))
 }
 
-// RetireSharedKeys makes the replacement of shared SSH keys the first step. It waits for no login.
+// RetireSharedKeys inserts a step that replaces the given shared SSH keys before the job's other
+// remaining steps. The step does not wait for logins in progress.
 func RetireSharedKeys(left *engine.Checkpoint, keys []cluster.SSHKey) {
 	prependSSHStep(left, rotationNote{Retire: keys, Now: true})
 }
@@ -48,7 +49,8 @@ func prependSSHStep(left *engine.Checkpoint, note rotationNote) {
 	left.AddNote(note)
 }
 
-// CheckNoRotate refuses the option that leaves the shared SSH key as it is, where it must not be used.
+// CheckNoRotate validates the --no-rotate option, which keeps the shared SSH key after a demotion. The
+// option is refused over the remote API, and if the candidates share no key.
 func CheckNoRotate(r *engine.Run) error {
 	switch {
 	case r.NoRotate && r.RAPI:
@@ -59,9 +61,9 @@ func CheckNoRotate(r *engine.Run) error {
 	return nil
 }
 
-// planSSHKeys replaces the SSH keys of candidates where the parameters want others. The
-// master submits this operation if a node was away when keys were replaced, or has lost
-// its key.
+// planSSHKeys implements the operation that brings the candidates' SSH keys into line with the cluster
+// parameters. The master submits it if a node was unreachable when the keys were replaced, or if a
+// node's key has gone missing.
 func planSSHKeys(ctx context.Context, r *engine.Run, _ ops.NoRequest) (json.RawMessage, error) {
 	if r.DryRun {
 		r.LogDryRun("bring the SSH keys of the master candidates to what the parameters want")
@@ -70,11 +72,14 @@ func planSSHKeys(ctx context.Context, r *engine.Run, _ ops.NoRequest) (json.RawM
 	return r.Commit(ctx, r.NewCheckpoint(stepSSHKeys), engine.UpdateOnly)
 }
 
-// FollowSettings adds the step by which SSH keys follow a change of the settings, if they must.
+// FollowSettings adds a job step that replaces the candidates' SSH keys, if changing the cluster
+// parameters from s.Params to after makes that necessary.
 func FollowSettings(left *engine.Checkpoint, s *state.State, after state.Params) {
 	before, next := s.Params.SSH(), after.SSH()
 	switch {
-	case before.Storage != next.Storage: // a key that was on a disk must not become one that is kept in memory alone
+	case before.Storage != next.Storage:
+		// Replace the shared keys too. A key that has been stored on disk must not be reused as a
+		// memory-only key.
 		prependSSHStep(left, rotationNote{Retire: roles.SharedSSHKeys(s)})
 	case s.Params.SSHSetup != after.SSHSetup || before.KeyMode != next.KeyMode || before.KeySpec() != next.KeySpec():
 		prependSSHStep(left, rotationNote{})
