@@ -1,8 +1,8 @@
-// Package purpose names the purposes of a candidate's sealed files. A file that is sealed for one
-// purpose does not open for the other.
+// Package purpose defines the purpose labels under which a candidate's key files are encrypted at rest.
+// A file that was encrypted for one purpose cannot be decrypted for another.
 package purpose
 
-// The purposes. They are part of the stored format.
+// The purpose labels of the encrypted key files. They are part of the on-disk format.
 const (
 	ClientKey  = "candidate-key"
 	SigningKey = "signing-key"
