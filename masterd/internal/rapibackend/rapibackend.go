@@ -1,5 +1,6 @@
-// Package rapibackend has the optional interfaces of rapi.Backend that are no part of the released API.
-// The remote API works without them, so the daemon checks at compile time that it implements them.
+// Package rapibackend declares optional interfaces that a rapi.Backend may implement and that are not
+// part of the public Go API. The remote API works without them, so a missing method would go unnoticed.
+// The daemon therefore asserts at compile time that it implements them.
 package rapibackend
 
 import (
@@ -9,19 +10,24 @@ import (
 	"rolekey/masterd/internal/stall"
 )
 
-// OfficeChecker can find out why there is no master.
+// OfficeChecker is a backend that can check whether this node is the working master, and may query
+// other nodes to explain why there is no master.
 type OfficeChecker interface {
 	CheckOffice(ctx context.Context) error
 }
 
-// StallFinder knows whether changes have stopped.
+// StallFinder is a backend that can detect a stall, in which the cluster cannot commit changes although
+// a majority of its voters answers.
 type StallFinder interface {
-	// FindStall returns nil unless they have. It calls no node.
+	// FindStall returns a report if the cluster has stopped committing changes, and nil otherwise. It
+	// does not contact any node.
 	FindStall() *stall.Report
 }
 
-// MachineKeyFinder knows which nodes have which default keys of root.
+// MachineKeyFinder is a backend that can find out which nodes hold which of the root account's default
+// SSH keys.
 type MachineKeyFinder interface {
-	// FindMachineKeys returns the names of present and removed nodes by fingerprint.
+	// FindMachineKeys maps the fingerprint of each of root's default SSH keys to the current and
+	// removed nodes that hold the key.
 	FindMachineKeys(ctx context.Context) (map[string][]cluster.Name, error)
 }
