@@ -7,23 +7,23 @@ import (
 	"rolekey/cluster"
 )
 
-// DetailedError is a refusal with details that only root and authenticated users may read. Everything but
-// RevealDetails treats it as Public.
+// DetailedError is an error with details that only root and authenticated users may see. It behaves
+// like the error in its Public field; the details are available through RevealDetails.
 type DetailedError struct {
 	Public   *cluster.Error
-	Describe func(context.Context) Details // it may ask other nodes
+	Describe func(context.Context) Details // computes the details, and may query other nodes to do so
 }
 
-// Details are what an authenticated caller gets in addition to a refusal.
+// Details holds the additional information about an error that is shown to authenticated callers.
 type Details struct {
-	Text string // follows the message
-	Hint string // replaces the hint, unless it is empty
+	Text string // appended to the error's message
+	Hint string // if not empty, replaces the error's hint
 }
 
 // Error implements error.
 func (e *DetailedError) Error() string { return e.Public.Error() }
 
-// Unwrap returns the refusal without the details.
+// Unwrap returns the public error, without the details.
 func (e *DetailedError) Unwrap() error { return e.Public }
 
 // RevealDetails returns the details of an error, if it has any.

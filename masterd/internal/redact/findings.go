@@ -12,9 +12,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// HideInFindings returns a list in which each finding about a person has only its code, its severity
-// and Advisory. It goes by the people that findings name. A finding that fails to name one is caught
-// like a line of a log.
+// HideInFindings returns a copy of list in which each finding about a person is reduced to its Code,
+// Severity and Advisory fields. A finding is about a person if it lists one explicitly. As a fallback,
+// its text is also searched for people, as in HideInLine.
 func (f Filter) HideInFindings(list finding.List) finding.List {
 	f = f.addPeople(list)
 	shown := slices.Clone(list)
@@ -26,8 +26,10 @@ func (f Filter) HideInFindings(list finding.List) finding.List {
 	return shown
 }
 
-// hideInJobFindings shows no more than the job's other members do. These name the nodes of its open
-// findings. Of the change of a person they show only those, and the remaining access.
+// hideInJobFindings returns the job's findings, redacted so that they reveal no more than the other
+// fields of the redacted job. Those fields already show which nodes have unresolved (non-advisory)
+// findings, so these node names are kept. For a job that changes a person's access, only unresolved
+// findings and findings about remaining access are returned.
 func (f Filter) hideInJobFindings(j *state.Job) finding.List {
 	var shown, hidden finding.List
 	isAccess := map[finding.Code]bool{}
@@ -52,12 +54,13 @@ func (f Filter) hideInJobFindings(j *state.Job) finding.List {
 		}
 
 		if secret && !isAccess[one.Code] && one.Code != "node-unconfirmed" {
-			rest.Code = "incomplete" // the code would tell what was changed
+			rest.Code = "incomplete" // the original code would reveal what was changed
 		}
 		hidden = append(hidden, rest)
 	}
 
-	// The order would follow the names of the people.
+	// Sort the redacted findings, because their original order depends on the people's names and would
+	// leak information about them.
 	slices.SortStableFunc(hidden, func(a, b finding.Finding) int {
 		return cmp.Or(cmp.Compare(a.Code, b.Code), slices.Compare(a.ListNames(finding.KindNode), b.ListNames(finding.KindNode)))
 	})
@@ -68,7 +71,7 @@ func hideFinding(f finding.Finding) finding.Finding {
 	return finding.Finding{Code: f.Code, Severity: f.Severity, Advisory: f.Advisory, Text: Hidden}
 }
 
-// addPeople returns a filter that also searches for the people whom the findings name.
+// addPeople returns a copy of f that also hides the people mentioned in the given findings.
 func (f Filter) addPeople(list finding.List) Filter {
 	names := map[string]bool{}
 	maps.Copy(names, f.names)
@@ -84,7 +87,7 @@ func (f Filter) mustHide(one finding.Finding) bool {
 	if len(one.ListPeople()) > 0 || len(one.ListNames(finding.Kind(remaining.RAPIUser))) > 0 {
 		return true
 	}
-	if one.Code == removedMachine { // it says whose keys the machine accepts
+	if one.Code == removedMachine { // this finding reveals whose keys a removed machine still accepts
 		return true
 	}
 	texts := []string{one.Text, textform.FormatRemedies(one.Remedies)}

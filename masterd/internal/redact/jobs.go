@@ -11,10 +11,12 @@ import (
 
 var adminOp = json.RawMessage(`{"OP_ID":"` + opcode.ClusterAdmin + `"}`)
 
-// nodeResults lists the results of a change of a person that name nodes only.
+// nodeResults lists the result keys that may be shown for a job that changes a person's access, because
+// their values identify only nodes.
 var nodeResults = []string{opcode.ResultIncomplete, opcode.ResultNotLocked}
 
-// HideInHead returns what a list of jobs may show of one. The result has no logs and no results.
+// HideInHead returns a redacted summary of job j for use in job listings. The summary includes no logs
+// and no results.
 func (f Filter) HideInHead(j *state.Job) *state.Job {
 	out := &state.Job{
 		ID:        j.ID,
@@ -29,6 +31,7 @@ func (f Filter) HideInHead(j *state.Job) *state.Job {
 		RequestID: j.RequestID,
 		Error:     f.HideInLine(j.Error),
 	}
+
 	if changesPerson(j) {
 		out.Ops = slices.Repeat([]json.RawMessage{adminOp}, len(j.Ops))
 		out.Summary = slices.Repeat([]string{opcode.Summary(opcode.ClusterAdmin, "")}, len(j.Ops))
@@ -39,8 +42,8 @@ func (f Filter) HideInHead(j *state.Job) *state.Job {
 	return out
 }
 
-// HideInJob returns a copy of the job without what it says about people. Members that are not
-// copied here are not shown.
+// HideInJob returns a copy of j with the information about people removed. Fields are copied
+// explicitly, so any field that is not handled here stays hidden.
 func (f Filter) HideInJob(j *state.Job) *state.Job {
 	f = f.addPeople(j.Findings)
 	out := f.HideInHead(j)
@@ -67,7 +70,7 @@ func (f Filter) HideInJob(j *state.Job) *state.Job {
 	for i, u := range out.Unreachable {
 		out.Unreachable[i].Answer = f.HideInLine(u.Answer)
 		if changesPerson(j) {
-			out.Unreachable[i].SSHUntil = nil // it may be the person's --until
+			out.Unreachable[i].SSHUntil = nil // this time could reveal when the person's access expires (--until)
 		}
 	}
 
@@ -101,7 +104,8 @@ func keepNodeResults(result json.RawMessage) json.RawMessage {
 	return encode(slices.DeleteFunc(pairs, func(p [2]string) bool { return !slices.Contains(nodeResults, p[0]) }))
 }
 
-// hideIncompletePeople hides the people whom a renewal names. The result stays incomplete.
+// hideIncompletePeople redacts the people that a key renewal's result lists as possibly knowing the new
+// keys. It leaves one placeholder entry, so that the result is still marked as incomplete.
 func hideIncompletePeople(result json.RawMessage) json.RawMessage {
 	isPerson := func(p [2]string) bool {
 		return p[0] == opcode.ResultIncomplete && textform.IsIncompletePerson(p[1])
@@ -114,6 +118,6 @@ func hideIncompletePeople(result json.RawMessage) json.RawMessage {
 }
 
 func encode[T any](texts T) json.RawMessage {
-	b, _ := json.Marshal(texts) // lists of strings are always encoded
+	b, _ := json.Marshal(texts) // marshaling lists of strings cannot fail
 	return b
 }

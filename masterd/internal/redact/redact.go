@@ -1,6 +1,6 @@
-// Package redact removes what jobs and reports say about people, for callers without the
-// permission admin: names, keys, and the limits --from and --until. The remote API shows
-// such callers only jobs that have passed a Filter.
+// Package redact removes information about people from jobs and reports: their names, their keys, and
+// their --from and --until restrictions. The remote API passes each job through a Filter before it
+// shows the job to a caller without the admin permission.
 package redact
 
 import (
@@ -14,14 +14,14 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Hidden replaces a text about a person.
+// Hidden is the placeholder that replaces redacted text about a person.
 const Hidden = textform.HiddenText
 
-// Filter hides what is about the people whom a state knows.
+// Filter redacts information about the people who are recorded in the cluster state.
 type Filter struct{ names map[string]bool }
 
-// NewFilter returns the filter for the present administrators, and for those whom the state's
-// jobs and revocations name.
+// NewFilter returns a Filter that hides the current administrators in s, and the people who appear in
+// its jobs and revocation records.
 func NewFilter(s *state.State) Filter {
 	f := Filter{names: map[string]bool{}}
 	for _, name := range s.AdminNames() {
@@ -49,8 +49,8 @@ func NewFilter(s *state.State) Filter {
 	return f
 }
 
-// HideInLine returns a line of a log or a report. Of one about a person it keeps only the
-// severity and the code.
+// HideInLine redacts one line of a log or a report. A line about a person is reduced to its severity
+// and code. Other lines are returned unchanged.
 func (f Filter) HideInLine(text string) string {
 	if !f.isAboutPerson(text) {
 		return text
@@ -62,14 +62,15 @@ func (f Filter) isAboutPerson(text string) bool {
 	return textform.MentionsPerson(text) || f.namesPerson(text)
 }
 
-// namesPerson reports whether a name is a word of the text.
+// namesPerson reports whether text contains the name of a known person as a word.
 func (f Filter) namesPerson(text string) bool {
 	for word := range strings.FieldsFuncSeq(text, isSeparator) {
 		if f.names[word] || f.names[strings.TrimRight(word, ".")] {
 			return true
 		}
 	}
-	for name := range f.names { // the name of a certificate may contain separators
+	// The name of a client certificate may contain separators, so search for such names as substrings.
+	for name := range f.names {
 		if strings.ContainsFunc(name, isSeparator) && strings.Contains(text, name) {
 			return true
 		}
