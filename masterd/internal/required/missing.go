@@ -15,10 +15,11 @@ import (
 	"rolekey/rpc"
 )
 
-// Missing stands in for the methods that a type of another module lacks, in the leader, in verify
-// and in jobs. Each call to a node fails, and the lists have only what follows from the state.
+// Missing provides fallbacks for methods that the leader, verify and jobs need, for use with
+// implementations from other Go modules that lack them. Methods that would call a node fail. Methods
+// that return lists use only the replicated state.
 type Missing struct {
-	// Only the methods that return lists use these.
+	// State and Now are needed only by the methods that compute their results from the cluster state.
 	State func() *state.State
 	Now   func() time.Time
 }
@@ -56,7 +57,8 @@ func (Missing) KillLeftovers(context.Context, cluster.NodeID, rpc.KillLeftoversR
 	return rpc.KillLeftoversReply{}, ErrMissing
 }
 
-// HasLostConnection returns false. The next beacon shows whether the node answers.
+// HasLostConnection returns false. An unreachable node is then detected when the master sends its next
+// beacon.
 func (Missing) HasLostConnection(cluster.NodeID, time.Duration) bool { return false }
 
 // Clock returns [ErrMissing].
@@ -84,13 +86,15 @@ func (Missing) VersionAt(context.Context, rpc.Target) (rpc.VersionReply, error) 
 	return rpc.VersionReply{}, ErrMissing
 }
 
-// RefusesLog returns false. So such a candidate is reported as silent.
+// RefusesLog returns false, so a candidate that rejects the master's raft log is reported as
+// unresponsive instead.
 func (Missing) RefusesLog(cluster.NodeID) bool { return false }
 
-// IsEvicted returns false. So an evicted candidate is reported as silent.
+// IsEvicted returns false, so an evicted candidate is reported as unresponsive instead.
 func (Missing) IsEvicted(cluster.NodeID) bool { return false }
 
-// IsUnlocking returns false. So a candidate without an SSH key is always an error.
+// IsUnlocking returns false, so a candidate without an SSH key is reported as an error even if it has
+// only just been unlocked.
 func (Missing) IsUnlocking(cluster.NodeID) bool { return false }
 
 // Remaining implements access.Lister.
@@ -135,7 +139,8 @@ func (m Missing) PreviewRotations(_ context.Context, st *state.State) []grants.R
 	return rotation.MakePlan(rotation.Input{State: st, Notes: rotation.FollowNotes(nil, st, now), Now: now}).Rotations
 }
 
-// ListKeySources names no node: without reports, Remaining lists all of them as unknown.
+// ListKeySources returns nil. No reports from the nodes are available, so Remaining already lists the
+// access on every node as unknown.
 func (Missing) ListKeySources() []cluster.Name { return nil }
 
 // RefreshScopedAccess implements access.ScopeChecker.

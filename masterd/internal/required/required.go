@@ -1,8 +1,8 @@
-// Package required lists the methods that the leader and verify need beyond their released
-// interfaces, which cannot grow.
+// Package required declares the methods that the packages leader and verify need in addition to their
+// public interfaces. Adding methods to those interfaces would break compatibility.
 //
-// masterd's own types are checked against these lists at compile time. For a type of another
-// module that lacks a method, [Missing] stands in, and the call fails; no work is skipped silently.
+// masterd's own types are checked against these declarations at compile time. If a type from another Go
+// module lacks a method, [Missing] supplies one that fails, so that no work is skipped silently.
 package required
 
 import (
@@ -17,22 +17,25 @@ import (
 	"rolekey/rpc"
 )
 
-// ErrMissing is the error of a call for which the caller's type has no method.
+// ErrMissing is returned for a call to a node if the supplied implementation lacks the method for that
+// call.
 var ErrMissing = cluster.Errorf(cluster.CodeUnavailable, "this daemon cannot make that call")
 
-// ByLeader is what the leader needs beyond leader.Nodes.
+// ByLeader lists the methods that the leader needs in addition to leader.Nodes.
 type ByLeader interface {
 	OverruledFetcher
-	// SearchAccess gets a node's report with the new results that the query demands.
+	// SearchAccess fetches a node's report on who can access it. q specifies the checks that the node
+	// must run again instead of using cached results.
 	SearchAccess(ctx context.Context, node cluster.NodeID, q accessquery.Query) (rpc.AccessReport, error)
 	FetchMachineKeys(ctx context.Context, to rpc.Target) (rpc.MachineKeysReply, error)
 	DisableLines(ctx context.Context, node cluster.NodeID, r rpc.DisableLinesRequest) (rpc.DisableLinesReply, error)
 	KillLeftovers(ctx context.Context, node cluster.NodeID, r rpc.KillLeftoversRequest) (rpc.KillLeftoversReply, error)
-	// HasLostConnection reports, without a call, that a connection to noded has ended.
+	// HasLostConnection reports whether a connection to the node's noded has been closed. It does not
+	// contact the node.
 	HasLostConnection(node cluster.NodeID, idle time.Duration) bool
 }
 
-// ByVerify is what verify needs beyond verify.Asker.
+// ByVerify lists the methods that package verify needs in addition to verify.Asker.
 type ByVerify interface {
 	OverruledFetcher
 	access.Lister
@@ -42,7 +45,7 @@ type ByVerify interface {
 	Lock(ctx context.Context, node cluster.NodeID, r rpc.LockRequest) (rpc.LockReply, error)
 	GrantsSettle(ctx context.Context, node cluster.NodeID, r rpc.GrantsSettleRequest) (rpc.GrantsReport, error)
 	HooksExcept(ctx context.Context, idle *hooks.Idle, away func(cluster.NodeID) bool) hooks.Report
-	// VersionAt asks a daemon for its release, which works even without a map.
+	// VersionAt asks a daemon for its software version. This works even without a candidate map.
 	VersionAt(ctx context.Context, to rpc.Target) (rpc.VersionReply, error)
 	// IsEvicted reports whether root on the master has evicted a candidate.
 	IsEvicted(node cluster.NodeID) bool
@@ -52,7 +55,8 @@ type ByVerify interface {
 	IsUnlocking(node cluster.NodeID) bool
 }
 
-// OverruledFetcher asks a node for the map that a recovery overruled there.
+// OverruledFetcher queries a node about its overruled map: a candidate map that the node held, and that
+// a cluster recovery replaced without knowing about it.
 type OverruledFetcher interface {
 	FetchOverruledClaim(ctx context.Context, node cluster.NodeID) (rpc.OverruledClaim, error)
 	FetchOverruledProof(ctx context.Context, node cluster.NodeID) (rpc.OverruledProof, error)
