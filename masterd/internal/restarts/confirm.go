@@ -13,8 +13,9 @@ import (
 	"rolekey/rpc"
 )
 
-// Two things confirm that a service uses a part of its grant: a main process that started after the
-// part changed, and the handshake of the key check.
+// There are two kinds of evidence that a service has loaded a changed file of its grant. Either the
+// unit's main process started after the change, or a TLS handshake with the address in the grant's
+// "check" setting shows the new content.
 
 func (s Service) findRoots() rpc.RootsReport {
 	if i := slices.IndexFunc(s.Report.Roots, func(r rpc.RootsReport) bool { return r.Grant == s.Item.Name }); i >= 0 {
@@ -38,23 +39,26 @@ func hasSubject(list [][]byte, subject []byte) bool {
 	return slices.ContainsFunc(list, func(other []byte) bool { return bytes.Equal(other, subject) })
 }
 
-// keyIDDigits is the length of the key's ID that ends the subject of a root.
+// keyIDDigits is the length of the key ID at the end of a root certificate's subject.
 const keyIDDigits = 8
 
-// shareAuthority reports whether a subject differs from that of a root only in the key's ID. The state
-// does not remember dropped roots.
+// shareAuthority reports whether the certificate subjects root and subject differ only in their
+// trailing key ID, which means that they belong to the same CA. This identifies retired root
+// certificates, which the state does not store.
 func shareAuthority(root, subject []byte) bool {
 	return len(subject) == len(root) && len(root) > keyIDDigits && bytes.HasPrefix(subject, root[:len(root)-keyIDDigits])
 }
 
-// compareRequested compares the roots that the server names in its certificate request with those of
-// an authority. The result is unknown if it names no present or former root of that authority.
+// compareRequested compares the root certificates that the service advertises in its TLS request for a
+// client certificate with the current ones of the given CA. It returns PresentsUnknown if the service
+// advertises no current or previous root certificate of that CA.
 func (s Service) compareRequested(g *state.Grants, authority string) Presented {
 	a := g.Authority(authority)
 	requested := s.findRoots().Requested
 	if a == nil || len(requested) == 0 || s.JudgePresented() == PresentsUnknown {
 		return PresentsUnknown
 	}
+
 	own := listSubjects(*a)
 	isFormer := func(subject []byte) bool {
 		isAlike := slices.ContainsFunc(own, func(root []byte) bool { return shareAuthority(root, subject) })
@@ -63,6 +67,7 @@ func (s Service) compareRequested(g *state.Grants, authority string) Presented {
 	if slices.ContainsFunc(requested, isFormer) {
 		return PresentsEarlier
 	}
+
 	switch lacking := slices.DeleteFunc(slices.Clone(own), func(root []byte) bool { return hasSubject(requested, root) }); len(lacking) {
 	case len(own):
 		return PresentsUnknown
@@ -72,12 +77,14 @@ func (s Service) compareRequested(g *state.Grants, authority string) Presented {
 	return PresentsEarlier
 }
 
-// JudgeRequested says whether the server accepts exactly the present roots of the authorities. That is
-// unknown until the unit was reloaded or restarted with them.
+// JudgeRequested determines from the TLS handshake whether the service trusts exactly the current root
+// certificates of the given CAs. It returns PresentsUnknown until the unit has been reloaded or
+// restarted with those certificates.
 func (s Service) JudgeRequested(g *state.Grants, authorities ...string) Presented {
 	if len(authorities) == 0 || s.FindUnopened(grants.PartRoots).State == rpc.UnopenedLoading {
 		return PresentsUnknown
 	}
+
 	result := PresentsCurrent
 	for _, name := range authorities {
 		switch found := s.compareRequested(g, name); {
@@ -90,7 +97,8 @@ func (s Service) JudgeRequested(g *state.Grants, authorities ...string) Presente
 	return result
 }
 
-// hasPresentRoots reports whether ca.pem has the newest root of an authority, and no dropped root.
+// hasPresentRoots reports whether the service's ca.pem contains the newest root certificate of the
+// given CA, and no retired root certificate.
 func (s Service) hasPresentRoots(g *state.Grants, authority string) bool {
 	var published []cluster.Digest
 	for _, a := range g.Authorities {
@@ -103,20 +111,23 @@ func (s Service) hasPresentRoots(g *state.Grants, authority string) bool {
 	return !hasDropped && slices.Contains(trusted, cluster.DigestOf(g.Authority(authority).NewestRoot().Cert))
 }
 
-// HasStartedWith reports whether the unit's main process started after the last change of a part.
+// HasStartedWith reports whether the unit's main process started after the last change to the given
+// part of the grant, such as its certificate.
 func (s Service) HasStartedWith(part grants.Part) bool {
 	return slices.Contains(FindService(s.Report, s.Item.Unit()).Confirmed[s.Item.Name], part)
 }
 
-// IsConfirmed reports whether there is evidence that the service uses a part.
+// IsConfirmed reports whether there is evidence that the service has loaded the given part of its
+// grant, either from the start time of its process or from a TLS handshake.
 func (s Service) IsConfirmed(g *state.Grants, part grants.Part) bool {
 	return s.HasStartedWith(part) ||
 		(part == grants.PartCertificate && s.JudgePresented() == PresentsCurrent) ||
 		(part == grants.PartRoots && s.JudgeRequested(g, s.Item.ListAuthorities()...) == PresentsCurrent)
 }
 
-// ListParts returns the parts of a grant that its service must confirm. The revocation list is not
-// among them, because no handshake shows it and its change restarts nothing.
+// ListParts returns the parts of grant i (root certificates, certificate or value) that its service
+// must be shown to have loaded. The revocation list is left out, because a TLS handshake does not
+// reveal it and a change to it triggers no restart.
 func ListParts(i *grants.Item) []grants.Part {
 	switch {
 	case i.Certificate != nil:
@@ -127,7 +138,7 @@ func ListParts(i *grants.Item) []grants.Part {
 	return []grants.Part{grants.PartValue}
 }
 
-// NameParts names the files of some parts.
+// NameParts returns the file names for the given parts of a grant, joined by "and".
 func NameParts(parts []grants.Part) string {
 	var files []string
 	for _, part := range parts {
@@ -148,22 +159,25 @@ func IsStopped(u rpc.ServiceReport) bool {
 	return u.State == rpc.ServiceStopped || u.State == rpc.ServiceAbsent || u.NoProcess
 }
 
-// IsLoading reports whether a reload or restart is due or under way. The node then makes no handshake.
+// IsLoading reports whether a reload or restart of the service is pending or in progress. During that
+// time, the node does not probe the service with a TLS handshake.
 func (s Service) IsLoading() bool {
 	return s.FindUnopened(grants.PartCertificate).State == rpc.UnopenedLoading ||
 		slices.ContainsFunc(s.Report.Units, func(u rpc.UnitReport) bool { return u.Unit == s.Item.Unit() && !u.Manual })
 }
 
-// isCheckInDoubt reports whether the port may serve with other files, although the unit has started
-// with the newest. One that answers without TLS raises no such doubt.
+// isCheckInDoubt reports whether the grant's TLS check was inconclusive, so that the port may be
+// serving other files even if the unit was started with the newest ones. It returns false for a port
+// that answers without TLS.
 func (s Service) isCheckInDoubt() bool {
 	files := s.findFiles()
 	answersWithoutTLS := files.Unchecked != "" && !files.Unanswered
 	return s.Item.Check != "" && s.JudgePresented() == PresentsUnknown && !answersWithoutTLS
 }
 
-// JudgeEvidence says whether the service uses the files on its node's disk. It returns "" for a grant
-// without a unit, unless its check fails.
+// JudgeEvidence determines whether the service is using the grant's files that are on its node's disk.
+// For a grant without a systemd unit it returns "", unless the grant's TLS check fails or is
+// inconclusive.
 func (s Service) JudgeEvidence(g *state.Grants) grants.Evidence {
 	unit := FindService(s.Report, s.Item.Unit())
 	switch {
@@ -179,8 +193,9 @@ func (s Service) JudgeEvidence(g *state.Grants) grants.Evidence {
 	return grants.EvidenceConfirmed
 }
 
-// ListProvable returns the parts whose next change the service can be expected to confirm. A port
-// that answers counts even if the unit is stopped, because its handshake holds a rotation.
+// ListProvable returns the parts of the grant for which there should be evidence, after their next
+// change, that the service has loaded them. A port that answers the TLS check provides evidence even if
+// the unit is stopped, because its handshake can still hold up a CA rotation.
 func (s Service) ListProvable(g *state.Grants) []grants.Part {
 	unit := FindService(s.Report, s.Item.Unit())
 	namesNoRoot := func(authority string) bool { return s.compareRequested(g, authority) == PresentsUnknown }
@@ -195,8 +210,9 @@ func (s Service) ListProvable(g *state.Grants) []grants.Part {
 	return ListParts(s.Item)
 }
 
-// IsRefuted reports whether the last handshake with the running process showed former files. was is the
-// result for the report before, which stands while the node or the port gives no answer.
+// IsRefuted reports whether the last TLS handshake with the running process showed that it uses
+// outdated files. was is the result for the previous report. It is carried over while the node or the
+// port does not answer, until the unit stops or is confirmed to have loaded its files.
 func (s Service) IsRefuted(g *state.Grants, was bool) bool {
 	if s.JudgePresented() != PresentsUnknown {
 		return s.JudgePresented() == PresentsEarlier || s.JudgeRequested(g, s.Item.ListAuthorities()...) == PresentsEarlier
@@ -204,7 +220,8 @@ func (s Service) IsRefuted(g *state.Grants, was bool) bool {
 	return was && !IsStopped(FindService(s.Report, s.Item.Unit())) && len(s.listUnconfirmed(g)) > 0
 }
 
-// ExpectProvable is ListProvable for a service that no node has reported.
+// ExpectProvable predicts the result of Service.ListProvable from the grant's configuration alone. It
+// is used before the node has reported on the service.
 func ExpectProvable(i *grants.Item) []grants.Part {
 	switch {
 	case i.Restart != "":
@@ -215,16 +232,18 @@ func ExpectProvable(i *grants.Item) []grants.Part {
 	return nil
 }
 
-// Observed is what the master last learned about a grant with a unit on one node.
+// Observed is the master's latest knowledge about one service, that is, about one grant with a systemd
+// unit on one node.
 type Observed struct {
 	Node     cluster.Name
 	Item     *grants.Item
 	Evidence grants.Evidence
-	Provable []grants.Part // see Service.ListProvable
-	Refuted  bool          // see Service.IsRefuted
+	Provable []grants.Part // parts of the grant whose loading can be verified; see Service.ListProvable
+	Refuted  bool          // true if a TLS handshake showed outdated files; see Service.IsRefuted
 }
 
-// AppliesTo reports whether a grant has the name, the unit and the check that were observed.
+// AppliesTo reports whether the observation is still valid for grant i, because i has the same name,
+// unit and check address as the observed grant.
 func (o Observed) AppliesTo(i *grants.Item) bool {
 	return o.Item.Name == i.Name && o.Item.Reload == i.Reload && o.Item.Restart == i.Restart && o.Item.Check == i.Check
 }

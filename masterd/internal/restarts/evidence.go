@@ -14,21 +14,23 @@ import (
 	"rolekey/rpc"
 )
 
-// Service is one grant on one node, with the node's report.
+// Service represents the service that uses one grant on one node, together with that node's latest
+// report.
 type Service struct {
 	Node   *state.Node
 	Item   *grants.Item
 	Report *rpc.GrantsReport
 }
 
-// Presented says which certificate, or which roots, a service with the key check presents.
+// Presented is the result of a TLS handshake with the address in a grant's "check" setting. It
+// indicates whether the service presents its current certificate, or its current root certificates.
 type Presented int
 
-// The results of a check.
+// The possible results of a TLS check of a service.
 const (
 	PresentsUnknown Presented = iota
 	PresentsCurrent
-	PresentsEarlier // of the same grant
+	PresentsEarlier // the service presents an older version of the grant's certificate or roots
 )
 
 func (s Service) findFiles() rpc.GrantReport {
@@ -38,13 +40,15 @@ func (s Service) findFiles() rpc.GrantReport {
 	return rpc.GrantReport{}
 }
 
-// HasFiles reports whether the node has the grant's files as its own list describes them.
+// HasFiles reports whether the grant's files exist on the node and are up to date according to the
+// node's own list of grants.
 func (s Service) HasFiles() bool {
 	files := s.findFiles()
 	return files.Name != "" && !files.Missing && !files.Outdated
 }
 
-// JudgePresented compares the certificate that the service presents with that on the disk.
+// JudgePresented compares the certificate that the service presents in a TLS handshake with the
+// certificate on the node's disk.
 func (s Service) JudgePresented() Presented {
 	files := s.findFiles()
 	if files.Presented == "" || s.Item.Check == "" {
@@ -60,7 +64,9 @@ func (s Service) JudgePresented() Presented {
 	return PresentsCurrent
 }
 
-// FindUnopened returns what the node says about a part. An empty state is no confirmation.
+// FindUnopened returns the node's report on a changed part of the grant that the service is not known
+// to have loaded since its reload. It returns the zero value if there is no such report, which does not
+// prove that the part was loaded.
 func (s Service) FindUnopened(part grants.Part) rpc.UnopenedPart {
 	for _, p := range FindService(s.Report, s.Item.Reload).Unopened {
 		if p.Grant == s.Item.Name && p.Part == part && (part != grants.PartCertificate || s.JudgePresented() != PresentsCurrent) {
@@ -70,16 +76,18 @@ func (s Service) FindUnopened(part grants.Part) rpc.UnopenedPart {
 	return rpc.UnopenedPart{}
 }
 
-// NameUnopened names the unconfirmed files whose parts are in a state, or returns "".
+// NameUnopened returns the names of the grant's files that the node reports in state want and that the
+// service is not confirmed to have loaded. It returns "" if there are none.
 func (s Service) NameUnopened(g *state.Grants, want rpc.UnopenedState) string {
 	all := []grants.Part{grants.PartRoots, grants.PartCertificate, grants.PartCRL, grants.PartValue}
 	return NameParts(slices.DeleteFunc(all, func(part grants.Part) bool { return s.FindUnopened(part).State != want || s.IsConfirmed(g, part) }))
 }
 
-// KindService is the subject for a unit or a grant, with its node.
+// KindService is the kind of a finding's subject that identifies a service, by its unit or grant and
+// its node.
 const KindService finding.Kind = "service"
 
-// The codes of what ListFindings returns.
+// The codes of the findings that Service.ListFindings returns.
 const (
 	CodeFailed       finding.Code = "service-failed"
 	CodeCutOff       finding.Code = "service-cut-off"
@@ -91,8 +99,9 @@ const (
 	CodeUnchecked    finding.Code = "cannot-check"
 )
 
-// ListFindings says what speaks against the service using its files. Findings with the severity OK say
-// what is not known. Status and verify show the same ones.
+// ListFindings returns a finding for each sign that the service is not using its current files.
+// Findings with severity OK describe what could not be determined. The status and verify commands both
+// show these findings.
 func (s Service) ListFindings(g *state.Grants) (list finding.List) {
 	unit := s.Item.Unit()
 	add := func(code finding.Code, severity finding.Severity, text string, remedies ...finding.Remedy) {
@@ -127,7 +136,7 @@ func (s Service) ListFindings(g *state.Grants) (list finding.List) {
 	case service.Failed || service.Died:
 	case IsStopped(service):
 		add(CodeStopped, finding.OK, DescribeStop(service))
-	case !s.HasFiles() || s.IsLoading(): // the callers report that
+	case !s.HasFiles() || s.IsLoading(): // the callers report missing files and pending reloads themselves
 	case len(parts) > 0:
 		add(CodeUnconfirmed, finding.OK, "unit "+unit+" is unconfirmed: nothing shows that it uses its newest "+NameParts(parts))
 	case s.mayLackRevocation(g):
@@ -137,7 +146,8 @@ func (s Service) ListFindings(g *state.Grants) (list finding.List) {
 	return list
 }
 
-// DescribeStop describes a unit for which IsStopped holds.
+// DescribeStop returns a human-readable explanation for a unit that has no running process (see
+// IsStopped).
 func DescribeStop(u rpc.ServiceReport) string {
 	how := "is stopped"
 	if u.State == rpc.ServiceAbsent {
@@ -148,7 +158,8 @@ func DescribeStop(u rpc.ServiceReport) string {
 	return "unit " + u.Unit + " " + how + "; if another unit runs the service, name that one in the grant"
 }
 
-// AdviseEvidence says what lets the running service of a grant confirm changes of some parts.
+// AdviseEvidence returns advice on how to configure grant i so that Rolekey can verify that its running
+// service loads changes to the given parts.
 func AdviseEvidence(i *grants.Item, parts []grants.Part) string {
 	const restart = "write restart instead of reload in the grant"
 	switch {
@@ -164,7 +175,7 @@ func AdviseEvidence(i *grants.Item, parts []grants.Part) string {
 	return "check confirms ca.pem only if the server asks for client certificates. If it needs the file otherwise, " + restart
 }
 
-// AdviseLoading returns the remedies for a service that uses former files.
+// AdviseLoading returns the remedies for a service that still uses outdated files.
 func (s Service) AdviseLoading() []finding.Remedy {
 	if s.Item.Unit() == "" || IsStopped(FindService(s.Report, s.Item.Unit())) {
 		return []finding.Remedy{finding.GiveAdvice("make the service load its files, and name its unit in the grant")}
@@ -172,8 +183,9 @@ func (s Service) AdviseLoading() []finding.Remedy {
 	return AdviseRunningUnit(s.Node.Name, s.Item)
 }
 
-// AdviseRunningUnit returns the remedies for a running unit that has not loaded its files. The restart
-// comes late, because a program that refuses a reload often cannot start either.
+// AdviseRunningUnit returns the remedies for a running unit that has not loaded its new files. It
+// suggests a restart only after safer steps, because a program that fails to reload often cannot start
+// either.
 func AdviseRunningUnit(node cluster.Name, i *grants.Item) []finding.Remedy {
 	unit := safetext.QuoteWord(i.Unit())
 	readLog := AdviseLog(node, i.Unit())
@@ -189,16 +201,18 @@ func AdviseRunningUnit(node cluster.Name, i *grants.Item) []finding.Remedy {
 	}
 }
 
-// RestartCondition says what the restart of a running service risks.
+// RestartCondition is the caveat that accompanies any advice to restart a running service.
 const RestartCondition = "if its configuration is good (a restart interrupts the service, which otherwise stays down)"
 
-// AdviseLog returns the step that precedes the reload or restart of a unit.
+// AdviseLog returns the advice to read a unit's journal, which the administrator should do before
+// reloading or restarting the unit.
 func AdviseLog(node cluster.Name, unit string) finding.Remedy {
 	return finding.RunOnNode(node, "journalctl --lines=20 --unit="+safetext.QuoteWord(unit)).
 		WithCondition("to look for errors, which may also be in the program's own log")
 }
 
-// FindLeftBehind returns the authority whose last rotation has gone on without a service, and when.
+// FindLeftBehind returns the CA whose rotation most recently advanced without waiting for the service
+// of grant i on node n, and the time at which it did. authority is empty if there is none.
 func FindLeftBehind(g *state.Grants, n *state.Node, i *grants.Item) (authority string, at time.Time) {
 	for _, a := range g.Authorities {
 		for _, l := range a.LeftBehind {
@@ -210,10 +224,12 @@ func FindLeftBehind(g *state.Grants, n *state.Node, i *grants.Item) (authority s
 	return authority, at
 }
 
-// clockSlack allows for a node whose clock is ahead, or that writes its files a moment late.
+// clockSlack is the tolerance for comparing a node's timestamps with the master's. The node's clock may
+// be ahead, or the node may have written its files a moment late.
 const clockSlack = 10 * time.Second
 
-// isBehindSince reports whether the unit still lacks a change from before that time.
+// isBehindSince reports whether the unit has still not loaded a change to its files that was made
+// before at.
 func (s Service) isBehindSince(g *state.Grants, at time.Time) bool {
 	at = at.Add(clockSlack)
 	for _, part := range []grants.Part{grants.PartRoots, grants.PartCertificate} {
@@ -224,8 +240,9 @@ func (s Service) isBehindSince(g *state.Grants, at time.Time) bool {
 	return slices.ContainsFunc(s.Report.Units, func(u rpc.UnitReport) bool { return u.Unit == s.Item.Unit() && !u.Manual && u.Since.Before(at) })
 }
 
-// CheckDates fails if the item's revocation lists, or its certificate with this end, are not valid by
-// the master's clock. A node with a wrong clock or an older release does not report that.
+// CheckDates returns an error if grant i's revocation lists or its certificate, which expires at ends,
+// are not valid according to the master's clock. The master checks this because a node with a wrong
+// clock or an older release would not report it.
 func CheckDates(g *state.Grants, i *grants.Item, ends, now time.Time) error {
 	for _, name := range i.ListAuthorities() {
 		if a := g.Authority(name); a != nil && a.Updated.Sub(now) > grants.Backdate {
@@ -233,6 +250,7 @@ func CheckDates(g *state.Grants, i *grants.Item, ends, now time.Time) error {
 				name, a.Updated.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 		}
 	}
+
 	if i.Certificate == nil || ends.IsZero() {
 		return nil
 	}

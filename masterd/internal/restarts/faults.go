@@ -10,12 +10,12 @@ import (
 	"rolekey/rpc"
 )
 
-// Fault is a failure that gnt-cluster grants status shows beside the evidence of the units. It has no
-// text from a node, except for a valid name of a unit.
+// Fault is a problem with a node's grants, which gnt-cluster grants status shows in addition to the
+// state of each unit. It contains no text supplied by the node, except for a validated unit name.
 type Fault struct {
 	Node cluster.Name
 	Kind FaultKind
-	Name string // of the unit or the grant; empty for FaultStray and FaultSilent
+	Name string // name of the affected unit or grant; empty for FaultStray and FaultSilent
 }
 
 // FaultKind classifies a Fault.
@@ -24,15 +24,15 @@ type FaultKind int
 // The kinds of faults.
 const (
 	FaultUnloaded  FaultKind = iota // the unit's reload or restart has failed, or is blocked
-	FaultFilesGone                  // the unit's reload or restart has failed after the loss of a grant
-	FaultCheck                      // the grant has no unit, and its check shows former files
+	FaultFilesGone                  // the unit's reload or restart failed after its node lost a grant
+	FaultCheck                      // the grant has no unit, and its TLS check shows outdated files
 	FaultNoValue                    // nobody has set the grant's secret or file
 	FaultFiles                      // the grant's files are missing, outdated or wrong
-	FaultStray                      // the node has files of a grant that it does not get
-	FaultSilent                     // the node answers other calls, but not the one about its grants
+	FaultStray                      // the node has files of a grant that is not assigned to it
+	FaultSilent                     // the node is reachable but does not answer queries about its grants
 )
 
-// MayBeTransient reports whether a healthy node can show the fault while it follows a change.
+// MayBeTransient reports whether a healthy node can show this fault briefly while it applies a change.
 func (f Fault) MayBeTransient() bool {
 	return f.Kind == FaultCheck || f.Kind == FaultFiles || f.Kind == FaultStray || f.Kind == FaultSilent
 }
@@ -48,7 +48,9 @@ func ListFaults(s *state.State, n *state.Node, r *rpc.GrantsReport, now time.Tim
 		}
 	}
 
-	if !n.HeldGrants.IsZero() { // The node's health says that it keeps its files since a recovery.
+	if !n.HeldGrants.IsZero() {
+		// The node's files are frozen since a cluster recovery, so do not compare them. The node's
+		// health status already reports this.
 		return list
 	}
 

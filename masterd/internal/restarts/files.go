@@ -9,7 +9,8 @@ import (
 	"rolekey/rpc"
 )
 
-// FilesStatus says whether a node has the files of a grant. The remote API uses the same words.
+// FilesStatus indicates whether a node has the current files of a grant. The remote API uses the same
+// string values.
 type FilesStatus string
 
 // The states of a grant's files.
@@ -20,20 +21,22 @@ const (
 	FilesProblem  FilesStatus = "problem"
 )
 
-// Files is a node's report about one grant, compared with the state.
+// Files is a node's report on the files of one grant, with the result of comparing it to the cluster
+// state.
 type Files struct {
 	rpc.GrantReport
 	Item   *grants.Item // nil if the node should not have the grant
 	Status FilesStatus
 }
 
-// CompareFiles judges each grant that a node gets, and then those that it should not have. Both
-// gnt-cluster grants status and the cluster's status show its result.
+// CompareFiles compares node n's report with the grants that s assigns to n. It returns one entry for
+// each assigned grant, followed by the grants that n has but should not. Both gnt-cluster grants status
+// and the cluster status show the result.
 func CompareFiles(s *state.State, n *state.Node, report *rpc.GrantsReport, now time.Time) (out []Files) {
 	list := s.GrantsOf(n.UUID)
 	entry := s.Roster().Node(n.UUID)
-	// A problem with one grant keeps the node from following the whole list. Then the report says
-	// of each other grant whether it is outdated.
+	// If one grant has a problem, the node does not report the current list of grants as applied. In
+	// that case, ignore the list's digest and rely on each grant's own Outdated flag.
 	hasProblem := slices.ContainsFunc(report.Grants, func(g rpc.GrantReport) bool { return g.Problem != "" })
 	follows := entry != nil && (report.List == entry.Grants || hasProblem)
 	trusts := report.Trust == s.Roster().Settings().Grants
@@ -46,7 +49,9 @@ func CompareFiles(s *state.State, n *state.Node, report *rpc.GrantsReport, now t
 			left = slices.Delete(left, i, i+1)
 		}
 
-		g.Outdated = g.Outdated || (!g.Value.IsZero() && g.Value != item.Value) // a held node follows another list
+		// Compare the value too. A node whose files are frozen after a recovery uses a different list
+		// of grants, and does not notice that they are outdated.
+		g.Outdated = g.Outdated || (!g.Value.IsZero() && g.Value != item.Value)
 		isCurrent := follows && !g.Outdated && g.Problem == "" && n.HeldGrants.IsZero()
 		if err := CheckDates(s.Grants, item, g.Ends, now); err != nil && isCurrent {
 			g.Problem = err.Error()
@@ -63,8 +68,8 @@ func CompareFiles(s *state.State, n *state.Node, report *rpc.GrantsReport, now t
 	return out
 }
 
-// judgeFiles compares a grant with the node's report of it. follows is true if the node has
-// applied the current grants, and trusts if it has the current revocation lists.
+// judgeFiles derives the status of a grant's files from the node's report g. follows is true if the
+// node has applied the current grants. trusts is true if it has the current revocation lists.
 func judgeFiles(item *grants.Item, g rpc.GrantReport, follows, trusts bool) Files {
 	f := Files{GrantReport: g, Item: item, Status: FilesOK}
 	switch {

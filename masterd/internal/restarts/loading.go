@@ -7,20 +7,21 @@ import (
 	"rolekey/rpc"
 )
 
-// Loading says how far a unit is with loading a change of its files.
+// Loading describes a systemd unit's progress in loading its changed files.
 type Loading int
 
-// The states of loading. In those from LoadingUndelivered on, the unit keeps its former files.
+// The values of Loading. From LoadingUndelivered onwards, the unit is assumed to be still using its old
+// files.
 const (
-	LoadingDone        Loading = iota // nothing is due, which confirms nothing
-	LoadingUndecided                  // nothing speaks against the unit, but a later report may
+	LoadingDone        Loading = iota // no reload or restart is pending; not proof that the files were loaded
+	LoadingUndecided                  // no problem is known yet, but a later report may show one
 	LoadingUndelivered                // the node has not confirmed that it has the new files
-	LoadingDue                        // the reload or restart runs, or waits for its turn
-	LoadingBlocked                    // the restart waits for a unit that is down or unknown elsewhere
+	LoadingDue                        // the reload or restart is running or queued
+	LoadingBlocked                    // the restart waits because the unit is down or unknown on another node
 	LoadingFailed                     // the reload or restart has failed, or the program has ignored it
 )
 
-// KeepsFormerFiles reports whether the unit must be taken to run with its former files.
+// KeepsFormerFiles reports whether the unit must be assumed to be still running with its old files.
 func (l Loading) KeepsFormerFiles() bool { return l >= LoadingUndelivered }
 
 // JudgeLoading returns the state of a unit's reload or restart. Without systemd it is LoadingDone,
@@ -38,7 +39,8 @@ func JudgeLoading(r *rpc.GrantsReport, unit string) Loading {
 	return LoadingFailed
 }
 
-// JudgeSecrets says whether a unit runs with earlier secrets than those in its node's list.
+// JudgeSecrets determines whether unit has loaded the current values of its secrets. list holds the
+// grants of the unit's node, and r is that node's report.
 func JudgeSecrets(list *grants.List, r *rpc.GrantsReport, unit string) Loading {
 	var services []Service
 	for _, i := range list.Items {
@@ -51,7 +53,7 @@ func JudgeSecrets(list *grants.List, r *rpc.GrantsReport, unit string) Loading {
 	isStopped := IsStopped(FindService(r, unit))
 	startedEarlier := func(s Service) bool { return !s.HasStartedWith(grants.PartValue) }
 	switch {
-	case !hasValues && isStopped: // It may yet start with the earlier value.
+	case !hasValues && isStopped: // the stopped unit could still be started with the old secret
 		return LoadingUndecided
 	case !hasValues:
 		return LoadingUndelivered
@@ -73,8 +75,8 @@ func JudgeSecrets(list *grants.List, r *rpc.GrantsReport, unit string) Loading {
 	return loading
 }
 
-// lacksValue reports whether the node's disk lacks the present value of the grant's secret. The
-// oldest releases do not say which value they have.
+// lacksValue reports whether the node's disk lacks the current value of the grant's secret. A zero
+// digest is not treated as a mismatch, because the oldest releases do not report the digest.
 func (s Service) lacksValue() bool {
 	value := s.findFiles().Value
 	return !s.HasFiles() || (!value.IsZero() && value != s.Item.Value)

@@ -14,10 +14,12 @@ import (
 // CodeGrantLost is the code of the finding that DescribeLostFiles returns.
 const CodeGrantLost finding.Code = "grant-lost"
 
-// maxFormerUnits limits the units that the master takes from a node's report rather than from its grants.
+// maxFormerUnits is the maximum number of systemd units that the master accepts from a node's report in
+// addition to the units in the node's current grants.
 const maxFormerUnits = 16
 
-// ListUnits returns the units of a node's grants, and then those that are due for grants that it has lost.
+// ListUnits returns the systemd units of a node's current grants. They are followed by the units in
+// report r that still need a reload or restart for grants that the node has lost.
 func ListUnits(list *grants.List, r *rpc.GrantsReport) (units []string) {
 	for _, i := range list.Items {
 		if i.Unit() != "" {
@@ -39,7 +41,8 @@ func HasLostFiles(r *rpc.GrantsReport, unit string) bool {
 	return slices.ContainsFunc(r.Units, func(u rpc.UnitReport) bool { return u.Unit == unit && u.FilesGone })
 }
 
-// DescribeLostFiles returns the warning about a unit for which HasLostFiles holds.
+// DescribeLostFiles returns the warning about a unit that is still running although its grant was
+// withdrawn and the files are gone (see HasLostFiles).
 func DescribeLostFiles(node cluster.Name, unit string) finding.Finding {
 	word := safetext.QuoteWord(unit)
 	return finding.Finding{

@@ -8,32 +8,36 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Each turn is a commit. A node gets spareTurns turns for a unit in a row, and then one in each
-// turnInterval.
+// Permissions to restart a unit (turns) are rate-limited, because each one costs a raft commit. A node
+// may get a burst of spareTurns turns for a unit, and then one per turnInterval.
 const (
 	spareTurns   = 20
 	turnInterval = 30 * time.Second
 )
 
-// urgentPatience is how long an urgent request counts after it was last repeated.
+// urgentPatience is how long an urgent restart request stays in effect after the node last repeated it.
 const urgentPatience = 2 * time.Minute
 
-// Queue is what a master remembers of the requests for one unit. Safety does not depend on it, so
-// the next master begins with an empty one.
+// Queue is the master's in-memory record of the requests to restart one unit. Safety does not depend on
+// it, so a new master starts with an empty Queue.
 type Queue struct {
-	paidUntil map[cluster.NodeID]time.Time // advances by turnInterval with each turn
-	holder    cluster.NodeID               // for whom urgent requests wait
-	first     time.Time                    // of those requests
-	last      time.Time
+	// paidUntil is the state of the rate limit. Each restart turn that a node gets moves its time
+	// forward by turnInterval.
+	paidUntil map[cluster.NodeID]time.Time
+
+	holder cluster.NodeID // the node whose restart turn the urgent requests are waiting for
+	first  time.Time      // time of the first urgent request that is waiting for holder
+	last   time.Time
 }
 
-// IsExhausted reports whether a node has had too many turns lately.
+// IsExhausted reports whether node has reached its rate limit for restarts of the unit.
 func (q *Queue) IsExhausted(node cluster.NodeID, now time.Time) bool {
 	ahead := q.paidUntil[node].Sub(now)
-	return ahead > (spareTurns-1)*turnInterval && ahead <= spareTurns*turnInterval // more: the clock was set back
+	// A value above the upper bound means that the clock was set back, and must not block the node.
+	return ahead > (spareTurns-1)*turnInterval && ahead <= spareTurns*turnInterval
 }
 
-// NoteTurn counts a turn.
+// NoteTurn counts a granted restart turn against node's rate limit.
 func (q *Queue) NoteTurn(node cluster.NodeID, now time.Time) {
 	maps.DeleteFunc(q.paidUntil, func(_ cluster.NodeID, t time.Time) bool {
 		return !t.After(now) || t.Sub(now) > spareTurns*turnInterval
@@ -48,7 +52,8 @@ func (q *Queue) NoteTurn(node cluster.NodeID, now time.Time) {
 	q.paidUntil[node] = from.Add(turnInterval)
 }
 
-// NoteRequest records a request, and returns it as Decide takes it.
+// NoteRequest records that node has asked for permission to restart the unit, and returns the Request
+// to pass to Situation.Decide. turn is the unit's current restart turn.
 func (q *Queue) NoteRequest(turn state.RestartTurn, node cluster.NodeID, urgent bool, now time.Time) Request {
 	if q.holder != turn.Node || now.Sub(q.last).Abs() > urgentPatience {
 		q.holder = turn.Node

@@ -11,21 +11,21 @@ import (
 	"rolekey/rpc"
 )
 
-// QualifyUnit returns the name under which grants know a unit. As in systemctl, foo means
+// QualifyUnit returns the full name of a systemd unit, as grants store it. As in systemctl, foo means
 // foo.service.
 func QualifyUnit(name string) string { return strings.TrimSuffix(name, ".service") + ".service" }
 
-// Status is what a node has said about one unit. The zero value stands for a node that does not
-// answer.
+// Status is what a node has reported about one systemd unit. The zero value means that the node has not
+// answered.
 type Status struct {
 	State   rpc.ServiceState
-	Due     bool  // the unit has not loaded its files
-	Pending bool  // it is due, and nothing has failed
-	Restart bool  // it is due for a restart; a reload that is due, too, hides that
-	Since   int64 // from when it is due, in Unix milliseconds
+	Due     bool  // the unit needs a reload or restart to load its new files
+	Pending bool  // the reload or restart is outstanding and has not failed
+	Restart bool  // a restart is needed; false if a reload is needed as well
+	Since   int64 // when the reload or restart became necessary, in Unix milliseconds
 }
 
-// ReadStatus returns what a report says about a unit.
+// ReadStatus extracts the status of unit from a node's report.
 func ReadStatus(r *rpc.GrantsReport, unit string) Status {
 	s := Status{State: rpc.ServiceUnknown}
 	if i := slices.IndexFunc(r.Services, func(s rpc.ServiceReport) bool { return QualifyUnit(s.Unit) == unit }); i >= 0 {
@@ -33,6 +33,7 @@ func ReadStatus(r *rpc.GrantsReport, unit string) Status {
 			s.State = r.Services[i].State
 		}
 	}
+
 	if i := slices.IndexFunc(r.Units, func(u rpc.UnitReport) bool { return QualifyUnit(u.Unit) == unit }); i >= 0 {
 		u := r.Units[i]
 		s.Due = true
@@ -51,15 +52,17 @@ var stateTexts = map[rpc.ServiceState]string{
 	rpc.ServiceUnknown:  "is in an unknown state",
 }
 
-// isDown reports whether the unit is known not to serve.
+// isDown reports whether the unit is known to be out of service: starting, stopped or not installed.
 func (s Status) isDown() bool {
 	return s.State == rpc.ServiceStarting || s.State == rpc.ServiceStopped || s.State == rpc.ServiceAbsent
 }
 
-// isUnknown reports whether the unit may or may not run.
+// isUnknown reports whether it is unknown if the unit is running.
 func (s Status) isUnknown() bool { return s.State != rpc.ServiceActive && !s.isDown() }
 
-// isUsing reports whether the holder of a turn may be using it. A later restart needs another turn.
+// isUsing reports whether the node that holds restart turn t may still be performing that restart,
+// judging by its status s. A restart that became necessary later is not covered by t, and needs a new
+// turn.
 func (s Status) isUsing(t state.RestartTurn) bool {
 	if s.State == rpc.ServiceActive {
 		return s.Due && (s.Since == t.Due || t.Due == 0)
@@ -67,16 +70,17 @@ func (s Status) isUsing(t state.RestartTurn) bool {
 	return s.State == rpc.ServiceStarting || s.Pending
 }
 
-// IsPending reports whether a unit's reload or restart is under way, and nothing has failed.
-// Releases before 0.3.0 say that in Problem.
+// IsPending reports whether a unit's reload or restart is in progress and has not failed. Releases
+// before 0.3.0 signal this in the text of u.Problem instead of in u.Pending.
 func IsPending(u rpc.UnitReport) bool { return u.Pending || textform.IsUnitDue(u.Problem) }
 
-// HasDied reports whether a unit ended at its last reload or restart, and has not run since.
+// HasDied reports whether a unit exited during its last reload or restart, and has not run since.
 func HasDied(r *rpc.GrantsReport, unit string) bool {
 	return unit != "" && slices.ContainsFunc(r.Services, func(s rpc.ServiceReport) bool { return s.Died && s.Unit == unit })
 }
 
-// ListDead returns the units of a node's grants that have died.
+// ListDead returns the units in a node's grants that exited during their last reload or restart, and
+// have not run since.
 func ListDead(list *grants.List, r *rpc.GrantsReport) (units []string) {
 	for _, i := range list.Items {
 		if !slices.Contains(units, i.Unit()) && HasDied(r, i.Unit()) {
@@ -86,25 +90,27 @@ func ListDead(list *grants.List, r *rpc.GrantsReport) (units []string) {
 	return units
 }
 
-// DescribeDeath says that a unit has died or failed.
+// DescribeDeath returns a human-readable explanation of how a unit has exited or failed.
 func DescribeDeath(r *rpc.GrantsReport, unit string) string {
 	if FindService(r, unit).StartLimit {
 		return "unit " + unit + " has reached its start limit (StartLimitBurst), and stays down until: " + FormatStart(r, unit)
 	}
+
 	switch FindService(r, unit).Failure {
 	case rpc.FailureStarts:
 		return "unit " + unit + " has failed: its starts keep failing, and none has lasted 30 seconds"
 	case rpc.FailureTurn:
 		return "unit " + unit + " has failed: two minutes after its restart, it did not run steadily, or the port of its check did not answer"
 	}
+
 	if !HasDied(r, unit) {
 		return "unit " + unit + " has failed, and Rolekey starts no unit"
 	}
 	return "unit " + unit + " ended at its last reload or restart, and does not run"
 }
 
-// FormatStart returns the command that starts a unit on its node or, if systemd has started it, shows
-// why it fails.
+// FormatStart returns the shell command that starts a failed unit on its node. If systemd has already
+// started the unit, it returns the command that shows why the unit fails.
 func FormatStart(r *rpc.GrantsReport, unit string) string {
 	start := "systemctl start " + safetext.QuoteWord(unit)
 	if FindService(r, unit).StartLimit {
@@ -116,7 +122,7 @@ func FormatStart(r *rpc.GrantsReport, unit string) string {
 	return start
 }
 
-// FindService returns what a report says about a unit.
+// FindService returns the entry for unit in a node's report, or the zero value if there is none.
 func FindService(r *rpc.GrantsReport, unit string) rpc.ServiceReport {
 	if i := slices.IndexFunc(r.Services, func(s rpc.ServiceReport) bool { return s.Unit == unit }); i >= 0 && unit != "" {
 		return r.Services[i]
@@ -124,7 +130,7 @@ func FindService(r *rpc.GrantsReport, unit string) rpc.ServiceReport {
 	return rpc.ServiceReport{}
 }
 
-// ListStale returns the grants whose unit runs with an earlier list of revoked certificates.
+// ListStale returns the grants whose unit is running with an outdated certificate revocation list.
 func ListStale(list *grants.List, r *rpc.GrantsReport) (items []*grants.Item) {
 	for _, i := range list.Items {
 		isStale := func(s rpc.ServiceReport) bool { return s.Unit == i.Unit() && slices.Contains(s.StaleCRL, i.Name) }

@@ -8,28 +8,31 @@ import (
 	"rolekey/masterd/state"
 )
 
-// mayLackRevocation reports whether a revocation is newer than both the start of the unit and the
-// certificate that it presents. No handshake shows a revocation list, but a program loads the list
-// together with its certificate.
+// mayLackRevocation reports whether the service may not have loaded the latest certificate revocation,
+// because the revocation is newer than both the unit's start and the certificate that the service
+// presents. A TLS handshake does not reveal the revocation list, but a program loads that list together
+// with its certificate.
 func (s Service) mayLackRevocation(g *state.Grants) bool {
 	if s.Item.Unit() == "" || s.HasStartedWith(grants.PartCRL) {
 		return false
 	}
+
 	return slices.ContainsFunc(s.Item.ListAuthorities(), func(name string) bool {
 		a := g.Authority(name)
 		if a == nil || len(a.Revoked) == 0 {
 			return false
 		}
+
 		revoked := a.LastRevoked
 		if revoked.IsZero() {
-			revoked = a.Updated.Add(time.Second) // it is rounded down
+			revoked = a.Updated.Add(time.Second) // add a second because Updated is rounded down
 		}
 		return !s.findPresentedIssueTime().After(revoked)
 	})
 }
 
-// findPresentedIssueTime returns when the presented certificate was issued. In doubt the result is
-// earlier, or zero.
+// findPresentedIssueTime returns the issue time of the certificate that the service presents. If the
+// time is uncertain, it returns an earlier time or the zero time.
 func (s Service) findPresentedIssueTime() time.Time {
 	files := s.findFiles()
 	issued := s.Node.Issued
@@ -38,13 +41,16 @@ func (s Service) findPresentedIssueTime() time.Time {
 		return time.Time{}
 	case s.Node.FindIssue(s.Item.Name, files.Presented) == issued.Number:
 		return issued.Time
-	case files.Outdated || files.Ends.IsZero(): // its lifetime may differ from that of the grant
+	case files.Outdated || files.Ends.IsZero():
+		// The issue time cannot be derived from the expiry, which is unknown or may be based on a
+		// lifetime that the grant no longer specifies.
 		return time.Time{}
 	}
 	return files.Ends.Add(-s.Item.Certificate.Lifetime())
 }
 
-// describeRevocationProof says what would confirm that the service has loaded the last revocation.
+// describeRevocationProof returns a hint on how to confirm that the service has loaded the latest
+// revocation list.
 func (s Service) describeRevocationProof() string {
 	if s.Item.Reload != "" && s.JudgePresented() == PresentsCurrent {
 		return "to test that: gnt-cluster grants renew " + s.Item.Name

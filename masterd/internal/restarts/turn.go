@@ -1,6 +1,10 @@
 // Package restarts decides which node may restart a systemd unit, so that a service that runs on
-// several nodes loses one of them at a time. It also interprets what nodes report about their
+// several nodes is down on only one of them at a time. It also interprets what nodes report about their
 // units. The package reads no clock and does no I/O.
+//
+// A restart turn is the master's permission for one node, the holder, to restart a unit. A part of a
+// grant is a piece of its content that a service loads: the root certificates, the certificate, the
+// revocation list, or the value of a secret or file.
 package restarts
 
 import (
@@ -16,11 +20,11 @@ import (
 	"rolekey/rpc"
 )
 
-// TurnLimit is how long a restart may take. By default, systemd gives a unit 90 seconds to stop,
-// and as many to start. After this time the holder counts as down.
+// TurnLimit is how long a restart may take before the unit is treated as down on the restarting node.
+// By default, systemd gives a unit 90 seconds to stop and another 90 to start.
 const TurnLimit = 4 * time.Minute
 
-// Situation is all that the turns of one unit depend on.
+// Situation holds the inputs for deciding which node may restart one unit.
 type Situation struct {
 	State *state.State
 	Unit  string
@@ -28,26 +32,29 @@ type Situation struct {
 	Now   time.Time
 }
 
-// Request is a node's request for the turn.
+// Request is a node's request for the restart turn, the permission to restart a unit.
 type Request struct {
 	Node   cluster.NodeID
-	Urgent bool // the certificate that its service has loaded is about to expire
-	// Contested is set if an urgent request has waited long for the holder. Then the holder gets no
-	// further turn, so that it cannot put off TurnLimit for ever.
+	Urgent bool // true if the certificate that the node's service has loaded is about to expire
+
+	// Contested is set if an urgent request has been waiting for at least TurnLimit for the node that
+	// holds the restart turn. That node then gets no further turn, so that it cannot reset its timeout
+	// indefinitely.
 	Contested bool
 }
 
 func (s Situation) findTurn() state.RestartTurn { return s.State.FindRestarts(s.Unit).Turn }
 
-// isMember reports whether a node is one of the unit's nodes. A grant that reloads the unit
-// counts, because the service there is a part of the same whole. Offline nodes have no grants.
+// isMember reports whether node id has a grant for the unit. This includes grants that only reload the
+// unit, because that node still runs an instance of the same service. Offline nodes have no grants.
 func (s Situation) isMember(id cluster.NodeID) bool {
 	return slices.ContainsFunc(s.State.GrantsOf(id).Items, func(i *grants.Item) bool { return i.Unit() == s.Unit })
 }
 
 func (s Situation) isOffline(id cluster.NodeID) bool { return s.State.IsOfflineMember(id, s.Unit) }
 
-// ListHolder returns the node whose report CheckTurn needs, if there is one.
+// ListHolder returns the node that holds the unit's restart turn, or nil if there is no unexpired turn.
+// CheckTurn needs this node's report.
 func (s Situation) ListHolder() []cluster.NodeID {
 	if t := s.findTurn(); s.State.Node(t.Node) != nil && s.Now.Sub(t.Since).Abs() < TurnLimit {
 		return []cluster.NodeID{t.Node}
@@ -55,7 +62,7 @@ func (s Situation) ListHolder() []cluster.NodeID {
 	return nil
 }
 
-// ListNodes returns the nodes whose reports Decide and PlanOverride need, by name.
+// ListNodes returns the nodes whose reports Decide and PlanOverride need, sorted by name.
 func (s Situation) ListNodes() (nodes []cluster.NodeID) {
 	holder := s.ListHolder()
 	for _, n := range s.State.SortedNodes() {
@@ -66,8 +73,8 @@ func (s Situation) ListNodes() (nodes []cluster.NodeID) {
 	return nodes
 }
 
-// CheckTurn refuses a request while another node may be restarting the unit. Neither urgency nor
-// root's override waives that.
+// CheckTurn refuses a restart request while another node may be restarting the unit. This applies even
+// to urgent requests, and in spite of an administrator's override.
 func (s Situation) CheckTurn(r Request) (refusal rpc.RestartTurnReply, refused bool) {
 	holder := s.ListHolder()
 	switch {
@@ -76,9 +83,12 @@ func (s Situation) CheckTurn(r Request) (refusal rpc.RestartTurnReply, refused b
 	case len(holder) == 0:
 		return refusal, false
 	}
+
 	status := s.Seen[holder[0]]
 	switch {
-	case status.isUnknown(): // a node that has lost the grant, or is offline, may never answer
+	case status.isUnknown():
+		// Wait for the node that holds the restart turn only if it still has a grant for the unit. A
+		// node that has lost the grant or is offline may never answer.
 		return s.refuseFor(holder), s.isMember(holder[0])
 	case status.isUsing(s.findTurn()):
 		return rpc.RestartTurnReply{Reason: fmt.Sprintf("%s has the turn", s.State.NameOf(holder[0]))}, true
@@ -86,13 +96,14 @@ func (s Situation) CheckTurn(r Request) (refusal rpc.RestartTurnReply, refused b
 	return refusal, false
 }
 
-// Decide answers a request. The caller must commit a turn before it tells the node.
+// Decide grants or refuses a request to restart the unit. If the request is granted, the caller must
+// commit the restart turn (see PlanTurn) before it replies to the node.
 func (s Situation) Decide(r Request) rpc.RestartTurnReply {
 	if refusal, refused := s.CheckTurn(r); refused {
 		return refusal
 	}
-	// The restart of a unit that does not serve takes nothing away. It may be what the others need
-	// to come up.
+	// Restarting a unit that is already down cannot reduce availability. The restart may even be what
+	// the other nodes' instances need in order to start.
 	if r.Urgent || s.Seen[r.Node].isDown() {
 		return rpc.RestartTurnReply{Granted: true}
 	}
@@ -102,13 +113,14 @@ func (s Situation) Decide(r Request) rpc.RestartTurnReply {
 	return rpc.RestartTurnReply{Granted: true}
 }
 
-// listObstaclesOf returns the other nodes that the restart on a node waits for.
+// listObstaclesOf returns the other nodes that block a restart of the unit on node.
 func (s Situation) listObstaclesOf(node cluster.NodeID) []cluster.NodeID {
 	ignored := s.listIgnored(node)
 	return slices.DeleteFunc(s.listObstacles(), func(id cluster.NodeID) bool { return id == node || slices.Contains(ignored, id) })
 }
 
-// DescribeBlock says why a node's request for the turn would be refused as blocked, or returns "".
+// DescribeBlock explains which other nodes block a restart of the unit on node. It returns "" if the
+// restart is not blocked.
 func (s Situation) DescribeBlock(node cluster.NodeID) string {
 	if !s.Decide(Request{Node: node}).Blocked {
 		return ""
@@ -116,18 +128,20 @@ func (s Situation) DescribeBlock(node cluster.NodeID) string {
 	return s.describeObstacles(s.listObstaclesOf(node))
 }
 
-// IsBlocked reports whether the state of the unit on other nodes keeps a node from getting the turn.
+// IsBlocked reports whether the unit's state on other nodes prevents node from restarting it.
 func (s Situation) IsBlocked(node cluster.NodeID) bool {
 	return slices.ContainsFunc(s.listObstacles(), func(id cluster.NodeID) bool { return id != node })
 }
 
-// PlanTurn returns the command that gives a node the turn.
+// PlanTurn returns the raft command that gives node the turn to restart the unit.
 func (s Situation) PlanTurn(node cluster.NodeID) state.RestartTurnChange {
 	return state.RestartTurnChange{Unit: s.Unit, Node: node, Due: s.Seen[node].Since, After: s.findTurn().Number}
 }
 
-// listObstacles returns the unit's nodes on which it is down or unknown, and a holder that has not
-// finished its restart. An offline node has lost its files, so the service lacks that member.
+// listObstacles returns the nodes that block restarts of the unit elsewhere, because the unit is down
+// or in an unknown state on them, or has not finished its restart. Offline nodes that would otherwise
+// run the unit are included: they have lost their files, so the service is already missing those
+// instances.
 func (s Situation) listObstacles() (nodes []cluster.NodeID) {
 	turn := s.findTurn()
 	for _, n := range s.State.SortedNodes() {
@@ -140,7 +154,8 @@ func (s Situation) listObstacles() (nodes []cluster.NodeID) {
 	return nodes
 }
 
-// listIgnored returns the nodes that root lets the present restart of a node ignore.
+// listIgnored returns the nodes that do not block the pending restart on node id, because the
+// administrator has overridden them with gnt-cluster grants allow-restart.
 func (s Situation) listIgnored(id cluster.NodeID) []cluster.NodeID {
 	o := s.State.FindRestarts(s.Unit).Override
 	status := s.Seen[id]
@@ -150,7 +165,7 @@ func (s Situation) listIgnored(id cluster.NodeID) []cluster.NodeID {
 	return o.Offline
 }
 
-// maxNamed is how many nodes a refusal names.
+// maxNamed is the maximum number of blocking nodes that are listed by name when a restart is refused.
 const maxNamed = 3
 
 func (s Situation) refuseFor(obstacles []cluster.NodeID) rpc.RestartTurnReply {
@@ -169,7 +184,7 @@ func (s Situation) describeObstacles(obstacles []cluster.NodeID) string {
 	return strings.Join(texts, "; ")
 }
 
-// DescribeObstacle says why restarts wait for a node.
+// DescribeObstacle explains why node id blocks restarts of the unit on other nodes.
 func (s Situation) DescribeObstacle(id cluster.NodeID) string {
 	if s.isOffline(id) {
 		return fmt.Sprintf("%s, which a grant of the unit selects, is offline", s.State.NameOf(id))
@@ -180,8 +195,8 @@ func (s Situation) DescribeObstacle(id cluster.NodeID) string {
 	return fmt.Sprintf("%s does not say whether the unit runs", s.State.NameOf(id))
 }
 
-// FormatOverride returns root's command for a unit. A valid name has no special character for a
-// shell but the backslash.
+// FormatOverride returns the shell command with which the administrator allows the blocked restarts of
+// unit. Only backslashes are escaped, because a valid unit name contains no other shell metacharacters.
 func FormatOverride(unit string) string {
 	return "gnt-cluster grants allow-restart " + strings.ReplaceAll(unit, `\`, `\\`)
 }
@@ -191,13 +206,16 @@ func AdviseOverride(unit string) finding.Remedy {
 	return finding.RunInCluster(FormatOverride(unit)).WithCondition("to restart it although it is down or unknown on another node")
 }
 
-// PlanOverride returns the override for the restarts that are due and wait for another node. It
-// ignores only the present obstacles, so a unit that does not return from its restart stops the rest.
+// PlanOverride returns an override that allows the pending restarts that other nodes are blocking. The
+// override ignores only the nodes that are blocking at this moment, so a unit that fails to come back
+// from its restart still stops the remaining restarts.
 func (s Situation) PlanOverride() (o state.RestartOverride) {
 	obstacles := s.listObstacles()
 	if holder := s.ListHolder(); len(holder) > 0 && s.Seen[holder[0]].isUsing(s.findTurn()) {
-		obstacles = slices.DeleteFunc(obstacles, func(id cluster.NodeID) bool { return id == holder[0] }) // it has not failed
+		// Do not override the node that is restarting the unit right now, since it has not failed.
+		obstacles = slices.DeleteFunc(obstacles, func(id cluster.NodeID) bool { return id == holder[0] })
 	}
+
 	for _, id := range s.ListNodes() {
 		waits := slices.ContainsFunc(obstacles, func(other cluster.NodeID) bool { return other != id })
 		if status := s.Seen[id]; status.Restart && waits && s.State.CheckRestart(id, s.Unit) == nil {
@@ -205,6 +223,7 @@ func (s Situation) PlanOverride() (o state.RestartOverride) {
 			o.Ignored = obstacles
 		}
 	}
+
 	for _, id := range o.Ignored {
 		if s.isOffline(id) {
 			o.Offline = append(o.Offline, id)
