@@ -12,26 +12,30 @@ import (
 	"rolekey/pki/services"
 )
 
-// expiryMargin is how long before the end of the root that issues a rotation stops waiting.
+// expiryMargin is how long before the issuing root certificate expires a rotation stops waiting for the
+// services and advances anyway.
 const expiryMargin = 30 * 24 * time.Hour
 
-// limitNow returns the date by which roots and certificates count as old or expired. A clock that
-// jumps ahead must neither replace a root nor drop one.
+// limitNow returns the time to use when checking whether certificates are old or expired: in.Now,
+// capped at a plausible date. The cap keeps a clock that jumps ahead from causing a root certificate to
+// be replaced or dropped.
 func (in *Input) limitNow() time.Time { return in.State.LimitDate(in.Now) }
 
-// MakeRoot makes a root for an authority. From clocks.Level on, it is valid since 1970, so that it
-// stays valid if the clock was ahead. Older releases would take such a root for an old one.
+// MakeRoot creates a root certificate and key for a service CA. From feature level clocks.Level on, the
+// certificate is valid from 1970, so that it is usable even if the clock was ahead. Lower levels do not
+// do this, because older releases would consider such a certificate old.
 func MakeRoot(s *state.State, authority string, now time.Time) (*services.Root, error) {
 	if s.FeatureLevel < clocks.Level {
 		return services.NewRoot(authority, s.Cluster.Name, now)
 	}
-	if now.Before(s.Running.Date) { // a clock that is behind must not shorten its life
+	if now.Before(s.Running.Date) { // do not let a clock that is behind shorten the certificate's lifetime
 		now = s.Running.Date
 	}
 	return services.NewRootFrom(authority, s.Cluster.Name, time.Date(1970, 1, 2, 0, 0, 0, 0, time.UTC), now)
 }
 
-// readLife returns when a root was made and when it ends. ok is false if it cannot be read.
+// readLife returns the creation and expiry times of a root certificate. ok is false if the certificate
+// cannot be parsed.
 func readLife(r *state.GrantRoot) (made, ends time.Time, ok bool) {
 	cert, err := x509.ParseCertificate(r.Cert)
 	if err != nil {
@@ -40,14 +44,15 @@ func readLife(r *state.GrantRoot) (made, ends time.Time, ok bool) {
 	return cert.NotAfter.Add(-grants.LifetimeCA), cert.NotAfter, true
 }
 
-// isOld reports whether two thirds of the life of a root are over.
+// isOld reports whether two thirds of a root certificate's lifetime have passed.
 func isOld(r *state.GrantRoot, now time.Time) bool {
 	cert, err := x509.ParseCertificate(r.Cert)
 	return err == nil && !now.Before(pki.RenewAt(cert.NotAfter.Add(-grants.LifetimeCA), cert.NotAfter, pki.DigestOf(cert)))
 }
 
-// isExpiring reports whether the root that issues would end if the phase waited longer. A next root
-// that came late still gets half of the time that was left.
+// isExpiring reports whether the issuing root certificate is so close to its expiry that the rotation
+// must stop waiting for the services. If the next root was created late, the services still get half of
+// the time that was left at its creation.
 func (c *course) isExpiring() bool {
 	_, ends, ok := readLife(&c.Roots[0])
 	margin := expiryMargin
@@ -58,7 +63,7 @@ func (c *course) isExpiring() bool {
 	return ok && (c.Next || !c.HasRoom()) && !c.in.limitNow().Before(ends.Add(-margin))
 }
 
-// haveFormerRootsEnded reports whether the former roots themselves have expired.
+// haveFormerRootsEnded reports whether all of the CA's previous root certificates have expired.
 func (c *course) haveFormerRootsEnded() bool {
 	return !slices.ContainsFunc(c.Roots[1:], func(r state.GrantRoot) bool {
 		_, ends, ok := readLife(&r)
@@ -66,7 +71,8 @@ func (c *course) haveFormerRootsEnded() bool {
 	})
 }
 
-// haveFormerCertificatesEnded reports whether all that the former roots issued to nodes has expired.
+// haveFormerCertificatesEnded reports whether all certificates that the CA's previous roots issued to
+// nodes have expired.
 func (c *course) haveFormerCertificatesEnded() bool {
 	return !slices.ContainsFunc(c.Roots[1:], func(r state.GrantRoot) bool { return r.Ends.IsZero() || c.in.limitNow().Before(r.Ends) })
 }

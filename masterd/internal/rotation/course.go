@@ -10,17 +10,17 @@ import (
 	"rolekey/masterd/state"
 )
 
-// course is the rotation of one authority.
+// course holds the status of one service CA's rotation.
 type course struct {
 	*state.GrantAuthority
 	in        *Input
 	record    state.GrantRotation
 	phase     grants.Phase
-	newest    cluster.Digest   // of the root that the services must come to trust and use
-	wantsRoot bool             // even the newest root must be replaced
-	open      []service        // that have not confirmed the phase
-	givenUp   []service        // likewise, on nodes that have lost the role and used up their time
-	silent    []grants.Awaited // that are unconfirmed
+	newest    cluster.Digest   // digest of the root certificate that services must switch to
+	wantsRoot bool             // true if even the newest root certificate must be replaced
+	open      []service        // services that have not confirmed the phase, except those below
+	givenUp   []service        // lagging services on demoted nodes whose waiting time has run out
+	silent    []grants.Awaited // services that are stopped or give no evidence of what they loaded
 }
 
 // listCourses returns the rotations that are not finished.
@@ -43,6 +43,7 @@ func newCourse(in *Input, a *state.GrantAuthority, record state.GrantRotation) *
 	case a.Next || c.wantsRoot:
 		c.phase = grants.PhaseTrust
 	}
+
 	for _, s := range listServices(in.State, a.Name) {
 		s = c.judgeService(s)
 		switch {
@@ -58,11 +59,13 @@ func newCourse(in *Input, a *state.GrantAuthority, record state.GrantRotation) *
 	return c
 }
 
-// isShared reports whether all authorities take their phases together.
+// isShared reports whether all service CAs must go through the rotation phases together, as they do at
+// older feature levels.
 func (in *Input) isShared() bool { return in.State.FeatureLevel < state.LevelServices }
 
-// canPrepare reports whether the authority needs a next root and can have one. Below
-// state.LevelServices, one that waits cannot be replaced: it issues first.
+// canPrepare reports whether the CA needs a next root certificate and can get one now. Below
+// state.LevelServices, a next root that is already prepared cannot be replaced; it must become the
+// issuing root first.
 func (c *course) canPrepare() bool {
 	if c.Next {
 		return c.wantsRoot && !c.in.isShared()
@@ -70,7 +73,8 @@ func (c *course) canPrepare() bool {
 	return c.wantsRoot && c.HasRoom()
 }
 
-// isUnpublished reports whether the root that the services must trust does not exist yet.
+// isUnpublished reports whether the rotation has yet to create the root certificate that the services
+// are to trust.
 func (c *course) isUnpublished() bool { return c.phase == grants.PhaseTrust && c.canPrepare() }
 
 func (c *course) hasLostRole(n *state.Node) bool {
@@ -83,8 +87,9 @@ func (c *course) hasOpen(kinds ...progress) bool {
 	return slices.ContainsFunc(c.open, func(s service) bool { return slices.Contains(kinds, s.progress) })
 }
 
-// needsStep reports whether only root ends the phase. The step that drops a root also covers the
-// services that cannot confirm this.
+// needsStep reports whether the current phase needs the administrator's --step command to end. The drop
+// phase does not, because the step that removed the old root certificate also serves as the
+// confirmation for services that cannot give one.
 func (c *course) needsStep() bool {
 	config := &c.in.State.Grants.Config
 	switch {
@@ -101,7 +106,7 @@ func (c *course) needsStep() bool {
 
 func (c *course) isOrdered() bool { return c.in.Order.Steps[c.Name] == c.DigestStage() }
 
-// isReady reports whether the phase may end.
+// isReady reports whether the rotation may advance from its current phase.
 func (c *course) isReady() bool {
 	switch {
 	case c.isUnpublished(), c.in.Order.Loading[c.Name]:
@@ -114,14 +119,15 @@ func (c *course) isReady() bool {
 	return !c.hasOpen(pending, queued, failed) && (!c.needsStep() || c.isOrdered())
 }
 
-// isFormerUnused reports whether no valid certificate of a former root is left. A manual authority
-// waits for root as long as that root itself is valid.
+// isFormerUnused reports whether the CA's previous root certificates can be dropped without
+// confirmation, because nothing that they issued is still valid. A manually renewed CA keeps waiting
+// for the administrator until those root certificates have themselves expired.
 func (c *course) isFormerUnused() bool {
 	return c.haveFormerRootsEnded() ||
 		(c.haveFormerCertificatesEnded() && c.in.State.Grants.Config.ResolveRenewMode(c.Name) == grants.RenewAutomatic)
 }
 
-// listAwaited returns the services that the phase waits for, by node and grant.
+// listAwaited returns the services that the current phase is waiting for, ordered by node and grant.
 func (c *course) listAwaited() []grants.Awaited {
 	list := []grants.Awaited{}
 	needsStep := c.needsStep()
@@ -133,7 +139,7 @@ func (c *course) listAwaited() []grants.Awaited {
 	return list
 }
 
-// listSkipped returns the services that could confirm the phase and have not.
+// listSkipped returns the services that are able to confirm the current phase but have not done so.
 func (c *course) listSkipped() (list []grants.Awaited) {
 	for _, s := range slices.Concat(c.open, c.givenUp) {
 		if s.progress != unprovable {
@@ -143,8 +149,9 @@ func (c *course) listSkipped() (list []grants.Awaited) {
 	return list
 }
 
-// listDelaying returns the nodes that have lost the role and are awaited. The time during which one
-// waits for a turn together with other nodes is not its own.
+// listDelaying returns the demoted nodes that are holding up the rotation, and whose waiting time (see
+// LostPatience) is therefore running. It omits delays that are not the node's fault, such as queuing
+// for a restart together with other nodes.
 func (c *course) listDelaying() (nodes []cluster.NodeID) {
 	othersRestart := slices.ContainsFunc(c.open, func(s service) bool { return s.needsTurn() && !c.hasLostRole(s.node) })
 	for _, s := range c.open {
@@ -156,26 +163,31 @@ func (c *course) listDelaying() (nodes []cluster.NodeID) {
 	return nodes
 }
 
-// listUnsettled returns the nodes whose next answer may differ. One that has used up its time is
-// asked only while root is awaited anyway, so that a step does not name it without reason.
+// listUnsettled returns the nodes to query again, because their services' progress may have changed. A
+// demoted node whose waiting time has run out is queried only while the phase waits for the
+// administrator anyway. This keeps the next step from wrongly reporting that node as skipped.
 func (c *course) listUnsettled() (nodes []cluster.NodeID) {
 	for _, s := range c.givenUp {
 		if c.needsStep() && !c.in.Answers[s.node.UUID].Silent {
 			nodes = append(nodes, s.node.UUID)
 		}
 	}
+
 	for _, s := range c.open {
 		if s.Grant != "" && (s.progress != unprovable || s.Unit != "") {
 			nodes = append(nodes, s.node.UUID)
 		}
-		if s.blocked && c.hasLostRole(s.node) { // awaitsLastTurn believes only the others
+		if s.blocked && c.hasLostRole(s.node) {
+			// Also query the unit's other nodes. awaitsLastTurn uses their reports to decide whether
+			// the restart is blocked, because it does not trust the demoted node.
 			nodes = append(nodes, c.describeUnit(s.Unit).ListNodes()...)
 		}
 	}
 	return nodes
 }
 
-// describe returns the rotation as commands show it. alone says that no other one is under way.
+// describe returns the rotation's status in the form that commands display. alone is true if no other
+// CA is being rotated.
 func (c *course) describe(alone bool) grants.Rotation {
 	command, restart := c.chooseCommand(alone)
 	return grants.Rotation{
@@ -191,12 +203,13 @@ func (c *course) describe(alone bool) grants.Rotation {
 	}
 }
 
-// maxRepairs is the number of remedies after which no further service adds its own.
+// maxRepairs limits the remedies that are listed for a rotation. Once the list has this length, the
+// remedies of further services are left out.
 const maxRepairs = 8
 
-// listRepairs returns the remedies of the first services that hold the phase until root acts. A node
-// that has lost the role holds it only for a time. Blocked restarts follow from other failures, so they
-// come last.
+// listRepairs returns the remedies for the first few failed services that hold up the phase until the
+// administrator acts. It omits demoted nodes, for which the rotation waits only a limited time. Blocked
+// restarts are listed last, because they are caused by other failures.
 func (c *course) listRepairs() (list []finding.Remedy) {
 	for _, blocked := range []bool{false, true} {
 		for _, s := range c.open {
@@ -214,12 +227,14 @@ func (c *course) chooseCommand(alone bool) (command string, restart finding.Reme
 	if !alone && !c.in.isShared() {
 		only = " --authority " + c.Name
 	}
+
 	if c.needsStep() {
 		return commandStep + only, restart
 	}
 	if c.phase != grants.PhaseDrop {
 		return commandNow + " --step" + only, restart
 	}
+
 	for _, s := range c.open {
 		if s.remedy != "" && s.progress != unprovable {
 			return s.remedy, s.restart

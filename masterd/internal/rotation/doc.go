@@ -1,12 +1,15 @@
-// Package rotation decides how the roots of the authorities for services are replaced.
+// Package rotation plans the replacement of the root certificates of the service CAs.
 //
-// A rotation has three phases. In the first, all services come to trust the next root. In the
-// second it issues, and all services come to use its certificates. In the third, the former root
-// leaves what they trust. A phase begins only when the services have confirmed the one before, so no
-// handshake between them fails.
+// A rotation has three phases. In the trust phase, all services learn to trust the next root
+// certificate. In the issue phase, the next root issues certificates and all services switch to them.
+// In the drop phase, the services stop trusting the previous root. A phase begins only when the
+// services have confirmed the previous one, so that no TLS handshake between them fails.
 //
-// Everything follows from the state, the reports of the nodes and the time, so any master continues
-// where another has stopped. The package does no I/O; package rotator does.
+// A service is the user of one grant on one node. It confirms a phase by loading that phase's files. A
+// stage is the state of a CA between two steps of its rotation.
+//
+// A plan depends only on the replicated state, the nodes' reports and the time, so any master can
+// continue where another has stopped. This package does no I/O; package rotator executes the plans.
 package rotation
 
 import (
@@ -19,81 +22,108 @@ import (
 	"rolekey/rpc"
 )
 
-// Lister lists the rotations that are not finished, by authority. The lists are never nil.
+// Lister lists the unfinished rotations of service CAs, one for each CA. Its methods never return a nil
+// slice.
 type Lister interface {
-	// Rotations uses the reports that the master has.
+	// Rotations lists the unfinished rotations, using the node reports that the master already has.
 	Rotations() []grants.Rotation
-	// RefreshRotations first asks the nodes that are awaited.
+
+	// RefreshRotations is like Rotations, but first queries the nodes that the rotations are waiting
+	// for.
 	RefreshRotations(ctx context.Context) []grants.Rotation
-	// PreviewRotations does the same for the state that a change would yield.
+
+	// PreviewRotations is like RefreshRotations, but for next, the state that a proposed change would
+	// produce.
 	PreviewRotations(ctx context.Context, next *state.State) []grants.Rotation
 }
 
-// Input is all that a plan depends on.
+// Input holds everything that MakePlan needs to plan the rotations of the service CAs.
 type Input struct {
 	State   *state.State
 	Answers map[cluster.NodeID]Answer
-	// Refuted has the grants whose last handshake showed former files. See restarts.Service.IsRefuted.
+
+	// Refuted lists, for each node, the grants whose service was using outdated files at its last TLS
+	// handshake. See restarts.Service.IsRefuted.
 	Refuted map[cluster.NodeID][]string
-	// Notes has the rotations that the state does not record, by authority. See FollowNotes.
+
+	// Notes holds, by CA name, the rotations that exist only in the master's memory and not in the
+	// replicated state. See FollowNotes.
 	Notes map[string]state.GrantRotation
-	// Waited says how long each node that has lost the candidate role was awaited.
+
+	// Waited is the total time that the rotations have spent waiting for each demoted node.
 	Waited map[cluster.NodeID]time.Duration
-	// WaitedEarlier has Waited as it was when the present phase began, by authority.
+
+	// WaitedEarlier holds, by CA name, a snapshot of Waited from the start of that CA's current phase.
 	WaitedEarlier map[string]map[cluster.NodeID]time.Duration
-	// Newest is what the nodes trust after a recovery, as one of them has handed it over.
+
+	// Newest holds the root certificates and revocations that the nodes have, as fetched from one of
+	// them after a cluster recovery. It is nil until then.
 	Newest *grants.Trust
-	// Overheard is set while a former candidate still gets the log, and would learn a new key.
+
+	// Overheard is set while raft may still replicate its log to a former candidate, which would then
+	// learn any new CA key.
 	Overheard bool
 	Order     Order
 	Now       time.Time
 }
 
-// Answer is the last answer of a node. It is zero if the node was not asked.
+// Answer is the result of the last query about a node's services. The zero value means that the node
+// has not been queried.
 type Answer struct {
 	Report *rpc.GrantsReport
-	Silent bool // it did not answer; Report is nil
-	Missed int  // how often in a row it was silent although it answered other calls
+	Silent bool // true if the node did not answer; Report is then nil
+	Missed int  // consecutive unanswered queries while the node was otherwise reachable
 }
 
-// Order is what root or the master asks for. Steps has the stages for which it is meant, by authority:
-// see state.GrantAuthority.DigestStage. So an order moves an authority once.
+// Order holds instructions from the administrator or the master that advance or delay rotations.
 type Order struct {
-	Steps map[string]cluster.Digest // take the next phase
-	Now   bool                      // also without the services that have not confirmed
-	// Loading has the authorities whose phase must last, although the services have confirmed it.
+	// Steps requests that CAs advance to their next phase. It maps each CA's name to the stage for
+	// which the request is valid (see state.GrantAuthority.DigestStage), so one request advances a CA
+	// only once.
+	Steps map[string]cluster.Digest
+
+	// Now makes the CAs in Steps advance even if some services have not confirmed the phase.
+	Now bool
+
+	// Loading is true for each CA that must stay in its phase although the services have confirmed it,
+	// because they may still be reading their files.
 	Loading map[string]bool
 }
 
-// Plan says where the rotations stand, and what to do.
+// Plan describes the status of the service CAs' rotations and what the master should do next.
 type Plan struct {
 	Rotations []grants.Rotation
-	Change    *Change          // nil: none is possible
-	Ask       []cluster.NodeID // whose answers may allow one
-	Delaying  []cluster.NodeID // nodes that have lost the role, and use up their time
-	Pending   bool             // something that is awaited is under way
-	Failed    bool             // something that is awaited has failed, or does not answer
+	Change    *Change          // the next step to commit; nil if no step is possible yet
+	Ask       []cluster.NodeID // nodes to query, because their answers may make a step possible
+	Delaying  []cluster.NodeID // demoted nodes whose waiting time (see LostPatience) is running
+	Pending   bool             // true if a rotation is waiting for work that is in progress
+	Failed    bool             // true if a rotation is waiting for a failed service or unresponsive node
 }
 
-// Change is the next step of one or more authorities.
+// Change describes the next rotation step for one or more service CAs.
 type Change struct {
-	Step        string   // of state.AuthoritiesChange
-	Authorities []string // one, unless the step concerns all at once
-	Fresh       []string // authorities that need a new root for it
-	Shared      bool     // the step concerns all authorities at once
-	// Skipped has the services that have not confirmed the phase that the step ends.
+	Step        string   // the value for state.AuthoritiesChange.Step
+	Authorities []string // names of the affected CAs; exactly one unless Shared is set
+	Fresh       []string // CAs for which the step needs a newly created root certificate
+	Shared      bool     // true if the step applies to all CAs together
+
+	// Skipped lists the services that have not confirmed the current phase, and without which the step
+	// proceeds.
 	Skipped []grants.Awaited
-	// Unconfirmed has those that are stopped, or of which nothing shows what they have loaded.
+
+	// Unconfirmed lists the services that are stopped, or for which there is no evidence of which files
+	// they have loaded.
 	Unconfirmed []grants.Awaited
 }
 
-// The commands that continue a rotation.
+// The commands that are suggested to the administrator for continuing a CA rotation.
 const (
 	commandRenew = "gnt-cluster renew-crypto --new-service-authorities"
 	commandStep  = commandRenew + " --step"
 	commandNow   = commandRenew + " --now"
 )
 
-// LostPatience is how long a node that has lost the candidate role is awaited, in all phases
-// together. With the time that the master needs to notice it, that is less than a minute.
+// LostPatience is how long a CA rotation waits for the services on a demoted node, summed over all
+// phases. Including the time that the master needs to notice the timeout, the wait stays below a
+// minute.
 const LostPatience = 55 * time.Second

@@ -8,25 +8,31 @@ import (
 	"rolekey/masterd/internal/restarts"
 )
 
-// The master does not give up on a former candidate whose restart it blocks itself. When that node has
-// used up its time, it gets one turn in each phase, and a fixed time to use it.
+// A CA rotation waits only a limited time for a demoted node, but does not give up on the node while
+// the master itself is blocking the restart of its service. When that time has run out, the node is
+// allowed one restart in each phase (its "last turn"), and gets a fixed time to complete it.
 
-// TurnPatience is that time.
+// TurnPatience is the extra time that a CA rotation gives a demoted node, in each phase, to complete a
+// restart that the master had blocked.
 const TurnPatience = time.Minute
 
-// LastTurn is the right of a node to restart a unit once in a phase, although it is down on other nodes.
+// LastTurn permits a demoted node to restart a unit once per rotation phase, even though the unit is
+// down on other nodes.
 type LastTurn struct {
 	Node      cluster.NodeID
 	Unit      string
 	Authority string
 }
 
-// isOverdue reports whether the node of a service has lost the role, and has used up its time.
+// isOverdue reports whether service s runs on a demoted node for which the rotation has already waited
+// LostPatience.
 func (c *course) isOverdue(s service) bool {
 	return c.hasLostRole(s.node) && c.in.Waited[s.node.UUID] >= LostPatience && s.progress != unprovable
 }
 
-// awaitsLastTurn reports whether an overdue service is still awaited. Its own report plays no part.
+// awaitsLastTurn reports whether the rotation keeps waiting for an overdue service on a demoted node,
+// because other nodes block its restart and the extra TurnPatience has not run out. The content of the
+// demoted node's own report is ignored.
 func (c *course) awaitsLastTurn(s service) bool {
 	id := s.node.UUID
 	end := max(LostPatience, c.in.WaitedEarlier[c.Name][id]) + TurnPatience
@@ -43,8 +49,9 @@ func (c *course) describeUnit(unit string) restarts.Situation {
 	return s
 }
 
-// ListLastTurns returns the turns that are due. A node gets none before it has the files of the phase,
-// or while its time does not run.
+// ListLastTurns returns the blocked restarts that overdue demoted nodes may now perform anyway (see
+// LastTurn). A node qualifies only once it has the current phase's files, and only while its waiting
+// time is running (see Plan.Delaying).
 func ListLastTurns(in Input) (turns []LastTurn) {
 	for _, c := range listCourses(&in) {
 		for _, s := range c.open {

@@ -7,14 +7,16 @@ import (
 	"rolekey/masterd/state"
 )
 
-// WantsRoot reports whether even the newest root of an authority must be replaced.
+// WantsRoot reports whether CA a needs a new root certificate, because its newest one is exposed or
+// old, or a renewal was requested.
 func WantsRoot(a *state.GrantAuthority, now time.Time) bool {
 	return a.Known || (a.Rotation != nil && a.Rotation.Requested) || isOld(a.NewestRoot(), now)
 }
 
-// FollowNotes returns the rotations that the state does not record: those below
-// state.LevelServices, and those that age has made due. A master keeps them in memory. The next one
-// derives them anew, and assumes the worse where the state does not tell.
+// FollowNotes returns an updated copy of notes, the rotations that the master keeps in memory because
+// the replicated state does not record them. These are all rotations below state.LevelServices, and
+// rotations that are due to a root certificate's age. A new master reconstructs them from s, and
+// assumes the worst where s lacks information.
 func FollowNotes(notes map[string]state.GrantRotation, s *state.State, now time.Time) map[string]state.GrantRotation {
 	next := map[string]state.GrantRotation{}
 	for _, a := range ListAuthorities(s) {
@@ -32,7 +34,8 @@ func FollowNotes(notes map[string]state.GrantRotation, s *state.State, now time.
 	return next
 }
 
-// reconstructRotation derives a rotation from the roots. One that age does not explain counts as exposed.
+// reconstructRotation infers the record of a rotation from the CA's root certificates. Unless one of
+// them is old enough to explain the rotation, it assumes that a CA key was exposed.
 func reconstructRotation(s *state.State, a *state.GrantAuthority, now time.Time) state.GrantRotation {
 	note := state.GrantRotation{Since: now.UTC().Truncate(time.Second)}
 	made := listMade(a)
@@ -43,7 +46,8 @@ func reconstructRotation(s *state.State, a *state.GrantAuthority, now time.Time)
 	return addLosses(note, s, a)
 }
 
-// addLosses adds the former candidates that know the key of a trusted root.
+// addLosses returns note extended by the former candidates that know the key of one of CA a's trusted
+// root certificates.
 func addLosses(note state.GrantRotation, s *state.State, a *state.GrantAuthority) state.GrantRotation {
 	made := listMade(a)
 	lost := slices.DeleteFunc(s.ListLostRoles(), func(l state.LostRole) bool {
@@ -57,7 +61,7 @@ func addLosses(note state.GrantRotation, s *state.State, a *state.GrantAuthority
 	return note
 }
 
-// listMade returns when the roots were made, the oldest first.
+// listMade returns the creation times of the CA's root certificates, oldest first.
 func listMade(a *state.GrantAuthority) (times []time.Time) {
 	for i := range a.Roots {
 		if made, _, ok := readLife(&a.Roots[i]); ok {
@@ -68,7 +72,8 @@ func listMade(a *state.GrantAuthority) (times []time.Time) {
 	return times
 }
 
-// FindRotation returns the record of an authority's rotation, or else the note.
+// FindRotation returns the record of CA a's rotation, from the replicated state or else from in.Notes.
+// It returns false if the CA is not being rotated.
 func (in *Input) FindRotation(a *state.GrantAuthority) (state.GrantRotation, bool) {
 	if a.Rotation != nil {
 		return *a.Rotation, true

@@ -8,7 +8,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// MakePlan says where the rotations stand, and which step is possible. in.Notes must follow in.State.
+// MakePlan returns the status of all service CA rotations and the next possible step. in.Notes must be
+// up to date with in.State; see FollowNotes.
 func MakePlan(in Input) Plan {
 	if len(ListAuthorities(in.State)) > 0 && !in.State.Grants.Held.IsZero() {
 		return planRecovered(&in)
@@ -40,7 +41,8 @@ func MakePlan(in Input) Plan {
 	return p
 }
 
-// PlanAuthority returns the next step of one authority, whatever the others do, or nil.
+// PlanAuthority returns the next rotation step for the given CA, even if MakePlan would advance another
+// CA first. It returns nil if no step is possible.
 func PlanAuthority(in Input, authority string) *Change {
 	if in.isShared() || !in.State.Grants.Held.IsZero() {
 		if change := MakePlan(in).Change; change != nil && slices.Contains(change.Authorities, authority) {
@@ -56,13 +58,14 @@ func PlanAuthority(in Input, authority string) *Change {
 	return nil
 }
 
-// endings has the step that ends each phase.
+// endings maps each phase of a rotation to the step that ends it.
 var endings = map[grants.Phase]string{
 	grants.PhaseTrust: state.AuthoritiesSwitch, grants.PhaseIssue: state.AuthoritiesRetire, grants.PhaseDrop: state.AuthoritiesFinish,
 }
 
-// planStep returns the next step of one authority, or nil. A next root does not wait for the former
-// ones to leave, unless there is no room for it.
+// planStep returns the next step of this CA's rotation, or nil if none is possible. It may prepare a
+// new root certificate before the previous ones have been dropped, unless the CA already has the
+// maximum number.
 func (c *course) planStep() *Change {
 	switch {
 	case c.isReady():
@@ -73,14 +76,16 @@ func (c *course) planStep() *Change {
 	return nil
 }
 
-// planShared returns the next step with the commands of state.LevelGrants. These switch all next
-// roots at once, and retire all former ones at once, when no authority has a next one.
+// planShared returns the next rotation step for a cluster that has only the raft commands of
+// state.LevelGrants. These commands act on all CAs together: one switches every CA to its next root
+// certificate, and another retires all previous roots once no CA has a next root.
 func planShared(in *Input, courses []*course) *Change {
 	for _, c := range courses {
 		if c.phase == grants.PhaseDrop && c.isReady() {
 			return c.planStep()
 		}
 	}
+
 	group := selectFront(courses)
 	isExpiring := slices.ContainsFunc(courses, (*course).isExpiring)
 	if len(group) > 0 && (isExpiring || !slices.ContainsFunc(group, func(c *course) bool { return !c.isReady() })) {
@@ -91,13 +96,15 @@ func planShared(in *Input, courses []*course) *Change {
 		}
 		return change
 	}
+
 	if fresh := listNames(selectCourses(courses, (*course).canPrepare)); len(fresh) > 0 && !in.Overheard {
 		return &Change{Step: state.AuthoritiesPrepare, Authorities: fresh, Fresh: fresh, Shared: true}
 	}
 	return nil
 }
 
-// selectFront returns the authorities that the next shared phase moves.
+// selectFront returns the rotations that the next step advances when all CAs must move together. These
+// are the CAs with a next root certificate or, if there are none, the CAs in the issue phase.
 func selectFront(courses []*course) []*course {
 	if next := selectCourses(courses, func(c *course) bool { return c.Next }); len(next) > 0 {
 		return next
@@ -105,13 +112,15 @@ func selectFront(courses []*course) []*course {
 	return selectCourses(courses, func(c *course) bool { return c.phase == grants.PhaseIssue })
 }
 
-// shareWaits shows for a rotation that could go on what the others wait for.
+// shareWaits explains the delay of rotations that are ready but must advance together with others. It
+// adds to each the services and remedies of the rotations that hold it up.
 func shareWaits(rotations []grants.Rotation, courses []*course) {
 	blockers := selectCourses(selectFront(courses), func(c *course) bool { return !c.isReady() })
 	for i, c := range courses {
 		if c.phase == grants.PhaseDrop || !c.isReady() {
 			continue
 		}
+
 		for _, b := range blockers {
 			r := &rotations[i]
 			other := b.describe(true)

@@ -10,10 +10,11 @@ import (
 	"rolekey/rpc"
 )
 
-// planRecovered plans for a state that is older than what the nodes trust. Publishing its roots and
-// lists would make revoked certificates valid again. So the state first adopts what the nodes have,
-// and then rotates as usual. If it lacks the keys for that, only new roots help, and these cut all
-// services off: root decides when.
+// planRecovered makes the plan after a recovery has restored CA data that is older than what the nodes
+// have. Publishing the restored root certificates and revocation lists would make revoked certificates
+// valid again. The master therefore first adopts the nodes' data, and then rotates as usual. If it
+// lacks the CA keys for that, the roots must be replaced outright. This cuts off all services, so the
+// administrator decides when to do it.
 func planRecovered(in *Input) Plan {
 	g := in.State.Grants
 	p := Plan{Ask: ListHolders(in.State)}
@@ -44,7 +45,8 @@ func planRecovered(in *Input) Plan {
 	return p
 }
 
-// describeRecovered lists the services that new roots would cut off.
+// describeRecovered returns the rotation status of CA a after a recovery from older data. It lists the
+// services that replacing the root certificates would cut off.
 func describeRecovered(in *Input, a *state.GrantAuthority) grants.Rotation {
 	record, _ := in.FindRotation(a)
 	r := grants.Rotation{
@@ -56,6 +58,7 @@ func describeRecovered(in *Input, a *state.GrantAuthority) grants.Rotation {
 		Awaited:   []grants.Awaited{},
 		Command:   commandNow,
 	}
+
 	for _, s := range listServices(in.State, a.Name) {
 		switch report := in.Answers[s.node.UUID].Report; {
 		case report == nil:
@@ -70,8 +73,8 @@ func describeRecovered(in *Input, a *state.GrantAuthority) grants.Rotation {
 	return r
 }
 
-// isUnused reports whether a node says that it has no valid certificate of a grant. Saying nothing
-// about the grant is not enough.
+// isUnused reports whether a node's report shows that it has no valid certificate for grant. A report
+// that merely omits this grant is not sufficient.
 func isUnused(r *rpc.GrantsReport, grant string, now time.Time) bool {
 	if r.List.IsZero() && len(r.Grants) == 0 {
 		return true

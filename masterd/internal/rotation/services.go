@@ -15,28 +15,28 @@ import (
 	"rolekey/rpc"
 )
 
-// progress says how far a service is in a phase.
+// progress describes how far a service has got in the current phase of a CA rotation.
 type progress int
 
 const (
 	confirmed   progress = iota
-	unconfirmed          // it is stopped, or nothing shows what it has loaded; no phase waits for it
-	unprovable           // it has the files, and only root can know whether it has loaded them
-	pending              // nothing has failed
-	queued               // its restart waits for its turn, or runs
-	failed               // or its node does not answer
+	unconfirmed          // the service is stopped or gives no evidence; the rotation does not wait for it
+	unprovable           // the service has its files, but only the administrator can tell if it loaded them
+	pending              // the service has not loaded its files yet, but nothing has failed
+	queued               // the service's restart is queued or running
+	failed               // the service has a problem, or its node does not answer
 )
 
-// service is one grant on one node.
+// service tracks the user of one grant on one node during a CA rotation.
 type service struct {
 	grants.Awaited
 	node     *state.Node
-	item     *grants.Item // nil: the grants of the node are not known
+	item     *grants.Item // the service's grant; nil if the node's grants are unknown
 	progress progress
-	remedy   string           // the command that lets it confirm; empty: there is none
-	restart  finding.Remedy   // the same, if it runs on the node
-	repairs  []finding.Remedy // what root must do if it has failed
-	blocked  bool             // its restart waits, because the unit is down or unknown on another node
+	remedy   string           // command that stops the service from holding up the phase; may be empty
+	restart  finding.Remedy   // remedy in structured form, if it is a command to run on the node
+	repairs  []finding.Remedy // what the administrator must do if the service has failed
+	blocked  bool             // true if the restart waits because the unit is down or unknown elsewhere
 }
 
 func (s service) needsTurn() bool { return s.progress == queued || s.blocked }
@@ -47,8 +47,8 @@ func (s service) withProgress(p progress, reason string) service {
 	return s
 }
 
-// listServices returns the services that use an authority, on the nodes that are not offline. A
-// node whose grants are not known counts as one service without a grant.
+// listServices returns the services on online nodes that use the given CA. A node whose grants are
+// unknown after a recovery is represented by one service without a grant.
 func listServices(s *state.State, authority string) (list []service) {
 	for _, n := range s.SortedNodes() {
 		switch {
@@ -68,10 +68,12 @@ func listServices(s *state.State, authority string) (list []service) {
 
 const refutedText = "it used former files when its port last answered"
 
-// maxMissed is the Answer.Missed from which a node counts as failed.
+// maxMissed is the number of consecutive unanswered queries (Answer.Missed) at which a node's services
+// are treated as failed.
 const maxMissed = 3
 
-// judgeService says how far a service is in the phase of its authority.
+// judgeService returns s with its progress in the current rotation phase filled in from its node's last
+// answer.
 func (c *course) judgeService(s service) service {
 	answer := c.in.Answers[s.node.UUID]
 	switch {
@@ -104,18 +106,22 @@ func adviseOnSilence(n *state.Node) []finding.Remedy {
 func (c *course) judgeReport(s service, r *rpc.GrantsReport) service {
 	files := findGrant(r, s.Grant)
 	var barred error
-	if list := c.in.State.GrantsOf(s.node.UUID); r.Problem != "" || files.Problem != "" { // the check may look at all nodes
+	// Call CheckIssuable only if the node reports a problem, because it may have to scan all nodes.
+	if list := c.in.State.GrantsOf(s.node.UUID); r.Problem != "" || files.Problem != "" {
 		barred = c.in.State.CheckIssuable(list, list.Item(s.Grant))
 	}
+
 	switch {
 	case files.Missing && (files.Cause == rpc.GrantCauseGroup || barred != nil) && c.isCurrent(s, r):
-		return s // it has no files, and gets none
+		// The service has no files and cannot get any, so the rotation does not wait for it.
+		return s
 	case c.hasFiles(s, r):
 		return c.judgeEvidence(judgeUnit(s, r), r)
 	case barred != nil && c.phase != grants.PhaseTrust:
 		s.repairs = []finding.Remedy{finding.RunInCluster("gnt-cluster grants edit").WithCondition("to correct grant " + s.Grant)}
 		return s.withProgress(failed, "it cannot get a certificate: "+quoteNode(barred.Error()))
 	}
+
 	s = judgeUnit(s, r)
 	if s.progress == failed {
 		return s
@@ -123,14 +129,15 @@ func (c *course) judgeReport(s service, r *rpc.GrantsReport) service {
 	return judgeFiles(s, r, c.isUnpublished())
 }
 
-// isCurrent reports whether a report is about the present grants and roots of its node. What an
-// earlier one names as an obstacle may be gone.
+// isCurrent reports whether r is based on the node's current grants and root certificates. A problem in
+// an older report may have been resolved since.
 func (c *course) isCurrent(s service, r *rpc.GrantsReport) bool {
 	roster := c.in.State.Roster()
 	return r.List == roster.Node(s.node.UUID).Grants && r.Trust == roster.Settings().Grants
 }
 
-// findGrant returns what a report says about a grant.
+// findGrant returns the entry for the named grant in r. If there is none, it returns an entry with
+// Missing set.
 func findGrant(r *rpc.GrantsReport, name string) rpc.GrantReport {
 	at := slices.IndexFunc(r.Grants, func(g rpc.GrantReport) bool { return g.Name == name })
 	if at < 0 {
@@ -139,18 +146,23 @@ func findGrant(r *rpc.GrantsReport, name string) rpc.GrantReport {
 	return r.Grants[at]
 }
 
-// hasFiles reports whether the files of a service are those of the phase.
+// hasFiles reports whether the node has written the files that service s needs for the current rotation
+// phase.
 func (c *course) hasFiles(s service, r *rpc.GrantsReport) bool {
 	roster := c.in.State.Roster()
 	if c.isUnpublished() || r.List != roster.Node(s.node.UUID).Grants {
 		return false
 	}
+
 	certified := c.phase != grants.PhaseTrust && c.issuesFor(s)
 	at := slices.IndexFunc(r.Roots, func(roots rpc.RootsReport) bool { return roots.Grant == s.Grant })
-	if at < 0 { // releases before 0.3.0 tell only which lists they follow
+	if at < 0 {
+		// Releases before 0.3.0 do not report each grant's root certificates, so compare the digest of
+		// the CA data that the node has applied.
 		files := findGrant(r, s.Grant)
 		return r.Trust == roster.Settings().Grants && !files.Missing && (!certified || !files.Outdated)
 	}
+
 	roots := r.Roots[at]
 	return slices.Contains(roots.Trusted, c.newest) && (!certified || roots.Issuer == c.newest) &&
 		(c.phase != grants.PhaseDrop || !slices.ContainsFunc(roots.Trusted, func(root cluster.Digest) bool { return !c.isPublished(s, root) }))
@@ -160,15 +172,18 @@ func (c *course) issuesFor(s service) bool {
 	return s.item.Certificate != nil && s.item.Certificate.Authority == c.Name
 }
 
-// isPublished reports whether a root belongs into the files of a service.
+// isPublished reports whether root is the digest of a current root certificate of any CA that service s
+// uses.
 func (c *course) isPublished(s service, root cluster.Digest) bool {
 	return slices.ContainsFunc(s.item.ListAuthorities(), func(name string) bool {
 		return slices.ContainsFunc(c.in.State.Grants.Authority(name).Roots, func(r state.GrantRoot) bool { return cluster.DigestOf(r.Cert) == root })
 	})
 }
 
-// judgeEvidence says whether a service uses the files of the phase, once its reload or restart has ended.
-// The certificate that it presents says nothing about the roots that it trusts.
+// judgeEvidence updates the progress of service s, once its reload or restart has finished, from the
+// evidence that it really uses the current phase's files. The certificate and the trusted roots are
+// checked separately, because presenting a new certificate does not prove that the service trusts the
+// new roots.
 func (c *course) judgeEvidence(s service, r *rpc.GrantsReport) service {
 	seen := restarts.Service{Node: s.node, Item: s.item, Report: r}
 	part := grants.PartRoots
@@ -200,7 +215,8 @@ func (c *course) judgeEvidence(s service, r *rpc.GrantsReport) service {
 	return s
 }
 
-// judgeFiles says why a service does not have the files of the phase.
+// judgeFiles sets the progress of a service that does not have the current phase's files yet, together
+// with the reason.
 func judgeFiles(s service, r *rpc.GrantsReport, unpublished bool) service {
 	files := findGrant(r, s.Grant)
 	s.repairs = []finding.Remedy{finding.RunInCluster("gnt-cluster verify --repair")}
@@ -216,7 +232,8 @@ func judgeFiles(s service, r *rpc.GrantsReport, unpublished bool) service {
 	return s.withProgress(pending, "it does not have its files yet")
 }
 
-// judgeUnit says whether a service has loaded the files that it has.
+// judgeUnit sets the progress of service s from the state of its unit's reload or restart. It does not
+// check whether the files themselves are current.
 func judgeUnit(s service, r *rpc.GrantsReport) service {
 	if s.Unit == "" {
 		return s.withProgress(unprovable, "the grant names no unit, so make sure that the service has loaded its files")
@@ -253,14 +270,14 @@ func judgeUnit(s service, r *rpc.GrantsReport) service {
 	return s.withProgress(failed, "it has not loaded its files: "+quoteNode(u.Problem))
 }
 
-// quoteNode makes a short, printable line of what a node says.
+// quoteNode turns text received from a node into a short, printable line.
 func quoteNode(text string) string {
 	const limit = 200
 	return safetext.Shorten(safetext.Line(strings.ReplaceAll(safetext.Shorten(text, limit), "\n", "; ")), limit)
 }
 
-// ListCutOff returns the services that refuse others, and are refused, for longer than a reload takes
-// if the roots of an authority are replaced at once.
+// ListCutOff returns the services that would lose their connections for longer than a reload takes if
+// the given CA's root certificates were replaced without a transition.
 func ListCutOff(in Input, authority string) (list []grants.Awaited) {
 	c := &course{in: &in, phase: grants.PhaseTrust, wantsRoot: true, GrantAuthority: &state.GrantAuthority{}}
 	for _, s := range listServices(in.State, authority) {
@@ -271,6 +288,7 @@ func ListCutOff(in Input, authority string) (list []grants.Awaited) {
 		if g := in.State.Grants.Config.Grant(s.Grant); judged.progress != failed && g.Restart != "" {
 			judged = s.withProgress(queued, "it must be restarted")
 		}
+
 		if judged.progress != confirmed && judged.progress != pending {
 			list = append(list, judged.Awaited)
 		}
@@ -278,7 +296,8 @@ func ListCutOff(in Input, authority string) (list []grants.Awaited) {
 	return list
 }
 
-// ListUnprovable returns the services of an authority that cannot confirm a phase.
+// ListUnprovable returns the services of the given CA that cannot confirm a rotation phase, because
+// their grant specifies no unit or their node does not run systemd.
 func ListUnprovable(in Input, authority string) (list []grants.Awaited) {
 	for _, s := range listServices(in.State, authority) {
 		report := in.Answers[s.node.UUID].Report
@@ -293,7 +312,7 @@ func ListUnprovable(in Input, authority string) (list []grants.Awaited) {
 	return list
 }
 
-// ListHolders returns the nodes with services that use any authority.
+// ListHolders returns the online nodes that have a service that uses any service CA.
 func ListHolders(s *state.State) (nodes []cluster.NodeID) {
 	for _, a := range ListAuthorities(s) {
 		for _, service := range listServices(s, a.Name) {
@@ -303,7 +322,7 @@ func ListHolders(s *state.State) (nodes []cluster.NodeID) {
 	return sortNodes(nodes)
 }
 
-// ListAuthorities returns the authorities of a state, which may have no grants.
+// ListAuthorities returns the service CAs in s, or nil if s has no grants.
 func ListAuthorities(s *state.State) []state.GrantAuthority {
 	if s.Grants == nil {
 		return nil
