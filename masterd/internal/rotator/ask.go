@@ -13,16 +13,17 @@ import (
 	"rolekey/rpc"
 )
 
-// Limits of asking nodes.
+// The concurrency limit and the timeouts for querying nodes about their services.
 const (
 	askedAtOnce     = 64
 	answerLimit     = 2500 * time.Millisecond
-	slowAnswerLimit = 5 * time.Second // covers the limits of a node for systemd and for the checks
-	refreshLimit    = 3 * time.Second // for all answers, while a command waits
+	slowAnswerLimit = 5 * time.Second // timeout that outlasts a node's own systemd and TLS timeouts
+	refreshLimit    = 3 * time.Second // timeout for querying all nodes while a command is waiting
 )
 
-// askNodes asks nodes what their services have, and stores and returns the answers. A node that has
-// confirmed a phase need not be asked again, because its report names the roots.
+// askNodes queries the nodes about their services' files, and stores and returns the answers. A node
+// that has confirmed a phase need not be queried again for it, because its stored report identifies the
+// root certificates that it has.
 func (d *Driver) askNodes(ctx context.Context, nodes []cluster.NodeID) map[cluster.NodeID]rotation.Answer {
 	answers := map[cluster.NodeID]rotation.Answer{}
 	var mu sync.Mutex
@@ -42,9 +43,11 @@ func (d *Driver) askNode(ctx context.Context, id cluster.NodeID) rotation.Answer
 	last := d.answers[id]
 	limit := answerLimit
 	d.mu.Unlock()
+
 	if last.Missed > 0 {
 		limit = slowAnswerLimit
 	}
+
 	ctx, cancel := slack.WithTimeout(ctx, limit)
 	defer cancel()
 	report, err := d.c.GrantsSettle(ctx, id, d.makeRequest(id))
@@ -54,11 +57,13 @@ func (d *Driver) askNode(ctx context.Context, id cluster.NodeID) rotation.Answer
 	case err != nil:
 		return rotation.Answer{Silent: true}
 	}
+
 	d.NoteServices(id, &report)
 	return rotation.Answer{Report: &report}
 }
 
-// makeRequest also asks for what the nodes trust, if a recovered state lacks that.
+// makeRequest returns the query about node id's services. After a recovery from older data, the query
+// also asks for the node's root certificates and revocations, until some node has supplied them.
 func (d *Driver) makeRequest(id cluster.NodeID) (r rpc.GrantsSettleRequest) {
 	s := d.c.State()
 	r.Check = s.GrantsOf(id).HasCheck()
@@ -83,7 +88,7 @@ func (d *Driver) storeAnswer(id cluster.NodeID, answer rotation.Answer) {
 	d.answers[id] = answer
 }
 
-// forgetAnswers frees the reports when no rotation is left.
+// forgetAnswers discards the stored node reports. It is called when no rotation is in progress.
 func (d *Driver) forgetAnswers() {
 	d.mu.Lock()
 	defer d.mu.Unlock()

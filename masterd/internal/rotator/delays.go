@@ -8,16 +8,16 @@ import (
 	"rolekey/masterd/internal/rotation"
 )
 
-// delays counts how long the nodes that have lost the candidate role were awaited.
+// delays tracks how long the CA rotations have waited for each demoted node.
 type delays struct {
-	began time.Time // when this master first looked
+	began time.Time // when this master started tracking the waiting times
 	nodes map[cluster.NodeID]delay
 }
 
 type delay struct {
-	lost  time.Time // when the node lost the role
+	lost  time.Time // when the node was demoted
 	sum   time.Duration
-	since time.Time // from when it is awaited, beyond sum; zero: it is not
+	since time.Time // start of the current wait, which is not yet in sum; zero if not waiting
 }
 
 func (d delay) sumUntil(now time.Time) time.Duration {
@@ -27,8 +27,9 @@ func (d delay) sumUntil(now time.Time) time.Duration {
 	return d.sum + max(0, now.Sub(d.since))
 }
 
-// follow keeps one count for the last loss of each node. All time under earlier masters counts, so
-// that a failover never gives a node more.
+// follow updates d to hold one timer for each node's most recent demotion. All time between the
+// demotion and this master's start is counted as waiting time, so that a failover never gives a node
+// extra time.
 func (d *delays) follow(in *rotation.Input) {
 	if d.began.IsZero() {
 		d.began = in.Now
@@ -48,6 +49,7 @@ func listLastLosses(in *rotation.Input) map[cluster.NodeID]time.Time {
 	if in.State.Grants == nil {
 		return last
 	}
+
 	for i := range in.State.Grants.Authorities {
 		record, _ := in.FindRotation(&in.State.Grants.Authorities[i])
 		for _, l := range record.Lost {
@@ -59,7 +61,8 @@ func listLastLosses(in *rotation.Input) map[cluster.NodeID]time.Time {
 	return last
 }
 
-// charge counts the time of these nodes from now on, and stops counting that of the others.
+// charge starts or continues the wait timers of the nodes in delaying, and pauses the timers of all
+// other nodes.
 func (d *delays) charge(delaying []cluster.NodeID, now time.Time) {
 	for id, was := range d.nodes {
 		next := delay{lost: was.lost, sum: was.sumUntil(now)}

@@ -1,5 +1,6 @@
-// Package rotator carries out what package rotation plans: it asks the nodes, makes roots and
-// commits the steps. A Driver belongs to one term of one master.
+// Package rotator executes the rotations of service CAs that package rotation plans. It queries the
+// nodes, creates root certificates and commits the steps. A Driver is used for one leadership term of
+// one master.
 package rotator
 
 import (
@@ -17,7 +18,7 @@ import (
 	"rolekey/rpc"
 )
 
-// Cluster is the master, as a Driver reads it.
+// Cluster is the interface through which a Driver reads the master's state and queries nodes.
 type Cluster interface {
 	State() *state.State
 	Now() time.Time
@@ -25,33 +26,34 @@ type Cluster interface {
 	GrantsSettle(ctx context.Context, node cluster.NodeID, r rpc.GrantsSettleRequest) (rpc.GrantsReport, error)
 }
 
-// Owner has the Driver of a term. Jobs find it by a type assertion, because their interface is
-// released.
+// Owner provides the Driver for the current leadership term. It is a separate interface, which jobs
+// detect by a type assertion, because their public interface cannot gain methods.
 type Owner interface {
 	Rotator() *Driver
 }
 
-// Driver remembers what the state does not record about rotations. It is safe for concurrent use.
+// Driver advances the rotations of the service CAs, and keeps the information about them that the
+// replicated state does not store. It is safe for concurrent use.
 type Driver struct {
-	// IsReachable reports whether a node answers other calls, although one has failed with err. It may
-	// be replaced before the first use.
+	// IsReachable reports whether node still answers other calls after one call has failed with err.
+	// The function may be replaced before the Driver is first used.
 	IsReachable func(node cluster.NodeID, err error) bool
 
 	c    Cluster
-	turn chan struct{} // held from planning a step until it is committed
+	turn chan struct{} // a lock that is held from planning a step until it is committed
 
 	mu       sync.Mutex
 	answers  map[cluster.NodeID]rotation.Answer
 	newest   *grants.Trust
 	notes    map[string]state.GrantRotation
 	delays   delays
-	phases   map[string]phaseRecord // by authority
+	phases   map[string]phaseRecord // the current rotation phase of each CA, keyed by CA name
 	observed map[cluster.NodeID]observation
 }
 
 var _ rotation.Lister = (*Driver)(nil)
 
-// New makes a driver.
+// New returns a Driver for the cluster c.
 func New(c Cluster) *Driver {
 	return &Driver{
 		IsReachable: func(cluster.NodeID, error) bool { return false },
@@ -62,7 +64,8 @@ func New(c Cluster) *Driver {
 	}
 }
 
-// observe returns all that the master knows about the rotations of the present state.
+// observe brings the Driver's records up to date with the current cluster state, and returns the input
+// for planning the rotations.
 func (d *Driver) observe() rotation.Input {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -86,7 +89,8 @@ func (d *Driver) makeInput(s *state.State) rotation.Input {
 	}
 }
 
-// makePlan plans, and counts the time of the nodes that have lost the role.
+// makePlan calls rotation.MakePlan, and updates the wait timers of demoted nodes according to the
+// result.
 func (d *Driver) makePlan(in rotation.Input) rotation.Plan {
 	p := rotation.MakePlan(in)
 	d.mu.Lock()
@@ -117,7 +121,8 @@ func (d *Driver) PreviewRotations(ctx context.Context, next *state.State) []gran
 	return rotation.MakePlan(in).Rotations
 }
 
-// Survey asks all nodes whose services use an authority.
+// Survey queries all nodes whose services use a service CA, and returns a planning input that includes
+// their answers.
 func (d *Driver) Survey(ctx context.Context) rotation.Input {
 	answers := d.askNodes(ctx, rotation.ListHolders(d.c.State()))
 	in := d.observe()

@@ -8,18 +8,19 @@ import (
 	"rolekey/masterd/state"
 )
 
-// faultPatience is how long a fault that may be transient must last until the status shows it. Together
-// with longestInterval it stays below a minute.
+// faultPatience is how long a possibly transient fault must persist before the cluster status shows it.
+// Even with the polling delay of longestInterval, a fault appears within a minute.
 const faultPatience = 20 * time.Second
 
-// seenFault is a fault that all answers of a node have had since some time.
+// seenFault is a fault that has appeared in every answer from a node since the recorded time.
 type seenFault struct {
 	restarts.Fault
 	since   time.Time
 	isShown bool
 }
 
-// followFaults dates the faults of a node's latest answer by those of the answer before.
+// followFaults returns the faults in found, which come from a node's latest answer, with the time at
+// which each was first seen. Faults that are already in before keep their time.
 func followFaults(before []seenFault, found []restarts.Fault) (list []seenFault) {
 	for _, f := range found {
 		seen := seenFault{Fault: f, since: time.Now()}
@@ -37,7 +38,8 @@ func selectShown(list []seenFault) []seenFault {
 	return slices.DeleteFunc(slices.Clone(list), func(f seenFault) bool { return !f.isShown })
 }
 
-// ListFaults returns the faults of the grants on all online nodes. It asks no node.
+// ListFaults returns the known problems with the grants on all online nodes. It does not contact any
+// node.
 func (d *Driver) ListFaults(s *state.State) (list []restarts.Fault) {
 	if s.Grants == nil {
 		return nil

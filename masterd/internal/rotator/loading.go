@@ -11,22 +11,24 @@ import (
 	"rolekey/masterd/state"
 )
 
-// loadTime is how long a phase lasts after its last confirmation, if units are reloaded on nodes of
-// release 0.3.0. These do not report whether the files were opened, and programs such as nginx read
-// them after systemctl has returned.
+// loadTime is how long a rotation phase is extended after its last confirmation if units are reloaded
+// on nodes that run release 0.3.0. Such nodes do not report whether a service has opened its files, and
+// programs such as nginx read them only after systemctl has returned.
 const loadTime = time.Second
 
-// loading has the authorities whose confirmed phase lasts for loadTime, by name.
+// loading tracks, by CA name, the rotation phases that the services have confirmed but that are
+// extended by loadTime.
 type loading map[string]confirmation
 
-// confirmation says since when all services have confirmed a stage.
+// confirmation records the time at which all services had confirmed one stage of a CA's rotation.
 type confirmation struct {
 	stage cluster.Digest
 	since time.Time
 }
 
-// follow returns the confirmations of the present stages. Each keeps its time, also while the step of
-// another authority outdates the reports.
+// follow returns a copy of l that is updated for each CA's current rotation stage. An entry keeps its
+// time as long as the stage is unchanged, even if a step of another CA makes the nodes' reports
+// outdated.
 func (l loading) follow(in rotation.Input) loading {
 	next := loading{}
 	for _, a := range rotation.ListAuthorities(in.State) {
@@ -42,7 +44,7 @@ func (l loading) follow(in rotation.Input) loading {
 	return next
 }
 
-// makeOrder names the authorities whose time has not passed.
+// makeOrder returns an Order that holds back each CA whose phase was confirmed less than loadTime ago.
 func (l loading) makeOrder() rotation.Order {
 	order := rotation.Order{Loading: map[string]bool{}}
 	for name, c := range l {
@@ -51,8 +53,9 @@ func (l loading) makeOrder() rotation.Order {
 	return order
 }
 
-// shortenPause ends a pause when the time of an authority has passed. If it has passed already, that
-// may have happened since the last plan.
+// shortenPause shortens pause so that the caller wakes up when a CA's loadTime runs out. If that time
+// has already run out, the result is at most shortPause, because the last plan may not have taken it
+// into account.
 func (l loading) shortenPause(pause time.Duration) time.Duration {
 	for _, c := range l {
 		if left := loadTime - time.Since(c.since); left > 0 {
@@ -64,7 +67,7 @@ func (l loading) shortenPause(pause time.Duration) time.Duration {
 	return pause
 }
 
-// needsLoadedFiles reports whether a step cuts off a service that still uses the files of the phase before.
+// needsLoadedFiles reports whether step would cut off a service that has not loaded its latest files.
 func needsLoadedFiles(step *rotation.Change) bool {
 	return step != nil && (step.Step == state.AuthoritiesSwitch || step.Step == state.AuthoritiesRetire)
 }

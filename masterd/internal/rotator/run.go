@@ -16,17 +16,17 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Times of the work in the background.
+// Intervals and timeouts of the background loop in Run.
 const (
 	shortestPause = 20 * time.Millisecond
 	pausePerNode  = 100 * time.Microsecond
-	shortPause    = time.Second      // while a deadline runs, and after an error
-	longestPause  = 10 * time.Second // between two questions to a node that is awaited
-	idlePause     = time.Minute      // between two looks at the age of the roots
-	jobPatience   = 10 * time.Second // for which a step lets jobs go first
+	shortPause    = time.Second      // interval after an error, or while a timeout is running
+	longestPause  = 10 * time.Second // longest interval between queries to a lagging node
+	idlePause     = time.Minute      // interval between checks of the root certificates' age
+	jobPatience   = 10 * time.Second // how long a rotation step waits for active jobs to finish
 )
 
-// background is what Run remembers between its rounds.
+// background holds the state that Run keeps between iterations of its loop.
 type background struct {
 	*Driver
 	commit Commit
@@ -35,13 +35,13 @@ type background struct {
 	head     cluster.Version
 	changed  time.Time // when head became the newest map
 	nextAsk  time.Time
-	deferred time.Time // since when a step lets jobs go first; zero: none does
+	deferred time.Time // when a step began to wait for jobs; zero if no step is waiting
 	loading  loading
 	trouble  string // the last error, which is logged once
 }
 
-// Run continues all rotations until ctx ends. watch returns a channel that the next change of the
-// state closes.
+// Run advances the rotations of all service CAs until ctx is done. watch must return a channel that is
+// closed on the next change of the cluster state.
 func (d *Driver) Run(ctx context.Context, watch func() <-chan struct{}, commit Commit, log *zap.Logger) error {
 	b := &background{Driver: d, commit: commit, log: log}
 	for {
@@ -50,6 +50,7 @@ func (d *Driver) Run(ctx context.Context, watch func() <-chan struct{}, commit C
 		if bug := task.ContainFunc(func() { pause = b.runRound(ctx) }); bug != nil {
 			b.logTrouble(ctx, bug)
 		}
+
 		least := shortestPause + time.Duration(len(d.c.State().Nodes))*pausePerNode
 		if b.trouble != "" {
 			least = shortPause
@@ -63,7 +64,8 @@ func (d *Driver) Run(ctx context.Context, watch func() <-chan struct{}, commit C
 	}
 }
 
-// runRound asks and commits what is due. It returns when to look again, unless the state changes.
+// runRound performs one iteration of Run: it queries the nodes if necessary, and commits a rotation
+// step if one is possible. It returns how long to sleep, unless the state changes first.
 func (b *background) runRound(ctx context.Context) time.Duration {
 	in := b.observe()
 	p := b.planStep(in)
@@ -95,14 +97,16 @@ func (b *background) runRound(ctx context.Context) time.Duration {
 	return b.tryStep(ctx, p)
 }
 
-// planStep plans, and lets the phases last whose services may still be loading their files.
+// planStep returns the current rotation plan. It holds back the CAs whose services may still be loading
+// their files.
 func (b *background) planStep(in rotation.Input) rotation.Plan {
 	b.loading = b.loading.follow(in)
 	in.Order = b.loading.makeOrder()
 	return b.makePlan(in)
 }
 
-// choosePause returns the time until the next questions. It grows with the time of waiting.
+// choosePause returns the delay before the nodes are queried again. The delay grows with the time since
+// the map last changed.
 func (b *background) choosePause(p rotation.Plan) time.Duration {
 	longest := longestPause
 	if len(p.Delaying) > 0 {
@@ -117,7 +121,9 @@ func (b *background) tryStep(ctx context.Context, p rotation.Plan) time.Duration
 	}
 	taken, err := b.takeStep(ctx, b.loading.makeOrder(), b.commit)
 	b.logTrouble(ctx, err)
-	if taken.Change == nil { // raft does not report when it has removed a server
+	if taken.Change == nil {
+		// The step may be waiting for raft to remove a former candidate. Keep polling, because raft
+		// gives no notification of that.
 		b.askNodes(ctx, taken.Ask)
 		return b.choosePause(taken)
 	}
@@ -125,9 +131,10 @@ func (b *background) tryStep(ctx context.Context, p rotation.Plan) time.Duration
 	return 0
 }
 
-// yieldsToJobs reports whether a step must wait for the jobs. A job waits for the services to follow
-// all that changes while it runs, so a step would delay it and could change its exit code. Only a
-// job that takes a role away is awaited without a limit.
+// yieldsToJobs reports whether a rotation step must wait for the active jobs. A job waits for the
+// services to load every change that is made while it runs, so a step would delay the job and could
+// change its exit code. A step waits at most jobPatience, except for a job that has committed the
+// revocation of a role.
 func (b *background) yieldsToJobs() bool {
 	if b.deferred.IsZero() {
 		b.deferred = time.Now()

@@ -17,17 +17,19 @@ import (
 	"rolekey/rpc"
 )
 
-// The status asks no node, and a demotion waits for none. So the master follows the files and
-// the units of all grants, also between rotations.
+// The master polls the nodes for the state of all grants' files and units, even when no rotation is in
+// progress. It needs this cached information because the cluster status does not query nodes, and a
+// demotion does not wait for them.
 
-// The time between two questions to a node grows from the last change of its files or its answer.
-// A node without units and faults is asked at the longest interval.
+// Bounds of the interval at which a node is polled. The interval grows with the time since the node's
+// files or its answer last changed. A node without units or faults is polled at longestInterval.
 const (
 	shortestInterval = time.Second
 	longestInterval  = 30 * time.Second
 )
 
-// filesVersion identifies the files that a node gets.
+// filesVersion identifies a version of a node's grant files by the digests of its grant list and of the
+// CA data.
 type filesVersion struct{ list, trust cluster.Digest }
 
 func findFilesVersion(s *state.State, id cluster.NodeID) filesVersion {
@@ -38,26 +40,29 @@ func findFilesVersion(s *state.State, id cluster.NodeID) filesVersion {
 	return filesVersion{roster.Node(id).Grants, roster.Settings().Grants}
 }
 
-// observation is the result of the last question to a node.
+// observation is the result of the last query about a node's services.
 type observation struct {
-	files        filesVersion // that the node should have had
-	reported     filesVersion // that it had
+	files        filesVersion // version of the files that the node should have had
+	reported     filesVersion // version of the files that the node reported having
 	faults       []seenFault
 	services     []restarts.Observed
 	changed, due time.Time
 }
 
-// recallServices returns the services of a node. None has confirmed files that have changed since.
+// recallServices returns the last known status of each service on node n. If n's files have changed
+// since the observation, confirmed services are returned as unconfirmed.
 func (o observation) recallServices(s *state.State, n *state.Node) (list []restarts.Observed) {
 	for _, i := range s.GrantsOf(n.UUID).Items {
 		if i.Unit() == "" {
 			continue
 		}
+
 		service := restarts.Observed{Node: n.Name, Item: i, Evidence: grants.EvidenceUnconfirmed, Provable: restarts.ExpectProvable(i)}
 		if at := slices.IndexFunc(o.services, func(old restarts.Observed) bool { return old.AppliesTo(i) }); at >= 0 {
 			service = o.services[at]
 			service.Node, service.Item = n.Name, i
 		}
+
 		if service.Evidence == grants.EvidenceConfirmed && o.files != findFilesVersion(s, n.UUID) {
 			service.Evidence = grants.EvidenceUnconfirmed
 		}
@@ -72,7 +77,8 @@ func (d *Driver) findObservation(id cluster.NodeID) observation {
 	return d.observed[id]
 }
 
-// ListServices returns the grants with a unit on all nodes. It asks no node.
+// ListServices returns the last known status of every grant that has a systemd unit, on all nodes. It
+// does not contact any node.
 func (d *Driver) ListServices(s *state.State) (list []restarts.Observed) {
 	if s.Grants == nil {
 		return nil
@@ -83,7 +89,8 @@ func (d *Driver) ListServices(s *state.State) (list []restarts.Observed) {
 	return list
 }
 
-// listRefuted returns rotation.Input.Refuted. The caller holds d.mu.
+// listRefuted returns, for each node, the grants whose last TLS handshake showed outdated files (see
+// rotation.Input.Refuted). The caller must hold d.mu.
 func (d *Driver) listRefuted() map[cluster.NodeID][]string {
 	refuted := map[cluster.NodeID][]string{}
 	for id := range d.answers {
@@ -96,7 +103,8 @@ func (d *Driver) listRefuted() map[cluster.NodeID][]string {
 	return refuted
 }
 
-// NoteServices records a node's answer to a request that included the checks.
+// NoteServices records node id's report on its services. The report must be the answer to a request
+// that included the grants' TLS checks.
 func (d *Driver) NoteServices(id cluster.NodeID, r *rpc.GrantsReport) {
 	s := d.c.State()
 	old := d.findObservation(id)
@@ -108,7 +116,8 @@ func (d *Driver) NoteServices(id cluster.NodeID, r *rpc.GrantsReport) {
 	next := old.judgeServices(s, n, r)
 	next.reported = filesVersion{r.List, r.Trust}
 
-	// In a series of changes, a healthy node may be behind in every answer. Its progress restarts the wait.
+	// If the node has made progress, restart the grace period of the faults that are not shown yet.
+	// During a series of changes, even a healthy node may be behind in every answer.
 	before := old.faults
 	if next.reported != old.reported && r.Problem == "" {
 		before = selectShown(before)
@@ -117,8 +126,9 @@ func (d *Driver) NoteServices(id cluster.NodeID, r *rpc.GrantsReport) {
 	d.storeObservation(id, old, next)
 }
 
-// noteSilence records that a node has not answered. If it answers no call, its health says so.
-// Otherwise the silence is a fault, and the failures in the last answer stand.
+// noteSilence records that node id has not answered a query about its services. If the node is
+// otherwise reachable, this is recorded as a fault, and the failures from its last answer are kept. A
+// completely unreachable node gets no fault, because its health status already shows the problem.
 func (d *Driver) noteSilence(id cluster.NodeID, err error) {
 	s := d.c.State()
 	old := d.findObservation(id)
@@ -144,7 +154,8 @@ func (d *Driver) noteSilence(id cluster.NodeID, err error) {
 	d.storeObservation(id, old, next)
 }
 
-// judgeServices returns the observation that follows o, with the evidence in a report but without faults.
+// judgeServices returns a new observation that updates o's services from report r. It leaves the faults
+// for the caller to fill in.
 func (o observation) judgeServices(s *state.State, n *state.Node, r *rpc.GrantsReport) observation {
 	next := observation{files: findFilesVersion(s, n.UUID), services: o.recallServices(s, n), changed: o.changed}
 	for at := range next.services {
@@ -164,7 +175,8 @@ func (o observation) judgeServices(s *state.State, n *state.Node, r *rpc.GrantsR
 	return next
 }
 
-// storeObservation replaces the observation of a node, and sets the time of the next question.
+// storeObservation stores next as the latest observation of node id, and schedules the next query to
+// that node.
 func (d *Driver) storeObservation(id cluster.NodeID, old, next observation) {
 	hasSameEvidence := slices.EqualFunc(next.services, old.services, func(a, b restarts.Observed) bool { return a.Evidence == b.Evidence })
 	if next.files != old.files || !hasSameEvidence || !slices.Equal(next.faults, old.faults) {
@@ -187,21 +199,25 @@ func (d *Driver) storeObservation(id cluster.NodeID, old, next observation) {
 	d.observed[id] = next
 }
 
-// isWatchedClosely reports whether the node is asked at short intervals after a change.
+// isWatchedClosely reports whether the node has services or faults, and is therefore polled at short
+// intervals after a change.
 func (o observation) isWatchedClosely() bool { return len(o.services)+len(o.faults) > 0 }
 
-// FollowServices asks the online nodes until ctx ends. watch is as for Run.
+// FollowServices polls the online nodes for the state of their services until ctx is done. watch must
+// return a channel that is closed on the next change of the cluster state.
 func (d *Driver) FollowServices(ctx context.Context, watch func() <-chan struct{}) error {
 	for {
 		if err := task.Pause(ctx, shortestInterval); err != nil {
 			return err
 		}
+
 		changed := watch()
 		s := d.c.State()
 		due, pause := d.listDueNodes(s)
 		task.ForEach(due, askedAtOnce, func(_ int, id cluster.NodeID) {
 			ctx, cancel := slack.WithTimeout(ctx, slowAnswerLimit)
 			defer cancel()
+
 			report, err := d.c.GrantsSettle(ctx, id, rpc.GrantsSettleRequest{Check: s.GrantsOf(id).HasCheck()})
 			if err != nil {
 				d.noteSilence(id, err)
@@ -209,13 +225,15 @@ func (d *Driver) FollowServices(ctx context.Context, watch func() <-chan struct{
 			}
 			d.NoteServices(id, &report)
 		})
+
 		if err := wake.Pause(ctx, pause, changed); err != nil {
 			return err
 		}
 	}
 }
 
-// listDueNodes returns the nodes to ask, and when to look again. It forgets removed nodes.
+// listDueNodes returns the nodes that are due to be polled, and how long to wait before checking again.
+// It also discards the observations of removed nodes.
 func (d *Driver) listDueNodes(s *state.State) (due []cluster.NodeID, pause time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -14,12 +14,14 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Commit commits the command of a planned step, and publishes its map.
+// Commit is a function that commits the raft command for a planned rotation step, and publishes the
+// resulting map.
 type Commit func(ctx context.Context, planned rotation.Change, command state.AuthoritiesChange) error
 
 var errOverheard = errors.New("raft has not yet removed a former master candidate, which would learn the new keys")
 
-// withTurn runs do with what the master knows, while nobody else changes an authority.
+// withTurn calls do with the current planning input, while holding the lock that serializes the
+// rotation steps of all service CAs.
 func (d *Driver) withTurn(ctx context.Context, do func(rotation.Input) error) error {
 	select {
 	case d.turn <- struct{}{}:
@@ -28,12 +30,14 @@ func (d *Driver) withTurn(ctx context.Context, do func(rotation.Input) error) er
 		return context.Cause(ctx)
 	}
 	in := d.observe()
-	in.Overheard = CheckReplicas(d.c.Voting(ctx)) != nil // after the state was read, so it covers every loss in it
+	// Check raft's members after reading the state, so that the check covers every demotion in that
+	// state.
+	in.Overheard = CheckReplicas(d.c.Voting(ctx)) != nil
 	return do(in)
 }
 
-// CheckReplicas returns an error if raft may send the key of a new root to a node that is no
-// candidate.
+// CheckReplicas returns an error if raft may still replicate to a node that is not a candidate. Such a
+// node would receive any new CA key.
 func CheckReplicas(v roles.View) error {
 	isFormer := func(id cluster.NodeID) bool { return !slices.Contains(v.Candidates, id) }
 	if !slices.Contains(v.RaftVoters, v.Leader) || slices.ContainsFunc(slices.Concat(v.RaftVoters, v.RaftNonvoters), isFormer) {
@@ -42,8 +46,8 @@ func CheckReplicas(v roles.View) error {
 	return nil
 }
 
-// Advance asks the nodes that are awaited, and takes one step if one is possible. It returns the
-// plan from before that step.
+// Advance queries the nodes that the rotations are waiting for, and then commits one step if possible.
+// It returns the plan from before that step.
 func (d *Driver) Advance(ctx context.Context, order rotation.Order, commit Commit) (rotation.Plan, error) {
 	d.askNodes(ctx, d.makePlan(d.observe()).Ask)
 	return d.takeStep(ctx, order, commit)
@@ -62,8 +66,8 @@ func (d *Driver) takeStep(ctx context.Context, order rotation.Order, commit Comm
 	return p, err
 }
 
-// Request orders a next root for an authority. Below state.LevelServices only this master knows of
-// the order until it is carried out.
+// Request starts a rotation of the given CA by requesting a new root certificate. Below
+// state.LevelServices, the request exists only in this master's memory until it is carried out.
 func (d *Driver) Request(ctx context.Context, authority string, order state.GrantRotation, commit Commit) error {
 	return d.withTurn(ctx, func(in rotation.Input) error {
 		a := in.State.Grants.Authority(authority)
@@ -79,14 +83,15 @@ func (d *Driver) Request(ctx context.Context, authority string, order state.Gran
 	})
 }
 
-// Replace gives an authority a new root in place of all others. With "" it does so for all
-// authorities, which is the only way below state.LevelServices and for a state that is older than
-// what the nodes trust.
+// Replace replaces all root certificates of the given CA with a new one, without a transition. An empty
+// authority means all service CAs. Only that form works below state.LevelServices, or after a recovery
+// from data that is older than what the nodes have.
 func (d *Driver) Replace(ctx context.Context, authority string, commit Commit) error {
 	return d.withTurn(ctx, func(in rotation.Input) error {
 		if in.Overheard {
 			return errOverheard
 		}
+
 		change := rotation.Change{Step: state.AuthoritiesReplace, Shared: authority == ""}
 		var record state.GrantRotation
 		for _, a := range rotation.ListAuthorities(in.State) {
@@ -96,6 +101,7 @@ func (d *Driver) Replace(ctx context.Context, authority string, commit Commit) e
 				d.putNote(a.Name, new(record))
 			}
 		}
+
 		change.Fresh = change.Authorities
 		if len(change.Fresh) == 0 {
 			return nil
@@ -104,7 +110,8 @@ func (d *Driver) Replace(ctx context.Context, authority string, commit Commit) e
 	})
 }
 
-// beginRecord returns the rotation that is under way, or else one that begins with the order.
+// beginRecord returns the record of CA a's current rotation. If there is none, it returns order as the
+// record of a rotation that starts now.
 func beginRecord(in *rotation.Input, a *state.GrantAuthority, order state.GrantRotation) state.GrantRotation {
 	if record, ok := in.FindRotation(a); ok {
 		return record
@@ -113,13 +120,15 @@ func beginRecord(in *rotation.Input, a *state.GrantAuthority, order state.GrantR
 	return order
 }
 
-// carryOut commits a step. record is the rotation of its authority, unless it is shared.
+// carryOut commits the rotation step change. record describes the rotation of the affected CA, and is
+// ignored if the step applies to all CAs.
 func (d *Driver) carryOut(ctx context.Context, in *rotation.Input, change rotation.Change, record state.GrantRotation, commit Commit) error {
 	first := in.State.Grants.Authority(change.Authorities[0])
 	if change.Step == state.AuthoritiesFinish && first.Rotation == nil {
 		d.putNote(first.Name, nil)
 		return nil
 	}
+
 	command, err := makeCommand(in, change)
 	if err != nil {
 		return err
@@ -127,7 +136,10 @@ func (d *Driver) carryOut(ctx context.Context, in *rotation.Input, change rotati
 	if !change.Shared {
 		command.Only = &state.OneAuthority{Name: first.Name, Stage: first.DigestStage(), Rotation: record, LeftBehind: listLeftBehind(in, &change)}
 	}
-	defer d.clearRequests(in.State) // also after an error, which may be that of the publication
+
+	// Clear the fulfilled requests even after an error, because the commit may have succeeded and only
+	// the map's publication failed.
+	defer d.clearRequests(in.State)
 	return commit(ctx, change, command)
 }
 
@@ -147,6 +159,7 @@ func makeCommand(in *rotation.Input, change rotation.Change) (state.AuthoritiesC
 	if change.Step == state.AuthoritiesAdopt {
 		command.Newest = in.Newest
 	}
+
 	for _, name := range change.Fresh {
 		root, err := rotation.MakeRoot(in.State, name, in.Now)
 		if err != nil {
@@ -161,9 +174,10 @@ func makeCommand(in *rotation.Input, change rotation.Change) (state.AuthoritiesC
 	return command, nil
 }
 
-// clearRequests updates the notes of the authorities that have got a new root. A step for all
-// authorities names no stage, so a loss of the candidate role can overtake it. That node may have
-// learned the new key, which must be replaced in turn.
+// clearRequests clears the in-memory renewal request of each CA that has received a new root
+// certificate since the state before. If a candidate was demoted in the meantime, it requests another
+// renewal instead, because that node may have learned the new key. This race is possible because a step
+// for all CAs is not tied to the stage for which it was planned.
 func (d *Driver) clearRequests(before *state.State) {
 	in := d.observe()
 	for name, note := range in.Notes {
@@ -182,7 +196,8 @@ func hasLostCandidate(before, after *state.State) bool {
 	})
 }
 
-// putNote replaces the note of an authority, or deletes it. Inputs keep the notes that they have.
+// putNote stores the in-memory rotation record for a CA, or deletes it if note is nil. It copies the
+// map, so that existing rotation.Input values are not affected.
 func (d *Driver) putNote(authority string, note *state.GrantRotation) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
