@@ -10,15 +10,16 @@ import (
 	"rolekey/sshkeys"
 )
 
-// owner is a person or a node that has or had a key.
+// owner is the person or node that an SSH key belongs or belonged to.
 type owner struct {
 	kind      wire.SessionKind
 	name      string
 	revoked   bool
-	addresses []netip.Addr // of a node
+	addresses []netip.Addr // the owner's IP addresses, if the owner is a node
 }
 
-// ownerIndex has the owners by fingerprint. Only a key that candidates share has several.
+// ownerIndex maps SSH key fingerprints to their owners. Only a key that the candidates share has more
+// than one owner.
 type ownerIndex map[string][]owner
 
 func indexOwners(s *state.State) ownerIndex {
@@ -28,11 +29,13 @@ func indexOwners(s *state.State) ownerIndex {
 			index.addOwner(sshkeys.Fingerprint(k), owner{kind: wire.SessionOfPerson, name: a.Name})
 		}
 	}
+
 	for _, n := range s.Candidates() {
 		for _, k := range n.Keys.SSH {
 			index.addOwner(sshkeys.Fingerprint(k), owner{kind: wire.SessionOfNode, name: string(n.Name), addresses: n.Addresses})
 		}
 	}
+
 	for _, k := range slices.Backward(s.Revocations.Keys) {
 		if k.Credential == remaining.SSHKey && len(index[k.Fingerprint]) == 0 {
 			index.addOwner(k.Fingerprint, describeFormerOwner(k))
@@ -41,7 +44,8 @@ func indexOwners(s *state.State) ownerIndex {
 	return index
 }
 
-// describeFormerOwner names who had a key. A node's sessions outlast the renewal of its key.
+// describeFormerOwner returns the owner of a key that is no longer valid. A node's key that was merely
+// renewed is not marked as revoked, because sessions that were opened with it may continue.
 func describeFormerOwner(k state.RevokedKey) owner {
 	if k.Holder.Kind == remaining.Node {
 		return owner{kind: wire.SessionOfNode, name: k.Holder.Name, revoked: !k.Renewed}
@@ -51,7 +55,8 @@ func describeFormerOwner(k state.RevokedKey) owner {
 
 func (o ownerIndex) addOwner(key string, one owner) { o[key] = append(o[key], one) }
 
-// findOwner returns whose a key is. The address tells apart the nodes that share one.
+// findOwner returns the owner of the key with the given fingerprint. If several nodes share the key, it
+// picks the node that has the address from.
 func (o ownerIndex) findOwner(key string, from netip.Addr) (owner, bool) {
 	for _, one := range o[key] {
 		if len(o[key]) == 1 || slices.Contains(one.addresses, from) {

@@ -1,4 +1,4 @@
-// Package sessions names the people and nodes behind the SSH connections that nodes report. It
+// Package sessions identifies the people and nodes behind the SSH connections that nodes report. It
 // does no I/O.
 package sessions
 
@@ -19,7 +19,7 @@ import (
 	"rolekey/rpc"
 )
 
-// Bounds of what one node can add to the list.
+// Limits on how much of a single node's report is included in the session list.
 const (
 	maxConnections = 2048
 	maxPossible    = 32
@@ -27,22 +27,24 @@ const (
 	maxProblemText = 300
 )
 
-// Answer is what a node answered when it was asked for its connections.
+// Answer is the result of querying a node for its SSH connections.
 type Answer struct {
 	Logins rpc.LoginsReport
 	Err    error
 }
 
-// List returns the connections of all nodes, sorted by node and age. A node without an answer
-// is a problem.
+// List returns the SSH connections of all nodes, sorted by node and then by age. A node that has not
+// answered is listed in the result's Problems.
 func List(s *state.State, answers map[cluster.NodeID]Answer) wire.Sessions {
 	out := wire.Sessions{Sessions: []wire.Session{}, Problems: []wire.SessionsProblem{}}
 	owners := indexOwners(s)
+
 	for _, n := range s.SortedNodes() {
 		a, ok := answers[n.UUID]
 		if !ok {
 			a.Err = cluster.Errorf(cluster.CodeUnavailable, "it has not answered")
 		}
+
 		for _, text := range listProblems(n, a) {
 			out.Problems = append(out.Problems, wire.SessionsProblem{Node: n.Name, Problem: text})
 		}
@@ -53,7 +55,8 @@ func List(s *state.State, answers map[cluster.NodeID]Answer) wire.Sessions {
 	return out
 }
 
-// markLost marks the sessions as revoked whose keys a node has lost by leaving a scope.
+// markLost marks a session in list as revoked if its key was revoked on node n because n left the scope
+// of the key's owner.
 func markLost(s *state.State, n *state.Node, list []wire.Session) []wire.Session {
 	if len(list) == 0 {
 		return nil
@@ -76,6 +79,7 @@ func listProblems(n *state.Node, a Answer) (list []string) {
 	case len(a.Logins.Connections) > maxConnections:
 		list = []string{fmt.Sprintf("only %d of its %d connections are listed", maxConnections, len(a.Logins.Connections))}
 	}
+
 	list = append(list, a.Logins.Problems[:min(len(a.Logins.Problems), maxProblems)]...)
 	for i, text := range list {
 		list[i] = fmt.Sprintf("%.*s", maxProblemText, safetext.Line(text))
@@ -91,15 +95,18 @@ func (o ownerIndex) describeAll(node cluster.Name, connections []rpc.SSHConnecti
 	return list
 }
 
-// A node's text counts only if it has one of these forms.
+// Key fingerprints and authentication methods that a node reports are ignored unless they match these
+// patterns.
 var (
 	fingerprintForm = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^SHA256:[A-Za-z0-9+/]{43}$`) })
 	methodForm      = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z/-]{1,40}$`) })
 )
 
 func (o ownerIndex) describeConnection(node cluster.Name, c rpc.SSHConnection) wire.Session {
-	from := netip.AddrPortFrom(c.From.Addr().WithZone(""), c.From.Port()) // a zone may be any text
+	// Drop the IPv6 zone, in which the node could pass arbitrary text.
+	from := netip.AddrPortFrom(c.From.Addr().WithZone(""), c.From.Port())
 	out := wire.Session{Node: node, Kind: wire.SessionUnknown, Possible: []string{}, From: from, Since: limitTime(c.Since), PID: c.PID}
+
 	switch {
 	case fingerprintForm().MatchString(c.Key):
 		out.Key, out.Method = c.Key, "publickey"
@@ -116,7 +123,7 @@ func (o ownerIndex) describeConnection(node cluster.Name, c rpc.SSHConnection) w
 	return out
 }
 
-// limitTime returns a time in UTC, or the zero time if JSON could not hold it.
+// limitTime returns t in UTC, or the zero time if t's year is out of range for JSON encoding.
 func limitTime(t time.Time) time.Time {
 	t = t.UTC()
 	if t.Year() < 1 || t.Year() > 9999 {
@@ -125,8 +132,9 @@ func limitTime(t time.Time) time.Time {
 	return t
 }
 
-// namePossible returns the owners of keys, and the keys without one. It returns none if the list
-// is not credible.
+// namePossible returns the sorted names of the owners of keys, the fingerprints that a connection may
+// have used. A key without a known owner is listed by its fingerprint. The result is empty if keys is
+// implausibly long or contains a malformed fingerprint.
 func (o ownerIndex) namePossible(keys []string, from netip.Addr) []string {
 	names := []string{}
 	for _, key := range keys {
