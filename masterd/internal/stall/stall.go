@@ -1,6 +1,7 @@
-// Package stall describes a cluster whose changes have stopped although a majority of its voters
-// answers, usually because their disks are full or broken. Unlike an election, such a stall lasts until
-// somebody repairs a voter. Status, /readyz and the refusals of commands show the same Report.
+// Package stall describes a stall: the cluster cannot commit changes although a majority of its voters
+// answers, usually because their disks are full or broken. Unlike an election, a stall lasts until
+// somebody repairs a voter. The cluster status, /readyz and the errors of commands all show the same
+// Report.
 package stall
 
 import (
@@ -13,30 +14,33 @@ import (
 	"rolekey/masterd/internal/redact"
 )
 
-// Code is the code of the finding about a stall.
+// Code is the finding code for a cluster that has stopped committing changes.
 const Code finding.Code = "changes-stopped"
 
 const summary = "changes have stopped, including removals, because no majority of the voters stores and signs them"
 
-// Report describes a stall. It does not change after it was made.
+// Report describes why the cluster has stopped committing changes, and how to repair it. It is
+// immutable.
 type Report struct {
-	Master   cluster.Name     // empty: no master is in office
+	Master   cluster.Name     // the current master; empty if there is none
 	Voters   string           // a line that describes each voter, for authenticated callers only
-	Remedies []finding.Remedy // the safest first; none needs a commit, or quotes a node
+	Remedies []finding.Remedy // safest first; they need no commit and contain no text from nodes
 }
 
-// Error marks a refusal that a stall has caused. Its code is no_quorum.
+// Error wraps the error for a request that was refused because the cluster cannot commit changes. Its
+// error code is no_quorum.
 type Error struct{ error }
 
-// Unwrap returns the refusal as it is shown.
+// Unwrap returns the underlying error, which is the one shown to the user.
 func (e Error) Unwrap() error { return e.error }
 
-// AsFinding returns the finding of the status.
+// AsFinding returns the report as a finding for the cluster status.
 func (r *Report) AsFinding() finding.Finding {
 	return finding.Finding{Code: Code, Severity: finding.Error, Text: summary + ". " + r.Voters, Remedies: r.Remedies}
 }
 
-// Summarize states the stall and its remedies, without the description of the voters.
+// Summarize returns a short description of the stall and its remedies, without the details about the
+// voters.
 func (r *Report) Summarize() string { return summary + "; " + r.FormatRemedies() }
 
 // FormatRemedies returns the remedies as one line.
@@ -52,8 +56,8 @@ func (r *Report) FormatRemedies() string {
 	return strings.Join(steps, "; ")
 }
 
-// Refuse returns the refusal for an authenticated caller. outcome says what has become of the
-// request, and may be empty.
+// Refuse returns the error with which to reject an authenticated caller's request during the stall.
+// outcome describes what has happened to the request, and may be empty.
 func (r *Report) Refuse(outcome string) error {
 	text := summary
 	if outcome != "" {
@@ -65,12 +69,14 @@ func (r *Report) Refuse(outcome string) error {
 	return Error{e}
 }
 
-// RefuseWait returns the refusal for an authenticated caller who waits for a job.
+// RefuseWait returns the error for an authenticated caller who is waiting for a job that the stall
+// keeps from finishing.
 func (r *Report) RefuseWait(job int64) error {
 	return r.Refuse(fmt.Sprintf("job %d has not finished, and may still run later", job))
 }
 
-// RefuseAnybody returns a refusal that names the voters only if the caller turns out to be authenticated.
+// RefuseAnybody returns the error for a caller who may not be authenticated. The details about the
+// voters are revealed only to authenticated callers, through redact.RevealDetails.
 func (r *Report) RefuseAnybody() error {
 	return Error{&redact.DetailedError{
 		Public: cluster.Errorf(cluster.CodeNoQuorum, summary).WithHint("gnt-cluster status on a master candidate names the remedies"),
