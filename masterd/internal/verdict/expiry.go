@@ -7,13 +7,15 @@ import (
 	"rolekey/masterd/state"
 )
 
-// findNextExpiry returns the node whose newest certificates for services end first.
+// findNextExpiry returns the online node whose newest service certificates expire first, and when they
+// do. It returns nil if there are no such certificates.
 func findNextExpiry(s *state.State) (next *Expiry) {
 	for _, n := range s.SortedNodes() {
 		life := findLongestLifetime(s, n)
 		if n.Flags.Offline || n.Issued == nil || life == 0 {
 			continue
 		}
+
 		var last time.Time
 		for _, span := range n.Issued.Live {
 			isReplaced := span.To < n.Issued.Number && grants.IsDatedAhead(span.Until.Add(-life), n.Issued.Time)
@@ -21,6 +23,7 @@ func findNextExpiry(s *state.State) (next *Expiry) {
 				last = span.Until
 			}
 		}
+
 		if !last.IsZero() && (next == nil || last.Before(next.At)) {
 			next = &Expiry{n.Name, last.UTC()}
 		}

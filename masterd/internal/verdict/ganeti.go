@@ -11,7 +11,8 @@ import (
 	"rolekey/masterd/rapi/wire"
 )
 
-// listGanetiFindings leaves out the demotions that the remaining access has.
+// listGanetiFindings returns findings about differences between Rolekey and the Ganeti cluster. It
+// omits demotions that are already reported as remaining access.
 func listGanetiFindings(h *health.Assessment) (list finding.List) {
 	if h.State.Ganeti == nil || !h.Leads {
 		return nil

@@ -44,7 +44,7 @@ func summarizeFindings(h *health.Assessment, list finding.List, doubts string) (
 		return level, "The master does not know the state of all nodes yet."
 	case level == finding.Busy:
 		return level, "A change is on its way. It needs no action."
-	case level != finding.OK: // a known root, whose rotation has not begun
+	case level != finding.OK: // a service CA's key is exposed, and its rotation has not begun
 		return level, "Revoked access may still work; gnt-cluster remaining lists it."
 	case slices.ContainsFunc(h.Remaining, remaining.Entry.IsLasting):
 		return level, "Revoked access that does not expire may remain on a removed machine."
@@ -58,9 +58,9 @@ func summarizeFindings(h *health.Assessment, list finding.List, doubts string) (
 	return level, "All is well. Every node follows the newest map."
 }
 
-// describeDoubts counts the unconfirmed and the stopped services, and says whether a check for revoked
-// access gave no answer for another reason than a lasting property of the site.
-// Without any of these it returns "".
+// describeDoubts returns the caveats for the status headline, or "" if there are none. They give the
+// numbers of unconfirmed and stopped services. They also mention if a check for revoked access gave no
+// result, unless that is only due to a permanent property of the installation.
 func describeDoubts(h *health.Assessment, c grants.ServiceCounts) string {
 	var clauses []string
 	add := func(count int, e grants.Evidence) {
@@ -70,6 +70,7 @@ func describeDoubts(h *health.Assessment, c grants.ServiceCounts) string {
 			clauses = append(clauses, fmt.Sprintf("%d services are %s", count, e))
 		}
 	}
+
 	add(c.Unconfirmed, grants.EvidenceUnconfirmed)
 	add(c.Stopped, grants.EvidenceStopped)
 	if len(h.NotChecked) > 0 && !h.HasOnlyLastingGaps {

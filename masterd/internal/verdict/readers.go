@@ -6,7 +6,8 @@ import (
 	"rolekey/internal/finding"
 )
 
-// hideDetails removes what nodes say, because it may name people whom the state does not know.
+// hideDetails returns a copy of list without the subjects' Detail texts. These texts come from the
+// nodes, and may mention people who are not in the cluster state and so cannot be redacted by name.
 func hideDetails(list finding.List) (hidden finding.List) {
 	for _, f := range list {
 		f.Subjects = slices.Clone(f.Subjects)
@@ -18,7 +19,8 @@ func hideDetails(list finding.List) (hidden finding.List) {
 	return hidden
 }
 
-// hideHolders keeps of the remaining access only what kind it is, and where.
+// hideHolders redacts findings about remaining access so that they show the kind of access and the
+// affected nodes, but not who has it.
 func hideHolders(list finding.List) (hidden finding.List) {
 	for _, f := range list {
 		hidden = append(hidden, finding.Finding{

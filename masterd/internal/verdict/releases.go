@@ -7,7 +7,8 @@ import (
 
 const codeMixedReleases finding.Code = "mixed-releases"
 
-// compareReleases returns a notice for each node that answers, and runs another release than the master.
+// compareReleases returns a notice for each reachable node that runs a different release from the
+// master.
 func compareReleases(h *health.Assessment) (list finding.List) {
 	own := h.Contacts[h.State.Master].Release
 	for _, n := range h.Nodes {

@@ -15,13 +15,15 @@ const (
 
 var adviseGrantsStatus = finding.RunInCluster("gnt-cluster grants status").WithCondition("for details")
 
-// judgeServices counts the units of all grants, and returns the findings about units and files.
+// judgeServices counts the grants' systemd units by status, and returns findings about problems with
+// the units and their files.
 func judgeServices(units []restarts.Observed, faults []restarts.Fault) (grants.ServiceCounts, finding.List) {
 	names := groupServices(units, faults)
 	return names.countServices(), append(names.listFindings(), describeFaults(faults)...)
 }
 
-// describeFaults returns the warnings for all faults but FaultUnloaded, whose units count as failed.
+// describeFaults returns a warning for each fault. It skips FaultUnloaded, because groupServices
+// already lists those units as failed.
 func describeFaults(faults []restarts.Fault) (list finding.List) {
 	for _, f := range faults {
 		add := func(text string) {
@@ -52,10 +54,12 @@ func describeFaults(faults []restarts.Fault) (list finding.List) {
 	return list
 }
 
-// serviceNames has the units with their nodes, by evidence.
+// serviceNames groups service names of the form "UNIT on NODE" by their status, such as confirmed or
+// failed.
 type serviceNames map[grants.Evidence][]string
 
-// groupServices lists a unit with several grants once, under the worst evidence.
+// groupServices groups the services by status. A unit that has several grants on one node is listed
+// once, under its worst status.
 func groupServices(list []restarts.Observed, faults []restarts.Fault) serviceNames {
 	names := serviceNames{}
 	listed := map[string]bool{}
@@ -88,7 +92,8 @@ func (n serviceNames) countServices() grants.ServiceCounts {
 	}
 }
 
-// listFindings names the services that are not confirmed. Only failed ones change the level.
+// listFindings returns one finding each for the failed, the stopped and the unconfirmed services. Only
+// failed services raise the severity of the cluster's status.
 func (n serviceNames) listFindings() (list finding.List) {
 	add := func(e grants.Evidence, code finding.Code, severity finding.Severity, text string) {
 		if len(n[e]) > 0 {
@@ -101,6 +106,7 @@ func (n serviceNames) listFindings() (list finding.List) {
 			})
 		}
 	}
+
 	add(grants.EvidenceFailed, codeServiceProblem, finding.Warning, "failed, or still using former files")
 	add(grants.EvidenceStopped, restarts.CodeStopped, finding.OK, "stopped")
 	add(grants.EvidenceUnconfirmed, restarts.CodeUnconfirmed, finding.OK, "unconfirmed: not known to use the newest files")

@@ -7,8 +7,9 @@ import (
 	"rolekey/masterd/internal/health"
 )
 
-// addStall puts the finding that changes have stopped before the others, and drops their commands for
-// the cluster, which could not be committed. Findings that cast doubt on the master keep all their steps.
+// addStall prepends stall, the finding that the cluster cannot commit changes, to list. It removes
+// cluster commands from the other findings' remedies, since they could not be committed. Findings that
+// suggest that the master's own state is wrong keep all their remedies.
 func addStall(list finding.List, stall finding.Finding) finding.List {
 	out := finding.List{stall}
 	for _, f := range list {

@@ -1,6 +1,6 @@
-// Package verdict says whether all is well with a cluster, and if not, what to do. It joins the
-// master's assessment with the findings of the last verify. The status page and gnt-cluster status
-// display the verdict, and decide nothing of their own.
+// Package verdict decides whether a cluster is healthy and, if not, what the administrator should do.
+// It combines the master's health assessment with the findings of the last gnt-cluster verify. The
+// status page and gnt-cluster status only display the result.
 package verdict
 
 import (
@@ -17,36 +17,37 @@ import (
 
 const codeExpired finding.Code = "service-certificates-expired"
 
-// Verdict is the state of a cluster as a whole.
+// Verdict summarizes the health of the whole cluster.
 type Verdict struct {
 	Level    finding.Severity
-	Headline string       // names no person
-	Findings finding.List // one for each cause, the most urgent first
-	Verify   *Verify      // nil: nobody has verified the cluster
-	Expiry   *Expiry      // nil: no node has a certificate for a service
+	Headline string       // a one-line summary that never contains a person's name
+	Findings finding.List // one finding for each cause, most urgent first
+	Verify   *Verify      // result of the last gnt-cluster verify; nil if there is none
+	Expiry   *Expiry      // next expiry of service certificates; nil if no node has any
 	Services grants.ServiceCounts
 }
 
-// Expiry says whose certificates for services expire next.
+// Expiry identifies the node whose service certificates expire next, and when they do.
 type Expiry struct {
 	Node cluster.Name
 	At   time.Time
 }
 
-// Judge returns the verdict for callers with the permission admin, and that for all others, which
-// has the same level and headline but says nothing about people.
+// Judge returns two versions of the cluster's verdict. whole is for callers with the admin permission.
+// public is for all other callers; it has the same level and headline, but no information about people.
 func Judge(h *health.Assessment) (whole, public Verdict) {
 	whole = Verdict{Verify: findLastVerify(h), Expiry: findNextExpiry(h.State)}
 	access := groupFindings(listRemaining(h))
 	nodes := groupFindings(append(listConditions(h), compareReleases(h)...))
 	others := groupFindings(listClusterFindings(h, whole.Expiry))
-	times := groupFindings(slices.Clone(h.Clocks)) // first, because a wrong clock causes other findings
+	times := groupFindings(slices.Clone(h.Clocks)) // listed first, because a wrong clock causes other problems
 	counts, services := judgeServices(h.Services, h.GrantFaults)
 	whole.Services = counts
 	others = append(others, groupFindings(services)...)
 
 	public = whole
-	whole.Findings = slices.Concat(times, nodes, access, others) // a node's condition is often why access remains
+	// List problems of nodes before remaining access, because they are often its cause.
+	whole.Findings = slices.Concat(times, nodes, access, others)
 	public.Findings = slices.Concat(times, hideDetails(nodes), hideHolders(access), others)
 	if ganeti := listGanetiFindings(h); len(ganeti) > 0 {
 		whole.Findings = append(whole.Findings, ganeti...)
@@ -72,7 +73,8 @@ func Judge(h *health.Assessment) (whole, public Verdict) {
 	return whole, public
 }
 
-// groupFindings groups by cause. Outside a job, a finding is advisory if it needs no attention.
+// groupFindings merges the findings that have the same cause. It first marks findings that need no
+// attention as Advisory, which is the meaning of that flag outside jobs.
 func groupFindings(list finding.List) finding.List {
 	for i, f := range list {
 		list[i].Advisory = f.Severity.Rank() <= finding.Busy.Rank()
@@ -80,13 +82,15 @@ func groupFindings(list finding.List) finding.List {
 	return list.GroupByCause()
 }
 
-// sortFindings puts the most urgent first. The result is never nil, so that JSON has a list.
+// sortFindings sorts list with the most urgent findings first. The result is never nil, so that it is
+// encoded as a JSON array rather than null.
 func sortFindings(list finding.List) finding.List {
 	slices.SortStableFunc(list, func(a, b finding.Finding) int { return rankFinding(b) - rankFinding(a) })
 	return append(finding.List{}, list...)
 }
 
-// rankFinding puts a fork above all else, because the master's own state may then be wrong.
+// rankFinding returns the sort rank of f; higher is more urgent. A fork in the history of maps outranks
+// every other finding, because the master's own state may then be wrong.
 func rankFinding(f finding.Finding) int {
 	if health.Condition(f.Code) == health.Fork {
 		return finding.Error.Rank() + 1
@@ -95,7 +99,8 @@ func rankFinding(f finding.Finding) int {
 }
 
 func listRemaining(h *health.Assessment) (list finding.List) {
-	entries := h.Remaining.OmitReason(remaining.KnownRoot) // the rotation stands for it
+	// Omit exposed CA keys, which the finding about the CA's rotation already covers.
+	entries := h.Remaining.OmitReason(remaining.KnownRoot)
 	list = entries.ListFindings()
 	for i, e := range entries {
 		list[i].Severity = health.RateRemaining(e)
@@ -103,7 +108,8 @@ func listRemaining(h *health.Assessment) (list finding.List) {
 	return list
 }
 
-// listConditions leaves out that a candidate knows nothing of the nodes; the headline says so.
+// listConditions returns the findings about nodes that are not healthy. If this node is not the master,
+// it omits nodes whose condition is unknown, because the headline already explains why.
 func listConditions(h *health.Assessment) (list finding.List) {
 	found := map[health.Condition]finding.List{}
 	for _, n := range h.Nodes {
@@ -113,6 +119,7 @@ func listConditions(h *health.Assessment) (list finding.List) {
 			}
 		}
 	}
+
 	delete(found, health.WrongClock) // Judge lists the findings about clocks together
 	for _, d := range health.Descriptions() {
 		list = append(list, found[d.Condition]...)
@@ -120,7 +127,8 @@ func listConditions(h *health.Assessment) (list finding.List) {
 	return list
 }
 
-// listClusterFindings returns findings that have no word from a node or about a person.
+// listClusterFindings returns findings about the cluster that need no redaction, because they contain
+// no text from nodes and nothing about people.
 func listClusterFindings(h *health.Assessment, next *Expiry) (list finding.List) {
 	if h.Returned > 0 {
 		list = append(list, finding.Finding{
@@ -130,6 +138,7 @@ func listClusterFindings(h *health.Assessment, next *Expiry) (list finding.List)
 			Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster verify").WithCondition("to list it")},
 		})
 	}
+
 	if next != nil && next.At.Before(h.Now) {
 		list = append(list, finding.Finding{
 			Code:     codeExpired,
@@ -139,6 +148,7 @@ func listClusterFindings(h *health.Assessment, next *Expiry) (list finding.List)
 			Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster verify").WithCondition("to find the cause")},
 		})
 	}
+
 	for _, r := range h.Rotations {
 		list = append(list, health.DescribeRotation(r, h.Now))
 	}

@@ -23,24 +23,29 @@ const (
 	codeClusterCert  finding.Code = "ECLUSTERCERT"
 )
 
-// maxVerifyLead is how far in the future a verification may be dated for its expiries to count.
+// maxVerifyLead is how far in the future a verify job's end time may lie. Beyond that, its findings
+// about certificate expiry are ignored as the result of a wrong clock.
 const maxVerifyLead = 24 * time.Hour
 
-// Verify is the last verification that came to an end.
+// Verify is the result of the last gnt-cluster verify job that ran to completion.
 type Verify struct {
 	Job     int64
 	Time    time.Time
 	OK      bool
 	Summary string
-	Open    finding.List // its errors and warnings that may still hold, and that the master does not watch
+
+	// Open lists the job's errors and warnings that may still apply. It omits problems that the master
+	// monitors continuously.
+	Open finding.List
 }
 
 func findLastVerify(h *health.Assessment) *Verify {
-	var removed []string // nodes, after that job
+	var removed []string // nodes that were removed after the last verify job
 	for _, j := range slices.Backward(h.State.SortedJobs()) {
 		if j.Status != state.JobSuccess || len(j.Ops) != 1 {
 			continue
 		}
+
 		switch opcode.ID(j.Ops[0]) {
 		case opcode.ClusterVerify:
 			return readVerify(j, h, removed)
@@ -56,7 +61,7 @@ func findLastVerify(h *health.Assessment) *Verify {
 func readVerify(j *state.Job, h *health.Assessment, removed []string) *Verify {
 	showJob := fmt.Sprintf("gnt-job info %d", j.ID)
 	v := &Verify{Job: j.ID, Time: j.End, Summary: "see " + showJob}
-	found, _ := j.ListFindings() // none below state.LevelFindings
+	found, _ := j.ListFindings() // jobs store no findings below feature level state.LevelFindings
 	if len(j.OpResult) == 0 || json.Unmarshal(j.OpResult[0], &v.OK) != nil {
 		v.OK = false
 	}
@@ -88,8 +93,9 @@ func readVerify(j *state.Job, h *health.Assessment, removed []string) *Verify {
 	return v
 }
 
-// isWatched reports whether the assessment stands for a finding of verify. Verify learns more about
-// sshd than the master does, so such a finding does not end with the node's condition.
+// isWatched reports whether the master's continuous health assessment h supersedes f, a finding of the
+// last verify job. A finding about sshd is superseded only while h shows the same problem, because
+// verify checks sshd more thoroughly than the master does.
 func isWatched(f finding.Finding, h *health.Assessment) bool {
 	if c := health.Condition(f.Code); c == health.SSHDRefuses || c == health.CannotWrite {
 		return f.Omitted == 0 && !slices.ContainsFunc(f.ListNames(finding.KindNode), func(name string) bool {
@@ -97,6 +103,7 @@ func isWatched(f finding.Finding, h *health.Assessment) bool {
 			return n == nil || !h.FindNode(n.UUID).Has(c)
 		})
 	}
+
 	if f.Code == codeNodeTime {
 		return areClocksKnown(f, h)
 	}
@@ -107,9 +114,9 @@ func isWatched(f finding.Finding, h *health.Assessment) bool {
 	return health.IsCondition(f.Code) || f.Code == health.CodeRotation || f.Code == health.CodeReturned || family == "remaining"
 }
 
-// hasWatchedRemedy reports whether a finding is about unaccepted host keys, or about the site's certificate
-// for the remote API. Verify gives these faults released codes that other faults have, too, so they are
-// recognized by the remedies that package health supplies.
+// hasWatchedRemedy reports whether f is about unaccepted SSH host keys or about the custom certificate
+// of the remote API. It recognizes these findings by their remedies from package health, because verify
+// reports them under codes that other problems share and that cannot change.
 func hasWatchedRemedy(f finding.Finding) bool {
 	watched := health.AdviseRAPICertificate()
 	for _, name := range f.ListNames(finding.KindNode) {
@@ -119,8 +126,8 @@ func hasWatchedRemedy(f finding.Finding) bool {
 	return slices.ContainsFunc(f.Remedies, func(r finding.Remedy) bool { return slices.Contains(watched, r) })
 }
 
-// areClocksKnown reports whether the master has readings of all clocks that a finding may be about.
-// Nodes of 0.4.0 report their time only to verify.
+// areClocksKnown reports whether the master has a clock reading for every node that finding f may
+// concern. It may not, because nodes that run release 0.4.0 report their time only during a verify job.
 func areClocksKnown(f finding.Finding, h *health.Assessment) bool {
 	names := f.ListNames(finding.KindNode)
 	isAboutAll := len(names) == 0 || f.Omitted > 0
@@ -131,6 +138,7 @@ func areClocksKnown(f finding.Finding, h *health.Assessment) bool {
 			}
 		}
 	}
+
 	return !slices.ContainsFunc(names, func(name string) bool {
 		n := h.State.NodeByName(cluster.Name(name))
 		if n == nil {
