@@ -7,29 +7,30 @@ import (
 	"rolekey/cluster"
 )
 
-// Hints of errors that the voters' clocks cause.
+// Hints for the errors that occur when the voters' clocks disagree.
 const (
 	SetHint    = "set the clocks (timedatectl, chronyc makestep), and start any voter that is down"
 	RevokeHint = SetHint + "; until then, noded deny NAME on each node locks a person out, " +
 		"and gnt-cluster evict NODE on each other voter makes them reject a candidate"
 )
 
-// IsRefusal reports whether a voter has refused to sign because of the time. Every release answers
-// that with this code, which a master's well-formed request gets for no other reason.
+// IsRefusal reports whether err means that a voter has refused to sign because its clock disagrees with
+// the master's. Every release signals this with CodeBadFormat, which a well-formed signing request gets
+// for no other reason.
 func IsRefusal(err error) bool {
 	return errors.Is(err, &cluster.Error{Code: cluster.CodeBadFormat}) || errors.As(err, new(*Error))
 }
 
 // Error says that no majority of the voters agrees with the master's clock. Its code is no_quorum.
 type Error struct {
-	Readings string // from Survey.Describe
+	Readings string // description of the voters' clocks, from Survey.Describe
 	Outcome  string // what has become of the request; may be empty
 }
 
 // Error implements error.
 func (e *Error) Error() string { return e.Unwrap().Error() }
 
-// Unwrap returns the error as it is shown.
+// Unwrap returns the cluster error, with its hint, that is shown to the user.
 func (e *Error) Unwrap() error {
 	text := "no majority of the voters agrees with the master's clock: " + e.Readings
 	if e.Outcome != "" {
@@ -38,12 +39,14 @@ func (e *Error) Unwrap() error {
 	return cluster.Errorf(cluster.CodeNoQuorum, "%s", text).WithHint(RevokeHint)
 }
 
-// RefuseRequest returns the error for a request of which nothing was committed.
+// RefuseRequest returns the error for a request that is rejected, before anything was committed,
+// because the voters' clocks disagree.
 func (s Survey) RefuseRequest() error {
 	return &Error{Readings: s.Describe(), Outcome: "this request has changed nothing"}
 }
 
-// SetOutcome returns an Error with another outcome. It returns other errors as they are.
+// SetOutcome returns a copy of err with the given Outcome if err is an *Error. It returns any other
+// error unchanged.
 func SetOutcome(err error, outcome string) error {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return &Error{Readings: e.Readings, Outcome: outcome}
@@ -51,7 +54,8 @@ func SetOutcome(err error, outcome string) error {
 	return err
 }
 
-// NameWaitingJob is SetOutcome for a request whose job is in the queue.
+// NameWaitingJob uses SetOutcome to add to err that the request's job is already queued, and will
+// continue once the clocks agree.
 func NameWaitingJob(err error, job int64) error {
 	return SetOutcome(err, fmt.Sprintf("job %d is committed, and what it has not done yet follows when the clocks agree", job))
 }

@@ -1,7 +1,8 @@
-// Package voterclocks reads the clocks of the voters, and says for which of them a majority would sign.
+// Package voterclocks reads the voters' clocks, and determines which nodes' clocks are close enough to
+// a majority of them for the voters to sign those nodes' maps.
 //
-// Readings explain failures, refuse requests that cannot work, and choose a successor. They never
-// stand in for a signature, so a node that lies about its clock gains no time.
+// The readings are used to explain failures, to reject requests that cannot succeed, and to choose a
+// new master. They never replace a signature, so a node cannot gain time by lying about its clock.
 package voterclocks
 
 import (
@@ -26,26 +27,26 @@ type Nodes interface {
 	Alive(ctx context.Context, candidate cluster.NodeID) error
 }
 
-// Reader reads clocks on behalf of one candidate.
+// Reader reads other nodes' clocks on behalf of the candidate Self.
 type Reader struct {
 	Nodes Nodes
 	Self  cluster.NodeID
 	Now   func() time.Time // the wall clock
 	State *state.State
-	Limit time.Duration // for all answers
+	Limit time.Duration // overall timeout for ReadClocks
 }
 
-// Survey holds the clocks of the candidates that have answered, and whose masterd runs.
+// Survey holds the clock readings of the candidates that have answered and whose masterd is running.
 type Survey struct {
 	state     *state.State
-	groups    [][]cluster.NodeID // a majority of each must sign
+	groups    [][]cluster.NodeID // voters of the current and next map; each group needs a majority
 	allowance time.Duration
 	readings  map[cluster.NodeID]clocks.Reading
 	now       time.Time
 }
 
-// ReadClocks asks the voters who must sign for the step from the map held to the map next, which may
-// be the same. It returns as soon as enough of them agree with the clock of master.
+// ReadClocks reads the clocks of the voters that must sign the transition from the current map, held,
+// to next. The two maps may be the same. It returns as soon as enough voters agree with master's clock.
 func (r Reader) ReadClocks(ctx context.Context, master cluster.NodeID, held, next *candmap.Map) Survey {
 	s := Survey{
 		state:     r.State,
@@ -54,8 +55,10 @@ func (r Reader) ReadClocks(ctx context.Context, master cluster.NodeID, held, nex
 		allowance: clocks.FindAllowance(r.State.FeatureLevel, next.Lease()),
 		readings:  map[cluster.NodeID]clocks.Reading{r.Self: {Node: r.State.NameOf(r.Self)}},
 	}
+
 	ctx, cancel := slack.WithTimeout(ctx, r.Limit)
 	defer cancel()
+
 	read := func(ctx context.Context, id cluster.NodeID) (clocks.Reading, error) {
 		return r.readVoter(ctx, id, s.allowance)
 	}
@@ -67,18 +70,22 @@ func (r Reader) ReadClocks(ctx context.Context, master cluster.NodeID, held, nex
 			break
 		}
 	}
+
 	s.now = r.Now()
 	return s
 }
 
-// readVoter fails if the voter's masterd does not work, because then its clock helps nobody.
+// readVoter reads the clock of voter id. It returns an error if the voter's masterd is not working,
+// because such a voter cannot sign whatever its clock shows.
 func (r Reader) readVoter(ctx context.Context, id cluster.NodeID, allowance time.Duration) (clocks.Reading, error) {
 	var calls task.Fanout
 	var dead error
 	calls.Go(func() { dead = r.Nodes.Alive(ctx, id) })
 	reading, err := r.ReadClock(ctx, id)
 	if isUndecided := (reading.Offset.Abs() - allowance).Abs() <= reading.Error; err == nil && isUndecided {
-		if again, err := r.ReadClock(ctx, id); err == nil { // more exact, since the connection is open
+		// The reading is too close to the limit to decide. A second one is more precise, because the
+		// connection is already open.
+		if again, err := r.ReadClock(ctx, id); err == nil {
 			reading = again
 		}
 	}
@@ -110,14 +117,15 @@ func (s Survey) hasReading(id cluster.NodeID) bool {
 	return ok
 }
 
-// listUnread returns those of the voters, and of the nodes in also, whose clocks are not known.
+// listUnread returns the voters, and the additional nodes in also, for which there is no clock reading.
 func (s Survey) listUnread(also ...cluster.NodeID) []cluster.NodeID {
 	ids := append(slices.Concat(s.groups...), also...)
 	slices.SortFunc(ids, state.CompareID)
 	return slices.DeleteFunc(slices.Compact(ids), s.hasReading)
 }
 
-// hasMajorities reports whether a condition holds for more than half of each group.
+// hasMajorities reports whether holds returns true for more than half of the voters in each of
+// s.groups.
 func (s Survey) hasMajorities(holds func(cluster.NodeID) bool) bool {
 	for _, group := range s.groups {
 		if others := slices.DeleteFunc(slices.Clone(group), holds); 2*len(others) >= len(group) {
@@ -127,10 +135,11 @@ func (s Survey) hasMajorities(holds func(cluster.NodeID) bool) bool {
 	return true
 }
 
-// firstYear is the earliest that a map or a beacon can have.
+// firstYear is the earliest year that is valid in the timestamp of a map or beacon.
 const firstYear = 2000
 
-// isTooEarly reports whether no voter would sign what a clock shows, as after a start in 1970.
+// isTooEarly reports whether the clock in r is so far in the past that no voter would sign its time,
+// for example on a machine that has booted with a date in 1970.
 func (s Survey) isTooEarly(r clocks.Reading) bool {
 	return s.now.Add(r.Offset+s.allowance).Year() < firstYear
 }
@@ -141,12 +150,14 @@ func (s Survey) isSupported(master cluster.NodeID) bool {
 	})
 }
 
-// IsRefused reports whether enough voters have answered, and too few agree with a node's clock.
+// IsRefused reports whether the voters would refuse to sign for master: a majority has answered, but no
+// majority agrees with master's clock.
 func (s Survey) IsRefused(master cluster.NodeID) bool {
 	return s.hasReading(master) && s.hasMajorities(s.hasReading) && !s.isSupported(master)
 }
 
-// FindSuccessor returns a voter with whose clock enough voters agree.
+// FindSuccessor returns a voter that could take over as master, because a majority of the voters agrees
+// with its clock. It returns false if there is none.
 func (s Survey) FindSuccessor() (cluster.NodeID, bool) {
 	for _, id := range s.groups[0] {
 		if slices.Contains(s.groups[1], id) && s.isSupported(id) {
@@ -156,7 +167,8 @@ func (s Survey) FindSuccessor() (cluster.NodeID, bool) {
 	return cluster.NodeID{}, false
 }
 
-// IsBlocked reports whether the clocks keep a node from working as master, and every other voter, too.
+// IsBlocked reports whether the clocks differ so much that neither master nor any other voter can work
+// as the master.
 func (s Survey) IsBlocked(master cluster.NodeID) bool {
 	if !s.IsRefused(master) {
 		return false
@@ -165,18 +177,21 @@ func (s Survey) IsBlocked(master cluster.NodeID) bool {
 	return !found
 }
 
-// Describe gives the limit and the readings, and names the voters that did not answer.
+// Describe returns a human-readable summary of the allowed clock difference, the clock readings, and
+// the voters that did not answer.
 func (s Survey) Describe() string {
 	c := clocks.Compare(slices.Collect(maps.Values(s.readings)), s.allowance)
 	text := fmt.Sprintf("clocks may differ by %s", s.allowance)
 	if slices.ContainsFunc(c.Readings, s.isTooEarly) {
 		text += fmt.Sprintf(" and must show the year %d or later", firstYear)
 	}
+
 	text += ", but " + c.DescribeTimes(s.now)
 	if n := len(c.Readings); n > 1 {
 		first, last := c.Readings[0], c.Readings[n-1]
 		text += fmt.Sprintf(" (%s is %s %s)", last.Node, clocks.FormatOffset(last.Offset-first.Offset), first.Node)
 	}
+
 	for _, id := range s.listUnread() {
 		text += fmt.Sprintf("; %s does not answer", s.state.NameOf(id))
 	}
