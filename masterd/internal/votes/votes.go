@@ -1,12 +1,13 @@
-// Package votes names the reasons for which a voter refuses to take part in an election.
+// Package votes defines the reasons for which a voter refuses to take part in a raft election.
 package votes
 
-// Refusal is why a voter refuses its vote to a server, or "". The values are sent to other nodes.
+// Refusal is the reason why a voter refuses to vote for a raft server. It is empty if the voter does
+// not refuse. The values are sent to other nodes.
 type Refusal string
 
-// The reasons for a refusal.
+// The reasons for refusing a vote.
 const (
-	Paused           Refusal = "paused"            // the server has asked too often
-	MasterStays      Refusal = "master_stays"      // the master answers, and failover-by is master
+	Paused           Refusal = "paused"            // the server has requested votes too often
+	MasterStays      Refusal = "master_stays"      // the master still answers, and the failover-by setting is "master"
 	ContradictingLog Refusal = "contradicting_log" // the server's log contradicted committed entries
 )
