@@ -16,14 +16,15 @@ import (
 	"rolekey/masterd/verify"
 )
 
-// fullCluster is all that jobs need.
+// fullCluster extends Cluster with all the other methods that the job engine needs.
 type fullCluster interface {
 	Cluster
 	Confirmer
 	engine.Backend
 }
 
-// master is the engine.Master. It converts Spread, which is a released type of this package.
+// master adapts a fullCluster to engine.Master. It converts results from this package's public Spread
+// type to engine.Spread.
 type master struct {
 	engine.Backend
 	c fullCluster
@@ -58,7 +59,7 @@ type (
 	rotationLister  = rotation.Lister
 )
 
-// adapter makes a fullCluster of a Cluster that lacks some of its methods.
+// adapter turns a Cluster into a fullCluster by supplying fallbacks for the methods that it lacks.
 type adapter struct {
 	Cluster
 	Confirmer
@@ -90,15 +91,17 @@ func adaptCluster(c Cluster, log *zap.Logger) fullCluster {
 // Rotator implements rotator.Owner.
 func (a *adapter) Rotator() *rotator.Driver { return a.driver }
 
-// IsClockAgreed implements engine.Backend. A Cluster knows no node's clock.
+// IsClockAgreed implements engine.Backend. It returns false, because a Cluster has no information about
+// the nodes' clocks.
 func (*adapter) IsClockAgreed() bool { return false }
 
-// DescribeTrust implements engine.Backend. A Cluster knows no node's leases.
+// DescribeTrust implements engine.Backend. It returns only the node's name, because a Cluster has no
+// information about the nodes' leases.
 func (*adapter) DescribeTrust(n *state.Node, _ bool) state.Unreachable {
 	return state.Unreachable{Node: string(n.Name)}
 }
 
-// assertOr returns c as a T if it is one, and else the fallback.
+// assertOr returns c as a T if the type assertion succeeds, and fallback otherwise.
 func assertOr[T any](c any, fallback T) T {
 	if t, ok := c.(T); ok {
 		return t
@@ -106,7 +109,7 @@ func assertOr[T any](c any, fallback T) T {
 	return fallback
 }
 
-// fallback has the methods that a Cluster need not have.
+// fallback provides default implementations of the methods that are optional for a Cluster.
 type fallback struct {
 	required.Missing
 	c   Cluster

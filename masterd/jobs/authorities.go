@@ -15,8 +15,9 @@ import (
 	"rolekey/rpc"
 )
 
-// AuthoritiesDue reports whether authorities for services need a new root, or have one that does
-// not issue yet, or the state is older than what the nodes trust.
+// AuthoritiesDue reports whether any service CA needs a new root certificate, or has a new one that
+// does not issue certificates yet. It also returns true if a recovery has restored CA data that is
+// older than what the nodes have.
 //
 // Deprecated: The master rotates authorities by other rules.
 func AuthoritiesDue(s *state.State, now time.Time) bool {
@@ -24,15 +25,15 @@ func AuthoritiesDue(s *state.State, now time.Time) bool {
 	return rotateops.HasAuthorities(s) && (!s.Grants.Held.IsZero() || slices.ContainsFunc(s.Grants.Authorities, needsRoot))
 }
 
-// RenewAuthorities returns the operation that continues the rotations which are due.
+// RenewAuthorities returns the job operation that continues the service CA rotations that are due.
 //
 // Deprecated: The master rotates authorities by other rules.
 func RenewAuthorities() (opcode.Op, error) {
 	return ops.ClusterRenewCrypto.Encode(ops.RenewRequest{AuthoritiesDue: true, AfterRemoval: true}, opcode.Options{})
 }
 
-// HasFormerRoots reports whether nodes trust certificates of authorities that do not issue any
-// more, and none that does not issue yet.
+// HasFormerRoots reports whether the nodes still trust a previous root certificate of some service CA,
+// while no CA has a next root certificate that is waiting to take over.
 //
 // Deprecated: The master rotates authorities by other rules.
 func HasFormerRoots(s *state.State) bool {
@@ -41,7 +42,8 @@ func HasFormerRoots(s *state.State) bool {
 		slices.ContainsFunc(all, func(a state.GrantAuthority) bool { return len(a.Roots) > 1 })
 }
 
-// FormerRootsEnd returns when the last certificate ends that a former authority issued.
+// FormerRootsEnd returns the latest expiry of any certificate that was issued by a previous root of a
+// service CA.
 //
 // Deprecated: The master rotates authorities by other rules.
 func FormerRootsEnd(s *state.State) (last time.Time) {
@@ -55,8 +57,8 @@ func FormerRootsEnd(s *state.State) (last time.Time) {
 	return last
 }
 
-// NeedsFormerRoots reports whether services of a node may still use certificates of a former
-// authority. report is nil if the node does not answer.
+// NeedsFormerRoots reports whether the services on node may still use certificates that were issued by
+// a previous root of a service CA. report is nil if the node does not answer.
 //
 // Deprecated: The master rotates authorities by other rules.
 func NeedsFormerRoots(s *state.State, node cluster.NodeID, report *rpc.GrantsReport) bool {

@@ -12,9 +12,8 @@ import (
 	"rolekey/rpc"
 )
 
-// RenewLimit is how long a renewal waits for a node that it has not reached. The
-// previous authority stays trusted for as long. A node that returns later must be added
-// again.
+// RenewLimit is how long a node that has missed a certificate renewal has to come back. The previous
+// cluster CA stays trusted for that long. A node that returns later must be added again.
 const RenewLimit = rotateops.RenewLimit
 
 // keyMaker asks nodes for candidate keys.
@@ -22,33 +21,34 @@ type keyMaker interface {
 	KeyCreate(ctx context.Context, node cluster.NodeID, r rpc.KeyCreateRequest) (rpc.CandidateKeys, error)
 }
 
-// keyNodes is a keyMaker with the proof that nodekeys needs.
+// keyNodes combines a keyMaker with the Prover that package nodekeys uses to check that a candidate's
+// keys are unlocked.
 type keyNodes struct {
 	keyMaker
 	nodekeys.Prover
 }
 
-// KeyRequest returns the order that has a node make or keep its candidate keys as the
-// state wants them, with the SSH key that the map lists. With a certificate, the node
-// also installs that.
+// KeyRequest returns the request that tells node n to create or keep its candidate keys as specified by
+// s, including the SSH key that the map lists. If cert is not nil, the node also installs that
+// certificate.
 func KeyRequest(s *state.State, n *state.Node, cert []byte) rpc.KeyCreateRequest {
 	return nodekeys.KeyRequest(s, n, cert)
 }
 
-// LockOrder returns how the candidates lock their keyrings.
+// LockOrder returns the settings with which the candidates must lock their keyrings.
 func LockOrder(s *state.State) rpc.LockOrder {
 	return nodekeys.LockOrder(s)
 }
 
-// AskKeys sends the order to a node, and also the shared SSH key if the node lacks it.
-// That key leaves this machine only encrypted to the node.
+// AskKeys sends req to node n and returns the node's public candidate keys. If n lacks the shared SSH
+// key, AskKeys sends that too, always encrypted to n.
 func AskKeys(ctx context.Context, c keyMaker, s *state.State, n *state.Node, req rpc.KeyCreateRequest) (rpc.CandidateKeys, error) {
 	return nodekeys.AskKeys(ctx, keyNodes{c, assertOr[nodekeys.Prover](c, required.Missing{})}, s, n, req)
 }
 
-// Proved returns an error if a cluster locks its data, and a candidate does not prove that
-// its keys are unlocked. Such a candidate gets no other keys. What its noded says proves
-// nothing, because the key of noded is not locked: a thief of the disk can use it.
+// Proved returns an error if the cluster uses autolock and candidate n cannot prove that its keys are
+// unlocked. Such a candidate must not be given further keys. A statement from its noded is not enough,
+// because noded's key is not locked and anybody who steals the disk can use it.
 func Proved(ctx context.Context, c any, s *state.State, n *state.Node) error {
 	return nodekeys.Proved(ctx, assertOr[nodekeys.Prover](c, required.Missing{}), s, n)
 }
@@ -64,14 +64,14 @@ func NewSharedKey(spec cluster.SSHKeySpec) (state.SharedKey, error) {
 	return nodekeys.NewSharedKey(spec)
 }
 
-// CertsDue reports whether opcode.ClusterRenewDue would renew anything. reachable tells
-// which nodes answer. If deep is set, it also checks the dates of all certificates.
+// CertsDue reports whether an opcode.ClusterRenewDue job would have anything to do. reachable reports
+// whether a node answers. If deep is set, CertsDue also checks the dates of all certificates.
 func CertsDue(s *state.State, now time.Time, reachable func(cluster.NodeID) bool, deep bool) bool {
 	return rotateops.CertsDue(s, now, reachable, deep)
 }
 
-// CADue reports whether the authority must be replaced. That is at two thirds of its
-// life, so that no certificate ends early with it.
+// CADue reports whether the cluster CA is old enough to be replaced. It is replaced after two thirds of
+// its lifetime, so that its expiry does not shorten the validity of any certificate.
 func CADue(s *state.State, now time.Time) bool {
 	return rotateops.CADue(s, now)
 }

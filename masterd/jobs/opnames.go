@@ -5,7 +5,7 @@ import (
 	"rolekey/masterd/opcode"
 )
 
-// The names that this package gave the operations before package opcode.
+// Aliases for the operation names in package opcode, kept for compatibility.
 const (
 	OpNodeSetParams      = opcode.NodeSetParams
 	OpNodeAdd            = opcode.NodeAdd

@@ -16,18 +16,18 @@ func Archivable(s *state.State, now time.Time) (ids []int64) {
 	return engine.Archivable(s, now)
 }
 
-// CancelingUpdate returns the update that asks for the end of a job.
+// CancelingUpdate returns the update that requests the cancellation of job id.
 func CancelingUpdate(id int64) state.JobUpdate {
 	return engine.CancelingUpdate(id)
 }
 
-// Cancelable returns why a job cannot be canceled any more, or nil.
+// Cancelable returns nil if job id can still be canceled, and otherwise an error that explains why not.
 func Cancelable(s *state.State, id int64) error {
 	return engine.Cancelable(s, id)
 }
 
-// PassesDrain reports whether a drained queue accepts a job: one that changes nothing
-// and says that it wants this.
+// PassesDrain reports whether a job with the given operations is accepted while the job queue is
+// drained. Such a job must change nothing, and must explicitly ask to bypass the drain.
 func PassesDrain(bodies []json.RawMessage) bool {
 	return ops.PassesDrain(bodies)
 }
