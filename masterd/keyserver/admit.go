@@ -16,9 +16,10 @@ import (
 	"rolekey/rpc"
 )
 
-// Admit handles both calls of an admission. The first call has no certificate request.
-// Its answer contains the maps from the pinned one to the newest, which prove to the
-// caller that this server is a candidate of the cluster.
+// Admit handles the two calls with which a machine joins the cluster. The first call has no certificate
+// request. Its reply contains the chain of maps from the one that the join token pins to the newest,
+// which proves to the caller that this server is a candidate of the cluster. The second call adds the
+// node and returns its certificates.
 func (s *Server) Admit(ctx context.Context, call Call, req rpc.AdmitRequest) (rpc.AdmitReply, error) {
 	if len(req.Request) == 0 || bytes.Equal(req.Request, []byte("null")) {
 		return s.introduce(req.Pin)
@@ -49,7 +50,9 @@ func (s *Server) Admit(ctx context.Context, call Call, req rpc.AdmitRequest) (rp
 	if err != nil {
 		st := s.master.State()
 		record := st.Admissions[body.Record]
-		if cluster.CodeOf(err) == cluster.CodeTokenNodeMismatch { // the next string is for the name that the machine wants
+		if cluster.CodeOf(err) == cluster.CodeTokenNodeMismatch {
+			// Make the error's hint suggest a new join token for the name that the machine has asked
+			// for.
 			record.Name = body.Name
 		}
 		return rpc.AdmitReply{}, st.Advise(record, err)
@@ -58,12 +61,13 @@ func (s *Server) Admit(ctx context.Context, call Call, req rpc.AdmitRequest) (rp
 	return s.welcome(body, req.Pin)
 }
 
-// errInterrupted is the answer if a commit or its publication ends without a refusal, as at the end of a
-// leadership. The node may be admitted or not, and repeats its request. It is not told the cause.
+// errInterrupted is returned if committing or publishing an admission fails with an unknown outcome,
+// for example because this master loses its leadership. The node may or may not have been admitted, and
+// repeats its request. The cause is not revealed to the node.
 var errInterrupted = cluster.Errorf(cluster.CodeUnavailable, "the admission was interrupted on this master, whose log has the cause")
 
-// introduce returns the maps that prove who the candidates are, if the caller knows the
-// hash of a map of this cluster.
+// introduce returns the chain of maps that proves to a joining machine who the candidates are. It
+// returns an error unless pin is the hash of a stored map of this cluster.
 func (s *Server) introduce(pin cluster.Digest) (rpc.AdmitReply, error) {
 	var maps []candmap.Envelope
 	for _, e := range s.master.State().Chain {
@@ -79,7 +83,8 @@ func (s *Server) introduce(pin cluster.Digest) (rpc.AdmitReply, error) {
 	return rpc.AdmitReply{Maps: maps}, nil
 }
 
-// since returns the envelopes from the pinned map on.
+// since returns the chain of signed maps from version v to the newest. It returns nil unless the chain
+// includes the map whose hash is pin.
 func (s *Server) since(v cluster.Version, pin cluster.Digest) []candmap.Envelope {
 	before := cluster.Version{Epoch: v.Epoch, Version: v.Version - 1}
 	maps := s.master.Chain(before)
@@ -99,14 +104,15 @@ func decodeBody(raw json.RawMessage) (rpc.AdmitBody, error) {
 	return body, nil
 }
 
-// checkProof verifies that the caller has the join token. It comes before all
-// answers about the record, so nobody else learns anything about it.
+// checkProof verifies that the caller holds the join token. It must run before any reply that describes
+// the token's admission record, so that other callers learn nothing about that record.
 func (s *Server) checkProof(call Call, body rpc.AdmitBody, req rpc.AdmitRequest) error {
 	st := s.master.State()
 	rec, err := st.Admissions.Lookup(body.Record)
 	if err != nil {
 		return err
 	}
+
 	claim := pki.Claim{
 		Cluster:  st.Cluster.UUID,
 		Record:   body.Record,
@@ -117,8 +123,9 @@ func (s *Server) checkProof(call Call, body rpc.AdmitBody, req rpc.AdmitRequest)
 	return pki.CheckProof(rec.PublicKey, claim, req.Proof)
 }
 
-// prepare checks the rest of the request and issues the certificates. If a node repeats
-// its request with the same key, it gets the same certificates.
+// prepare validates a join request that has passed checkProof, issues the node's certificates, and
+// returns the command that admits the node. A node that repeats its request with the same key gets the
+// same certificates.
 func (s *Server) prepare(call Call, body rpc.AdmitBody) (state.NodeAdmit, error) {
 	st := s.master.State()
 	identity, err := pki.ParseCSR(body.Identity)
@@ -175,11 +182,12 @@ func (s *Server) prepare(call Call, body rpc.AdmitBody) (state.NodeAdmit, error)
 	return a, s.issueBoth(st, &a, server, identity)
 }
 
-// maxTokenAhead is how far in the future a join token may have been made. It allows for a hardware
-// clock in local time.
+// maxTokenAhead is how far in the future a join token's creation time may lie. It allows for a hardware
+// clock that is set to local time instead of UTC.
 const maxTokenAhead = 24 * time.Hour
 
-// checkTokenDate refuses a token that a wrong clock, then or now, would keep from expiring.
+// checkTokenDate rejects a join token whose creation time is too far in the future. The clock was wrong
+// at its creation or is wrong now, so the token would not expire on time.
 func checkTokenDate(rec pki.Record, now time.Time) error {
 	if rec.Created.Sub(now) <= maxTokenAhead {
 		return nil
@@ -210,16 +218,19 @@ func (s *Server) welcome(body rpc.AdmitBody, pin cluster.Digest) (rpc.AdmitReply
 	if n == nil {
 		return rpc.AdmitReply{}, fmt.Errorf("admit %s: the node is gone again", body.Name)
 	}
+
 	reply, err := s.introduce(pin)
 	if err != nil {
 		return reply, err
 	}
+
 	for _, d := range st.Roster().Docs() {
 		reply.Docs = append(reply.Docs, d)
 	}
 	if b, ok := s.master.Beacon(); ok {
 		reply.Beacon = &b
 	}
+
 	reply.Node = n.UUID
 	reply.CA = st.CA.Cert
 	reply.Gossip = st.Gossip.Reveal()
@@ -228,7 +239,8 @@ func (s *Server) welcome(body rpc.AdmitBody, pin cluster.Digest) (rpc.AdmitReply
 	return reply, nil
 }
 
-// findReplacedMachine returns the machine that the node's last admission has replaced, or nil.
+// findReplacedMachine returns the previous machine of node n, if n was re-added and its last admission
+// replaced a machine. Otherwise it returns nil.
 func findReplacedMachine(st *state.State, n *state.Node) *remaining.ReplacedMachine {
 	id := remaining.DeriveMachineID(n.UUID, n.Incarnation-1)
 	for _, m := range st.Revocations.Machines {

@@ -11,9 +11,9 @@ import (
 	"rolekey/rpc"
 )
 
-// Certificate answers a member. It records the first contact of a new node, and renews
-// the caller's own certificates. A renewal adds the new key's pin to the roster before
-// the node uses the key.
+// Certificate handles a certificate request from a node of the cluster. It records the first contact of
+// a new node, and renews the caller's own certificates. A renewal adds the new key's hash to the roster
+// before the node uses the key.
 func (s *Server) Certificate(ctx context.Context, call Call, req rpc.CertificateRequest) (rpc.CertificateReply, error) {
 	if err := s.master.Ready(); err != nil {
 		return rpc.CertificateReply{}, err
@@ -43,9 +43,9 @@ func (s *Server) Certificate(ctx context.Context, call Call, req rpc.Certificate
 	return reply, err
 }
 
-// mayReturn decides whether a caller whose certificate has ended may renew it. That is
-// meant for a node that was switched off for long. An offline node is refused until the
-// administrator sets it online.
+// mayReturn returns nil if a caller whose certificate has expired may renew it. This lets a node come
+// back after being switched off for a long time. An offline node is refused until the administrator
+// sets it online.
 func (s *Server) mayReturn(call Call, req rpc.CertificateRequest) error {
 	switch n := s.master.State().Node(call.Node); {
 	case n == nil:
@@ -59,8 +59,8 @@ func (s *Server) mayReturn(call Call, req rpc.CertificateRequest) error {
 	return nil
 }
 
-// firstContact marks the admission record as used, so that the join token becomes
-// invalid.
+// firstContact completes a new node's admission when the node first calls as a member. It marks the
+// admission record as used, which invalidates the join token.
 func (s *Server) firstContact(ctx context.Context, call Call) error {
 	st := s.master.State()
 	n := st.Node(call.Node)
@@ -70,24 +70,31 @@ func (s *Server) firstContact(ctx context.Context, call Call) error {
 	if n.Joined {
 		return nil
 	}
+
 	rec, ok := st.Admissions.Binding(call.Node, firstKey(st, n, call.Pin))
 	if !ok {
 		return cluster.Errorf(cluster.CodeTokenUnknown, "no admission record has bound this key for node %s", n.Name)
 	}
 	if _, err := rec.Spend(rec.Bound); err != nil {
-		return err // and queue no job, because the node repeats its request
+		// Fail before queuing the job. The node repeats its request, and each attempt would queue
+		// another job.
+		return err
 	}
-	// The job comes first. If it came second, a crash in between would lose it.
+
+	// Queue the job for the new node before marking the token as used. In the opposite order, a crash
+	// in between would lose the job.
 	if err := s.master.Added(ctx, n.Name, call.Request); err != nil {
 		return err
 	}
+
 	spent := state.AdmissionSpent{ID: rec.ID, Identity: rec.Bound}
 	_, err := s.master.Change(ctx, state.KindAdmissionSpent, spent, "node "+string(n.Name), call.Request)
 	return err
 }
 
-// firstKey returns the key with which a node was admitted that calls with this one. The key
-// may have been renewed before the first contact; then only the roster lists it.
+// firstKey returns the hash of the identity key with which node n was admitted, given pin, the hash of
+// the key that n is calling with. The two differ if the key was renewed before n's first contact; pin
+// is then in the roster but in no admission record.
 func firstKey(st *state.State, n *state.Node, pin cluster.Digest) cluster.Digest {
 	if _, ok := st.Admissions.Binding(n.UUID, pin); ok || !slices.Contains(n.Identity, pin) {
 		return pin
@@ -113,7 +120,7 @@ func (s *Server) renew(ctx context.Context, call Call, req rpc.CertificateReques
 	}
 
 	if pins[len(pins)-1] == csr.Pin && s.holds(current) {
-		return current, nil // the reply was lost
+		return current, nil // a repeated request after a lost reply gets the same certificate
 	}
 	if err := s.mayRenew(call, n, kind, pins, current); err != nil {
 		return nil, err
@@ -128,15 +135,18 @@ func (s *Server) renew(ctx context.Context, call Call, req rpc.CertificateReques
 		return nil, err
 	}
 
-	// The newest pin is usually the key in use, and replaces the older ones. But if the
-	// caller uses an older key, it has never used the newest.
+	// Keep the key in use pinned next to the new key, and drop any others. The key in use is normally
+	// the newest pinned one. If the caller has authenticated with an older key, however, it has never
+	// used the newest.
 	used := pins[len(pins)-1]
 	if slices.Contains(pins, call.Pin) {
 		used = call.Pin
 	}
 	next := []cluster.Digest{used, csr.Pin}
 	if slices.Contains(pins, csr.Pin) {
-		next = pins // the certificate in a lost reply is due itself
+		// The requested key is already pinned. An earlier reply was lost, and the certificate in it has
+		// since become due for renewal itself.
+		next = pins
 	}
 
 	change := state.NodeCerts{Node: n.UUID, Kind: req.Kind, Cert: der, Pins: next, Was: pins}
@@ -144,7 +154,7 @@ func (s *Server) renew(ctx context.Context, call Call, req rpc.CertificateReques
 	return der, err
 }
 
-// holds reports whether a certificate is still good, so that no new one must be issued.
+// holds reports whether der is a well-formed certificate that is not yet due for renewal.
 func (s *Server) holds(der []byte) bool {
 	cert, err := pki.ParseCertDER(der)
 	if err != nil {
@@ -175,9 +185,10 @@ func (s *Server) mayRenew(call Call, n *state.Node, kind pki.Kind, pins []cluste
 	}
 
 	now := s.now()
-	// A mark in the future would also cover each new certificate. The master's job removes it.
+	// Ignore a RenewBefore time in the future, because every new certificate would also predate it and
+	// could be renewed again. The master's renewal job clears such a time.
 	if id.Issued().Before(n.RenewBefore) && !n.RenewBefore.After(now) {
-		return nil // a renewal of all certificates has not reached this one
+		return nil // this certificate was missed by a cluster-wide renewal
 	}
 
 	if age := now.Sub(id.Issued()); age.Abs() < renewPause {
@@ -193,17 +204,17 @@ func (s *Server) mayRenew(call Call, n *state.Node, kind pki.Kind, pins []cluste
 	return nil
 }
 
-// isClockAgreed reports whether most nodes confirm the master's clock. A Master that does not compare
-// clocks is believed.
+// isClockAgreed reports whether most nodes agree with the master's clock. It returns true if the Master
+// implementation cannot compare clocks.
 func (s *Server) isClockAgreed() bool {
 	m, compares := s.master.(interface{ IsClockAgreed() bool })
 	return !compares || m.IsClockAgreed()
 }
 
-// inUse reports whether a node is known to use the newest key. A node that lost the new
-// key before its first use still depends on the old certificate, which ends soon. The
-// keyserver does not see the key of the node's server certificate, so for that one it
-// assumes this as long as two keys are pinned.
+// inUse reports whether the calling node is known to use its newest key of the given kind. A node that
+// lost a new key before using it still depends on its old certificate, which expires soon. The
+// keyserver cannot see which server key a node uses, so it assumes the old one as long as two server
+// keys are pinned.
 func inUse(call Call, kind pki.Kind, pins []cluster.Digest) bool {
 	if kind == pki.KindIdentity {
 		return call.Pin == pins[len(pins)-1]
@@ -211,8 +222,8 @@ func inUse(call Call, kind pki.Kind, pins []cluster.Digest) bool {
 	return len(pins) == 1
 }
 
-// slot returns the kind, the pins and the current certificate of a node for the named
-// kind.
+// slot returns the pki.Kind, the pinned key hashes and the current certificate for node n's server or
+// identity certificate, as selected by kind.
 func slot(n *state.Node, kind string) (pki.Kind, []cluster.Digest, []byte, error) {
 	switch kind {
 	case state.CertServer:

@@ -11,8 +11,8 @@ import (
 	"rolekey/rpc"
 )
 
-// Grants tells a member what it gets for its services, and sends the secrets and files that it
-// lacks.
+// Grants returns the calling node's list of grants for its services, together with the secrets and
+// files that the node does not have yet.
 func (s *Server) Grants(call Call, req rpc.GrantsRequest) (rpc.GrantsReply, error) {
 	st, n, err := s.grantee(call)
 	if err != nil {
@@ -26,11 +26,13 @@ func (s *Server) Grants(call Call, req rpc.GrantsRequest) (rpc.GrantsReply, erro
 	return rpc.GrantsReply{List: *list, Trust: *known.trust, CRLs: known.crls, Values: lacking(st.Grants, list, req.Have)}, nil
 }
 
-// grantee returns the calling node, if it may ask for its grants.
+// grantee returns the current state and the calling node, or an error if that node may not receive its
+// grants at the moment.
 func (s *Server) grantee(call Call) (*state.State, *state.Node, error) {
 	if err := s.master.Ready(); err != nil {
 		return nil, nil, err
 	}
+
 	st := s.master.State()
 	n := st.Node(call.Node)
 	switch {
@@ -54,17 +56,19 @@ func (s *Server) grantee(call Call) (*state.State, *state.Node, error) {
 
 func certified(i *grants.Item) bool { return i.Authority() != "" }
 
-// lacking returns the secrets and files of a list, but for those that the node has.
+// lacking returns the contents of the secrets and files in l, except those whose digests are in have.
 func lacking(g *state.Grants, l *grants.List, have []cluster.Digest) []rpc.GrantValue {
 	had := map[cluster.Digest]bool{}
 	for _, d := range have {
 		had[d] = true
 	}
+
 	values := []rpc.GrantValue{}
 	for _, i := range l.Items {
 		if i.Value.IsZero() || had[i.Value] {
 			continue
 		}
+
 		had[i.Value] = true
 		v := g.Value(state.ValueSecret, i.Secret)
 		if i.File != "" {
@@ -77,8 +81,8 @@ func lacking(g *state.Grants, l *grants.List, have []cluster.Digest) []rpc.Grant
 	return values
 }
 
-// signed keeps what all nodes get alike: the authorities, and the lists of the certificates
-// that they revoked. After a change all nodes ask at the same time.
+// signed caches the data that is the same for all nodes: the service CAs' certificates and their signed
+// revocation lists. After a change, all nodes request this data at the same time.
 type signed struct {
 	mu    sync.Mutex
 	from  *state.Grants
@@ -93,9 +97,11 @@ type authorities struct {
 func (s *signed) of(g *state.Grants) (*authorities, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.ready != nil && s.from == g {
 		return s.ready, nil
 	}
+
 	next := &authorities{trust: g.Trust(), crls: []rpc.GrantCRLs{}}
 	if g != nil {
 		for i := range g.Authorities {
@@ -106,6 +112,7 @@ func (s *signed) of(g *state.Grants) (*authorities, error) {
 			next.crls = append(next.crls, rpc.GrantCRLs{Lists: lists})
 		}
 	}
+
 	s.from, s.ready = g, next
 	return next, nil
 }

@@ -18,16 +18,17 @@ import (
 	"rolekey/rpc"
 )
 
-// issueDelay is how much later than planned the master may date the certificates.
+// issueDelay is a margin that is added to the recorded expiry of service certificates, because the
+// commit may give them a slightly later issue time than planned.
 const issueDelay = time.Minute
 
-// Issued says which certificates a node got: the serial number for each grant.
+// Issued maps each grant's name to the serial number of the certificate that was issued for it.
 type Issued map[string]grants.Serial
 
-// GrantCerts issues certificates for the services of a member. Names, uses and dates follow
-// from the state. The issue is committed before anything is signed, so that every certificate
-// can be revoked. Whoever repeats a request gets the same certificates, without another
-// commit; then Issued is nil.
+// GrantCerts issues certificates for the calling node's services. Their names, key usages and validity
+// come from the cluster state. The issuance is committed before anything is signed, so that every
+// certificate can be revoked. A repeated request gets the same certificates without another commit, and
+// the returned Issued is then nil.
 func (s *Server) GrantCerts(ctx context.Context, call Call, req rpc.GrantCertsRequest) (rpc.GrantCertsReply, Issued, error) {
 	st, n, err := s.grantee(call)
 	if err != nil {
@@ -66,9 +67,10 @@ func (s *Server) GrantCerts(ctx context.Context, call Call, req rpc.GrantCertsRe
 	return rpc.GrantCertsReply{Certificates: ders, Time: candmap.Stamp(s.now())}, issued, err
 }
 
-// checkEarlierDate refuses to replace certificates that begin in the future, unless most nodes confirm
-// the master's clock. The new ones might have expired for everybody else. Below clocks.Level, nodes may
-// not report their time.
+// checkEarlierDate refuses to replace node n's service certificates if they are dated in the future,
+// unless most nodes agree with the master's clock. If that clock is behind, the new certificates could
+// already be expired for everybody else. The check is skipped below feature level clocks.Level, where
+// nodes may not report their time.
 func (s *Server) checkEarlierDate(st *state.State, n *state.Node) error {
 	isPostdated := n.Issued != nil && n.Issued.Time.Sub(s.now()) > grants.Backdate
 	if !isPostdated || st.FeatureLevel < clocks.Level || s.isClockAgreed() {
@@ -79,8 +81,8 @@ func (s *Server) checkEarlierDate(st *state.State, n *state.Node) error {
 		WithHint("the node asks again automatically; gnt-cluster status compares the clocks")
 }
 
-// busy does work that takes the time of a processor. Some of them stay free for raft, whatever
-// the nodes ask for.
+// busy runs CPU-intensive work under a concurrency limit. This keeps some CPUs free for raft, however
+// many requests the nodes send.
 func (s *Server) busy(ctx context.Context, work func() error) error {
 	select {
 	case s.signing <- struct{}{}:
@@ -102,13 +104,13 @@ func (s *Server) commitIssue(ctx context.Context, call Call, n *state.Node, o *o
 	return err
 }
 
-// order is a request for certificates that fits what the node gets.
+// order is a request for service certificates that has been validated against the node's grants.
 type order struct {
 	list              *grants.List
-	listed            cluster.Digest // of list
+	listed            cluster.Digest // digest of list
 	lines             []orderLine
-	digest            cluster.Digest // of the grants and keys
-	shortest, longest time.Duration  // lifetimes
+	digest            cluster.Digest // digest of the requested grant names and public keys
+	shortest, longest time.Duration  // shortest and longest lifetime of the requested certificates
 }
 
 type orderLine struct {
@@ -116,7 +118,8 @@ type orderLine struct {
 	key  pki.CSR
 }
 
-// newOrder checks a request. It takes only the keys from it.
+// newOrder validates req against list, the grants of node n. Only the public keys in the request's CSRs
+// are used for the certificates.
 func newOrder(n *state.Node, list *grants.List, req rpc.GrantCertsRequest) (*order, error) {
 	o := &order{list: list, listed: list.Digest()}
 	switch {
@@ -147,13 +150,13 @@ func newOrder(n *state.Node, list *grants.List, req rpc.GrantCertsRequest) (*ord
 		o.add(orderLine{i, csr})
 	}
 
-	text, _ := json.Marshal(keys) // plain values marshal
+	text, _ := json.Marshal(keys) // marshaling strings and digests cannot fail
 	o.digest = cluster.DigestOf(text)
 	return o, nil
 }
 
-// checkAnyIssuable refuses an order of which no certificate can be issued, so that nothing is
-// committed for it.
+// checkAnyIssuable returns an error if none of the requested certificates can be issued, so that such a
+// request causes no commit.
 func (o *order) checkAnyIssuable(st *state.State) (err error) {
 	for _, l := range o.lines {
 		if err = checkIssuable(st, o.list, l.item); err == nil {
@@ -179,8 +182,8 @@ func (o *order) add(l orderLine) {
 	o.lines = append(o.lines, l)
 }
 
-// revocable reports whether the newest certificates, which live for so long, end before the state
-// forgets that they must be revoked.
+// revocable reports whether a node's newest certificates, given the lifetime life, expire no later than
+// the state's record of their issuance. Without that record they could not be revoked.
 func revocable(i *state.Issued, life time.Duration) bool {
 	return slices.ContainsFunc(i.Live, func(s state.IssuedSpan) bool { return s.To == i.Number && !i.Time.Add(life).After(s.Until) })
 }
@@ -193,20 +196,21 @@ func errListChanged(n *state.Node) error {
 		WithHint("the node asks again automatically, once it has the newest map")
 }
 
-// answers reports whether the node's newest issue was for this very order.
+// answers reports whether node n's most recent certificates were issued for exactly this request.
 func (o *order) answers(n *state.Node) bool {
 	i := n.Issued
 	return i != nil && i.Incarnation == n.Incarnation && i.Request == o.digest && i.List == o.listed
 }
 
-// hasUsableDate reports whether an issue may be repeated. The same keys get new certificates after half
-// of a lifetime, and if the clock was wrong or has jumped during the issue.
+// hasUsableDate reports whether issuance i can be reused for a repeated request with the same keys. It
+// cannot once half of the shortest certificate lifetime has passed, or if the clock was wrong or jumped
+// during the issuance.
 func (o *order) hasUsableDate(i *state.Issued, now time.Time) bool {
 	return revocable(i, o.longest) && now.Sub(i.Time) < o.shortest/2 && !grants.IsDatedAhead(i.Time, now)
 }
 
-// sign signs the certificates of the node's newest issue. It reads the state once more: the
-// node may have lost a grant since the commit.
+// sign signs the certificates for the node's most recently committed issuance. It reads the state
+// again, because the node may have lost a grant since the commit.
 func (s *Server) sign(node cluster.NodeID, o *order) ([][]byte, Issued, error) {
 	st := s.master.State()
 	n := st.Node(node)
@@ -222,8 +226,8 @@ func (s *Server) sign(node cluster.NodeID, o *order) ([][]byte, Issued, error) {
 	return o.signLines(st, n)
 }
 
-// signLines signs what it can. The certificate of a grant that fails is empty, so the node's other
-// services get theirs. If all fail, it returns the first error.
+// signLines signs each requested certificate. If one fails, its entry is left empty, so that the node's
+// other services still get their certificates. If all fail, it returns the first error.
 func (o *order) signLines(st *state.State, n *state.Node) ([][]byte, Issued, error) {
 	roots := map[string]*services.Root{}
 	issued := Issued{}

@@ -7,25 +7,25 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Each issue of certificates is a commit, and all issues that are still valid enter the list of
-// revoked certificates when the node loses a grant. Every node of the cluster stores that list.
-// So a hostile node must not get as many as it likes.
+// These constants limit how often a node can get service certificates, in case it is hostile. Each
+// issuance costs a commit. In addition, when the node loses a grant, all its unexpired issuances enter
+// the revocation list, which every node stores.
 //
-// A node that renews each certificate by itself, after two thirds of its lifetime, has at most
-// two valid issues for each grant. spareIssues more are for nodes that lost certificates, for
-// example because they crashed or had no space on their disk. A node that has used up all gets
-// one more each time when 1/issuesInLife of the lifetime is over: after 14 seconds if the
-// certificates live for an hour, and after 3 hours if they live for 30 days. So a node with five
-// grants causes at most some 2,000 entries, or 80 KB, in the list of revoked certificates.
+// A node that renews each certificate separately, after two thirds of its lifetime, has at most two
+// valid issuances per grant. It is allowed spareIssues more in case it loses certificates, for example
+// in a crash or on a full disk. Beyond that, it gets one issuance per 1/issuesInLife of the certificate
+// lifetime: every 14 seconds for a lifetime of an hour, and every 3 hours for 30 days. A node with five
+// grants thus adds at most about 2,000 entries, or 80 KB, to the revocation list.
 //
-// The rule follows from the state, so that it does not begin anew with a new master. It is not
-// for the first certificates after a change of the node's grants: the administrator caused these.
+// The limit is computed from the replicated state, so a change of master does not reset it. It does not
+// apply to the first certificates after the node's grants have changed, because the administrator
+// caused that change.
 const (
 	spareIssues  = 64
 	issuesInLife = 256
 )
 
-// mayIssue refuses certificates to a node that has had too many.
+// mayIssue returns an error if node n has exceeded its rate limit for service certificates.
 func (o *order) mayIssue(n *state.Node, until, now time.Time) error {
 	i := n.Issued
 	if i == nil || i.Incarnation != n.Incarnation || i.List != o.listed {
@@ -46,7 +46,8 @@ func (o *order) mayIssue(n *state.Node, until, now time.Time) error {
 			continue
 		}
 		valid += span.To - span.From + 1
-		// Of equally long certificates, those that end last were issued last.
+		// For certificates with equal lifetimes, the difference between their expiry times is the time
+		// that has passed since the earlier issuance.
 		wait = max(wait, o.longest/issuesInLife-until.Sub(span.Until).Abs())
 	}
 

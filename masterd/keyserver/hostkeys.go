@@ -12,8 +12,9 @@ import (
 	"rolekey/sshkeys"
 )
 
-// maxClaimSkew limits the difference between the time of a statement and the master's
-// clock. A statement from the future blocks later statements of the node until that time.
+// maxClaimSkew is the maximum difference between the timestamp of a node's signed host key statement
+// and the master's clock. A statement dated in the future would block the node's later statements until
+// that time.
 const maxClaimSkew = 5 * time.Minute
 
 // A member may change its host keys claimsAtOnce times in claimsPeriod. Each change makes a
@@ -60,12 +61,14 @@ func (s *Server) HostKeys(ctx context.Context, call Call, req pki.SignedHosts) (
 	return rpc.HostKeysReply{Verdict: string(verdict)}, err
 }
 
-// openClaim checks the signature, the node and the time of a statement.
+// openClaim verifies the signature, the node ID and the timestamp of node n's statement about its SSH
+// host keys, and returns its content.
 func (s *Server) openClaim(st *state.State, n *state.Node, req pki.SignedHosts) (state.HostKeysClaim, error) {
 	h, err := req.Open(n.Identity)
 	if err != nil {
 		return state.HostKeysClaim{}, err
 	}
+
 	if h.Cluster != st.Cluster.UUID || h.Node != n.UUID {
 		return state.HostKeysClaim{}, cluster.Errorf(cluster.CodeIdentityMismatch, "the statement is about node %s of cluster %s", h.Node, h.Cluster)
 	}
@@ -75,6 +78,7 @@ func (s *Server) openClaim(st *state.State, n *state.Node, req pki.SignedHosts) 
 			n.Name, h.Issued.Format(time.RFC3339), skew.Abs().Round(time.Second)).
 			WithHint("set the clocks right: gnt-cluster verify compares them")
 	}
+
 	for _, k := range h.Keys {
 		if _, err := sshkeys.ParseKey(k); err != nil {
 			return state.HostKeysClaim{}, cluster.Errorf(cluster.CodeBadFormat, "host key of node %s: %v", n.Name, err)
@@ -83,16 +87,17 @@ func (s *Server) openClaim(st *state.State, n *state.Node, req pki.SignedHosts) 
 	return state.HostKeysClaim{Node: n.UUID, Incarnation: h.Incarnation, Issued: h.Issued, Keys: h.Keys, Port: h.Port}, nil
 }
 
-// pace counts the recent changes of each node.
+// pace rate-limits host key changes by recording the times of each node's recent changes.
 type pace struct {
 	mu    sync.Mutex
 	taken map[cluster.NodeID][]time.Time
 }
 
-// take records a change, or returns false if there were too many.
+// take records a host key change by node and returns true, unless the node has reached its rate limit.
 func (p *pace) take(node cluster.NodeID, now time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if p.taken == nil {
 		p.taken = map[cluster.NodeID][]time.Time{}
 	}
@@ -105,6 +110,7 @@ func (p *pace) take(node cluster.NodeID, now time.Time) bool {
 			delete(p.taken, id)
 		}
 	}
+
 	if len(p.taken[node]) >= claimsAtOnce {
 		return false
 	}

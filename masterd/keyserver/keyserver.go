@@ -1,13 +1,14 @@
-// Package keyserver admits new nodes and issues certificates to admitted ones. It decides
-// from the replicated state alone, and commits every decision as one command, so that a
-// new master can continue.
+// Package keyserver admits new nodes and issues certificates to admitted ones. It decides from the
+// replicated state alone, and commits every decision as one command, so that a new master can continue.
 //
-// Guarantees: only the holder of the join token can request an admission, and only
-// over the connection on which it proved that. A string can be used for one key only; it
-// is bound to that key by compare-and-set after all other checks. If a reply is lost, the
-// node can repeat the request with the same key. The keyserver never receives a private
-// key. A member gets certificates only for its own name and addresses, whatever its CSR
-// contains, and can change only the host keys of its own sshd. It gets only its own grants.
+// It gives these guarantees:
+//   - Only the holder of a join token can request an admission, and only over the connection on
+//     which it proved that it holds the token.
+//   - A join token can be used for one key only. It is bound to that key by compare-and-set after
+//     all other checks. If a reply is lost, the node can repeat the request with the same key.
+//   - The keyserver never receives a private key.
+//   - A node gets certificates only for its own name and addresses, whatever its CSR contains.
+//   - A node can change only the host keys of its own sshd, and receives only its own grants.
 //
 // A Server may be used concurrently.
 package keyserver
@@ -28,27 +29,27 @@ import (
 type Master interface {
 	// State returns the newest applied state.
 	State() *state.State
-	// Ready returns nil if this node is the master and in office. Otherwise it returns an
-	// error that names the master.
+	// Ready returns nil if this node is the master and is ready to serve requests. Otherwise it returns
+	// an error that identifies the master.
 	Ready() error
 	// Change commits a command and publishes the resulting map.
 	Change(ctx context.Context, kind string, body any, actor, request string) (state.Result, error)
-	// Added queues the job that follows the admission of a node.
+	// Added queues the job that finishes adding a newly admitted node.
 	Added(ctx context.Context, name cluster.Name, request string) error
-	// Chain returns the maps that prove the newest map to a node that holds only the given
-	// version.
+	// Chain returns the signed maps that a node at version from needs in order to verify the newest
+	// map.
 	Chain(from cluster.Version) []candmap.Envelope
 	// Beacon returns the newest beacon, if any.
 	Beacon() (candmap.Envelope, bool)
 }
 
-// Server is the keyserver.
+// Server handles the nodes' requests for admission, certificates, grants and host key changes.
 type Server struct {
 	master  Master
 	now     func() time.Time
 	claims  pace
-	signed  signed        // for Grants
-	signing chan struct{} // limits GrantCerts
+	signed  signed        // cache of the CA certificates and revocation lists that Grants returns
+	signing chan struct{} // semaphore that limits concurrent CPU-intensive work in GrantCerts
 }
 
 // New returns a keyserver.
@@ -59,11 +60,11 @@ func New(m Master, now func() time.Time) *Server {
 // Call holds what the transport knows about a request.
 type Call struct {
 	Remote   netip.Addr
-	Request  string // its id
+	Request  string // the request's ID
 	Exporter [pki.ExporterSize]byte
-	Node     cluster.NodeID // the authenticated caller; zero for a stranger
-	Pin      cluster.Digest // of the caller's identity key
-	Ended    bool           // the caller's certificate has ended; it may only renew it
+	Node     cluster.NodeID // the authenticated caller; zero if the caller is unauthenticated
+	Pin      cluster.Digest // hash of the caller's public identity key
+	Ended    bool           // true if the caller's certificate has expired and is good only for renewal
 }
 
 // issuer decodes the cluster's CA.
