@@ -31,7 +31,8 @@ type Settings struct {
 const MarkSize = 16
 
 // Lock records the state of autolock, which keeps the candidates' secrets unreadable after a reboot.
-// Generation counts how often that state has changed.
+// Generation increases when autolock is turned on or off, and whenever the candidates must replace
+// their lock keys.
 type Lock struct {
 	On         bool   `json:"on"`
 	Generation uint64 `json:"generation"`

@@ -6,8 +6,11 @@ import (
 	"rolekey/cluster"
 )
 
-// Store keeps the data of a Keeper across restarts. A method that saves returns only when
-// the data would survive a power failure. The methods may be called concurrently.
+// Store keeps the data of a Keeper across restarts. Its methods may be called concurrently.
+//
+// In a Store on disk, a method that saves returns only when the data would survive a power failure. The
+// exceptions are SaveRoster, and SaveLink for a map that did not change the signing authority. They
+// need not sync, because their data is verified by its hash and can be fetched again.
 type Store interface {
 	// Load returns the saved data. A damaged current map is not an error here: its bytes
 	// are returned as they are.

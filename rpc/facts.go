@@ -31,7 +31,7 @@ const SymbolicLink = textform.NodeSymbolicLink
 // NodeFacts is the reply to a FactsRequest: what a node has found out about its files, its SSH setup
 // and its gossip peers.
 type NodeFacts struct {
-	Files map[string]cluster.Digest `json:"files"` // SHA-256 of each existing file that noded generates, by name
+	Files map[string]cluster.Digest `json:"files"` // SHA-256 of each existing ssconf_* file, by name
 	Modes []string                  `json:"modes"` // human-readable list of files with a wrong mode or owner
 
 	// Copies lists the private keys that match FactsRequest.Keys and were found in places where Rolekey

@@ -11,8 +11,9 @@ import (
 )
 
 // verify is the server's tls.Config.VerifyConnection callback. It records the peer's identity, and
-// fails the handshake if the certificate is invalid. An expired certificate is accepted, so that its
-// holder can still do what an unauthenticated peer can, such as deliver a map.
+// fails the handshake if the certificate is invalid. A certificate that has expired or is from an
+// untrusted CA is accepted, so that its holder can still do what an unauthenticated peer can, such as
+// deliver a map.
 //
 // crypto/tls calls verify before it checks that the peer has the private key, and certificates are
 // public. So the peer gains no rights here, but from this point Revoke can close its connection.

@@ -203,8 +203,8 @@ type LocalViewReply struct {
 	// Map is the map in force.
 	Map candmap.Envelope `json:"map"`
 
-	// Chain holds maps that precede Map: those that changed the signing authority, and the most recent
-	// ones.
+	// Chain holds maps that precede Map and that changed the signing authority, oldest first. Unless
+	// Whole is set, it omits those that are not newer than the map that masterd already has.
 	Chain []candmap.Envelope `json:"chain"`
 
 	// Beacon is the newest beacon that the node has received.
@@ -224,7 +224,7 @@ type LocalViewReply struct {
 	// CAs holds the DER certificates of all trusted CAs, if there is more than one.
 	CAs [][]byte `json:"cas,omitempty"`
 
-	Whole bool `json:"whole,omitempty"` // true if Chain is noded's whole chain, not only the latest maps
+	Whole bool `json:"whole,omitempty"` // true if Chain does not omit the maps that masterd already has
 
 	// Origin is noded's estimate of when this machine booted (candmap.Lease.Origin). It is sent in the
 	// query parameter "origin", because a masterd of an older release refuses unknown JSON fields.

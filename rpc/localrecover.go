@@ -240,7 +240,7 @@ type LocalViewAnswer struct {
 	Starting  bool         `json:"starting,omitempty"` // masterd does not know yet whether its keys are locked
 	Recovered *MapDelivery `json:"recovered,omitempty"`
 
-	// News holds the latest maps and beacon that masterd has received. It is sent when the lease of
-	// noded's map has expired.
+	// News holds masterd's current map and its newest beacon. It is sent when the lease of noded's map
+	// has expired.
 	News *MapPull `json:"news,omitempty"`
 }

@@ -174,9 +174,9 @@ type MapAck struct {
 	// emergency key. It is sent only to candidates.
 	Readiness readiness.Node `json:"readiness,omitzero"`
 
-	// Instance identifies this noded process, with the time since it started. Callers lists the noded
-	// processes that recently called this node, each with the time since its last call. The master uses
-	// both to detect cloned machines. They are sent only to candidates.
+	// Instance identifies this noded process, with the time since it started. If this node is a
+	// candidate, Callers lists the noded processes that recently called it, each with the time since
+	// its last call. The master uses both to detect cloned machines. They are sent only to candidates.
 	Instance Instance   `json:"instance,omitzero"`
 	Callers  []Instance `json:"callers,omitempty"`
 }
@@ -377,7 +377,7 @@ type NodeState struct {
 	KeyFiles []string `json:"key_files,omitempty"`
 
 	Authorized    []cluster.SSHKey `json:"authorized"`     // nodes' keys in Rolekey's block of authorized_keys
-	Foreign       []string         `json:"foreign"`        // fingerprints of former candidates' keys in lines that Rolekey did not write
+	Foreign       []string         `json:"foreign"`        // fingerprints of current or former cluster keys in lines that Rolekey did not write
 	BlockProblems []string         `json:"block_problems"` // why sshd would not honour Rolekey's block of authorized_keys
 	SSHUntil      time.Time        `json:"ssh_until"`
 	SSHSetup      bool             `json:"ssh_setup"`

@@ -40,7 +40,7 @@ type Method struct {
 	Query    string // the query parameter that carries the argument when Path has no variable
 	Tier     Tier
 	Stale    bool          // whether the method is served even after the map's lease has expired
-	Ended    bool          // whether it works between members with expired certificates, so that they can renew
+	Ended    bool          // whether a member may call or serve it with an expired certificate, in order to renew
 	Mutating bool          // whether the call changes the node; it then needs a Stamp and must use Effect
 	Delivers bool          // whether the call may install a map, which can revoke its own connection
 	MaxBody  int64         // maximum size of the request body, in bytes

@@ -60,8 +60,9 @@ type TermStore interface {
 	Raise(s Stamp) error // stores s durably, unless it is not newer than the stored stamp
 }
 
-// StampError is returned when a node refuses a call because the map version in the call's Stamp differs
-// from its own. Held is the node's version.
+// StampError is returned when a node refuses a call because of the map version in the call's Stamp.
+// Held is the version of the node's map, or that of a newer map under which the node has accepted a
+// change.
 type StampError struct {
 	Refusal *cluster.Error
 	Held    cluster.Version

@@ -47,7 +47,8 @@ func (c Config) AcceptedKeySpec() (spec cluster.SSHKeySpec, ok bool) {
 
 // JudgePerson returns the reasons why sshd would refuse a person's login. Unlike Judge, it ignores
 // settings such as AuthenticationMethods and MaxSessions, because a person can complete further
-// authentication steps and may not need a session.
+// authentication steps and may not need a session. It also skips the checks of the account, such as
+// AllowUsers, if the configuration selects clients by host name or wildcard pattern.
 func (c Config) JudgePerson(a Account, v Visitor) []string {
 	list := slices.Concat(c.keyRefusals(v.Keys), c.listGeneralFaults(a))
 	if _, complete := c.namedNetworks(); complete {
