@@ -22,7 +22,7 @@ type callers struct {
 
 	mu     sync.Mutex
 	last   time.Time // when another candidate's masterd last called
-	local  net.Addr  // local address that received the last call from a masterd
+	local  net.Addr  // local address at which another candidate's masterd last called
 	recent []call    // calls from other nodes' noded, oldest first
 }
 

@@ -39,7 +39,7 @@ import (
 const (
 	gossipFile    = entry.GossipFile
 	termFile      = "term"
-	sweepFile     = "sweep.json"     // exists while revoked SSH sessions still have to be closed
+	sweepFile     = "sweep.json"     // unfinished revocation of SSH sessions, saved if closing them failed
 	hostsFile     = "sshd.json"      // sshd's ports at the time when they last matched the roster
 	overruledFile = "overruled.json" // describes a map that a recovery replaced without having seen it
 	addressNote   = "address.json"   // exists while this node holds the cluster address

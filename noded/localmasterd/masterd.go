@@ -1,6 +1,7 @@
 // Package localmasterd is noded's client for the masterd on the same machine. It sends masterd each
-// view (the map that noded has verified), and requests such as creating or destroying candidate keys.
-// If masterd is not running, the package deletes masterd's key files itself.
+// view (the map and roster that noded has verified), and requests such as creating or destroying
+// candidate keys. If the keys must be destroyed while masterd is not running, the package deletes their
+// files itself.
 package localmasterd
 
 import (

@@ -42,8 +42,8 @@ func (s *Sessions) ListOtherAccounts(ctx context.Context) (list []rpc.AccountKey
 		}
 
 		// Auth files exist only if the administrator has set ExposeAuthInfo for this account. Read them
-		// even if the journal has the login: unlike root, the account may need a second factor, and the
-		// journal shows only the last method.
+		// even if the journal has the login: the account may need a second factor even where root needs
+		// none, and the journal shows only the last method.
 		s.readAuthInfo(logins, all, uid)
 		s.findPossibleFiles(logins, uid, listed)
 

@@ -17,8 +17,8 @@ import (
 )
 
 // Limits for the rounds in which a node requests a map that gossip has announced. In a large cluster,
-// the delay between rounds is at least pullShare times the number of nodes. So all nodes together start
-// at most 250 rounds a second, even under a flood of announcements.
+// the randomized delay between rounds averages at least pullShare times the number of nodes. So all
+// nodes together start at most about 250 rounds a second, even under a flood of announcements.
 const (
 	fetchPauseFirst = 500 * time.Millisecond // initial delay between rounds
 	fetchPauseMax   = 15 * time.Second       // maximum delay between rounds, unless the cluster is large

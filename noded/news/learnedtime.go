@@ -93,8 +93,8 @@ func (f *Feed) askVotersForTime(ctx context.Context) {
 }
 
 // fetchOrigin asks voter for its current time, and returns the latest time on that voter's clock at
-// which this machine can have booted. It fails unless the voter authenticates with its pinned key and
-// has the map held.
+// which this machine can have booted. held is this node's map. fetchOrigin fails unless the voter
+// authenticates with its pinned key and has the same map.
 func (f *Feed) fetchOrigin(ctx context.Context, voter cluster.NodeID, held *candmap.Verified) (time.Time, error) {
 	sent := f.cfg.Clocks().Boot
 	var h rpc.HealthReply

@@ -18,7 +18,7 @@ import (
 )
 
 // updateFiles makes one attempt to bring the grants' files in line with want. It returns errChanged if
-// the map changes in the meantime.
+// a new map changes the grants, the CA data or the master in the meantime.
 func (f *Follower) updateFiles(ctx context.Context, want Want) error {
 	if !want.Known {
 		return nil

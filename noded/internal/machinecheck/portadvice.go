@@ -88,8 +88,8 @@ var otherTableForm = sync.OnceValue(func() *regexp.Regexp {
 })
 
 // movePorts returns a command that writes the new ports in moves to noded.toml and restarts noded. The
-// command is safe to run more than once. If it could not edit the file, movePorts returns instructions
-// instead.
+// command is safe to run more than once. If the file's [ports] table has a form that the command cannot
+// edit, movePorts returns instructions instead.
 func (m *Machine) movePorts(moves []move) remedies {
 	file := m.Paths.NodedConfig()
 	var settings, edits []string
