@@ -97,9 +97,9 @@ func (l *Leader) confirmClock(ctx context.Context, limit time.Duration, now time
 	return nil
 }
 
-// agreeOnTime checks that a majority of voters, the proposed new set of voters, agrees with this
-// master's clock. Otherwise they would not sign the map that makes them voters. It retries once,
-// because a node that has just received the raft log may not know yet that the newest map is committed.
+// agreeOnTime checks that a majority of the given future voters agrees with this master's clock.
+// Otherwise they would not sign the map that makes them voters. It retries once, because a node that
+// has just received the raft log may not know yet that the newest map is committed.
 func (l *Leader) agreeOnTime(ctx context.Context, voters []cluster.NodeID) error {
 	if l.confirmClock(ctx, beaconTimeout, l.now(), voters) == nil {
 		return nil

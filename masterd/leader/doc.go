@@ -30,7 +30,9 @@
 //     because they would not sign a map that is dated in the future.
 //   - A node is treated as enforcing a map only if it has confirmed that. An unresponsive or slow
 //     node cannot block a change: deliveries have timeouts, and the node is reported instead.
-//   - A Leader that cannot commit stops leading.
+//   - A Leader stops leading if it loses contact with a majority of the voters. If they answer
+//     raft's heartbeats but cannot store entries, it stays in place and its jobs wait (jobs.go):
+//     no other voter could commit either, and its beacons keep the nodes' maps fresh.
 //
 // # Terms
 //

@@ -13,7 +13,7 @@ import (
 // handoverPause is the delay between the steps that make the target of a leadership transfer a voter.
 const handoverPause = 50 * time.Millisecond
 
-// HandOver transfers leadership to the candidate to, first making it a voter if it is not one. It
+// HandOver transfers leadership to the given candidate, first making it a voter if it is not one. It
 // reports each step by calling did with a progress message.
 func (l *Leader) HandOver(ctx context.Context, to *state.Node, did func(format string, args ...any)) error {
 	select {
@@ -35,8 +35,8 @@ func (l *Leader) HandOver(ctx context.Context, to *state.Node, did func(format s
 	return nil
 }
 
-// giveVote makes the candidate to a voter, by carrying out the steps that roles.NextHandover returns.
-// It reports each step to did.
+// giveVote makes the given candidate a voter, by carrying out the steps that roles.NextHandover
+// returns. It reports each step by calling did.
 func (l *Leader) giveVote(ctx context.Context, to *state.Node, did func(format string, args ...any)) error {
 	return task.Until(ctx, handoverPause, func() (bool, error) {
 		if l.hasUnpublished() {

@@ -71,9 +71,8 @@ func (l *Leader) removeRecipient(ctx context.Context, st *state.State, a state.A
 	}
 }
 
-// hasLateLock reports whether a candidate in st.Lock.Exposed has locked its data by now. These
-// candidates had not done so when the cluster's keys were renewed for autolock, so the keys must be
-// renewed again.
+// hasLateLock reports whether a candidate in st.Lock.Exposed has locked its data by now. The cluster's
+// current keys may have been readable on the disk of such a candidate, so they must then be renewed.
 func (l *Leader) hasLateLock(ctx context.Context, st *state.State) bool {
 	ctx, cancel := context.WithTimeout(ctx, ensureLimit)
 	defer cancel()

@@ -98,8 +98,8 @@ func (l *Leader) replaceForNodes(ctx context.Context) {
 }
 
 // replaceMap commits a new map with the current time, and reports whether it did. It first makes sure
-// that a majority of the voters has confirmed the clock, and then commits only if necessary still
-// returns true.
+// that a majority of the voters has confirmed the clock, and then commits only if necessary() returns
+// true.
 func (l *Leader) replaceMap(ctx context.Context, necessary func() bool) bool {
 	st := l.cfg.Raft.State()
 	anew := st.FeatureLevel >= state.LevelLeaders

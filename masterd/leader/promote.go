@@ -22,7 +22,8 @@ const promotionPause = time.Minute
 // then the node has destroyed its old keys, so it gets new ones.
 //
 // The decision is left to an administrator if the node holds a map that the recovery did not know
-// about, or if autolock is on, because the node's disk may have been stolen.
+// about, or if such a map on any node does not list it as a candidate. The same applies if autolock is
+// on, because the node's disk may have been stolen.
 func (l *Leader) promoteAgain(ctx context.Context) {
 	st := l.cfg.Raft.State()
 	knew := l.listOverruled(st)

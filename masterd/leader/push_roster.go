@@ -9,14 +9,14 @@ import (
 	"rolekey/rpc"
 )
 
-// rosterChange holds a message with the diff from the previous roster to the newest one, whose hash is
-// to.
+// rosterChange holds the hash of the newest roster, and a message with the diff that leads to it from
+// the previous roster.
 type rosterChange struct {
 	to   cluster.Digest
 	what rpc.MapDelivery
 }
 
-// noteRosterChange stores change, the diff that leads to the roster with hash to, for
+// noteRosterChange stores a roster diff (change) and the hash of the resulting roster (to) for
 // deliverMissingDocs. It does nothing if change is nil.
 func (p *pusher) noteRosterChange(to cluster.Digest, change []byte) {
 	if change != nil {

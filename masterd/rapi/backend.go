@@ -41,7 +41,7 @@ type Backend interface {
 	Admit(ctx context.Context, spec AdmitSpec) (AdmitResult, error)
 	// RevokeAdmission revokes a join token.
 	RevokeAdmission(ctx context.Context, id cluster.UUID, actor, request string) error
-	// Failover makes the candidate named to the master, and returns once it has taken over.
+	// Failover makes the named candidate the master, and returns once it has taken over.
 	Failover(ctx context.Context, to string, by audit.Caller) (rpc.FailoverReply, error)
 	// Audit returns the last lines of this node's audit log; see audit.Tail.
 	Audit(lines int, since time.Time) (list []json.RawMessage, more bool, err error)

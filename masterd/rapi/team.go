@@ -19,7 +19,7 @@ const teamPath = "/2/team"
 // every person has keys of the largest size.
 const maxTeamBody = 8 << 20
 
-// maxTeamJobs is the maximum number of active jobs that contain a whole list of administrators. It is
+// maxTeamJobs is the maximum number of active jobs that replace the list of administrators. It is
 // limited because each such job can reach the maximum size of a raft command.
 const maxTeamJobs = 16
 
@@ -84,7 +84,8 @@ func (a *api) applyTeam(r *http.Request) (any, error) {
 }
 
 // countPeopleJobs counts the active jobs that concern administrators. waiting is the number that have
-// yet to commit a change of administrators, and lists is the number that contain a whole list of them.
+// yet to commit a change of administrators, and lists is the number that replace the whole list of
+// them.
 func countPeopleJobs(s *state.State) (waiting, lists int) {
 	for j := range s.ActiveJobs() {
 		if !j.HasCommitted() && j.HasOp(func(op opcode.Request) bool { return opcode.ChangesPeople(op.ID) && !op.DryRun }) {

@@ -59,7 +59,7 @@ func listKeyIDs(s *state.State) (list []keyID) {
 }
 
 // DescribeBackup returns the record that a candidate keeps of a backup of s. version is the version of
-// the backup's newest signed map, and index is its position in the raft log.
+// the backup's newest signed map, and index is the last raft log index that was applied to s.
 func DescribeBackup(s *state.State, version cluster.Version, index uint64, now time.Time) *readiness.BackupNote {
 	note := &readiness.BackupNote{Time: candmap.Stamp(now), Version: version, Index: index}
 	for _, k := range listKeyIDs(s) {

@@ -61,7 +61,8 @@ func ReadWishes(r wire.Admit) pki.Wishes {
 // candidate if it is master capable and the candidate pool has room.
 func checkRemoteAdmission(s *state.State, body wire.Admit) error {
 	if s.IsMarked(body.Name) {
-		return nil // a marked node is never admitted as master capable
+		// A node that is or was in a person's scope is never admitted as master capable.
+		return nil
 	}
 
 	old := s.NodeByName(body.Name)

@@ -1,5 +1,5 @@
-// Package openapitest holds answers of RAPI against openapi.yaml, which describes
-// them. A Checker may be used concurrently.
+// Package openapitest validates requests and responses of the remote API (RAPI) against its OpenAPI
+// specification, openapi.yaml. A Checker may be used concurrently.
 package openapitest
 
 import (
@@ -21,13 +21,14 @@ import (
 	"rolekey/masterd/rapi"
 )
 
-// Checker knows the document.
+// Checker validates HTTP requests and responses against the parsed openapi.yaml.
 type Checker struct {
 	Doc    *openapi3.T
 	router routers.Router
 }
 
-// New reads the document, which must be sound in itself.
+// New loads openapi.yaml, checks that it is a valid OpenAPI document, and returns a Checker for it. All
+// calls return the same result.
 var New = sync.OnceValues(func() (*Checker, error) {
 	doc, err := openapi3.NewLoader().LoadFromData(rapi.OpenAPI)
 	if err != nil {
@@ -43,7 +44,7 @@ var New = sync.OnceValues(func() (*Checker, error) {
 	return &Checker{doc, router}, nil
 })
 
-// Operations lists all: method and path.
+// Operations returns all operations in the specification as sorted strings of the form "METHOD PATH".
 func (c *Checker) Operations() []string {
 	var out []string
 	for path, item := range c.Doc.Paths.Map() {
@@ -55,7 +56,8 @@ func (c *Checker) Operations() []string {
 	return out
 }
 
-// Operation names the one that a request is for; "": none.
+// Operation returns the specification's operation that matches r, as "METHOD PATH", or "" if none
+// matches.
 func (c *Checker) Operation(r *http.Request) string {
 	route, _, err := c.router.FindRoute(r)
 	if err != nil {
@@ -64,28 +66,33 @@ func (c *Checker) Operation(r *http.Request) string {
 	return route.Method + " " + route.Path
 }
 
-// Check returns what an answer, or a request that was taken, has that the document
-// does not say. A path that the document does not have must have been refused.
+// Check validates the response to r against the specification. If status is 200, it also validates the
+// request. body and answer are the bodies of the request and the response. If the specification has no
+// route for r, the response must be an error.
 func (c *Checker) Check(r *http.Request, body []byte, status int, header http.Header, answer []byte) error {
 	route, params, err := c.router.FindRoute(r)
 	if err != nil {
 		return c.refused(status, answer, err)
 	}
+
 	r = r.Clone(r.Context())
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	options := &openapi3filter.Options{AuthenticationFunc: openapi3filter.NoopAuthenticationFunc, IncludeResponseStatus: true, MultiError: true}
 	options.WithCustomSchemaErrorFunc(func(e *openapi3.SchemaError) string { return fmt.Sprintf("%v: %s", e.JSONPointer(), e.Reason) })
+
 	asked := &openapi3filter.RequestValidationInput{Request: r, PathParams: params, Route: route, Options: options}
 	if status == http.StatusOK {
 		err = openapi3filter.ValidateRequest(r.Context(), asked)
 	}
+
 	told := &openapi3filter.ResponseValidationInput{
 		RequestValidationInput: asked, Status: status, Header: header, Options: options, Body: io.NopCloser(bytes.NewReader(answer)),
 	}
 	return errors.Join(err, openapi3filter.ValidateResponse(r.Context(), told))
 }
 
-// refused checks the answer to a request that the document does not know.
+// refused checks that a request for which the specification has no route received an error status and a
+// well-formed error body. why is the error from the route lookup.
 func (c *Checker) refused(status int, answer []byte, why error) error {
 	if status < 400 {
 		return fmt.Errorf("the document does not have it (%w), and the answer is %d", why, status)

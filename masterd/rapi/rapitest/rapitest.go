@@ -1,8 +1,9 @@
-// Package rapitest is a candidate for tests of RAPI and of the commands: a
-// replicated state without raft, behind rapi.Backend. What becomes of a job is
-// up to the test.
+// Package rapitest provides a fake master candidate for tests of the remote API (RAPI) and of the
+// commands. It implements rapi.Backend with an in-memory cluster state and no raft. Submitted jobs are
+// not run; the test decides what happens to them.
 //
-// A Backend may be used concurrently; its fields are set while nobody asks.
+// A Backend's methods may be called concurrently, but its fields must be set only while no request is
+// in progress.
 package rapitest
 
 import (
@@ -31,24 +32,27 @@ import (
 
 // Backend implements rapi.Backend.
 type Backend struct {
-	// OnSubmit says what becomes of a job; nil: it stays queued.
+	// OnSubmit is called with the ID and the first operation of each submitted job, so that the test
+	// can advance the job. If it is nil, jobs stay queued.
 	OnSubmit func(id int64, op map[string]any)
-	// SubmitErr is what Submit answers, after OnRefuse; nil: all is well.
+	// SubmitErr, if not nil, makes Submit call OnRefuse and then fail with this error.
 	SubmitErr error
 	OnRefuse  func()
-	// Inspected is what Inspect answers; a node that is not in it is silent.
+	// Inspected holds the result of Inspect for each node. A node without an entry appears unreachable.
 	Inspected map[cluster.NodeID]rpc.NodeState
-	// Found is what RootKeys answers; a node that is not in it is silent.
+	// Found holds the result of RootKeys for each node. A node without an entry appears unreachable.
 	Found map[cluster.NodeID]rpc.RootKeysReply
-	// Services is what GrantsReport answers; a node that is not in it is silent.
+	// Services holds the result of GrantsReport for each node. A node without an entry appears
+	// unreachable.
 	Services  map[cluster.NodeID]rpc.GrantsReport
-	Rotations []grants.Rotation // what RefreshRotations returns
-	// Logins is what FetchLogins answers; a node that is not in it is silent.
+	Rotations []grants.Rotation // the result of RefreshRotations
+	// Logins holds the result of FetchLogins for each node. A node without an entry appears
+	// unreachable.
 	Logins map[cluster.NodeID]rpc.LoginsReport
 	// AuditLog is the file that Audit reads.
 	AuditLog string
 
-	requests sync.Map // of actor and request id: the job
+	requests sync.Map // maps [actor, request ID] to the ID of the submitted job
 
 	mu        sync.Mutex
 	lab       *statetest.Lab
@@ -58,8 +62,8 @@ type Backend struct {
 	confirmed []rapi.NodeStatus
 }
 
-// New makes the candidate node1.lab.test of a cluster of so many nodes, which
-// is its master.
+// New returns a Backend for a cluster with the given number of nodes. The Backend acts as
+// node1.lab.test, the cluster's master.
 func New(tb statetest.TB, nodes int) *Backend {
 	b := &Backend{lab: statetest.New(tb), changed: make(chan struct{})}
 	for i := 2; i <= nodes; i++ {
@@ -68,7 +72,7 @@ func New(tb statetest.TB, nodes int) *Backend {
 	return b
 }
 
-// Do applies a command that must be accepted.
+// Do applies a command to the cluster state, and fails the test if the command is rejected.
 func (b *Backend) Do(kind string, body any) state.Result {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -76,7 +80,7 @@ func (b *Backend) Do(kind string, body any) state.Result {
 	return b.lab.Do(kind, body)
 }
 
-// Promote makes node i a candidate.
+// Promote makes node number i a master candidate.
 func (b *Backend) Promote(i int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -84,7 +88,8 @@ func (b *Backend) Promote(i int) {
 	b.lab.Promote(i)
 }
 
-// Record returns an open admission record for node i under a name.
+// Record returns the admission record of an unused join token for node number i, with the given node
+// name.
 func (b *Backend) Record(i int, name cluster.Name) pki.Record {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -93,14 +98,14 @@ func (b *Backend) Record(i int, name cluster.Name) pki.Record {
 	return r
 }
 
-// Confirm sets what the nodes last confirmed.
+// Confirm sets the node statuses that Nodes returns, as if the nodes had reported them to the master.
 func (b *Backend) Confirm(status ...rapi.NodeStatus) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.confirmed = status
 }
 
-// Fail sets what State and Ready answer; nil: all is well.
+// Fail sets the errors that the methods State and Ready return. A nil error lets the method succeed.
 func (b *Backend) Fail(state, ready error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -113,7 +118,7 @@ func (b *Backend) notify() {
 	b.changed = make(chan struct{})
 }
 
-// Now is the time of the last command.
+// Now returns the fake clock's time, which is the time of the last command applied to the state.
 func (b *Backend) Now() time.Time {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -147,10 +152,12 @@ func (b *Backend) Submit(_ context.Context, ops []json.RawMessage, summary []str
 		b.OnRefuse()
 		return 0, b.SubmitErr
 	}
+
 	res, err := b.try(state.KindJobSubmit, state.JobSubmit{Ops: ops, Summary: summary})
 	if err == nil {
 		b.requests.Store([2]string{actor, request}, res.JobID)
 	}
+
 	if err == nil && b.OnSubmit != nil {
 		var op map[string]any
 		if err := json.Unmarshal(ops[0], &op); err != nil {
@@ -158,6 +165,7 @@ func (b *Backend) Submit(_ context.Context, ops []json.RawMessage, summary []str
 		}
 		b.OnSubmit(res.JobID, op)
 	}
+
 	return res.JobID, err
 }
 
@@ -175,8 +183,8 @@ func (b *Backend) try(kind string, body any) (state.Result, error) {
 	return b.lab.Try(kind, body)
 }
 
-// Cancel implements rapi.Backend. A job that is queued is canceled at once;
-// what becomes of another one is up to the test.
+// Cancel implements rapi.Backend. A queued job is canceled immediately. A job that has started is only
+// marked as canceling, and the test must finish it.
 func (b *Backend) Cancel(_ context.Context, id int64, _, _ string) error {
 	s, err := b.State()
 	if err != nil {
@@ -185,6 +193,7 @@ func (b *Backend) Cancel(_ context.Context, id int64, _, _ string) error {
 	if err := engine.Cancelable(s, id); err != nil {
 		return err
 	}
+
 	update := engine.CancelingUpdate(id)
 	if s.Jobs[id].Status == state.JobQueued {
 		update.Status = state.JobCanceled
@@ -217,13 +226,16 @@ func (b *Backend) Admit(_ context.Context, spec rapi.AdmitSpec) (rapi.AdmitResul
 	if err != nil {
 		return rapi.AdmitResult{}, err
 	}
+
 	if _, err := b.try(state.KindAdmissionCreate, state.AdmissionCreate{Record: rec}); err != nil {
 		return rapi.AdmitResult{}, err
 	}
+
 	s, err := b.State()
 	if err != nil {
 		return rapi.AdmitResult{}, err
 	}
+
 	token, err := pki.NewToken(pki.TokenFields{
 		Cluster: s.Cluster.UUID, Record: rec.ID, Name: rec.Name, MapPin: s.Head().Hash, Seed: seed,
 		Candidates: []netip.AddrPort{netip.AddrPortFrom(statetest.Addr(1), 1812)},
@@ -237,8 +249,8 @@ func (b *Backend) RevokeAdmission(_ context.Context, id cluster.UUID, _, _ strin
 	return err
 }
 
-// Failover implements rapi.Backend. The office stays where it is: only the answer
-// says otherwise.
+// Failover implements rapi.Backend. The reply reports the requested node as the new master, but the
+// master in the state does not change.
 func (b *Backend) Failover(_ context.Context, to string, by audit.Caller) (rpc.FailoverReply, error) {
 	s, err := b.State()
 	if err != nil {
@@ -303,7 +315,8 @@ func (b *Backend) ReportUnits(ctx context.Context, node cluster.NodeID, _ string
 // Self implements rapi.Backend.
 func (b *Backend) Self() cluster.Name { return statetest.Name(1) }
 
-// Serve serves a handler on a listener to this user until the test ends.
+// Serve serves h on the unix socket listener l until the test ends. It accepts connections from root
+// and from the user who runs the test.
 func Serve(tb testing.TB, l net.Listener, h http.Handler) {
 	tb.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -317,7 +330,7 @@ func Serve(tb testing.TB, l net.Listener, h http.Handler) {
 	})
 }
 
-// ServeUnix serves a handler on a socket.
+// ServeUnix creates a unix socket at path and serves h on it until the test ends.
 func ServeUnix(tb testing.TB, path string, h http.Handler) {
 	tb.Helper()
 	l, err := paths.ListenUnix(path, 0o600)

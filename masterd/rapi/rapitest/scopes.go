@@ -6,8 +6,9 @@ import (
 	"rolekey/masterd/state/statetest"
 )
 
-// AddScopedPeople adds alice without a scope, and dana with the scope tag:db. Nodes 2 and 3 get
-// that tag, and node 3 stays master capable.
+// AddScopedPeople adds two administrators: alice, who has access to all nodes, and dana, whose access
+// is limited to the scope tag:db. Nodes 2 and 3 get the tag db, but node 3 stays master capable, which
+// excludes it from the scope.
 func (b *Backend) AddScopedPeople() {
 	b.mu.Lock()
 	b.lab.Isolate(2, "db")

@@ -6,7 +6,7 @@ import (
 	"rolekey/cluster"
 )
 
-// Administrator uses the remote API with a client certificate.
+// Administrator describes a person who authenticates to the remote API with a client certificate.
 type Administrator struct {
 	Name       string             `json:"name"`
 	Permission cluster.Permission `json:"permission"`
@@ -15,8 +15,9 @@ type Administrator struct {
 	Changed    time.Time          `json:"changed"`
 }
 
-// Person is somebody with any access to the cluster. Permission, Digest and NotAfter are
-// those of the certificate for the remote API, and null if there is none.
+// Person describes somebody who has any kind of access to the cluster. Permission, Digest and NotAfter
+// describe the person's client certificate for the remote API, and are null if the person has no
+// certificate.
 type Person struct {
 	Name       string              `json:"name"`
 	Permission *cluster.Permission `json:"permission"`
@@ -24,14 +25,20 @@ type Person struct {
 	NotAfter   *time.Time          `json:"not_after"`
 	Changed    time.Time           `json:"changed"`
 
-	SSH       []PersonKey `json:"ssh,omitempty"`       // log in as root
-	From      []string    `json:"from,omitempty"`      // networks, addresses, node:NAME and removed-node:NAME; absent: anywhere
-	Until     *time.Time  `json:"until,omitempty"`     // all access ends then
-	Recipient string      `json:"recipient,omitempty"` // secrets are encrypted to this public key
-	Suspended []string    `json:"suspended,omitempty"` // kinds of access that are not in force since a recovery
-	// On lists tag:TAG, node:NAME and removed-node:NAME, or none; absent: the SSH keys open all nodes.
+	SSH []PersonKey `json:"ssh,omitempty"` // keys with which the person logs in as root
+	// From lists where the SSH keys may be used from: networks, addresses, node:NAME and
+	// removed-node:NAME. If it is absent, the keys work from anywhere.
+	From      []string   `json:"from,omitempty"`
+	Until     *time.Time `json:"until,omitempty"`     // when all of the person's access expires
+	Recipient string     `json:"recipient,omitempty"` // secrets are encrypted to this public key
+	// Suspended lists the kinds of access that are disabled because a cluster recovery brought them
+	// back after they had been revoked.
+	Suspended []string `json:"suspended,omitempty"`
+	// On lists the selectors of the nodes on which the person is root (tag:TAG, node:NAME and
+	// removed-node:NAME), or the word "none". If it is absent, the SSH keys work on all nodes.
 	On []string `json:"on,omitempty"`
-	// NodeCount is how many nodes the SSH keys open, and ExcludedCount how many more the scope selects.
+	// NodeCount is the number of nodes that the person's SSH keys give access to. ExcludedCount is the
+	// number of further nodes that match the selectors in On but are excluded from access.
 	NodeCount     *int `json:"node_count,omitempty"`
 	ExcludedCount int  `json:"excluded_count,omitempty"`
 
@@ -42,7 +49,7 @@ type Person struct {
 type PersonKey struct {
 	cluster.SSHKey
 	Fingerprint string `json:"fingerprint"`
-	Comment     string `json:"comment,omitempty"` // from the key's file; nobody has checked it
+	Comment     string `json:"comment,omitempty"` // unverified comment from the public key file
 	cluster.KeyOptions
 }
 
@@ -57,29 +64,36 @@ type AdministratorSet struct {
 type AdministratorCert struct {
 	Administrator
 	Certificate []byte `json:"certificate"` // DER
-	CA          []byte `json:"ca"`          // DER; verifies RAPI's servers
-	// Revoked is set if the former certificate had fetched certificates of grants.
+	CA          []byte `json:"ca"`          // DER CA certificate for verifying the remote API's servers
+	// Revoked is set if service certificates were revoked because the person had fetched them with the
+	// client certificate that this one replaces.
 	Revoked *PeopleRevoked `json:"revoked,omitempty"`
 }
 
-// AdministratorAccess is the body of a request to change the access of a person. What is
-// absent stays as it is.
+// AdministratorAccess is the body of a request to change a person's access. An absent field leaves the
+// current value unchanged.
 type AdministratorAccess struct {
-	New       bool              `json:"new,omitempty"` // refused if another person has this name
-	SSH       *[]cluster.SSHKey `json:"ssh,omitempty"` // instead of the present keys
+	New       bool              `json:"new,omitempty"` // if true, fail if a different person already has the name
+	SSH       *[]cluster.SSHKey `json:"ssh,omitempty"` // replaces all of the person's SSH keys
 	AddSSH    []cluster.SSHKey  `json:"add_ssh,omitempty"`
-	RemoveSSH []string          `json:"remove_ssh,omitempty"` // fingerprints, or all
-	From      *[]string         `json:"from,omitempty"`       // networks, addresses and node:NAME; empty: anywhere
-	Until     *time.Time        `json:"until,omitempty"`
-	NoEnd     bool              `json:"no_end,omitempty"`    // the access does not end by itself
-	Recipient *string           `json:"recipient,omitempty"` // empty: none
-	// Comments of SSH keys, by their SHA256 fingerprints. They are kept from feature level 7 on.
+	RemoveSSH []string          `json:"remove_ssh,omitempty"` // fingerprints of the keys to remove, or "all"
+	// From sets where the SSH keys may be used from: networks, addresses and node:NAME. An empty list
+	// means anywhere.
+	From      *[]string  `json:"from,omitempty"`
+	Until     *time.Time `json:"until,omitempty"`
+	NoEnd     bool       `json:"no_end,omitempty"`    // if true, the access never expires
+	Recipient *string    `json:"recipient,omitempty"` // public key to encrypt secrets to; "" removes the key
+	// Comments maps the SHA256 fingerprints of SSH keys to the keys' comments. The cluster stores
+	// comments only at feature level 7 or higher.
 	Comments map[string]string `json:"comments,omitempty"`
-	// On limits the nodes that the SSH keys open, by tag:TAG and node:NAME; empty: all nodes.
+	// On limits the SSH keys to the nodes that match these selectors (tag:TAG and node:NAME). An empty
+	// list means all nodes.
 	On *[]string `json:"on,omitempty"`
-	// Options replace those of the keys in SSH and AddSSH.
+	// Options holds authorized_keys options for the keys in SSH and AddSSH. They replace any options
+	// that these keys already have.
 	Options cluster.OptionsByKey `json:"options,omitempty"`
-	// Certificate without a request changes only the permission of the present one.
+	// Certificate requests a client certificate for the remote API. If it has no CSR, only the
+	// permission of the person's current certificate changes.
 	Certificate *AdministratorSet `json:"certificate,omitempty"`
 }
 

@@ -2,9 +2,9 @@ package wire
 
 import "rolekey/cluster"
 
-// ClusterModify is the body of a request to change the cluster's parameters: those of
-// Ganeti's OpClusterSetParams that Rolekey has, and Rolekey's own. A parameter that is
-// null stays as it is.
+// ClusterModify is the body of a request to change the cluster's parameters. It has the parameters of
+// Ganeti's OpClusterSetParams that Rolekey supports, and Rolekey's own. A null parameter is left
+// unchanged.
 type ClusterModify struct {
 	CandidatePoolSize              *int              `json:"candidate_pool_size,omitempty"`
 	LeaseSeconds                   *uint32           `json:"lease_seconds,omitempty"`
@@ -22,8 +22,8 @@ type ClusterModify struct {
 	MasterAddress   *cluster.MasterAddress `json:"master_address,omitempty"`
 	NoMasterAddress bool                   `json:"no_master_address,omitempty"`
 
-	// How root's SSH keys are handled. In Ganeti the first three are parameters that only
-	// init sets.
+	// The following fields control how the root account's SSH keys are managed. Ganeti allows the first
+	// three to be set only when the cluster is initialized.
 	ModifySSHSetup *bool                  `json:"modify_ssh_setup,omitempty"`
 	SSHKeyType     *string                `json:"ssh_key_type,omitempty"`
 	SSHKeyBits     *int                   `json:"ssh_key_bits,omitempty"`
@@ -42,7 +42,7 @@ type ClusterRename struct {
 	Name cluster.Name `json:"name"`
 }
 
-// Queue says whether the queue of jobs refuses new ones.
+// Queue reports whether the job queue is drained, which means that it refuses new jobs.
 type Queue struct {
 	Drained bool `json:"drained"`
 }

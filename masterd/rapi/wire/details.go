@@ -7,50 +7,56 @@ import (
 	"rolekey/cluster"
 )
 
-// NodeDetails is what the cluster knows about a node beyond Ganeti's object.
+// NodeDetails holds information about a node that is not part of the Ganeti-compatible Node object.
 type NodeDetails struct {
 	Certificates []NodeCertificate `json:"certificates"`
-	Client       []cluster.Digest  `json:"client"`    // of a candidate's certificates, in the map
-	Signing      []byte            `json:"signing"`   // a candidate's Ed25519 public key; null: no candidate
+	Client       []cluster.Digest  `json:"client"`    // digests of the node's candidate certificates, as listed in the map
+	Signing      []byte            `json:"signing"`   // Ed25519 public signing key; null unless the node is a master candidate
 	HostKeys     []string          `json:"host_keys"` // fingerprints, as ssh-keygen -l prints them
-	SSHKeys      []string          `json:"ssh_keys"`  // of a candidate's root key
+	SSHKeys      []string          `json:"ssh_keys"`  // fingerprints of a master candidate's SSH keys for root
 	HeadEpoch    uint64            `json:"head_epoch"`
-	HeadVersion  uint64            `json:"head_version"` // of the newest map
-	LastContact  *time.Time        `json:"last_contact"` // with this master; null: none yet
-	RPCUntil     *time.Time        `json:"rpc_until"`    // when it stops trusting the map if it gets no news
+	HeadVersion  uint64            `json:"head_version"` // version of the cluster's newest map
+	LastContact  *time.Time        `json:"last_contact"` // the node's last contact with this master; null if none yet
+	RPCUntil     *time.Time        `json:"rpc_until"`    // when the node stops trusting its map unless it receives an update
 	SSHUntil     *time.Time        `json:"ssh_until"`
-	// EndUnknown says why RPCUntil and SSHUntil are not known, if a clock is wrong.
+	// EndUnknown is set if a wrong clock makes the expiry times RPCUntil and SSHUntil unknown. It holds
+	// the explanation.
 	EndUnknown string   `json:"end_unknown,omitempty"`
-	Pending    []string `json:"pending"` // for people: what is not yet as it should be
+	Pending    []string `json:"pending"` // human-readable descriptions of what is still outstanding for the node
 
 	PendingHostKeys *PendingHostKeys `json:"pending_host_keys,omitempty"`
 
-	Isolation string `json:"isolation,omitempty"`  // confirmed, complete or ending; only complete allows scopes
-	WasScoped bool   `json:"was_scoped,omitempty"` // it is or was in a scope
+	// Isolation is the phase of the process that bars the node from becoming a master candidate:
+	// "confirmed", "complete" or "ending". The node can be in an administrator's scope only in the
+	// phase "complete".
+	Isolation string `json:"isolation,omitempty"`
+	WasScoped bool   `json:"was_scoped,omitempty"` // true if the node is or was in an administrator's scope
 }
 
-// PendingHostKeys are SSH host keys that a master candidate reports and the roster does
-// not list.
+// PendingHostKeys describes SSH host keys that a master candidate has reported but that are not in the
+// roster, the cluster's signed list of nodes and their keys.
 type PendingHostKeys struct {
-	HostKeys []string       `json:"host_keys"` // fingerprints
+	HostKeys []string       `json:"host_keys"` // fingerprints of the reported keys
 	SSHPort  uint16         `json:"ssh_port"`
 	Since    time.Time      `json:"since"`
 	Rejected bool           `json:"rejected"`
-	Digest   cluster.Digest `json:"digest"` // names them in a HostKeysDecision
+	Digest   cluster.Digest `json:"digest"` // identifies this set of keys in a HostKeysDecision
 }
 
-// HostKeysDecision accepts or rejects the pending host keys that Digest names. It is
-// refused if others are pending by then.
+// HostKeysDecision is the body of a request to accept or reject the pending host keys identified by
+// Digest. The request is refused if the node's pending keys have changed in the meantime.
 type HostKeysDecision struct {
 	Digest cluster.Digest `json:"digest"`
 	Reject bool           `json:"reject,omitempty"`
 }
 
-// NodeCertificate is the newest certificate of a kind that was issued to a node.
+// NodeCertificate describes the most recent certificate of one kind that was issued to a node.
 type NodeCertificate struct {
-	Kind      string           `json:"kind"` // server, identity or candidate
-	Digest    cluster.Digest   `json:"digest"`
-	Pins      []cluster.Digest `json:"pins"` // of the keys that the roster accepts; of a candidate: none
+	Kind   string         `json:"kind"` // server, identity or candidate
+	Digest cluster.Digest `json:"digest"`
+	// Pins holds the digests of the public keys that the roster accepts for this kind of certificate.
+	// It is empty for the kind "candidate".
+	Pins      []cluster.Digest `json:"pins"`
 	Name      cluster.Name     `json:"name"`
 	Addresses []netip.Addr     `json:"addresses"`
 	NotBefore time.Time        `json:"not_before"`

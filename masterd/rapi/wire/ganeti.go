@@ -6,69 +6,77 @@ import (
 	"rolekey/cluster"
 )
 
-// GanetiSyncHeader marks a request on the root-only socket as one of "rolekey ganeti sync". masterd
-// treats it as a request over the remote API, because whoever can change Ganeti's roles caused it.
+// GanetiSyncHeader marks a request on the root-only socket as coming from "rolekey ganeti sync".
+// masterd restricts such a request as if it came over the remote API, because anyone who can change
+// node roles in Ganeti can cause it.
 const GanetiSyncHeader = "Rolekey-Ganeti-Sync"
 
-// Ganeti is what a cluster stores about the Ganeti that it runs beside: GET /2/ganeti.
+// Ganeti is the response to GET /2/ganeti. It holds what Rolekey stores about the Ganeti cluster that
+// runs on the same machines.
 type Ganeti struct {
 	GanetiAdoption
-	Serial int64        `json:"serial_no"` // of the newest configuration whose roles are stored
+	Serial int64        `json:"serial_no"` // serial number of the Ganeti configuration that the stored roles come from
 	Nodes  []GanetiNode `json:"nodes"`     // members of this cluster that are or were nodes of Ganeti
 	Report GanetiReport `json:"report"`
-	// Recovered is set from a recovery until roles are stored again. Sync
-	// then stores them even if they do not differ.
+	// Recovered is true from a cluster recovery until Ganeti's roles are next stored. While it is true,
+	// "rolekey ganeti sync" stores the roles even if they are unchanged.
 	Recovered bool `json:"recovered"`
 }
 
-// GanetiAdoption is the body of PUT /2/ganeti, which only root on the master may send.
-// With the stored UUID it may change the mode; ssh_reach is changed afterwards.
-// DELETE /2/ganeti ends the adoption.
+// GanetiAdoption is the body of PUT /2/ganeti, which makes Rolekey adopt a Ganeti cluster, that is,
+// copy its node roles. Only root on the master may send it. Repeating the request with the same UUID
+// can change the mode; the setting ssh_reach is changed afterwards. DELETE /2/ganeti ends the adoption.
 type GanetiAdoption struct {
 	Mode cluster.GanetiMode `json:"mode"`
-	UUID string             `json:"uuid"` // of Ganeti's cluster
+	UUID string             `json:"uuid"` // UUID of the Ganeti cluster
 }
 
 // GanetiNode is a member of the cluster as Ganeti last described it.
 type GanetiNode struct {
 	Name cluster.Name       `json:"name"`
 	Role cluster.GanetiRole `json:"role"`
-	// Held is set while a demotion that was not Ganeti's keeps sync from promoting the node.
+	// Held is true if the node was demoted in Rolekey rather than in Ganeti, so that "rolekey ganeti
+	// sync" must not promote it again.
 	Held bool `json:"held"`
 }
 
-// GanetiRoles is the body of PUT /2/ganeti/roles: all nodes of one configuration of Ganeti.
-// A lower serial number and another UUID are refused. A stored node that is in neither list counts as
-// removed from then on, and loses its grants. Names that are no members are ignored.
+// GanetiRoles is the body of PUT /2/ganeti/roles. It lists all nodes in one version of Ganeti's
+// configuration, by role. The request is refused if UUID differs from the stored UUID or Serial is
+// lower than the stored serial number (but see Replaces).
+//
+// A stored node that is in neither list is treated as removed from Ganeti, and loses its grants. Names
+// that are not members of the Rolekey cluster are ignored.
 type GanetiRoles struct {
 	UUID       string         `json:"uuid"`
 	Serial     int64          `json:"serial_no"`
 	Candidates []cluster.Name `json:"candidates"`
 	Regular    []cluster.Name `json:"regular"`
-	// Replaces is the stored serial number, if root accepts a lower one. Each of the candidates that is
-	// none in this cluster is then held. It needs feature level 9.
+	// Replaces lets the administrator accept an older Ganeti configuration: if it equals the stored
+	// serial number, Serial may be lower. Nodes in Candidates that are not master candidates in Rolekey
+	// are then held, which means that sync does not promote them. Replaces needs feature level 9.
 	Replaces int64 `json:"replaces,omitempty"`
 }
 
 // GanetiRolesStored is the answer to PUT /2/ganeti/roles.
 type GanetiRolesStored struct {
-	// Job waits until the nodes that Ganeti has removed have lost their grants; 0: none lost any.
+	// Job is the ID of a job that waits until the nodes removed from Ganeti have lost their grants. It
+	// is 0 if no node lost a grant.
 	Job      int64    `json:"job"`
-	Warnings []string `json:"warnings"` // what is not known to be in force
+	Warnings []string `json:"warnings"` // warnings about changes that are not known to have taken effect
 }
 
 // GanetiReport is the body of PUT /2/ganeti/report: what "rolekey ganeti status" found on the
 // machines. Verify shows it.
 type GanetiReport struct {
-	Time     time.Time       `json:"time,omitzero"` // set by the master; zero: there is no report
+	Time     time.Time       `json:"time,omitzero"` // set by the master; zero if there is no report
 	Findings []GanetiFinding `json:"findings"`
 }
 
-// GanetiFinding is one fault of the cooperation with Ganeti.
+// GanetiFinding describes one problem in the integration with Ganeti.
 type GanetiFinding struct {
 	Code    GanetiCode   `json:"code"`
-	Warning bool         `json:"warning"`        // otherwise it is an error
-	Node    cluster.Name `json:"node,omitempty"` // empty: the cluster
+	Warning bool         `json:"warning"`        // true for a warning, false for an error
+	Node    cluster.Name `json:"node,omitempty"` // empty if the finding concerns the whole cluster
 	Text    string       `json:"text"`
 	Remedy  string       `json:"remedy"`
 }
@@ -76,7 +84,7 @@ type GanetiFinding struct {
 // GanetiCode is the error code under which verify reports a finding.
 type GanetiCode string
 
-// The codes of findings.
+// The values of GanetiCode.
 const (
 	// A node has different roles in Ganeti and Rolekey, or is in only one of the two clusters. This is a
 	// warning instead of an error if you demoted the node in Rolekey, or if Ganeti has not added it yet.
@@ -99,7 +107,7 @@ const (
 	GanetiUnchecked GanetiCode = "EGANETIUNKNOWN"
 )
 
-// GanetiCodes lists the codes of findings, the worst first.
+// GanetiCodes lists all values of GanetiCode, the most serious first.
 var GanetiCodes = []GanetiCode{
 	GanetiKeyAuthorized, GanetiDemotionIgnored, GanetiRoleDiffers,
 	GanetiNodeRemoved, GanetiCertsStale, GanetiSetupDeficient, GanetiUnchecked,

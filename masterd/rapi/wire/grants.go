@@ -6,154 +6,176 @@ import (
 	"rolekey/internal/grants"
 )
 
-// Grants describes what nodes get for their services.
+// Grants describes the cluster's grants, which determine the certificates, secrets and files that nodes
+// receive for their services.
 type Grants struct {
-	Text        string           `json:"text"` // as root wrote it
+	Text        string           `json:"text"` // the grants file, as the administrator wrote it
 	Authorities []GrantAuthority `json:"authorities"`
 	Values      []GrantValue     `json:"values"`
 }
 
-// GrantAuthority is an authority that issues certificates for services.
+// GrantAuthority describes a CA that issues certificates for services.
 type GrantAuthority struct {
 	Name        string     `json:"name"`
-	Fingerprint string     `json:"fingerprint"` // SHA-256 of the certificate that issues
+	Fingerprint string     `json:"fingerprint"` // SHA-256 of the current CA certificate
 	NotAfter    time.Time  `json:"not_after"`
 	Revoked     int        `json:"revoked"`
-	Former      *time.Time `json:"former"` // until when a former certificate is trusted; null: there is none
+	Former      *time.Time `json:"former"` // when trust in the previous CA certificates ends; null if there are none
 }
 
-// GrantValue is a secret or a file, without its content.
+// GrantValue describes a secret or a file that grants can deliver to nodes. It does not include the
+// content.
 type GrantValue struct {
-	Kind    string    `json:"kind"` // secret, file
+	Kind    string    `json:"kind"` // "secret" or "file"
 	Name    string    `json:"name"`
 	Size    int       `json:"size"`
 	Changed time.Time `json:"changed"`
-	UsedBy  []string  `json:"used_by"` // grants
+	UsedBy  []string  `json:"used_by"` // names of the grants that use the value
 }
 
-// GrantsPut replaces the description of the grants.
+// GrantsPut is the body of a request to replace the grants file.
 type GrantsPut struct {
 	Text   string `json:"text"`
 	DryRun bool   `json:"dry_run"`
-	Was    string `json:"was"` // SHA-256 of the text that was edited; "": replace whatever there is
+	// Was is the SHA-256 of the text that the client edited, and guards against concurrent changes. If
+	// it is empty, the stored text is replaced unconditionally.
+	Was string `json:"was"`
 }
 
-// GrantsPlan says what a change means for the nodes.
+// GrantsPlan describes the effects that a change to the grants has on the nodes.
 type GrantsPlan struct {
-	// Changed is false if the cluster had it already. It can be true although nothing changes for any node.
+	// Changed is false if the cluster already had the requested configuration. It can be true even if
+	// no node is affected.
 	Changed  bool             `json:"changed"`
-	Nodes    []GrantsNodePlan `json:"nodes"` // only those whose grants change
+	Nodes    []GrantsNodePlan `json:"nodes"` // only the nodes whose grants change
 	Warnings []string         `json:"warnings"`
-	Job      int64            `json:"job"` // brings the change to the nodes; 0: none, or a dry run
-	// Losses are those of the warnings that name files which only a node has, and which it
-	// overwrites or deletes.
+	// Job is the ID of the job that delivers the change to the nodes. It is 0 if there is no job, as in
+	// a dry run.
+	Job int64 `json:"job"`
+	// Losses is the subset of Warnings that is about data loss: a node will overwrite or delete files
+	// of which it has the only copy.
 	Losses []string `json:"losses,omitempty"`
-	// Units are those that the change reloads or restarts where they run.
+	// Units lists the systemd units that the change reloads or restarts on the nodes where they are
+	// running.
 	Units []GrantsUnitPlan `json:"units,omitempty"`
-	// CutOff names the grants whose services refuse others after the change, for a time or for good.
+	// CutOff lists the grants whose services will reject their peers after the change, temporarily or
+	// permanently.
 	CutOff []string `json:"cut_off,omitempty"`
-	// Unconfirmed says, for people, which units cannot confirm that they use new files, and how to change that.
+	// Unconfirmed holds human-readable messages about systemd units for which Rolekey cannot confirm
+	// that they use their new files, with advice on how to fix that.
 	Unconfirmed []string `json:"unconfirmed,omitempty"`
-	// UnconfirmedUnchanged are those of Unconfirmed that are only about grants that stay as they are.
+	// UnconfirmedUnchanged is the subset of Unconfirmed that concerns only grants that the change does
+	// not modify.
 	UnconfirmedUnchanged []string `json:"unconfirmed_unchanged,omitempty"`
 }
 
-// GrantsUnitPlan says where a change reloads or restarts a unit.
+// GrantsUnitPlan lists the nodes on which a change to the grants reloads or restarts a systemd unit.
 type GrantsUnitPlan struct {
 	Unit    string   `json:"unit"`
 	Restart bool     `json:"restart"`
 	Nodes   []string `json:"nodes"`
 }
 
-// GrantRenew asks for new certificates on all nodes that have a grant.
+// GrantRenew is the body of a request to renew a grant's certificates on all nodes that have the grant.
 type GrantRenew struct {
 	Grant  string `json:"grant"`
 	DryRun bool   `json:"dry_run,omitempty"`
 }
 
-// GrantsNodePlan names the grants of one node that a change adds, changes and removes.
+// GrantsNodePlan lists the grants that a change adds to, modifies on and removes from one node.
 type GrantsNodePlan struct {
 	Node    string   `json:"node"`
 	Added   []string `json:"added"`
 	Changed []string `json:"changed"`
 	Removed []string `json:"removed"`
-	People  []string `json:"people,omitempty"` // scoped people who become root on the node
+	People  []string `json:"people,omitempty"` // people who become root on the node because it enters their scope
 }
 
-// GrantValuePut sets a secret or a file.
+// GrantValuePut is the body of a request to set the content of a secret or a file.
 type GrantValuePut struct {
 	Value []byte `json:"value"`
 }
 
-// GrantsConfirm names nodes whose grants root confirms; none: all.
+// GrantsConfirm is the body of a request in which the administrator confirms that nodes may receive
+// their grants. An empty Nodes means all nodes.
 type GrantsConfirm struct {
 	Nodes  []string `json:"nodes"`
 	DryRun bool     `json:"dry_run,omitempty"`
 }
 
-// GrantsStatus says what the services of the nodes have.
+// GrantsStatus reports the state of the certificates and files that grants deliver to the nodes'
+// services.
 type GrantsStatus struct {
 	Nodes []NodeGrants `json:"nodes"`
-	// Authorities has all of them, also if nodes are named.
+	// Authorities lists all service CAs, even if the request is limited to certain nodes.
 	Authorities []AuthorityStatus `json:"authorities,omitempty"`
-	// People is for callers with the permission admin who name no node.
+	// People lists the grants for people. It is set only if the caller has the permission admin and the
+	// request is not limited to certain nodes.
 	People []PersonGrant `json:"people,omitempty"`
-	// Warnings names the grants for nodes that do not exist.
+	// Warnings reports grants that refer to nodes that do not exist.
 	Warnings []string `json:"warnings,omitempty"`
-	// WithheldScopes has a line for each node that enters a scope when root confirms it.
+	// WithheldScopes has one message for each node that will enter a person's scope once the
+	// administrator confirms the node.
 	WithheldScopes []string `json:"withheld_scopes,omitempty"`
 }
 
-// NodeGrants says what the services of one node have.
+// NodeGrants reports the state of the grants on one node.
 type NodeGrants struct {
-	Node      string        `json:"node"`
-	Error     string        `json:"error,omitempty"`     // why the node does not say
-	Ends      *time.Time    `json:"ends"`                // when the last certificate ends that it got
-	Withheld  []string      `json:"withheld"`            // grants that root must confirm first
-	Held      bool          `json:"held"`                // after a recovery: the node keeps what it has until root confirms its grants
-	Suspended bool          `json:"suspended,omitempty"` // it is held because a map that the recovery did not know gave it other grants
+	Node     string     `json:"node"`
+	Error    string     `json:"error,omitempty"` // why the node's report could not be fetched
+	Ends     *time.Time `json:"ends"`            // latest expiry of the service certificates issued to the node
+	Withheld []string   `json:"withheld"`        // grants that await the administrator's confirmation
+	// Held is true if, after a cluster recovery, the node keeps its existing files until the
+	// administrator confirms its grants.
+	Held bool `json:"held"`
+	// Suspended is true if Held is set because the node had received different grants from a map that
+	// was missing from the recovered data.
+	Suspended bool          `json:"suspended,omitempty"`
 	Grants    []GrantState  `json:"grants"`
-	Reloads   []GrantReload `json:"reloads"` // that failed, or are due
+	Reloads   []GrantReload `json:"reloads"` // service reloads that have failed or are still due
 }
 
 // Values of GrantState.Status.
 const (
 	GrantOK       = "ok"
 	GrantMissing  = "missing"
-	GrantOutdated = "outdated" // the files do not follow the latest change yet
+	GrantOutdated = "outdated" // the files do not reflect the latest change yet
 	GrantProblem  = "problem"
 )
 
-// GrantState is one grant on one node.
+// GrantState describes the state of one grant on one node.
 type GrantState struct {
 	Name    string     `json:"name"`
 	Status  string     `json:"status"`
-	Ends    *time.Time `json:"ends"` // of the certificate
+	Ends    *time.Time `json:"ends"` // expiry of the grant's certificate
 	Renews  *time.Time `json:"renews"`
 	Serial  string     `json:"serial,omitempty"`
 	Problem string     `json:"problem,omitempty"`
-	Unit    string     `json:"unit,omitempty"` // that is reloaded or restarted after a change
-	// LoadedUnknown is set for a grant without a unit: Status says nothing of what the service has loaded.
+	Unit    string     `json:"unit,omitempty"` // systemd unit to reload or restart when the files change
+	// LoadedUnknown is set if the grant specifies no systemd unit. Status then does not show whether
+	// the service has loaded the files.
 	LoadedUnknown bool `json:"loaded_unknown,omitempty"`
-	// Unconfirmed says, for people, why it is not known whether the service uses its newest files.
+	// Unconfirmed is a human-readable explanation of why it is unknown whether the service uses its
+	// newest files.
 	Unconfirmed string `json:"unconfirmed,omitempty"`
-	// Evidence says whether the unit uses the files: confirmed, unconfirmed, stopped or failed. Status is
-	// ok for the first three. A grant without a unit has none, unless its check fails.
+	// Evidence reports whether the systemd unit uses the grant's files: "confirmed", "unconfirmed",
+	// "stopped" or "failed". The first three values are compatible with the Status "ok". For a grant
+	// without a unit, Evidence is empty unless the grant's check fails.
 	Evidence grants.Evidence `json:"evidence,omitempty"`
 }
 
-// GrantReload is a unit that was not reloaded or restarted yet.
+// GrantReload describes a systemd unit that still has to be reloaded or restarted.
 type GrantReload struct {
 	Unit    string    `json:"unit"`
 	Since   time.Time `json:"since"`
 	Problem string    `json:"problem"`
-	Manual  bool      `json:"manual,omitempty"`  // the node does not run systemd: root reloads the service
-	Pending bool      `json:"pending,omitempty"` // nothing has failed: it is due, runs, or waits for its turn
+	Manual  bool      `json:"manual,omitempty"`  // the node has no systemd, so the service must be reloaded by hand
+	Pending bool      `json:"pending,omitempty"` // the reload has not failed; it is due, running or waiting for its turn
 	Restart bool      `json:"restart,omitempty"` // the unit is restarted, not reloaded
 	Blocked bool      `json:"blocked,omitempty"` // the restart waits because the unit is down or unknown on another node
 }
 
-// GrantFile is the text of a file, with its templates.
+// GrantFile holds the content of a file that grants deliver, with its templates unexpanded.
 type GrantFile struct {
 	Value []byte `json:"value"`
 }

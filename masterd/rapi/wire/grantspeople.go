@@ -2,55 +2,60 @@ package wire
 
 import "time"
 
-// PersonCertificateRequest asks for a certificate by a grant for people.
+// PersonCertificateRequest is the body of a request in which a person asks for a service certificate
+// that a grant entitles them to.
 type PersonCertificateRequest struct {
-	CSR []byte `json:"csr"` // PKCS#10, DER; only its key counts
+	CSR []byte `json:"csr"` // PKCS#10 in DER; only its public key is used
 }
 
-// PersonCertificate is a certificate that the caller got by a grant.
+// PersonCertificate is a service certificate that was issued to the calling person under a grant.
 type PersonCertificate struct {
 	Person      string    `json:"person"`
 	Grant       string    `json:"grant"`
 	Serial      string    `json:"serial"`
 	NotAfter    time.Time `json:"not_after"`
 	Certificate []byte    `json:"certificate"` // DER
-	Roots       [][]byte  `json:"roots"`       // DER; all that the authority's services trust
+	Roots       [][]byte  `json:"roots"`       // all root certificates that the CA's services trust, in DER
 }
 
-// Freshness says whether a person should keep a certificate.
+// Freshness indicates whether a person's service certificate is still good or should be replaced.
 type Freshness string
 
 // The values of Freshness.
 const (
 	CertificateCurrent Freshness = "current"
-	CertificateDue     Freshness = "due"  // it works, but should be replaced
-	CertificateVoid    Freshness = "void" // it is unknown or revoked, or it or its root has ended
+	CertificateDue     Freshness = "due"  // the certificate works, but should be replaced
+	CertificateVoid    Freshness = "void" // the certificate is unknown, revoked or expired, or its root is not trusted
 )
 
-// PersonCertificateCheck is what the cluster says about a certificate of the caller.
+// PersonCertificateCheck is the response to a request to check whether one of the caller's service
+// certificates is still good.
 type PersonCertificateCheck struct {
 	Status Freshness `json:"status"`
-	Roots  [][]byte  `json:"roots"` // as in PersonCertificate
+	Roots  [][]byte  `json:"roots"` // all root certificates that the CA's services trust, in DER
 }
 
-// PersonGrant says what a person holds of one grant.
+// PersonGrant lists the certificates that a person holds under one grant.
 type PersonGrant struct {
 	Person string `json:"person"`
 	Grant  string `json:"grant"`
-	// Problem says why the person gets no certificate; empty: the person can fetch one.
+	// Problem explains why the person cannot fetch a certificate. It is empty if they can.
 	Problem      string            `json:"problem,omitempty"`
-	Certificates []HeldCertificate `json:"certificates"` // that have not ended, oldest first
+	Certificates []HeldCertificate `json:"certificates"` // unexpired certificates, oldest first
 }
 
-// HeldCertificate is a certificate of a person.
+// HeldCertificate describes a service certificate that was issued to a person.
 type HeldCertificate struct {
-	Serial   string    `json:"serial"` // empty: any that a recovered state may lack
+	// Serial is the certificate's serial number. It is empty in a placeholder entry, which a cluster
+	// recovery adds for certificates that may have been issued after the recovered state was saved.
+	Serial   string    `json:"serial"`
 	NotAfter time.Time `json:"not_after"`
 	Revoked  bool      `json:"revoked"`
 }
 
-// PeopleRevoked tells that a change of an administrator has revoked certificates of grants.
+// PeopleRevoked reports that a change to an administrator's access has also revoked service
+// certificates that were issued under grants.
 type PeopleRevoked struct {
-	Warnings []string `json:"warnings"` // they say when the last one ends
-	Job      int64    `json:"job"`      // brings the revocation lists to the nodes; 0: none
+	Warnings []string `json:"warnings"` // messages that state when the last revoked certificate expires
+	Job      int64    `json:"job"`      // ID of the job that delivers the revocation lists to the nodes, or 0
 }

@@ -1,14 +1,15 @@
 package wire
 
-// UnconfirmedHeader is sent by clients on the root-only socket that can show unconfirmed
-// state as such. In an answer it means that the state is not confirmed, and tells how
-// many seconds ago the candidate heard from the cluster.
+// UnconfirmedHeader marks reads of cluster state that may be out of date. A client on the root-only
+// socket sends the header if it accepts such state and can label it for the user. In a response, the
+// header means that the state is not confirmed to be current, and its value is the number of seconds
+// since the answering candidate last had contact with the cluster.
 const UnconfirmedHeader = "Rolekey-Unconfirmed"
 
-// LockedHeader is in an unconfirmed answer. It names the voters that somebody must unlock, so
-// that there can be a master.
+// LockedHeader accompanies UnconfirmedHeader in a response. It lists the voters whose encrypted data
+// must be unlocked before a master can be elected.
 const LockedHeader = "Rolekey-Locked"
 
-// RepeatedHeader marks a request that is sent again because its answer was lost. It has
-// the same rpc.RequestIDHeader as before, and submits no second job.
+// RepeatedHeader marks a request that the client resends because the response was lost. The request
+// carries the same rpc.RequestIDHeader as the first attempt, and does not submit a second job.
 const RepeatedHeader = "Rolekey-Repeated"

@@ -2,8 +2,8 @@ package wire
 
 import "rolekey/cluster"
 
-// Info is Ganeti's description of the cluster. What belongs to instances,
-// disks and operating systems is null.
+// Info describes the cluster in Ganeti's format. The fields about instances, disks and operating
+// systems are null.
 type Info struct {
 	SoftwareVersion string         `json:"software_version"`
 	ProtocolVersion any            `json:"protocol_version"`
@@ -66,10 +66,10 @@ type Info struct {
 	Rolekey RolekeyInfo `json:"rolekey"`
 }
 
-// RolekeyInfo is what Ganeti does not know.
+// RolekeyInfo holds the Rolekey-specific part of Info, which has no counterpart in Ganeti.
 type RolekeyInfo struct {
-	Self            cluster.Name       `json:"self"`  // the node that answers
-	Ready           bool               `json:"ready"` // it is the master in office
+	Self            cluster.Name       `json:"self"`  // the node that answered the request
+	Ready           bool               `json:"ready"` // true if the answering node is the active master
 	MapEpoch        uint64             `json:"map_epoch"`
 	MapVersion      uint64             `json:"map_version"`
 	MapHash         cluster.Digest     `json:"map_hash"`
@@ -79,22 +79,24 @@ type RolekeyInfo struct {
 	Policy          cluster.Policy     `json:"policy"`
 	SSHReach        cluster.SSHReach   `json:"ssh_reach"`
 	FailoverBy      cluster.FailoverBy `json:"failover_by"`  // who may move the master role
-	MinRSABits      int                `json:"min_rsa_bits"` // of people's SSH keys
+	MinRSABits      int                `json:"min_rsa_bits"` // minimum size of people's RSA keys for SSH
 	SSHKeyMode      string             `json:"ssh_key_mode"`
 	SSHAuthorize    string             `json:"ssh_authorize"`
 	SSHKeyStorage   string             `json:"ssh_key_storage"`
 	RAPIMayPromote  bool               `json:"rapi_may_promote"`
 	RAPIMayCapable  bool               `json:"master_capability_rapi_modifiable"`
 	FeatureLevel    int                `json:"feature_level"`
-	LevelHeldBy     []cluster.Name     `json:"feature_level_held_by"` // nodes that have the file hold-feature-level
+	LevelHeldBy     []cluster.Name     `json:"feature_level_held_by"` // nodes that block a higher level with the file hold-feature-level
 	RecoveryKeys    int                `json:"recovery_keys"`
 	Nodes           int                `json:"nodes"`
 	Candidates      []cluster.Name     `json:"candidates"`
 	Voters          []cluster.Name     `json:"voters"`
 	QueueDrained    bool               `json:"queue_drained"`
-	MasterIP        string             `json:"master_ip"` // with its prefix; "": the cluster has no address
-	Autolock        bool               `json:"autolock"`  // master candidates lock their data
+	MasterIP        string             `json:"master_ip"` // cluster address with prefix length; "" if there is none
+	Autolock        bool               `json:"autolock"`  // true if master candidates must be unlocked after a reboot
 	Locked          []cluster.Name     `json:"locked"`    // candidates that wait to be unlocked, as far as the master knows
 
-	Ganeti cluster.GanetiMode `json:"ganeti,omitempty"` // what the cluster has taken over from a Ganeti on its machines
+	// Ganeti indicates which functions Rolekey has taken over from a Ganeti cluster on the same
+	// machines.
+	Ganeti cluster.GanetiMode `json:"ganeti,omitempty"`
 }

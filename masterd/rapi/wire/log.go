@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// LogEntry is a line of a job's log. Its JSON is Ganeti's array: serial, time,
-// type, text.
+// LogEntry is a line of a job's log. As in Ganeti, it is encoded as the JSON array [serial, time, type,
+// text].
 type LogEntry struct {
 	Serial int64
 	Time   Time
@@ -25,10 +25,12 @@ func (e *LogEntry) UnmarshalJSON(b []byte) error {
 	if err := json.Unmarshal(b, &parts); err != nil {
 		return fmt.Errorf("decode log entry: %w", err)
 	}
+
 	into := []any{&e.Serial, &e.Time, &e.Type, &e.Text}
 	if len(parts) != len(into) {
 		return fmt.Errorf("decode log entry: %d parts, want %d", len(parts), len(into))
 	}
+
 	for i, p := range parts {
 		if err := json.Unmarshal(p, into[i]); err != nil {
 			return fmt.Errorf("decode log entry: %w", err)

@@ -5,14 +5,16 @@ import (
 	"rolekey/internal/remaining"
 )
 
-// Remaining is the list of remaining access.
+// Remaining lists the remaining access: revoked credentials that may still work, and sessions and
+// processes that were started with them.
 type Remaining struct {
 	Remaining remaining.List `json:"remaining"`
-	// Findings are the entries, grouped by cause. Masters up to 0.3.0 send none.
+	// Findings holds the entries of Remaining, grouped by cause. Masters of release 0.3.0 or earlier do
+	// not send it.
 	Findings finding.List `json:"findings"`
 }
 
-// RemainingDismiss names entries of the remaining access.
+// RemainingDismiss is the body of a request to dismiss entries from the list of remaining access.
 type RemainingDismiss struct {
 	IDs []string `json:"ids"`
 }

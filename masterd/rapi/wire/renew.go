@@ -10,15 +10,15 @@ type Renew struct {
 	GossipKey          bool    `json:"new_gossip_key,omitempty"`
 	SSHKeys            bool    `json:"new_ssh_keys,omitempty"`
 	RAPICertificate    bool    `json:"new_rapi_certificate,omitempty"`
-	Authorities        bool    `json:"new_service_authorities,omitempty"` // that issue certificates for services
-	Node               string  `json:"node_name,omitempty"`               // "": all
+	Authorities        bool    `json:"new_service_authorities,omitempty"` // replace the CAs that issue service certificates
+	Node               string  `json:"node_name,omitempty"`               // the node to renew; "" means all nodes
 	SSHKeyType         *string `json:"ssh_key_type,omitempty"`
 	SSHKeyBits         *int    `json:"ssh_key_bits,omitempty"`
 
-	// These go with Authorities.
-	Step      bool   `json:"step,omitempty"`      // take the next phase of the rotations that wait
-	Now       bool   `json:"now,omitempty"`       // wait for no service
-	Authority string `json:"authority,omitempty"` // "": all
+	// The following fields apply to the rotation of service CAs, which Authorities requests.
+	Step      bool   `json:"step,omitempty"`      // advance the waiting CA rotations to their next phase
+	Now       bool   `json:"now,omitempty"`       // replace the CAs without waiting for any service
+	Authority string `json:"authority,omitempty"` // name of the CA to rotate; "" means all
 }
 
 // Any reports whether anything is to be replaced.
@@ -26,22 +26,24 @@ func (r Renew) Any() bool {
 	return r.ClusterCertificate || r.NodeCertificates || r.SigningKeys || r.GossipKey || r.SSHKeys || r.RAPICertificate || r.Authorities
 }
 
-// RAPICertificate is the body of a request to install a certificate of the
-// administrator's own. Both are PEM; the chain begins with the certificate.
+// RAPICertificate is the body of a request to install a server certificate for the remote API that the
+// administrator supplies. Both fields are PEM. Certificate is a chain that begins with the server
+// certificate.
 type RAPICertificate struct {
 	Certificate []byte `json:"certificate"`
 	Key         []byte `json:"key"`
 }
 
-// Renewals is what renewals still have to do. The master does it when the nodes answer.
+// Renewals describes the unfinished work of key and certificate renewals. The master completes it when
+// the affected nodes become reachable.
 type Renewals struct {
 	Behind      []RenewBehind `json:"behind"`
-	Authorities int           `json:"authorities"` // that are trusted: two while one is changed
+	Authorities int           `json:"authorities"` // number of trusted cluster CAs; two during a CA rotation
 }
 
-// RenewBehind is a node that a renewal has not reached.
+// RenewBehind describes a node whose certificates or signing key still have to be renewed.
 type RenewBehind struct {
 	Node         string     `json:"node"`
-	Certificates *time.Time `json:"certificates_before"` // those issued before must be replaced; null: none
-	Signing      bool       `json:"signing_key"`         // must be replaced
+	Certificates *time.Time `json:"certificates_before"` // certificates issued before this time must be replaced; null if none
+	Signing      bool       `json:"signing_key"`         // true if the node's signing key must be replaced
 }

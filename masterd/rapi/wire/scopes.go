@@ -6,80 +6,83 @@ import (
 	"rolekey/cluster"
 )
 
-// Scope says what the scope of a person amounts to. In the result of a job the lists may be shorter
-// than their counts.
+// Scope lists the nodes and grants that a person's scope gives access to. In a job's result, the lists
+// may be truncated, while the counts are complete.
 type Scope struct {
-	NodeCount     int            `json:"node_count"` // of the nodes that the person's SSH keys open
+	NodeCount     int            `json:"node_count"` // number of nodes that the person's SSH keys give access to
 	Nodes         []cluster.Name `json:"nodes"`
 	ExcludedCount int            `json:"excluded_count"`
 	Excluded      []ExcludedNode `json:"excluded"`
 	GrantCount    int            `json:"grant_count"`
-	Grants        []string       `json:"grants"` // whose files root can read on the nodes
+	Grants        []string       `json:"grants"` // grants whose files the person can read as root on these nodes
 }
 
-// ExcludedNode is a node that a scope selects and gives no access to.
+// ExcludedNode describes a node that matches a selector of a person's scope, but to which the person
+// still gets no access.
 type ExcludedNode struct {
 	Node     cluster.Name `json:"node"`
 	Selector string       `json:"selector"`
-	Reason   string       `json:"reason"` // a state.Exclusion
-	Detail   string       `json:"detail"` // for people
-	Remedy   string       `json:"remedy"` // a command for the master
+	Reason   string       `json:"reason"` // a value of state.Exclusion
+	Detail   string       `json:"detail"` // human-readable form of Reason
+	Remedy   string       `json:"remedy"` // command to run on the master to lift the exclusion
 }
 
-// RootAccess says whose SSH keys the newest map admits as root on a node.
+// RootAccess lists who can log in as root on a node by SSH, according to the newest map.
 type RootAccess struct {
 	Node    cluster.Name `json:"node"`
 	Entries []RootEntry  `json:"entries"`
 	// Current is true if the node is known to enforce the newest map. Otherwise Problem says why not.
 	Current bool   `json:"current"`
 	Problem string `json:"problem,omitempty"`
-	// Denied names the people whom root on the node refuses by noded deny, whatever the map says.
+	// Denied lists the people who have been blocked locally on the node with "noded deny", which
+	// overrides the map.
 	Denied string `json:"denied,omitempty"`
 }
 
-// RootEntry is a person or a master candidate who is root on a node, or a person who is not although
-// the record selects the node.
+// RootEntry describes a person or a master candidate that has root access to a node. If Root is false,
+// it describes a person who is configured for the node but currently has no access.
 type RootEntry struct {
 	Name     string     `json:"name"`
 	Kind     RootKind   `json:"kind"`
 	Root     bool       `json:"root"`
 	Reason   RootReason `json:"reason"`
-	Detail   string     `json:"detail"`             // for people
-	Selector string     `json:"selector,omitempty"` // of the person's scope
-	Remedy   string     `json:"remedy,omitempty"`   // a command for the master that gives the access
-	From     []string   `json:"from,omitempty"`     // as in Person
+	Detail   string     `json:"detail"`             // human-readable form of Reason
+	Selector string     `json:"selector,omitempty"` // the selector in the person's scope that matches the node
+	Remedy   string     `json:"remedy,omitempty"`   // command to run on the master to give the access
+	From     []string   `json:"from,omitempty"`     // where the keys may be used from; see Person.From
 	Until    *time.Time `json:"until,omitempty"`
 }
 
-// RootKind says what a RootEntry is about.
+// RootKind indicates whether a RootEntry describes a person or a node.
 type RootKind string
 
-// The kinds.
+// The values of RootKind.
 const (
 	RootPerson RootKind = "person"
 	RootNode   RootKind = "node"
 )
 
-// RootReason says why somebody is root on a node, or why not. It can also be a state.Exclusion.
+// RootReason is the reason why somebody has, or does not have, root access to a node. It is one of the
+// constants below or a value of state.Exclusion.
 type RootReason string
 
-// The reasons.
+// The values of RootReason.
 const (
 	RootUnscoped  RootReason = "no-scope"
 	RootScoped    RootReason = "scope"
 	RootCandidate RootReason = "candidate"
 	RootMaster    RootReason = "master"
 	RootExpired   RootReason = "expired"
-	RootUnlisted  RootReason = "unlisted" // the keys are suspended, or have no place to be used from
+	RootUnlisted  RootReason = "unlisted" // the keys are suspended, or may be used only from removed nodes
 )
 
-// MapScopes describes the scopes in a map. It names no person.
+// MapScopes summarizes the administrators' scopes in a map, without revealing any person's name.
 type MapScopes struct {
-	Nodes []cluster.Name `json:"nodes"` // that are, or have been, in a scope
+	Nodes []cluster.Name `json:"nodes"` // nodes that are or have been in a scope
 	Sets  []MapScope     `json:"sets"`
 }
 
-// MapScope counts the nodes of a scope, and the people who have it.
+// MapScope holds the number of nodes in a scope and the number of people who have that scope.
 type MapScope struct {
 	Nodes  int `json:"nodes"`
 	People int `json:"people"`

@@ -9,17 +9,17 @@ import (
 	"rolekey/cluster"
 )
 
-// Sessions lists root's SSH connections on all nodes.
+// Sessions lists the open SSH connections to the root account on all nodes.
 type Sessions struct {
 	Sessions []Session `json:"sessions"`
-	// Problems name the nodes whose connections are missing or incomplete.
+	// Problems lists the nodes whose connections could not be listed, or only in part.
 	Problems []SessionsProblem `json:"problems"`
 }
 
 // SessionKind says who opened a connection.
 type SessionKind string
 
-// The kinds of connections.
+// The values of SessionKind.
 const (
 	SessionOfPerson SessionKind = "person"
 	SessionOfNode   SessionKind = "node"
@@ -30,24 +30,25 @@ const (
 type Session struct {
 	Node    cluster.Name `json:"node"`
 	Kind    SessionKind  `json:"kind"`
-	Name    string       `json:"name"`    // of the person or node; "" if the kind is unknown
-	Revoked bool         `json:"revoked"` // the key was taken from that person or node
-	Key     string       `json:"key"`     // SHA256 fingerprint; "": not known, or there is none
-	Method  string       `json:"method"`  // such as publickey or password; "": not known
-	// Possible lists whose it may be if Key is not known: names, and fingerprints of other keys.
+	Name    string       `json:"name"`    // name of the person or node; "" if Kind is unknown
+	Revoked bool         `json:"revoked"` // true if the key used to log in has been revoked
+	Key     string       `json:"key"`     // SHA256 fingerprint; "" if unknown or if no key was used
+	Method  string       `json:"method"`  // authentication method, such as publickey or password; "" if unknown
+	// Possible lists who may have opened the connection if Key is unknown. Each entry is a name or, for
+	// a key without a known owner, a fingerprint.
 	Possible []string       `json:"possible"`
 	From     netip.AddrPort `json:"from"`
 	Since    time.Time      `json:"since"`
-	PID      int            `json:"pid"` // of sshd's process on the node
+	PID      int            `json:"pid"` // ID of the connection's sshd process on the node
 }
 
-// SessionsProblem says why the connections of a node are missing or incomplete.
+// SessionsProblem explains why the list of a node's SSH connections is missing or incomplete.
 type SessionsProblem struct {
 	Node    cluster.Name `json:"node"`
-	Problem string       `json:"problem"` // for people
+	Problem string       `json:"problem"` // human-readable explanation
 }
 
-// DescribeOwner returns who opened the connection, for people.
+// DescribeOwner returns a human-readable description of who opened the connection.
 func (s Session) DescribeOwner() string {
 	switch {
 	case s.Kind == SessionUnknown && len(s.Possible) > 0:
@@ -60,10 +61,11 @@ func (s Session) DescribeOwner() string {
 	return string(s.Kind) + " " + s.Name
 }
 
-// DescribeKey returns the fingerprint, the method of a login without a key, or "unknown".
+// DescribeKey returns the fingerprint of the session's key. Without a fingerprint it returns the
+// authentication method, or else "unknown".
 func (s Session) DescribeKey() string { return cmp.Or(s.Key, s.Method, "unknown") }
 
-// DescribeOrigin returns the client's address, or "local" if it did not come by TCP.
+// DescribeOrigin returns the client's address, or "local" if the client did not connect over TCP.
 func (s Session) DescribeOrigin() string {
 	if !s.From.IsValid() {
 		return "local"

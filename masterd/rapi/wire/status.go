@@ -9,24 +9,29 @@ import (
 	"rolekey/internal/readiness"
 )
 
-// Status is the answer to GET /2/status: the verdict of the status page.
+// Status is the response to GET /2/status. It holds the summary of the cluster's health that the status
+// page shows.
 type Status struct {
 	Level      finding.Severity `json:"level"`
 	Headline   string           `json:"headline"`
-	Findings   finding.List     `json:"findings"` // one for each cause, the most urgent first
+	Findings   finding.List     `json:"findings"` // one finding per cause, the most urgent first
 	Cluster    cluster.Name     `json:"cluster,omitempty"`
 	Master     cluster.Name     `json:"master,omitempty"`
 	Nodes      int              `json:"nodes,omitempty"`
-	Candidates int              `json:"candidates,omitempty"` // including the master
-	Healthy    int              `json:"healthy"`              // nodes
-	Remaining  *int             `json:"remaining"`            // entries of the list of remaining access; null: not known
-	Verified   time.Time        `json:"last_verify,omitzero"` // zero: no such job is stored
-	// NotChecked has the checks that gave no answer, so that Remaining may be too low. It has no part in Level.
+	Candidates int              `json:"candidates,omitempty"` // number of master candidates, including the master
+	Healthy    int              `json:"healthy"`              // number of healthy nodes
+	Remaining  *int             `json:"remaining"`            // number of entries in the list of remaining access; null if unknown
+	Verified   time.Time        `json:"last_verify,omitzero"` // time of the last verify job; zero if none is stored
+	// NotChecked lists the checks for remaining access that returned no result. If there are any,
+	// Remaining may be too low. They do not affect Level.
 	NotChecked finding.List `json:"not_checked,omitempty"`
-	// NotSearched has the reasons and remedies for NotChecked. Releases up to 0.7.0 omit it.
+	// NotSearched explains why the checks in NotChecked returned no result, and how to fix that.
+	// Releases up to 0.7.0 omit it.
 	NotSearched finding.List `json:"not_searched,omitempty"`
-	// Services is zero if no grant names a unit. Unconfirmed and stopped services have no part in Level.
+	// Services counts the services that use grants, by state. It is zero if no grant specifies a
+	// systemd unit. Unconfirmed and stopped services do not affect Level.
 	Services grants.ServiceCounts `json:"services,omitzero"`
-	// Readiness has no part in Level. It is nil unless a master of release 0.5.0 or later has answered.
+	// Readiness reports how well the cluster is prepared for an emergency, and does not affect Level.
+	// It is nil unless the response comes from a master of release 0.5.0 or later.
 	Readiness *readiness.Report `json:"readiness,omitempty"`
 }

@@ -2,30 +2,34 @@ package wire
 
 import "rolekey/cluster"
 
-// Suspended says what a recovery gave back, as far as that is known.
+// Suspended lists the revoked access that is known to have come back when the cluster was recovered
+// from older data.
 type Suspended struct {
 	Entries []ReturnedAccess `json:"entries"`
-	Unheard []string         `json:"unheard"` // nodes that may hold a map which the recovery did not know
-	// UnknownFiles has the nodes that may have files of grants which the recovered state does not know.
+	Unheard []string         `json:"unheard"` // nodes that may hold a map that was missing from the recovered data
+	// UnknownFiles lists the nodes that may hold files from grants that the recovered state has no
+	// record of.
 	UnknownFiles []string `json:"unknown_files,omitempty"`
-	// Recorded is false if the last recovery took place below feature level 7. Then only verify
-	// and the list of remaining access say what came back.
+	// Recorded is false if the last recovery took place below feature level 7. In that case the access
+	// that came back is reported only by verify and in the list of remaining access.
 	Recorded bool `json:"recorded"`
 }
 
-// ReturnedAccess is access that a map had revoked which a recovery did not know.
+// ReturnedAccess describes revoked access that a cluster recovery brought back, because the map that
+// revoked it was missing from the recovered data.
 type ReturnedAccess struct {
-	Holder    string          `json:"holder"` // person, rapi-user, node or cluster
+	Holder    string          `json:"holder"` // kind of holder: person, rapi-user, node or cluster
 	Name      string          `json:"name"`
 	Kind      string          `json:"kind"`
-	Suspended bool            `json:"suspended"` // false: it is in force
+	Suspended bool            `json:"suspended"` // true if the access is disabled, false if it works
 	Map       cluster.Version `json:"map"`
 	Detail    string          `json:"detail"`
-	Revoke    string          `json:"revoke"`  // the command that revokes it again
-	Confirm   string          `json:"confirm"` // the command that keeps it
+	Revoke    string          `json:"revoke"`  // command that revokes the access again
+	Confirm   string          `json:"confirm"` // command that confirms and keeps the access
 }
 
-// SuspendedConfirm is the body of a request that confirms what came back of one holder.
+// SuspendedConfirm is the body of a request to keep the access that a cluster recovery brought back for
+// one holder, such as a person or a node.
 type SuspendedConfirm struct {
-	Name string `json:"name"` // NAME, or HOLDER:NAME
+	Name string `json:"name"` // NAME or HOLDER:NAME, where HOLDER is a kind such as "person"
 }

@@ -6,35 +6,38 @@ import (
 	"rolekey/internal/remaining"
 )
 
-// Team is the whole list of administrators, as a file has it.
+// Team is the complete list of administrators, as it appears in a team file.
 type Team struct {
 	People []teamfile.Person `json:"people"`
-	// Version identifies the cluster's list. If a request has one, the list must still be that one.
+	// Version identifies the cluster's current list of administrators. A request that sets Version
+	// fails if the list has changed since that version.
 	Version string `json:"version,omitempty"`
 }
 
 // TeamApply is the body of a request to replace the list of administrators.
 type TeamApply struct {
 	Team
-	Readmit []string `json:"readmit,omitempty"` // who may get back access that has ended
+	Readmit []string `json:"readmit,omitempty"` // people who may regain revoked or expired access
 	// AssumeNodes has the names of nodes that a dry run treats as members.
 	AssumeNodes []string `json:"assume_nodes,omitempty"`
 }
 
-// TeamPlan is the answer to TeamApply. The job changes exactly this, or fails.
+// TeamPlan is the response to TeamApply, and describes the planned changes. The job either makes
+// exactly these changes or fails.
 type TeamPlan struct {
 	Changed  bool         `json:"changed"`
-	Version  string       `json:"version"` // of the list before the change
+	Version  string       `json:"version"` // version of the list of administrators before the change
 	Job      int64        `json:"job,omitempty"`
 	People   []TeamChange `json:"people"`
-	Rekeys   bool         `json:"rekeys"` // the candidates encrypt their data with new keys
+	Rekeys   bool         `json:"rekeys"` // true if the master candidates will re-encrypt their data with new keys
 	Warnings []string     `json:"warnings"`
 	Notes    []string     `json:"notes"`
 
-	// If there is a job, it has these lists, and they are empty here.
+	// Unreachable and Remaining are empty if a job was submitted. The job reports them instead.
 	Unreachable []Unreachable  `json:"unreachable"`
 	Remaining   remaining.List `json:"remaining"`
-	// Findings are Remaining, grouped by cause. They are absent if there is a job, and from masters up to 0.3.0.
+	// Findings holds the entries of Remaining, grouped by cause. It is absent if a job was submitted,
+	// or if the master runs release 0.3.0 or earlier.
 	Findings finding.List `json:"findings,omitzero"`
 }
 
@@ -46,16 +49,16 @@ const (
 	TeamRemove = "remove"
 )
 
-// TeamChange is what one person gains and loses.
+// TeamChange describes the access that one person gains and loses when a team file is applied.
 type TeamChange struct {
 	Name        string      `json:"name"`
 	Action      string      `json:"action"`
 	RenamedFrom string      `json:"renamed_from,omitempty"`
-	Changes     [][2]string `json:"changes"` // as in the result of a job that changes one person
+	Changes     [][2]string `json:"changes"` // [field, value] pairs, as in the result of a job that modifies one person
 	Nodes       NodeCounts  `json:"nodes"`
 }
 
-// NodeCounts says on how many nodes a person is root.
+// NodeCounts counts the nodes on which a person is root, before and after a change.
 type NodeCounts struct {
 	Before int `json:"before"`
 	After  int `json:"after"`

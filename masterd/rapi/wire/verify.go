@@ -1,21 +1,22 @@
 package wire
 
-// Verify has the members of the operation that verifies the cluster.
+// Verify holds the parameters of the operation that verifies the cluster.
 type Verify struct {
 	ErrorCodes   bool     `json:"error_codes"`
 	IgnoreErrors []string `json:"ignore_errors"`
 	Verbose      bool     `json:"verbose"`
-	AllPairs     bool     `json:"all_pairs,omitempty"` // attempt everything that must be refused
-	Remedies     bool     `json:"remedies,omitempty"`  // say after each finding what to do
+	AllPairs     bool     `json:"all_pairs,omitempty"` // test all accesses that must be refused, instead of a sample
+	Remedies     bool     `json:"remedies,omitempty"`  // show a remedy after each finding
 	Repair       bool     `json:"repair,omitempty"`    // repair what can be repaired safely
 	DryRun       bool     `json:"dry_run,omitempty"`   // only say what would be repaired
 
-	// FailingLogins adds SSH logins between nodes that must fail. Releases up to 0.4.0 refuse it.
+	// FailingLogins makes verify also attempt SSH logins between nodes that are not allowed, to check
+	// that they fail. Releases up to 0.4.0 reject this field.
 	FailingLogins bool `json:"failing_logins,omitempty"`
 }
 
-// VerifyCodes lists the codes that may be ignored: all of Ganeti's, of which reports
-// contain only those that concern Rolekey, and Rolekey's own.
+// VerifyCodes lists the error codes that are valid in Verify.IgnoreErrors. It contains Rolekey's own
+// codes and all of Ganeti's, including those that Rolekey never reports.
 var VerifyCodes = []string{
 	"ECLUSTERCERT", "ECLUSTERCFG", "ECLUSTERCLIENTCERT", "ECLUSTERDANGLINGINST", "ECLUSTERDANGLINGNODES", "ECLUSTERFILECHECK", "ECLUSTERGRANT",
 	"EEXTAGS", "EGANETICERTS", "EGANETIDEMOTED", "EGANETIKEY", "EGANETIREMOVED", "EGANETIROLE", "EGANETISETUP", "EGANETIUNKNOWN",

@@ -1,7 +1,8 @@
-// Package wire is the JSON of RAPI as its clients read it: Ganeti's objects
-// with what Rolekey adds, and Rolekey's own. Fields are only ever added.
+// Package wire defines the JSON request and response types of the remote API (RAPI). They are Ganeti's
+// objects, extended with Rolekey's fields, and objects specific to Rolekey. Fields may be added, but
+// are never changed or removed.
 //
-// It holds types alone, so that the commands start fast.
+// The package contains only the types, so that the commands that import it start quickly.
 package wire
 
 import (
@@ -14,25 +15,27 @@ import (
 	"rolekey/internal/remaining"
 )
 
-// Error is the body of a refusal. Message is HTML-escaped, as in Ganeti.
+// Error is the body of an error response. Message is HTML-escaped, as in Ganeti.
 type Error struct {
 	Code    int          `json:"code"` // the HTTP status
 	Message string       `json:"message"`
 	Explain string       `json:"explain"`
-	Reason  cluster.Code `json:"reason"` // Rolekey's stable code
+	Reason  cluster.Code `json:"reason"` // Rolekey's stable error code
 	Hint    string       `json:"hint"`
-	Node    string       `json:"node"` // for not_master: which node is
+	Node    string       `json:"node"` // the current master, if Reason is not_master
 
-	MasterURL string `json:"master_url,omitempty"` // where that serves RAPI, by its name
-	Unsure    bool   `json:"unsure,omitempty"`     // the request may have been carried out
+	MasterURL string `json:"master_url,omitempty"` // URL of the master's remote API, using its host name
+	Unsure    bool   `json:"unsure,omitempty"`     // true if the request may have taken effect despite the error
 
-	// ClocksDiffer says that the voters' clocks cause a no_quorum, so that waiting for an election does not help.
+	// ClocksDiffer is true if a no_quorum error is caused by differences between the voters' clocks.
+	// Waiting for an election does not help in that case.
 	ClocksDiffer bool `json:"clocks_differ,omitempty"`
-	// ChangesStopped says that a no_quorum lasts until a voter is repaired. Node may then name the master.
+	// ChangesStopped is true if a no_quorum error will persist until a voter is repaired. Node may then
+	// hold the master's name.
 	ChangesStopped bool `json:"changes_stopped,omitempty"`
 }
 
-// Map is the candidate map, and how far it has spread.
+// Map describes the candidate map, and which version of it each node has confirmed.
 type Map struct {
 	Cluster      cluster.UUID     `json:"cluster"`
 	Epoch        uint64           `json:"epoch"`
@@ -42,7 +45,7 @@ type Map struct {
 	LeaseSeconds uint32           `json:"lease_seconds"`
 	Policy       cluster.Policy   `json:"policy"`
 	SSHReach     cluster.SSHReach `json:"ssh_reach"`
-	Master       *cluster.NodeID  `json:"master"` // null: none
+	Master       *cluster.NodeID  `json:"master"` // null if the map has no master
 	Candidates   []MapCandidate   `json:"candidates"`
 	Nodes        []MapNode        `json:"nodes"`
 	ClusterName  cluster.Name     `json:"cluster_name"`
@@ -51,12 +54,12 @@ type Map struct {
 	Previous     cluster.Digest   `json:"previous"`
 	Roster       cluster.Digest   `json:"roster"`
 	Recovery     MapRecovery      `json:"recovery"`
-	// Only a map of format 4 has these.
+	// MinRSABits and Scopes are set only if the map uses format version 4.
 	MinRSABits int        `json:"min_rsa_bits,omitempty"`
 	Scopes     *MapScopes `json:"scopes,omitempty"`
 }
 
-// MapCandidate is a node that may act.
+// MapCandidate describes a master candidate and its public keys, as listed in the map.
 type MapCandidate struct {
 	UUID    cluster.NodeID   `json:"uuid"`
 	Name    cluster.Name     `json:"name"`
@@ -64,35 +67,36 @@ type MapCandidate struct {
 	Voter   bool             `json:"voter"`
 	Client  []cluster.Digest `json:"client"`
 	Signing []byte           `json:"signing"` // Ed25519 public key
-	SSH     []string         `json:"ssh"`     // as in authorized_keys: type and blob
+	SSH     []string         `json:"ssh"`     // public SSH keys in authorized_keys format: type and blob
 }
 
-// MapRecovery says which keys may replace a lost majority.
+// MapRecovery lists the recovery keys, which can sign a new map after a majority of the voters is lost.
 type MapRecovery struct {
 	Threshold uint8    `json:"threshold"`
 	Keys      [][]byte `json:"keys"`
 }
 
-// MapNode is what a node last confirmed to the master. A node that has
-// confirmed nothing has version 0, no hash and no age.
+// MapNode describes the map that a node last confirmed to the master. For a node that has not confirmed
+// any map, Version is 0, Hash is empty and AgeSeconds is null.
 type MapNode struct {
 	UUID       cluster.NodeID `json:"uuid"`
 	Name       cluster.Name   `json:"name"`
 	Role       cluster.Role   `json:"role"`
 	Version    uint64         `json:"version"`
 	Hash       string         `json:"hash"`
-	AgeSeconds *float64       `json:"age_seconds"` // since it was confirmed
+	AgeSeconds *float64       `json:"age_seconds"` // time since the node confirmed the map
 	Fresh      bool           `json:"fresh"`
 	Reachable  bool           `json:"reachable"`
 	Epoch      uint64         `json:"epoch"`
-	RPCUntil   *time.Time     `json:"rpc_until"` // end of its trust in the map without news
+	RPCUntil   *time.Time     `json:"rpc_until"` // when the node stops trusting its map unless it receives an update
 	SSHUntil   *time.Time     `json:"ssh_until"`
-	// EndUnknown says why RPCUntil and SSHUntil are not known, if a clock is wrong.
+	// EndUnknown is set if a wrong clock makes the expiry times RPCUntil and SSHUntil unknown. It holds
+	// the explanation.
 	EndUnknown string `json:"end_unknown,omitempty"`
-	Problem    string `json:"problem,omitempty"` // why the master's last call to it failed
+	Problem    string `json:"problem,omitempty"` // why the master's last call to the node failed
 }
 
-// Node is Ganeti's node object. What instances would need is null.
+// Node describes a node in Ganeti's format. The fields about resources for virtual machines are null.
 type Node struct {
 	Name            cluster.Name   `json:"name"`
 	Offline         bool           `json:"offline"`
@@ -113,7 +117,7 @@ type Node struct {
 	CSockets        *int           `json:"csockets"`
 	PIP             netip.Addr     `json:"pip"`
 	SIP             netip.Addr     `json:"sip"`
-	Role            string         `json:"role"` // M, C, R, D or O
+	Role            string         `json:"role"` // M (master), C (candidate), R (regular), D (drained) or O (offline)
 	PInstList       []string       `json:"pinst_list"`
 	SInstList       []string       `json:"sinst_list"`
 	MasterCapable   bool           `json:"master_capable"`
@@ -126,28 +130,30 @@ type Node struct {
 	SerialNo        int            `json:"serial_no"`
 	Tags            []string       `json:"tags"`
 
-	RoleName    cluster.Role  `json:"role_name"` // in full
+	RoleName    cluster.Role  `json:"role_name"` // the role as a word instead of a letter
 	Addresses   []netip.Addr  `json:"addresses"`
 	Ports       cluster.Ports `json:"ports"`
 	Voter       bool          `json:"voter"`
 	Joined      bool          `json:"joined"`
 	Incarnation uint64        `json:"incarnation"`
-	MapEpoch    uint64        `json:"map_epoch"` // of the map it last confirmed
+	MapEpoch    uint64        `json:"map_epoch"` // epoch of the map that the node last confirmed
 	MapVersion  uint64        `json:"map_version"`
 	Fresh       bool          `json:"fresh"`
 	Reachable   bool          `json:"reachable"`
-	Locked      bool          `json:"locked"`                 // a master candidate that waits to be unlocked
-	Health      string        `json:"health,omitempty"`       // its worst condition, or ok; absent from earlier releases
-	Isolation   string        `json:"isolation,omitempty"`    // as in NodeDetails
-	SecondaryIP *netip.Addr   `json:"secondary_ip,omitempty"` // not in lists
+	Locked      bool          `json:"locked"`                 // true for a master candidate that is waiting to be unlocked
+	Health      string        `json:"health,omitempty"`       // the node's worst condition, or "ok"; older releases omit it
+	Isolation   string        `json:"isolation,omitempty"`    // see NodeDetails.Isolation
+	SecondaryIP *netip.Addr   `json:"secondary_ip,omitempty"` // omitted in responses that list nodes
 
-	UnconfirmedTags []string `json:"unconfirmed_tags,omitempty"` // those of Tags that root has not confirmed
+	// UnconfirmedTags is the subset of Tags that was added over the remote API and that root on the
+	// master has not confirmed yet.
+	UnconfirmedTags []string `json:"unconfirmed_tags,omitempty"`
 }
 
-// Time is a moment in Ganeti's form: seconds and microseconds.
+// Time is a timestamp in Ganeti's format: Unix seconds and microseconds.
 type Time [2]int64
 
-// TimeOf converts a moment; the zero time is null.
+// TimeOf converts t to Ganeti's format. It returns nil for the zero time.
 func TimeOf(t time.Time) *Time {
 	if t.IsZero() {
 		return nil
@@ -155,10 +161,10 @@ func TimeOf(t time.Time) *Time {
 	return &Time{t.Unix(), int64(t.Nanosecond() / 1000)}
 }
 
-// Time converts it back.
+// Time converts t to a time.Time in UTC.
 func (t Time) Time() time.Time { return time.Unix(t[0], t[1]*1000).UTC() }
 
-// JobHead is a job in a list.
+// JobHead is the summary of a job that appears in job lists, without logs and results.
 type JobHead struct {
 	ID         int64             `json:"id"`
 	Ops        []json.RawMessage `json:"ops"`
@@ -171,7 +177,8 @@ type JobHead struct {
 	Error      *string           `json:"error"`
 	Actor      string            `json:"actor"`
 	RequestID  string            `json:"request_id"`
-	// Person is whose SSH session or certificate submitted the job; nil: not known, or not shown.
+	// Person is the name of the person whose SSH session or certificate submitted the job. It is nil if
+	// the person is unknown or the caller may not see the name.
 	Person *string `json:"person"`
 }
 
@@ -182,22 +189,23 @@ type Job struct {
 	OpResult    []json.RawMessage `json:"opresult"`
 	Progress    []Progress        `json:"progress"`
 	Unreachable []Unreachable     `json:"unreachable"`
-	Remaining   remaining.List    `json:"remaining"` // of what the job took away, when it ended
+	Remaining   remaining.List    `json:"remaining"` // access that the job revoked but that might still work when it ended
 
-	// Findings has all that the job has found or left open. It is null until the job has ended, and
-	// for a job that stores none.
+	// Findings lists all problems that the job found or left unresolved. It is null until the job has
+	// ended, and for a job that does not store findings.
 	Findings finding.List `json:"findings"`
 }
 
-// Progress says how far a job has spread.
+// Progress is a timestamped message about how far a job's change has propagated to the nodes.
 type Progress struct {
 	Time time.Time `json:"time"`
 	Text string    `json:"text"`
 }
 
-// Unreachable is a node that has not confirmed a change, with the ends of its
-// old trust. Null means: no bound. Answer is what it says, if it does answer; Code
-// is that of its refusal.
+// Unreachable describes a node that has not confirmed a change. RPCUntil and SSHUntil are the times at
+// which the node stops trusting the old map and the old SSH keys; null means that there is no limit. If
+// the node did respond, Answer holds its response, and Code holds the error code if it refused the
+// change.
 type Unreachable struct {
 	Node     string     `json:"node"`
 	RPCUntil *time.Time `json:"rpc_until"`
@@ -205,41 +213,42 @@ type Unreachable struct {
 	Code     string     `json:"code,omitempty"`
 	Answer   string     `json:"answer,omitempty"`
 
-	GrantsUntil *time.Time `json:"grants_until,omitempty"` // when its certificates for services end
-	// EndUnknown says why RPCUntil and SSHUntil are not known, if a clock is wrong.
+	GrantsUntil *time.Time `json:"grants_until,omitempty"` // when the node's service certificates expire
+	// EndUnknown is set if a wrong clock makes the expiry times RPCUntil and SSHUntil unknown. It holds
+	// the explanation.
 	EndUnknown string `json:"end_unknown,omitempty"`
 }
 
-// WaitRequest asks to be told of a change of a job.
+// WaitRequest is the body of a request that waits until a job changes.
 type WaitRequest struct {
 	Fields            []string          `json:"fields"`
 	PreviousJobInfo   []json.RawMessage `json:"previous_job_info"`
 	PreviousLogSerial *int64            `json:"previous_log_serial"`
 }
 
-// WaitReply tells the fields that were asked for, in order, and the new lines
-// of the log.
+// WaitReply is the response to WaitRequest. It holds the values of the requested job fields, in the
+// requested order, and the new log entries.
 type WaitReply struct {
 	JobInfo    []json.RawMessage `json:"job_info"`
 	LogEntries []LogEntry        `json:"log_entries"`
 }
 
-// Archive is the body of a request to forget jobs that have ended: those with
-// these numbers, or else all that ended so long ago.
+// Archive is the body of a request to discard finished jobs. It selects the jobs in IDs or, if IDs is
+// empty, all jobs that finished at least AgeSeconds ago.
 type Archive struct {
 	IDs        []int64 `json:"ids"`
 	AgeSeconds *int64  `json:"age_seconds"`
 }
 
-// Archived says what a request to forget jobs has done.
+// Archived is the response to an Archive request.
 type Archived struct {
 	Archived []int64 `json:"archived"`
-	Active   []int64 `json:"active"`  // have not ended, and stay
-	Unknown  []int64 `json:"unknown"` // do not exist
+	Active   []int64 `json:"active"`  // jobs that were kept because they have not finished
+	Unknown  []int64 `json:"unknown"` // requested job IDs that do not exist
 }
 
-// NodeModify is the body of a request to modify a node: Ganeti's
-// OpNodeSetParams. What is null stays.
+// NodeModify is the body of a request to modify a node, and corresponds to Ganeti's OpNodeSetParams. A
+// null field leaves the current value unchanged.
 type NodeModify struct {
 	MasterCandidate *bool `json:"master_candidate,omitempty"`
 	Drained         *bool `json:"drained,omitempty"`
@@ -249,13 +258,14 @@ type NodeModify struct {
 	AutoPromote     bool  `json:"auto_promote"`
 	Force           bool  `json:"force"`
 
-	// Where the node is; not together with the flags above.
+	// The following fields change how the node is reached on the network. They cannot be combined with
+	// the flags above in one request.
 	SecondaryIP *string        `json:"secondary_ip,omitempty"`
 	NDParams    map[string]any `json:"ndparams,omitempty"`
-	Addresses   []string       `json:"addresses,omitempty"` // Rolekey's own: all, the primary one first
+	Addresses   []string       `json:"addresses,omitempty"` // all addresses of the node, primary first; a Rolekey extension
 }
 
-// Moves reports whether the request is about where the node is.
+// Moves reports whether the request changes how the node is reached on the network.
 func (m *NodeModify) Moves() bool {
 	return m.SecondaryIP != nil || len(m.NDParams) > 0 || len(m.Addresses) > 0
 }
@@ -265,51 +275,54 @@ type NodeRename struct {
 	NewName string `json:"new_name"`
 }
 
-// Tags are the fields of Ganeti's opcodes about tags.
+// Tags holds the parameters of Ganeti's operations on tags.
 type Tags struct {
 	Kind string   `json:"kind"` // cluster or node
 	Name string   `json:"name"`
 	Tags []string `json:"tags"`
 }
 
-// Redistribute are the fields of the opcode that delivers everything again.
+// Redistribute holds the parameters of the operation that sends the cluster's configuration to the
+// nodes again.
 type Redistribute struct {
-	EvenIfDrained bool `json:"even_if_drained,omitempty"` // the queue takes it in any case
+	EvenIfDrained bool `json:"even_if_drained,omitempty"` // accept the job even if the job queue is drained
 }
 
 // Admit is the body of a request for a join token.
 type Admit struct {
 	Name       cluster.Name `json:"name"`
 	Addresses  []netip.Addr `json:"addresses"`
-	TTLSeconds int64        `json:"ttl_seconds"` // 0: the default
+	TTLSeconds int64        `json:"ttl_seconds"` // lifetime of the token; 0 selects the default
 
-	Readd         bool        `json:"readd,omitempty"` // of a node that is in the cluster
+	Readd         bool        `json:"readd,omitempty"` // true to re-add a node that is already a member
 	MasterCapable *bool       `json:"master_capable,omitempty"`
 	VMCapable     *bool       `json:"vm_capable,omitempty"`
 	SecondaryIP   *netip.Addr `json:"secondary_ip,omitempty"`
 	SSHPort       uint16      `json:"ssh_port,omitempty"`
-	Tags          []string    `json:"tags,omitempty"` // that the node gets when it joins
+	Tags          []string    `json:"tags,omitempty"` // tags that the node gets when it joins
 }
 
-// Admitted carries a join token, which is shown once.
+// Admitted is the response to Admit. It contains the join token, which cannot be retrieved again.
 type Admitted struct {
 	Token     string       `json:"token"`
 	Admission Admission    `json:"admission"`
 	Outlook   VoterOutlook `json:"outlook"`
-	WasScoped bool         `json:"was_scoped,omitempty"` // the name has the mark, so the node will not be master capable
+	// WasScoped is true if a node of this name was once in an administrator's scope. The joining node
+	// will then not be master capable.
+	WasScoped bool `json:"was_scoped,omitempty"`
 }
 
-// VoterOutlook says what the next node means for the cluster's survival.
+// VoterOutlook describes how adding a node affects the cluster's ability to survive failures.
 type VoterOutlook struct {
-	Candidates int            `json:"candidates"` // when the node has joined
-	Voters     []cluster.Name `json:"voters"`     // now
-	Recovery   bool           `json:"recovery"`   // a recovery key exists
+	Candidates int            `json:"candidates"` // number of master candidates after the node has joined
+	Voters     []cluster.Name `json:"voters"`     // the current voters
+	Recovery   bool           `json:"recovery"`   // true if the cluster has a recovery key
 
 	LeaseSeconds uint32         `json:"lease_seconds"`
 	Policy       cluster.Policy `json:"policy"`
 }
 
-// Admission is an admission record.
+// Admission is the master's record of a join token.
 type Admission struct {
 	ID        cluster.UUID   `json:"id"`
 	Name      cluster.Name   `json:"name"`
@@ -320,7 +333,8 @@ type Admission struct {
 	Expires   time.Time      `json:"expires"`
 	Actor     string         `json:"actor"`
 
-	// What the administrator said of the node; absent: it is up to the node.
+	// The following fields hold the node options that the administrator gave when creating the token.
+	// If one is absent, the joining node chooses the value.
 	MasterCapable *bool      `json:"master_capable,omitempty"`
 	VMCapable     *bool      `json:"vm_capable,omitempty"`
 	SecondaryIP   netip.Addr `json:"secondary_ip,omitzero"`

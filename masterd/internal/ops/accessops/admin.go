@@ -126,7 +126,8 @@ func (op *adminRequest) closesAccess() bool { return op.Closing != opcode.Closin
 // repeatAdmin handles a request that does not change the person's record, such as a repeated command.
 // It still checks that the nodes have the newest map, and runs the follow-up steps.
 func repeatAdmin(ctx context.Context, r *engine.Run, op *adminRequest, p *roles.AdminPlan) (json.RawMessage, error) {
-	// Deliver the map first, because a node cleans up only after keys that its own map has revoked.
+	// Deliver the map first, because a node removes a key's lines and processes only if its own map has
+	// revoked the key.
 	if err := r.ConfirmMap(ctx); err != nil {
 		return nil, err
 	}

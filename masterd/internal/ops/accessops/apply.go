@@ -42,7 +42,8 @@ func applyTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest) (json.Ra
 	case r.DryRun:
 		return dryRunTeam(ctx, r, req, &p, left)
 	case len(p.People) == 0:
-		// Deliver the map first, because a node cleans up only after keys that its own map has revoked.
+		// Deliver the map first, because a node removes a key's lines and processes only if its own map
+		// has revoked the key.
 		if err := r.ConfirmMap(ctx); err != nil {
 			return nil, err
 		}

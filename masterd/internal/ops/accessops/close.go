@@ -97,8 +97,8 @@ func closeOnNodes(ctx context.Context, r *engine.Run, c closingOption, person st
 		return c.order(ctx, node)
 	}
 
-	// A node cleans up only after keys that its own map has revoked, so nodes that lack the new map
-	// miss this step.
+	// A node removes a key's lines and processes only if its own map has revoked the key, so nodes that
+	// lack the new map miss this step.
 	r.NoteSkippedWork()
 	for _, a := range engine.AskNodes(ctx, r, closeLimit, order) {
 		if a.Err != nil && !keys.wereOn(a.Node.UUID) {

@@ -29,8 +29,8 @@ func indexCauses(r verify.Report) map[topic][]string {
 	return causes
 }
 
-// verifyAgain verifies the cluster again after the repairs, and compares the result with the report
-// first. It logs nothing, and skips the optional login tests, whose findings cannot be repaired
+// verifyAgain verifies the cluster again after the repairs, and compares the result with the first
+// report. It logs nothing, and skips the optional login tests, whose findings cannot be repaired
 // automatically.
 func verifyAgain(ctx context.Context, r *engine.Run, op wire.Verify, first verify.Report) (recheck, error) {
 	op.Repair = false

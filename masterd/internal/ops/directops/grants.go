@@ -142,7 +142,7 @@ func generateRoots(s *state.State, names []string, now time.Time) (roots []state
 
 // PlanConfirmation returns the change for "gnt-cluster grants confirm". It gives the requested nodes
 // the grants that were withheld because the nodes were changed over the remote API rather than by root
-// on the master.
+// on the master. It also covers nodes whose grants await confirmation after a recovery.
 func PlanConfirmation(s *state.State, req wire.GrantsConfirm) (GrantsChange, error) {
 	nodes, err := FindNodes(s, req.Nodes)
 	if err != nil {

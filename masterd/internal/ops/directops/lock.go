@@ -31,8 +31,8 @@ func NewProofKey() (k ProofKey) {
 	return k
 }
 
-// makeCode derives the proof code from the recipient keys in to and from minute, the time in minutes
-// since the Unix epoch.
+// makeCode derives the proof code for the given recipient keys. minute is the time in minutes since the
+// Unix epoch.
 func (k ProofKey) makeCode(to []state.Recipient, minute int64) string {
 	m := hmac.New(sha256.New, k[:])
 	_ = binary.Write(m, binary.BigEndian, minute)
@@ -43,7 +43,7 @@ func (k ProofKey) makeCode(to []state.Recipient, minute int64) string {
 	return text[:4] + "-" + text[4:8] + "-" + text[8:12] + "-" + text[12:]
 }
 
-// checkCode reports whether code was issued for the recipient keys in to within the last proofLife
+// checkCode reports whether code was issued for the given recipient keys within the last proofLife
 // minutes.
 func (k ProofKey) checkCode(code string, to []state.Recipient, now time.Time) bool {
 	code = strings.ToLower(strings.TrimSpace(code))

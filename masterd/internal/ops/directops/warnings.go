@@ -115,8 +115,8 @@ func explainNoFetch(s *state.State, person string) string {
 	return "there is no administrator " + person + "; gnt-cluster admin list shows them"
 }
 
-// explainEmptySelector returns the reason why the grant selector to has no effect, or "" if it has one.
-// all holds the facts of every node.
+// explainEmptySelector returns the reason why a grant's selector (to) has no effect, or "" if it has
+// one. all holds the facts of every node.
 func explainEmptySelector(s *state.State, all []grants.Facts, to string) string {
 	if person, ok := strings.CutPrefix(to, grants.ToAdmin); ok {
 		return explainNoFetch(s, person)

@@ -10,8 +10,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-// MakeSSHOrder returns the specification of the SSH key that a node must have: the key shared or, if
-// shared is nil, a key of its own. avoid lists the keys that are being replaced.
+// MakeSSHOrder returns the specification of the SSH key that a node must have: the given shared key or,
+// if shared is nil, a key of its own. avoid lists the keys that are being replaced.
 func MakeSSHOrder(s *state.State, shared *cluster.SSHKey, avoid []cluster.SSHKey) *rpc.SSHKeyOrder {
 	set := s.Params.SSH()
 	o := &rpc.SSHKeyOrder{SSHKeySpec: set.KeySpec(), Storage: set.Storage, Avoid: avoid, Shared: shared}
@@ -50,8 +50,8 @@ func CheckSSH(n *state.Node, o *rpc.SSHKeyOrder, keys []cluster.SSHKey) error {
 }
 
 // ListEntryKeys returns the SSH keys to list in the map for a new candidate: the shared keys if there
-// are any, and otherwise answered, which the node returned. It returns nil if Rolekey does not manage
-// SSH.
+// are any, and otherwise the keys that the node returned (answered). It returns nil if Rolekey does not
+// manage SSH.
 func ListEntryKeys(s *state.State, answered []cluster.SSHKey) []cluster.SSHKey {
 	switch listed := roles.ListedSharedKeys(s); {
 	case !s.Params.SSHSetup:
@@ -62,8 +62,8 @@ func ListEntryKeys(s *state.State, answered []cluster.SSHKey) []cluster.SSHKey {
 	return answered
 }
 
-// sealShared encrypts the private half of the shared SSH key public for node n. recipient is the
-// encryption key that the node has supplied.
+// sealShared looks up the shared SSH key with the given public half, and encrypts its private half for
+// node n. recipient is the encryption key that the node has supplied.
 func sealShared(s *state.State, n *state.Node, public cluster.SSHKey, recipient []byte) (*rpc.SealedKey, error) {
 	for _, k := range s.Shared {
 		if !k.Public.Equal(public) {
