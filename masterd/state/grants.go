@@ -99,7 +99,8 @@ type GrantValue struct {
 
 	// KnownTo lists the nodes that knew the secret when they lost the candidate role, oldest first. It
 	// is recorded from feature level 10 on. An entry is dropped when its node becomes a candidate
-	// again, so an entry without a node is never dropped that way.
+	// again. An entry with a zero Node represents an earlier exposure that no promotion can undo, such
+	// as one to a removed machine. If the latest exposure is of that kind, KnownTo is empty.
 	KnownTo []LostRole `json:"known_to,omitempty"`
 }
 

@@ -84,8 +84,8 @@ func (s *State) JudgeHostKeys(c *HostKeysClaim) (HostKeysVerdict, error) {
 	case !validTime(c.Issued) || c.Port == 0 || len(c.Keys) == 0 || len(c.Keys) > pki.MaxHostKeys:
 		return "", badFormat("host keys of node %s: want a time, a port and 1 to %d keys", n.Name, pki.MaxHostKeys)
 	case !c.Issued.After(n.HostKeysIssued) && !s.isMisdated(n.HostKeysIssued, c.Issued):
-		// The claim is not newer than the stored one. It is only let through if the stored date is so
-		// far ahead that it must be wrong; c.Issued can be trusted, because the master has checked it.
+		// Refuse a claim that is not newer than the stored one, unless the stored date is so far ahead
+		// that it must be wrong. c.Issued can be trusted, because the master has checked it.
 		return "", conflict("node %s has said something newer of its host keys, at %s", n.Name, n.HostKeysIssued.Format(time.RFC3339Nano)).
 			WithHint("the node's clock was set back, or an old statement was sent again")
 	}

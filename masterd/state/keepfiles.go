@@ -9,9 +9,9 @@ import (
 )
 
 // A node deletes the files of all its grants when its entry in the roster has no grants digest. After a
-// recovery, those files may be the only copy of a secret that is newer than the recovered state. So
-// revoking such a node's grants changes the state and the revocation lists at once, but the files stay
-// until the administrator confirms the node's grants.
+// recovery, those files may be the only copy of a secret that is newer than the recovered state. So if
+// a node that may have such files loses a grant, the state and the revocation lists change at once, but
+// the files stay until the administrator confirms the node's grants. See Node.KeepsRevoked.
 
 // keepFiles is a special digest that matches no list of grants. A node that finds it in its roster
 // entry keeps the files that it has.
@@ -19,7 +19,7 @@ var keepFiles = cluster.DigestOf([]byte(ReturnedGrants))
 
 // recordEmptyNodes records in next the nodes that have no grants in the recovered state and have not
 // yet reported which map they held. They keep their files until the master has found out what a newer
-// map gave them.
+// map gave them. It skips offline nodes, and nodes that have HeldGrants set.
 func (d *draft) recordEmptyNodes(next *Recovered) {
 	next.Empty = map[cluster.NodeID]bool{}
 	for _, n := range d.SortedNodes() {
@@ -67,9 +67,9 @@ func (d *draft) followKeptFiles(before *State) {
 }
 
 // decideKeepsRevoked returns the new value of n.KeepsRevoked. old is the same node in the state before,
-// or nil. The result is false if the administrator gives a new or changed grant to a node that has not
-// reported since the recovery. Such a node's files must not be frozen, because a suspension must not
-// withhold what the administrator has given.
+// or nil. If the administrator gives a new or changed grant to an online node that has not reported
+// since the recovery, the result is false, unless n.HeldGrants is set. Such a node's files must not be
+// frozen, because a suspension must not withhold what the administrator has given.
 func (d *draft) decideKeepsRevoked(before *State, old, n *Node) bool {
 	switch {
 	case old == nil || old.Incarnation != n.Incarnation:

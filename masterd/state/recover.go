@@ -223,8 +223,8 @@ func (d *draft) adopt(m *candmap.Map, roster *candmap.Roster) {
 	d.adoptDemotions(old)
 }
 
-// adoptDemotions keeps nodes from being promoted automatically if they were candidates in old, the
-// outdated state's nodes, but are not in the newest roster. A roster does not show why a node was
+// adoptDemotions keeps the nodes that have lost the candidate role since the state was saved from being
+// promoted automatically. old holds the nodes of the saved state. A roster does not show why a node was
 // demoted, so the administrator may have distrusted any of them. If a Ganeti cluster is adopted,
 // storeGanetiRole bars them from promotion instead.
 func (d *draft) adoptDemotions(old map[cluster.NodeID]*Node) {

@@ -195,10 +195,10 @@ func sharesAddress(some, others []netip.Addr) bool {
 	return slices.ContainsFunc(some, func(a netip.Addr) bool { return slices.Contains(others, a) })
 }
 
-// addMachine adds m to r.Machines, with the SSH keys that the machine may still accept. These are the
-// keys that last, the map at the time of the removal, lists for all nodes; the keys of the people in
-// scoped, whose scope contained the machine; and the revoked keys whose revocation the machine has not
-// confirmed.
+// addMachine adds m to r.Machines, with the SSH keys that the machine may still accept:
+//   - the keys that are valid on all nodes in last, the map at the time of the removal;
+//   - the keys of the people in scoped, whose scope contained the machine;
+//   - the revoked keys whose revocation the machine has not confirmed.
 func (r *Revocations) addMachine(m RemovedMachine, last *candmap.Map, scoped []candmap.Person, removed time.Time, level int) {
 	cleared := r.FindClearance(m.Node)
 	for _, l := range r.Leases {

@@ -65,8 +65,9 @@ func (d *draft) copyRecovered() *Recovered {
 	return &r
 }
 
-// suspendOthers adds the entries of found to Recovered.Returned, as suspended or exempt. SSH keys and
-// login restrictions that are not exempt are instead returned, for suspendLogins to decide on.
+// suspendOthers adds the entries of found to Recovered.Returned, as suspended or exempt. It leaves out
+// the SSH keys and login restrictions that are not exempt, and passes them back in logins, for
+// suspendLogins to decide on.
 func (d *draft) suspendOthers(found []Returned) (logins []Returned) {
 	rec := d.Recovered
 	restored := indexReturned(rec.Carried)
@@ -168,10 +169,13 @@ func (s *State) IsInForce(r *Returned) bool {
 	return !r.IsSuspended() || (r.Kind == ReturnedGrants && s.Nodes[r.Node].HeldGrants != r.digestKept())
 }
 
-// suspendLogins suspends the SSH keys in found and imposes the login restrictions in it, but makes sure
-// that somebody who is certain to be able to log in is left. To that end it tries these exemptions in
-// turn: none, the restrictions, the people whom the map that the recovery missed still lists, and
-// everything.
+// suspendLogins suspends the SSH keys in found, and imposes the login restrictions in found. If anybody
+// could log in to all nodes before, it leaves somebody who is certain to still be able to. To that end
+// it uses the first of these choices that suffices:
+//   - exempt nothing;
+//   - exempt the restrictions, but suspend the keys;
+//   - exempt the people who are still listed in the map that the recovery missed;
+//   - exempt everything.
 func (d *draft) suspendLogins(found []Returned) {
 	before := d.Recovered.Returned
 	hadLogin := slices.ContainsFunc(d.Admins, func(a Admin) bool { return d.LogsIn(&a, d.now) })

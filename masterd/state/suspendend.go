@@ -98,8 +98,9 @@ func (s *State) isSettled(r *Returned) bool {
 	return false
 }
 
-// settleReturned cleans up d.Recovered. It drops the entries for access that the administrator has
-// removed or changed, and stops waiting for reports from nodes that have been removed or added again.
+// settleReturned cleans up d.Recovered. Access that the administrator has removed or changed is dropped
+// from Recovered.Returned, and is marked as Regiven in Recovered.Carried. Nodes that have been removed
+// or added again are dropped from Recovered.Unheard, because they cannot report their old map any more.
 func (d *draft) settleReturned() {
 	if r := d.Recovered; r == nil || len(r.Unheard)+len(r.Carried)+len(r.Returned) == 0 {
 		return

@@ -86,7 +86,7 @@ type Place struct {
 	URL  string       `json:"url"`
 }
 
-// Problem is an error or a warning that needs the administrator's attention, with its remedy.
+// Problem is an error or a warning that does not resolve by itself, with its remedy.
 type Problem struct {
 	Level  Level  `json:"level"`
 	Text   string `json:"text"`

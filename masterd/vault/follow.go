@@ -20,8 +20,8 @@ const maxUnfinished = 8
 // reseal must re-encrypt raft's data. After an error or a crash, the keys can be decrypted as before,
 // and the next call completes the change.
 //
-// Calls run one at a time, and each calls newest only when it has stopped waiting. Otherwise it could
-// encrypt the next lock key to somebody who was removed in the meantime.
+// Follow waits for any other call of Follow to finish before it calls newest. Otherwise it could
+// encrypt the next lock key to somebody who was removed while it waited.
 func (v *Vault) Follow(newest func() (rpc.LockOrder, error), reseal func() error) error {
 	v.following.Lock()
 	defer v.following.Unlock()

@@ -330,8 +330,8 @@ func (v *Vault) Keyring() *seal.Keyring {
 }
 
 // GossipAfter derives the new gossip key for a recovery that continues from the given map payloads. The
-// key is deterministic, because the roster contains its hash and may be computed again after a crash.
-// Only the holder of this node's signing key can compute it.
+// key must be the same each time, because the roster contains its hash, and the roster may be computed
+// again after a crash. Only the holder of this node's signing key can compute the gossip key.
 func (v *Vault) GossipAfter(maps [][]byte) cluster.Secret {
 	m := hmac.New(sha256.New, v.Signer().Seed())
 	m.Write([]byte("rolekey gossip key after a recovery\x00"))

@@ -114,8 +114,9 @@ func FetchRemainingIDs(ctx context.Context, a *core.App) (ids []string) {
 	return ids
 }
 
-// FetchSuspendedNames returns, as shell completions, the names of the holders of suspended access. Such
-// access awaits the administrator's decision after a recovery of the cluster.
+// FetchSuspendedNames returns, as shell completions, the names of the holders that "gnt-cluster
+// suspended" lists. A recovery of the cluster has restored their revoked access, which awaits the
+// administrator's decision whether or not it is suspended.
 func FetchSuspendedNames(ctx context.Context, a *core.App) (names []string) {
 	var s wire.Suspended
 	_ = a.Client.Get(ctx, "/2/suspended", &s) // on error, offer no completions

@@ -16,7 +16,8 @@ import (
 )
 
 // ganetiClass maps error codes to the classes that Ganeti prints for unmet prerequisites. An error
-// whose code is not listed is printed as an execution error.
+// whose code is not listed is printed as an execution error, unless describeFailure has a special case
+// for it.
 var ganetiClass = map[cluster.Code]string{
 	cluster.CodeNotFound:          "unknown_entity",
 	cluster.CodeAlreadyExists:     "already_exists",

@@ -39,8 +39,9 @@ func (a *App) PrintResult(format string, args ...any) {
 // security concern or the fact that a result is incomplete.
 func (a *App) PrintWarning(format string, args ...any) { printProse(a.Err, format, args) }
 
-// PrintNote prints progress, hints and confirmations. Without a terminal they are withheld while the
-// command succeeds, because cron and monitoring treat any text on standard error as a failure.
+// PrintNote prints progress, hints and confirmations. Without a terminal they are buffered, and printed
+// only if the command fails or asks a question, because cron and monitoring treat any text on standard
+// error as a failure.
 func (a *App) PrintNote(format string, args ...any) { printProse(a.Notes, format, args) }
 
 func printProse(w io.Writer, format string, args []any) {

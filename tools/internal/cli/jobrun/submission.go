@@ -17,7 +17,7 @@ type Submission struct {
 	DryRun  bool // only check and print what would change
 	Plain   bool // print the job's log as the command's result, with NewPlainFollower
 
-	NoRotate    bool // do not replace the candidates' shared SSH key when a node is demoted
+	NoRotate    bool // keep the candidates' shared SSH key although a node loses its role
 	IgnoreHooks bool // run no hooks, so that none can veto or delay a revocation
 }
 

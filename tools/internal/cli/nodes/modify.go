@@ -120,8 +120,9 @@ func isDemotionOfMaster(ctx context.Context, a *core.App, node string, m wire.No
 }
 
 // confirmMasterCapable asks for confirmation before making a node master capable if it is or was in a
-// scope, meaning that administrators with limited rights were root on it. It passes the consent on as
-// m.Force. If fetching the node fails, m.Force stays false, so the master still refuses such a node.
+// scope, meaning that people whose access is limited to certain nodes were root on it. It passes the
+// consent on as m.Force. If fetching the node fails, m.Force stays false, so the master still refuses
+// such a node.
 func confirmMasterCapable(ctx context.Context, a *core.App, s jobrun.Submission, node string, m *wire.NodeModify) error {
 	becomesCapable := m.MasterCapable != nil && *m.MasterCapable
 	mayNeedConsent := becomesCapable && !m.Force && !a.Client.IsRemote()

@@ -54,8 +54,9 @@ func NewRemoveCommand(a *core.App) *cobra.Command {
 	return cmd
 }
 
-// hasLastingAccess reports whether the job lists access to the removed machine that never expires. In
-// that case, the job's finding already tells the user to run "noded leave".
+// hasLastingAccess reports whether the job lists a revoked credential that the removed machine keeps
+// accepting without an expiry. In that case, the job's finding already tells the user to run "noded
+// leave".
 func hasLastingAccess(job jobend.Job, node string) bool {
 	return slices.ContainsFunc(job.Remaining, func(e remaining.Entry) bool {
 		return e.Reason == remaining.RemovedMachine && e.Until == nil && namesNode(node, e.Node)
