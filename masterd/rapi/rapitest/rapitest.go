@@ -35,20 +35,27 @@ type Backend struct {
 	// OnSubmit is called with the ID and the first operation of each submitted job, so that the test
 	// can advance the job. If it is nil, jobs stay queued.
 	OnSubmit func(id int64, op map[string]any)
+
 	// SubmitErr, if not nil, makes Submit call OnRefuse and then fail with this error.
 	SubmitErr error
 	OnRefuse  func()
+
 	// Inspected holds the result of Inspect for each node. A node without an entry appears unreachable.
 	Inspected map[cluster.NodeID]rpc.NodeState
+
 	// Found holds the result of RootKeys for each node. A node without an entry appears unreachable.
 	Found map[cluster.NodeID]rpc.RootKeysReply
+
 	// Services holds the result of GrantsReport for each node. A node without an entry appears
 	// unreachable.
-	Services  map[cluster.NodeID]rpc.GrantsReport
+	Services map[cluster.NodeID]rpc.GrantsReport
+
 	Rotations []grants.Rotation // the result of RefreshRotations
+
 	// Logins holds the result of FetchLogins for each node. A node without an entry appears
 	// unreachable.
 	Logins map[cluster.NodeID]rpc.LoginsReport
+
 	// AuditLog is the file that Audit reads.
 	AuditLog string
 
