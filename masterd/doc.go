@@ -11,7 +11,9 @@
 //   - A map is published only after it is committed.
 //   - A voter signs a map only if its own log yields the same bytes, and never signs two
 //     maps of one version.
-//   - A leader that cannot commit stops leading.
+//   - A leader stops leading if it loses contact with a majority of the voters, or if its own disk
+//     fails or hangs. If the other voters answer but cannot store the log, the master stays and
+//     reports a stall, because no other voter could commit either.
 //   - Any master can complete the work that an earlier master has begun.
 //
 // A candidate's copy of the state is "confirmed" if it is known to be up to date (replica.go). A

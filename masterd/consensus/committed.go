@@ -115,9 +115,9 @@ func (n *Node) alignEntries(a *raft.AppendEntriesRequest) error {
 
 	done := n.findCommitIndex()
 	if end == 0 || a.PrevLogEntry > done || (n.history.findTerm(a.PrevLogEntry) == a.PrevLogTerm && (len(a.Entries) == 0 || a.PrevLogEntry == done)) {
-		return nil
 		// The request is a heartbeat or overwrites no committed entry, so there is nothing to
 		// compare.
+		return nil
 	}
 
 	snap, err := n.findNewestSnapshot()

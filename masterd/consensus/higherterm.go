@@ -16,9 +16,11 @@ import (
 // voter can cause that once, and after that only with a growing back-off.
 
 // checkHigherTerm returns an error if a response from server id must be hidden from raft because of its
-// term. own is the term of the request, and said is the term of the response. A higher term is hidden
-// while a majority still follows this leader. Otherwise raft gets to see it, after a delay if
-// Rules.Majority applies and this leader is not transferring its leadership.
+// term. own is the term of the request, and said is the term of the response.
+//
+// It does nothing unless Rules.Majority applies and this node is not transferring its leadership. A
+// higher term is then hidden while a majority still follows this leader, and otherwise reaches raft
+// after a delay.
 func (n *Node) checkHigherTerm(id raft.ServerID, own, said uint64) error {
 	if said <= own || !n.readRules().Majority || n.transferTarget.Load().Term == own {
 		return nil // during a leadership transfer, a higher term is expected

@@ -12,7 +12,8 @@ import (
 
 // Replay rebuilds the state from the newest snapshot and all later log entries on disk, and returns it
 // with the position of that data. It also applies entries that may never have been committed, since
-// this cannot be determined once the majority of the voters is lost. Raft must not be running.
+// this cannot be determined once the majority of the voters is lost. The result is reliable only if
+// raft does not change the log or the snapshots during the call.
 func Replay(store *Store, snaps *Snapshots) (*state.State, Position, error) {
 	p, err := Probe(store, snaps)
 	if err != nil {

@@ -53,9 +53,9 @@ func (n *Node) listVoterGroups() (groups [][]raft.ServerID) {
 // majority of the voters supports that leader. It records a newly accepted leader in n.followed.
 func (n *Node) checkLeaderSupport(ctx context.Context, o Office) error {
 	if o.Term < n.Term() || *n.followed.Load() == o {
-		return nil
 		// Either the leader has already been accepted, or its term is outdated and raft will reply
 		// with the current one.
+		return nil
 	}
 
 	if n.readRules().Majority && (o.Term != n.Term() || n.Leader() != o.Leader) && o != n.before {

@@ -19,8 +19,8 @@ import (
 // files caches the content of the Reloader's two state files.
 //
 // The first, Config.File, lists the units to reload. Release 0.2.0 reads it, too, and rejects unknown
-// JSON fields, so everything else is in a second file (see records). That file need not survive a power
-// failure, because all units start afresh after one.
+// JSON fields, so everything else is in a second file (see records). Unless it lists a dead unit, that
+// file need not survive a power failure, because all units start afresh after one.
 type files struct {
 	boot    string
 	due     []note

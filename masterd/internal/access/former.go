@@ -152,9 +152,9 @@ func (a *assessment) addKnownSharedKeys(out entries) {
 	for _, certificate := range a.listLostCertificates() {
 		keys := a.findKnownSharedKeys(a.describeFormerCandidate(certificate))
 		if len(keys) == 0 {
-			return
 			// The remaining nodes lost their role even earlier, so they do not know a current key
 			// either.
+			return
 		}
 
 		n := a.State.Node(certificate.Node)

@@ -52,8 +52,8 @@ func isUnprivilegedAccount(e remaining.Entry) bool {
 }
 
 // indexScopedHolders returns a map with an element for each person whose key was revoked by a change of
-// scope, or while the person had a scope. The value is true if such a key was authorized on node n.
-// Like state.Node.WasScoped, it treats a removed machine with the same name as n.
+// scope, or while the person had a scope. The value is true if such a key was authorized on node n or,
+// as for state.Node.WasScoped, on a removed machine that had n's name.
 func indexScopedHolders(r *state.Revocations, n *state.Node) map[remaining.Holder]bool {
 	places := []int{slices.Index(r.Nodes, n.UUID)}
 	for _, m := range r.Machines {

@@ -26,7 +26,7 @@ type Node struct {
 	Answers  bool           // whether the node replied to the last delivery, even with a refusal
 	Problem  string         // the node's explanation of why it does not enforce the newest map
 	Silence  health.Silence // how the last delivery failed
-	FreshAt  time.Time      // time on the node's clock when it last replied with an unexpired map
+	FreshAt  time.Time      // time on the node's clock when it last replied with a fresh map
 
 	// The following fields hold the results of requesting access reports.
 	Report       *Report // the last report received, or nil
