@@ -26,17 +26,22 @@ type Person struct {
 	Changed    time.Time           `json:"changed"`
 
 	SSH []PersonKey `json:"ssh,omitempty"` // keys with which the person logs in as root
+
 	// From lists where the SSH keys may be used from: networks, addresses, node:NAME and
 	// removed-node:NAME. If it is absent, the keys work from anywhere.
-	From      []string   `json:"from,omitempty"`
+	From []string `json:"from,omitempty"`
+
 	Until     *time.Time `json:"until,omitempty"`     // when all of the person's access expires
 	Recipient string     `json:"recipient,omitempty"` // secrets are encrypted to this public key
+
 	// Suspended lists the kinds of access that are disabled because a cluster recovery brought them
 	// back after they had been revoked.
 	Suspended []string `json:"suspended,omitempty"`
+
 	// On lists the selectors of the nodes on which the person is root (tag:TAG, node:NAME and
 	// removed-node:NAME), or the word "none". If it is absent, the SSH keys work on all nodes.
 	On []string `json:"on,omitempty"`
+
 	// NodeCount is the number of nodes that the person's SSH keys give access to. ExcludedCount is the
 	// number of further nodes that match the selectors in On but are excluded from access.
 	NodeCount     *int `json:"node_count,omitempty"`
@@ -65,6 +70,7 @@ type AdministratorCert struct {
 	Administrator
 	Certificate []byte `json:"certificate"` // DER
 	CA          []byte `json:"ca"`          // DER CA certificate for verifying the remote API's servers
+
 	// Revoked is set if service certificates were revoked because the person had fetched them with the
 	// client certificate that this one replaces.
 	Revoked *PeopleRevoked `json:"revoked,omitempty"`
@@ -77,21 +83,26 @@ type AdministratorAccess struct {
 	SSH       *[]cluster.SSHKey `json:"ssh,omitempty"` // replaces all of the person's SSH keys
 	AddSSH    []cluster.SSHKey  `json:"add_ssh,omitempty"`
 	RemoveSSH []string          `json:"remove_ssh,omitempty"` // fingerprints of the keys to remove, or "all"
+
 	// From sets where the SSH keys may be used from: networks, addresses and node:NAME. An empty list
 	// means anywhere.
 	From      *[]string  `json:"from,omitempty"`
 	Until     *time.Time `json:"until,omitempty"`
 	NoEnd     bool       `json:"no_end,omitempty"`    // if true, the access never expires
 	Recipient *string    `json:"recipient,omitempty"` // public key to encrypt secrets to; "" removes the key
+
 	// Comments maps the SHA256 fingerprints of SSH keys to the keys' comments. The cluster stores
 	// comments only at feature level 7 or higher.
 	Comments map[string]string `json:"comments,omitempty"`
+
 	// On limits the SSH keys to the nodes that match these selectors (tag:TAG and node:NAME). An empty
 	// list means all nodes.
 	On *[]string `json:"on,omitempty"`
+
 	// Options holds authorized_keys options for the keys in SSH and AddSSH. They replace any options
 	// that these keys already have.
 	Options cluster.OptionsByKey `json:"options,omitempty"`
+
 	// Certificate requests a client certificate for the remote API. If it has no CSR, only the
 	// permission of the person's current certificate changes.
 	Certificate *AdministratorSet `json:"certificate,omitempty"`

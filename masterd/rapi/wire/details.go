@@ -19,10 +19,12 @@ type NodeDetails struct {
 	LastContact  *time.Time        `json:"last_contact"` // the node's last contact with this master; null if none yet
 	RPCUntil     *time.Time        `json:"rpc_until"`    // when the node stops trusting its map unless it receives an update
 	SSHUntil     *time.Time        `json:"ssh_until"`
+
 	// EndUnknown is set if a wrong clock makes the expiry times RPCUntil and SSHUntil unknown. It holds
 	// the explanation.
-	EndUnknown string   `json:"end_unknown,omitempty"`
-	Pending    []string `json:"pending"` // human-readable descriptions of what is still outstanding for the node
+	EndUnknown string `json:"end_unknown,omitempty"`
+
+	Pending []string `json:"pending"` // human-readable descriptions of what is still outstanding for the node
 
 	PendingHostKeys *PendingHostKeys `json:"pending_host_keys,omitempty"`
 
@@ -30,7 +32,8 @@ type NodeDetails struct {
 	// "confirmed", "complete" or "ending". The node can be in an administrator's scope only in the
 	// phase "complete".
 	Isolation string `json:"isolation,omitempty"`
-	WasScoped bool   `json:"was_scoped,omitempty"` // true if the node is or was in an administrator's scope
+
+	WasScoped bool `json:"was_scoped,omitempty"` // true if the node is or was in an administrator's scope
 }
 
 // PendingHostKeys describes SSH host keys that a master candidate has reported but that are not in the
@@ -54,6 +57,7 @@ type HostKeysDecision struct {
 type NodeCertificate struct {
 	Kind   string         `json:"kind"` // server, identity or candidate
 	Digest cluster.Digest `json:"digest"`
+
 	// Pins holds the digests of the public keys that the roster accepts for this kind of certificate.
 	// It is empty for the kind "candidate".
 	Pins      []cluster.Digest `json:"pins"`

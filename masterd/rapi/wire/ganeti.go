@@ -18,6 +18,7 @@ type Ganeti struct {
 	Serial int64        `json:"serial_no"` // serial number of the Ganeti configuration that the stored roles come from
 	Nodes  []GanetiNode `json:"nodes"`     // members of this cluster that are or were nodes of Ganeti
 	Report GanetiReport `json:"report"`
+
 	// Recovered is true from a cluster recovery until Ganeti's roles are next stored. While it is true,
 	// "rolekey ganeti sync" stores the roles even if they are unchanged.
 	Recovered bool `json:"recovered"`
@@ -35,6 +36,7 @@ type GanetiAdoption struct {
 type GanetiNode struct {
 	Name cluster.Name       `json:"name"`
 	Role cluster.GanetiRole `json:"role"`
+
 	// Held is true if the node was demoted in Rolekey rather than in Ganeti, so that "rolekey ganeti
 	// sync" must not promote it again.
 	Held bool `json:"held"`
@@ -51,6 +53,7 @@ type GanetiRoles struct {
 	Serial     int64          `json:"serial_no"`
 	Candidates []cluster.Name `json:"candidates"`
 	Regular    []cluster.Name `json:"regular"`
+
 	// Replaces lets the administrator accept an older Ganeti configuration: if it equals the stored
 	// serial number, Serial may be lower. Nodes in Candidates that are not master candidates in Rolekey
 	// are then held, which means that sync does not promote them. Replaces needs feature level 9.
@@ -61,7 +64,8 @@ type GanetiRoles struct {
 type GanetiRolesStored struct {
 	// Job is the ID of a job that waits until the nodes removed from Ganeti have lost their grants. It
 	// is 0 if no node lost a grant.
-	Job      int64    `json:"job"`
+	Job int64 `json:"job"`
+
 	Warnings []string `json:"warnings"` // warnings about changes that are not known to have taken effect
 }
 

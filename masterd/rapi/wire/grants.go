@@ -37,6 +37,7 @@ type GrantValue struct {
 type GrantsPut struct {
 	Text   string `json:"text"`
 	DryRun bool   `json:"dry_run"`
+
 	// Was is the SHA-256 of the text that the client edited, and guards against concurrent changes. If
 	// it is empty, the stored text is replaced unconditionally.
 	Was string `json:"was"`
@@ -46,24 +47,31 @@ type GrantsPut struct {
 type GrantsPlan struct {
 	// Changed is false if the cluster already had the requested configuration. It can be true even if
 	// no node is affected.
-	Changed  bool             `json:"changed"`
+	Changed bool `json:"changed"`
+
 	Nodes    []GrantsNodePlan `json:"nodes"` // only the nodes whose grants change
 	Warnings []string         `json:"warnings"`
+
 	// Job is the ID of the job that delivers the change to the nodes. It is 0 if there is no job, as in
 	// a dry run.
 	Job int64 `json:"job"`
+
 	// Losses is the subset of Warnings that is about data loss: a node will overwrite or delete files
 	// of which it has the only copy.
 	Losses []string `json:"losses,omitempty"`
+
 	// Units lists the systemd units that the change reloads or restarts on the nodes where they are
 	// running.
 	Units []GrantsUnitPlan `json:"units,omitempty"`
+
 	// CutOff lists the grants whose services will reject their peers after the change, temporarily or
 	// permanently.
 	CutOff []string `json:"cut_off,omitempty"`
+
 	// Unconfirmed holds human-readable messages about systemd units for which Rolekey cannot confirm
 	// that they use their new files, with advice on how to fix that.
 	Unconfirmed []string `json:"unconfirmed,omitempty"`
+
 	// UnconfirmedUnchanged is the subset of Unconfirmed that concerns only grants that the change does
 	// not modify.
 	UnconfirmedUnchanged []string `json:"unconfirmed_unchanged,omitempty"`
@@ -107,13 +115,17 @@ type GrantsConfirm struct {
 // services.
 type GrantsStatus struct {
 	Nodes []NodeGrants `json:"nodes"`
+
 	// Authorities lists all service CAs, even if the request is limited to certain nodes.
 	Authorities []AuthorityStatus `json:"authorities,omitempty"`
+
 	// People lists the grants for people. It is set only if the caller has the permission admin and the
 	// request is not limited to certain nodes.
 	People []PersonGrant `json:"people,omitempty"`
+
 	// Warnings reports grants that refer to nodes that do not exist.
 	Warnings []string `json:"warnings,omitempty"`
+
 	// WithheldScopes has one message for each node that will enter a person's scope once the
 	// administrator confirms the node.
 	WithheldScopes []string `json:"withheld_scopes,omitempty"`
@@ -125,9 +137,11 @@ type NodeGrants struct {
 	Error    string     `json:"error,omitempty"` // why the node's report could not be fetched
 	Ends     *time.Time `json:"ends"`            // latest expiry of the service certificates issued to the node
 	Withheld []string   `json:"withheld"`        // grants that await the administrator's confirmation
+
 	// Held is true if, after a cluster recovery, the node keeps its existing files until the
 	// administrator confirms its grants.
 	Held bool `json:"held"`
+
 	// Suspended is true if Held is set because the node had received different grants from a map that
 	// was missing from the recovered data.
 	Suspended bool          `json:"suspended,omitempty"`
@@ -152,12 +166,15 @@ type GrantState struct {
 	Serial  string     `json:"serial,omitempty"`
 	Problem string     `json:"problem,omitempty"`
 	Unit    string     `json:"unit,omitempty"` // systemd unit to reload or restart when the files change
+
 	// LoadedUnknown is set if the grant specifies no systemd unit. Status then does not show whether
 	// the service has loaded the files.
 	LoadedUnknown bool `json:"loaded_unknown,omitempty"`
+
 	// Unconfirmed is a human-readable explanation of why it is unknown whether the service uses its
 	// newest files.
 	Unconfirmed string `json:"unconfirmed,omitempty"`
+
 	// Evidence reports whether the systemd unit uses the grant's files: "confirmed", "unconfirmed",
 	// "stopped" or "failed". The first three values are compatible with the Status "ok". For a grant
 	// without a unit, Evidence is empty unless the grant's check fails.

@@ -39,8 +39,10 @@ type PersonCertificateCheck struct {
 type PersonGrant struct {
 	Person string `json:"person"`
 	Grant  string `json:"grant"`
+
 	// Problem explains why the person cannot fetch a certificate. It is empty if they can.
-	Problem      string            `json:"problem,omitempty"`
+	Problem string `json:"problem,omitempty"`
+
 	Certificates []HeldCertificate `json:"certificates"` // unexpired certificates, oldest first
 }
 

@@ -21,6 +21,7 @@ type SSHHost struct {
 	Port      uint16       `json:"port"`
 	HostKeys  []string     `json:"host_keys"`      // in .pub file format; empty if the node has not joined yet
 	User      string       `json:"user,omitempty"` // the account that people log in to; absent if unknown
+
 	// Unaccepted is true if the node reports different host keys or a different port, and the
 	// administrator has not accepted the change.
 	Unaccepted bool `json:"unaccepted,omitempty"`
@@ -32,11 +33,13 @@ type FoundKeys struct {
 	Keys     []FoundKey     `json:"keys"`
 	Problems []KeysProblem  `json:"problems"`
 	Offline  []cluster.Name `json:"offline"` // nodes that were not queried because they are offline
+
 	// Sources lists sshd settings, such as AuthorizedKeysCommand, through which sshd may accept further
 	// keys.
 	Sources []KeysProblem `json:"sources,omitempty"`
 
 	Administrators []string `json:"administrators"` // names of all administrators, with or without SSH keys
+
 	// Removed lists the administrators who have been removed. It is nil if the master runs release
 	// 0.3.0 or earlier; such a master does not set FoundKey.Revoked either.
 	Removed []Revocation `json:"removed"`
@@ -72,6 +75,7 @@ type FoundKey struct {
 	Unfit         string      `json:"unfit"`         // why the key is unacceptable for an administrator; "" if acceptable
 	Lines         []FoundLine `json:"lines"`
 	Revoked       *Revocation `json:"revoked,omitempty"` // set if the key was revoked, or its access has expired
+
 	// Machines lists the current and removed nodes on which the private key is one of the root
 	// account's default SSH identities.
 	Machines []cluster.Name `json:"machines,omitempty"`

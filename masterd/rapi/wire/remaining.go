@@ -9,6 +9,7 @@ import (
 // processes that were started with them.
 type Remaining struct {
 	Remaining remaining.List `json:"remaining"`
+
 	// Findings holds the entries of Remaining, grouped by cause. Masters of release 0.3.0 or earlier do
 	// not send it.
 	Findings finding.List `json:"findings"`

@@ -31,9 +31,11 @@ type ExcludedNode struct {
 type RootAccess struct {
 	Node    cluster.Name `json:"node"`
 	Entries []RootEntry  `json:"entries"`
+
 	// Current is true if the node is known to enforce the newest map. Otherwise Problem says why not.
 	Current bool   `json:"current"`
 	Problem string `json:"problem,omitempty"`
+
 	// Denied lists the people who have been blocked locally on the node with "noded deny", which
 	// overrides the map.
 	Denied string `json:"denied,omitempty"`

@@ -12,6 +12,7 @@ import (
 // Sessions lists the open SSH connections to the root account on all nodes.
 type Sessions struct {
 	Sessions []Session `json:"sessions"`
+
 	// Problems lists the nodes whose connections could not be listed, or only in part.
 	Problems []SessionsProblem `json:"problems"`
 }
@@ -34,6 +35,7 @@ type Session struct {
 	Revoked bool         `json:"revoked"` // true if the key used to log in has been revoked
 	Key     string       `json:"key"`     // SHA256 fingerprint; "" if unknown or if no key was used
 	Method  string       `json:"method"`  // authentication method, such as publickey or password; "" if unknown
+
 	// Possible lists who may have opened the connection if Key is unknown. Each entry is a name or, for
 	// a key without a known owner, a fingerprint.
 	Possible []string       `json:"possible"`

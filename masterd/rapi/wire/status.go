@@ -22,15 +22,19 @@ type Status struct {
 	Healthy    int              `json:"healthy"`              // number of healthy nodes
 	Remaining  *int             `json:"remaining"`            // number of entries in the list of remaining access; null if unknown
 	Verified   time.Time        `json:"last_verify,omitzero"` // time of the last verify job; zero if none is stored
+
 	// NotChecked lists the checks for remaining access that returned no result. If there are any,
 	// Remaining may be too low. They do not affect Level.
 	NotChecked finding.List `json:"not_checked,omitempty"`
+
 	// NotSearched explains why the checks in NotChecked returned no result, and how to fix that.
 	// Releases up to 0.7.0 omit it.
 	NotSearched finding.List `json:"not_searched,omitempty"`
+
 	// Services counts the services that use grants, by state. It is zero if no grant specifies a
 	// systemd unit. Unconfirmed and stopped services do not affect Level.
 	Services grants.ServiceCounts `json:"services,omitzero"`
+
 	// Readiness reports how well the cluster is prepared for an emergency, and does not affect Level.
 	// It is nil unless the response comes from a master of release 0.5.0 or later.
 	Readiness *readiness.Report `json:"readiness,omitempty"`

@@ -7,9 +7,11 @@ import "rolekey/cluster"
 type Suspended struct {
 	Entries []ReturnedAccess `json:"entries"`
 	Unheard []string         `json:"unheard"` // nodes that may hold a map that was missing from the recovered data
+
 	// UnknownFiles lists the nodes that may hold files from grants that the recovered state has no
 	// record of.
 	UnknownFiles []string `json:"unknown_files,omitempty"`
+
 	// Recorded is false if the last recovery took place below feature level 7. In that case the access
 	// that came back is reported only by verify and in the list of remaining access.
 	Recorded bool `json:"recorded"`

@@ -9,6 +9,7 @@ import (
 // Team is the complete list of administrators, as it appears in a team file.
 type Team struct {
 	People []teamfile.Person `json:"people"`
+
 	// Version identifies the cluster's current list of administrators. A request that sets Version
 	// fails if the list has changed since that version.
 	Version string `json:"version,omitempty"`
@@ -18,6 +19,7 @@ type Team struct {
 type TeamApply struct {
 	Team
 	Readmit []string `json:"readmit,omitempty"` // people who may regain revoked or expired access
+
 	// AssumeNodes has the names of nodes that a dry run treats as members.
 	AssumeNodes []string `json:"assume_nodes,omitempty"`
 }
@@ -36,6 +38,7 @@ type TeamPlan struct {
 	// Unreachable and Remaining are empty if a job was submitted. The job reports them instead.
 	Unreachable []Unreachable  `json:"unreachable"`
 	Remaining   remaining.List `json:"remaining"`
+
 	// Findings holds the entries of Remaining, grouped by cause. It is absent if a job was submitted,
 	// or if the master runs release 0.3.0 or earlier.
 	Findings finding.List `json:"findings,omitzero"`

@@ -11,6 +11,7 @@ type User struct {
 	Name       string             `json:"name"`
 	Permission cluster.Permission `json:"permission"`
 	Changed    time.Time          `json:"changed"`
+
 	// Suspended is true if a cluster recovery brought the user's revoked access back. The user is
 	// refused until the administrator confirms the access.
 	Suspended bool `json:"suspended,omitempty"`
@@ -26,6 +27,7 @@ type UserSet struct {
 // CanceledJobs lists the waiting jobs that were canceled because their submitter lost access.
 type CanceledJobs struct {
 	IDs []int64 `json:"canceled_jobs"`
+
 	// Revoked is set if a removed administrator held service certificates that were issued under
 	// grants.
 	Revoked *PeopleRevoked `json:"revoked,omitempty"`

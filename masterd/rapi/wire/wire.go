@@ -30,6 +30,7 @@ type Error struct {
 	// ClocksDiffer is true if a no_quorum error is caused by differences between the voters' clocks.
 	// Waiting for an election does not help in that case.
 	ClocksDiffer bool `json:"clocks_differ,omitempty"`
+
 	// ChangesStopped is true if a no_quorum error will persist until a voter is repaired. Node may then
 	// hold the master's name.
 	ChangesStopped bool `json:"changes_stopped,omitempty"`
@@ -54,6 +55,7 @@ type Map struct {
 	Previous     cluster.Digest   `json:"previous"`
 	Roster       cluster.Digest   `json:"roster"`
 	Recovery     MapRecovery      `json:"recovery"`
+
 	// MinRSABits and Scopes are set only if the map uses format version 4.
 	MinRSABits int        `json:"min_rsa_bits,omitempty"`
 	Scopes     *MapScopes `json:"scopes,omitempty"`
@@ -90,10 +92,12 @@ type MapNode struct {
 	Epoch      uint64         `json:"epoch"`
 	RPCUntil   *time.Time     `json:"rpc_until"` // when the node stops trusting its map unless it receives an update
 	SSHUntil   *time.Time     `json:"ssh_until"`
+
 	// EndUnknown is set if a wrong clock makes the expiry times RPCUntil and SSHUntil unknown. It holds
 	// the explanation.
 	EndUnknown string `json:"end_unknown,omitempty"`
-	Problem    string `json:"problem,omitempty"` // why the master's last call to the node failed
+
+	Problem string `json:"problem,omitempty"` // why the master's last call to the node failed
 }
 
 // Node describes a node in Ganeti's format. The fields about resources for virtual machines are null.
@@ -177,6 +181,7 @@ type JobHead struct {
 	Error      *string           `json:"error"`
 	Actor      string            `json:"actor"`
 	RequestID  string            `json:"request_id"`
+
 	// Person is the name of the person whose SSH session or certificate submitted the job. It is nil if
 	// the person is unknown or the caller may not see the name.
 	Person *string `json:"person"`
@@ -214,6 +219,7 @@ type Unreachable struct {
 	Answer   string     `json:"answer,omitempty"`
 
 	GrantsUntil *time.Time `json:"grants_until,omitempty"` // when the node's service certificates expire
+
 	// EndUnknown is set if a wrong clock makes the expiry times RPCUntil and SSHUntil unknown. It holds
 	// the explanation.
 	EndUnknown string `json:"end_unknown,omitempty"`
@@ -233,8 +239,8 @@ type WaitReply struct {
 	LogEntries []LogEntry        `json:"log_entries"`
 }
 
-// Archive is the body of a request to discard finished jobs. It selects the jobs in IDs or, if IDs is
-// empty, all jobs that finished at least AgeSeconds ago.
+// Archive is the body of a request to discard finished jobs. It selects either the jobs in IDs, or the
+// jobs that finished at least AgeSeconds ago.
 type Archive struct {
 	IDs        []int64 `json:"ids"`
 	AgeSeconds *int64  `json:"age_seconds"`
@@ -307,6 +313,7 @@ type Admitted struct {
 	Token     string       `json:"token"`
 	Admission Admission    `json:"admission"`
 	Outlook   VoterOutlook `json:"outlook"`
+
 	// WasScoped is true if a node of this name was once in an administrator's scope. The joining node
 	// will then not be master capable.
 	WasScoped bool `json:"was_scoped,omitempty"`
