@@ -15,14 +15,15 @@ import (
 	"rolekey/pki"
 )
 
-// certificates returns the certificate of the server: the administrator's own, or one
-// that this candidate issues to itself, whose key never leaves its memory.
+// certificates provides the TLS certificate of the remote API's server. It uses the certificate that
+// the administrator installed, if there is one. Otherwise this candidate issues a certificate to
+// itself, and keeps the private key only in memory.
 type certificates struct {
 	state func() (*state.State, error)
 	self  *standing.Node
 	now   func() time.Time
 
-	isClockAgreed func() bool // may be nil
+	isClockAgreed func() bool // see Config.IsClockAgreed; may be nil
 
 	mu    sync.Mutex
 	known *tls.Certificate
@@ -30,7 +31,8 @@ type certificates struct {
 	until time.Time
 }
 
-// facts are what a certificate was made from.
+// facts holds the inputs from which the cached certificate was built. The certificate is rebuilt when
+// they change.
 type facts struct {
 	own, ca string
 	since   time.Time
@@ -42,23 +44,29 @@ func (c *certificates) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	names, addrs := c.reached(s)
 	from := facts{string(s.RAPI.Cert), string(s.CA.Cert), s.RAPI.Since, fmt.Sprint(names, addrs)}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.known != nil && c.from == from && !c.isDue() {
 		return c.known, nil
 	}
+
 	made, err := c.make(s, names, addrs)
 	if err != nil {
 		return nil, fmt.Errorf("make RAPI's certificate: %w", err)
 	}
+
 	c.known, c.from = made, from
 	c.until = pki.RenewAt(made.Leaf.NotBefore, made.Leaf.NotAfter, cluster.DigestOf(made.Certificate[0]))
 	return made, nil
 }
 
-// isDue reports whether the known certificate is old, or was made by a clock that was ahead.
+// isDue reports whether the cached certificate must be replaced, either because its renewal time has
+// come or because it was issued while the clock was ahead and is not valid yet.
 func (c *certificates) isDue() bool {
 	now := c.now()
 	misdated := now.Before(c.known.Leaf.NotBefore) && c.isClockAgreed != nil && c.isClockAgreed()
@@ -81,7 +89,9 @@ func (c *certificates) reached(s *state.State) ([]cluster.Name, []netip.Addr) {
 
 func (c *certificates) make(s *state.State, names []cluster.Name, addrs []netip.Addr) (*tls.Certificate, error) {
 	if len(s.RAPI.Cert) > 0 {
-		pair, err := tls.X509KeyPair(s.RAPI.Cert, s.RAPI.Key.Reveal()) // even if it has expired: clients refuse it, and verify reports it
+		// Use the administrator's certificate even if it has expired. Clients will reject it, and
+		// "gnt-cluster verify" reports the problem.
+		pair, err := tls.X509KeyPair(s.RAPI.Cert, s.RAPI.Key.Reveal())
 		if err != nil {
 			return nil, errors.New("the administrator's own certificate is not readable")
 		}

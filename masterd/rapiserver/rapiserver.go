@@ -1,5 +1,5 @@
-// Package rapiserver serves the remote API over HTTPS while this node is a candidate:
-// at masterd's own addresses, and on the master at the cluster address, too.
+// Package rapiserver serves the remote API over HTTPS while this node is a master candidate. It listens
+// on masterd's own addresses and, while this node is the master, also on the cluster address.
 package rapiserver
 
 import (
@@ -22,44 +22,52 @@ import (
 // listenRetry is how long the server waits before it tries again to listen.
 const listenRetry = 5 * time.Second
 
-// Raft is where the server reads who is master, and the cluster address.
+// Raft gives access to the replicated state, from which the server reads the current master and the
+// cluster address.
 type Raft interface {
 	State() *state.State
 	Watch() <-chan struct{}
 }
 
-// Config says what is served, and where. All fields but Addresses and IsClockAgreed are needed.
+// Config configures the server. All fields except Addresses and IsClockAgreed are required.
 type Config struct {
 	Handler   http.Handler
 	Self      *standing.Node
 	Raft      Raft
-	Known     func() (*state.State, error) // what the certificate is made of
-	Addresses []netip.Addr                 // masterd's own, if it does not listen on all
+	Known     func() (*state.State, error) // returns the state from which the TLS certificate is built
+	Addresses []netip.Addr                 // the addresses that masterd listens on; empty if it listens on all
 	Listen    func(ctx context.Context, port uint16) ([]net.Listener, error)
-	// ListenAway listens on an address that this machine may not have yet.
+
+	// ListenAway listens on an IP address that may not be assigned to this machine yet.
 	ListenAway func(ctx context.Context, addr netip.AddrPort) (net.Listener, error)
 	Now        func() time.Time
 	Log        *zap.Logger
-	// IsClockAgreed reports whether other nodes confirm Now. Only then is a certificate that begins in
-	// the future replaced.
+
+	// IsClockAgreed reports whether the time returned by Now is confirmed by other nodes. A certificate
+	// that is not valid yet is replaced only if IsClockAgreed returns true.
 	IsClockAgreed func() bool
 }
 
-// Run serves until ctx ends. If a port is taken, it tries again.
+// Run serves the remote API until ctx is canceled. If it cannot listen, for example because the port is
+// in use, it keeps retrying.
 func Run(ctx context.Context, cfg Config) error {
 	s := &server{Config: cfg, certs: &certificates{state: cfg.Known, self: cfg.Self, now: cfg.Now, isClockAgreed: cfg.IsClockAgreed}}
+
 	g := task.New(ctx)
 	g.Go("own addresses", func(ctx context.Context) error {
 		return s.serve(ctx, func() ([]net.Listener, error) { return cfg.Listen(ctx, cfg.Self.Ports.RAPI) })
 	})
+
 	g.Go("cluster address", func(ctx context.Context) error {
 		return s.followAddress(ctx, func(ctx context.Context, at netip.AddrPort) {
-			_ = s.serve(ctx, func() ([]net.Listener, error) { // it ends with ctx alone
+			// The error can be ignored, because serve returns only when ctx is canceled.
+			_ = s.serve(ctx, func() ([]net.Listener, error) {
 				l, err := cfg.ListenAway(ctx, at)
 				return []net.Listener{l}, err
 			})
 		})
 	})
+
 	return g.Wait()
 }
 
@@ -68,7 +76,8 @@ type server struct {
 	certs *certificates
 }
 
-// serve serves at what listen opens, until ctx ends.
+// serve serves the remote API on the listeners that listen returns, until ctx is canceled. After a
+// failure, it waits and calls listen again.
 func (s *server) serve(ctx context.Context, listen func() ([]net.Listener, error)) error {
 	for {
 		listeners, err := listen()
@@ -78,6 +87,7 @@ func (s *server) serve(ctx context.Context, listen func() ([]net.Listener, error
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
+
 		s.Log.Warn("RAPI is not served over the network; trying again", zap.Uint16("port", s.Self.Ports.RAPI), zap.Error(err))
 		if err := task.Pause(ctx, listenRetry); err != nil {
 			return err
@@ -85,14 +95,15 @@ func (s *server) serve(ctx context.Context, listen func() ([]net.Listener, error
 	}
 }
 
-// followAddress runs serve at the cluster address for as long as this node is master
-// by the state, whether or not noded has taken the address already.
+// followAddress runs serve on the cluster address for as long as the replicated state lists this node
+// as the master. It does not wait for noded to assign the address to this machine.
 func (s *server) followAddress(ctx context.Context, serve func(context.Context, netip.AddrPort)) error {
 	var at netip.AddrPort
 	end := func() {}
 	defer func() { end() }()
+
 	for {
-		changed := s.Raft.Watch() // before State, so that no change is missed
+		changed := s.Raft.Watch() // call Watch before reading the state, so that no change is missed
 		if now := s.clusterAddress(); now != at {
 			end()
 			at = now
@@ -101,6 +112,7 @@ func (s *server) followAddress(ctx context.Context, serve func(context.Context, 
 				end = begin(ctx, func(ctx context.Context) { serve(ctx, at) })
 			}
 		}
+
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -109,7 +121,8 @@ func (s *server) followAddress(ctx context.Context, serve func(context.Context, 
 	}
 }
 
-// begin runs do in the background. The caller must call end, which waits for it.
+// begin runs do in a new goroutine. The caller must call end, which cancels do's context and waits for
+// do to return.
 func begin(ctx context.Context, do func(context.Context)) (end func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
@@ -120,8 +133,9 @@ func begin(ctx context.Context, do func(context.Context)) (end func()) {
 	return func() { cancel(); <-done }
 }
 
-// clusterAddress is where this node must serve beside its own addresses; invalid if
-// nowhere. A masterd that listens on all addresses has the cluster address among them.
+// clusterAddress returns the cluster address if this node is the master and needs a separate listener
+// for that address, and the zero value otherwise. A masterd that listens on all addresses needs no
+// separate listener.
 func (s *server) clusterAddress() netip.AddrPort {
 	st := s.Raft.State()
 	a := st.Params.MasterAddress
@@ -131,11 +145,11 @@ func (s *server) clusterAddress() netip.AddrPort {
 	return netip.AddrPortFrom(a.Address.Addr(), s.Self.Ports.RAPI)
 }
 
-// ListenAway listens on an address that this machine may not have yet.
+// ListenAway listens on an IP address that may not be assigned to this machine yet.
 func ListenAway(ctx context.Context, addr netip.AddrPort) (net.Listener, error) {
 	lc := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
 		var err error
-		// IPv6 sockets take the same flag.
+		// The IPv4 option IP_FREEBIND also works on IPv6 sockets.
 		if e := c.Control(func(fd uintptr) { err = syscall.SetsockoptInt(int(fd), syscall.SOL_IP, syscall.IP_FREEBIND, 1) }); e != nil {
 			return e
 		}
