@@ -18,20 +18,22 @@ import (
 	"rolekey/rpc"
 )
 
-// A recovered state is written to a folder of its own. The rename of that folder is
-// the commit: until then the old state is in force, from then on the new one. The
-// files are then moved to their places, which destroys the old state. Resume
-// completes that after a crash. The map stays in the folder until noded holds it.
+// A recovered state is first written to a temporary directory. Renaming that directory commits the
+// recovery: the old state is valid before the rename, and the new state after it. The files are then
+// moved to their final locations, which destroys the old state. After a crash, Resume finishes moving
+// them. The recovered map stays in the directory until noded has accepted it.
 const (
 	tmpSuffix    = ".tmp"
 	recoveredMap = "map.json"
 )
 
-// commit writes the state as the beginning of a new raft log, and puts it in force.
+// commit writes s as the start of a new raft log, saves the signed map m with it, and replaces the old
+// state with the result.
 func (r *Recovery) commit(s *state.State, id raft.ServerID, m rpc.MapDelivery, index, term uint64) error {
 	dir := r.Paths.RecoveryDir()
 	tmp := dir + tmpSuffix
-	for _, p := range []string{tmp, dir} { // of an earlier recovery, which this one replaces
+	// Remove the directories left by an earlier recovery, which this one supersedes.
+	for _, p := range []string{tmp, dir} {
 		if err := os.RemoveAll(p); err != nil {
 			return err
 		}
@@ -70,6 +72,7 @@ func (r *Recovery) writeState(dir string, s *state.State, id raft.ServerID, inde
 	if err != nil {
 		return err
 	}
+
 	snaps, err := consensus.OpenSnapshots(consensus.SnapshotsConfig{Dir: inside(dir, r.Paths.SnapshotDir()), Keyring: ring})
 	if err == nil {
 		err = signer.Mark(store, s.Head())
@@ -77,36 +80,42 @@ func (r *Recovery) writeState(dir string, s *state.State, id raft.ServerID, inde
 	if err == nil {
 		err = consensus.FoundAt(id, store, snaps, s, index, term)
 	}
+
 	return errors.Join(err, store.Close())
 }
 
-// inside is where the folder of a recovery has the file that belongs at path.
+// inside returns the location, in the recovery directory dir, of the file that will later be moved to
+// path.
 func inside(dir, path string) string { return filepath.Join(dir, filepath.Base(path)) }
 
-// Resume moves the files of a committed recovery to their places, and loads its map.
-// None of the candidate's files may be open.
+// Resume moves the files of a committed recovery to their final locations and loads the recovered map.
+// It does nothing if there is no such recovery. The candidate's files, such as its raft log and
+// snapshots, must not be open.
 func (r *Recovery) Resume() error {
 	dir := r.Paths.RecoveryDir()
 	if atomicfile.Missing(dir) {
 		return nil
 	}
+
 	for _, to := range []string{r.Paths.SnapshotDir(), r.Paths.RaftDB()} {
 		if err := r.replace(to, inside(dir, to)); err != nil {
 			return fmt.Errorf("complete recovery: %w", err)
 		}
 	}
+
 	for _, p := range []string{dir, r.Paths.MasterdDir()} {
 		if err := atomicfile.SyncDir(p); err != nil {
 			return fmt.Errorf("complete recovery: %w", err)
 		}
 	}
+
 	return r.load(filepath.Join(dir, recoveredMap))
 }
 
-// replace removes what is at old, and moves next there.
+// replace deletes the file or directory old and renames next to old.
 func (r *Recovery) replace(old, next string) error {
 	if atomicfile.Missing(next) {
-		return nil // it was moved before a crash
+		return nil // next was already moved before a crash
 	}
 	if err := r.Crash("exchange " + filepath.Base(old)); err != nil {
 		return err
@@ -117,12 +126,13 @@ func (r *Recovery) replace(old, next string) error {
 	return os.Rename(next, old)
 }
 
-// load reads the map of a committed recovery.
+// load reads the map of a committed recovery from path, if the file exists, and stores it in r.pending.
 func (r *Recovery) load(path string) error {
 	text, err := readIfThere(path)
 	if err != nil {
 		return err
 	}
+
 	var p recovered
 	if text != nil {
 		if err := json.Unmarshal(text, &p.delivery); err != nil {
@@ -132,16 +142,18 @@ func (r *Recovery) load(path string) error {
 	if len(p.delivery.Maps) == 0 {
 		return nil
 	}
+
 	m, err := candmap.DecodeMap(p.delivery.Maps[0].Payload)
 	if err != nil {
 		return fmt.Errorf("read recovered map: %w", err)
 	}
+
 	p.at = m.At()
 	r.pending.Store(&p)
 	return nil
 }
 
-// readIfThere returns nil for a file that does not exist.
+// readIfThere reads the file at path. It returns nil and no error if the file does not exist.
 func readIfThere(path string) ([]byte, error) {
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -11,21 +11,24 @@ import (
 	"rolekey/pki"
 )
 
-// The recovery keys must never sign two different payloads for one version. So a map
-// is written to disk before it is returned for signing, and a later request gets the
-// same payload, or one with a higher version.
+// The recovery keys must never sign two different maps with the same version. Each map is therefore
+// saved to disk before it is returned for signing. A later request gets either the identical map or a
+// map with a higher version.
 
-// computeFunc computes the next state. Its map carries that time, and at least that
-// version. With equal arguments the result is the same, as long as what it was
-// computed from is.
+// computeFunc computes the recovered state. The state's map has the issue time issued, and a version
+// number of at least version. The function must be deterministic: the same arguments and the same
+// source data give the same result.
 type computeFunc func(issued time.Time, version uint64) (*state.State, error)
 
-// offer returns the state whose map the recovery keys are to sign.
+// offer computes the recovered state, whose map the recovery keys must then sign. If a different map
+// was already offered for the same epoch, the new map gets a higher version. Unless dry is true, offer
+// saves the map to disk.
 func (r *Recovery) offer(compute computeFunc, dry bool) (*state.State, error) {
 	next, err := compute(r.Now(), 0)
 	if err != nil {
 		return nil, err
 	}
+
 	noted, err := r.readNote()
 	if err != nil {
 		return nil, err
@@ -40,14 +43,15 @@ func (r *Recovery) offer(compute computeFunc, dry bool) (*state.State, error) {
 		}
 		next = again
 	}
+
 	if dry {
 		return next, nil
 	}
 	return next, r.writeNote(next.Head().Payload)
 }
 
-// offered computes the state that belongs to the payload, which must be the one that
-// was offered last.
+// offered recomputes the state whose map was last offered for signing. It returns errChanged if payload
+// is not that map, or if compute yields a different map.
 func (r *Recovery) offered(compute computeFunc, payload []byte) (*state.State, error) {
 	noted, err := r.readNote()
 	if err != nil {
@@ -63,14 +67,16 @@ func (r *Recovery) offered(compute computeFunc, payload []byte) (*state.State, e
 	return next, err
 }
 
-// offeredCA is the CA for a recovery from one map. It is only in memory, so after a restart the
-// next offer has another one, and a higher version.
+// offeredCA is a new cluster CA that was generated for a recovery. after is the hash of the map that
+// the recovery starts from. The CA is kept only in memory, so after a restart the next map offered for
+// signing has a different CA and a higher version.
 type offeredCA struct {
 	state.NextCA
 	after cluster.Digest
 }
 
-// offerCA returns a new CA if that of the state was replaced before the newest map, or else nil.
+// offerCA returns a new cluster CA for the recovery if the map newest shows that the CA in s has since
+// been replaced. Otherwise it returns nil. Repeated calls for the same map return the same CA.
 func (r *Recovery) offerCA(s *state.State, newest *candmap.Verified, roster *candmap.Roster, now time.Time) (*state.NextCA, error) {
 	if !s.IsCAReplaced(newest, roster) {
 		return nil, nil
@@ -78,6 +84,7 @@ func (r *Recovery) offerCA(s *state.State, newest *candmap.Verified, roster *can
 	if made := r.newCA.Load(); made != nil && made.after == newest.Hash {
 		return &made.NextCA, nil
 	}
+
 	set := roster.Settings()
 	ca, err := pki.NewNextCA(s.Cluster.UUID, set.Name, now, set.CA[0])
 	if err != nil {
@@ -87,16 +94,18 @@ func (r *Recovery) offerCA(s *state.State, newest *candmap.Verified, roster *can
 	if err != nil {
 		return nil, err
 	}
+
 	made := &offeredCA{state.NextCA{Cert: ca.Cert.Raw, Key: key}, newest.Hash}
 	r.newCA.Store(made)
 	return &made.NextCA, nil
 }
 
-// errChanged asks for another signature.
+// errChanged reports that the signed map differs from the map that the recovery would produce, so the
+// user must sign again.
 var errChanged = cluster.Errorf(cluster.CodeConflict, "the signed map is not the one that this node would recover with now").
 	WithHint("run the command again")
 
-// note is the map that was offered last.
+// note holds the map that was last offered to the recovery keys for signing, as saved on disk.
 type note struct {
 	*candmap.Map
 	hash cluster.Digest

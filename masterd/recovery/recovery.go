@@ -1,11 +1,11 @@
-// Package recovery lets a cluster go on with this node alone: with the state that
-// this candidate holds, when a majority of the voters is lost, or with that of a
-// backup, on a machine that is in no cluster.
+// Package recovery restarts a cluster with this node as its only voter. It can start from the state
+// that this candidate holds, when a majority of the voters is lost, or from a backup, on a machine that
+// is not in any cluster.
 //
-// Both take two calls. The first computes the next state and returns its map, which
-// the recovery keys must sign. The second brings the signatures and commits. The
-// committed map is kept until noded holds it, and this node does not act by an older
-// one meanwhile. See candmap/README.rst.
+// Either kind of recovery takes two calls. The first call computes the recovered state and returns
+// ("offers") its map, which the recovery keys must sign. The second call supplies the signatures and
+// commits the state. The committed map is kept until noded has accepted it, and in the meantime this
+// node does not act on an older map. See candmap/README.rst.
 package recovery
 
 import (
@@ -25,30 +25,30 @@ import (
 	"rolekey/rpc"
 )
 
-// Config connects a Recovery with its daemon. All fields but the last two are
-// needed.
+// Config holds the dependencies of a Recovery. All fields except LocalAddr and Dial are required.
 type Config struct {
 	Paths paths.Layout
 	Vault *vault.Vault
 	Now   func() time.Time
-	Crash func(step string) error // called before each step that changes files; an error stops it
+	Crash func(step string) error // called before each step that changes files; an error aborts the recovery
 	Log   *zap.Logger
 
-	// How to ask the nodes of a backup; zero: as this machine does by default.
+	// LocalAddr and Dial control the connections to the nodes that a backup lists. Zero values select
+	// this machine's defaults.
 	LocalAddr netip.Addr
 	Dial      func(ctx context.Context, from netip.Addr, to netip.AddrPort) (net.Conn, error)
 }
 
-// Recovery recovers clusters, and keeps the map of a recovery that noded does not
-// hold yet. Its methods may be called concurrently, except those that open the
-// candidate's files: Resume, Commit, Refound.
+// Recovery performs cluster recoveries, and keeps the recovered map until noded has accepted it. Its
+// methods may be called concurrently, except for Resume, Commit and Refound, which open the candidate's
+// files.
 type Recovery struct {
 	Config
 	pending atomic.Pointer[recovered]
 	newCA   atomic.Pointer[offeredCA]
 }
 
-// recovered is a map that was committed, and that noded does not hold yet.
+// recovered is the map of a committed recovery that noded has not accepted yet.
 type recovered struct {
 	at       cluster.Version
 	delivery rpc.MapDelivery
@@ -57,8 +57,8 @@ type recovered struct {
 // New returns a Recovery. Call Resume before anything opens the candidate's files.
 func New(cfg Config) *Recovery { return &Recovery{Config: cfg} }
 
-// Committed returns the answer of a recovery that was committed and whose map noded
-// does not hold yet.
+// Committed returns the reply for a recovery that has been committed but whose map noded has not
+// accepted yet. It returns false if there is no such recovery.
 func (r *Recovery) Committed() (rpc.ReviveReply, bool) {
 	p := r.pending.Load()
 	if p == nil {
@@ -67,15 +67,16 @@ func (r *Recovery) Committed() (rpc.ReviveReply, bool) {
 	return rpc.ReviveReply{Payload: p.delivery.Maps[0].Payload, Committed: &p.delivery}, true
 }
 
-// Awaits reports whether this node must not act by a map because its state comes
-// from a recovery with a newer one. The voters of the older map would count as
-// voters of the recovered cluster.
+// Awaits reports whether a committed recovery has a newer map than m and is still waiting for noded to
+// accept it. This node must not act on m in that case, because it would treat m's voters as voters of
+// the recovered cluster.
 func (r *Recovery) Awaits(m *candmap.Verified) bool {
 	p := r.pending.Load()
 	return p != nil && p.at.Newer(m.At())
 }
 
-// News returns the recovered map if noded holds an older one.
+// News returns the recovered map if it is newer than held, which is noded's current map. Otherwise it
+// returns nil.
 func (r *Recovery) News(held candmap.Envelope) *rpc.MapDelivery {
 	p := r.pending.Load()
 	if p == nil {
@@ -87,7 +88,8 @@ func (r *Recovery) News(held candmap.Envelope) *rpc.MapDelivery {
 	return &p.delivery
 }
 
-// Settle forgets the recovered map if noded holds it, or a newer one.
+// Settle completes a recovery once held, noded's current map, is the recovered map or a newer one. It
+// then drops its copy of the recovered map and removes the recovery directory.
 func (r *Recovery) Settle(held *candmap.Verified) {
 	p := r.pending.Load()
 	if p == nil || held == nil || p.at.Newer(held.At()) {
@@ -99,7 +101,7 @@ func (r *Recovery) Settle(held *candmap.Verified) {
 	}
 }
 
-// Forget forgets the recovered map, and the key of its CA.
+// Forget drops the recovered map, and any CA key generated for the recovery, from memory.
 func (r *Recovery) Forget() {
 	r.pending.Store(nil)
 	r.newCA.Store(nil)

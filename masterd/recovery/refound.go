@@ -23,10 +23,11 @@ import (
 	"rolekey/seal"
 )
 
-// Refound lets the cluster of a backup go on with this machine alone, which must be
-// in no cluster. The machine makes its own keys, and takes the place of the node
-// that the request names. Without signatures in the request, the answer has the map
-// that the recovery keys must sign. A dry run changes nothing, and works on any machine.
+// Refound restores a cluster from a backup, with this machine as its only voter. The machine must not
+// be in any cluster. It generates its own keys and takes the place of the node specified in req.
+//
+// If req has no signed map, the reply contains the map that the recovery keys must sign. A dry run
+// changes nothing and works on any machine.
 func (r *Recovery) Refound(ctx context.Context, req *rpc.RefoundRequest) (rpc.RefoundReply, error) {
 	a, err := openArchive(req)
 	if err != nil {
@@ -45,7 +46,9 @@ func (r *Recovery) Refound(ctx context.Context, req *rpc.RefoundRequest) (rpc.Re
 		return rpc.RefoundReply{}, err
 	}
 
-	if p := r.pending.Load(); p != nil { // committed, and interrupted before noded held the map
+	if p := r.pending.Load(); p != nil {
+		// An earlier call committed the restore but was interrupted before noded accepted the map.
+		// Return that call's result.
 		next, err := bootstrap.Founded(r.Paths, r.Vault, req.Cluster)
 		if err != nil || next == nil {
 			return rpc.RefoundReply{}, errors.Join(errors.New("the committed state cannot be read"), err)
@@ -74,19 +77,19 @@ func (r *Recovery) Refound(ctx context.Context, req *rpc.RefoundRequest) (rpc.Re
 	return a.reply(next, nil), nil
 }
 
-// archive is a backup, with the newer maps that the request brought and the node
-// that this machine becomes.
+// archive holds the inputs of a restore: the backup, any newer maps supplied with the request, and the
+// node entry that this machine will get.
 type archive struct {
 	*backup.Backup
 	newest *candmap.Verified
 	maps   []candmap.Envelope
-	roster *candmap.Roster // of newest; nil: the state has it
-	newCA  *state.NextCA   // nil: the backup's stays
+	roster *candmap.Roster // roster of the newest map; nil if the backup's state has that roster
+	newCA  *state.NextCA   // replacement cluster CA; nil to keep the backup's CA
 	node   state.Node
 	gossip cluster.Secret
 
 	answers    []answer
-	unusedMaps error // why the last of the given maps do not follow from newest
+	unusedMaps error // why the supplied maps after newest could not be verified
 }
 
 func openArchive(r *rpc.RefoundRequest) (*archive, error) {
@@ -121,35 +124,43 @@ func openArchive(r *rpc.RefoundRequest) (*archive, error) {
 	return a, err
 }
 
-// makeNode makes this machine's candidate keys, and its entry in the state.
+// makeNode generates this machine's candidate keys and certificates, and builds its node entry in
+// a.node.
 func (a *archive) makeNode(r *rpc.RefoundRequest, v *vault.Vault) error {
 	local := rpc.LocalKeysRequest{Cluster: r.Cluster, Node: r.Node, Incarnation: r.Incarnation, Name: r.Name}
 	keys, err := v.Ensure(local, nil)
 	if err != nil {
 		return err
 	}
+
 	ca, err := a.issueCertificates(r, keys)
 	if err != nil {
 		return err
 	}
+
 	a.gossip = v.GossipAfter([][]byte{a.newest.Envelope.Payload})
-	if installed := v.Certificate(); installed != nil && isIssuedBy(ca, installed.Certificate[0]) { // by the first call: the map that it offered names it
+	if installed := v.Certificate(); installed != nil && isIssuedBy(ca, installed.Certificate[0]) {
+		// The first call of this restore already installed a certificate. Reuse it, because the map
+		// that was offered for signing contains its digest.
 		a.node.Certs.Candidate = installed.Certificate[0]
 		a.node.Keys.Client = []cluster.Digest{cluster.DigestOf(a.node.Certs.Candidate)}
 		return nil
 	}
+
 	local.Certificate = a.node.Certs.Candidate
 	_, err = v.Ensure(local, nil)
 	return err
 }
 
-// issueCertificates makes this machine's entry in the state, and returns the CA that it has used.
+// issueCertificates issues this machine's certificates and stores the resulting node entry in a.node.
+// It returns the issuing CA.
 func (a *archive) issueCertificates(r *rpc.RefoundRequest, keys rpc.CandidateKeys) (*pki.CA, error) {
 	issuer := cmp.Or(a.newCA, &state.NextCA{Cert: a.State.CA.Cert, Key: a.State.CA.Key})
 	ca, err := pki.ParseCA(issuer.Cert, issuer.Key)
 	if err != nil {
 		return nil, err
 	}
+
 	a.node, err = bootstrap.FirstNode(ca, &rpc.BootstrapRequest{
 		Node:     r.Node,
 		Init:     rpc.InitRequest{Node: r.Name, Addresses: r.Addresses},
@@ -169,8 +180,9 @@ func isIssuedBy(ca *pki.CA, der []byte) bool {
 	return err == nil && cert.CheckSignatureFrom(ca.Cert) == nil
 }
 
-// chooseIssueTime returns now, or the date of the backup's newest certificate if that is later.
-// Certificates dated by a clock that is years behind would expire when it is corrected.
+// chooseIssueTime returns the issue time for new certificates: now, or the start of the backup's newest
+// identity certificate if that is later. This guards against a clock that is years behind, whose
+// certificates would expire as soon as it is corrected.
 func (a *archive) chooseIssueTime(now time.Time) time.Time {
 	for _, n := range a.State.Nodes {
 		if cert, err := pki.ParseCertDER(n.Certs.Identity); err == nil && cert.NotBefore.After(now) {
@@ -180,7 +192,7 @@ func (a *archive) chooseIssueTime(now time.Time) time.Time {
 	return now
 }
 
-// compute is a computeFunc, so nothing in it may be random.
+// compute computes the restored state. It is used as a computeFunc, so it must be deterministic.
 func (a *archive) compute(issued time.Time, version uint64) (*state.State, error) {
 	node := a.node
 	r := state.Revival{
@@ -194,12 +206,14 @@ func (a *archive) compute(issued time.Time, version uint64) (*state.State, error
 		Old:     true,
 		Gossip:  a.gossip,
 	}
+
 	for _, env := range a.maps {
 		r.Maps = append(r.Maps, env.Payload)
 	}
 	if len(a.selectNames(answer.confirms)) == 0 {
 		r.UnconfirmedSince = a.Header.Created
 	}
+
 	return state.Recover(a.State, r)
 }
 
@@ -208,6 +222,7 @@ func (r *Recovery) commitRefound(a *archive, req *rpc.RefoundRequest) (rpc.Refou
 	if err != nil {
 		return rpc.RefoundReply{}, err
 	}
+
 	env, err := r.sign(req.Payload, req.Signatures)
 	if err != nil {
 		return rpc.RefoundReply{}, err
@@ -215,17 +230,19 @@ func (r *Recovery) commitRefound(a *archive, req *rpc.RefoundRequest) (rpc.Refou
 	if err := a.authorized(env, req.NoRecovery); err != nil {
 		return rpc.RefoundReply{}, err
 	}
+
 	done := rpc.MapDelivery{Maps: []candmap.Envelope{env}, Docs: next.Roster().DocList()}
 	if err := r.commit(next, consensus.ServerID(req.Node, req.Incarnation), done, a.Header.Index+1, consensus.AfterTerm(a.Header.Term)); err != nil {
 		return rpc.RefoundReply{}, fmt.Errorf("commit restored state: %w", err)
 	}
+
 	r.Log.Warn("the cluster of a backup goes on with this node alone", zap.Stringer("version", next.Head().Version))
 	return a.reply(next, &done), nil
 }
 
-// authorized checks the signatures of the recovery keys. A cluster without recovery
-// keys can be restored without, if the request says so; its other nodes then follow
-// only when root on each of them accepts the map.
+// authorized checks that the recovery keys have signed the map in env. If the cluster has no recovery
+// keys and the parameter without is true, their signatures are not required. Each of the other nodes
+// then accepts the map only after an administrator has trusted it on that node.
 func (a *archive) authorized(env candmap.Envelope, without bool) error {
 	if a.newest.Recovery.Threshold == 0 && without {
 		_, err := candmap.Genesis(env, env.Hash())
@@ -246,6 +263,7 @@ func (a *archive) reply(next *state.State, done *rpc.MapDelivery) rpc.RefoundRep
 	if done == nil {
 		return r
 	}
+
 	r.Payload = done.Maps[0].Payload
 	n := next.Node(next.Master)
 	r.CA = next.CA.Cert

@@ -12,21 +12,24 @@ import (
 	"rolekey/sshkeys"
 )
 
-// rehearse computes the restored state with keys that exist only in memory. It touches no file, so
-// it may run beside a candidate.
+// rehearse performs the dry run of a restore. It computes the restored state with temporary keys that
+// exist only in memory. It touches no files, so it is safe on a machine where a master candidate is
+// running.
 func (r *Recovery) rehearse(a *archive, req rpc.RefoundRequest) (rpc.RefoundReply, error) {
 	keys, err := makeTemporaryKeys(&req)
 	if err != nil {
 		return rpc.RefoundReply{}, err
 	}
-	if len(req.Addresses) == 0 { // a member stands in for the machine of the real restore
-		req.Addresses = []netip.Addr{netip.MustParseAddr("2001:db8::ffff:ffff")} // RFC 3849
+	if len(req.Addresses) == 0 {
+		// The dry run is on a cluster member, not on the machine that would be restored. Use the node's
+		// addresses from the roster, or else a placeholder.
+		req.Addresses = []netip.Addr{netip.MustParseAddr("2001:db8::ffff:ffff")} // reserved for documentation (RFC 3849)
 		if n := a.findRoster().Node(req.Node); n != nil {
 			req.Addresses = n.Addresses
 		}
 	}
 
-	scratch := New(r.Config) // r would remember the CA
+	scratch := New(r.Config) // use a separate Recovery, so that r does not cache the dry run's CA
 	if a.newCA, err = scratch.offerCA(a.State, a.newest, a.roster, a.chooseIssueTime(req.Now)); err != nil {
 		return rpc.RefoundReply{}, err
 	}
@@ -47,8 +50,8 @@ func (r *Recovery) rehearse(a *archive, req rpc.RefoundRequest) (rpc.RefoundRepl
 	return reply, nil
 }
 
-// makeTemporaryKeys puts the keys of a node into the request, and returns those of a candidate.
-// It discards the private halves.
+// makeTemporaryKeys generates throwaway keys for a dry run. It stores the node's certificate requests
+// and SSH key in req, and returns the candidate keys. The private keys are discarded.
 func makeTemporaryKeys(req *rpc.RefoundRequest) (keys rpc.CandidateKeys, err error) {
 	for _, csr := range []*[]byte{&req.ServerCSR, &req.NodeCSR, &keys.CSR} {
 		key, err := pki.GenerateKey()
@@ -59,6 +62,7 @@ func makeTemporaryKeys(req *rpc.RefoundRequest) (keys rpc.CandidateKeys, err err
 			return keys, err
 		}
 	}
+
 	if req.SSHSetup {
 		_, key, err := sshkeys.Generate(cluster.DefaultSSHKey, "")
 		if err != nil {
@@ -66,6 +70,7 @@ func makeTemporaryKeys(req *rpc.RefoundRequest) (keys rpc.CandidateKeys, err err
 		}
 		req.SSH = []cluster.SSHKey{key}
 	}
+
 	signing, _, err := pki.GenerateSigningKey()
 	keys.Signing = candmap.SigningKey(signing)
 	return keys, err

@@ -13,7 +13,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-// makeReport describes the restored state.
+// makeReport builds the report of a restore, which compares the restored state next with the backup and
+// summarizes the nodes' answers.
 func (a *archive) makeReport(next *state.State) *restoreplan.Report {
 	r := &restoreplan.Report{
 		Backup:       a.Header.Created,
@@ -26,10 +27,12 @@ func (a *archive) makeReport(next *state.State) *restoreplan.Report {
 		Warnings:     []string{},
 		Refusals:     []restoreplan.Refusal{},
 	}
+
 	if a.unusedMaps != nil {
 		r.Warnings = append(r.Warnings, "The given maps after "+a.newest.At().String()+" are not used, so their removals are undone: "+a.unusedMaps.Error())
 	}
 	r.Reminds = next.Recovered != nil && next.Recovered.Unconfirmed.Epoch == next.Head().Version.Epoch
+
 	for _, n := range a.answers {
 		if why := a.findObstacle(n, next); why != "" {
 			r.NotFollowing[n.node.Name] = why
@@ -38,8 +41,9 @@ func (a *archive) makeReport(next *state.State) *restoreplan.Report {
 	return r
 }
 
-// findObstacle says why a node that answered cannot follow, or returns "". The machine that this one
-// replaces is not meant to follow.
+// findObstacle explains why the node that gave answer n cannot accept the restored map, or returns ""
+// if it can. It also returns "" for a node that did not answer, and for the node that this machine
+// replaces, which is not meant to accept the map.
 func (a *archive) findObstacle(n answer, next *state.State) string {
 	readd := "add it again with gnt-node add --readd " + string(n.node.Name)
 	switch {
@@ -57,7 +61,7 @@ func (a *archive) findObstacle(n answer, next *state.State) string {
 	return ""
 }
 
-// listAnswers returns the answers, sorted by name.
+// listAnswers returns what each node reported about its current map, sorted by node name.
 func (a *archive) listAnswers() (list []rpc.RecoverNode) {
 	for _, n := range a.answers {
 		c := a.newest.Candidate(n.node.UUID)
@@ -71,20 +75,23 @@ func (a *archive) listAnswers() (list []rpc.RecoverNode) {
 			Problem: n.describeProblem(a.newest),
 		})
 	}
+
 	slices.SortFunc(list, func(x, y rpc.RecoverNode) int { return cmp.Compare(x.Name, y.Name) })
 	return list
 }
 
-// listReplacedKeys returns the digests of the recovery keys that only earlier maps list.
+// listReplacedKeys returns the digests of the recovery keys that appear in earlier maps but not in the
+// newest map.
 func (a *archive) listReplacedKeys() (replaced []cluster.Digest) {
 	seen := map[cluster.Digest]bool{}
 	for _, k := range a.newest.Recovery.Keys {
 		seen[cluster.DigestOf(k)] = true
 	}
+
 	for _, env := range a.maps {
 		m, err := candmap.DecodeMap(env.Payload)
 		if err != nil {
-			continue // state.Recover reports it
+			continue // state.Recover reports the invalid map
 		}
 		for _, k := range m.Recovery.Keys {
 			if d := cluster.DigestOf(k); !seen[d] {
@@ -96,7 +103,8 @@ func (a *archive) listReplacedKeys() (replaced []cluster.Digest) {
 	return replaced
 }
 
-// comparePeople lists all who have access in one of the states, by name.
+// comparePeople returns everyone who has access in old or next, sorted by name, and describes how each
+// person's access differs between the two states.
 func comparePeople(old, next *state.State) []restoreplan.Person {
 	had, has := old.Access(), next.Access()
 	all := maps.Clone(had)
@@ -129,7 +137,7 @@ func comparePeople(old, next *state.State) []restoreplan.Person {
 	return list
 }
 
-// subtractKeys returns the fingerprints of the keys that others lacks.
+// subtractKeys returns the fingerprints of the SSH keys that are in keys but not in others.
 func subtractKeys(keys, others []cluster.SSHKey) (prints []string) {
 	for _, k := range keys {
 		if !slices.ContainsFunc(others, k.Equal) {
@@ -139,13 +147,15 @@ func subtractKeys(keys, others []cluster.SSHKey) (prints []string) {
 	return prints
 }
 
-// compareNodes lists the nodes of both states, by name.
+// compareNodes returns the nodes in old or next, sorted by name, and marks those that were added,
+// removed or re-added.
 func compareNodes(old, next *state.State) (list []restoreplan.Node) {
 	for _, n := range old.Nodes {
 		if next.Node(n.UUID) == nil {
 			list = append(list, restoreplan.Node{Name: n.Name, Change: restoreplan.Removed})
 		}
 	}
+
 	for _, n := range next.Nodes {
 		entry := restoreplan.Node{Name: n.Name, Role: n.Flags.Role(next.Master == n.UUID).String()}
 		if was := old.Node(n.UUID); was == nil {
@@ -155,6 +165,7 @@ func compareNodes(old, next *state.State) (list []restoreplan.Node) {
 		}
 		list = append(list, entry)
 	}
+
 	slices.SortStableFunc(list, func(x, y restoreplan.Node) int { return cmp.Compare(x.Name, y.Name) })
 	return list
 }

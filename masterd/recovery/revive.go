@@ -20,7 +20,8 @@ import (
 // StateReader reads the state that a recovery starts from.
 type StateReader func(*seal.Keyring) (*state.State, consensus.Position, error)
 
-// StateOnDisk is the StateReader for when no candidate runs on this machine.
+// StateOnDisk is a StateReader that replays the raft log and snapshots on disk. Use it when no master
+// candidate is running on this machine.
 func (r *Recovery) StateOnDisk(ring *seal.Keyring) (*state.State, consensus.Position, error) {
 	store, err := consensus.OpenStore(consensus.StoreConfig{Path: r.Paths.RaftDB(), Sealer: ring})
 	if err != nil {
@@ -34,8 +35,8 @@ func (r *Recovery) StateOnDisk(ring *seal.Keyring) (*state.State, consensus.Posi
 	return s, at, errors.Join(err, store.Close())
 }
 
-// Plan returns the map that the recovery keys must sign for the cluster to go on
-// with this node alone.
+// Plan is the first step of recovering the cluster with this node as its only voter. It returns the map
+// that the recovery keys must sign.
 func (r *Recovery) Plan(req *rpc.ReviveRequest, read StateReader) (rpc.ReviveReply, error) {
 	b, err := r.openBasis(req.View, read)
 	if err != nil {
@@ -48,17 +49,19 @@ func (r *Recovery) Plan(req *rpc.ReviveRequest, read StateReader) (rpc.ReviveRep
 	return rpc.ReviveReply{Payload: next.Head().Payload, Revived: changes(b.own, b.newest, b.roster, next)}, nil
 }
 
-// Commit adds the signature of this node, the only voter, to those of the recovery
-// keys, and puts the recovered state in force.
+// Commit completes the recovery that Plan began. It adds the signature of this node, the only remaining
+// voter, to the recovery keys' signatures, and replaces the old state with the recovered one.
 func (r *Recovery) Commit(req *rpc.ReviveRequest) (rpc.ReviveReply, error) {
 	b, err := r.openBasis(req.View, r.StateOnDisk)
 	if err != nil {
 		return rpc.ReviveReply{}, fmt.Errorf("recover: %w", err)
 	}
+
 	next, err := r.offered(b.compute, req.Payload)
 	if err != nil {
 		return rpc.ReviveReply{}, err
 	}
+
 	env, err := r.sign(req.Payload, req.Signatures)
 	if err != nil {
 		return rpc.ReviveReply{}, err
@@ -66,16 +69,19 @@ func (r *Recovery) Commit(req *rpc.ReviveRequest) (rpc.ReviveReply, error) {
 	if err := follows(b.newest, env); err != nil {
 		return rpc.ReviveReply{}, err
 	}
+
 	done := rpc.MapDelivery{Maps: []candmap.Envelope{env}, Docs: next.Roster().DocList()}
 	id := consensus.ServerID(b.view.Node, b.view.Incarnation)
 	if err := r.commit(next, id, done, max(b.at.LastIndex, b.at.SnapshotIndex)+1, consensus.AfterTerm(b.at.Term)); err != nil {
 		return rpc.ReviveReply{}, fmt.Errorf("commit recovered state: %w", err)
 	}
+
 	r.Log.Warn("the cluster goes on with this node alone, by order of the recovery keys", zap.Stringer("version", next.Head().Version))
 	return rpc.ReviveReply{Payload: req.Payload, Revived: changes(b.own, b.newest, b.roster, next), Committed: &done}, nil
 }
 
-// sign adds this node's signature to those of the recovery keys.
+// sign signs the map in payload with this node's key. It returns an envelope with that signature and
+// the recovery keys' signatures, which are passed in by.
 func (r *Recovery) sign(payload []byte, by []candmap.Signature) (candmap.Envelope, error) {
 	own, err := candmap.SignMap(r.Vault.Signer(), payload)
 	if err != nil {
@@ -84,7 +90,8 @@ func (r *Recovery) sign(payload []byte, by []candmap.Signature) (candmap.Envelop
 	return candmap.Merge(candmap.MapEnvelope(payload), append(by, own)...), nil
 }
 
-// follows checks that the recovery keys of the newest map signed the next one.
+// follows checks that the map in env is a valid successor of newest, signed by the recovery keys that
+// newest lists.
 func follows(newest *candmap.Verified, env candmap.Envelope) error {
 	if _, err := candmap.Follow(newest, env); err != nil {
 		return cluster.Errorf(cluster.CodeBadSignature, "the recovery keys of map %s did not sign it: %v", newest.At(), err)
@@ -92,8 +99,8 @@ func follows(newest *candmap.Verified, env candmap.Envelope) error {
 	return nil
 }
 
-// basis is what this node knows of the cluster: its own state, and the newest map
-// that any node has shown to its noded, which verified it.
+// basis holds the data that a recovery starts from: this node's copy of the replicated state, and the
+// newest map that the local noded has received from any node and verified.
 type basis struct {
 	view   rpc.LocalViewReply
 	own    *state.State
@@ -134,13 +141,15 @@ func (r *Recovery) openBasis(v rpc.LocalViewReply, read StateReader) (*basis, er
 	return b, err
 }
 
-// contextOf is what the files of this candidate are sealed for.
+// contextOf returns the encryption context that binds this candidate's files to its cluster, node ID
+// and incarnation.
 func contextOf(v rpc.LocalViewReply) seal.Context {
 	return seal.Context{Cluster: v.Cluster, Node: v.Node, Incarnation: v.Incarnation}
 }
 
-// readView decodes the maps. Noded has verified them: where a newer map is trusted,
-// the signatures of older ones prove nothing more.
+// readView decodes the maps and the roster that noded supplied in b.view. It does not check the
+// signatures of the older maps: noded has verified them, and they prove nothing more once a newer map
+// is trusted.
 func (b *basis) readView() (err error) {
 	v := b.view
 	if b.newest, err = candmap.Genesis(v.Map, v.Map.Hash()); err != nil {
@@ -149,6 +158,7 @@ func (b *basis) readView() (err error) {
 	if b.roster, err = assemble(b.newest, v.Docs); err != nil {
 		return err
 	}
+
 	var last cluster.Version
 	for _, env := range append(v.Chain, v.Map) {
 		m, err := candmap.DecodeMap(env.Payload)
@@ -163,7 +173,8 @@ func (b *basis) readView() (err error) {
 	return nil
 }
 
-// assemble returns the roster of a map from its documents.
+// assemble builds the roster (the node list) of map m from docs, the documents that the roster is split
+// into.
 func assemble(m *candmap.Verified, docs [][]byte) (*candmap.Roster, error) {
 	byHash := map[cluster.Digest][]byte{}
 	for _, doc := range docs {
@@ -172,7 +183,8 @@ func assemble(m *candmap.Verified, docs [][]byte) (*candmap.Roster, error) {
 	return candmap.AssembleRoster(m.Roster, func(d cluster.Digest) []byte { return byHash[d] })
 }
 
-// checkKeys checks that the newest map names the keys that this node holds.
+// checkKeys checks that the newest map lists this node as a candidate, with the certificate and signing
+// key that are in its vault.
 func (b *basis) checkKeys() error {
 	c := b.newest.ByClient(cluster.DigestOf(b.vault.Certificate().Certificate[0]))
 	if c != nil {
@@ -185,7 +197,7 @@ func (b *basis) checkKeys() error {
 	return nil
 }
 
-// compute is a computeFunc, so nothing in it may be random.
+// compute computes the recovered state. It is used as a computeFunc, so it must be deterministic.
 func (b *basis) compute(issued time.Time, version uint64) (*state.State, error) {
 	return state.Recover(b.own, state.Revival{
 		Self:    b.view.Node,
@@ -199,7 +211,8 @@ func (b *basis) compute(issued time.Time, version uint64) (*state.State, error) 
 	})
 }
 
-// changes tells how the next state differs from the one that it is made of.
+// changes summarizes how the recovered state next differs from own, the state that the recovery started
+// from.
 func changes(own *state.State, newest *candmap.Verified, roster *candmap.Roster, next *state.State) rpc.Revived {
 	r := rpc.Revived{Removed: []cluster.Name{}, Again: []cluster.Name{}}
 	e, contains := own.Entry(newest.At())
@@ -244,8 +257,9 @@ func changes(own *state.State, newest *candmap.Verified, roster *candmap.Roster,
 	return r
 }
 
-// heldAuthoritiesWarning is conditional, because only the nodes know whether the roots have changed, or
-// merely the revocation lists.
+// heldAuthoritiesWarning warns that the service CAs have changed since the recovered state was stored.
+// Its advice is conditional, because only the nodes know whether the root certificates have changed or
+// just the revocation lists.
 const heldAuthoritiesWarning = "The service CAs have changed since this state was stored, and issue nothing until the master " +
 	"has compared them with the nodes. If gnt-cluster status then says that their keys are lost, " +
 	"replace them, which interrupts their services: gnt-cluster renew-crypto --new-service-authorities --now"

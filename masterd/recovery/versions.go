@@ -19,21 +19,21 @@ import (
 	"rolekey/rpc"
 )
 
-// versionLimit bounds the question to one node.
+// versionLimit is the timeout for asking one node for its map version.
 const versionLimit = 5 * time.Second
 
 var errOtherMachine = errors.New("another machine answers at its address")
 
-// answer is what a node says about its map.
+// answer is a node's reply to the query for its current map.
 type answer struct {
 	rpc.HealthReply
 	node   candmap.RosterNode
-	pinned bool  // the newest roster at hand has the key with which it answered
-	err    error // why there is no answer
+	pinned bool  // true if the node's TLS key is listed in the newest available roster
+	err    error // set if the node gave no usable reply
 }
 
-// askVersions asks the nodes of the newest roster at hand which map they hold. Nobody knows this
-// machine yet, so they tell it no more than that.
+// askVersions asks each node in the newest available roster which map it holds. The nodes reveal no
+// more than that, because this machine is not a cluster member yet.
 func (r *Recovery) askVersions(ctx context.Context, a *archive) ([]answer, error) {
 	client, err := rpc.NewClient(rpc.ClientConfig{LocalAddr: r.LocalAddr, Dial: r.Dial, Log: r.Log})
 	if err != nil {
@@ -44,7 +44,8 @@ func (r *Recovery) askVersions(ctx context.Context, a *archive) ([]answer, error
 	return answers, context.Cause(ctx)
 }
 
-// findRoster returns the newest roster at hand.
+// findRoster returns the newest available roster: the one supplied with newer maps, or else the
+// backup's.
 func (a *archive) findRoster() *candmap.Roster {
 	if a.roster != nil {
 		return a.roster
@@ -52,9 +53,9 @@ func (a *archive) findRoster() *candmap.Roster {
 	return a.State.Roster()
 }
 
-// askVersion asks one node. A node that has renewed its certificate since the map cannot be
-// authenticated. Its answer counts only if it names a newer map, because that can only make the
-// restore refuse.
+// askVersion asks node n which map it holds. A node that has renewed its certificate since map m cannot
+// be authenticated. An unauthenticated answer is accepted only if it reports a newer or conflicting
+// map, because such an answer can at worst cause the restore to be refused.
 func askVersion(ctx context.Context, client *rpc.Client, n candmap.RosterNode, m *candmap.Verified) answer {
 	ctx, cancel := context.WithTimeout(ctx, versionLimit)
 	defer cancel()
@@ -84,22 +85,25 @@ func askVersion(ctx context.Context, client *rpc.Client, n candmap.RosterNode, m
 	return got
 }
 
-// confirms reports whether the node vouches for the map. A version alone does not, because the
-// keys of former voters can sign another map of that version.
+// confirms reports whether the node is authenticated and holds exactly the map m. The hash must match
+// as well as the version, because the keys of former voters could sign a different map with the same
+// version.
 func (n answer) confirms(m *candmap.Verified) bool {
 	return n.pinned && n.Version == m.At() && n.Hash == m.Hash
 }
 
-// contradicts reports whether the node holds another map of the same version.
+// contradicts reports whether the node holds a map with the same version as m but a different hash.
 func (n answer) contradicts(m *candmap.Verified) bool {
 	return n.Version == m.At() && !n.Hash.IsZero() && n.Hash != m.Hash
 }
 
-// isNewer reports whether the node may know of changes that the map lacks.
+// isNewer reports whether the node's map may contain changes that m lacks, because it has a higher
+// version or conflicts with m.
 func (n answer) isNewer(m *candmap.Verified) bool { return n.Version.Newer(m.At()) || n.contradicts(m) }
 
-// isMaster reports whether the node is a running master: that of the map, or of a newer one.
-// Until its lease ends, one whose masterd is locked or stopped gives the same answer.
+// isMaster reports whether the node appears to be a running master, according to m or to a newer map
+// that the node holds. A master whose masterd is locked or stopped also appears to be running until its
+// lease expires.
 func (n answer) isMaster(m *candmap.Verified) bool {
 	leads := n.node.UUID == m.Master
 	if reportsRole := !n.Hash.IsZero(); reportsRole && n.isNewer(m) {
@@ -108,14 +112,17 @@ func (n answer) isMaster(m *candmap.Verified) bool {
 	return leads && n.pinned && n.Fresh
 }
 
-// suggestsMaster reports whether a master that the map cannot identify seems to run. That a regular
-// node is fresh does not suggest it: survivors stay so until their leases end.
+// suggestsMaster reports whether the answer indicates a running master that cannot be identified from
+// m. That is the case if the node has a newer map with an unexpired lease, and either claims to be the
+// master or is a candidate in m. An unexpired lease on a regular node is no evidence, because leases
+// outlast the loss of the master.
 func (n answer) suggestsMaster(m *candmap.Verified) bool {
 	wasCandidate := n.pinned && m.Candidate(n.node.UUID) != nil
 	return n.Fresh && n.isNewer(m) && (n.Master || wasCandidate)
 }
 
-// describeProblem says why the answer does not confirm the map, unless its version shows that.
+// describeProblem explains why the node's answer does not confirm map m. It returns "" if the answer
+// confirms m or simply reports a different version.
 func (n answer) describeProblem(m *candmap.Verified) string {
 	switch {
 	case n.err != nil:
@@ -132,7 +139,8 @@ func (n answer) describeProblem(m *candmap.Verified) string {
 	return ""
 }
 
-// selectNames returns the nodes whose answers pass a test. The result is never nil.
+// selectNames returns the sorted names of the nodes whose answers satisfy test. The result is never
+// nil.
 func (a *archive) selectNames(test func(answer, *candmap.Verified) bool) []cluster.Name {
 	names := []cluster.Name{}
 	for _, n := range a.answers {
@@ -144,12 +152,14 @@ func (a *archive) selectNames(test func(answer, *candmap.Verified) bool) []clust
 	return names
 }
 
-// listRefusals returns what the answers say against the restore, the most certain first.
+// listRefusals returns the reasons to refuse the restore that follow from the nodes' answers, the most
+// certain first. A reason is either a newer map or a running master.
 func (a *archive) listRefusals(req *rpc.RestoreRequest) []restoreplan.Refusal {
 	list := []restoreplan.Refusal{}
 	if i := slices.IndexFunc(a.answers, func(n answer) bool { return n.isNewer(a.newest) }); i >= 0 && !req.IgnoreNewer {
 		list = append(list, refuseNewer(a.answers[i], a.newest))
 	}
+
 	if req.IgnoreRunningMaster {
 		return list
 	}
