@@ -13,31 +13,33 @@ import (
 	"rolekey/masterd/state"
 )
 
-// TeamRequest asks for a list of administrators. Whoever is not in it is removed.
+// TeamRequest is a request to replace the list of administrators with People. Administrators who are
+// not in People are removed.
 type TeamRequest struct {
 	People  []teamfile.Person
-	Readmit []string // who may get back access that has ended
-	Force   bool     // also remove the last key of the cluster
+	Readmit []string // people who may regain revoked or expired access
+	Force   bool     // allow removing the last SSH key that can log in to the master
 }
 
 // TeamPlan says how the list of administrators changes.
 type TeamPlan struct {
-	People   []MemberPlan // those who change, by name
+	People   []MemberPlan // the people whose access changes, sorted by name
 	Messages []Message
 
 	lost losses.Change
 }
 
-// MemberPlan says how the access of one person in a list changes.
+// MemberPlan describes how one person's access changes as part of a TeamPlan.
 type MemberPlan struct {
 	AdminPlan
 	Name    string
 	Added   bool
-	Renamed bool       // the person is removed, and added under another name
-	Rename  *AdminPlan // of that added person: the difference to the record with the earlier name
+	Renamed bool       // true if the person is removed here and added under another name
+	Rename  *AdminPlan // for a person added by a rename, the changes from the old name's record
 }
 
-// MakeCommand returns the change of the state for which the plan was made.
+// MakeCommand returns the command that applies the plan. s must be the state for which the plan was
+// made.
 func (p *TeamPlan) MakeCommand(s *state.State) state.AdminsChange {
 	c := state.AdminsChange{Was: s.AdminsVersion()}
 	for _, m := range p.People {
@@ -50,7 +52,7 @@ func (p *TeamPlan) MakeCommand(s *state.State) state.AdminsChange {
 	return c
 }
 
-// teamPlanner makes a TeamPlan.
+// teamPlanner holds the inputs and the partial result while PlanTeam builds a TeamPlan.
 type teamPlanner struct {
 	TeamRequest
 	s    *state.State
@@ -58,21 +60,25 @@ type teamPlanner struct {
 	plan TeamPlan
 }
 
-// PlanTeam plans the change to a list of administrators. The error is a *PrereqError. If it is about
-// a part of the list, each line of its text begins with the teamfile.Place.
+// PlanTeam plans replacing the list of administrators with r.People. Any error is a *PrereqError. If
+// the error concerns particular entries of the team file, the line for each entry begins with its
+// location (a teamfile.Place).
 func PlanTeam(s *state.State, r TeamRequest, now time.Time) (TeamPlan, error) {
 	t := teamPlanner{TeamRequest: r, s: s, now: now}
 	if err := t.checkList(); err != nil {
 		return TeamPlan{}, err
 	}
+
 	if err := t.collectRefusals(t.planMember); err != nil {
 		return TeamPlan{}, err
 	}
 	t.planRemovals()
 	slices.SortFunc(t.plan.People, func(a, b MemberPlan) int { return strings.Compare(a.Name, b.Name) })
+
 	t.noteRenames()
 	t.warnOfPassedKeys()
 	t.warnOfSuspended()
+
 	if err := t.checkReadmitted(); err != nil {
 		return TeamPlan{}, err
 	}
@@ -82,11 +88,12 @@ func PlanTeam(s *state.State, r TeamRequest, now time.Time) (TeamPlan, error) {
 	return t.plan, nil
 }
 
-// maxRefusals limits the lines of one error.
+// maxRefusals is the maximum number of messages that collectRefusals combines into one error.
 const maxRefusals = 100
 
-// collectRefusals calls judge for each person. It returns one error with all refusals that have the
-// class and the hint of the first.
+// collectRefusals calls judge for each person in the request, and combines the resulting PrereqErrors
+// into one. The combined error includes only the messages of errors that have the same class and hint
+// as the first.
 func (t *teamPlanner) collectRefusals(judge func(teamfile.Person) error) error {
 	var first *PrereqError
 	var lines []string
@@ -132,13 +139,15 @@ func (t *teamPlanner) planRemovals() {
 	}
 }
 
-// describeChange compares the record of a person with the next one, which is nil for a removal.
+// describeChange returns the plan for replacing the named person's current record with next. next is
+// nil if the person is removed.
 func (t *teamPlanner) describeChange(name string, next *state.Admin) MemberPlan {
 	old := t.s.Admin(name)
 	p := MemberPlan{Name: name, Added: old == nil && t.s.RAPI.AdminNamed(name) == nil}
 	p.Next = next
 	p.Nodes = CompareNodeAccess(t.s, old, next, t.now)
 	p.Results = [][2]string{}
+
 	if old != nil {
 		p.Old = *old
 		p.Lost = old.SSH
@@ -146,6 +155,7 @@ func (t *teamPlanner) describeChange(name string, next *state.Admin) MemberPlan 
 	if next != nil {
 		p.Lost = WithoutSSHKeys(p.Lost, next.SSH)
 	}
+
 	p.compare(t.s)
 	if t.s.RAPI.AdminNamed(name) != nil && (next == nil || next.Name != name) {
 		p.Results = append(p.Results, [2]string{"certificate", "none"})
@@ -153,7 +163,8 @@ func (t *teamPlanner) describeChange(name string, next *state.Admin) MemberPlan 
 	return p
 }
 
-// noteRenames pairs each added person with a removed one whose key the person gets.
+// noteRenames detects renames and marks them in the plan. An added person who gets a key of a removed
+// person is treated as that person under a new name.
 func (t *teamPlanner) noteRenames() {
 	for i := range t.plan.People {
 		to := &t.plan.People[i]
@@ -163,9 +174,11 @@ func (t *teamPlanner) noteRenames() {
 		if j < 0 {
 			continue
 		}
+
 		from := &t.plan.People[j]
 		to.Rename = new(t.describeChange(from.Name, to.Next).AdminPlan)
 		from.Renamed = true
+
 		if c := t.s.RAPI.AdminNamed(from.Name); c != nil {
 			t.addMessage(warnOfFile("The certificate of %s has that name in it, "+
 				"so the remote API refuses it after the rename. For another one: "+
@@ -175,7 +188,8 @@ func (t *teamPlanner) noteRenames() {
 	}
 }
 
-// warnOfPassedKeys names the SSH keys that one person loses and another gets, except by a rename.
+// warnOfPassedKeys adds a warning for each SSH key that moves from one person to another, unless the
+// move is part of a rename.
 func (t *teamPlanner) warnOfPassedKeys() {
 	for _, from := range t.plan.People {
 		for _, k := range from.Lost {
@@ -201,7 +215,8 @@ func (t *teamPlanner) warnOfSuspended() {
 	}
 }
 
-// placeError puts the place in the file before the text of an error.
+// placeError prefixes the message of a PrereqError with at, the location of the problem in the team
+// file. It returns other errors unchanged.
 func placeError(at teamfile.Place, err error) error {
 	p, ok := errors.AsType[*PrereqError](err)
 	if !ok {

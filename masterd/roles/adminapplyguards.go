@@ -9,7 +9,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// checkList refuses a list that is too long or ambiguous.
+// checkList refuses a list of administrators that is too long, has duplicate names or SSH keys, or
+// lacks a person given in t.Readmit.
 func (t *teamPlanner) checkList() error {
 	if limit := t.s.MaxAdmins() + state.MaxRAPIUsers; len(t.People) > limit {
 		return refuse(WrongInput, "The list has %d people, the limit is %d and those who have only a certificate", len(t.People), t.s.MaxAdmins())
@@ -25,24 +26,27 @@ func (t *teamPlanner) checkList() error {
 	return t.checkKeyOwners()
 }
 
-// checkNames refuses a name that is there twice, or is new and differs from another only in case.
+// checkNames refuses a name that appears twice in the list, and a new name that differs from another
+// one only in case.
 func (t *teamPlanner) checkNames() error {
 	known := t.s.AdminNames()
 	seen := map[string]string{}
+
 	for _, p := range t.People {
 		other, ok := seen[strings.ToLower(p.Name)]
 		if ok && (other == p.Name || !slices.Contains(known, other) || !slices.Contains(known, p.Name)) {
-			if slices.Contains(known, p.Name) { // the new name is the wrong one
+			if slices.Contains(known, p.Name) { // report the error at the new name, not the existing one
 				p.Name, other = other, p.Name
 			}
 			return placeError(teamfile.Place{Name: p.Name}, refuse(WrongInput, "The list also has %.80q; names must differ in more than case", other))
 		}
+
 		seen[strings.ToLower(p.Name)] = p.Name
 	}
 	return nil
 }
 
-// checkKeyOwners refuses an SSH key that is there twice, or that a candidate has.
+// checkKeyOwners refuses an SSH key that appears twice in the list or belongs to a master candidate.
 func (t *teamPlanner) checkKeyOwners() error {
 	nodes := map[string]string{}
 	places := map[string]teamfile.Place{}
@@ -59,7 +63,8 @@ func (t *teamPlanner) checkKeyOwners() error {
 				return placeError(at, refuse(WrongInput, "The SSH key %s belongs to node %s", k.Fingerprint(), node))
 			}
 			if other, ok := places[k.Fingerprint()]; ok {
-				if a := t.s.Admin(p.Name); a != nil && other.Name != p.Name && HasSSHKey(a.SSH, k.SSHKey) { // the copy is the wrong one
+				if a := t.s.Admin(p.Name); a != nil && other.Name != p.Name && HasSSHKey(a.SSH, k.SSHKey) {
+					// This person already owns the key, so report the error at the other occurrence.
 					at, other = other, at
 				}
 				return placeError(at, refuse(WrongInput, "The SSH key %s is also %s", k.Fingerprint(), other).withHint("A key can be in the file only once"))
@@ -70,7 +75,9 @@ func (t *teamPlanner) checkKeyOwners() error {
 	return nil
 }
 
-// checkResult judges the whole list that results: its size, and the last keys.
+// checkResult checks the list of administrators that the plan would produce. The list must fit the size
+// limits and, with autolock, contain a recipient key that can unlock the candidates. Unless t.Force is
+// set, the plan must not remove the last SSH login to the master.
 func (t *teamPlanner) checkResult() error {
 	if len(t.plan.People) == 0 {
 		return nil
@@ -100,8 +107,9 @@ func (t *teamPlanner) checkResult() error {
 	return nil
 }
 
-// placeLoss adds to an error the place that takes away the last login, or else the last recipient
-// key. A deleted table has no place.
+// placeLoss prefixes err with the location in the team file that removes the last SSH login (if isLogin
+// is true) or the last recipient key (otherwise). If the cause is that a person's entry was deleted,
+// there is no location, and err is returned unchanged.
 func (t *teamPlanner) placeLoss(isLogin bool, err error) error {
 	for _, m := range t.plan.People {
 		hadIt := m.Old.Recipient != "" && !m.Old.Expired(t.now)

@@ -9,11 +9,13 @@ import (
 	"rolekey/masterd/state"
 )
 
-// DescribeSubject says what a person loses, for the queue and for the steps after the commit.
+// DescribeSubject summarizes which access the person in m loses. The job queue and the steps that run
+// after the commit use this summary.
 func (p *TeamPlan) DescribeSubject(s *state.State, m MemberPlan) opcode.Subject {
 	taken, kept := p.lost.SumTaken(m.Name), p.lost.SumKept(m.Name)
 	out := opcode.Subject{Name: m.Name, Removed: m.Next == nil, LosesKeys: taken&losses.Key != 0, Narrowed: kept&losses.Limits != 0}
-	out.LosesNodes = kept&losses.Nodes != 0 || (m.Next != nil && len(m.Nodes.Lost) > 0) // also with other keys
+	// The second condition covers a person who loses nodes and gets different keys in the same change.
+	out.LosesNodes = kept&losses.Nodes != 0 || (m.Next != nil && len(m.Nodes.Lost) > 0)
 	out.Revokes = taken|kept != 0 || out.Removed || (!m.Added && setsLimit(s, &m.Old, m.Next))
 	return out
 }
@@ -34,14 +36,16 @@ func (p *TeamPlan) RevokesRecipient(m MemberPlan) bool {
 	return m.LostRecipient() && !slices.ContainsFunc(p.People, func(o MemberPlan) bool { return o.Next != nil && o.Next.Recipient == m.Old.Recipient })
 }
 
-// setsLimit reports whether a record has a limit that the old one lacks. Like the same option of admin
-// modify, that is a revocation even if nobody loses access by it at present.
+// setsLimit reports whether next restricts a person's access in a way that old does not: by an earlier
+// expiry, a different scope, or a tighter list of login sources. As with the corresponding options of
+// "gnt-cluster admin modify", this is treated as a revocation even if nobody loses access immediately.
 func setsLimit(s *state.State, old, next *state.Admin) bool {
 	endsEarlier := !next.Until.IsZero() && (old.Until.IsZero() || next.Until.Before(old.Until))
 	return endsEarlier || (next.Scope != nil && !next.Scope.Equal(old.Scope)) || (len(old.SSH) > 0 && dropsEntries(s.Origins(old), s.Origins(next)))
 }
 
-// dropsEntries reports whether a limit lacks an entry of the earlier one. An empty list is no limit.
+// dropsEntries reports whether the new allowlist, is, omits anything that the old allowlist, was,
+// permitted. An empty list permits everything.
 func dropsEntries(was, is []string) bool {
 	return len(is) > 0 && (len(was) == 0 || slices.ContainsFunc(was, func(e string) bool { return !slices.Contains(is, e) }))
 }

@@ -12,11 +12,13 @@ import (
 	"rolekey/masterd/state"
 )
 
-// removedNode begins the name of a node that has left the cluster, as the state lists it.
+// removedNode is the prefix with which the state refers to a node that has left the cluster, as in
+// "removed-node:NAME".
 const removedNode = "removed-node:"
 
-// planMember plans the change of one person. Only what differs from the record is checked, so a
-// table that nobody has touched cannot block the removal of another person.
+// planMember plans the change for p, one person's entry in the team file. It validates only what
+// differs from the stored record, so that an unchanged entry cannot block the removal of another
+// person.
 func (t *teamPlanner) planMember(p teamfile.Person) error {
 	old := t.s.Admin(p.Name)
 	present := exportPerson(t.s, p.Name, old)
@@ -53,15 +55,17 @@ func (t *teamPlanner) planMember(p teamfile.Person) error {
 	return nil
 }
 
-// exportResolved returns a table with the spelling of its record, and with the removed nodes that
-// the record has dropped.
+// exportResolved converts a, the record built from the team file entry p, back into an entry in
+// canonical spelling. It adds back the removed nodes in p.From, which building the record may have
+// dropped.
 func (t *teamPlanner) exportResolved(p teamfile.Person, a *state.Admin) teamfile.Person {
 	out := exportPerson(t.s, p.Name, a)
 	out.From = append(out.From, slices.DeleteFunc(slices.Clone(p.From), func(text string) bool { return !isRemovedNode(text) })...)
 	return out
 }
 
-// normalizeTable writes a table as the record would be exported, where the two are known to differ.
+// normalizeTable rewrites the team file entry p into the form that an export would use, so that
+// equivalent spellings do not look like changes. present is the export of the person's current record.
 func (t *teamPlanner) normalizeTable(p, present teamfile.Person) (teamfile.Person, error) {
 	if !p.Until.IsZero() {
 		p.Until = candmap.Stamp(p.Until)
@@ -70,12 +74,14 @@ func (t *teamPlanner) normalizeTable(p, present teamfile.Person) (teamfile.Perso
 	if slices.Equal(p.From, []string{"anywhere"}) {
 		p.From = nil
 	}
+
 	if len(p.On) > 0 {
 		p.On = t.resolveRemoved(p.Name, p.On, present.On)
 		if len(p.On) == 0 {
 			p.On = []string{state.ScopeNone}
 		}
 	}
+
 	if len(p.From) > 0 {
 		p.From = t.resolveRemoved(p.Name, p.From, present.From)
 		if len(p.From) == 0 {
@@ -91,26 +97,31 @@ func refuseRemovedOrigins(name string) error {
 	return refuse(WrongState, "%s may log in only from nodes that are no longer in the cluster", name).withHint(otherPlaceHint)
 }
 
-// chooseRecipient returns the recipient key that a person is to have. The master drops that of a
-// person who has expired, and an OpenPGP key loses its expired parts when it is accepted.
+// chooseRecipient returns the recipient key to store for the team file entry p, given the person's
+// current entry present. The result can differ from p.Recipient for two reasons: the master drops the
+// key of a person whose access has expired, and the expired parts of an OpenPGP key are stripped when
+// the key is accepted.
 func (t *teamPlanner) chooseRecipient(p, present teamfile.Person) string {
 	isOver := func(until time.Time) bool { return !until.IsZero() && !until.After(t.now) }
+
 	text := p.Recipient
 	if text != "" && text != present.Recipient {
 		if key, err := recipients.Accept(text, t.now); err == nil {
 			text = key.Text
 		} else if present.Recipient != "" && fingerprintOf(text) == fingerprintOf(present.Recipient) {
-			text = present.Recipient // the key has expired since it was stored
+			text = present.Recipient // keep the stored key, which has expired since it was accepted
 		}
 	}
+
 	if isOver(p.Until) && (text != present.Recipient || !isOver(present.Until)) {
 		return ""
 	}
 	return text
 }
 
-// resolveRemoved returns a list in which nodes that have left the cluster are written as in the
-// present list. It leaves out those that the present list lacks.
+// resolveRemoved returns list with each reference to a node that has left the cluster rewritten as
+// removed-node:NAME. It drops such a reference unless present, the person's current list, also contains
+// it. name is the person's name, for warnings.
 func (t *teamPlanner) resolveRemoved(name string, list, present []string) (kept []string) {
 	for _, text := range list {
 		if gone, ok := t.findRemovedNode(text); ok {
@@ -126,7 +137,8 @@ func (t *teamPlanner) resolveRemoved(name string, list, present []string) (kept 
 
 func isRemovedNode(text string) bool { return strings.HasPrefix(text, removedNode) }
 
-// findRemovedNode returns the removed node that node:NAME means, if no present one has the name.
+// findRemovedNode resolves text of the form node:NAME to the full name of a node that has left the
+// cluster. It returns false if no removed node matches, or if a current node does.
 func (t *teamPlanner) findRemovedNode(text string) (cluster.Name, bool) {
 	ref, ok := strings.CutPrefix(text, state.OriginNode)
 	if !ok || t.s.Find(ref) != nil {
@@ -140,7 +152,9 @@ func (t *teamPlanner) findRemovedNode(text string) (cluster.Name, bool) {
 	return "", false
 }
 
-// buildRecord returns the record for a table, by a request for what differs from the present one.
+// buildRecord returns the record to store for the team file entry p. It builds an AdminRequest from the
+// fields in which p differs from the current entry present, and applies that request to a copy of the
+// person's record.
 func (t *teamPlanner) buildRecord(p, present teamfile.Person) (*state.Admin, error) {
 	r := AdminRequest{Name: p.Name}
 	next := state.Admin{Name: p.Name}
@@ -165,7 +179,7 @@ func (t *teamPlanner) buildRecord(p, present teamfile.Person) (*state.Admin, err
 		r.Recipient = &p.Recipient
 	}
 
-	next.Until = p.Until // into would refuse one that has passed
+	next.Until = p.Until // set directly, because r.into would reject an expiry in the past
 	return &next, r.into(t.s, &next, t.now)
 }
 
@@ -179,13 +193,17 @@ func (r *AdminRequest) setKeys(keys []teamfile.Key) {
 	}
 }
 
-// maxSearchedItems limits the search for the wrong item of a list, whose time grows with the square.
+// maxSearchedItems limits how many list items placeCause tries when it looks for the invalid one. The
+// search takes quadratic time.
 const maxSearchedItems = 256
 
-// placeCause adds to an error its place. It fills an empty table item by item, until the error occurs.
+// placeCause prefixes err with the field and item of the team file entry p that caused it. To find
+// them, it starts with an empty entry and adds p's items until buildRecord returns the same error.
 func (t *teamPlanner) placeCause(p, present teamfile.Person, err error) error {
 	part := teamfile.Person{Name: p.Name}
-	if p.Recipient == present.Recipient { // so a conflict with it is reported at the new line
+	if p.Recipient == present.Recipient {
+		// Include an unchanged recipient key from the start, so that a conflict with it is reported at
+		// the line that the user changed.
 		part.Recipient = p.Recipient
 	}
 
@@ -223,7 +241,8 @@ func (t *teamPlanner) placeCause(p, present teamfile.Person, err error) error {
 	return placeError(teamfile.Place{Name: p.Name, Field: teamfile.FieldRecipient}, err)
 }
 
-// renumberItem turns a place in a normalized table, which may lack removed nodes, into that in the file.
+// renumberItem converts the item number in at from a position in the normalized entry p to the position
+// in the team file. The two differ if normalization dropped references to removed nodes.
 func (t *teamPlanner) renumberItem(at teamfile.Place, p teamfile.Person) teamfile.Place {
 	written := t.People[slices.IndexFunc(t.People, func(o teamfile.Person) bool { return o.Name == p.Name })]
 	switch i := max(at.Item-1, 0); {

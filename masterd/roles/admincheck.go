@@ -10,11 +10,13 @@ import (
 	"rolekey/masterd/state"
 )
 
-// assumedNode stands for every node that a list names, if there is no cluster to ask.
+// assumedNode is a placeholder name that replaces every node in a team file when the file is checked
+// without a cluster.
 const assumedNode = "node"
 
-// CheckTeam returns those errors of PlanTeam that do not depend on a cluster. It assumes that the
-// named nodes exist, and the most permissive settings.
+// CheckTeam validates a team file without a cluster, by running those checks of PlanTeam that do not
+// depend on one. It assumes that all referenced nodes exist and that the cluster has the most
+// permissive settings.
 func CheckTeam(people []teamfile.Person, now time.Time) error {
 	s := &state.State{FeatureLevel: cluster.FeatureLevel, Params: state.Params{SSHSetup: true, MinRSABits: cluster.LeastRSABits}}
 	t := teamPlanner{TeamRequest: TeamRequest{People: people}, s: s, now: now}
@@ -25,27 +27,31 @@ func CheckTeam(people []teamfile.Person, now time.Time) error {
 	return t.collectRefusals(t.checkTable)
 }
 
-// checkTable assumes that the person already has what a record can keep but not get: a recipient key
-// that has expired, and a scope without SSH keys.
+// checkTable validates one person's entry in a team file without a cluster. It assumes that the person
+// already has the entry's recipient key and scope, because an existing record may keep an expired
+// recipient key or a scope without SSH keys, although neither can be newly set.
 func (t *teamPlanner) checkTable(p teamfile.Person) error {
 	p.On, p.From = replaceNodes(p.On), replaceNodes(p.From)
 	p, err := t.normalizeTable(p, teamfile.Person{})
 	if err != nil || isSameTable(p, teamfile.Person{}) {
 		return err
 	}
+
 	scope, _ := parseScope(t.s, p.On, nil) // buildRecord reports the error
 	t.s.Admins = []state.Admin{{Name: p.Name, Recipient: p.Recipient, Scope: scope}}
 	present := teamfile.Person{Name: p.Name, Recipient: p.Recipient}
 	if scope != nil {
 		present.On = p.On
 	}
+
 	if _, err := t.buildRecord(p, present); err != nil {
 		return t.placeCause(p, present, err)
 	}
 	return nil
 }
 
-// replaceNodes returns a list with assumedNode for each well-formed reference to a node.
+// replaceNodes returns a copy of list in which each well-formed node reference points to the
+// placeholder assumedNode.
 func replaceNodes(list []string) []string {
 	list = slices.Clone(list)
 	for i, text := range list {

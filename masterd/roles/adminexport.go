@@ -7,7 +7,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// ExportTeam returns the list of administrators for which PlanTeam changes nothing, by name.
+// ExportTeam returns the current administrators as team file entries, sorted by name. Passing the
+// result to PlanTeam yields a plan without changes.
 func ExportTeam(s *state.State) []teamfile.Person {
 	list := []teamfile.Person{}
 	for _, name := range s.AdminNames() {
@@ -16,7 +17,8 @@ func ExportTeam(s *state.State) []teamfile.Person {
 	return list
 }
 
-// exportPerson returns the table of a person. a is nil for one who has only a certificate.
+// exportPerson converts a person's record a to a team file entry. a is nil for a person who has only a
+// certificate for the remote API.
 func exportPerson(s *state.State, name string, a *state.Admin) teamfile.Person {
 	if a == nil {
 		return teamfile.Person{Name: name}
@@ -31,7 +33,8 @@ func exportPerson(s *state.State, name string, a *state.Admin) teamfile.Person {
 	return p
 }
 
-// isSameTable reports whether two tables say the same. The order of a list does not matter.
+// isSameTable reports whether two team file entries specify the same access, ignoring the order of list
+// items.
 func isSameTable(a, b teamfile.Person) bool {
 	return hasSameKeys(a.Keys, b.Keys) && a.Recipient == b.Recipient && isSameSet(a.On, b.On) && isSameSet(a.From, b.From) && a.Until.Equal(b.Until)
 }

@@ -12,7 +12,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// from changes where the SSH keys of a person may be used from.
+// from applies r.From to a, which sets the networks and nodes from which the person's SSH keys may be
+// used.
 func (r AdminRequest) from(s *state.State, a *state.Admin) error {
 	switch {
 	case len(a.SSH) == 0 && r.From != nil && len(*r.From) > 0:
@@ -48,14 +49,15 @@ func (r AdminRequest) from(s *state.State, a *state.Admin) error {
 	return nil
 }
 
-// refuseLimitWithoutKey takes the name that a limit has as an option and in a team file.
+// refuseLimitWithoutKey returns the error for restricting the SSH access of a person who has no SSH
+// key. limit is "from" or "on", the name of both the command-line option and the team file field.
 func refuseLimitWithoutKey(name, limit string) error {
 	return refuse(WrongInput, "%s has no SSH key, so there is nothing that --%s could limit", name, limit).
 		withFileMessage("%s has no SSH key that %q could limit: add ssh_keys, or delete %[2]q", name, limit)
 }
 
-// keepFrom forgets nodes that are no longer in the cluster. It refuses to forget the last
-// place, because that would mean "from anywhere".
+// keepFrom keeps the person's allowed login sources, except for nodes that have left the cluster. It
+// returns an error if that would drop the last source, because an empty list means "from anywhere".
 func (r AdminRequest) keepFrom(s *state.State, a *state.Admin) error {
 	gone := func(id cluster.NodeID) bool { return s.Node(id) == nil }
 	kept := slices.DeleteFunc(slices.Clone(a.FromNodes), gone)
@@ -70,11 +72,12 @@ func (r AdminRequest) keepFrom(s *state.State, a *state.Admin) error {
 	return nil
 }
 
-// parseFrom reads a network or an address.
+// parseFrom parses an allowed login source, which is a network in CIDR notation or a single IP address.
 func parseFrom(text string) (netip.Prefix, error) {
 	if a, err := netip.ParseAddr(text); err == nil {
 		text = netip.PrefixFrom(a.Unmap(), a.Unmap().BitLen()).String()
 	}
+
 	p, err := netip.ParsePrefix(text)
 	switch {
 	case err != nil:
@@ -92,7 +95,8 @@ func parseFrom(text string) (netip.Prefix, error) {
 	return p, nil
 }
 
-// originNotices names the people who log in from a node that is about to be removed.
+// originNotices returns a warning for each person whose allowed login sources include n, a node that is
+// about to be removed.
 func originNotices(s *state.State, n *state.Node) (out []Message) {
 	after := losses.PreviewNode(s, n.UUID, nil)
 	for _, a := range s.Admins {

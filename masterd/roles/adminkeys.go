@@ -11,7 +11,7 @@ import (
 	"rolekey/sshkeys"
 )
 
-// keys changes the SSH keys of a person.
+// keys applies the request's changes of SSH keys to the record a, and validates the resulting keys.
 func (r AdminRequest) keys(s *state.State, a *state.Admin) error {
 	if r.SSH != nil {
 		a.SSH = *r.SSH
@@ -41,12 +41,14 @@ func (r AdminRequest) keys(s *state.State, a *state.Admin) error {
 	return checkPersonKeys(a, s.Params.LeastRSABits())
 }
 
-// changeOptions gives the keys in the request its options. The person's other keys keep theirs.
+// changeOptions applies r.Options to the SSH keys that the request sets or adds. The options of the
+// person's other keys are unchanged.
 func (r AdminRequest) changeOptions(s *state.State, a *state.Admin) error {
 	given := r.AddSSH
 	if r.SSH != nil {
 		given = slices.Concat(*r.SSH, given)
 	}
+
 	for fingerprint, o := range r.Options {
 		i := slices.IndexFunc(given, func(k cluster.SSHKey) bool { return k.Fingerprint() == fingerprint })
 		switch {
@@ -60,6 +62,7 @@ func (r AdminRequest) changeOptions(s *state.State, a *state.Admin) error {
 				o, state.LevelScopes, s.FeatureLevel).withHint("%s", s.LevelHint())
 		}
 	}
+
 	for _, k := range given {
 		a.Options = a.Options.With(k, r.Options.Find(k))
 	}
@@ -67,7 +70,8 @@ func (r AdminRequest) changeOptions(s *state.State, a *state.Admin) error {
 	return nil
 }
 
-// compareOptions lists the keys whose options change, and warns of those that then demand less.
+// compareOptions adds a result to p for each SSH key whose options change, and a warning if a key loses
+// verify-required or no-touch-required.
 func (p *AdminPlan) compareOptions(next *state.Admin) {
 	for _, k := range next.SSH {
 		was, is := p.Old.Options.Find(k), next.Options.Find(k)
@@ -75,6 +79,7 @@ func (p *AdminPlan) compareOptions(next *state.Admin) {
 			continue
 		}
 		p.Results = append(p.Results, [2]string{"ssh_key_options", k.Fingerprint() + " " + cmp.Or(is.String(), "none")})
+
 		if was.VerifyRequired && !is.VerifyRequired {
 			p.Messages = append(p.Messages, warnOfPerson("key-option-lost", next.Name,
 				"the SSH key "+k.Fingerprint()+" loses verify-required, so it logs in without its PIN"))
@@ -86,7 +91,7 @@ func (p *AdminPlan) compareOptions(next *state.Admin) {
 	}
 }
 
-// findRemoved returns those of a person's keys that the request removes.
+// findRemoved returns the elements of keys that r.RemoveSSH selects for removal.
 func (r AdminRequest) findRemoved(keys []cluster.SSHKey) (removed []cluster.SSHKey, err error) {
 	for _, ref := range r.RemoveSSH {
 		if ref == "all" {
@@ -96,7 +101,8 @@ func (r AdminRequest) findRemoved(keys []cluster.SSHKey) (removed []cluster.SSHK
 			removed = append(removed, keys...)
 			continue
 		}
-		fingerprint, _ := pubkeys.ParseFingerprint(ref) // no key matches an empty one
+
+		fingerprint, _ := pubkeys.ParseFingerprint(ref) // on error the fingerprint is empty and matches no key
 		i := slices.IndexFunc(keys, func(k cluster.SSHKey) bool { return fingerprint.Matches(k.Blob) })
 		if i < 0 {
 			return nil, refuse(WrongInput, "%s has no SSH key %.80s", r.Name, ref).withHint("gnt-cluster admin show %s lists the keys", r.Name)
@@ -115,6 +121,7 @@ func checkPersonKeys(a *state.Admin, leastRSABits int) error {
 	if len(a.SSH) > candmap.MaxPersonKeys {
 		return refuse(WrongInput, "%s would have %d SSH keys; a person can have %d", a.Name, len(a.SSH), candmap.MaxPersonKeys)
 	}
+
 	for _, k := range a.SSH {
 		if bits := sshkeys.CountRSABits(k); bits >= cluster.LeastRSABits && bits < leastRSABits {
 			return refuse(WrongInput,
@@ -134,8 +141,9 @@ func checkPersonKeys(a *state.Admin, leastRSABits int) error {
 	return nil
 }
 
-// mergeComments returns the comments of a person's keys: the requested ones, or else the
-// present ones. Below state.LevelVerbatim some nodes could not read them.
+// mergeComments returns the comments of the person's SSH keys, by fingerprint. A comment in the request
+// replaces the stored one. Below feature level state.LevelVerbatim it returns nil, because some nodes
+// could not read the comments.
 func (r AdminRequest) mergeComments(s *state.State, a *state.Admin) map[string]string {
 	comments := map[string]string{}
 	for _, k := range a.SSH {
@@ -150,7 +158,8 @@ func (r AdminRequest) mergeComments(s *state.State, a *state.Admin) map[string]s
 	return comments
 }
 
-// checkRoom refuses a record for which the list of administrators has no room.
+// checkRoom returns an error if storing next would exceed the limit on the number of administrators or
+// on the total size of their SSH keys.
 func checkRoom(s *state.State, next *state.Admin) error {
 	people := 1
 	size := sizeOfKeys(next.SSH)
@@ -160,6 +169,7 @@ func checkRoom(s *state.State, next *state.Admin) error {
 			size += sizeOfKeys(a.SSH)
 		}
 	}
+
 	switch {
 	case people > s.MaxAdmins():
 		return refuse(WrongState, "There would be %d administrators, the limit is %d", people, s.MaxAdmins()).

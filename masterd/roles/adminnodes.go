@@ -13,34 +13,38 @@ import (
 	"rolekey/masterd/state"
 )
 
-// maxNamed is how many nodes, selectors or grants a message names.
+// maxNamed is the maximum number of nodes, selectors or grants that one message lists.
 const maxNamed = 10
 
-// NodeAccess says on which nodes a change makes a person root, and on which no longer.
+// NodeAccess describes the nodes on which a person gains or loses root access through a change.
 type NodeAccess struct {
-	Before, After int            // how many nodes the person's SSH keys open
-	Gained, Lost  []cluster.Name // sorted
-	// The other fields are set only if the person has a scope afterwards.
-	Nodes    []cluster.Name // that the keys open, sorted
-	Excluded []ExcludedNode // by name
-	Grants   []string       // whose files the person can read on the nodes, sorted
-	Messages []Message      // all of that in words, with the remedies
+	Before, After int            // number of nodes that the person's SSH keys give access to
+	Gained, Lost  []cluster.Name // sorted node names
+
+	// The remaining fields are set only if the person has a scope after the change.
+	Nodes    []cluster.Name // nodes that the person's SSH keys give access to, sorted
+	Excluded []ExcludedNode // nodes that match the scope but give no access, sorted by name
+	Grants   []string       // grants whose files the person can read on Nodes, sorted
+	Messages []Message      // human-readable summary and warnings, with remedies
 }
 
-// ExcludedNode is a node that a scope selects and gives no access to.
+// ExcludedNode describes a node that matches a selector of a person's scope, but to which the person
+// still gets no access.
 type ExcludedNode struct {
 	Name     cluster.Name
 	Selector string
 	Reason   state.Exclusion
 }
 
-// CompareNodeAccess describes the change of a person's record from old to next. Either may be nil.
+// CompareNodeAccess computes how a person's access to nodes changes when their record changes from old
+// to next. Either record may be nil.
 func CompareNodeAccess(s *state.State, old, next *state.Admin, now time.Time) NodeAccess {
 	was, is := s.ListOpenNodes(old, now), s.ListOpenNodes(next, now)
 	c := NodeAccess{Before: len(was), After: len(is), Gained: nameNodesWithout(s, is, was), Lost: nameNodesWithout(s, was, is)}
 	if next == nil || next.Scope == nil {
 		return c
 	}
+
 	matches := s.MatchScope(next.Scope)
 	c.Nodes = nameNodesWithout(s, is, nil)
 	c.Excluded = listExcluded(matches)
@@ -51,7 +55,8 @@ func CompareNodeAccess(s *state.State, old, next *state.Admin, now time.Time) No
 	return c
 }
 
-// nameNodesWithout returns the sorted names of the nodes that the sorted list others lacks.
+// nameNodesWithout returns the sorted names of the nodes that are in nodes but not in others. others
+// must be sorted.
 func nameNodesWithout(s *state.State, nodes, others []cluster.NodeID) (names []cluster.Name) {
 	for _, id := range nodes {
 		if _, ok := slices.BinarySearchFunc(others, id, state.CompareID); !ok {
@@ -72,18 +77,21 @@ func listExcluded(matches []state.ScopeMatch) (list []ExcludedNode) {
 	return list
 }
 
-// warnOfIdleSelectors names the tags that no node has, which are often misspelled.
+// warnOfIdleSelectors warns if the person's scope selects no node at all, or contains tags that no node
+// has. Such tags are often typos.
 func warnOfIdleSelectors(s *state.State, a *state.Admin, matches []state.ScopeMatch) []Message {
 	if len(matches) == 0 {
 		return []Message{warnOfPerson("scope-empty", a.Name, "the scope ("+FormatScope(s, a.Scope)+") selects no node, so the keys open nothing",
 			finding.RunInCluster("gnt-node list --output name,tags").WithCondition("to see the tags"))}
 	}
+
 	var idle []string
 	for _, tag := range a.Scope.Tags {
 		if !slices.ContainsFunc(matches, func(m state.ScopeMatch) bool { return slices.Contains(m.Node.Tags, tag) }) {
 			idle = append(idle, grants.ToTag+tag)
 		}
 	}
+
 	if len(idle) == 0 {
 		return nil
 	}
@@ -100,6 +108,7 @@ func warnOfExcluded(s *state.State, name string, list []ExcludedNode) (out []Mes
 			fmt.Sprintf("gets no access to node %s, although %s selects it (%s)", n.Name, n.Selector, n.Reason.Describe()),
 			finding.RunInCluster(n.Reason.FormatRemedy(n.Name)).WithCondition("to change that"+first)))
 	}
+
 	if len(list) > maxNamed {
 		out = append(out, warnOfPerson("scope-excludes-node", name, fmt.Sprintf("gets no access to %d more selected nodes", len(list)-maxNamed),
 			finding.RunInCluster("gnt-cluster admin show "+safetext.QuoteWord(name)).WithCondition("to see all")))
@@ -107,20 +116,25 @@ func warnOfExcluded(s *state.State, name string, list []ExcludedNode) (out []Mes
 	return out
 }
 
-// describeScope says where a scoped person is root, and what the person can read there.
+// describeScope returns messages that list the nodes on which a person with a scope is root, and the
+// grants whose files the person can read there.
 func (c *NodeAccess) describeScope(s *state.State, a *state.Admin) []Message {
 	if c.After == 0 {
 		return []Message{info("With the scope %s, %s is root on no node", FormatScope(s, a.Scope), a.Name)}
 	}
+
 	out := []Message{
 		info("With the scope %s, %s is root on %d of %d nodes: %s", FormatScope(s, a.Scope),
 			a.Name, c.After, len(s.Nodes), safetext.JoinNames(c.Nodes, maxNamed)),
 	}
+
 	for names := range slices.Chunk(c.Grants, maxNamed) {
 		m := warnOfPerson("scope-reads-grants", a.Name,
 			"as root on the nodes of the scope, can read the keys, secrets and files of these grants: "+
 				safetext.JoinNames(names, maxNamed))
-		if len(c.Gained) == 0 { // scripts get warnings only
+		if len(c.Gained) == 0 {
+			// The person gains no nodes, so downgrade the warning to an informational message. Scripts
+			// receive only the warnings.
 			m = Message{Text: m.Text}
 		}
 		out = append(out, m)
@@ -128,11 +142,13 @@ func (c *NodeAccess) describeScope(s *state.State, a *state.Admin) []Message {
 	return out
 }
 
-// warnOfFormerAccess says what the person could read on the lost nodes. was are the former nodes.
+// warnOfFormerAccess warns about the keys and secrets that the person could have copied from the nodes
+// to which they lose access. was lists the nodes that the person could access before the change.
 func (c *NodeAccess) warnOfFormerAccess(s *state.State, old *state.Admin, was []cluster.NodeID) []Message {
 	if len(c.Lost) == 0 {
 		return nil
 	}
+
 	if old.Scope == nil {
 		return []Message{
 			warnOfPerson("secrets-known", old.Name,
@@ -140,6 +156,7 @@ func (c *NodeAccess) warnOfFormerAccess(s *state.State, old *state.Admin, was []
 				finding.GiveAdvice(`follow the runbook "somebody left with a key"`).WithCondition("if you do not trust the person with them")),
 		}
 	}
+
 	lost := slices.DeleteFunc(s.ListGrantsOn(was), func(name string) bool { return slices.Contains(c.Grants, name) })
 	if len(lost) == 0 {
 		return nil
@@ -151,7 +168,8 @@ func (c *NodeAccess) warnOfFormerAccess(s *state.State, old *state.Admin, was []
 	}
 }
 
-// warnOfOtherPowers names what has the name of a scoped person, and is not limited by the scope.
+// warnOfOtherPowers warns about access that a person's scope does not restrict: grants addressed to the
+// person, and a remote API user of the same name who has more than read permission.
 func warnOfOtherPowers(s *state.State, name string) (out []Message) {
 	var named []string
 	for _, p := range s.ListPersonGrants() {
@@ -164,6 +182,7 @@ func warnOfOtherPowers(s *state.State, name string) (out []Message) {
 			"the scope does not limit the grants that name admin:"+name+": "+safetext.JoinNames(named, maxNamed),
 			finding.RunInCluster("gnt-cluster grants edit").WithCondition("to change them")))
 	}
+
 	if u := s.RAPI.User(name); u != nil && u.Permission != cluster.PermissionRead {
 		out = append(out, warnOfPerson("beyond-scope", name,
 			fmt.Sprintf("the scope does not limit the user %s of the remote API, who has a password and the permission %s", name, u.Permission),

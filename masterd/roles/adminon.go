@@ -11,12 +11,14 @@ import (
 	"rolekey/masterd/state"
 )
 
-// changeScope changes the nodes that the SSH keys of a person open. A scope outlasts the keys, so
-// that the next key does not open all nodes.
+// changeScope applies r.On to a, which sets the scope: the nodes that the person's SSH keys give access
+// to. A scope is kept even when all keys are removed, so that a key added later does not give access to
+// all nodes.
 func (r AdminRequest) changeScope(s *state.State, a *state.Admin) error {
 	if r.On == nil {
 		return nil
 	}
+
 	scope, err := parseScope(s, *r.On, a.Scope)
 	switch {
 	case err != nil:
@@ -28,11 +30,13 @@ func (r AdminRequest) changeScope(s *state.State, a *state.Admin) error {
 	case len(a.SSH) == 0:
 		return refuseLimitWithoutKey(r.Name, "on")
 	}
+
 	a.Scope = scope
 	return nil
 }
 
-// parseScope reads selectors. It returns nil for all nodes. Removed nodes can stay in the present scope.
+// parseScope parses selectors such as tag:TAG and node:NAME into a scope. A nil result means all nodes.
+// A selector may refer to a removed node only if that node is in present, the person's current scope.
 func parseScope(s *state.State, selectors []string, present *state.Scope) (*state.Scope, error) {
 	switch {
 	case len(selectors) == 0 || slices.Equal(selectors, []string{state.ScopeAll}):
@@ -40,6 +44,7 @@ func parseScope(s *state.State, selectors []string, present *state.Scope) (*stat
 	case slices.Equal(selectors, []string{state.ScopeNone}):
 		return new(state.Scope), nil
 	}
+
 	scope := new(state.Scope)
 	for _, text := range selectors {
 		if id, ok := s.FindRemovedNode(present, text); ok {
@@ -48,6 +53,7 @@ func parseScope(s *state.State, selectors []string, present *state.Scope) (*stat
 			return nil, err
 		}
 	}
+
 	slices.Sort(scope.Tags)
 	slices.SortFunc(scope.Nodes, state.CompareID)
 	scope.Tags, scope.Nodes = slices.Compact(scope.Tags), slices.Compact(scope.Nodes)
@@ -62,10 +68,12 @@ func addSelector(s *state.State, scope *state.Scope, text string) error {
 		scope.Tags = append(scope.Tags, tag)
 		return nil
 	}
+
 	ref, ok := strings.CutPrefix(text, state.OriginNode)
 	if !ok || ref == "" || strings.ContainsAny(ref, "!, ") {
 		return refuseSelector(text)
 	}
+
 	n, err := Find(s, ref)
 	if err == nil {
 		scope.Nodes = append(scope.Nodes, n.UUID)
@@ -73,7 +81,7 @@ func addSelector(s *state.State, scope *state.Scope, text string) error {
 	return err
 }
 
-// refuseSelector says what is wrong with a text that is no selector.
+// refuseSelector returns an error that explains why text is not a valid scope selector.
 func refuseSelector(text string) error {
 	tag, isTag := strings.CutPrefix(text, grants.ToTag)
 	switch {
@@ -91,7 +99,8 @@ func refuseSelector(text string) error {
 	return refuse(WrongInput, "%.80q is no selector: want tag:TAG, node:NAME or %s", text, state.ScopeAll)
 }
 
-// checkScopedPowers refuses a scope beside a power over the whole cluster.
+// checkScopedPowers returns an error if a person who is limited to a scope would also have a
+// cluster-wide privilege, such as a recipient key.
 func (r AdminRequest) checkScopedPowers(s *state.State, a *state.Admin) error {
 	if err := a.CheckScopedPowers(cmp.Or(r.Permission, s.FindPermission(r.Name))); err != nil {
 		refusal := refuse(WrongState, "%v", err).withHint("%s", cluster.HintOf(err))
@@ -106,7 +115,8 @@ func (r AdminRequest) checkScopedPowers(s *state.State, a *state.Admin) error {
 	return nil
 }
 
-// checkRepeatedScope refuses to change a scope by adding a person again.
+// checkRepeatedScope returns an error if the request adds an existing person again with a different
+// scope.
 func (r AdminRequest) checkRepeatedScope(s *state.State, old *state.Admin) error {
 	if r.On == nil || (old.Scope == nil && len(old.SSH) == 0) {
 		return nil
@@ -118,7 +128,7 @@ func (r AdminRequest) checkRepeatedScope(s *state.State, old *state.Admin) error
 		withHint("To change it: gnt-cluster admin modify %s --on SELECTOR", old.Name)
 }
 
-// FormatScope returns the first selectors of a scope, for a message. c may be nil.
+// FormatScope formats up to maxNamed selectors of the scope c for a message. A nil c means all nodes.
 func FormatScope(s *state.State, c *state.Scope) string {
 	return cmp.Or(safetext.JoinNames(s.ListSelectors(c), maxNamed), state.ScopeAll)
 }

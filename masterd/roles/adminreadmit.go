@@ -11,7 +11,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// checkReadmitted refuses to give back access that has ended, unless the request names the person.
+// checkReadmitted returns an error if the team file would restore revoked or expired access to a person
+// who is not listed in t.Readmit.
 func (t *teamPlanner) checkReadmitted() error {
 	var first error
 	var options, needed []string
@@ -43,22 +44,27 @@ func (t *teamPlanner) checkReadmitted() error {
 	return nil
 }
 
-// endedKeys says whom keys were taken from, and when. SSH keys are known by their fingerprints,
-// recipient keys by their digests.
+// endedKeys maps each revoked key to a message that states whose key it was and when it was revoked.
+// SSH keys are indexed by fingerprint, and recipient keys by digest.
 type endedKeys struct {
 	ssh        map[string]string
 	recipients map[cluster.Digest]string
-	unknown    map[string]string // by name: a recipient key that a release before the record took away
+
+	// unknown is indexed by the person's name. It covers recipient keys that an older release revoked
+	// without recording their digest.
+	unknown map[string]string
 }
 
 func (t *teamPlanner) listEndedKeys() endedKeys {
 	r := t.s.ListRevocations()
 	e := endedKeys{map[string]string{}, map[cluster.Digest]string{}, map[string]string{}}
+
 	for _, k := range r.Keys {
 		if k.IsRevoked(t.now) {
 			e.ssh[k.Fingerprint] = "was taken from " + k.Holder.Name + " on " + k.Time.Format(time.DateOnly)
 		}
 	}
+
 	for _, k := range r.Recipients {
 		text := "was taken from " + k.Holder.Name + " on " + k.Time.Format(time.DateOnly)
 		e.recipients[k.Key] = text
@@ -69,7 +75,8 @@ func (t *teamPlanner) listEndedKeys() endedKeys {
 	return e
 }
 
-// findReturn returns the part of a table that gives back access which has ended, and why; nil if there is none.
+// findReturn checks whether m would restore revoked or expired access. If so, it returns the location
+// of the cause in the team file and an error that describes it. Otherwise the error is nil.
 func (t *teamPlanner) findReturn(m MemberPlan, ended endedKeys) (teamfile.Place, error) {
 	at := teamfile.Place{Name: m.Name}
 	if m.Next == nil {
@@ -101,8 +108,9 @@ func (t *teamPlanner) findReturn(m MemberPlan, ended endedKeys) (teamfile.Place,
 	return at, nil
 }
 
-// explainReturn says why a person needs --readmit for a key, or returns "". has finds the key in a
-// record, and record is what is known of its removal.
+// explainReturn explains why giving a key to the person in m requires --readmit, or returns "" if it
+// does not. has reports whether an administrator holds the key. record describes the key's revocation,
+// and is "" if none is recorded.
 func (t *teamPlanner) explainReturn(m MemberPlan, has func(state.Admin) bool, record string) string {
 	i := slices.IndexFunc(t.s.Admins, has)
 	switch {
@@ -111,6 +119,7 @@ func (t *teamPlanner) explainReturn(m MemberPlan, has func(state.Admin) bool, re
 	case i < 0:
 		return record
 	}
+
 	owner := &t.s.Admins[i]
 	switch {
 	case len(t.s.ListSuspended(state.HolderPerson, owner.Name)) > 0:

@@ -17,50 +17,58 @@ import (
 	"rolekey/sshkeys"
 )
 
-// AdminRequest asks for a change of a person's access. What is not set stays as it is.
+// AdminRequest is a request to change a person's access. A field that is not set leaves the current
+// value unchanged.
 type AdminRequest struct {
 	Name   string `json:"name"`
-	New    bool   `json:"new"`    // the person must not be another one who exists already
-	Remove bool   `json:"remove"` // all access
-	Force  bool   `json:"force"`  // also remove the last key of the cluster
+	New    bool   `json:"new"`    // add the person; fail if a different person already has the name
+	Remove bool   `json:"remove"` // remove the person and all of their access
+	Force  bool   `json:"force"`  // allow removing the last SSH key that can log in to the master
 
-	SSH       *[]cluster.SSHKey `json:"ssh"` // instead of the present keys
+	SSH       *[]cluster.SSHKey `json:"ssh"` // replaces all of the person's SSH keys
 	AddSSH    []cluster.SSHKey  `json:"add_ssh"`
-	RemoveSSH []string          `json:"remove_ssh"`         // fingerprints, or "all"
-	Comments  map[string]string `json:"comments,omitempty"` // of SSH keys, by their SHA256 fingerprints
-	From      *[]string         `json:"from"`               // networks and node:NAME; empty: anywhere
+	RemoveSSH []string          `json:"remove_ssh"`         // fingerprints of the keys to remove, or "all"
+	Comments  map[string]string `json:"comments,omitempty"` // SSH key comments, indexed by SHA256 fingerprint
+	From      *[]string         `json:"from"`               // allowed login sources (networks, node:NAME); empty means anywhere
 	Until     *time.Time        `json:"until"`
 	NoEnd     bool              `json:"no_end"`
-	Recipient *string           `json:"recipient"` // empty: none
+	Recipient *string           `json:"recipient"` // public key to encrypt secrets to; "" removes the key
 
-	On *[]string `json:"on,omitempty"` // tag:TAG and node:NAME; empty: all nodes
-	// Options replace those of the keys in SSH and AddSSH.
+	// On limits the SSH keys to the nodes that match these selectors (tag:TAG and node:NAME). An empty
+	// list means all nodes.
+	On *[]string `json:"on,omitempty"`
+
+	// Options holds authorized_keys options for the keys in SSH and AddSSH. They replace any options
+	// that these keys already have.
 	Options cluster.OptionsByKey `json:"options,omitempty"`
-	// Permission is the one that the person's certificate gets by the same change; empty: it stays.
+
+	// Permission is the permission that the person's remote API certificate gets as part of the same
+	// change. It is empty if the permission does not change.
 	Permission cluster.Permission `json:"permission,omitempty"`
 }
 
 // AdminPlan says how the access of a person changes.
 type AdminPlan struct {
-	Old      state.Admin // the zero value if the person is not in the list
+	Old      state.Admin // the record before the change; zero if the person had none
 	Next     *state.Admin
 	Lost     []cluster.SSHKey // keys that the person loses
-	Done     time.Time        // of a removal: when an earlier job made it
+	Done     time.Time        // if the person to remove was already removed, when that happened
 	Messages []Message
-	Results  [][2]string // what changes
+	Results  [][2]string // the changes, as [field, value] pairs
 	Nodes    NodeAccess
 }
 
 // NoOp reports whether the record of the person stays as it is.
 func (p *AdminPlan) NoOp() bool { return len(p.Results) == 0 }
 
-// LostRecipient reports whether secrets were encrypted to a key that the person no longer
-// has in the list.
+// LostRecipient reports whether the plan removes or replaces the person's recipient key, the public key
+// to which secrets are encrypted.
 func (p *AdminPlan) LostRecipient() bool {
 	return p.Old.Recipient != "" && (p.Next == nil || p.Next.Recipient != p.Old.Recipient)
 }
 
-// GotRecipient reports whether secrets are encrypted to the person from now on.
+// GotRecipient reports whether the plan gives a recipient key, to which secrets are encrypted, to a
+// person who had none.
 func (p *AdminPlan) GotRecipient() bool {
 	return p.Old.Recipient == "" && p.Next != nil && p.Next.Recipient != ""
 }
@@ -126,12 +134,14 @@ func unknownAdmin(name string) error {
 	return refuse(UnknownEntity, "There is no administrator %s", name).withHint("gnt-cluster admin list shows all")
 }
 
-// warnOfEnd warns if the access of all people without a scope ends by itself, and this change is the cause.
+// warnOfEnd adds a warning if this change sets an expiry time and, as a result, the SSH access of every
+// administrator without a scope will expire.
 func (p *AdminPlan) warnOfEnd(s *state.State, now time.Time) {
 	last := p.Next.Until
 	if len(p.Next.SSH) == 0 || p.Next.Scope != nil || last.IsZero() || last.Equal(p.Old.Until) {
 		return
 	}
+
 	for _, a := range s.Admins {
 		switch {
 		case a.Name == p.Next.Name || !losses.CanLogIn(s, &a, now):
@@ -141,6 +151,7 @@ func (p *AdminPlan) warnOfEnd(s *state.State, now time.Time) {
 			last = a.Until
 		}
 	}
+
 	p.Messages = append(p.Messages, makeWarning("last-login-expires", nil,
 		"From "+last.Format(time.RFC3339)+" on, no administrator can log in by SSH with a key of the cluster's list"))
 }
@@ -175,13 +186,14 @@ func planFarewell(s *state.State, r AdminRequest, now time.Time) (AdminPlan, err
 	return p, r.checkLast(s, nil, now)
 }
 
-// removedAdmin returns when a person was removed. Of somebody who had only a certificate, the
-// state knows that as long as it has the job.
+// removedAdmin returns the time at which the named person was removed. For a person who had only a
+// certificate, the time is known only while the removal job is still stored.
 func removedAdmin(s *state.State, name string) (at time.Time, ok bool) {
 	revocations := s.ListRevocations()
 	if at, ok = revocations.FindLastRevocation(name); ok {
 		return at, true
 	}
+
 	for _, j := range s.SortedJobs() {
 		for i, raw := range j.Ops {
 			var op AdminRequest
@@ -193,14 +205,15 @@ func removedAdmin(s *state.State, name string) (at time.Time, ok bool) {
 	return at, ok
 }
 
-// samePerson reports whether a new record has the keys of the old one. Then it is the same
-// order once more, or the person gets something else, too.
+// samePerson reports whether next has the same SSH keys and recipient key as old, ignoring a kind of
+// key that old lacks. If so, a request to add the person again is a repetition or an extension of their
+// access, not a name clash.
 func samePerson(old, next *state.Admin) bool {
 	sameSSH := len(old.SSH) == 0 || len(WithoutSSHKeys(old.SSH, next.SSH))+len(WithoutSSHKeys(next.SSH, old.SSH)) == 0
 	return sameSSH && (old.Recipient == "" || fingerprintOf(old.Recipient) == fingerprintOf(next.Recipient))
 }
 
-// into changes the record of a person as requested.
+// into validates the request and applies it to the person's record a.
 func (r AdminRequest) into(s *state.State, a *state.Admin, now time.Time) error {
 	if err := candmap.CheckPersonName(r.Name); err != nil {
 		return refuse(WrongInput, "%v", err)
@@ -242,14 +255,17 @@ func (r AdminRequest) recipient(a *state.Admin, now time.Time) error {
 	if r.Recipient == nil {
 		return nil
 	}
+
 	a.Recipient = ""
 	if *r.Recipient == "" {
 		return nil
 	}
+
 	key, err := recipients.Accept(*r.Recipient, now)
 	if err != nil {
 		return refuse(WrongInput, "The recipient key of %s cannot be used: %v", r.Name, err)
 	}
+
 	a.Recipient = key.Text
 	if len(key.Text) > state.MaxRecipient {
 		return refuse(WrongInput, "The recipient key of %s has %d bytes, the limit is %d", r.Name, len(key.Text), state.MaxRecipient).
@@ -258,14 +274,16 @@ func (r AdminRequest) recipient(a *state.Admin, now time.Time) error {
 	return nil
 }
 
-// checkLast refuses to remove the last key of the cluster, unless that is forced. next is
-// nil if the person is removed.
+// checkLast refuses a change that removes the last SSH login to the master, unless r.Force is set. With
+// autolock, it also refuses to remove the last recipient key. next is the person's new record, or nil
+// if the person is removed.
 func (r AdminRequest) checkLast(s *state.State, next *state.Admin, now time.Time) error {
 	after := losses.PreviewPerson(s, r.Name, next, now)
-	if s.Lock.On && len(after.Recipients()) == 0 { // the state refuses that even if it is forced
+	if s.Lock.On && len(after.Recipients()) == 0 { // Force is ignored here, because the state would reject the change
 		return refuse(WrongState, "%s has the last recipient key, and without one nobody could unlock the master candidates", r.Name).
 			withHint("First make one for a safe: gnt-cluster unlock-key new. Or give one to another person: gnt-cluster admin modify NAME --recipient KEY")
 	}
+
 	if r.Force {
 		return nil
 	}
@@ -273,6 +291,7 @@ func (r AdminRequest) checkLast(s *state.State, next *state.Admin, now time.Time
 	if kinds == "" {
 		return nil
 	}
+
 	if slices.ContainsFunc(s.Admins, func(a state.Admin) bool { return a.Scope != nil }) || (next != nil && next.Scope != nil) {
 		return refuse(WrongState, "%s has the last %s of the administrators without a scope", r.Name, kinds).
 			withHint("First give one to another person, without --on: " +
@@ -282,8 +301,8 @@ func (r AdminRequest) checkLast(s *state.State, next *state.Admin, now time.Time
 		withHint("First give one to another person: gnt-cluster admin add NAME --ssh-key FILE --recipient KEY. Or repeat the command with --yes-do-it")
 }
 
-// compare lists the differences between the old and the next record. For a new person it
-// also lists that there are no limits.
+// compare appends the differences between p.Old and p.Next to p.Results. For a new person it also lists
+// the unrestricted defaults, "from anywhere" and "until never".
 func (p *AdminPlan) compare(s *state.State) {
 	next := state.Admin{}
 	if p.Next != nil {
@@ -337,7 +356,8 @@ func (p *AdminPlan) countNodes() {
 	}
 }
 
-// fingerprintOf names a recipient key, which may be very long.
+// fingerprintOf returns the fingerprint of a recipient key, whose full text may be too long to show. It
+// returns "none" for an empty key and "unreadable" for an invalid one.
 func fingerprintOf(recipient string) string {
 	if recipient == "" {
 		return "none"

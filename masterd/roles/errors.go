@@ -2,7 +2,7 @@ package roles
 
 import "fmt"
 
-// Class is Ganeti's class of an error, which is part of a job's result.
+// Class is an error category as defined by Ganeti. It is reported in a failed job's result.
 type Class string
 
 // The classes that the planner uses.
@@ -20,7 +20,8 @@ type PrereqError struct {
 	Msg   string
 	Hint  string // what to do instead; may be empty
 
-	// These replace a Msg and a Hint that name options, if the request comes from a team file.
+	// fileMsg and fileHint, if set, replace Msg and Hint when the request comes from a team file, where
+	// references to command-line options would not apply.
 	fileMsg, fileHint string
 }
 

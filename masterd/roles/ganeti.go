@@ -9,7 +9,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// checkSync refuses a request of sync that Ganeti's stored roles do not ask for.
+// checkSync refuses a request from "rolekey ganeti sync" unless the stored Ganeti roles justify the
+// role change.
 func (m *modification) checkSync() error {
 	if !m.req.GanetiSync {
 		return nil
@@ -20,16 +21,20 @@ func (m *modification) checkSync() error {
 	return nil
 }
 
-// recordsMaintenance reports whether the feature level lets a hold record that a maintenance caused it.
+// recordsMaintenance reports whether the cluster's feature level can record that a node is held (barred
+// from promotion by Ganeti sync) only for maintenance, that is, because it was drained or set offline.
 func (m *modification) recordsMaintenance() bool {
 	const level = 11
 	return m.s.FeatureLevel >= level
 }
 
-// hasLastingHold reports whether the node has a hold that does not end with a maintenance.
+// hasLastingHold reports whether the node is held (barred from promotion by Ganeti sync) and will stay
+// held after it is undrained or set online.
 func (m *modification) hasLastingHold() bool { return m.n.Ganeti.Held && !m.n.Ganeti.Maintenance }
 
-// planHold holds a node that anybody but sync demotes, drains or sets offline. Only root ends a hold.
+// planHold plans changes to the node's hold, the flag that keeps "rolekey ganeti sync" from promoting
+// it. The hold is set when any caller other than sync demotes the node, drains it or sets it offline.
+// Only root on the master can clear it.
 func (m *modification) planHold(p *Plan) {
 	if m.s.Ganeti == nil || m.asked.GanetiSync {
 		return
@@ -49,7 +54,9 @@ func (m *modification) planHold(p *Plan) {
 	}
 }
 
-// beginHold holds the node. A demotion before or during a maintenance makes the hold outlast it.
+// beginHold plans a hold, which keeps Ganeti sync from promoting the node. If the node is only drained
+// or set offline, and the feature level allows it, the hold ends with that maintenance. If the node is
+// explicitly demoted before or during the maintenance, the hold persists.
 func (m *modification) beginHold(p *Plan) {
 	demotes := m.adminDemotes || is(m.asked.MasterCapable, false)
 	isMaintenance := m.recordsMaintenance() && !demotes && !m.hasLastingHold()
@@ -61,8 +68,10 @@ func (m *modification) beginHold(p *Plan) {
 	p.warnOfHold(isMaintenance)
 }
 
-// endHold ends any hold if root promotes the node or sets it master capable, and the hold of a
-// maintenance if root ends that. A node that remains drained or offline remains held.
+// endHold plans to clear the hold that keeps Ganeti sync from promoting the node, if the request comes
+// from root on the master. Promoting the node or setting it master capable clears any hold. Undraining
+// it or setting it online clears only a hold that this maintenance caused. A node that remains drained
+// or offline remains held.
 func (m *modification) endHold(p *Plan) {
 	mayEnd := !m.asked.RAPI && !p.NewFlags.Drained && !p.NewFlags.Offline
 	trusts := is(m.req.MasterCandidate, true) || is(m.asked.MasterCapable, true)
@@ -78,7 +87,8 @@ func (m *modification) endHold(p *Plan) {
 	}
 }
 
-// warnOfHold adds a warning with the command that ends the hold.
+// warnOfHold adds a warning that the node stays demoted regardless of its role in Ganeti. The warning
+// includes the command that lifts this hold.
 func (p *Plan) warnOfHold(isMaintenance bool) {
 	command := "rolekey node modify "
 	if !isMaintenance {
@@ -95,7 +105,8 @@ func (p *Plan) warnOfHold(isMaintenance bool) {
 		finding.RunInCluster(command+string(p.Name)).WithCondition("to let it follow Ganeti again, if you trust it")))
 }
 
-// listGanetiRemovalWarnings warns of the removal of a node that Ganeti has. A revocation is never refused.
+// listGanetiRemovalWarnings warns if n, which is being removed, is still a member of the Ganeti
+// cluster. This is not an error, because the removal revokes access and must not be blocked.
 func listGanetiRemovalWarnings(s *state.State, n *state.Node) []Message {
 	if s.GanetiMode() != cluster.GanetiFull || !n.IsInGanetiCluster() {
 		return nil
@@ -107,16 +118,19 @@ func listGanetiRemovalWarnings(s *state.State, n *state.Node) []Message {
 	}
 }
 
-// ListGanetiWarnings warns of settings that are allowed beside Ganeti, but make it less available.
+// ListGanetiWarnings returns warnings about new settings in next that are allowed on a cluster that
+// runs alongside Ganeti, but can reduce Ganeti's availability.
 func ListGanetiWarnings(s *state.State, next state.Params) (out []Message) {
 	old := s.Params
 	if s.GanetiMode() == cluster.GanetiPeopleOnly && next.MasterAddress != nil && next.MasterAddress != old.MasterAddress {
 		out = append(out, makeWarning("ganeti-address", nil,
 			"The cluster address must differ from Ganeti's, because the two masters can be on different nodes"))
 	}
+
 	if s.GanetiMode() != cluster.GanetiFull {
 		return out
 	}
+
 	if lease := findSSHGrace(next); lease < findSSHGrace(old) {
 		out = append(out, makeWarning("ganeti-ssh-lease", nil,
 			fmt.Sprintf("Ganeti's ssh will stop working %s after this cluster has lost its majority, instead of %s", lease, findSSHGrace(old))))
@@ -127,11 +141,13 @@ func ListGanetiWarnings(s *state.State, next state.Params) (out []Message) {
 	return out
 }
 
-// GanetiAgentWarning says what SSH keys in memory mean for Ganeti.
+// GanetiAgentWarning explains how Ganeti is affected if the candidates' SSH keys are kept only in
+// memory.
 const GanetiAgentWarning = "After a restart of noded on a candidate, " +
 	"Ganeti's ssh does not work there until this cluster has a master, which gives the node a new key"
 
-// findSSHGrace returns how long the candidates' keys open a node that hears nothing of the cluster.
+// findSSHGrace returns how long a node keeps accepting the candidates' SSH keys after it has lost
+// contact with the cluster.
 func findSSHGrace(p state.Params) time.Duration {
 	seconds := p.SSHLeaseSeconds
 	if p.SSH().Authorize == cluster.AuthorizeCommand && p.Policy == cluster.PolicyStrict {

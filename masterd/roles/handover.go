@@ -7,13 +7,13 @@ import (
 	"rolekey/cluster"
 )
 
-// NextHandover returns the next step before leadership can move to a candidate. ready is
-// true if no step is left, because the candidate votes in raft. If there is no step and
-// ready is false, the candidate must first catch up with the log.
+// NextHandover returns the next step that is needed before raft leadership can be transferred to the
+// candidate to. ready is true if no step is left, because the candidate is a raft voter. An empty step
+// with ready false means that the candidate must first catch up with the log.
 //
-// The map's voters do not change; the new leader adjusts them with NextVoters. A vote is
-// added only if a majority of the new configuration is reachable, and only to a node that
-// has nearly the whole log.
+// The steps do not change the map's voters; the new leader adjusts those with NextVoters. The candidate
+// is made a voter only if it has nearly the whole log and a majority of the new configuration is
+// reachable.
 func NextHandover(v View, to cluster.NodeID) (step VoterStep, ready bool) {
 	v = v.sorted()
 	switch {
@@ -32,6 +32,7 @@ func NextHandover(v View, to cluster.NodeID) (step VoterStep, ready bool) {
 	case v.CaughtUp != nil && !v.CaughtUp(to):
 		return VoterStep{}, false
 	}
+
 	after := append(slices.Clone(v.RaftVoters), to)
 	if !v.majority(after) {
 		return VoterStep{Blocked: fmt.Sprintf("with its vote, %d of %d voters must answer, but fewer do", len(after)/2+1, len(after))}, false

@@ -5,16 +5,20 @@ import (
 	"rolekey/masterd/state"
 )
 
-// StepIsolation asks the node for the answer that its isolation waits for; see state.NodeIsolation.
+// StepIsolation obtains the confirmation that a node must give when it becomes, or stops being,
+// eligible for administrators' scopes. See state.NodeIsolation.
 const StepIsolation StepKind = "isolation"
 
-// DescribeMark says what it means to make a node master capable that is or was in a scope.
+// DescribeMark is the warning shown when a node that is or was in an administrator's scope is made
+// master capable. The text follows the node's name.
 const DescribeMark = "is or was in a scope. Scoped people were root there, and what they left behind is root on all nodes once it is a master candidate"
 
-// unmarks reports whether the request makes a marked node master capable.
+// unmarks reports whether the request makes a node master capable that is or was in an administrator's
+// scope, which clears the node's WasScoped mark.
 func (m *modification) unmarks() bool { return m.n.WasScoped && is(m.req.MasterCapable, true) }
 
-// checkMark refuses what would give a candidate's keys to a scoped person.
+// checkMark refuses requests that could expose a master candidate's keys to a person who is or was root
+// on the node through a scope.
 func (m *modification) checkMark() error {
 	switch name := m.n.Name; {
 	case m.unmarks() && m.req.RAPI:
@@ -30,7 +34,9 @@ func (m *modification) checkMark() error {
 	return nil
 }
 
-// planIsolation notes what a request of root means for scopes.
+// planIsolation sets p.Isolate and p.Unmark, which record how a change of master_capable affects
+// whether the node can be in an administrator's scope. It does nothing for requests over the remote
+// API.
 func (m *modification) planIsolation(p *Plan) {
 	if m.req.RAPI || m.s.FeatureLevel < state.LevelScopes {
 		return

@@ -10,16 +10,18 @@ import (
 	"rolekey/masterd/state"
 )
 
-// VotersAfterLoss returns the sorted voters of the map that takes the leaver's role away,
-// or nil if the leaver does not vote. All of them are voters already, because a new voter
-// would first need a vote in raft. Their number is the largest odd one. The leader is
-// always among them, and reachable nodes come before others. reachable may be nil.
+// VotersAfterLoss returns the sorted voters for the map in which leaver loses its candidate role, or
+// nil if leaver is not among the current voters.
+//
+// It picks the largest possible odd number of the other current voters, because a new voter would first
+// need a vote in raft. It prefers the leader, and then reachable nodes. If no voter is left, it returns
+// just the leader. A nil reachable treats all nodes as reachable.
 func VotersAfterLoss(current []cluster.NodeID, leaver, leader cluster.NodeID, reachable func(cluster.NodeID) bool) []cluster.NodeID {
 	if !contains(current, leaver) {
 		return nil
 	}
 	left := pickVoters(without(current, leaver), leader, reachable)
-	if len(left) == 0 { // the leader votes in raft, but not in the map yet
+	if len(left) == 0 { // fall back to the leader, which is a voter in raft but not yet in the map
 		return []cluster.NodeID{leader}
 	}
 	return left
@@ -35,6 +37,7 @@ func pickVoters(voters []cluster.NodeID, leader cluster.NodeID, reachable func(c
 		}
 		return 2
 	}
+
 	best := slices.SortedFunc(slices.Values(voters), func(a, b cluster.NodeID) int {
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), state.CompareID(a, b))
 	})
@@ -43,10 +46,10 @@ func pickVoters(voters []cluster.NodeID, leader cluster.NodeID, reachable func(c
 	return best
 }
 
-// CheckLoss refuses to demote a candidate if the cluster could not decide without it. A
-// majority of the old voters must sign the map that demotes it. The raft configuration
-// with this node remains in force until the node is removed from it, and the node may not
-// help with that. name returns the names for the error text.
+// CheckLoss refuses to demote the candidate leaver if the other reachable voters do not form a
+// majority, both in the map and in raft. A majority of the map's old voters must sign the map that
+// demotes the node. Raft's old configuration stays in effect until the node is removed from it, and the
+// node might not cooperate. name returns a node's name for the error message.
 func CheckLoss(v View, leaver cluster.NodeID, name func(cluster.NodeID) cluster.Name) error {
 	v = v.sorted()
 	for _, voters := range [][]cluster.NodeID{v.MapVoters, v.RaftVoters} {

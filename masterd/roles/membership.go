@@ -15,6 +15,7 @@ func PlanRemove(s *state.State, ref string) (Plan, error) {
 	if n.UUID == s.Master {
 		return Plan{}, refuse(WrongInput, "Node is the master node, failover to another node is required")
 	}
+
 	p := Plan{
 		Node:     n.UUID,
 		Name:     n.Name,
@@ -31,13 +32,14 @@ func PlanRemove(s *state.State, ref string) (Plan, error) {
 	return p, nil
 }
 
-// PlanJoin plans what happens after the first contact of an admitted node. It becomes a
-// candidate if the pool has room. Otherwise the plan has no steps.
+// PlanJoin plans what happens when a newly added node first contacts the master. The node is promoted
+// if it is eligible and the candidate pool has room. Otherwise the plan has no steps.
 func PlanJoin(s *state.State, id cluster.NodeID) (Plan, error) {
 	n := s.Node(id)
 	if n == nil {
 		return Plan{}, refuse(UnknownEntity, "Node '%s' not known", id)
 	}
+
 	p := Plan{
 		Node:     n.UUID,
 		Name:     n.Name,
@@ -47,6 +49,7 @@ func PlanJoin(s *state.State, id cluster.NodeID) (Plan, error) {
 		NewRole:  s.Role(id),
 		Results:  []Flag{},
 	}
+
 	if n.Flags.MasterCandidate || !eligible(n) || !roomForOne(s, id) {
 		return p, nil
 	}
@@ -60,6 +63,7 @@ func PlanPromote(s *state.State, id cluster.NodeID) (Plan, error) {
 	if n == nil {
 		return Plan{}, refuse(UnknownEntity, "Node '%s' not known", id)
 	}
+
 	p := Plan{
 		Node:     n.UUID,
 		Name:     n.Name,
@@ -69,6 +73,7 @@ func PlanPromote(s *state.State, id cluster.NodeID) (Plan, error) {
 		NewRole:  s.Role(id),
 		Results:  []Flag{},
 	}
+
 	if n.Flags.MasterCandidate || !eligible(n) {
 		return p, nil
 	}

@@ -8,8 +8,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Modify is a request to change a node's role or capabilities, with the members of
-// Ganeti's OP_NODE_SET_PARAMS. A flag that is nil stays as it is.
+// Modify is a request to change a node's role or capabilities. Its fields correspond to Ganeti's
+// OP_NODE_SET_PARAMS. A nil flag is left unchanged.
 type Modify struct {
 	Node            string `json:"node_name"` // name or UUID
 	MasterCandidate *bool  `json:"master_candidate"`
@@ -20,17 +20,25 @@ type Modify struct {
 
 	// AutoPromote allows other nodes to be promoted in place of a demoted one.
 	AutoPromote bool `json:"auto_promote"`
-	// Force says that root accepts that a node which was in a scope becomes master capable.
+
+	// Force allows a node to become master capable even though it is or was in an administrator's
+	// scope.
 	Force bool `json:"force"`
-	// RAPI says that the request came over RAPI, which may promote nodes only if the cluster allows it.
+
+	// RAPI is true if the request came over the remote API. Such a request may promote nodes only if
+	// the cluster's settings allow it.
 	RAPI bool `json:"rapi"`
-	// GanetiSync says that the request is one of "rolekey ganeti sync", and sets only MasterCandidate.
+
+	// GanetiSync is true if the request comes from "rolekey ganeti sync". Such a request sets only
+	// MasterCandidate.
 	GanetiSync bool `json:"-"`
+
 	// NoPromotion keeps the node from being promoted automatically, even if the pool has room.
 	NoPromotion bool `json:"-"`
 }
 
-// Find returns the node that ref names; see state.State.Find.
+// Find looks up a node by name or UUID, like state.State.Find. It returns a *PrereqError if there is no
+// such node.
 func Find(s *state.State, ref string) (*state.Node, error) {
 	if n := s.Find(ref); n != nil {
 		return n, nil
@@ -50,16 +58,19 @@ func PlanModify(s *state.State, req Modify) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
+
 	m := modification{s: s, n: n, req: req, asked: req}
 	m.adminDemotes = is(req.MasterCandidate, false) && !req.GanetiSync
 	if err := m.checkPrereq(); err != nil {
 		return Plan{}, err
 	}
+
 	m.ignoreUnset()
 	m.promoteIfWanted()
 	if err := m.demoteIncapable(); err != nil {
 		return Plan{}, err
 	}
+
 	return m.buildPlan()
 }
 
@@ -78,10 +89,11 @@ func (r Modify) checkArguments() error {
 			on++
 		}
 	}
+
 	if given == 0 {
 		return refuse(WrongInput, "Please pass at least one modification")
 	}
-	if on > 1 { // Ganeti counts the capabilities too
+	if on > 1 { // as in Ganeti, the two capability flags also count as states here
 		return refuse(WrongInput, "Can't set the node into more than one state at the same time")
 	}
 	return nil
@@ -95,17 +107,18 @@ func (r Modify) mightDemote() bool {
 // adjustsPool reports whether other nodes may be promoted to replace a demoted one.
 func (r Modify) adjustsPool() bool { return r.AutoPromote && r.mightDemote() }
 
-// modification turns a request into a plan. It only reads the state s and the node n.
+// modification turns a Modify request into a plan. It does not change the state s or the node n.
 //
-// After the checks, PlanModify rewrites req into what will happen: it drops flags without effect, and
-// adds the promotion or demotion that the others imply. Each rewrite adds a message for the job's log.
-// Decisions that depend on what the caller said use asked and adminDemotes, which do not change.
+// After the checks, PlanModify rewrites req to describe what will actually happen: it drops flags that
+// have no effect, and adds the promotion or demotion that the other flags imply. The rewrites add
+// messages for the job's log. Decisions that depend on the original request use the fields asked and
+// adminDemotes, which do not change.
 type modification struct {
 	s            *state.State
 	n            *state.Node
 	req          Modify
-	asked        Modify // req as it came
-	adminDemotes bool   // an administrator's request sets master_candidate to false
+	asked        Modify // the original request, before req was rewritten
+	adminDemotes bool   // true if an administrator, not Ganeti sync, set master_candidate to false
 	messages     []Message
 }
 
@@ -113,7 +126,8 @@ func (m *modification) addInfo(format string, args ...any) {
 	m.messages = append(m.messages, info(format, args...))
 }
 
-// checkPrereq refuses a request that the node's role, the caller or the size of the pool rules out.
+// checkPrereq returns an error if the request is not allowed for this node or this caller, or would
+// leave too few master candidates.
 func (m *modification) checkPrereq() error {
 	r := m.req
 	n := m.n
@@ -121,14 +135,18 @@ func (m *modification) checkPrereq() error {
 	if setsRole && n.UUID == m.s.Master {
 		return refuse(WrongInput, "The master role can be changed only via master-failover")
 	}
-	// Ganeti checks only the present flag, so it promotes a node that the same request makes incapable.
+
+	// Check the requested master_capable flag as well as the current one. Ganeti checks only the
+	// current flag, so it would promote a node that the same request makes incapable.
 	incapable := !n.Flags.MasterCapable || is(r.MasterCapable, false)
 	if is(r.MasterCandidate, true) && incapable {
 		return refuse(WrongState, "Node %s is not master capable, cannot make it a master candidate", n.Name)
 	}
+
 	if err := cmp.Or(m.checkMark(), m.checkSync(), m.checkRAPI()); err != nil {
 		return err
 	}
+
 	shrinksPool := n.Flags.MasterCandidate && r.mightDemote() && !r.adjustsPool()
 	if shrinksPool {
 		if p := Pool(m.s, n.UUID); p.Now < p.Should {
@@ -139,13 +157,14 @@ func (m *modification) checkPrereq() error {
 	return nil
 }
 
-// checkRAPI refuses changes that a RAPI user may not make, because they give the root
-// keys of the whole cluster to another machine.
+// checkRAPI refuses promotions and changes of master_capable over the remote API, unless the cluster's
+// settings allow them. Such changes can give another machine root access to the whole cluster.
 func (m *modification) checkRAPI() error {
 	r := m.req
 	p := m.s.Params
 	changesCapability := r.MasterCapable != nil && *r.MasterCapable != m.n.Flags.MasterCapable
 	promotes := is(r.MasterCandidate, true) && !m.n.Flags.MasterCandidate
+
 	switch {
 	case !r.RAPI:
 		return nil
@@ -163,8 +182,8 @@ func (m *modification) checkRAPI() error {
 	return nil
 }
 
-// ignoreUnset drops requests to unset a flag that is not set. After it, false always
-// means that the node leaves that state.
+// ignoreUnset drops the parts of the request that clear a flag that is already clear. Afterwards, a
+// false MasterCandidate, Drained or Offline in m.req always means that the node leaves that state.
 func (m *modification) ignoreUnset() {
 	f := m.n.Flags
 	for _, flag := range []struct {
@@ -177,7 +196,9 @@ func (m *modification) ignoreUnset() {
 		{"offline", &m.req.Offline, f.Offline},
 	} {
 		if is(*flag.want, false) && !flag.have {
-			if flag.want != &m.req.MasterCandidate { // that one keeps the node out of the pool
+			// Do not report master_candidate=false as ignored: it still keeps the node from being
+			// promoted automatically.
+			if flag.want != &m.req.MasterCandidate {
 				m.addInfo("Ignoring request to unset flag %s, already unset", flag.name)
 			}
 			*flag.want = nil
@@ -185,9 +206,11 @@ func (m *modification) ignoreUnset() {
 	}
 }
 
-// promoteIfWanted promotes a node that returns or becomes master capable, if the pool has
-// room. A node that was a candidate when it was set offline needs no room.
-// Unlike Ganeti (issue 1682), it does not promote a node that is not master capable, that
+// promoteIfWanted adds a promotion to the request if the node is undrained, set online or made master
+// capable, and the candidate pool has room. A node that was a candidate when it was set offline is
+// promoted even if the pool is full.
+//
+// Unlike Ganeti (Ganeti's issue 1682), it does not promote a node that is not master capable, that
 // remains drained or offline, or that the same request demotes or puts into another state.
 func (m *modification) promoteIfWanted() {
 	r := &m.req
@@ -226,7 +249,8 @@ func (m *modification) promoteIfWanted() {
 	}
 }
 
-// demoteIncapable demotes a candidate that the request makes not master capable.
+// demoteIncapable adds a demotion to the request if the request clears the master_capable flag of a
+// master candidate.
 func (m *modification) demoteIncapable() error {
 	if !is(m.req.MasterCapable, false) || !m.n.Flags.MasterCandidate {
 		return nil
@@ -239,13 +263,14 @@ func (m *modification) demoteIncapable() error {
 	return nil
 }
 
-// computeFlags returns the flags after the request. The request sets at most one of the three
-// states, and setting one unsets the others.
+// computeFlags returns the node's flags after the request is applied. A request sets at most one of
+// MasterCandidate, Drained and Offline, and setting one clears the other two.
 func (m *modification) computeFlags() cluster.Flags {
 	r := m.req
 	f := m.n.Flags
 	setIfGiven(&f.MasterCapable, r.MasterCapable)
 	setIfGiven(&f.VMCapable, r.VMCapable)
+
 	entersState := is(r.MasterCandidate, true) || is(r.Drained, true) || is(r.Offline, true)
 	if entersState {
 		f.MasterCandidate = is(r.MasterCandidate, true)
@@ -253,6 +278,7 @@ func (m *modification) computeFlags() cluster.Flags {
 		f.Offline = is(r.Offline, true)
 		return f
 	}
+
 	setIfGiven(&f.MasterCandidate, r.MasterCandidate)
 	setIfGiven(&f.Drained, r.Drained)
 	setIfGiven(&f.Offline, r.Offline)
@@ -271,6 +297,7 @@ func (m *modification) buildPlan() (Plan, error) {
 	}
 	p.OldRole, p.NewRole = p.OldFlags.Role(isMaster), p.NewFlags.Role(isMaster)
 	p.Results = listResults(m.req, p.OldFlags, p.NewFlags)
+
 	m.planStaysOut(&p)
 	m.planHold(&p)
 	m.planIsolation(&p)
@@ -278,13 +305,14 @@ func (m *modification) buildPlan() (Plan, error) {
 	return p, nil
 }
 
-// planStaysOut records the decision of an administrator. A node that an administrator demoted
-// is not promoted automatically, only by an administrator. Setting the node master
-// capable revokes the decision, if the caller may promote and the request does not repeat it.
+// planStaysOut plans changes to the node's StaysOut flag, which prevents automatic promotion. The flag
+// is set when an administrator demotes the node. It is cleared when the node is set master capable,
+// provided that the caller may promote nodes and the same request does not demote the node again.
 func (m *modification) planStaysOut(p *Plan) {
 	if m.s.FeatureLevel < state.LevelAnswers || p.NewFlags.MasterCandidate {
 		return
 	}
+
 	asksToLift := m.n.StaysOut && is(m.req.MasterCapable, true) && !m.adminDemotes
 	switch {
 	case asksToLift && MayPromote(m.s, m.req.RAPI):
@@ -299,8 +327,8 @@ func (m *modification) planStaysOut(p *Plan) {
 	}
 }
 
-// listResults lists the changed flags in Ganeti's order. The capabilities are listed if they
-// were requested, the states if they changed.
+// listResults returns the flags to report in the job's result, in Ganeti's order. It includes
+// master_capable and vm_capable if the request specifies them, and the other flags if they changed.
 func listResults(r Modify, old, flags cluster.Flags) []Flag {
 	out := []Flag{}
 	if r.MasterCapable != nil {
@@ -309,6 +337,7 @@ func listResults(r Modify, old, flags cluster.Flags) []Flag {
 	if r.VMCapable != nil {
 		out = append(out, Flag{"vm_capable", *r.VMCapable})
 	}
+
 	for _, f := range []struct {
 		name     string
 		old, new bool

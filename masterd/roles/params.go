@@ -15,9 +15,10 @@ import (
 
 const rootChangesHint = "On the master, as root, gnt-cluster modify changes them"
 
-// CheckParams checks a request to change the cluster's parameters. Over RAPI it allows only what
-// the declaration of a setting allows. With other changes, a RAPI user could give root's keys to
-// any machine, or take any address of the network.
+// CheckParams validates a request to change the cluster's parameters. If rapi is true, the request came
+// over the remote API, and may make only the changes that each setting's declaration permits for remote
+// callers. Other changes could let a remote user give root keys to any machine, or take over any
+// address on the network.
 func CheckParams(s *state.State, c state.ParamsPatch, rapi bool) error {
 	changed := settings.ListChanged(&c)
 	next := s.Params.Patch(c)
@@ -72,6 +73,7 @@ func checkRemoteChange(s *state.State, changed []*settings.Setting, next state.P
 			forbidden = append(forbidden, setting.Member)
 		}
 	}
+
 	if len(forbidden) > 0 {
 		return refuse(WrongState, "%s cannot be changed over RAPI", strings.Join(forbidden, ", ")).withHint(rootChangesHint)
 	}
@@ -82,17 +84,20 @@ func checkRemoteChange(s *state.State, changed []*settings.Setting, next state.P
 	return nil
 }
 
-// checkMinRSABits refuses a least size that a listed key does not have.
+// checkMinRSABits refuses least as the minimum RSA key size if it is out of range or if an
+// administrator has a shorter RSA key.
 func checkMinRSABits(s *state.State, least int) error {
 	if err := settings.MinRSABits.Check(settings.Value{Number: int64(least)}); err != nil {
 		return refuse(WrongInput, "%v", err)
 	}
+
 	var names []string
 	for _, a := range s.Admins {
 		if slices.ContainsFunc(a.SSH, func(k cluster.SSHKey) bool { return isShortRSA(k, least) }) {
 			names = append(names, a.Name)
 		}
 	}
+
 	if len(names) == 0 {
 		return nil
 	}
@@ -100,7 +105,8 @@ func checkMinRSABits(s *state.State, least int) error {
 		withHint("Replace the keys first: gnt-cluster admin modify %s --add-ssh-key FILE --remove-ssh-key FINGERPRINT", names[0])
 }
 
-// ListReachWarnings warns if nodes lose their SSH access to each other while no administrator has any.
+// ListReachWarnings warns if next disables SSH access between nodes while no administrator can log in
+// to all nodes.
 func ListReachWarnings(s *state.State, next state.Params, now time.Time) []Message {
 	if losses.CanAnybodyLogIn(s, now) || !next.SSHSetup || next.SSHReach != cluster.ReachNone || s.Params.SSHReach == cluster.ReachNone {
 		return nil
@@ -109,7 +115,8 @@ func ListReachWarnings(s *state.State, next state.Params, now time.Time) []Messa
 		finding.RunInCluster("gnt-cluster admin add NAME --ssh-key FILE").WithCondition("to add one"))}
 }
 
-// mayLeaveSSH refuses to leave root's SSH files alone while people log in with keys there.
+// mayLeaveSSH checks whether Rolekey may stop managing the root account's SSH files. It returns an
+// error if any administrator has SSH keys, because the nodes would remove those keys.
 func mayLeaveSSH(s *state.State) error {
 	var names []string
 	for _, a := range s.Admins {
@@ -117,6 +124,7 @@ func mayLeaveSSH(s *state.State) error {
 			names = append(names, a.Name)
 		}
 	}
+
 	if len(names) == 0 {
 		return nil
 	}
@@ -126,8 +134,8 @@ func mayLeaveSSH(s *state.State) error {
 			"gnt-cluster admin modify %s --remove-ssh-key all --yes-do-it", names[0])
 }
 
-// ParamsNotices returns messages for the job's log about the effects of a change on
-// security.
+// ParamsNotices returns messages for the job's log that describe the security effects of changing the
+// parameters from old to next.
 func ParamsNotices(old, next state.Params) []Message {
 	var out []Message
 	for _, s := range settings.ListIn(settings.InParams) {
@@ -142,6 +150,7 @@ func ParamsNotices(old, next state.Params) []Message {
 			out = append(out, info("%s", text))
 		}
 	}
+
 	if bits := next.LeastRSABits(); bits < min(old.LeastRSABits(), cluster.DefaultMinRSABits) {
 		out = append(out, makeWarning("risky-setting", nil,
 			fmt.Sprintf("Administrators can have RSA keys of only %d bits, which are weaker than all other keys that the cluster accepts", bits)))
@@ -149,8 +158,8 @@ func ParamsNotices(old, next state.Params) []Message {
 	return append(out, sshNotices(old, next)...)
 }
 
-// sshNotices returns messages about those effects on the candidates' SSH keys that depend on
-// several settings.
+// sshNotices returns messages about how a change of parameters affects the candidates' SSH keys. It
+// covers the effects that depend on a combination of settings.
 func sshNotices(old, next state.Params) []Message {
 	var out []Message
 	shared := next.SSHSetup && next.SSHKeyMode == cluster.KeyShared
@@ -162,6 +171,7 @@ func sshNotices(old, next state.Params) []Message {
 	if shared && next.SSHReach == cluster.ReachMaster && (old.SSHReach != next.SSHReach || old.SSHKeyMode != next.SSHKeyMode) {
 		out = append(out, makeWarning("risky-setting", nil, "With a shared key, nodes can distinguish the master from other candidates only by its addresses"))
 	}
+
 	if next.SSHSetup && next.SSHKeyStorage == cluster.StorageAgent && old.SSHKeyStorage != next.SSHKeyStorage {
 		out = append(out, info("Keys will be only in noded's memory: after a restart of its noded, a candidate has no key until the master gives it a new one"))
 	}

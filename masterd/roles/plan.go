@@ -10,23 +10,42 @@ import (
 // StepKind is the kind of a step.
 type StepKind string
 
-// The kinds of steps, in the words that a job stores to be resumed.
+// The kinds of steps. A job stores these strings so that it can be resumed.
 const (
-	StepProbe       StepKind = "probe"        // the node must answer, or the job fails with NoVersion before any change
-	StepKeysCreate  StepKind = "keys-create"  // the node makes candidate keys and gets a certificate
-	StepCommit      StepKind = "commit"       // commit Change or the removal, publish its map, and report the nodes that lack it
-	StepPublish     StepKind = "publish"      // in the jobs of release 0.1.0; a commit publishes its map
-	StepKeysInstall StepKind = "keys-install" // the node gets its certificate and starts as a candidate
-	StepKeysDestroy StepKind = "keys-destroy" // the node destroys its candidate keys, if it can be reached
-	StepLeave       StepKind = "leave"        // the node is told that it was removed, if it can be reached
-	StepPool        StepKind = "pool"         // other nodes are promoted: see PlanPool
+	// StepProbe checks that the node responds. If it does not, the job fails with Plan.NoVersion before
+	// anything has changed.
+	StepProbe StepKind = "probe"
+
+	// StepKeysCreate makes the node generate its candidate keys, and issues a certificate for them.
+	StepKeysCreate StepKind = "keys-create"
+
+	// StepCommit commits the node's change or removal, publishes the resulting map, and reports the
+	// nodes that have not received the map.
+	StepCommit StepKind = "commit"
+
+	// StepPublish appears only in jobs stored by release 0.1.0. Publishing the map is part of
+	// StepCommit.
+	StepPublish StepKind = "publish"
+
+	// StepKeysInstall sends the node its certificate, so that it starts running as a master candidate.
+	StepKeysInstall StepKind = "keys-install"
+
+	// StepKeysDestroy makes the node destroy its candidate keys, if it is reachable.
+	StepKeysDestroy StepKind = "keys-destroy"
+
+	// StepLeave notifies the node of its removal, if it is reachable.
+	StepLeave StepKind = "leave"
+
+	// StepPool promotes other nodes to fill the candidate pool; see PlanPool.
+	StepPool StepKind = "pool"
 )
 
 // Step is one step of a plan, about one node.
 type Step struct {
 	Kind StepKind
 	Node cluster.NodeID
-	// MayFail is in the jobs of release 0.1.0. Nothing reads it.
+
+	// MayFail is unused. It exists because jobs stored by release 0.1.0 contain it.
 	MayFail bool
 }
 
@@ -36,7 +55,7 @@ type Flag struct {
 	Value bool
 }
 
-// Pair returns the entry in Ganeti's form (opresult).
+// Pair returns the flag as a [name, value] pair, the format of Ganeti's job results (opresult).
 func (f Flag) Pair() [2]string {
 	if f.Value {
 		return [2]string{f.Name, "True"}
@@ -52,16 +71,16 @@ type Plan struct {
 	NewRole  cluster.Role // RoleRegular after a removal
 	OldFlags cluster.Flags
 	NewFlags cluster.Flags
-	Remove   bool  // the commit is a removal
-	StaysOut *bool // whether the node must not be promoted automatically; nil: unchanged
-	Held     *bool // whether sync must not promote the node; nil: unchanged
-	Isolate  bool  // root confirms master_capable=no
-	Unmark   bool  // root makes a node master capable that is or was in a scope
+	Remove   bool  // true if the node is removed from the cluster
+	StaysOut *bool // whether the node must not be promoted automatically; nil if unchanged
+	Held     *bool // whether Ganeti sync must not promote the node; nil if unchanged
+	Isolate  bool  // true if root on the master sets master_capable=no, which readies the node for scopes
+	Unmark   bool  // true if a node that is or was in a scope is made master capable
 	Steps    []Step
-	Messages []Message // for the job's log
+	Messages []Message // messages for the job's log
 	Results  []Flag
 
-	maintenance bool // Held concerns only the hold of a maintenance
+	maintenance bool // true if Held sets or clears only a hold caused by draining or going offline
 }
 
 // Promotes reports whether the plan makes the node a candidate.
@@ -82,9 +101,9 @@ func (p Plan) Has(kind StepKind) bool {
 	return slices.ContainsFunc(p.Steps, func(s Step) bool { return s.Kind == kind })
 }
 
-// Change returns the node-change for the commit step, without the keys of a promotion and
-// without the job. newVoters are the map's new voters if the node is a voter (see
-// VotersAfterLoss), and otherwise nil.
+// Change returns the state.NodeChange that the commit step applies. The caller must add the job and,
+// for a promotion, the node's keys. newVoters holds the map's new voters if the node is a voter (see
+// VotersAfterLoss), and is nil otherwise.
 func (p Plan) Change(newVoters []cluster.NodeID) state.NodeChange {
 	c := state.NodeChange{Node: p.Node, Flags: state.PatchTo(p.NewFlags), StaysOut: p.StaysOut, Held: p.Held, Isolate: p.Isolate, Unmark: p.Unmark}
 	c.Maintenance = p.maintenance
@@ -99,8 +118,9 @@ func (p *Plan) add(kind StepKind) {
 	p.Steps = append(p.Steps, Step{Kind: kind, Node: p.Node})
 }
 
-// setSteps sets the steps in order. A change that takes rights away is committed and
-// published before anything else happens on a node.
+// setSteps fills p.Steps in execution order. A change that revokes rights is committed and published
+// before any other step acts on the node. If adjustPool is true, a final step refills the candidate
+// pool.
 func (p *Plan) setSteps(adjustPool bool) {
 	if p.OldFlags.Offline && !p.NewFlags.Offline {
 		p.add(StepProbe)
@@ -129,7 +149,7 @@ func (p *Plan) setSteps(adjustPool bool) {
 	}
 }
 
-// NoVersion is the error of a job if the node does not answer in StepProbe.
+// NoVersion returns the error with which a job fails if the node does not respond in StepProbe.
 func (p Plan) NoVersion() *PrereqError {
 	return refuse(WrongState, "Node %s is being de-offlined but fails to report its version", p.Name)
 }

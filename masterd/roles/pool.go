@@ -13,9 +13,9 @@ import (
 
 // PoolStats holds the size of the candidate pool.
 type PoolStats struct {
-	Now    int // candidates
-	Should int // candidates that there should be
-	Max    int // nodes that could be candidates
+	Now    int // current number of master candidates
+	Should int // desired number of master candidates
+	Max    int // number of nodes that are eligible to be master candidates
 }
 
 // Pool counts the candidates in the same way as Ganeti's GetMasterCandidateStats, without
@@ -33,6 +33,7 @@ func Pool(s *state.State, except ...cluster.NodeID) PoolStats {
 			p.Now++
 		}
 	}
+
 	p.Should = min(p.Max, s.Params.CandidatePoolSize)
 	return p
 }
@@ -42,8 +43,8 @@ func eligible(n *state.Node) bool {
 	return n.Flags.MasterCapable && !n.Flags.Offline && !n.Flags.Drained && !n.StaysOut && n.Isolation != state.IsolationEnding
 }
 
-// StayOutNotice names the nodes that stay out of the pool because an administrator
-// demoted them. ok is false if there are none, or if the pool is full.
+// StayOutNotice returns a message that lists the nodes that are kept out of the candidate pool because
+// an administrator demoted them. ok is false if there are no such nodes, or if the pool is full.
 func StayOutNotice(s *state.State) (m Message, ok bool) {
 	var out []string
 	for _, n := range s.SortedNodes() {
@@ -57,24 +58,27 @@ func StayOutNotice(s *state.State) (m Message, ok bool) {
 		now, s.Params.CandidatePoolSize, strings.Join(out, ", ")), len(out) > 0 && now < s.Params.CandidatePoolSize
 }
 
-// roomForOne reports whether the pool has room for one more node, which Pool does not
-// count as eligible yet.
+// roomForOne reports whether the candidate pool has room for one more node. It assumes that Pool does
+// not count that node as eligible yet.
 func roomForOne(s *state.State, except ...cluster.NodeID) bool {
 	p := Pool(s, except...)
 	return p.Now < min(p.Should+1, s.Params.CandidatePoolSize)
 }
 
-// PlanPool returns the nodes that may be promoted, in the order in which to try them, and
-// how many of them are needed. The others replace nodes that cannot be reached. No node
-// is demoted when the pool size is reduced. Nodes that have not joined yet come last,
-// because they may never join. Nodes that were candidates before a recovery are left out:
-// the master promotes them separately, or an administrator must check them first.
+// PlanPool returns the nodes that may be promoted to fill the candidate pool, in the order in which to
+// try them, and the number of promotions wanted. Nodes beyond that number are fallbacks for unreachable
+// ones. PlanPool never demotes a node, even if the pool is too large.
+//
+// Nodes that have not joined yet come last, because they may never join. Nodes that were candidates
+// before a recovery are left out: the master promotes them separately, or an administrator must check
+// them first.
 func PlanPool(s *state.State, except ...cluster.NodeID) (candidates []cluster.NodeID, want int) {
 	p := Pool(s, except...)
 	want = p.Should - p.Now
 	if want <= 0 {
 		return nil, 0
 	}
+
 	var late []cluster.NodeID
 	for _, n := range s.SortedNodes() {
 		switch {
@@ -92,12 +96,14 @@ func PlanPool(s *state.State, except ...cluster.NodeID) (candidates []cluster.No
 // only if the cluster allows it.
 func MayPromote(s *state.State, rapi bool) bool { return !rapi || s.Params.RAPIMayPromote }
 
-// NoPromotionNotice is the message of a job that may not fill the pool.
+// NoPromotionNotice returns the log message for a job that may not fill the candidate pool because it
+// came over the remote API. lacking is the number of missing candidates.
 func NoPromotionNotice(lacking int) Message {
 	return info("Not promoting other nodes, although the candidate pool lacks %d: RAPI may not promote nodes in this cluster", lacking)
 }
 
-// PromotedNotice is the message that names the nodes promoted for the pool.
+// PromotedNotice returns the log message that lists the nodes that were promoted to fill the candidate
+// pool.
 func PromotedNotice(names []cluster.Name) Message {
 	text := make([]string, len(names))
 	for i, n := range names {
@@ -106,15 +112,15 @@ func PromotedNotice(names []cluster.Name) Message {
 	return info("Promoted nodes to master candidate role: %s", strings.Join(text, ", "))
 }
 
-// SurplusNotice warns of a pool that is larger than wanted; ok is false if it is not, or if
-// Ganeti chooses the candidates.
+// SurplusNotice returns a message that there are more master candidates than desired. ok is false if
+// there is no surplus, or if Ganeti chooses the candidates.
 func SurplusNotice(s *state.State, except ...cluster.NodeID) (m Message, ok bool) {
 	p := Pool(s, except...)
 	return info("Note: more nodes are candidates (%d) than desired (%d)", p.Now, p.Should), p.Now > p.Should && s.Ganeti == nil
 }
 
-// StayNotice explains which nodes remain candidates although the pool size is now
-// smaller; ok is false if the pool is not too large.
+// StayNotice returns a message that all master candidates keep their role although the pool size is
+// reduced to size. ok is false if there are no more than size candidates.
 func StayNotice(s *state.State, size int) (m Message, ok bool) {
 	var stay []string
 	for _, n := range s.SortedNodes() {
@@ -130,11 +136,12 @@ func StayNotice(s *state.State, size int) (m Message, ok bool) {
 type Message struct {
 	Warning bool
 	Text    string
-	// Finding is what a job reports for a warning. It may be nil.
+
+	// Finding is the structured form of a warning, which the job reports. It may be nil.
 	Finding *finding.Finding
 }
 
-// String returns the line in Ganeti's form.
+// String formats the message as a log line in Ganeti's style.
 func (m Message) String() string {
 	if m.Warning {
 		return " - WARNING: " + m.Text
@@ -144,7 +151,9 @@ func (m Message) String() string {
 
 func info(format string, args ...any) Message { return Message{Text: fmt.Sprintf(format, args...)} }
 
-// makeWarning returns a warning that leaves nothing open. Its Text has all of the finding in one line.
+// makeWarning returns a warning with an advisory finding, that is, one that does not mark the job's
+// change as incomplete. The message's Text contains the whole finding, including its remedies, on one
+// line.
 func makeWarning(code finding.Code, about []finding.Subject, text string, remedies ...finding.Remedy) Message {
 	f := finding.Finding{Code: code, Severity: finding.Warning, Subjects: about, Text: text, Advisory: true, Remedies: remedies}
 	line := f.Summarize()
@@ -159,12 +168,14 @@ func warnOfPerson(code finding.Code, name, text string, remedies ...finding.Reme
 	return makeWarning(code, finding.About(finding.KindPerson, name), text, remedies...)
 }
 
-// adviseModify returns the remedy that changes a person.
+// adviseModify returns a remedy that suggests running "gnt-cluster admin modify" with the given options
+// for the named person.
 func adviseModify(condition, name, options string) finding.Remedy {
 	return finding.RunInCluster(strings.Join([]string{"gnt-cluster admin modify", safetext.QuoteWord(name), options}, " ")).WithCondition(condition)
 }
 
-// warnOfFile returns a warning about a list of administrators. Its plan shows it, and no job.
+// warnOfFile returns a warning about a team file. The warning is shown with the plan and is not
+// reported by a job, so it has no Finding.
 func warnOfFile(format string, args ...any) Message {
 	return Message{Warning: true, Text: fmt.Sprintf(format, args...)}
 }

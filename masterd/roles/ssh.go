@@ -33,8 +33,8 @@ func SharedSSHKeys(s *state.State) []cluster.SSHKey {
 	return keys
 }
 
-// ListedSharedKeys returns the shared keys that the map lists, the newest last. All
-// candidates with keys list the same ones, so it looks only at the master.
+// ListedSharedKeys returns the shared SSH keys that the map lists, the newest last. It checks only the
+// master's keys, because all candidates with keys list the same shared keys.
 func ListedSharedKeys(s *state.State) []cluster.SSHKey {
 	m := s.Node(s.Master)
 	if m == nil || m.Keys == nil {
@@ -43,13 +43,15 @@ func ListedSharedKeys(s *state.State) []cluster.SSHKey {
 	return slices.DeleteFunc(SharedSSHKeys(s), func(k cluster.SSHKey) bool { return !HasSSHKey(m.Keys.SSH, k) })
 }
 
-// KnownSharedKeys returns the shared keys in the map that a demoted node still knows. It
-// finds them in the last map that listed the node.
+// KnownSharedKeys returns the shared SSH keys that are still in the map and that the demoted node id
+// may have a copy of. It determines the node's keys from the last map that listed the node as a
+// candidate.
 func KnownSharedKeys(s *state.State, id cluster.NodeID) []cluster.SSHKey {
 	listed := ListedSharedKeys(s)
 	if n := s.Node(id); len(listed) == 0 || (n != nil && n.Flags.MasterCandidate) {
 		return nil
 	}
+
 	for _, e := range slices.Backward(s.Chain) {
 		m, err := candmap.DecodeMap(e.Payload)
 		if err != nil {
@@ -62,10 +64,10 @@ func KnownSharedKeys(s *state.State, id cluster.NodeID) []cluster.SSHKey {
 	return nil
 }
 
-// SSHBehind returns the candidates whose SSH keys in the map do not match the parameters.
-// any reports whether anything must be changed: it is also true if the state has shared
-// keys that are no longer used. Settings that the map does not contain, such as the
-// storage of a key, are not checked.
+// SSHBehind returns the candidates whose SSH keys in the map do not match the cluster's SSH settings.
+// The result any is true if there is such a candidate, or if the state has the wrong number of shared
+// keys, for example unused ones. Settings that are not visible in the map, such as where a key is
+// stored, are not checked.
 func SSHBehind(s *state.State) (nodes []cluster.NodeID, any bool) {
 	if s.FeatureLevel < state.LevelSSH {
 		return nil, false

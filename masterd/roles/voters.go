@@ -11,26 +11,30 @@ import (
 	"rolekey/masterd/state"
 )
 
-// View is the leader's knowledge about the voters. The lists need not be sorted.
+// View holds what the raft leader knows about the voters and candidates. The lists need not be sorted.
 type View struct {
 	Leader        cluster.NodeID
 	MapVoters     []cluster.NodeID // the voters in the newest committed map
-	Candidates    []cluster.NodeID // the candidates in that map
+	Candidates    []cluster.NodeID // the master candidates in the newest committed map
 	RaftVoters    []cluster.NodeID // the voters in raft's newest configuration
 	RaftNonvoters []cluster.NodeID
-	// CaughtUp reports whether another server has nearly the whole log.
+
+	// CaughtUp reports whether a follower has replicated nearly the whole raft log.
 	CaughtUp func(cluster.NodeID) bool
-	// Reachable reports whether a node has answered recently. The caller defines
-	// "recently"; a single lost packet should not move a vote.
+
+	// Reachable reports whether a node has responded recently. The caller defines "recently", and
+	// should allow enough time that a single lost packet does not change the set of voters.
 	Reachable func(cluster.NodeID) bool
-	// Trouble returns why a node cannot vote although it answers, or "". It may be nil.
+
+	// Trouble returns the reason why a responsive node cannot vote, or "" if there is none. Trouble may
+	// be nil.
 	Trouble func(cluster.NodeID) string
 }
 
 // VoterStepKind is the kind of a VoterStep.
 type VoterStepKind string
 
-// The kinds of steps; VoterNone is that of no step.
+// The kinds of voter steps. VoterNone means that there is no step to take.
 const (
 	VoterNone    VoterStepKind = ""
 	AddNonvoter  VoterStepKind = "add-nonvoter"
@@ -40,7 +44,7 @@ const (
 	SetMapVoters VoterStepKind = "set-map-voters"
 )
 
-// The ranks of candidates for a vote, the best first.
+// The ranks by which master candidates are chosen as voters, the most preferred first.
 const (
 	rankLeader = iota
 	rankMapVoter
@@ -49,31 +53,32 @@ const (
 	rankUnreachable
 )
 
-// VoterStep is one step towards the right set of voters. Blocked says why a necessary
-// step cannot be done.
+// VoterStep is one step towards the desired set of voters. If Blocked is not empty, it explains why a
+// necessary step cannot be taken.
 type VoterStep struct {
 	Kind    VoterStepKind
 	Node    cluster.NodeID
-	Voters  []cluster.NodeID // for SetMapVoters; sorted
+	Voters  []cluster.NodeID // the map's new voters, sorted; set only for SetMapVoters
 	Blocked string
 }
 
-// NextVoters returns the next step towards the right set of voters, or no step if it is
-// reached. Do one step at a time, and call NextVoters again with a new view.
+// NextVoters returns the next step towards the desired set of voters, or an empty step if that set has
+// been reached. The caller must perform one step at a time, and then call NextVoters again with a new
+// View.
 //
-// The goal is the largest odd number of candidates, at most seven, that vote both in raft
-// and in the map. The leader is always among them. All other candidates are non-voters in
-// raft.
+// The goal is that the largest possible odd number of candidates, at most seven, are voters both in
+// raft and in the map. The leader is always one of them. All other candidates are non-voters in raft.
 //
-// At any time the map's voters are also voters in raft, and their number is odd. A
-// configuration changes only if a majority of the new one can be reached without the node
-// that leaves. Current voters keep their vote as long as they can be reached, and also
-// when they cannot, if no node can replace them.
+// At all times, the map has an odd number of voters, and each of them is also a voter in raft. A
+// configuration changes only if a majority of the new configuration is reachable without the departing
+// node. A current voter keeps its vote while it is reachable, and also while it is unreachable if no
+// node can replace it.
 func NextVoters(v View) VoterStep {
 	v = v.sorted()
 	if !contains(v.Candidates, v.Leader) || !contains(v.RaftVoters, v.Leader) {
 		return VoterStep{Blocked: "the leader is not a candidate with a vote in raft"}
 	}
+
 	want := v.wanted()
 	for _, next := range []func([]cluster.NodeID) (VoterStep, bool){
 		v.repairMap, v.removeFormerCandidates, v.addStandby, v.demoteSurplus, v.addVoters, v.moveMap,
@@ -97,14 +102,14 @@ func (v View) answers(id cluster.NodeID) bool {
 	return id == v.Leader || v.Reachable == nil || v.Reachable(id)
 }
 
-// reachable reports whether a node is able to vote. The other nodes refuse one that is
-// not a candidate, even if it answers.
+// reachable reports whether a node is able to vote, which requires that it responds and is a master
+// candidate. The other nodes reject a node that is not a candidate, even if it responds.
 func (v View) reachable(id cluster.NodeID) bool {
 	return contains(v.Candidates, id) && v.answers(id)
 }
 
-// rank orders candidates for a vote; a lower rank is better. ok is false for a node that
-// cannot vote yet, because it is unreachable or must catch up.
+// rank returns a candidate's priority for being chosen as a voter; lower is better. ok is false if the
+// node cannot become a voter yet, because it is unreachable or must catch up with the log.
 func (v View) rank(id cluster.NodeID) (rank int, ok bool) {
 	reachable := v.reachable(id)
 	switch {
@@ -122,9 +127,11 @@ func (v View) rank(id cluster.NodeID) (rank int, ok bool) {
 	return 0, false
 }
 
-// wanted returns the sorted nodes that should vote: the best of those that could vote at
-// once, in the largest odd number. That number does not rise while one of them lacks the log: such a
-// voter does not know the new ones, and would refuse them its vote.
+// wanted returns the nodes that should be voters, sorted by ID. It picks the largest possible odd
+// number of the best-ranked candidates that could vote immediately.
+//
+// The number of voters does not grow while one of the picked voters is behind on the raft log. Such a
+// voter would not know the new voters, and would refuse to vote for them in an election.
 func (v View) wanted() []cluster.NodeID {
 	var able []cluster.NodeID
 	for _, id := range v.Candidates {
@@ -132,25 +139,31 @@ func (v View) wanted() []cluster.NodeID {
 			able = append(able, id)
 		}
 	}
+
 	slices.SortFunc(able, func(a, b cluster.NodeID) int {
 		x, _ := v.rank(a)
 		y, _ := v.rank(b)
 		return cmp.Or(cmp.Compare(x, y), state.CompareID(a, b))
 	})
+
 	able = able[:largestOdd(len(able))]
 	for len(able) > max(len(v.MapVoters), 1) && slices.ContainsFunc(able, v.lacksLog) {
 		able = able[:len(able)-2]
 	}
+
 	slices.SortFunc(able, state.CompareID)
 	return able
 }
 
-// lacksLog reports whether a voter of the map is behind. The others have just caught up to get their votes.
+// lacksLog reports whether id is a voter in the map that is unreachable or behind on the raft log.
+// Nodes that are not yet voters in the map need no check, because they have just had to catch up to
+// become voters.
 func (v View) lacksLog(id cluster.NodeID) bool {
 	return id != v.Leader && contains(v.MapVoters, id) && (!v.reachable(id) || (v.CaughtUp != nil && !v.CaughtUp(id)))
 }
 
-// largestOdd returns the largest odd number up to n and to the limit of voters.
+// largestOdd returns the largest odd number that exceeds neither n nor candmap.MaxVoters, or 0 if n is
+// less than 1.
 func largestOdd(n int) int {
 	n = min(n, candmap.MaxVoters)
 	if n%2 == 0 {
@@ -162,7 +175,8 @@ func largestOdd(n int) int {
 // majority reports whether a majority of the voters can be reached.
 func (v View) majority(voters []cluster.NodeID) bool { return v.spare(voters) >= 0 }
 
-// spare returns how many of the voters that can be reached are not needed for a majority.
+// spare returns the number of reachable voters in excess of a majority. It is negative if no majority
+// is reachable.
 func (v View) spare(voters []cluster.NodeID) int {
 	up := 0
 	for _, id := range voters {
@@ -173,11 +187,12 @@ func (v View) spare(voters []cluster.NodeID) int {
 	return up - len(voters)/2 - 1
 }
 
-// Spare returns how many more voters may fail before nothing can be decided.
+// Spare returns how many more voters can fail without the loss of a majority, either in the map or in
+// raft.
 func (v View) Spare() int { return min(v.spare(v.MapVoters), v.spare(v.RaftVoters)) }
 
-// repairMap repairs a map with a voter that is not a voter in raft. Such a node may not
-// have the log entries that it would have to sign.
+// repairMap returns a step that removes from the map's voters any node that is not a voter in raft.
+// Such a node might lack the log entries for the maps that it would have to sign.
 func (v View) repairMap([]cluster.NodeID) (VoterStep, bool) {
 	both := intersect(v.MapVoters, v.RaftVoters)
 	if len(both) == len(v.MapVoters) {
@@ -187,14 +202,14 @@ func (v View) repairMap([]cluster.NodeID) (VoterStep, bool) {
 	return VoterStep{Kind: SetMapVoters, Voters: both}, v.maySetMap(both)
 }
 
-// pick returns the largest odd number of the voters: the leader first, then the reachable
-// ones.
+// pick selects the largest possible odd number of nodes from voters, preferring the leader and then
+// reachable nodes.
 func (v View) pick(voters []cluster.NodeID) []cluster.NodeID {
 	return pickVoters(voters, v.Leader, v.reachable)
 }
 
-// removeFormerCandidates removes nodes from raft that are no longer candidates. Voters come
-// first, and among them those that do not answer; then the non-voters.
+// removeFormerCandidates returns a step that removes from raft one node that is not a master candidate
+// anymore. It tries unresponsive voters first, then other voters, then non-voters.
 func (v View) removeFormerCandidates([]cluster.NodeID) (VoterStep, bool) {
 	former := v.deadFirst(subtract(subtract(v.RaftVoters, v.Candidates), v.MapVoters))
 	if id, ok := v.mayLeave(former); ok {
@@ -206,8 +221,8 @@ func (v View) removeFormerCandidates([]cluster.NodeID) (VoterStep, bool) {
 	return VoterStep{}, false
 }
 
-// addStandby makes a candidate that is missing in raft a non-voter, so that it receives
-// the log.
+// addStandby returns a step that adds a master candidate that is not in raft yet as a non-voter, so
+// that it receives the log.
 func (v View) addStandby([]cluster.NodeID) (VoterStep, bool) {
 	missing := subtract(subtract(v.Candidates, v.RaftVoters), v.RaftNonvoters)
 	if len(missing) == 0 {
@@ -216,15 +231,16 @@ func (v View) addStandby([]cluster.NodeID) (VoterStep, bool) {
 	return VoterStep{Kind: AddNonvoter, Node: missing[0]}, true
 }
 
-// demoteSurplus takes the raft vote from a node that should not vote and does not vote in
-// the map.
+// demoteSurplus returns a step that turns a raft voter into a non-voter, if that node is neither in
+// want nor a voter in the map.
 func (v View) demoteSurplus(want []cluster.NodeID) (VoterStep, bool) {
 	surplus := v.deadFirst(subtract(subtract(v.RaftVoters, want), v.MapVoters))
 	id, ok := v.mayLeave(surplus)
 	return VoterStep{Kind: DemoteRaft, Node: id}, ok
 }
 
-// addVoters gives a raft vote to a node that should vote.
+// addVoters returns a step that makes one node in want a raft voter, provided that a majority of the
+// resulting voters is reachable.
 func (v View) addVoters(want []cluster.NodeID) (VoterStep, bool) {
 	for _, id := range subtract(want, v.RaftVoters) {
 		if v.majority(append(slices.Clone(v.RaftVoters), id)) {
@@ -234,7 +250,7 @@ func (v View) addVoters(want []cluster.NodeID) (VoterStep, bool) {
 	return VoterStep{}, false
 }
 
-// moveMap sets the map's voters to the wanted ones, when all of them vote in raft.
+// moveMap returns a step that sets the map's voters to want, once all nodes in want are voters in raft.
 func (v View) moveMap(want []cluster.NodeID) (VoterStep, bool) {
 	if slices.Equal(want, v.MapVoters) || len(subtract(want, v.RaftVoters)) > 0 {
 		return VoterStep{}, false
@@ -248,8 +264,8 @@ func (v View) maySetMap(voters []cluster.NodeID) bool {
 	return len(voters) > 0 && v.majority(v.MapVoters) && v.majority(voters)
 }
 
-// mayLeave returns the first node without which a majority of raft's remaining voters can
-// be reached.
+// mayLeave returns the first node in ids that can safely stop being a raft voter, because a majority of
+// the remaining voters is reachable.
 func (v View) mayLeave(ids []cluster.NodeID) (cluster.NodeID, bool) {
 	for _, id := range ids {
 		if v.majority(without(v.RaftVoters, id)) {
@@ -265,7 +281,8 @@ func (v View) deadFirst(ids []cluster.NodeID) []cluster.NodeID {
 	})
 }
 
-// explainBlockedStep returns the reason if a step is necessary but none can be done.
+// explainBlockedStep is called when no step can be taken. It returns an empty step if the voters
+// already match want, and otherwise a blocked step that lists the unreachable voters.
 func (v View) explainBlockedStep(want []cluster.NodeID) VoterStep {
 	if slices.Equal(v.RaftVoters, want) && slices.Equal(v.MapVoters, want) {
 		return VoterStep{}
