@@ -11,24 +11,24 @@ import (
 	"rolekey/masterd/state"
 )
 
-// lastSignedKey is the key of the record in the stable store.
+// lastSignedKey is the key under which the lastSigned record is kept in raft's stable store.
 var lastSignedKey = []byte("rolekey/signed")
 
-// lastSigned is the newest map that this voter signed.
+// lastSigned identifies the newest map that this voter has signed.
 type lastSigned struct {
 	Version cluster.Version `json:"version"`
 	Hash    cluster.Digest  `json:"hash"`
 }
 
-// Signed returns the version of the newest map that the owner of the store has
-// signed; zero if it has signed none.
+// Signed returns the version of the newest map that store records as signed, or the zero version if the
+// voter has not signed any map.
 func Signed(store raft.StableStore) (cluster.Version, error) {
 	last, err := readLastSigned(store)
 	return last.Version, err
 }
 
-// Mark records in a new store that its owner signs this map. A founded or recovered
-// cluster begins with a map that no Signer has signed.
+// Mark records in a new store that this voter has signed the map e. It is needed because the first map
+// of a new or recovered cluster is signed without using a Signer.
 func Mark(store raft.StableStore, e state.ChainEntry) error {
 	return writeLastSigned(store, lastSigned{e.Version, e.Hash})
 }
@@ -36,11 +36,12 @@ func Mark(store raft.StableStore, e state.ChainEntry) error {
 func readLastSigned(store raft.StableStore) (lastSigned, error) {
 	b, err := store.Get(lastSignedKey)
 	switch {
-	case err != nil && err.Error() == "not found": // the error of raft's stores for a missing value
+	case err != nil && err.Error() == "not found": // raft's stores return this error for a missing key
 		return lastSigned{}, nil
 	case err != nil:
 		return lastSigned{}, fmt.Errorf("read newest signed version: %w", err)
 	}
+
 	var last lastSigned
 	if err := json.Unmarshal(b, &last); err != nil {
 		return lastSigned{}, fmt.Errorf("read newest signed version: %w", err)

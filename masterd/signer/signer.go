@@ -1,8 +1,9 @@
 // Package signer signs maps and beacons on behalf of this voter.
 //
-// A signer signs only what this node's own log yields, and only for the leader of
-// the current raft term. It never signs two different maps with the same version,
-// also after a crash: it writes down what it signs before the signature leaves.
+// A signer signs only maps that it can derive from this node's own raft log, and beacons for such maps.
+// It signs only for the leader of the current raft term. It never signs two different maps with the
+// same version, even after a crash, because it records the newest signed map on disk before it returns
+// the signature.
 package signer
 
 import (
@@ -25,11 +26,11 @@ import (
 	"rolekey/rpc"
 )
 
-// signWait is how long a request waits until this node's log has the version to
-// sign.
+// signWait is how long a signing request waits for the requested map version to appear in this node's
+// raft log.
 const signWait = 3 * time.Second
 
-// Raft is what the signer needs of raft.
+// Raft is the part of the raft node that the signer uses.
 type Raft interface {
 	State() *state.State
 	Watch() <-chan struct{}
@@ -37,39 +38,40 @@ type Raft interface {
 	Leader() raft.ServerID
 }
 
-// ErrClockOnly is the answer to a beacon if root on this voter has evicted the
-// master that the map names. The voter's clock agrees with the beacon's time, but
-// the voter does not sign.
+// ErrClockOnly is returned for a request to sign a beacon if an administrator on this voter has evicted
+// the master of the beacon's map. It means that the beacon's time agrees with the voter's clock, but
+// that the voter does not sign.
 var ErrClockOnly = errors.New("the clocks agree, and the voters sign no beacon for the map in force")
 
-// Config is what a signer needs.
+// Config holds the dependencies of a Signer.
 type Config struct {
 	Raft  Raft
 	Self  cluster.NodeID
-	Keys  func() []ed25519.PrivateKey // the one that the map lists comes first
-	Store raft.StableStore            // remembers what was signed
+	Keys  func() []ed25519.PrivateKey // returns the signing keys; the key listed in the map comes first
+	Store raft.StableStore            // persists the version and hash of the newest signed map
 	Now   func() time.Time
-	// Evicted reports whether root on this node has evicted another; nil: nobody
-	// is evicted.
+
+	// Evicted reports whether an administrator on this node has evicted the given node. If Evicted is
+	// nil, no node is evicted.
 	Evicted func(cluster.NodeID) bool
 }
 
-// Signer signs for one voter. Its methods may be called concurrently.
+// Signer signs maps and beacons for one voter. Its methods may be called concurrently.
 //
-// Nodes accept whatever a majority of the voters has signed, so a signer does not trust the
-// master's request. It takes the map from its own log, and checks the time against its own clock.
-// Any two majorities share a voter, so there is only one map of each version as long as no signer
-// signs two.
+// Nodes accept whatever a majority of the voters has signed, so a Signer does not trust the master's
+// request. It takes the map from its own raft log, and checks the time against its own clock. Any two
+// majorities share a voter, so each version has only one valid map as long as no Signer signs two maps
+// with the same version.
 type Signer struct {
 	cfg Config
 
-	writing chan struct{} // held while last is read or stored
+	writing chan struct{} // acts as a mutex that guards last and its copy on disk
 	last    lastSigned
 
-	newest atomic.Pointer[cluster.Version] // of last; readers must not wait for the disk
+	newest atomic.Pointer[cluster.Version] // copy of last.Version, readable without waiting for a disk write
 }
 
-// New makes a signer that knows what was signed before, according to the store.
+// New returns a Signer. It loads the record of the newest signed map from cfg.Store.
 func New(cfg Config) (*Signer, error) {
 	last, err := readLastSigned(cfg.Store)
 	if err != nil {
@@ -83,17 +85,19 @@ func New(cfg Config) (*Signer, error) {
 // Newest returns the newest map version that this voter signed.
 func (s *Signer) Newest() cluster.Version { return *s.newest.Load() }
 
-// Sign answers a request of the named peer. While the signing key is being
-// replaced it returns two signatures of a map. The first one is made with the key
-// that the map lists.
+// Sign signs the map or beacon that peer requests. peer must be the current raft leader. While this
+// node's signing key is being replaced, Sign returns two signatures for a map, the first of them made
+// with the key that the map lists.
 func (s *Signer) Sign(ctx context.Context, peer cluster.NodeID, req rpc.SignRequest) ([]candmap.Signature, error) {
 	if err := s.checkLeader(peer, req.Term); err != nil {
 		return nil, err
 	}
+
 	keys := s.cfg.Keys()
 	if len(keys) == 0 {
 		return nil, cluster.Errorf(cluster.CodeUnavailable, "this node holds no signing key")
 	}
+
 	switch {
 	case candmap.IsMapType(req.PayloadType):
 		return s.signMap(ctx, keys, peer, req)
@@ -104,11 +108,11 @@ func (s *Signer) Sign(ctx context.Context, peer cluster.NodeID, req rpc.SignRequ
 	}
 }
 
-// isEvicted reports whether local root has evicted a node.
+// isEvicted reports whether an administrator on this machine has evicted the node id.
 func (s *Signer) isEvicted(id cluster.NodeID) bool { return s.cfg.Evicted != nil && s.cfg.Evicted(id) }
 
-// checkLeader refuses every caller except the leader of the current term. It also refuses a leader
-// that local root has evicted.
+// checkLeader returns an error unless peer is the raft leader and term is the current term. It also
+// refuses a leader that an administrator on this machine has evicted.
 func (s *Signer) checkLeader(peer cluster.NodeID, term uint64) error {
 	if s.isEvicted(peer) {
 		return cluster.Errorf(cluster.CodeEvicted, "root on this voter has evicted the leader; nothing is signed for it")
@@ -122,7 +126,8 @@ func (s *Signer) checkLeader(peer cluster.NodeID, term uint64) error {
 
 func (s *Signer) signMap(ctx context.Context, keys []ed25519.PrivateKey, leader cluster.NodeID, req rpc.SignRequest) ([]candmap.Signature, error) {
 	if newest := s.Newest(); newest.Newer(req.Version) {
-		// After a restart the log first has to reach what was signed before.
+		// This voter has already signed a newer map than the requested one. After a restart, the raft
+		// log may not have been replayed up to that map yet, so wait for it.
 		if _, err := s.awaitEntry(ctx, newest); err != nil {
 			return nil, err
 		}
@@ -140,7 +145,9 @@ func (s *Signer) signMap(ctx context.Context, keys []ed25519.PrivateKey, leader 
 		return nil, cluster.Errorf(cluster.CodeMapFork, "this voter's log yields another map %s: %s, not %s", req.Version, entry.Hash.Short(), req.Hash.Short())
 	}
 	if st := s.cfg.Raft.State(); st.FeatureLevel >= state.LevelLeaders && st.Replaced(entry) {
-		// A beacon with a future time could be replayed then, and would make an outdated map fresh.
+		// Do not sign a map that was dated in the future and has been replaced. Otherwise a beacon with
+		// a future time could be replayed when that time comes, and would make the outdated map appear
+		// fresh.
 		return nil, cluster.Errorf(cluster.CodeMapOlder, "a wrong clock dated map %s, and a later one has replaced it", entry.Version)
 	}
 
@@ -158,7 +165,7 @@ func (s *Signer) signMap(ctx context.Context, keys []ed25519.PrivateKey, leader 
 	return signWith(s.orderKeys(keys, m), candmap.TypeOfMap(entry.Payload), entry.Payload)
 }
 
-// orderKeys returns the keys with the one first that the map lists for this node.
+// orderKeys returns keys reordered so that the key that m lists for this node comes first.
 func (s *Signer) orderKeys(keys []ed25519.PrivateKey, m *candmap.Map) []ed25519.PrivateKey {
 	for _, c := range m.Candidates {
 		for i, k := range keys {
@@ -181,20 +188,23 @@ func signWith(keys []ed25519.PrivateKey, payloadType string, payload []byte) (si
 	return sigs, nil
 }
 
-// awaitEntry waits until this node's own log yields the version.
+// awaitEntry returns the map with version v from this node's replicated state, waiting up to signWait
+// for it to appear.
 func (s *Signer) awaitEntry(ctx context.Context, v cluster.Version) (state.ChainEntry, error) {
 	ctx, cancel := context.WithTimeout(ctx, signWait)
 	defer cancel()
+
 	for {
 		changed := s.cfg.Raft.Watch()
 		if e, ok := s.cfg.Raft.State().Entry(v); ok {
 			return e, nil
 		}
+
 		select {
 		case <-changed:
 		case <-ctx.Done():
 			var err error = cluster.Errorf(cluster.CodeNotFound, "this voter's log does not hold map %s", v)
-			if errors.Is(context.Cause(ctx), context.Canceled) { // the master has enough signatures
+			if errors.Is(context.Cause(ctx), context.Canceled) { // the master cancels once it has enough signatures
 				err = fmt.Errorf("%w: %w", err, context.Canceled)
 			}
 			return state.ChainEntry{}, err
@@ -202,45 +212,54 @@ func (s *Signer) awaitEntry(ctx context.Context, v cluster.Version) (state.Chain
 	}
 }
 
-// checkTimeAndMaster checks the time and the master of a map. For a map that an earlier leader
-// committed but could not publish, it checks only that the time is not in the future.
-// Such a map must be signed, because no later one can be published before it. It does no
-// harm, even if its master is gone or evicted, because it is too old to be trusted.
+// checkTimeAndMaster checks that m is not dated in the future, and that it lists the current raft
+// leader as the master.
+//
+// The second check is skipped for a map that an earlier leader committed but could not publish. Such a
+// map must be signed, because no later map can be published before it. Signing it is harmless even if
+// its master is gone or evicted, because the map is too old to be trusted.
 func (s *Signer) checkTimeAndMaster(m *candmap.Map, e state.ChainEntry, leader cluster.NodeID) error {
 	now := s.cfg.Now()
 	if m.Issued.After(now.Add(clocks.FindAllowance(s.cfg.Raft.State().FeatureLevel, m.Lease()))) {
 		return cluster.Errorf(cluster.CodeBadFormat, "map %s is issued %s in this voter's future: compare the clocks",
 			m.At(), m.Issued.Sub(now).Round(time.Millisecond))
 	}
+
 	if e.Term != s.cfg.Raft.Term() {
 		return nil
 	}
 	if m.Master != leader {
 		return cluster.Errorf(cluster.CodeNotMaster, "map %s names another master than the leader of its term", m.At())
 	}
-	// The map may be old, because the voters may have been unreachable for long. An old
-	// time does not extend the trust in the map. It must be signed, because it is committed
-	// and no later version can be published before it.
+
+	// There is no limit on the map's age, because the voters may have been unreachable for a long time.
+	// An old issue time does not extend the period in which nodes trust the map. The map must be
+	// signed, because it is committed and no later version can be published before it.
 	return nil
 }
 
-// recordSigning writes down what is about to be signed. It refuses a map if this voter
-// has signed a different one with the same version, or if the newest map that it
-// signed is not in the same log.
+// recordSigning records on disk that the map e is about to be signed, if e is newer than the last
+// record. It returns an error if this voter has signed a different map with the same version, or if the
+// newest map that it has signed conflicts with its raft log.
 func (s *Signer) recordSigning(e state.ChainEntry) error {
 	s.writing <- struct{}{}
 	defer func() { <-s.writing }()
+
 	newest, ok := s.cfg.Raft.State().Entry(s.last.Version)
 	switch c := e.Version.Compare(s.last.Version); {
-	case ok && newest.Hash != s.last.Hash, !ok && c < 0, c == 0 && e.Hash != s.last.Hash: // absent before a newer one: forgotten
+	case ok && newest.Hash != s.last.Hash, !ok && c < 0, c == 0 && e.Hash != s.last.Hash:
+		// The raft log conflicts with the last signed map. A last signed map that is missing from the
+		// state is no conflict if e is newer, because the state drops old maps.
 		return cluster.Errorf(cluster.CodeMapFork, "this voter has signed another map %s than its log yields", s.last.Version)
 	case c <= 0:
 		return nil
 	}
+
 	next := lastSigned{e.Version, e.Hash}
 	if err := writeLastSigned(s.cfg.Store, next); err != nil {
 		return err
 	}
+
 	s.last = next
 	s.newest.Store(&next.Version)
 	return nil
