@@ -1,9 +1,9 @@
-// Package standing knows what noded on this machine says: in which cluster this node
-// is, the map that noded verified, whom local root has evicted, and where it says that
-// nodes are.
+// Package standing tracks this node's cluster membership, as the local noded reports it to masterd.
+// Such a report is called a view. It identifies the node's cluster, and contains the map that noded has
+// verified and the evictions and node addresses that an administrator has set on this machine.
 //
-// Noded tells every change, and everything when one of the two daemons has started. Masterd cannot
-// ask: only root may use noded's socket.
+// Noded sends a view after every change, and a complete view when either daemon has started. Masterd
+// cannot request one, because only root may use noded's socket.
 package standing
 
 import (
@@ -20,49 +20,50 @@ import (
 	"rolekey/rpc"
 )
 
-// Daemon acts on changes. Its methods are called one after another.
+// Daemon receives notifications of changes from a Follower. Its methods are not called concurrently.
 type Daemon interface {
 	candmap.Effects
-	// EvictionsChanged is called when Evicted returns another list.
+	// EvictionsChanged is called when the list returned by Follower.Evicted has changed.
 	EvictionsChanged()
-	// AuthoritiesChanged is called when the node in use trusts other authorities.
+	// AuthoritiesChanged is called when the CA certificates that the current Node trusts have changed.
 	AuthoritiesChanged()
-	// ViewTaken is called after each view of noded, with the node that it is of; nil
-	// if the machine is in no cluster.
+	// ViewTaken is called after each report from noded has been applied. Its argument is the current
+	// Node, or nil if this machine is not in a cluster.
 	ViewTaken(*Node)
 }
 
-// Config connects a Follower with its daemon. All fields are needed.
+// Config holds the dependencies of a Follower. All fields are required.
 type Config struct {
 	Daemon Daemon
 	Clocks func() candmap.Clocks
 	Log    *zap.Logger
 }
 
-// Follower holds what noded said last. Its methods may be called concurrently.
+// Follower holds the membership information that the local noded reported last. Its methods may be
+// called concurrently.
 type Follower struct {
 	Config
-	taking chan struct{} // held while a view is taken
+	taking chan struct{} // acts as a mutex that is held while a report from noded is applied
 
 	mu   sync.Mutex
-	node *Node // nil: in no cluster, as far as is known
-	told bool  // a view was taken since the start
+	node *Node // nil if this machine is not known to be in a cluster
+	told bool  // true once a report from noded has been applied
 
-	evicted atomic.Pointer[[]cluster.NodeID]                // nil: noded has said nothing yet
-	hints   atomic.Pointer[map[cluster.NodeID][]netip.Addr] // nil: noded has said nothing yet
+	evicted atomic.Pointer[[]cluster.NodeID]                // evicted nodes; nil until noded reports an eviction
+	hints   atomic.Pointer[map[cluster.NodeID][]netip.Addr] // locally configured node addresses; nil until noded reports
 }
 
 // NewFollower returns a Follower that knows of no cluster yet.
 func NewFollower(cfg Config) *Follower { return &Follower{Config: cfg, taking: make(chan struct{}, 1)} }
 
-// Node returns this node in its cluster; nil if it is in none, as far as is known.
+// Node returns this node's cluster membership, or nil if this machine is not known to be in a cluster.
 func (f *Follower) Node() *Node {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.node
 }
 
-// Told reports whether noded has said anything since the start.
+// Told reports whether a report from noded has been applied since masterd started.
 func (f *Follower) Told() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -76,7 +77,8 @@ func (f *Follower) set(n *Node) {
 	f.told = true
 }
 
-// Hints returns the addresses at which local root says that a node is.
+// Hints returns the addresses that an administrator has configured on this machine for reaching the
+// node id.
 func (f *Follower) Hints(id cluster.NodeID) []netip.Addr {
 	if h := f.hints.Load(); h != nil {
 		return (*h)[id]
@@ -84,12 +86,13 @@ func (f *Follower) Hints(id cluster.NodeID) []netip.Addr {
 	return nil
 }
 
-// Evicts reports whether local root has evicted a candidate. This masterd then takes
-// no calls and no raft messages from it, sends it none, signs nothing for it, and
-// counts on it for no decision.
+// Evicts reports whether an administrator on this machine has evicted the candidate id. This masterd
+// exchanges no calls or raft messages with an evicted candidate, signs nothing for it, and does not
+// rely on it for any decision.
 func (f *Follower) Evicts(id cluster.NodeID) bool { return slices.Contains(f.Evicted(), id) }
 
-// Evicted lists the candidates that local root has evicted. Noded stores the list.
+// Evicted returns the candidates that an administrator on this machine has evicted. The list is
+// persisted by noded.
 func (f *Follower) Evicted() []cluster.NodeID {
 	if list := f.evicted.Load(); list != nil {
 		return *list
@@ -97,8 +100,8 @@ func (f *Follower) Evicted() []cluster.NodeID {
 	return nil
 }
 
-// Take takes what noded tells by itself. Noded runs as root on this machine, and has
-// verified it.
+// Take applies v, a report in which noded sends this node's membership and maps. The report is trusted,
+// because noded runs as root on this machine and has verified its contents.
 func (f *Follower) Take(ctx context.Context, v *rpc.LocalViewReply) error {
 	end, err := f.begin(ctx)
 	if err != nil {
@@ -108,7 +111,8 @@ func (f *Follower) Take(ctx context.Context, v *rpc.LocalViewReply) error {
 	return f.take(ctx, v)
 }
 
-// begin waits until no other view is being taken: two at once would make two Nodes.
+// begin acquires the lock that serializes the processing of noded's reports, and returns a function
+// that releases it. Without the lock, two concurrent reports could each create a Node.
 func (f *Follower) begin(ctx context.Context) (end func(), err error) {
 	select {
 	case f.taking <- struct{}{}:
@@ -121,28 +125,36 @@ func (f *Follower) begin(ctx context.Context) (end func(), err error) {
 func (f *Follower) take(ctx context.Context, v *rpc.LocalViewReply) error {
 	f.takeEvictions(v.Evicted)
 	f.hints.Store(&v.Hints)
+
 	if v.Cluster.IsZero() {
 		f.set(nil)
 		f.Daemon.ViewTaken(nil)
 		return nil
 	}
+
 	self, err := f.update(ctx, v)
 	if err != nil {
 		return err
 	}
+
 	if v.Beacon != nil {
 		if _, err := self.Keeper.DeliverBeacon(*v.Beacon); err != nil && cluster.CodeOf(err) != cluster.CodeMapOlder {
 			f.Log.Warn("beacon from noded is refused", zap.Error(err))
 		}
 	}
-	if !v.Origin.IsZero() { // noded asks the voters for both daemons, which have the same boot clock
+	if !v.Origin.IsZero() {
+		// Adopt noded's estimate of this machine's boot time, if it is earlier. Noded queries the
+		// voters for the time on behalf of both daemons, which share the same boot clock.
 		self.Keeper.LowerOrigin(self.Keeper.View().Map, v.Origin)
 	}
+
 	f.Daemon.ViewTaken(self)
 	return nil
 }
 
-// update returns the node that the view is of, with the maps of the view.
+// update applies the CA certificates and maps in v to the current Node, and returns it. It creates a
+// new Node instead if v describes a different membership, or has a map that an administrator trusted
+// manually.
 func (f *Follower) update(ctx context.Context, v *rpc.LocalViewReply) (*Node, error) {
 	self := f.Node()
 	if self.Same(v) {
@@ -153,11 +165,13 @@ func (f *Follower) update(ctx context.Context, v *rpc.LocalViewReply) (*Node, er
 		if changed {
 			f.Daemon.AuthoritiesChanged()
 		}
+
 		err = self.deliver(ctx, v)
 		if !isTrustedByRoot(self.Keeper, v, err) {
 			return self, err
 		}
 	}
+
 	self, err := f.newNode(ctx, v)
 	if err == nil {
 		f.set(self)
@@ -165,9 +179,12 @@ func (f *Follower) update(ctx context.Context, v *rpc.LocalViewReply) (*Node, er
 	return self, err
 }
 
-// isTrustedByRoot reports whether the keeper refused a map that noded took because local root
-// vouched for it. A new Node then begins with that map. If the keeper only lacks maps
-// in between, that takes a whole view.
+// isTrustedByRoot reports whether err means that k rejected a map that noded accepted because an
+// administrator on this machine trusted it manually. The caller then creates a new Node that starts
+// from that map.
+//
+// A signature error can also mean that k just lacks intermediate maps, so it qualifies only if v
+// contains noded's whole chain of maps.
 func isTrustedByRoot(k *candmap.Keeper, v *rpc.LocalViewReply, err error) bool {
 	switch cluster.CodeOf(err) {
 	case cluster.CodeTrustExpired:

@@ -19,15 +19,15 @@ import (
 	"rolekey/rpc"
 )
 
-// Node is this node in its cluster. A new one is made when the node joins, or is
-// admitted again; what Roots and Keeper hold changes with time.
+// Node describes this node's membership in its cluster. A new Node is created when the node joins or is
+// re-added. The contents of Roots and Keeper change during a Node's lifetime.
 type Node struct {
 	Cluster     cluster.UUID
 	UUID        cluster.NodeID
 	Incarnation uint64
 	Addresses   []netip.Addr
 	Ports       cluster.Ports
-	Roots       *atomic.Pointer[pki.Roots] // the authorities that noded trusts
+	Roots       *atomic.Pointer[pki.Roots] // the cluster CA certificates that noded trusts
 	Keeper      *candmap.Keeper            // the maps that noded verified
 }
 
@@ -66,7 +66,8 @@ func (f *Follower) newNode(ctx context.Context, v *rpc.LocalViewReply) (*Node, e
 	return n, nil
 }
 
-// Same reports whether a view is of this node in this very life; never for nil.
+// Same reports whether v describes the same membership as n: the same cluster, node, incarnation and
+// ports. It returns false if n is nil.
 func (n *Node) Same(v *rpc.LocalViewReply) bool {
 	return n != nil && n.Cluster == v.Cluster && n.UUID == v.Node && n.Incarnation == v.Incarnation && n.Ports == v.Ports
 }
@@ -77,10 +78,12 @@ func (n *Node) updateRoots(v *rpc.LocalViewReply) (changed bool, err error) {
 	if len(ders) == 0 {
 		ders = [][]byte{v.CA}
 	}
+
 	if held := n.Roots.Load(); held != nil && slices.EqualFunc(held.Certificates(), ders,
 		func(c *x509.Certificate, der []byte) bool { return bytes.Equal(c.Raw, der) }) {
 		return false, nil
 	}
+
 	roots, err := rootsOf(ders)
 	if err != nil {
 		return false, fmt.Errorf("take authorities: %w", err)
@@ -89,7 +92,7 @@ func (n *Node) updateRoots(v *rpc.LocalViewReply) (changed bool, err error) {
 	return true, nil
 }
 
-// rootsOf reads the certificates of the cluster's authorities.
+// rootsOf parses the cluster's DER-encoded CA certificates.
 func rootsOf(ders [][]byte) (*pki.Roots, error) {
 	certs, err := lists.ConvertAll(ders, pki.ParseCertDER)
 	if err != nil {
@@ -98,7 +101,8 @@ func rootsOf(ders [][]byte) (*pki.Roots, error) {
 	return pki.NewRoots(certs...)
 }
 
-// deliver takes the maps that noded holds.
+// deliver passes the maps that noded reported in v to n.Keeper. A map that is already known or outdated
+// is not an error.
 func (n *Node) deliver(ctx context.Context, v *rpc.LocalViewReply) error {
 	_, err := n.Keeper.Deliver(ctx, append(v.Chain, v.Map), v.Docs)
 	if errors.Is(err, candmap.ErrKnown) || cluster.CodeOf(err) == cluster.CodeMapOlder {
@@ -107,10 +111,10 @@ func (n *Node) deliver(ctx context.Context, v *rpc.LocalViewReply) error {
 	return err
 }
 
-// Name is what the roster calls this node.
+// Name returns this node's name as listed in the roster.
 func (n *Node) Name() cluster.Name { return n.NameOf(n.UUID) }
 
-// NameOf is what the roster calls a node; empty if it does not list the node.
+// NameOf returns the name of the node id, or "" if the roster does not list the node.
 func (n *Node) NameOf(id cluster.NodeID) cluster.Name {
 	if r := n.Keeper.View().Roster; r != nil {
 		if e := r.Node(id); e != nil {
@@ -126,7 +130,7 @@ func (n *Node) Listed() bool {
 	return m != nil && m.Candidate(n.UUID) != nil
 }
 
-// SigningKey is the signing key that the map lists for this node, or nil.
+// SigningKey returns the signing key that the map lists for this node, or nil.
 func (n *Node) SigningKey() candmap.SigningKey {
 	if n == nil {
 		return nil
