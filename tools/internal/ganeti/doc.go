@@ -22,4 +22,8 @@
 //     restore them.
 //   - A pin is an ssh_config entry that makes ssh accept only a node's own host key, instead of the
 //     host key that Ganeti copies to all nodes.
+//   - The adoption record (wire.Ganeti) is part of Rolekey's replicated state. It holds the adoption
+//     mode and the roles last copied from Ganeti.
+//   - The takeover record ([Record]) is a file on each node of a full adoption. It says who managed
+//     root's keys before, and which machine keys give access to other nodes.
 package ganeti

@@ -37,11 +37,12 @@ type Machine interface {
 	// whether sshd would accept the key for root. Keys for which sshd gave no answer are omitted.
 	AskSSHD(ctx context.Context, keys []cluster.SSHKey) (map[string]bool, error)
 
-	// StoreRecord replaces the machine's copy of the adoption record with r.
+	// StoreRecord replaces the machine's copy of the takeover record with r.
 	StoreRecord(ctx context.Context, r Record) error
 
-	// ClearRecord deletes the machine's adoption record. It also archives the authorized_keys lines
-	// saved by RetireKeys, so that a later "rolekey ganeti release" does not restore them.
+	// ClearRecord deletes the machine's takeover record (see Record). It also archives the
+	// authorized_keys lines saved by RetireKeys, so that a later "rolekey ganeti release" does not
+	// restore them.
 	ClearRecord(ctx context.Context) error
 
 	// PrepareJoin configures noded to use only the machine's own Ed25519 host key, not the host keys
@@ -134,11 +135,11 @@ type Facts struct {
 	Defects   []string           `json:"defects"`
 
 	// OffersOwnKey reports whether root's ssh is configured to offer Ganeti's key alongside Rolekey's,
-	// as set by OfferOwnKey or RestoreKeys.
+	// as set by OfferOwnKey, RestoreKeys or RestoreRetired.
 	OffersOwnKey bool `json:"offers_own_key"`
 
-	// KeepsRecord reports whether the machine's version of Rolekey supports adoption records. It is
-	// false for Rolekey 0.3.0, which sends none of the fields below.
+	// KeepsRecord reports whether the machine's version of Rolekey can store a Record. It is false for
+	// Rolekey 0.3.0, which sends none of the fields below.
 	KeepsRecord    bool       `json:"keeps_record"`
 	Record         Record     `json:"record,omitzero"`
 	RetiredEarlier []string   `json:"retired_earlier"` // fingerprints of the keys that earlier adoptions removed

@@ -22,9 +22,9 @@ const (
 	ManagedBySite KeyManager = "site"
 )
 
-// Record stores what a full adoption found out about the Ganeti cluster, above all who managed root's
-// SSH keys before. Every node has a copy, so that "rolekey ganeti release" can read it even when
-// Rolekey has no majority, and after a master failover.
+// Record is the takeover record. It stores what a full adoption found out about the Ganeti cluster,
+// above all who managed root's SSH keys before. Every node has a copy, so that "rolekey ganeti release"
+// can read it even when Rolekey has no majority, and after a master failover.
 type Record struct {
 	Format  int       `json:"format"`  // RecordFormat, or 0 if no record is stored
 	UUID    string    `json:"uuid"`    // UUID of the Ganeti cluster
@@ -59,9 +59,9 @@ func (r Record) MakeSuccessor(cfg Config, now time.Time) Record {
 	return r
 }
 
-// FindRecord returns the newest adoption record stored on Ganeti's master candidates, or the zero
-// Record. Records on regular nodes are ignored, because such a node could forge one that makes "rolekey
-// ganeti release" restore the node's previous access.
+// FindRecord returns the newest Record stored on Ganeti's master candidates, or the zero Record.
+// Records on regular nodes are ignored, because such a node could forge one that makes "rolekey ganeti
+// release" restore the node's previous access.
 func FindRecord(cfg Config, facts map[cluster.Name]Facts) (newest Record) {
 	for _, n := range cfg.Nodes {
 		if r := facts[n.Name].Record; n.Candidate && r.UUID == cfg.UUID && r.Changed.After(newest.Changed) {

@@ -201,8 +201,9 @@ func checkUsers(ctx context.Context, a *core.App, users []importedUser) error {
 	return ctx.Err()
 }
 
-// undoImport cleans up after storing the user failed has returned the error cause. It tries to remove
-// the users in stored that were new, and reports which lines of the file remain imported.
+// undoImport cleans up after a failed import. failed is the user that could not be stored, and cause is
+// the error. It tries to remove the users in stored that were new, and reports which lines of the file
+// remain imported.
 func undoImport(ctx context.Context, a *core.App, stored []importedUser, failed importedUser, cause error) {
 	var left []string
 	hasMaster := !core.MayLackMaster(cause)

@@ -77,7 +77,7 @@ func reportTeamError(a *core.App, out TeamRefused, cause error) error {
 func isAnsweredHere(a *core.App) bool { return a.GetUnconfirmed() != nil }
 
 // listLeavers returns the names of the people in losses who lose all access. If nobody does, it returns
-// the fallback list otherwise.
+// its second argument unchanged.
 func listLeavers(losses []teamfile.Loss, otherwise []string) (names []string) {
 	for _, l := range losses {
 		if l.After == nil {

@@ -11,14 +11,14 @@ import (
 
 // beginsTakeover reports whether this run starts a full adoption, and no earlier run has changed a key
 // or Ganeti's modify_ssh_setup flag. In that case the flag still shows who manages root's keys, and any
-// adoption record on a node is left over from an earlier attempt.
+// takeover record (ganeti.Record) on a node is left over from an earlier attempt.
 func (s *survey) beginsTakeover() bool {
 	return s.want.Mode == cluster.GanetiFull && !s.isFull() && !s.isProved()
 }
 
-// planRecord returns the adoption record that every node should store, which says who managed root's
-// keys before Rolekey. It returns the zero Record if Rolekey 0.3.0, which stored no records, has
-// already taken over the keys.
+// planRecord returns the takeover record that every node should store, which says who managed root's
+// keys before Rolekey. If Rolekey 0.3.0, which stored no records, has already taken over the keys, the
+// previous manager is unknown, and the result may be the zero Record.
 func (s *survey) planRecord() ganeti.Record {
 	stored := ganeti.FindRecord(s.cfg, s.indexFacts())
 	next := stored.MakeSuccessor(s.cfg, time.Now())
@@ -48,9 +48,9 @@ func (s *survey) describeNodeRecords() string {
 	return describeIf(len(s.listUnrecorded(record)) > 0, "Record on each node, for a release, %s", what)
 }
 
-// storeNodeRecords stores the adoption record on each node that lacks its current version. At the start
-// of a new adoption, it first archives the authorized_keys lines that an earlier adoption removed, so
-// that "rolekey ganeti release" will not restore them.
+// storeNodeRecords stores the takeover record (ganeti.Record) on each node that lacks its current
+// version. At the start of a new adoption, it first archives the authorized_keys lines that an earlier
+// adoption removed, so that "rolekey ganeti release" will not restore them.
 func (r *run) storeNodeRecords(ctx context.Context) error {
 	record := r.planRecord()
 	return visitNodes(r.listUnrecorded(record), func(n node) error {

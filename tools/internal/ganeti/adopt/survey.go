@@ -184,8 +184,8 @@ func (s *survey) isProved() bool {
 // where the site's own tools manage the keys.
 func (s *survey) hasTakenOver() bool { return s.isSSHOn() && s.isProved() && !s.cfg.ModifySSHSetup }
 
-// isHeld reports whether the administrator has demoted the named node in Rolekey although it is a
-// master candidate in Ganeti.
+// isHeld reports whether sync is barred from promoting the named node, for example because the
+// administrator has demoted or drained it in Rolekey.
 func (s *survey) isHeld(name cluster.Name) bool {
 	return slices.ContainsFunc(s.state.Record.Nodes, func(n wire.GanetiNode) bool { return n.Name == name && n.Held })
 }

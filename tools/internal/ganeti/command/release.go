@@ -93,8 +93,8 @@ func (a *app) runRelease(ctx context.Context, opts release.Options, login host.S
 	return cmp.Or(err, a.reportUnreleased(open, formatReleaseCommand(opts, login.Identity)))
 }
 
-// reportUnreleased prints what "rolekey ganeti release" could not finish, followed by again, the
-// command with which to retry. It returns an error with exit code 3, or nil if open is empty.
+// reportUnreleased prints what "rolekey ganeti release" could not finish, and tells the user to retry
+// with the command line in again. It returns an error with exit code 3, or nil if open is empty.
 func (a *app) reportUnreleased(open []release.Open, again string) error {
 	if len(open) == 0 {
 		return nil

@@ -111,8 +111,8 @@ func (l *Local) RetireKeys(ctx context.Context, fingerprints []string) error {
 }
 
 // splitLines splits the content of an authorized_keys file into the text to keep and the lines to
-// remove. A line is removed if its key is in fingerprints and the Rolekey cluster owner does not manage
-// it.
+// remove. A line is removed if its key is in fingerprints, unless the line is managed by the Rolekey
+// cluster that owner identifies.
 func splitLines(owner sshkeys.Owner, text []byte, fingerprints []string) (kept []byte, retired [][]byte) {
 	chosen := map[int]bool{}
 	for _, k := range owner.ListForeignKeys(text, nil) {

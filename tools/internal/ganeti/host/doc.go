@@ -8,7 +8,7 @@
 //	/etc/ssh/ssh_config.d/52-rolekey-ganeti-key.conf   makes ssh offer Ganeti's key as well as Rolekey's
 //	/etc/ganeti/hooks/*-post.d/50-rolekey              Ganeti hooks that run "rolekey ganeti sync"
 //	/var/lib/rolekey/ganeti/mode                       the installed adoption mode
-//	/var/lib/rolekey/ganeti/record.json                the adoption record (ganeti.Record)
+//	/var/lib/rolekey/ganeti/record.json                the takeover record (ganeti.Record)
 //	/var/lib/rolekey/ganeti/retired_keys[2]            lines removed from authorized_keys[2]
 //	/var/lib/rolekey/ganeti/retired_earlier            lines removed by earlier adoptions
 //	/var/lib/rolekey/ganeti/drained                    exists while Rolekey has drained Ganeti's queue

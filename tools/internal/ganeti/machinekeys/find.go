@@ -77,8 +77,9 @@ func Find(ctx context.Context, cfg ganeti.Config, facts map[cluster.Name]ganeti.
 }
 
 // collectKeys returns the SSH keys that root has on the nodes, sorted by fingerprint. It uses the keys
-// that each node reports in facts. It falls back to the keys stored in the adoption record if a node
-// does not report its keys, or cannot sign with a recorded key to prove that it still has it.
+// that each node reports in facts. It falls back to the keys stored in the takeover record
+// (ganeti.Record) if a node does not report its keys, or cannot sign with a recorded key to prove that
+// it still has it.
 func collectKeys(cfg ganeti.Config, facts map[cluster.Name]ganeti.Facts) (keys []Key) {
 	record := ganeti.FindRecord(cfg, facts)
 	held := map[cluster.Name][]ganeti.Identity{}

@@ -148,7 +148,7 @@ func (r *run) proveLogins(ctx context.Context) error {
 }
 
 // tryLogins tests the SSH login from each reachable candidate to each reachable node, using only the
-// kind of keys that with selects. It returns the failed logins, indexed by candidate.
+// given kind of keys. It returns the failed logins, indexed by candidate.
 func (r *run) tryLogins(ctx context.Context, with ganeti.KeyOwner) (map[cluster.Name][]ganeti.LoginFailure, error) {
 	nodes := r.listReached()
 	return collectAnswers(ctx, r, r.listReachedCandidates(), func(_ ganeti.Node, m ganeti.Machine) ([]ganeti.LoginFailure, error) {

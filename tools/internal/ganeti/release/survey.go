@@ -168,8 +168,8 @@ func (s *survey) needsKeys() bool {
 		s.hasMachine(func(f ganeti.Facts) bool { return f.Installed == cluster.GanetiFull || f.OffersOwnKey }) {
 		return true
 	}
-	// Also detect an adoption that was interrupted after it removed Ganeti's keys from authorized_keys,
-	// but before it installed the hooks.
+	// Even if no machine has the hooks, saved authorized_keys lines show that an adoption has removed
+	// keys. These must be handed back, unless Ganeti already manages its keys again.
 	return !s.cfg.ModifySSHSetup && s.hasMachine(func(f ganeti.Facts) bool { return len(f.Retired) > 0 })
 }
 

@@ -106,9 +106,9 @@ func CheckConfig(cfg ganeti.Config, record wire.Ganeti) string {
 	return ""
 }
 
-// FindRole returns the role that cfg gives to a Rolekey node, whose entry in the adoption record is
-// stored. A node that cfg does not list is GanetiRemoved if it has a recorded role. Otherwise it was
-// never a Ganeti node, and the result is "".
+// FindRole returns the role that cfg gives to a Rolekey node. stored is the node's entry in the
+// adoption record. A node that cfg does not list is GanetiRemoved if it has a recorded role. Otherwise
+// it was never a Ganeti node, and the result is "".
 func FindRole(cfg ganeti.Config, stored wire.GanetiNode) cluster.GanetiRole {
 	_, listed := findNode(cfg, stored.Name)
 	switch {

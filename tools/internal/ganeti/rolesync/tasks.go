@@ -26,8 +26,8 @@ func (r *run) needsRoot(f finding.Finding) bool {
 		// This access expires on its own, or is covered by the finding about the CA rotation.
 		return false
 	case "remaining-removed-machine":
-		// The status command shows this as a notice, and a removed machine is not expected to apply
-		// changes.
+		// "rolekey cluster status" shows this as a notice, and a removed machine is not expected to
+		// apply changes.
 		return false
 	case "remaining-unreachable", "remaining-offline", "hooks-not-run", "revoked-accepted", "certificates-kept":
 		nodes := f.ListNames(finding.KindNode)

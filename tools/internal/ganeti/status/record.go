@@ -47,7 +47,7 @@ func (u Upkeep) Dismiss(ctx context.Context, fingerprints []string) error {
 	return u.Store(ctx, r.ListRecords())
 }
 
-// planRecord returns the adoption record that the nodes should store. It updates the list of keys that
+// planRecord returns the takeover record that the nodes should store. It updates the list of keys that
 // give one node access to another, and adds the fingerprints in dismissed to the dismissed keys. If any
 // node could not be fully checked, it keeps the recorded keys of nodes for which no key was found this
 // time.
@@ -66,7 +66,7 @@ func (s Survey) planRecord(dismissed []string) ganeti.Record {
 	return next
 }
 
-// spreadRecord writes the current adoption record (see planRecord) to the nodes that do not have it,
+// spreadRecord writes the current takeover record (see planRecord) to the nodes that do not have it,
 // such as new nodes. It does nothing unless the adoption's mode is "full".
 func (u Upkeep) spreadRecord(ctx context.Context, s Survey, dismissed []string) error {
 	record := s.planRecord(dismissed)

@@ -47,8 +47,8 @@ func (u Upkeep) IsDue(cfg ganeti.Config, v rolesync.View, now time.Time) bool {
 		return true
 	}
 
-	// Renew the report sooner if it has an error or an unchecked online node. The status command shows
-	// the stored report, and should not call a node unchecked long after it has rebooted.
+	// Renew the report sooner if it has an error or an unchecked online node. "rolekey cluster status"
+	// shows the stored report, and should not call a node unchecked long after it has rebooted.
 	needsRecheck := func(f wire.GanetiFinding) bool {
 		return !f.Warning || (f.Code == wire.GanetiUnchecked && Survey{Config: cfg}.isOnline(f.Node))
 	}
