@@ -23,8 +23,8 @@ func (m Margin) StateEnd(expiry time.Time) time.Time {
 	return expiry.Add(m.Allowance)
 }
 
-// HasPassed reports whether expiry has passed even on a clock that is behind now by the whole margin. A
-// zero expiry never passes.
+// HasPassed reports whether, at the time now, expiry has passed even on a clock that is slow by
+// m.Allowance plus m.Lag. A zero expiry never passes.
 func (m Margin) HasPassed(expiry, now time.Time) bool {
 	return !expiry.IsZero() && !now.Before(expiry.Add(m.Allowance).Add(m.Lag))
 }

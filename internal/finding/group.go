@@ -133,8 +133,9 @@ func countUnadvised(members List, remedies []Remedy) (n int) {
 	return n
 }
 
-// markOmitted appends a note that the commands for omitted further findings or nodes are not shown, so
-// that a shortened list of remedies does not look complete. It adds nothing if omitted is zero.
+// markOmitted appends a note to a shortened list of remedies, so that it does not look complete.
+// omitted is the number of findings or nodes whose commands were left out. If it is zero, nothing is
+// appended.
 func markOmitted(remedies []Remedy, omitted int) []Remedy {
 	if omitted == 0 {
 		return remedies

@@ -70,8 +70,9 @@ func (f *Facts) Equal(o *Facts) bool {
 	return f.Name == o.Name && slices.Equal(f.Addresses, o.Addresses) && slices.Equal(f.Selectors, o.Selectors)
 }
 
-// Changed updates f, the facts of a node that the administrator has confirmed, for a change of the
-// node's actual facts from from to to. byRoot tells whether root on the master made the change.
+// Changed returns the facts of a node that the administrator has confirmed, after a change to the node.
+// f holds the facts that were confirmed before. from and to are the node's actual facts before and
+// after the change, and byRoot tells whether root on the master made it.
 //
 // A change by root confirms only what it changes, so a tag that somebody added earlier over the remote
 // API stays unconfirmed. A change by anybody else can only remove selectors, and certificates keep

@@ -243,8 +243,8 @@ func (c *check) describeFailure(l *login) (text, detail string) {
 	}
 }
 
-// cutToReason shortens a wrapped error message for display, by keeping only the text after the last ":
-// ".
+// cutToReason shortens a wrapped error message for display. It keeps only the innermost cause, which
+// follows the last colon and space.
 func cutToReason(problem string) string {
 	parts := strings.Split(problem, ": ")
 	return parts[len(parts)-1]

@@ -121,8 +121,8 @@ func (c *check) planForcedLogins(to *state.Node, sources []*state.Node, made []*
 	return next
 }
 
-// findForcedCommand returns the command that the target's sshd is configured to run for login l in
-// place of the requested command, or "" if there is none.
+// findForcedCommand returns the ForceCommand setting, with its file and line, that the target's sshd
+// applies to login l in place of the requested command. It returns "" if there is none.
 func (c *check) findForcedCommand(l *login) string {
 	for _, v := range c.answers[l.to.UUID].SSHVerdicts {
 		if v.Node == l.from.UUID {

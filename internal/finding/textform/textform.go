@@ -56,9 +56,8 @@ const (
 	UnexpectedStatus = "unexpected answer with status %d"
 )
 
-// ackPrefixes maps fault codes to the prefix of their text in a map acknowledgement. It covers faults
-// despite which the map is enforced. The text of a fault that prevents enforcement must begin with
-// "apply".
+// ackPrefixes maps fault codes to the prefix of their text in a map acknowledgement. None of these
+// faults keeps the node from enforcing the map. The text of a fault that does must begin with "apply".
 var ackPrefixes = map[fault.Code]string{
 	fault.MapUnsaved: "current: ", fault.ChainUnsaved: "chain: ", fault.RosterUnsaved: "roster: ",
 	fault.NotDerived: "derive: ", fault.SSHDRefuses: NodeSSHDPrefix,

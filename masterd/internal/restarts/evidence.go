@@ -201,7 +201,8 @@ func AdviseRunningUnit(node cluster.Name, i *grants.Item) []finding.Remedy {
 	}
 }
 
-// RestartCondition is the caveat that accompanies any advice to restart a running service.
+// RestartCondition is the caveat for advice to restart a running service. It warns that the service is
+// interrupted, and may fail to start again.
 const RestartCondition = "if its configuration is good (a restart interrupts the service, which otherwise stays down)"
 
 // AdviseLog returns the advice to read a unit's journal, which the administrator should do before

@@ -22,7 +22,7 @@ const (
 	confirmed   progress = iota
 	unconfirmed          // the service is stopped or gives no evidence; the rotation does not wait for it
 	unprovable           // the service has its files, but only the administrator can tell if it loaded them
-	pending              // the service has not loaded its files yet, but nothing has failed
+	pending              // the service has not confirmed the phase yet, but nothing has failed
 	queued               // the service's restart is queued or running
 	failed               // the service has a problem, or its node does not answer
 )

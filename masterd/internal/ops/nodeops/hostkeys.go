@@ -14,7 +14,8 @@ import (
 )
 
 // decideHostKeys accepts or rejects a candidate's new SSH host keys, which are waiting for approval.
-// Accepted keys are added to the roster. A rejection is permanent.
+// Accepted keys are added to the roster. Rejected keys stay marked as rejected even if the node keeps
+// reporting them.
 func decideHostKeys(ctx context.Context, r *engine.Run, op ops.HostKeysRequest) (json.RawMessage, error) {
 	n, err := roles.Find(r.State(), op.Node)
 	if err != nil {

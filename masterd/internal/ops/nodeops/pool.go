@@ -19,7 +19,8 @@ func runPoolStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) er
 }
 
 // FillPool promotes nodes until the pool of master candidates has its configured size, as far as
-// possible. left is the node that has just left the pool; it is not promoted.
+// possible. left is the node that has just left the pool, or zero if there is none. That node is not
+// promoted.
 func FillPool(ctx context.Context, r *engine.Run, left cluster.NodeID) error {
 	promote := func(id cluster.NodeID) error { return promoteNode(ctx, r, id) }
 	if promoted := chooseForPool(r, r.State(), promote, left); len(promoted) > 0 {

@@ -17,10 +17,10 @@ import (
 // cluster CA stays trusted for that long. A node that returns later must be added again.
 const RenewLimit = 30 * 24 * time.Hour
 
-// renewAhead is how far in the future a certificate's issue time may lie before it is attributed to a
-// wrong clock. Some tolerance is needed because the masters' clocks differ, and because certificate
-// times are whole seconds: a certificate issued in the second in which a renewal starts is dated to the
-// next second.
+// renewAhead is how far in the future a certificate's issue time may plausibly lie. Some tolerance is
+// needed because the masters' clocks differ, and because certificate times are whole seconds: a
+// certificate issued in the second in which a renewal starts is dated to the next second. mustReplace
+// attributes an issue time to a wrong clock if it is more than twice this far ahead.
 const renewAhead = 5 * time.Second
 
 // findRenewalStart returns the start time to record for a new renewal, which replaces every certificate

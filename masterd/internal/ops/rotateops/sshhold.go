@@ -61,7 +61,9 @@ func (g *SSHRotation) holdOldKeys(ctx context.Context, spread engine.Spread) (er
 		}
 
 		if task.Pause(limit, OverlapPause) != nil {
-			return context.Cause(ctx) // nil if only OverlapHold has expired, which is not an error
+			// This returns nil if OverlapHold has expired or the renewal was canceled, since neither
+			// ends ctx.
+			return context.Cause(ctx)
 		}
 
 		if spread.Done == spread.All {
