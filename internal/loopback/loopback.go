@@ -10,9 +10,9 @@ import (
 	"slices"
 )
 
-// PickAddress returns a loopback source address for a connection to the local address to. For IPv4 it
-// picks a random address in 127.254.0.0/16, and for IPv6 it returns ::1, the only choice. It returns
-// the zero address if the destination is not known to belong to this machine.
+// PickAddress returns a loopback source address for a connection to one of this machine's addresses.
+// For IPv4 it picks a random address in 127.254.0.0/16, and for IPv6 it returns ::1, the only choice.
+// It returns the zero address if the destination is not known to belong to this machine.
 func PickAddress(to netip.Addr) netip.Addr {
 	to = to.Unmap()
 	switch {

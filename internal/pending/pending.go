@@ -54,7 +54,7 @@ const (
 	Voters        Kind = "voters"         // add or remove voters
 	CandidateKeys Kind = "candidate-keys" // confirm or replace the keys of candidates
 	FeatureLevel  Kind = "feature-level"  // raise the feature level, or record that a node holds it back
-	Isolation     Kind = "isolation"      // begin or end barring a node from candidacy because of a scope
+	Isolation     Kind = "isolation"      // get a node's confirmation as it becomes or stops being eligible for scopes
 	Recovery      Kind = "recovery"       // query or promote a node after a cluster recovery
 	Access        Kind = "access"         // ask a node which revoked credentials may still work
 	Rotation      Kind = "rotation"       // rotate the key of a service CA

@@ -65,7 +65,7 @@ type Result struct {
 	Reason      string         `json:"reason"` // why the call was not accepted
 }
 
-// DescribeCall builds the Result of a probe call to the node to. der is the DER-encoded client
+// DescribeCall builds the Result of a probe call to the given target. der is the DER-encoded client
 // certificate that was used, and err is the error that the call returned.
 func DescribeCall(to Target, kind Certificate, der []byte, err error) Result {
 	result := Result{

@@ -57,8 +57,8 @@ func FormatUnchecked(list finding.List) string {
 	return safetext.Line(notChecked + strings.Join(parts, ", "))
 }
 
-// formatPlaces lists the nodes in subjects in parentheses, grouped by their Detail, for example "
-// (0.0.0.0:22 on node2, node3)". It returns "" if subjects is empty.
+// formatPlaces lists the nodes in subjects, grouped by their Detail. The result has a leading space and
+// parentheses, as in " (0.0.0.0:22 on node2, node3)". It is "" if subjects is empty.
 func formatPlaces(subjects []finding.Subject) string {
 	if len(subjects) == 0 {
 		return ""

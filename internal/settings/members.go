@@ -115,8 +115,8 @@ func WriteSparse[T any](s *Setting, doc *T, v Value) {
 	Write(s, doc, v)
 }
 
-// Copy copies each setting that is present in the struct from to the matching field of the struct to,
-// if there is one. Like Write, it skips settings of kind Text.
+// Copy copies each setting that is present in the source struct to the matching field of the
+// destination struct, if there is one. Like Write, it skips settings of kind Text.
 func Copy[To, From any](to *To, from *From) {
 	for _, s := range table {
 		if v, ok := Read(s, from); ok {

@@ -81,7 +81,7 @@ func (r *Recovery) Commit(req *rpc.ReviveRequest) (rpc.ReviveReply, error) {
 }
 
 // sign signs the map in payload with this node's key. It returns an envelope with that signature and
-// the recovery keys' signatures, which are passed in by.
+// the given signatures of the recovery keys.
 func (r *Recovery) sign(payload []byte, by []candmap.Signature) (candmap.Envelope, error) {
 	own, err := candmap.SignMap(r.Vault.Signer(), payload)
 	if err != nil {

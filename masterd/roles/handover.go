@@ -8,8 +8,8 @@ import (
 )
 
 // NextHandover returns the next step that is needed before raft leadership can be transferred to the
-// candidate to. ready is true if no step is left, because the candidate is a raft voter. An empty step
-// with ready false means that the candidate must first catch up with the log.
+// given candidate. ready is true if no step is left, because the candidate is a raft voter. An empty
+// step with ready false means that the candidate must first catch up with the log.
 //
 // The steps do not change the map's voters; the new leader adjusts those with NextVoters. The candidate
 // is made a voter only if it has nearly the whole log and a majority of the new configuration is

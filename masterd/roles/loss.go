@@ -46,8 +46,8 @@ func pickVoters(voters []cluster.NodeID, leader cluster.NodeID, reachable func(c
 	return best
 }
 
-// CheckLoss refuses to demote the candidate leaver if the other reachable voters do not form a
-// majority, both in the map and in raft. A majority of the map's old voters must sign the map that
+// CheckLoss refuses to demote leaver if it is a voter, in the map or in raft, and the other reachable
+// voters there do not form a majority. A majority of the map's old voters must sign the map that
 // demotes the node. Raft's old configuration stays in effect until the node is removed from it, and the
 // node might not cooperate. name returns a node's name for the error message.
 func CheckLoss(v View, leaver cluster.NodeID, name func(cluster.NodeID) cluster.Name) error {

@@ -54,8 +54,8 @@ func (f *File) readPerson(p *Person) (err error) {
 	return err
 }
 
-// readValue converts the TOML value at the position at with parse. It returns the zero value if the
-// file has no value there.
+// readValue calls parse to convert the TOML value at the given position. It returns the zero value if
+// the file has no value there.
 func readValue[T any](f *File, at Place, parse func(any) (T, error)) (v T, err error) {
 	if raw := f.doc.Value(at.listKey()...); raw != nil {
 		if v, err = parse(raw); err != nil {

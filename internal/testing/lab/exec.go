@@ -21,16 +21,18 @@ const outputDelay = 5 * time.Second
 
 // Cmd is a command to run inside a cluster.
 type Cmd struct {
-	// Node is the node on which to run the command. The command gets the node's ROLEKEY_ROOT and HOME,
-	// and the node's own ssh in PATH. If Node is empty, the command runs in the cluster's namespaces,
-	// but not on any node.
+	// Node is the node on which to run the command. With IsolationLoopback, the command gets the node's
+	// ROLEKEY_ROOT and HOME, and the node's own ssh in PATH. With IsolationNetns, it runs in the node's
+	// namespaces. If Node is empty, the command runs in the cluster's namespaces, but not on any node.
 	Node string
 	Args []string
 
 	// Env is added to the caller's environment.
 	Env []string
 
-	// Stdin is empty by default. Stdout and Stderr are discarded by default.
+	// Stdin, Stdout and Stderr may be nil. Run then supplies empty input and captures the output in its
+	// Result. Spawn instead provides the pipes Process.Stdin and Process.Stdout, and discards standard
+	// error.
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
 }

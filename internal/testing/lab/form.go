@@ -109,7 +109,7 @@ type stepError struct {
 	code int
 }
 
-// stepOnMaster runs a command that must reach the master and is safe to repeat. It tries the node on
+// stepOnMaster runs a command that must reach the master and is safe to repeat. It tries the given node
 // first. While the command exits with exitNoQuorum or exitNotMaster, it looks up the current master and
 // retries there. If ctx is done first, the error includes that of the last attempt.
 func (c *Cluster) stepOnMaster(ctx context.Context, on Node, argv ...string) (out string, err error) {
@@ -129,7 +129,8 @@ func (c *Cluster) stepOnMaster(ctx context.Context, on Node, argv ...string) (ou
 	return out, errors.Join(err, ended)
 }
 
-// findMaster asks the node ask which node is the master. If it gets no usable answer, it returns ask.
+// findMaster returns the master that the given node reports. If it gets no usable answer, it returns
+// the given node.
 func (c *Cluster) findMaster(ctx context.Context, ask Node) Node {
 	name, _ := c.step(ctx, ask, "", "gnt-cluster", "getmaster")
 	if master, err := c.Node(ctx, strings.TrimSpace(name)); err == nil {

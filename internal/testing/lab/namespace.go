@@ -149,8 +149,8 @@ func (c *ruleCutter) apply(s *spawner, verb string, pairs [][2]*node) error {
 	return ipBatch(s, c.ip, nil, b.String())
 }
 
-// ipBatch runs lines as a batch of ip(8) commands in the namespaces of the node in. If in is nil, it
-// uses the namespaces of this process.
+// ipBatch runs lines as a batch of ip(8) commands in the namespaces of the given machine. If the
+// machine is nil, it uses the namespaces of this process.
 func ipBatch(s *spawner, ip string, in *machine, lines string) error {
 	if lines == "" {
 		return nil

@@ -113,7 +113,7 @@ func (u *labUser) writeAccountsForSSHD(dir string) (env []string, err error) {
 	return []string{"NSS_WRAPPER_PASSWD=" + own, "NSS_WRAPPER_GROUP=/etc/group"}, nil
 }
 
-// editPasswd returns a copy of the passwd file in, with u's home directory set to home and u's shell
+// editPasswd returns a copy of the given passwd file, with u's home directory set to home and u's shell
 // set to /bin/sh. It adds entries for u and for sshd's privilege separation if they are missing.
 func (u *labUser) editPasswd(in []byte, home string) []byte {
 	var out [][]string

@@ -141,7 +141,7 @@ func (h *Host) dial(ctx context.Context, addr netip.AddrPort) (net.Conn, error) 
 	return h.connect(target, addr)
 }
 
-// handshake simulates the TCP handshake by waiting for one round trip to the address to. It keeps
+// handshake simulates the TCP handshake by waiting for one round trip to the given address. It keeps
 // waiting while the link is blocked.
 func (h *Host) handshake(ctx context.Context, to netip.Addr) error {
 	for {

@@ -28,9 +28,9 @@ type NodeDetails struct {
 
 	PendingHostKeys *PendingHostKeys `json:"pending_host_keys,omitempty"`
 
-	// Isolation is the phase of the process that bars the node from becoming a master candidate:
-	// "confirmed", "complete" or "ending". The node can be in an administrator's scope only in the
-	// phase "complete".
+	// Isolation is the phase of the process that ensures that a node with master_capable=no holds none
+	// of a master candidate's keys and data: "confirmed", "complete" or "ending". The node can be in an
+	// administrator's scope only in the phase "complete".
 	Isolation string `json:"isolation,omitempty"`
 
 	WasScoped bool `json:"was_scoped,omitempty"` // true if the node is or was in an administrator's scope

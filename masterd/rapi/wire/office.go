@@ -27,5 +27,5 @@ type AuditLine = json.RawMessage
 type Audit struct {
 	Node  cluster.Name `json:"node"`
 	Lines []AuditLine  `json:"lines"`
-	More  bool         `json:"more"` // true if the log has further, older lines
+	More  bool         `json:"more"` // true if the current log file has older lines; rotated files are not considered
 }

@@ -5,7 +5,7 @@ type Verify struct {
 	ErrorCodes   bool     `json:"error_codes"`
 	IgnoreErrors []string `json:"ignore_errors"`
 	Verbose      bool     `json:"verbose"`
-	AllPairs     bool     `json:"all_pairs,omitempty"` // test all accesses that must be refused, instead of a sample
+	AllPairs     bool     `json:"all_pairs,omitempty"` // test allowed and forbidden access for all pairs of nodes, not a sample
 	Remedies     bool     `json:"remedies,omitempty"`  // show a remedy after each finding
 	Repair       bool     `json:"repair,omitempty"`    // repair what can be repaired safely
 	DryRun       bool     `json:"dry_run,omitempty"`   // only say what would be repaired

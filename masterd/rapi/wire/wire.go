@@ -194,7 +194,7 @@ type Job struct {
 	OpResult    []json.RawMessage `json:"opresult"`
 	Progress    []Progress        `json:"progress"`
 	Unreachable []Unreachable     `json:"unreachable"`
-	Remaining   remaining.List    `json:"remaining"` // access that the job revoked but that might still work when it ended
+	Remaining   remaining.List    `json:"remaining"` // access that the job revoked, but that might still work at the job's end
 
 	// Findings lists all problems that the job found or left unresolved. It is null until the job has
 	// ended, and for a job that does not store findings.
