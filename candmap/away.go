@@ -58,7 +58,7 @@ func (k *Keeper) Doubt() Doubt {
 
 // Vouch makes the node accept maps and beacons for the length of one lease without confirmation from
 // other nodes. Call it when the local administrator or a join token has authenticated the current map.
-func (k *Keeper) Vouch() { k.acceptNews(Sure) }
+func (k *Keeper) Vouch() { k.resumeUpdates(Sure) }
 
 // Resolve applies v, the result of polling other nodes for their maps. It puts the maps of v in force,
 // and relaxes the restriction on new maps and beacons to v.Doubt. It returns an error if the polled
@@ -80,17 +80,17 @@ func (k *Keeper) Resolve(ctx context.Context, seen *View, v Verdict) (Ack, error
 		return k.Ack(), nil
 	}
 
-	k.acceptNews(left)
+	k.resumeUpdates(left)
 	return k.Ack(), nil
 }
 
 const howToConfirm = "the node asks again automatically; if that does not help, " +
 	"compare the hash that gnt-cluster map shows on the master, and run: noded trust HASH"
 
-// acceptNews makes the node accept maps and beacons for the length of one lease; left is the
-// restriction that remains. If the newest beacon is for the current map, acceptNews also renews the
+// resumeUpdates makes the node accept maps and beacons for the length of one lease; left is the
+// restriction that remains. If the newest beacon is for the current map, resumeUpdates also renews the
 // lease from it, which was not allowed under DoubtAll.
-func (k *Keeper) acceptNews(left Doubt) {
+func (k *Keeper) resumeUpdates(left Doubt) {
 	k.news.Lock()
 	defer k.news.Unlock()
 	v := k.View()
@@ -100,7 +100,7 @@ func (k *Keeper) acceptNews(left Doubt) {
 	k.contact.few.Store(left == DoubtChanges)
 	k.contact.until.Store(int64(k.cfg.Clocks().Boot + v.Map.Lease()))
 	if k.newest != nil && k.newest.Map == v.Map.Hash {
-		k.noteVerifiedTime(k.newest.Time)
+		k.renewLeaseFrom(k.newest.Time)
 	}
 }
 

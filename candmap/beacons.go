@@ -26,7 +26,7 @@ func (k *Keeper) DeliverBeacon(env Envelope) (news bool, err error) {
 			return false, err
 		}
 
-		if news, ok := k.recordBeacon(view, &heard{b, env}); ok {
+		if news, ok := k.recordBeacon(view, &receivedBeacon{b, env}); ok {
 			return news, nil
 		}
 	}
@@ -35,7 +35,7 @@ func (k *Keeper) DeliverBeacon(env Envelope) (news bool, err error) {
 // recordBeacon records the beacon b, which was verified against view, if it is the newest so far; news
 // reports whether it is. ok is false if another map has come into force since the verification. The
 // caller must then verify b again.
-func (k *Keeper) recordBeacon(view *View, b *heard) (news, ok bool) {
+func (k *Keeper) recordBeacon(view *View, b *receivedBeacon) (news, ok bool) {
 	k.news.Lock()
 	defer k.news.Unlock()
 
@@ -48,12 +48,12 @@ func (k *Keeper) recordBeacon(view *View, b *heard) (news, ok bool) {
 
 	k.newest = b
 	if b.At() == view.At() && k.Doubt() != DoubtAll {
-		k.noteVerifiedTime(b.Time)
+		k.renewLeaseFrom(b.Time)
 	}
 	return true, true
 }
 
-func (b *heard) newerThan(o *heard) bool {
+func (b *receivedBeacon) newerThan(o *receivedBeacon) bool {
 	if o == nil || b.At() != o.At() {
 		return o == nil || b.At().Newer(o.At())
 	}

@@ -29,9 +29,9 @@ func (f confirmation) measureAge(c Clocks) time.Duration {
 	return max(c.Wall.Round(0).Sub(f.wall), c.Boot-f.boot)
 }
 
-// noteConfirmed returns a copy of l that records the arrival of the newest map or beacon as the last
+// withConfirmation returns a copy of l that records the arrival of the newest map or beacon as the last
 // confirmation (see ConfirmedAt). The caller must have checked that the lease has not expired.
-func (l Lease) noteConfirmed(c Clocks) Lease {
+func (l Lease) withConfirmation(c Clocks) Lease {
 	if l.confirmed.signed.Equal(l.last) {
 		return l
 	}

@@ -70,7 +70,7 @@ func (k *Keeper) settleAndAcknowledge(ctx context.Context) Ack {
 		// Take and release the delivery lock to wait until Effects.Revoke has returned for the newer
 		// map.
 		if k.acquireLock(ctx, k.turn) == nil {
-			k.giveBack(k.turn)
+			k.releaseLock(k.turn)
 		}
 	}
 }
@@ -82,7 +82,7 @@ func (k *Keeper) settleAndAcknowledge(ctx context.Context) Ack {
 func (k *Keeper) enforceNewer(
 	ctx context.Context, seen *View, taken []*Verified, err error, d *delivery,
 ) (*Verified, error) {
-	defer k.giveBack(k.turn)
+	defer k.releaseLock(k.turn)
 
 	old := k.View()
 	if old.Map != seen.Map {
@@ -97,7 +97,7 @@ func (k *Keeper) enforceNewer(
 	k.enforce(ctx, old, next, taken)
 
 	if newer.Is(err) {
-		k.noteNewerMaps(next.Map, d.maps)
+		k.recordNewerFormatMaps(next.Map, d.maps)
 	}
 	return old.Map, err
 }
@@ -133,7 +133,7 @@ func (k *Keeper) follow(held *Verified, d *delivery) ([]*Verified, error) {
 func (k *Keeper) classifyRefusal(held *Verified, maps []Envelope, err error) error {
 	if errors.Is(err, ErrKnown) {
 		k.news.Lock()
-		k.noteVerifiedTime(held.Issued)
+		k.renewLeaseFrom(held.Issued)
 		k.news.Unlock()
 		return nil
 	}

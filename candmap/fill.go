@@ -138,7 +138,7 @@ func (k *Keeper) fillLink(ctx context.Context, l Link, env Envelope) error {
 	if err := k.acquireLock(ctx, k.disk); err != nil {
 		return err
 	}
-	defer k.giveBack(k.disk)
+	defer k.releaseLock(k.disk)
 	return k.chain.insert(l, env)
 }
 
@@ -195,10 +195,10 @@ func (k *Keeper) findAnchor(held, last *Verified) (*Verified, error) {
 // the skipped maps for forks later.
 const maxSkips = 8
 
-// noteSkip records old if the node skips versions in going from old to next, so that checkSkips can
+// recordSkip records old if the node skips versions in going from old to next, so that checkSkips can
 // later check the skipped maps against it. old is kept in memory because the stored chain may lack it
 // after a power failure. The caller must hold the lock k.turn.
-func (k *Keeper) noteSkip(old, next *Verified) {
+func (k *Keeper) recordSkip(old, next *Verified) {
 	if old != nil && next.Epoch == old.Epoch && next.Version > old.Version+1 {
 		k.skippedFrom[k.skips%maxSkips].Store(old)
 		k.skips++

@@ -101,7 +101,7 @@ func (k *Keeper) installTrustedMaps(ctx context.Context, docs [][]byte, choose f
 	if err := k.acquireLock(ctx, k.turn); err != nil {
 		return k.Ack(), err
 	}
-	if err := k.startInTurn(ctx, docs, choose); err != nil {
+	if err := k.enforceChosenMaps(ctx, docs, choose); err != nil {
 		return k.Ack(), err
 	}
 	k.Vouch()
@@ -109,8 +109,8 @@ func (k *Keeper) installTrustedMaps(ctx context.Context, docs [][]byte, choose f
 	return k.Ack(), nil
 }
 
-func (k *Keeper) startInTurn(ctx context.Context, docs [][]byte, choose func() ([]*Verified, error)) error {
-	defer k.giveBack(k.turn)
+func (k *Keeper) enforceChosenMaps(ctx context.Context, docs [][]byte, choose func() ([]*Verified, error)) error {
+	defer k.releaseLock(k.turn)
 	taken, err := choose()
 	if err != nil || len(taken) == 0 {
 		return err

@@ -63,7 +63,7 @@ type Keeper struct {
 	// news guards newest, the newest verified beacon. It also keeps the view from being replaced while
 	// a beacon is being recorded. It is never held during I/O.
 	news   sync.Mutex
-	newest *heard
+	newest *receivedBeacon
 
 	contact contact
 
@@ -73,8 +73,8 @@ type Keeper struct {
 	skips       int
 }
 
-// heard is a received and verified beacon, together with its signed envelope.
-type heard struct {
+// receivedBeacon is a received and verified beacon, together with its signed envelope.
+type receivedBeacon struct {
 	*Beacon
 	env Envelope
 }
@@ -129,7 +129,7 @@ func (k *Keeper) load() error {
 
 	m, err := k.reverify(saved.Current)
 	if err != nil && isFromNewerRelease(saved.Current) {
-		k.noteNewer(nil, newer.Errorf("the map on disk"))
+		k.recordNewerFormat(nil, newer.Errorf("the map on disk"))
 		return nil
 	}
 	if err != nil {
@@ -190,7 +190,7 @@ func (k *Keeper) loadRoster(held *Verified, index cluster.Digest) *Roster {
 		return r
 	}
 
-	if !k.noteNewer(held, err) {
+	if !k.recordNewerFormat(held, err) {
 		k.cfg.Log.Warn("roster on disk is not complete", zap.Error(err))
 	}
 	return nil
@@ -245,11 +245,11 @@ func (k *Keeper) acquireLock(ctx context.Context, turn chan struct{}) error {
 	}
 }
 
-func (k *Keeper) giveBack(turn chan struct{}) { <-turn }
+func (k *Keeper) releaseLock(turn chan struct{}) { <-turn }
 
-// noteVerifiedTime renews the lease from t, the timestamp of a verified map or beacon. The caller must
+// renewLeaseFrom renews the lease from t, the timestamp of a verified map or beacon. The caller must
 // hold the lock k.news.
-func (k *Keeper) noteVerifiedTime(t time.Time) { k.setLease(k.lease.Load().Heard(t, k.cfg.Clocks())) }
+func (k *Keeper) renewLeaseFrom(t time.Time) { k.setLease(k.lease.Load().Heard(t, k.cfg.Clocks())) }
 
 // LowerOrigin corrects the node's estimate of the voters' time when that estimate has run ahead. It
 // moves Lease.Origin, the estimated time of boot, back towards origin. The caller must compute origin
@@ -266,7 +266,7 @@ func (k *Keeper) LowerOrigin(held *Verified, origin time.Time) {
 // setLease makes l the current lease and wakes watchLease. The caller must hold the lock k.news.
 func (k *Keeper) setLease(l Lease) {
 	if m, now := k.View().Map, k.cfg.Clocks(); m != nil && l.Fresh(m.Lease(), now) {
-		l = l.noteConfirmed(now)
+		l = l.withConfirmation(now)
 	}
 	k.lease.Store(&l)
 	select {

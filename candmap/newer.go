@@ -27,9 +27,9 @@ func (k *Keeper) NeedsUpgrade() error {
 	return nil
 }
 
-// noteNewer reports whether err was caused by a document in the format of a newer release. If so, it
+// recordNewerFormat reports whether err was caused by a document in the format of a newer release. If so, it
 // records err, which NeedsUpgrade then returns for as long as the map held is in force.
-func (k *Keeper) noteNewer(held *Verified, err error) bool {
+func (k *Keeper) recordNewerFormat(held *Verified, err error) bool {
 	if !newer.Is(err) {
 		return false
 	}
@@ -39,13 +39,13 @@ func (k *Keeper) noteNewer(held *Verified, err error) bool {
 	return true
 }
 
-// noteNewerMaps records that this node needs an upgrade if maps contains a map in the format of a newer
+// recordNewerFormatMaps records that this node needs an upgrade if maps contains a map in the format of a newer
 // release. That map must be signed by the voters or recovery keys of held. Otherwise it is ignored,
 // because anybody may deliver maps.
-func (k *Keeper) noteNewerMaps(held *Verified, maps []Envelope) {
+func (k *Keeper) recordNewerFormatMaps(held *Verified, maps []Envelope) {
 	i := slices.IndexFunc(maps, func(e Envelope) bool { return isLaterMapType(e.PayloadType) })
 	if i >= 0 && maps[i].checkShape() == nil && held.own.hasEnoughSignatures(newProof(maps[i])) {
-		k.noteNewer(held, newer.Errorf("the cluster's map, of type %.64q,", maps[i].PayloadType))
+		k.recordNewerFormat(held, newer.Errorf("the cluster's map, of type %.64q,", maps[i].PayloadType))
 	}
 }
 

@@ -12,17 +12,17 @@ import (
 )
 
 const (
-	// maxNap is the longest interval between Run's checks of the lease. Timers do not notice that a
+	// maxLeaseCheckInterval is the longest interval between Run's checks of the lease. Timers do not notice that a
 	// clock was set or that the machine slept, so this limits how late Run reacts to either.
 	// Keeper.Fresh reads the clocks itself and is always exact.
-	maxNap = time.Second
+	maxLeaseCheckInterval = time.Second
 
-	// maxRepair is the longest interval between retries after applying or saving a map has failed.
-	maxRepair = 5 * time.Second
+	// maxRetryInterval is the longest interval between retries after applying or saving a map has failed.
+	maxRetryInterval = 5 * time.Second
 
-	// restPause is how long Run delays non-urgent writes, so that it can combine them with further
+	// postponedSaveDelay is how long Run delays non-urgent writes, so that it can combine them with further
 	// ones.
-	restPause = 250 * time.Millisecond
+	postponedSaveDelay = 250 * time.Millisecond
 )
 
 // Run does the keeper's background work until ctx is done. It calls OnStale when the lease expires or
@@ -38,8 +38,8 @@ func (k *Keeper) Run(ctx context.Context) error {
 
 	select {
 	case k.disk <- struct{}{}:
-		k.saveRest()
-		k.giveBack(k.disk)
+		k.savePostponed()
+		k.releaseLock(k.disk)
 	default:
 		// The holder of the disk lock is either stuck or will save the remaining data itself, so do not
 		// wait for it.
@@ -74,9 +74,9 @@ func (k *Keeper) watchLease(ctx context.Context) {
 		}
 
 		if left == 0 {
-			left = maxNap
+			left = maxLeaseCheckInterval
 		}
-		timer.Reset(min(left, wake.Align(maxNap)))
+		timer.Reset(min(left, wake.Align(maxLeaseCheckInterval)))
 	}
 }
 
@@ -96,7 +96,7 @@ func (k *Keeper) repair(ctx context.Context) (saved savedTimes) {
 		case <-k.later:
 			if !soon {
 				soon = true
-				timer.Reset(restPause)
+				timer.Reset(postponedSaveDelay)
 			}
 			continue
 		case <-timer.C:
@@ -107,7 +107,7 @@ func (k *Keeper) repair(ctx context.Context) (saved savedTimes) {
 		if err := k.saveLast(&saved, k.computeThirdOfLease()); err != nil {
 			k.cfg.Log.Warn("cannot record the newest time heard", zap.Error(err))
 		}
-		timer.Reset(min(wake.Align(maxRepair), k.computeThirdOfLease()))
+		timer.Reset(min(wake.Align(maxRetryInterval), k.computeThirdOfLease()))
 	}
 }
 
@@ -115,7 +115,7 @@ func (k *Keeper) computeThirdOfLease() time.Duration {
 	if v := k.View(); v.Map != nil {
 		return v.Map.Lease() / 3
 	}
-	return maxRepair
+	return maxRetryInterval
 }
 
 // saveLast stores Lease.Last and Lease.ConfirmedAt, and updates *saved, if either differs from *saved

@@ -43,7 +43,7 @@ func (k *Keeper) enforce(ctx context.Context, old, next *View, taken []*Verified
 		k.chain.add(Link{At: v.At(), Hash: v.Hash, Authority: v.ChangesAuthority(prev)}, v.Envelope)
 		prev = v
 	}
-	k.noteSkip(old.Map, next.Map)
+	k.recordSkip(old.Map, next.Map)
 	k.swap(next)
 	// Store the view in a defer, so that the files are updated to match it even if Revoke panics.
 	defer k.revoked.Store(next)
@@ -60,7 +60,7 @@ func (k *Keeper) swap(next *View) {
 		allowance := clocks.FindAllowance(clocks.Level, next.Map.Lease())
 		k.setLease(k.lease.Load().followMap(next.Map.Issued, allowance, k.cfg.Clocks()))
 	} else {
-		k.noteVerifiedTime(next.Map.Issued)
+		k.renewLeaseFrom(next.Map.Issued)
 	}
 
 	if k.newest == nil || k.newest.At().Newer(next.At()) {
@@ -70,7 +70,7 @@ func (k *Keeper) swap(next *View) {
 		k.newest = nil // discard the beacon, which is for an older map
 		return
 	}
-	k.noteVerifiedTime(k.newest.Time)
+	k.renewLeaseFrom(k.newest.Time)
 }
 
 // settle applies and stores the view in k.revoked, and repeats that if a newer view replaces it in the
@@ -81,7 +81,7 @@ func (k *Keeper) settle(ctx context.Context, all bool) {
 	if err := k.acquireLock(ctx, k.disk); err != nil {
 		return
 	}
-	defer k.giveBack(k.disk)
+	defer k.releaseLock(k.disk)
 
 	ctx = context.WithoutCancel(ctx)
 	for {
@@ -93,7 +93,7 @@ func (k *Keeper) settle(ctx context.Context, all bool) {
 	}
 
 	if all || !k.running.Load() || k.cfg.Provides(k.View()) {
-		k.saveRest()
+		k.savePostponed()
 		return
 	}
 	select {
@@ -102,11 +102,11 @@ func (k *Keeper) settle(ctx context.Context, all bool) {
 	}
 }
 
-// saveRest does the writes that settle may postpone: it retries saving the chain if a change of the
+// savePostponed does the writes that settle may postpone: it retries saving the chain if a change of the
 // signing authority is still unsaved, and it saves the roster. Only a candidate waits for these writes
 // before it acknowledges a map, since lost data can be fetched again. The caller must hold the lock
 // k.disk.
-func (k *Keeper) saveRest() {
+func (k *Keeper) savePostponed() {
 	if k.chain.hasUnsavedAuthority() {
 		k.recordOutcome(fault.ChainUnsaved, k.chain.save())
 	}

@@ -46,7 +46,7 @@ func (k *Keeper) assemble(next *View, docs [][]byte) (missing []cluster.Digest) 
 		return nil
 	}
 
-	later := k.noteNewer(next.Map, err)
+	later := k.recordNewerFormat(next.Map, err)
 	missing = k.stageDocs(want, find)
 	if len(missing) == 0 && !later {
 		k.cfg.Log.Error("roster named by the map is not valid", zap.Error(err))

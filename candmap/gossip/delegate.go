@@ -98,7 +98,7 @@ func (d delegate) admit(n *memberlist.Node, roster *candmap.Roster) error {
 		return nil
 	}
 	if roster == nil {
-		return d.members.room(id)
+		return d.members.reserveEntry(id)
 	}
 
 	node := roster.Node(id)

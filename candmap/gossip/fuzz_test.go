@@ -37,7 +37,7 @@ func FuzzReceive(f *testing.F) {
 		g.out.queue.RetransmitMult = retransmits
 		g.receive(msg)
 		if waiting := g.in.pop(); waiting != nil {
-			g.judge(waiting)
+			g.processMessage(waiting)
 		}
 		s := g.Stats()
 		if sum := s.News + s.Old + s.Malformed + s.Unproven + s.Forked + s.TooLarge; sum != 1 || told != (s.News == 1) {

@@ -18,13 +18,13 @@ import (
 
 // Gossip sends and receives announcements for one node.
 type Gossip struct {
-	cfg   Config
-	log   *zap.Logger
-	in    *mailbox
-	out   announcer
-	count counters
-	now   atomic.Pointer[instance] // the running memberlist instance; nil while no sockets are open
-	told  atomic.Uint64            // count of suspicious messages when reportSuspicious last logged
+	cfg              Config
+	log              *zap.Logger
+	in               *mailbox
+	out              announcer
+	count            counters
+	activeInstance   atomic.Pointer[instance] // the running memberlist instance; nil while no sockets are open
+	loggedSuspicious atomic.Uint64            // count of suspicious messages when reportSuspicious last logged
 
 	mu      sync.Mutex
 	keys    [][]byte // gossip keys; the node sends with the first and accepts all of them
@@ -52,8 +52,8 @@ func New(cfg Config) (*Gossip, error) {
 // Call it only once.
 func (g *Gossip) Run(ctx context.Context) error {
 	group := task.New(ctx)
-	group.Go("judge announcements", g.judgeAll)
-	group.Go("keep membership", g.keepMember)
+	group.Go("judge announcements", g.processMessages)
+	group.Go("keep membership", g.runMemberlist)
 	return group.Wait()
 }
 
@@ -87,8 +87,8 @@ func (g *Gossip) currentKeys() [][]byte {
 	return slices.Clone(g.keys)
 }
 
-// keepMember runs memberlist, and starts a new instance whenever one ends.
-func (g *Gossip) keepMember(ctx context.Context) error {
+// runMemberlist runs memberlist, and starts a new instance whenever one ends.
+func (g *Gossip) runMemberlist(ctx context.Context) error {
 	wait := minBackoff
 	for {
 		err := g.session(ctx, func() { wait = minBackoff })
@@ -120,8 +120,8 @@ func (g *Gossip) session(ctx context.Context, opened func()) error {
 	}
 
 	opened()
-	g.now.Store(inst)
-	defer g.now.Store(nil)
+	g.activeInstance.Store(inst)
+	defer g.activeInstance.Store(nil)
 	defer inst.close()
 
 	timer := time.NewTimer(wake.Align(tickEvery))

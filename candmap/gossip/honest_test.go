@@ -40,11 +40,11 @@ func newListener(h Holder) (*Gossip, *observer.ObservedLogs) {
 func TestPeerBehindIsNotSuspicious(t *testing.T) {
 	old, next := verifyMap(t, 2, 1), verifyMap(t, 3, 1, 2, 3)
 	g, warnings := newListener(newBeliever(next))
-	g.judge(ct.Beacon(old.Map, ct.Epoch0, 1).Encode())
+	g.processMessage(ct.Beacon(old.Map, ct.Epoch0, 1).Encode())
 	if g.reportSuspicious(); g.Stats().Old != 1 || warnings.Len() > 0 {
 		t.Errorf("%+v, %v", g.Stats(), warnings.All())
 	}
-	g.judge(ct.Beacon(next.Map, ct.Epoch0, 1).Encode())
+	g.processMessage(ct.Beacon(next.Map, ct.Epoch0, 1).Encode())
 	if g.reportSuspicious(); g.Stats().Unproven != 1 || warnings.Len() != 1 {
 		t.Errorf("one voter's beacon of the map in force: %+v, %v", g.Stats(), warnings.All())
 	}
@@ -66,7 +66,7 @@ func TestRelayKeepsTheProof(t *testing.T) {
 			t.Fatalf("%s: %v", name, err)
 		}
 		g, _ := newListener(newBeliever(c.beacon))
-		if g.judge(a.msg); g.Stats().News != 1 || len(a.msg) > MaxMessage {
+		if g.processMessage(a.msg); g.Stats().News != 1 || len(a.msg) > MaxMessage {
 			t.Errorf("%s: %d bytes, %+v", name, len(a.msg), g.Stats())
 		}
 	}
@@ -93,7 +93,7 @@ func TestVotersChangeWhileJudging(t *testing.T) {
 	old, next := verifyMap(t, 2, 1), verifyMap(t, 3, 1, 2, 3)
 	for before, want := range map[bool]Stats{true: {Old: 1}, false: {News: 1}} {
 		g, warnings := newListener(overtaken{newBeliever(old), &candmap.View{Map: next}, before})
-		g.judge(ct.Beacon(old.Map, ct.Epoch0.Add(time.Minute), 1).Encode())
+		g.processMessage(ct.Beacon(old.Map, ct.Epoch0.Add(time.Minute), 1).Encode())
 		if g.reportSuspicious(); g.Stats() != want || warnings.Len() > 0 {
 			t.Errorf("before the verification %v: %+v, %v", before, g.Stats(), warnings.All())
 		}

@@ -278,11 +278,11 @@ func TestMembersAreBounded(t *testing.T) {
 	for i := range maxMembers {
 		m.table[cluster.UUID{byte(i), byte(i >> 8), 1}] = Member{State: StateGone}
 	}
-	if m.room(cluster.UUID{1, 1, 1}) != nil || m.room(cluster.UUID{1, 1, 2}) == nil {
+	if m.reserveEntry(cluster.UUID{1, 1, 1}) != nil || m.reserveEntry(cluster.UUID{1, 1, 2}) == nil {
 		t.Error("a known one must fit, a new one must not")
 	}
 	delete(m.table, cluster.UUID{1, 1, 1})
-	if m.room(cluster.UUID{1, 1, 2}) != nil || m.room(cluster.UUID{1, 1, 3}) == nil {
+	if m.reserveEntry(cluster.UUID{1, 1, 2}) != nil || m.reserveEntry(cluster.UUID{1, 1, 3}) == nil {
 		t.Error("a member that is admitted must take a place, even if it is never alive")
 	}
 }

@@ -30,7 +30,7 @@ type instance struct {
 	shown   cluster.Version // the map version in this node's metadata
 	showing atomic.Bool     // true while an update of the metadata is in progress
 	nextRun schedule
-	alone   aloneness
+	alone   contactLoss
 }
 
 // schedule holds when this node next updates its memberlist metadata, and when it next logs the counts
@@ -130,11 +130,11 @@ func (i *instance) close() {
 func (i *instance) tick() {
 	now := time.Now()
 	others := i.joinMissing(now)
-	i.noteAlone(now, others)
+	i.logContactLoss(now, others)
 	if now.After(i.nextRun.meta) {
-		every := metaPause(i.g.alive())
+		every := metaInterval(i.g.alive())
 		i.nextRun.meta = now.Add(every + jitter(every))
-		i.showVersion()
+		i.publishVersion()
 	}
 	if now.After(i.nextRun.report) {
 		i.nextRun.report = now.Add(reportEvery)
@@ -142,17 +142,17 @@ func (i *instance) tick() {
 	}
 }
 
-// metaPause returns the minimum interval between two updates of a node's metadata, which grows with the
+// metaInterval returns the minimum interval between two updates of a node's metadata, which grows with the
 // number of members. After each new map, every node updates its metadata, and every update is
 // retransmitted several times. If the updates filled the packets, announcements would be delayed.
-func metaPause(members int) time.Duration {
+func metaInterval(members int) time.Duration {
 	return max(metaEvery, time.Duration(members)*metaShare)
 }
 
-// showVersion publishes the version of this node's map in its memberlist metadata, if the version has
+// publishVersion publishes the version of this node's map in its memberlist metadata, if the version has
 // changed. It is deliberately called only at long intervals: all nodes get a new map at about the same
 // time, and their metadata competes with announcements for space in packets.
-func (i *instance) showVersion() {
+func (i *instance) publishVersion() {
 	at := i.g.cfg.Holder.View().At()
 	if at == i.shown || !i.showing.CompareAndSwap(false, true) {
 		return

@@ -109,22 +109,22 @@ func (i *instance) join(node candmap.RosterNode) {
 	i.g.log.Debug("node does not answer gossip", zap.String("node", string(node.Name)))
 }
 
-// aloneness tracks how long this node has had no gossip contact with any other node.
-type aloneness struct {
+// contactLoss tracks how long this node has had no gossip contact with any other node.
+type contactLoss struct {
 	since time.Time // when contact was lost; zero while there is contact
 	told  bool      // whether the loss of contact has been logged
 }
 
-// noteAlone logs a warning when this node has had no contact with other nodes for aloneAfter, and logs
+// logContactLoss logs a warning when this node has had no contact with other nodes for aloneAfter, and logs
 // again when contact returns. The usual causes are a firewall or a wrong key. others is the number of
 // expected peers.
-func (i *instance) noteAlone(now time.Time, others int) {
+func (i *instance) logContactLoss(now time.Time, others int) {
 	a := &i.alone
 	if others == 0 || i.members.countAlive() > 1 {
 		if a.told {
 			i.g.log.Info("gossip has contact with other nodes again", zap.Int("members", i.members.countAlive()))
 		}
-		*a = aloneness{}
+		*a = contactLoss{}
 		return
 	}
 

@@ -27,11 +27,11 @@ func (g *Gossip) receive(msg []byte) {
 	}
 }
 
-// judgeAll processes received messages, the newest first, until ctx is done. Signature checks are
+// processMessages processes received messages, the newest first, until ctx is done. Signature checks are
 // rate-limited. It waits for the limiter's permit before it picks a message, so that a newer message
 // that arrives during the wait goes first. If a message needs no signature check, the permit is kept
 // for the next one.
-func (g *Gossip) judgeAll(ctx context.Context) error {
+func (g *Gossip) processMessages(ctx context.Context) error {
 	permits := rate.NewLimiter(checksPerSec, checksAtOnce)
 	permit := false
 	for {
@@ -51,14 +51,14 @@ func (g *Gossip) judgeAll(ctx context.Context) error {
 			if msg == nil {
 				break
 			}
-			permit = !g.judge(msg)
+			permit = !g.processMessage(msg)
 		}
 	}
 }
 
-// judge processes one received message, and reports whether it had to verify signatures. A message that
+// processMessage processes one received message, and reports whether it had to verify signatures. A message that
 // a majority of the voters has not signed does not change the map or the lease.
-func (g *Gossip) judge(msg []byte) (checked bool) {
+func (g *Gossip) processMessage(msg []byte) (checked bool) {
 	env, err := candmap.ParseEnvelope(msg)
 	if err != nil || env.PayloadType != candmap.BeaconType {
 		g.count.malformed.Add(1)
@@ -73,7 +73,7 @@ func (g *Gossip) judge(msg []byte) (checked bool) {
 	case m == nil:
 		g.count.noMap.Add(1)
 	case !couldProve(env, m):
-		g.wonder(env, m)
+		g.handleUnverified(env, m)
 	default:
 		g.deliver(env, m)
 		return true
@@ -81,11 +81,11 @@ func (g *Gossip) judge(msg []byte) (checked bool) {
 	return false
 }
 
-// wonder handles an announcement that lacks the signatures of a majority of m's voters, and is
+// handleUnverified handles an announcement that lacks the signatures of a majority of m's voters, and is
 // therefore neither accepted nor passed on. An announcement for another version of this cluster's map
 // may have been signed by different voters, so it is not counted as suspicious. If that version is
 // newer than m, OnRumour is called.
-func (g *Gossip) wonder(env candmap.Envelope, m *candmap.Verified) {
+func (g *Gossip) handleUnverified(env candmap.Envelope, m *candmap.Verified) {
 	b, err := candmap.DecodeBeacon(env.Payload)
 	switch {
 	case err != nil || b.Cluster != m.Cluster || b.At() == m.At():
@@ -105,7 +105,7 @@ func (g *Gossip) deliver(env candmap.Envelope, m *candmap.Verified) {
 	news, err := g.cfg.Holder.DeliverBeacon(env)
 	switch now := g.cfg.Holder.View().Map; {
 	case cluster.CodeOf(err) == cluster.CodeBadSignature && now != nil && now != m:
-		g.wonder(env, now)
+		g.handleUnverified(env, now)
 	case err != nil:
 		g.refused(err)
 	case !news:

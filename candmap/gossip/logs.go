@@ -73,7 +73,7 @@ func splitLine(line string) (zapcore.Level, string) {
 // reportSuspicious logs the counters of suspicious messages if they have changed.
 func (g *Gossip) reportSuspicious() {
 	s := g.Stats()
-	if s.suspicious() == g.told.Swap(s.suspicious()) {
+	if s.suspicious() == g.loggedSuspicious.Swap(s.suspicious()) {
 		return
 	}
 	g.log.Warn("gossip received messages that an honest peer does not send",

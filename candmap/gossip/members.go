@@ -62,10 +62,10 @@ func (m *members) set(n *memberlist.Node, s State) {
 	m.table[id] = Member{Node: id, Addr: addrOf(n), Version: version, State: s}
 }
 
-// room reserves an entry in the table for the member id, or returns an error if the table is full. The
+// reserveEntry reserves an entry in the table for the member id, or returns an error if the table is full. The
 // entry is reserved on admission, because memberlist also stores members that it never reports as
 // alive.
-func (m *members) room(id cluster.NodeID) error {
+func (m *members) reserveEntry(id cluster.NodeID) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if _, known := m.table[id]; known {
@@ -110,7 +110,7 @@ func (m *members) countAlive() int {
 // Members returns the known members, including this node, sorted by UUID. It is for
 // display only.
 func (g *Gossip) Members() []Member {
-	inst := g.now.Load()
+	inst := g.activeInstance.Load()
 	if inst == nil {
 		return nil
 	}
@@ -130,7 +130,7 @@ func (g *Gossip) Members() []Member {
 
 // alive counts the members that seem alive, including this node.
 func (g *Gossip) alive() int {
-	inst := g.now.Load()
+	inst := g.activeInstance.Load()
 	if inst == nil {
 		return 0
 	}

@@ -157,10 +157,10 @@ func isRecord(b []byte) bool {
 	return ok && len(rest) == 0
 }
 
-// leastState is a lower bound for the encoded size, in bytes, of one member's state in a push/pull
+// minStateSize is a lower bound for the encoded size, in bytes, of one member's state in a push/pull
 // message. It limits how many members a message may claim, because memberlist allocates 140 bytes for
 // each of them, plus the data that they refer to.
-const leastState = 64
+const minStateSize = 64
 
 // vetStreamForm checks the decrypted message of a TCP stream, which may be a request or a response.
 func vetStreamForm(plain []byte) (timers int, ok bool) {
@@ -180,7 +180,7 @@ func vetStreamForm(plain []byte) (timers int, ok bool) {
 // user state, as its header claims.
 func vetPushPull(b []byte) (timers int, ok bool) {
 	head, b, ok := readRecord(b)
-	if !ok || head.nodes > uint64(len(b)/leastState) {
+	if !ok || head.nodes > uint64(len(b)/minStateSize) {
 		return 0, false
 	}
 
