@@ -43,9 +43,9 @@ type conn struct {
 	// handshake, so they read it without the lock.
 	peer Peer
 
-	// strange is true if the peer presented a certificate from an untrusted CA. It is written together
+	// untrustedCA is true if the peer presented a certificate from an untrusted CA. It is written together
 	// with peer.
-	strange bool
+	untrustedCA bool
 
 	mu        sync.Mutex
 	shown     bool      // whether the handshake has set peer
@@ -181,7 +181,7 @@ func (c *conn) recheckTier(view *candmap.View) (changed bool) {
 func (c *conn) revokeIfUntrusted() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.strange || c.revoked {
+	if !c.untrustedCA || c.revoked {
 		return false
 	}
 	c.revoked = true

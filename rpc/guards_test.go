@@ -304,10 +304,10 @@ func TestRevokedDeliveryEndsItsConnection(t *testing.T) {
 			t.Error("got running calls, want them canceled at once")
 		}
 
-		time.Sleep(farewell)
+		time.Sleep(revokedCloseDelay)
 		synctest.Wait()
 		if !q.conn.closed {
-			t.Errorf("got an open socket after %s, want it closed", farewell)
+			t.Errorf("got an open socket after %s, want it closed", revokedCloseDelay)
 		}
 	})
 }
@@ -320,7 +320,7 @@ func TestReintroduceClosesOnlyUntrustedPeers(t *testing.T) {
 
 	for _, untrusted := range []bool{false, true} {
 		c.mu.Lock()
-		c.strange = untrusted
+		c.untrustedCA = untrusted
 		c.mu.Unlock()
 
 		srv.Reintroduce()

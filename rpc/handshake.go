@@ -28,7 +28,7 @@ func (c *conn) verify(cs tls.ConnectionState) error {
 	defer c.mu.Unlock()
 
 	c.peer = peer
-	c.strange = strange
+	c.untrustedCA = strange
 	c.shown = true
 
 	// Read the view while holding c.mu, with the connection already registered, so that no map change

@@ -54,9 +54,9 @@ func (t *turns) awaitTurn(ctx context.Context, key slotKey) (end func(), err err
 	}
 }
 
-// patientBody wraps a request body so that only one large body is read at a time. After the first
+// queuedBody wraps a request body so that only one large body is read at a time. After the first
 // freeBody bytes, Read waits until no other large body is being read.
-type patientBody struct {
+type queuedBody struct {
 	io.ReadCloser
 	q    *Request
 	key  slotKey
@@ -66,7 +66,7 @@ type patientBody struct {
 }
 
 // Read implements io.Reader.
-func (b *patientBody) Read(p []byte) (int, error) {
+func (b *queuedBody) Read(p []byte) (int, error) {
 	if b.free == 0 && b.end == nil && b.err == nil {
 		b.err = b.awaitTurn()
 	}
@@ -84,7 +84,7 @@ func (b *patientBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (b *patientBody) awaitTurn() error {
+func (b *queuedBody) awaitTurn() error {
 	ctx, cancel := context.WithTimeout(b.q.HTTP.Context(), quickCall)
 	defer cancel()
 	end, err := b.q.srv.turns.awaitTurn(ctx, b.key)
@@ -97,7 +97,7 @@ func (b *patientBody) awaitTurn() error {
 }
 
 // endTurn lets the next large request body be read, if this body was holding up the queue.
-func (b *patientBody) endTurn() {
+func (b *queuedBody) endTurn() {
 	if b.end != nil {
 		b.end()
 	}

@@ -43,11 +43,11 @@ type dialing struct {
 
 // link is an open connection to a peer.
 type link struct {
-	cc     *http.ClientConn
-	raw    *meter
-	own    []byte // the client certificate sent in the handshake, in DER; empty if none
-	server Peer
-	judged atomic.Pointer[candmap.View] // the last view against which the server was verified
+	cc           *http.ClientConn
+	raw          *meter
+	own          []byte // the client certificate sent in the handshake, in DER; empty if none
+	server       Peer
+	verifiedView atomic.Pointer[candmap.View] // the last view against which the server was verified
 
 	calls   int  // number of calls in flight; guarded by peer.mu
 	retired bool // if true, the link is closed when its last call ends; guarded by peer.mu
@@ -202,13 +202,13 @@ func (p *peer) run(ctx context.Context, d *dialing, own *tls.Certificate) {
 // checkServer verifies that view lists the server at the other end of l. A success is cached until the
 // view changes.
 func (p *peer) checkServer(l *link, view *candmap.View) error {
-	if view != nil && l.judged.Load() == view {
+	if view != nil && l.verifiedView.Load() == view {
 		return nil
 	}
 	if err := checkServer(view, p.key, &l.server); err != nil {
 		return err
 	}
-	l.judged.Store(view)
+	l.verifiedView.Store(view)
 	return nil
 }
 
@@ -303,9 +303,9 @@ func nameOf(view *candmap.View, id cluster.NodeID) cluster.Name {
 	return ""
 }
 
-// silence is the minimum time without any received data after which a cancelled or timed-out call marks
+// deadConnSilence is the minimum time without any received data after which a cancelled or timed-out call marks
 // its connection as dead.
-const silence = time.Second
+const deadConnSilence = time.Second
 
 // send makes one call over the link. failed reports whether the connection is broken and must be
 // replaced. If ctx ends first, the connection counts as broken only if it received no data during a
@@ -318,7 +318,7 @@ func (l *link) send(ctx context.Context, p *peer, out *outgoing) (failed bool, e
 	if answered || err == nil {
 		return false, err
 	}
-	silent := l.raw.reads.Load() == before && time.Since(start) >= silence
+	silent := l.raw.reads.Load() == before && time.Since(start) >= deadConnSilence
 	return silent || ctx.Err() == nil, err
 }
 

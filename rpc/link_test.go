@@ -19,8 +19,8 @@ import (
 // answer, the server does not get its calls, even if the network works again.
 func TestAbandonedCallDoesNotArriveLater(t *testing.T) {
 	for name, c := range map[string]struct{ limit, outage time.Duration }{
-		"closed at the call's time limit": {2 * silence, 2 * silence},
-		"closed for an unanswered ping":   {silence / 2, time.Minute},
+		"closed at the call's time limit": {2 * deadConnSilence, 2 * deadConnSilence},
+		"closed for an unanswered ping":   {deadConnSilence / 2, time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

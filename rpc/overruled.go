@@ -35,8 +35,8 @@ func (o *Overruled) Values() map[string]string {
 	return map[string]string{"version": o.Version.String(), "hash": o.Hash.String(), "knew": o.String()}
 }
 
-// toldNodes is the maximum number of node names that formatNodeRefs lists.
-const toldNodes = 8
+// maxListedNodes is the maximum number of node names that formatNodeRefs lists.
+const maxListedNodes = 8
 
 // String returns a human-readable description of the discarded map.
 func (o *Overruled) String() string {
@@ -52,7 +52,7 @@ func formatNodeRefs(nodes []NodeRef) string {
 	for _, n := range nodes {
 		names = append(names, string(n.Name))
 	}
-	return safetext.JoinNames(names, toldNodes)
+	return safetext.JoinNames(names, maxListedNodes)
 }
 
 // OverruledClaim identifies a map that a node held, and that a recovery replaced without knowing of it.

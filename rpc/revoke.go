@@ -81,7 +81,7 @@ func (c *conn) closeRevoked() {
 		return
 	}
 	c.endCalls()
-	time.AfterFunc(farewell, c.abort)
+	time.AfterFunc(revokedCloseDelay, c.abort)
 }
 
 func (s *Server) drain(conns []*conn) error {
@@ -102,9 +102,9 @@ func (s *Server) drain(conns []*conn) error {
 	return nil
 }
 
-// farewell is how long a connection stays open after it was revoked by a map that it delivered, so that
+// revokedCloseDelay is how long a connection stays open after it was revoked by a map that it delivered, so that
 // the acknowledgement can be sent.
-const farewell = time.Second
+const revokedCloseDelay = time.Second
 
 type requestKey struct{}
 

@@ -41,7 +41,7 @@ type Request struct {
 
 	deadline   time.Time
 	body       *timedBody              // nil without a body; guarded by conn.mu
-	patient    *patientBody            // set if the body, when large, must queue behind other large bodies
+	patient    *queuedBody             // set if the body, when large, must queue behind other large bodies
 	cancel     context.CancelCauseFunc // ends the handler's context; guarded by conn.mu
 	prev, next *Request                // in the connection's list of running calls; guarded by conn.mu
 }
@@ -318,7 +318,7 @@ func (s *Server) boundBody(q *Request, w http.ResponseWriter) error {
 	r.Body = body
 
 	if m.isExpensive(q.Grant.Tier) && q.Grant.Tier < TierCandidate {
-		q.patient = &patientBody{ReadCloser: body, q: q, key: q.slot, free: freeBody}
+		q.patient = &queuedBody{ReadCloser: body, q: q, key: q.slot, free: freeBody}
 		r.Body = q.patient
 	}
 
@@ -329,7 +329,7 @@ func (s *Server) boundBody(q *Request, w http.ResponseWriter) error {
 }
 
 func (s *Server) answer(w http.ResponseWriter, q *Request, out any) {
-	s.partingHeader(w, q)
+	s.setCloseIfRevoked(w, q)
 
 	switch v := out.(type) {
 	case nil:
@@ -352,9 +352,9 @@ func (s *Server) answer(w http.ResponseWriter, q *Request, out any) {
 
 var emptyJSON = []byte("{}")
 
-// partingHeader sets "Connection: close" if the connection has been revoked and was kept open only to
+// setCloseIfRevoked sets "Connection: close" if the connection has been revoked and was kept open only to
 // send the reply to q.
-func (s *Server) partingHeader(w http.ResponseWriter, q *Request) {
+func (s *Server) setCloseIfRevoked(w http.ResponseWriter, q *Request) {
 	if q.exempt && q.conn.isRevoked() {
 		w.Header().Set("Connection", "close")
 	}
@@ -379,7 +379,7 @@ func (s *Server) refuse(w http.ResponseWriter, q *Request, err error) {
 		})
 	}
 
-	s.partingHeader(w, q)
+	s.setCloseIfRevoked(w, q)
 	writeRefusal(w, body.Code.HTTPStatus(), body)
 }
 

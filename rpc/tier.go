@@ -29,7 +29,7 @@ type Grant struct {
 	// which the peer can use it only to get a new one. It is set only for TierMember.
 	Ended bool
 
-	gone *cluster.Error // the error to return if certificate expiry has removed all rights; otherwise nil
+	expiryErr *cluster.Error // the error to return if certificate expiry has removed all rights; otherwise nil
 }
 
 // applyExpiry reduces the peer's rights if its certificate has expired. During the grace period a
@@ -40,9 +40,9 @@ func (g *Grant) applyExpiry(id *pki.Identity, now time.Time) {
 	switch {
 	case g.Tier == TierOpen || !id.Ended(now):
 	case g.Tier > TierMember:
-		*g = Grant{Lack: cluster.CodeNoCertificate, gone: errExpired}
+		*g = Grant{Lack: cluster.CodeNoCertificate, expiryErr: errExpired}
 	case id.Lapsed(now):
-		*g = Grant{Lack: cluster.CodeNoCertificate, gone: errLapsed}
+		*g = Grant{Lack: cluster.CodeNoCertificate, expiryErr: errLapsed}
 	default:
 		g.Ended = true
 	}
@@ -130,20 +130,20 @@ func (g *Grant) Allow(m *Method, view *candmap.View, fresh bool) *cluster.Error 
 // refuse returns the error that explains why the peer's tier is too low for the method m.
 func (g *Grant) refuse(m *Method) *cluster.Error {
 	switch {
-	case g.gone != nil:
-		return g.gone
+	case g.expiryErr != nil:
+		return g.expiryErr
 	case g.Ended:
 		return errExpired
 	case (g.Lack == cluster.CodeNotInRoster || g.Lack == cluster.CodeUnavailable) && m.Tier >= TierCandidate:
 		// The method is for candidates, so report that the peer is missing from the map, not from the
 		// roster.
-		return lacks[cluster.CodeNotInMap]
+		return tierRefusals[cluster.CodeNotInMap]
 	case g.Lack == cluster.CodeNotInMap && m.Tier == TierMember:
 		// A former candidate used its candidate certificate for a method that needs only membership, so
 		// report that it is missing from the roster.
-		return lacks[cluster.CodeNotInRoster]
+		return tierRefusals[cluster.CodeNotInRoster]
 	}
-	return lacks[g.Lack]
+	return tierRefusals[g.Lack]
 }
 
 var (
@@ -162,9 +162,9 @@ const Readd = "the node was offline for too long and must be admitted again: " +
 // disk image of a node.
 const readdUnlessCopy = "unless the machine is an old copy of a node that runs, " + Readd
 
-// lacks maps each value of Grant.Lack to the error sent to the peer. The errors are shared, so copy one
+// tierRefusals maps each value of Grant.Lack to the error sent to the peer. The errors are shared, so copy one
 // before changing it.
-var lacks = map[cluster.Code]*cluster.Error{
+var tierRefusals = map[cluster.Code]*cluster.Error{
 	cluster.CodeNoCertificate: cluster.Errorf(cluster.CodeNoCertificate, "this call needs a client certificate of the cluster"),
 	cluster.CodeNoMap: cluster.Errorf(cluster.CodeNoMap, "this node holds no candidate map").
 		WithHint("the node is new, or its map was lost; the master will deliver one"),
