@@ -51,7 +51,7 @@ func NewNextCA(id cluster.UUID, name cluster.Name, now time.Time, previous []byt
 		Subject:               unit(subject(name), authorityUnit),
 		URIs:                  []*url.URL{uuidURI(id)},
 		NotBefore:             now.Add(-backdate),
-		NotAfter:              extendEnd(now.Add(LifetimeCA), previous),
+		NotAfter:              extendExpiry(now.Add(LifetimeCA), previous),
 		KeyUsage:              x509.KeyUsageCertSign,
 		BasicConstraintsValid: true,
 		IsCA:                  true,

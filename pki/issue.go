@@ -114,7 +114,7 @@ func (ca *CA) Issue(r Request, now time.Time) ([]byte, error) {
 
 func (r Request) template(now, latest time.Time) *x509.Certificate {
 	spec := kinds[r.Kind]
-	end := extendEnd(now.Add(spec.life), r.Previous)
+	end := extendExpiry(now.Add(spec.life), r.Previous)
 	if end.After(latest) {
 		end = latest
 	}
@@ -138,9 +138,9 @@ func (r Request) template(now, latest time.Time) *x509.Certificate {
 	}
 }
 
-// extendEnd returns the later of end and the expiry of the DER certificate previous. It returns end if
+// extendExpiry returns the later of end and the expiry of the DER certificate previous. It returns end if
 // previous is empty or cannot be parsed.
-func extendEnd(end time.Time, previous []byte) time.Time {
+func extendExpiry(end time.Time, previous []byte) time.Time {
 	if cert, err := ParseCertDER(previous); err == nil && cert.NotAfter.After(end) {
 		return cert.NotAfter
 	}

@@ -58,8 +58,8 @@ func NewRootFrom(authority string, of cluster.Name, from, now time.Time) (*Root,
 
 	subject := pkix.Name{
 		Organization:       []string{organization},
-		OrganizationalUnit: []string{fit(string(of), maxNamePart)},
-		CommonName:         fit(authority, maxNamePart-shortIDLength) + " " + hex.EncodeToString(id[:shortIDBytes]),
+		OrganizationalUnit: []string{shortenName(string(of), maxNamePart)},
+		CommonName:         shortenName(authority, maxNamePart-shortIDLength) + " " + hex.EncodeToString(id[:shortIDBytes]),
 	}
 	tmpl := &x509.Certificate{
 		SerialNumber:          new(big.Int).SetBytes(append([]byte{0x40}, id[:15]...)),
@@ -142,9 +142,9 @@ func keyID(key crypto.PublicKey) ([]byte, error) {
 	return pin[:keyIDBytes], nil
 }
 
-// fit shortens text to at most limit bytes by replacing its tail with a hash of the whole text. Unlike
+// shortenName shortens text to at most limit bytes by replacing its tail with a hash of the whole text. Unlike
 // plain truncation, this keeps different names distinct and does not turn one name into another.
-func fit(text string, limit int) string {
+func shortenName(text string, limit int) string {
 	if len(text) <= limit {
 		return text
 	}

@@ -20,9 +20,9 @@ func (q *Request) commonName() string {
 	case q.CommonName != "":
 		return q.CommonName
 	case len(q.DNS) > 0:
-		return fit(q.DNS[0], maxNamePart)
+		return shortenName(q.DNS[0], maxNamePart)
 	}
-	return fit(string(q.Name), maxNamePart)
+	return shortenName(string(q.Name), maxNamePart)
 }
 
 func (q *Request) listOrganizations() []string {

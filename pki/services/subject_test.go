@@ -37,7 +37,7 @@ func TestDefaultSubjectStays(t *testing.T) {
 		q, key := request(t)
 		q.DNS = []string{name}
 		tmpl := must(root.template(&q, testNow.Truncate(time.Second)))(t)
-		tmpl.Subject = pkix.Name{Organization: []string{"Rolekey"}, CommonName: fit(name, 64)}
+		tmpl.Subject = pkix.Name{Organization: []string{"Rolekey"}, CommonName: shortenName(name, 64)}
 		tmpl.ExtraExtensions, tmpl.KeyUsage = nil, x509.KeyUsageDigitalSignature
 		released := must(x509.ParseCertificate(must(x509.CreateCertificate(nil, tmpl, root.Cert, q.PublicKey, root.key()))(t)))(t)
 		got := must(x509.ParseCertificate(must(root.Issue(q, testNow))(t)))(t)
