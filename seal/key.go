@@ -86,8 +86,8 @@ func newDataKey(secret []byte, state State) (*dataKey, error) {
 	return &dataKey{KeyInfo{KeyID(id), state}, cluster.NewSecret(secret), aead}, nil
 }
 
-// in returns a copy of k with the given state.
-func (k *dataKey) in(state State) *dataKey {
+// withState returns a copy of k with the given state.
+func (k *dataKey) withState(state State) *dataKey {
 	c := *k
 	c.State = state
 	return &c

@@ -21,7 +21,7 @@ const (
 // Fixed parts of the keyring file's text, whose format is specified in seal/README.rst.
 const (
 	keyringTitle = "rolekey keyring "
-	openHead     = "1\nkek none\n" // follows the title if the keys are in plaintext
+	unlockedHead = "1\nkek none\n" // follows the title if the keys are in plaintext
 	lockedHead   = "2\nkek "       // follows the title if they are encrypted; the lock key's ID comes next
 	sealedWord   = "keys "
 	sumWord      = "sum "
@@ -53,7 +53,7 @@ func encodeKeyring(ctx Context, set *keySet, nonce [nonceSize]byte) []byte {
 func withSum(text []byte) []byte { return fmt.Appendf(text, "%s%x\n", sumWord, sha256.Sum256(text)) }
 
 func encodeHead(ctx Context, lock KeyID) string {
-	first := openHead
+	first := unlockedHead
 	if lock != (KeyID{}) {
 		first = lockedHead + lock.String() + "\n"
 	}
@@ -106,7 +106,7 @@ func checkFrame(text []byte) (lock KeyID, err error) {
 		if n, err := hex.Decode(lock[:], id[:min(2*len(lock), len(id))]); err != nil || n < len(lock) {
 			return lock, fmt.Errorf("keyring is encrypted in a way that this version does not support: %w", ErrUnknownFormat)
 		}
-	} else if !bytes.HasPrefix(rest, []byte(openHead)) {
+	} else if !bytes.HasPrefix(rest, []byte(unlockedHead)) {
 		return lock, fmt.Errorf("keyring: %w", ErrUnknownFormat)
 	}
 

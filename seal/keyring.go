@@ -27,7 +27,7 @@ type Keyring struct {
 // Create makes a keyring with one new key, and returns once it is on disk. It fails
 // if anything exists at path.
 func Create(path string, ctx Context) (*Keyring, error) {
-	unlock, err := lockFolder(path)
+	unlock, err := lockDir(path)
 	if err != nil {
 		return nil, fmt.Errorf("create keyring: %w", err)
 	}
@@ -130,7 +130,7 @@ func readKeyring(path string) (keyringText, error) {
 // but one of those files exists or one of those directories is not empty, Ensure returns
 // ErrKeyringMissing, because a new keyring could not decrypt that data.
 func Ensure(path string, ctx Context, sealed ...string) (*Keyring, error) {
-	unlock, err := lockFolder(path)
+	unlock, err := lockDir(path)
 	if err != nil {
 		return nil, fmt.Errorf("ensure keyring: %w", err)
 	}
@@ -170,7 +170,7 @@ func (k *Keyring) renew(lock LockKey) (KeyID, error) {
 	}
 	keys := []*dataKey{key}
 	for _, old := range k.keys.Load().all {
-		keys = append(keys, old.in(Retiring))
+		keys = append(keys, old.withState(Retiring))
 	}
 	return key.ID, k.replace(keys, lock)
 }
@@ -248,9 +248,9 @@ func holdsData(path string) (bool, error) {
 	return len(entries) > 0, err
 }
 
-// lockFolder takes an exclusive flock on the directory that contains path, so that no other process
+// lockDir takes an exclusive flock on the directory that contains path, so that no other process
 // creates a keyring there at the same time.
-func lockFolder(path string) (unlock func(), err error) {
+func lockDir(path string) (unlock func(), err error) {
 	d, err := os.Open(filepath.Dir(path))
 	if err != nil {
 		return nil, err

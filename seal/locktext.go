@@ -55,7 +55,7 @@ func ParseLockKey(text []byte, ctx Context) (LockKey, error) {
 		text = decoded
 	}
 
-	body, ok := strings.CutPrefix(lockLetters(usertext.Word(text)), lockLetters(lockTitle))
+	body, ok := strings.CutPrefix(normalizeLockText(usertext.Word(text)), normalizeLockText(lockTitle))
 	if !ok {
 		return LockKey{}, fmt.Errorf("%w; %s", ErrLockTypo, describeOther(text))
 	}
@@ -113,9 +113,9 @@ func lockChecksum(node, key []byte) []byte {
 	return h.Sum(nil)[:lockSum]
 }
 
-// lockLetters normalizes a lock key that a person typed. It converts to lower case, removes all kinds
+// normalizeLockText normalizes a lock key that a person typed. It converts to lower case, removes all kinds
 // of dashes, and maps o to 0 and both i and l to 1.
-func lockLetters(s string) string {
+func normalizeLockText(s string) string {
 	return strings.Map(func(r rune) rune {
 		r = unicode.ToLower(r)
 		switch {
