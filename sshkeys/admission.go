@@ -62,20 +62,20 @@ func (c Config) accountRefusals(a Account, v Visitor) (list fault.List) {
 		return slices.ContainsFunc(patterns, func(p string) bool { return from.isUser(p, a.Name) })
 	}
 	refuse := func(name string) {
-		list = append(list, c.blameSetting(fmt.Sprintf("sshd does not let %s log in", a.Name), name, strings.Join(c.listWords(name), " ")))
+		list = append(list, c.blameSetting(fmt.Sprintf("sshd does not let %s log in", a.Name), name, strings.Join(c.listSettingValues(name), " ")))
 	}
 
-	if listed(c.listWords("DenyUsers")) {
+	if listed(c.listSettingValues("DenyUsers")) {
 		refuse("DenyUsers")
 	}
-	if allow := c.listWords("AllowUsers"); len(allow) > 0 && !listed(allow) {
+	if allow := c.listSettingValues("AllowUsers"); len(allow) > 0 && !listed(allow) {
 		refuse("AllowUsers")
 	}
 
-	if v.Groups != nil && anyGlob(c.listWords("DenyGroups"), v.Groups) {
+	if v.Groups != nil && anyGlob(c.listSettingValues("DenyGroups"), v.Groups) {
 		refuse("DenyGroups")
 	}
-	if allow := c.listWords("AllowGroups"); v.Groups != nil && len(allow) > 0 && !anyGlob(allow, v.Groups) {
+	if allow := c.listSettingValues("AllowGroups"); v.Groups != nil && len(allow) > 0 && !anyGlob(allow, v.Groups) {
 		refuse("AllowGroups")
 	}
 
@@ -212,11 +212,11 @@ func (c Config) locateSetting(name string) string {
 	return ""
 }
 
-// listWords returns the values of the named setting, one for each line that sshd -T printed for it.
-func (c Config) listWords(name string) []string { return c.values[normalizeKeyword(name)] }
+// listSettingValues returns the values of the named setting, one for each line that sshd -T printed for it.
+func (c Config) listSettingValues(name string) []string { return c.values[normalizeKeyword(name)] }
 
 func (c Config) readValue(name string) string {
-	if v := c.listWords(name); len(v) > 0 {
+	if v := c.listSettingValues(name); len(v) > 0 {
 		return v[0]
 	}
 	return ""

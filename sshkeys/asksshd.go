@@ -117,14 +117,14 @@ var debugLine = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile
 
 // The timeout, and the output limit in bytes, for running sshd or ssh to query it.
 const (
-	probeTime   = 10 * time.Second
-	probeOutput = 1 << 20
+	probeTimeout = 10 * time.Second
+	probeOutput  = 1 << 20
 )
 
-// run runs the program at path with a timeout of probeTime, and returns its standard output and
+// run runs the program at path with a timeout of probeTimeout, and returns its standard output and
 // standard error.
 func run(ctx context.Context, path string, args ...string) (out, log []byte, err error) {
-	ctx, cancel := context.WithTimeout(ctx, probeTime)
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	var stdout, stderr bounded
 	cmd := exec.CommandContext(ctx, path, args...)

@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// noteLinks adds a message to r if the file has other hard links, because they will keep the old
+// reportHardLinks adds a message to r if the file has other hard links, because they will keep the old
 // content when the file is replaced.
-func (f File) noteLinks(r *Report, old state) {
+func (f File) reportHardLinks(r *Report, old state) {
 	if old.info == nil {
 		return
 	}

@@ -114,7 +114,7 @@ func (f File) apply(b Block) (Report, error) {
 		return report, f.syncUnchanged(old, b.file)
 	}
 
-	f.noteLinks(&report, old)
+	f.reportHardLinks(&report, old)
 	err = f.write(old, want, b.file)
 	if err == nil || errors.Is(err, errChanged) {
 		return report, err
@@ -172,7 +172,7 @@ type state struct {
 // open opens the file for reading. If the file does not exist, all results are nil. It refuses to
 // follow symbolic links below the account's home directory.
 func (f File) open() (io.ReadCloser, fs.FileInfo, error) {
-	if err := f.checkFolders(); err != nil {
+	if err := f.checkParentDirs(); err != nil {
 		return nil, nil, err
 	}
 
@@ -219,9 +219,9 @@ func (f File) read() (state, error) {
 	return state{content, info}, nil
 }
 
-// listFolders returns the file's parent directories below the account's home, outermost first. If the
+// listParentDirs returns the file's parent directories below the account's home, outermost first. If the
 // file is outside the home directory, it returns only the immediate parent, and below is false.
-func (f File) listFolders() (dirs []string, below bool) {
+func (f File) listParentDirs() (dirs []string, below bool) {
 	dir := filepath.Dir(f.Path)
 	rel, err := filepath.Rel(f.Account.Home, dir)
 	isOutsideHome := f.Account.Home == "" || err != nil || rel == ".." || strings.HasPrefix(rel, "../")
@@ -240,8 +240,8 @@ func (f File) listFolders() (dirs []string, below bool) {
 	return dirs, true
 }
 
-func (f File) checkFolders() error {
-	dirs, _ := f.listFolders()
+func (f File) checkParentDirs() error {
+	dirs, _ := f.listParentDirs()
 	for _, dir := range dirs {
 		info, err := f.chooseFS().Lstat(dir)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -263,12 +263,12 @@ func (f File) checkFolders() error {
 func (f File) write(old state, data []byte, kind fileKind) error {
 	o := f.chooseWriteOptions(old)
 	if old.info == nil {
-		makeFolders := f.makeFolders
+		makeFolders := f.makeParentDirs
 		if kind == authorizedKeys && f.isKeptByRoot() {
 			o.Mode = 0o644
 			o.UID = 0
 			o.GID = 0
-			makeFolders = f.makePublicFolder
+			makeFolders = f.makePublicDir
 		}
 		if err := makeFolders(); err != nil {
 			return err
@@ -309,13 +309,13 @@ func (f File) chooseWriteOptions(old state) atomicfile.Options {
 // Root's own file is excluded, because if it were readable, sshd would accept its keys for every
 // account whose AuthorizedKeysFile includes it.
 func (f File) isKeptByRoot() bool {
-	_, below := f.listFolders()
+	_, below := f.listParentDirs()
 	return !below && os.Geteuid() == 0 && f.Account.UID != 0
 }
 
-// makePublicFolder creates the file's parent directory with mode 0755, so that every account can enter
+// makePublicDir creates the file's parent directory with mode 0755, so that every account can enter
 // it. It is used for files outside the home directory.
-func (f File) makePublicFolder() error {
+func (f File) makePublicDir() error {
 	dir := filepath.Dir(f.Path)
 	err := f.chooseFS().Mkdir(dir, 0o755)
 	if err == nil {
@@ -328,8 +328,8 @@ func (f File) makePublicFolder() error {
 	return nil
 }
 
-func (f File) makeFolders() error {
-	dirs, _ := f.listFolders()
+func (f File) makeParentDirs() error {
+	dirs, _ := f.listParentDirs()
 	for _, dir := range dirs {
 		err := f.chooseFS().Mkdir(dir, 0o700)
 		if errors.Is(err, fs.ErrExist) {

@@ -75,7 +75,7 @@ func (w *writers) end() {
 // another path, or returns "" if there is none. Replacing a shared file would either affect more than
 // this account's keys or have no effect.
 func (f File) ExplainLinks() string {
-	if f.checkFolders() != nil {
+	if f.checkParentDirs() != nil {
 		return "its directory " + filepath.Dir(f.Path) + " is reached by a symbolic link"
 	}
 

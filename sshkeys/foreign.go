@@ -70,7 +70,7 @@ func (s searcher) search(raw []byte, byComment bool) (cluster.SSHKey, bool) {
 	if len(words) == 0 || words[0][0] == '#' {
 		return cluster.SSHKey{}, false
 	}
-	ours := byComment && isComment(words[len(words)-1], authorizedKeys)
+	ours := byComment && isRolekeyComment(words[len(words)-1], authorizedKeys)
 	for _, k := range decodeWords(text) {
 		if ours || s.current[string(k.Blob)] || s.former[string(k.Blob)] {
 			return k, true

@@ -60,7 +60,7 @@ func planPatches(old []byte, b Block) (patches []patch, off int) {
 
 	p.collect(old, b)
 	for _, l := range b.lines {
-		if !p.there[l.text] {
+		if !p.inFile[l.text] {
 			p.findSlot(l)
 		}
 	}
@@ -94,13 +94,13 @@ type slot struct {
 
 type planner struct {
 	wanted, current map[string]bool // the new block's line texts (wanted) and key blobs (current)
-	there           map[string]bool // wanted lines that are already in the file
+	inFile          map[string]bool // wanted lines that are already in the file
 	slots           []slot
 	placed          []patch
 }
 
 func (p *planner) collect(old []byte, b Block) {
-	p.there = map[string]bool{}
+	p.inFile = map[string]bool{}
 	lines, drop, _ := b.owner().claimFile(old, b.file)
 
 	at := int64(0)
@@ -108,7 +108,7 @@ func (p *planner) collect(old []byte, b Block) {
 		if drop[i] && (l.kind == keyLine || l.kind == cutLine) {
 			text := strings.TrimRight(string(l.bytes), "\r\n")
 			if trimmed := strings.Trim(text, blanks); p.wanted[trimmed] {
-				p.there[trimmed] = true
+				p.inFile[trimmed] = true
 			} else {
 				p.slots = append(p.slots, slot{at: at, text: text, key: l.key})
 			}

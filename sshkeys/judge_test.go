@@ -134,7 +134,7 @@ func addressListAdmits(list string, from netip.Addr) bool {
 // strict returns why StrictModes would refuse the file, or "".
 func strict(f File) string {
 	paths := []string{f.Path, f.Account.Home}
-	dirs, _ := f.listFolders()
+	dirs, _ := f.listParentDirs()
 	for _, path := range append(paths, dirs...) {
 		info, err := os.Stat(path)
 		if err != nil {

@@ -116,7 +116,7 @@ func UnrestrictedKeys(content []byte) []cluster.SSHKey {
 
 func (e keyEntry) isUnrestricted() bool {
 	limited := slices.ContainsFunc(e.listOptionNames(), func(name string) bool { return !plainOptions[name] })
-	if limited || !e.usual || isComment(e.comment, authorizedKeys) {
+	if limited || !e.usual || isRolekeyComment(e.comment, authorizedKeys) {
 		return false
 	}
 	_, err := ParsePersonKey(e.key)

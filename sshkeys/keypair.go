@@ -51,7 +51,7 @@ func (d KeyDir) Ensure(node cluster.NodeID) (key cluster.SSHKey, created bool, e
 	if node.IsZero() {
 		return cluster.SSHKey{}, false, fmt.Errorf("make ssh key: no node id")
 	}
-	if err := d.ensureFolder(); err != nil {
+	if err := d.ensureDir(); err != nil {
 		return cluster.SSHKey{}, false, fmt.Errorf("make ssh key: %w", err)
 	}
 
@@ -140,7 +140,7 @@ func ownNames() []string {
 	return []string{privateName, nextName, otherName, publicName, nextName + ".pub", otherName + ".pub", agentPublic, agentNext}
 }
 
-func (d KeyDir) ensureFolder() error {
+func (d KeyDir) ensureDir() error {
 	if err := os.MkdirAll(d.Path, 0o700); err != nil {
 		return err
 	}
@@ -208,9 +208,9 @@ func (d KeyDir) generate(node cluster.NodeID) (ssh.Signer, error) {
 	return ParsePrivate(text)
 }
 
-// removeBlockingFolder removes any directory that occupies the path of the named file or of its
+// removeBlockingDir removes any directory that occupies the path of the named file or of its
 // temporary file, because a file cannot replace a directory.
-func (d KeyDir) removeBlockingFolder(name string) error {
+func (d KeyDir) removeBlockingDir(name string) error {
 	for _, path := range []string{filepath.Join(d.Path, name), atomicfile.TempName(filepath.Join(d.Path, name))} {
 		info, err := os.Lstat(path)
 		if err != nil || !info.IsDir() {
@@ -238,7 +238,7 @@ func (d KeyDir) writePublic(name string, k cluster.SSHKey, node cluster.NodeID, 
 			return nil
 		}
 	}
-	if err := d.removeBlockingFolder(name); err != nil {
+	if err := d.removeBlockingDir(name); err != nil {
 		return err
 	}
 	return atomicfile.Write(path, want, atomicfile.Durable(mode))

@@ -170,9 +170,9 @@ func parseComment(s string) (cluster.NodeID, bool) {
 	return id, err == nil && !id.IsZero()
 }
 
-// isComment reports whether s is a key comment that Rolekey writes in the given kind of file. A node's
+// isRolekeyComment reports whether s is a key comment that Rolekey writes in the given kind of file. A node's
 // comment is valid in both kinds, and a person's only in authorized_keys.
-func isComment(s string, kind fileKind) bool {
+func isRolekeyComment(s string, kind fileKind) bool {
 	_, ok := parseComment(s)
 	return ok || (kind == authorizedKeys && PersonOf(s) != "")
 }

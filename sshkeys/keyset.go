@@ -60,7 +60,7 @@ func (d KeyDir) Add(private cluster.Secret, node cluster.NodeID) error {
 		return err
 	}
 
-	if err := d.ensureFolder(); err != nil {
+	if err := d.ensureDir(); err != nil {
 		return err
 	}
 	list, err := d.Held()
@@ -89,7 +89,7 @@ func (d KeyDir) Add(private cluster.Secret, node cluster.NodeID) error {
 // the two files never hold different keys. ssh would otherwise offer a public key for which it cannot
 // sign.
 func (d KeyDir) write(name string, private cluster.Secret, key cluster.SSHKey, node cluster.NodeID) error {
-	if err := errors.Join(d.erase(name+".pub"), d.removeBlockingFolder(name)); err != nil {
+	if err := errors.Join(d.erase(name+".pub"), d.removeBlockingDir(name)); err != nil {
 		return err
 	}
 
@@ -192,7 +192,7 @@ func (d KeyDir) promote(h Held, node cluster.NodeID) error {
 	}
 
 	link := atomicfile.TempName(d.PrivateFile())
-	if err := errors.Join(d.erase(publicName, filepath.Base(link)), d.removeBlockingFolder(privateName)); err != nil {
+	if err := errors.Join(d.erase(publicName, filepath.Base(link)), d.removeBlockingDir(privateName)); err != nil {
 		return err
 	}
 	if err := os.Link(h.Path, link); err != nil {
@@ -265,7 +265,7 @@ func (d KeyDir) Publish(keys []cluster.SSHKey, node cluster.NodeID) ([]string, e
 
 	var paths []string
 	for i, name := range names {
-		if err := errors.Join(d.ensureFolder(), d.writePublic(name, keys[i], node, 0o600)); err != nil {
+		if err := errors.Join(d.ensureDir(), d.writePublic(name, keys[i], node, 0o600)); err != nil {
 			errs = append(errs, err)
 			continue
 		}

@@ -33,7 +33,7 @@ func (c Config) SampleLogins(user string, ends []netip.AddrPort) (list []Login) 
 func (c Config) sampleWildcards() (origins []netip.Addr, hosts []string) {
 	for _, m := range c.from.criteria {
 		for pattern := range strings.SplitSeq(m.patterns, ",") {
-			if (m.on != "address" && m.on != "host") || strings.ContainsAny(pattern, "!/") || pattern == "*" || pattern == nobody {
+			if (m.on != "address" && m.on != "host") || strings.ContainsAny(pattern, "!/") || pattern == "*" || pattern == excludedAddr {
 				continue
 			}
 

@@ -57,15 +57,15 @@ func (c Config) JudgePerson(a Account, v Visitor) []string {
 	return list.ListTexts()
 }
 
-// everywhere supplies sample addresses that represent an arbitrary SSH client. These networks are
+// sampleNetworks supplies sample addresses that represent an arbitrary SSH client. These networks are
 // reserved for documentation, so no sshd_config is expected to treat them specially.
-var everywhere = []netip.Prefix{netip.MustParsePrefix("203.0.113.0/24"), netip.MustParsePrefix("2001:db8::/32")}
+var sampleNetworks = []netip.Prefix{netip.MustParsePrefix("203.0.113.0/24"), netip.MustParsePrefix("2001:db8::/32")}
 
 // SampleOrigins returns sample client addresses within networks, one for each case that sshd's
 // configuration distinguishes. An empty networks list allows any address.
 func (c Config) SampleOrigins(networks []netip.Prefix) (list []netip.Addr) {
 	named, _ := c.namedNetworks()
-	for _, p := range slices.Concat(networks, everywhere, named) {
+	for _, p := range slices.Concat(networks, sampleNetworks, named) {
 		a := p.Masked().Addr()
 		if !p.IsSingleIP() {
 			a = a.Next()
@@ -88,7 +88,7 @@ func (c Config) namedNetworks() (list []netip.Prefix, complete bool) {
 			patterns = append(patterns, strings.Split(m.patterns, ",")...)
 		}
 	}
-	for _, user := range slices.Concat(c.listWords("AllowUsers"), c.listWords("DenyUsers")) {
+	for _, user := range slices.Concat(c.listSettingValues("AllowUsers"), c.listSettingValues("DenyUsers")) {
 		if _, hosts, ok := strings.Cut(user, "@"); ok {
 			patterns = append(patterns, strings.Split(hosts, ",")...)
 		}
@@ -101,7 +101,7 @@ func (c Config) namedNetworks() (list []netip.Prefix, complete bool) {
 			list = append(list, p)
 		} else if a, err := netip.ParseAddr(text); err != nil {
 			complete = complete && text == "*"
-		} else if text != nobody {
+		} else if text != excludedAddr {
 			list = append(list, netip.PrefixFrom(a, a.BitLen()))
 		}
 	}

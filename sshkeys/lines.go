@@ -171,7 +171,7 @@ func parseOwn(text string, kind fileKind) (key string, ok bool) {
 	if i < 0 {
 		return "", false
 	}
-	if !isComment(text[i+1:], kind) {
+	if !isRolekeyComment(text[i+1:], kind) {
 		return "", false
 	}
 
@@ -221,7 +221,7 @@ func parseOwnAuthorized(text string) (key string, ok bool) {
 // accepts weak keys too, so that lines written by older releases can still be removed.
 func parseKeyText(text string) (key string, ok bool) {
 	f := strings.FieldsFunc(text, isBlank)
-	if len(f) != 3 || !isComment(f[2], authorizedKeys) {
+	if len(f) != 3 || !isRolekeyComment(f[2], authorizedKeys) {
 		return "", false
 	}
 	blob, err := base64.StdEncoding.Strict().DecodeString(f[1])

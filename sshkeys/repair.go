@@ -19,15 +19,15 @@ import (
 // inside a directory of another account. Problems with the home directory or with directories elsewhere
 // are only added to r, as are failed repairs, which do not stop the others.
 func (f File) repair(r *Report, old *state) {
-	dirs, below := f.listFolders()
-	isForeign := slices.ContainsFunc(f.listUnrepairableFolders(), f.belongsToOther)
+	dirs, below := f.listParentDirs()
+	isForeign := slices.ContainsFunc(f.listUnrepairableDirs(), f.belongsToOther)
 	if below && !isForeign {
 		for _, dir := range dirs {
 			f.repairOne(r, dir, 0o700, unix.O_DIRECTORY)
 		}
 	}
 
-	for _, dir := range f.listUnrepairableFolders() {
+	for _, dir := range f.listUnrepairableDirs() {
 		f.inspect(r, dir)
 	}
 
@@ -52,11 +52,11 @@ func (f File) belongsToOther(path string) bool {
 	return uid != 0 && uid != f.Account.UID
 }
 
-// listUnrepairableFolders returns the directories that sshd's StrictModes checks but that Rolekey must
+// listUnrepairableDirs returns the directories that sshd's StrictModes checks but that Rolekey must
 // not modify. For a file under the account's home, that is the home directory. For any other file, it
 // is every parent directory up to "/".
-func (f File) listUnrepairableFolders() []string {
-	if _, below := f.listFolders(); below {
+func (f File) listUnrepairableDirs() []string {
+	if _, below := f.listParentDirs(); below {
 		return []string{f.Account.Home}
 	}
 	var list []string
@@ -75,14 +75,14 @@ func (f File) Fit() error {
 		return err
 	}
 
-	if _, below := f.listFolders(); !below {
+	if _, below := f.listParentDirs(); !below {
 		if _, err := os.Stat(filepath.Dir(f.Path)); err != nil {
 			return fmt.Errorf("check directory: %w", err)
 		}
 	}
 
 	var r Report
-	for _, dir := range f.listUnrepairableFolders() {
+	for _, dir := range f.listUnrepairableDirs() {
 		f.inspect(&r, dir)
 	}
 	if len(r.Unsafe) > 0 {

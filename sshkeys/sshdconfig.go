@@ -15,10 +15,10 @@ import (
 	"rolekey/internal/atomicfile"
 )
 
-// nobody is an address from which no real connection can come. Rolekey's AuthorizedKeysCommand drop-in
+// excludedAddr is an address from which no real connection can come. Rolekey's AuthorizedKeysCommand drop-in
 // file excludes it, so querying sshd about a login from this address shows the configuration without
 // that file.
-const nobody = "0.0.0.0"
+const excludedAddr = "0.0.0.0"
 
 // KeyCommand describes the program that sshd runs to look up an account's keys (AuthorizedKeysCommand
 // in sshd_config(5)). Render generates the drop-in file that configures it.
@@ -68,8 +68,8 @@ func (c KeyCommand) Render() ([]byte, error) {
 
 	var out bytes.Buffer
 	out.WriteString("# Written by Rolekey, since the cluster says --ssh-authorize=command. Changes are\n" +
-		"# lost. Nobody connects from " + nobody + ": with it Rolekey asks sshd what else is set.\n")
-	fmt.Fprintf(&out, "Match User %s Address *,!%s\n", c.Account, nobody)
+		"# lost. Nobody connects from " + excludedAddr + ": with it Rolekey asks sshd what else is set.\n")
+	fmt.Fprintf(&out, "Match User %s Address *,!%s\n", c.Account, excludedAddr)
 	fmt.Fprintf(&out, "\tAuthorizedKeysCommand %s\n\tAuthorizedKeysCommandUser %s\n", line, c.Account)
 	return out.Bytes(), nil
 }
@@ -118,7 +118,7 @@ func ProbeKeySource(ctx context.Context, sshd, account string, dropIn bool, args
 // Besides returns a copy of l with a source address that Rolekey's AuthorizedKeysCommand drop-in file
 // excludes. Querying sshd about that login shows the configuration without the file.
 func (l Login) Besides() Login {
-	l.From = netip.MustParseAddr(nobody)
+	l.From = netip.MustParseAddr(excludedAddr)
 	l.Host = ""
 	if !l.To.IsValid() {
 		l.To = netip.AddrFrom4([4]byte{127, 0, 0, 1})
