@@ -11,7 +11,7 @@ func (m *member) openAddress() error {
 	var err error
 	m.address, err = masterip.New(masterip.Config{
 		Kernel: m.cfg.Kernel,
-		File:   m.file(addressNote),
+		File:   m.file(addressFile),
 		Look:   m.wantAddress,
 		Log:    m.log.Named("address"),
 		Tell:   m.auditAddress,
@@ -34,10 +34,10 @@ func (m *member) wantAddress() masterip.Want {
 	v := m.keeper.View()
 	left := m.keeper.Left()
 	if left > 0 {
-		m.heard.Store(true)
+		m.hasBeenFresh.Store(true)
 	}
 
-	w := masterip.Want{Left: left, Heard: m.heard.Load()}
+	w := masterip.Want{Left: left, Heard: m.hasBeenFresh.Load()}
 	if v.Map == nil || v.Roster == nil {
 		return w
 	}

@@ -110,7 +110,7 @@ func TestClusterAddressFollowsTheMap(t *testing.T) {
 	if k.holds() {
 		t.Error("a node that has left holds the address")
 	}
-	if _, err := os.Stat(filepath.Join(h.cfg.Paths.NodeDir(), addressNote)); err == nil {
+	if _, err := os.Stat(filepath.Join(h.cfg.Paths.NodeDir(), addressFile)); err == nil {
 		t.Error("the record stays")
 	}
 }

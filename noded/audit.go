@@ -46,7 +46,7 @@ func (d *Daemon) heldVersion() cluster.Version {
 func audited[T any](d *Daemon, act audit.Act, h func(context.Context, *T) (any, error)) func(context.Context, *T) (any, error) {
 	return func(ctx context.Context, req *T) (any, error) {
 		reply, err := h(ctx, req)
-		e := ordered(req, reply)
+		e := describeLocalRequest(req, reply)
 		e.Act = act
 		e.Caller = audit.CallerOf(ctx)
 		d.audit.Write(e.Of(err))
@@ -54,9 +54,9 @@ func audited[T any](d *Daemon, act audit.Act, h func(context.Context, *T) (any, 
 	}
 }
 
-// ordered builds the audit event for a local administrator's request, with the request's target and
+// describeLocalRequest builds the audit event for a local administrator's request, with the request's target and
 // result. A join request contains the secret join token, so a join is described from its reply alone.
-func ordered(req, reply any) (e audit.Event) {
+func describeLocalRequest(req, reply any) (e audit.Event) {
 	switch q := req.(type) {
 	case *rpc.InitRequest:
 		e.Target = string(q.Cluster)

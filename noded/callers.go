@@ -31,9 +31,9 @@ type call struct {
 	at time.Time
 }
 
-// noteCall records an incoming call from another authenticated node. It keeps at most two instances
+// recordCall records an incoming call from another authenticated node. It keeps at most two instances
 // (noded processes) per node in c.recent, so that one node cannot crowd out the others.
-func (c *callers) noteCall(q *rpc.Request) {
+func (c *callers) recordCall(q *rpc.Request) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 

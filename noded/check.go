@@ -132,7 +132,7 @@ func (m *machine) describeSSH(address netip.Addr) *machinecheck.SSH {
 // guessAddress returns an address at which other nodes can probably reach this machine, or the zero
 // Addr if it finds none.
 func (m *machine) guessAddress() netip.Addr {
-	found, _ := m.cfg.machine()
+	found, _ := m.cfg.listMachineAddresses()
 	if i := slices.IndexFunc(found, netip.Addr.IsGlobalUnicast); i >= 0 {
 		return cmp.Or(m.cfg.bindAddress(), found[i])
 	}

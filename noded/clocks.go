@@ -17,9 +17,9 @@ import (
 
 // Limits for comparing this node's clock with the clocks of other nodes.
 const (
-	clockPeers = 14                      // maximum number of nodes to query
-	clockLimit = 1500 * time.Millisecond // timeout for the whole comparison
-	clockGrace = 200 * time.Millisecond  // extra wait for slow nodes once a majority of clocks agree
+	clockPeers   = 14                      // maximum number of nodes to query
+	clockTimeout = 1500 * time.Millisecond // timeout for the whole comparison
+	clockGrace   = 200 * time.Millisecond  // extra wait for slow nodes once a majority of clocks agree
 )
 
 const checkClock rpc.CheckName = "clock"
@@ -63,7 +63,7 @@ func (m *member) readClocks(ctx context.Context, peers []candmap.RosterNode) []c
 	defer cancel()
 
 	began := time.Now()
-	limit := time.AfterFunc(clockLimit, cancel)
+	limit := time.AfterFunc(clockTimeout, cancel)
 	defer limit.Stop()
 
 	var mu sync.Mutex
@@ -80,7 +80,7 @@ func (m *member) readClocks(ctx context.Context, peers []candmap.RosterNode) []c
 		defer mu.Unlock()
 		readings = append(readings, r)
 		if r.CountAgreeing(readings, clocks.MinAllowance) == majority {
-			limit.Reset(min(clockGrace+time.Since(began), clockLimit-time.Since(began)))
+			limit.Reset(min(clockGrace+time.Since(began), clockTimeout-time.Since(began)))
 		}
 	})
 

@@ -66,9 +66,9 @@ type Config struct {
 	ShowsHostKeys func(ctx context.Context, at netip.AddrPort, keys []cluster.SSHKey) error
 	Unwatched     bool // disables inotify watches for file changes
 
-	askSSHPort bool                         // no SSH port was configured, so query sshd for it
-	simulated  bool                         // the network is simulated, so checks of the real machine are skipped
-	machine    func() ([]netip.Addr, error) // lists this machine's IP addresses
+	askSSHPort           bool                         // no SSH port was configured, so query sshd for it
+	simulated            bool                         // the network is simulated, so checks of the real machine are skipped
+	listMachineAddresses func() ([]netip.Addr, error) // lists this machine's IP addresses
 }
 
 // SSHConfig overrides the SSH account and file locations that noded would otherwise determine itself,
@@ -203,8 +203,8 @@ func (c *Config) sshd() sshd.Config {
 	return sshd.Config{Paths: c.Paths, Overrides: sshd.Overrides(c.SSH), Addresses: c.Addresses, Port: c.Ports.SSH, FixedPort: !c.askSSHPort, Log: c.Log}
 }
 
-// world sets unset dependencies, such as Listen and ReloadSSHD, to their real implementations.
-func (c *Config) world() {
+// setDefaultDependencies sets unset dependencies, such as Listen and ReloadSSHD, to their real implementations.
+func (c *Config) setDefaultDependencies() {
 	c.simulated = c.Listen != nil
 	if !c.simulated {
 		c.Listen = rpc.Listen
@@ -231,8 +231,8 @@ func (c *Config) world() {
 		c.Units = units.NewManager(c.Paths)
 	}
 
-	if c.machine == nil {
-		c.machine = entry.MachineAddresses
+	if c.listMachineAddresses == nil {
+		c.listMachineAddresses = entry.MachineAddresses
 	}
 	if c.FileTime == nil {
 		c.FileTime = fileTime

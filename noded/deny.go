@@ -79,15 +79,15 @@ func (m *member) denyPerson(ctx context.Context, r *rpc.DenyRequest) (rpc.DenyRe
 	return reply, nil
 }
 
-// diskPatience is how long "noded deny" waits for its disk writes before it reports them as stalled.
-const diskPatience = 10 * time.Second
+// diskTimeout is how long "noded deny" waits for its disk writes before it reports them as stalled.
+const diskTimeout = 10 * time.Second
 
 // stalledEffect is the part of an error message that explains what happens until noded manages to
 // rewrite authorized_keys.
 const stalledEffect = "Until then sshd accepts the key, and noded ends each session that it recognizes"
 
 // storeDenials enforces the list of denied people and saves it to disk. It returns a finding for each
-// failure, or a single finding if the work takes longer than diskPatience.
+// failure, or a single finding if the work takes longer than diskTimeout.
 func (m *member) storeDenials(ctx context.Context) finding.List {
 	time.AfterFunc(earlySweep, m.logins.Wake)
 
@@ -106,7 +106,7 @@ func (m *member) storeDenials(ctx context.Context) finding.List {
 	select {
 	case problems := <-done:
 		return problems
-	case <-time.After(slack.Add(diskPatience)):
+	case <-time.After(slack.Add(diskTimeout)):
 		return describeErrors("not-enforced", "noded is still waiting to write the denial and authorized_keys; check this node's disk. "+stalledEffect)
 	}
 }

@@ -28,22 +28,22 @@ func (d *Daemon) newInstaller() *entry.Installer {
 		World: entry.World{
 			Listen:    d.cfg.Listen,
 			Dial:      d.cfg.Dial,
-			Addresses: d.cfg.machine,
+			Addresses: d.cfg.listMachineAddresses,
 			Source:    entry.Source,
 			SSHD:      d.sshd.Shown,
 			RootKey:   d.firstKey,
 		},
 		Start:       d.startUp,
-		Member:      d.insteadOfAnew,
+		Member:      d.adviseExistingMember,
 		Check:       d.checkEntry,
 		Step:        d.step,
 		DestroyKeys: d.destroyRoleKeys,
 	})
 }
 
-// inTurn wraps h so that it runs while holding Daemon.turn, the lock for changing this machine's
+// withMembershipLock wraps h so that it runs while holding Daemon.turn, the lock for changing this machine's
 // cluster membership. While h runs, "noded status" can show phase as the machine's state.
-func inTurn[T, R any](d *Daemon, phase string, h func(context.Context, *T) (R, error)) func(context.Context, *T) (any, error) {
+func withMembershipLock[T, R any](d *Daemon, phase string, h func(context.Context, *T) (R, error)) func(context.Context, *T) (any, error) {
 	return func(ctx context.Context, req *T) (any, error) {
 		end, err := d.begin(phase)
 		if err != nil {
@@ -60,15 +60,15 @@ func (d *Daemon) serveRestore(ctx context.Context, r *rpc.RestoreRequest) (any, 
 	if r.DryRun {
 		return d.entry.Restore(ctx, r)
 	}
-	return inTurn(d, "initializing", d.entry.Restore)(ctx, r)
+	return withMembershipLock(d, "initializing", d.entry.Restore)(ctx, r)
 }
 
-// contactLimit is how long a join waits for the master to learn that this node has joined.
-const contactLimit = 5 * time.Second
+// contactTimeout is how long a join waits for the master to learn that this node has joined.
+const contactTimeout = 5 * time.Second
 
-// reachLimit is how long a join waits for an incoming call from the master, which proves that the new
+// reachTimeout is how long a join waits for an incoming call from the master, which proves that the new
 // node is reachable.
-const reachLimit = 15 * time.Second
+const reachTimeout = 15 * time.Second
 
 // join makes this machine a node of an existing cluster. It then waits until the master knows that the
 // node has joined, so that the administrator's next change waits for this node too. It also waits until
@@ -86,7 +86,7 @@ func (d *Daemon) join(ctx context.Context, r *rpc.JoinRequest) (rpc.JoinReply, e
 		reply.Version = m.keeper.View().At()
 	}
 
-	reach, cancel := slack.WithTimeout(ctx, reachLimit)
+	reach, cancel := slack.WithTimeout(ctx, reachTimeout)
 	defer cancel()
 	m.awaitContact(ctx)
 	reply.Lacks = strings.Join(m.awaitGrants(ctx), "\n")
@@ -100,7 +100,7 @@ func (d *Daemon) join(ctx context.Context, r *rpc.JoinRequest) (rpc.JoinReply, e
 }
 
 func (r *running) awaitContact(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, contactLimit)
+	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
 	defer cancel()
 	select {
 	case <-r.certs.Contacted():
@@ -122,10 +122,10 @@ func (d *Daemon) firstKey(ctx context.Context, node cluster.NodeID, init *rpc.In
 	return d.keys.Create(ctx, rpc.SSHKeyOrder{SSHKeySpec: spec, Storage: cmp.Or(init.SSHKeyStorage, cluster.StorageFile)}, node)
 }
 
-// insteadOfAnew returns the hint for a user who tries to make this machine a node although it already
+// adviseExistingMember returns the hint for a user who tries to make this machine a node although it already
 // is one. Following the hint must not destroy a healthy node. This machine may be a clone, so commands
 // suggested for the master omit the node's name, which would refer to the original.
-func (d *Daemon) insteadOfAnew(id *identity.Identity) string {
+func (d *Daemon) adviseExistingMember(id *identity.Identity) string {
 	m := d.runningMember()
 	switch {
 	case m == nil:
@@ -135,7 +135,7 @@ func (d *Daemon) insteadOfAnew(id *identity.Identity) string {
 	case m.candidate(m.keeper.View()) && (m.keeper.Fresh() || len(m.feed.Sources()) == 0):
 		return "gnt-node list shows it"
 	case m.candidate(m.keeper.View()):
-		return "gnt-node list shows it; " + m.howToGoOn()
+		return "gnt-node list shows it; " + m.adviseOnLostMajority()
 	default:
 		return fmt.Sprintf("noded status shows it. If this machine is a copy of %s, noded leave --yes clears it, and changes no other machine. "+
 			"If it is the original, and is to leave its cluster, first run gnt-node remove on the master", id.Name)

@@ -108,7 +108,7 @@ func TestInitWithoutAddress(t *testing.T) {
 	h := newHost(t)
 	h.masterd.start()
 	h.cfg.Addresses = nil
-	h.cfg.machine = func() ([]netip.Addr, error) { return []netip.Addr{netip.MustParseAddr("127.0.0.1")}, nil }
+	h.cfg.listMachineAddresses = func() ([]netip.Addr, error) { return []netip.Addr{netip.MustParseAddr("127.0.0.1")}, nil }
 	h.up()
 	_, err := h.init(initRequest(h))
 	if wantCode(t, "init", err, cluster.CodeBadFormat); !strings.Contains(cluster.HintOf(err), "--address") {

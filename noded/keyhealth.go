@@ -20,8 +20,8 @@ import (
 
 // Limits for the probe that tests whether root's authorized keys files are writable.
 const (
-	keyProbePatience = 200 * time.Millisecond // how long to wait for a probe before using the previous result
-	maxKeyProblem    = 500
+	keyProbeTimeout = 200 * time.Millisecond // how long to wait for a probe before using the previous result
+	maxKeyProblem   = 500
 )
 
 // keyHealth caches whether noded can write root's authorized keys files. The files are probed on demand
@@ -112,7 +112,7 @@ func (m *member) reportReadiness() readiness.Node {
 func (m *member) findKeyProblem(ctx context.Context) string {
 	probed := m.keyHealth.probed.Wait()
 	wake.Poke(m.keyHealth.wanted)
-	_ = wake.Pause(ctx, slack.Add(keyProbePatience), probed) // on timeout, fall back to the previous result
+	_ = wake.Pause(ctx, slack.Add(keyProbeTimeout), probed) // on timeout, fall back to the previous result
 	return m.keyHealth.recallProblem()
 }
 

@@ -106,7 +106,7 @@ func (d *Daemon) leave(ctx context.Context, id *identity.Identity, deleteAdminKe
 		return reply, fmt.Errorf("take the cluster out of SSH's files: %w", err)
 	}
 
-	if err := masterip.Release(d.cfg.Kernel, d.file(addressNote)); err != nil {
+	if err := masterip.Release(d.cfg.Kernel, d.file(addressFile)); err != nil {
 		return reply, err
 	}
 	if err := (ssconf.Dir{Path: d.cfg.Paths.SSConf}).Remove(); err != nil {
@@ -135,9 +135,9 @@ func (d *Daemon) destroyRoleKeys(ctx context.Context) error {
 	return err
 }
 
-// leaveAsk is the timeout for checking with the other candidates, before leaving, whether this node is
+// leaveQueryTimeout is the timeout for checking with the other candidates, before leaving, whether this node is
 // still a candidate.
-const leaveAsk = 3 * time.Second
+const leaveQueryTimeout = 3 * time.Second
 
 // mayLeave returns an error if this node is a master candidate, because it may then hold the last copy
 // of the cluster's state. It first fetches the newest map from the other candidates, so that a node
@@ -176,7 +176,7 @@ func notLeaving(format string, args ...any) *cluster.Error {
 // askCandidates fetches the newest map from all other candidates in parallel. It returns how many of
 // them answered successfully, and whether any reported that this node was removed.
 func (m *member) askCandidates(ctx context.Context) (answered int, dropped bool) {
-	ctx, cancel := slack.WithTimeout(ctx, leaveAsk)
+	ctx, cancel := slack.WithTimeout(ctx, leaveQueryTimeout)
 	defer cancel()
 	for _, err := range task.Map(m.feed.Sources(), task.Unlimited, func(c cluster.NodeID) error { return m.feed.Ask(ctx, c) }) {
 		if err == nil {
@@ -205,7 +205,7 @@ func (m *member) explainNeed(answered int) error {
 			WithHint("to keep a copy: gnt-cluster backup FILE --recipient KEY; to end the cluster: noded leave --yes-do-it")
 	case answered == 0:
 		return notLeaving("%s, and no other one answers (%s): this may be the last copy of the cluster's state", is, strings.Join(others, ", ")).
-			WithHint("%s; to destroy this copy: noded leave --yes-do-it", m.howToGoOn())
+			WithHint("%s; to destroy this copy: noded leave --yes-do-it", m.adviseOnLostMajority())
 	default:
 		return notLeaving("%s: the cluster would lose a copy of its state, and its vote if it has one", is).
 			WithHint("if this machine is a copy of %s, and the original runs: noded leave --yes-do-it, "+
@@ -213,9 +213,9 @@ func (m *member) explainNeed(answered int) error {
 	}
 }
 
-// howToGoOn returns advice for the administrator of a candidate whose cluster has lost the majority of
+// adviseOnLostMajority returns advice for the administrator of a candidate whose cluster has lost the majority of
 // its voters.
-func (m *member) howToGoOn() string {
+func (m *member) adviseOnLostMajority() string {
 	if v := m.keeper.View(); v.Map != nil && v.Map.Recovery.Threshold == 0 {
 		return "bring the other candidates back: without a recovery key, this cluster cannot continue without them"
 	}

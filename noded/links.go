@@ -30,7 +30,7 @@ type links struct {
 	server  *rpc.Server // nil until member.open has run
 	client  *rpc.Client
 
-	undone atomic.Bool // a revoked peer's calls were still running at the last check
+	hasRevokedCalls atomic.Bool // a revoked peer's calls were still running at the last check
 }
 
 // revoke closes the incoming and outgoing connections of every peer whose tier (privilege level)
@@ -40,7 +40,7 @@ func (l *links) revoke(old, next *candmap.View, log *zap.Logger) {
 		return // the initial map is loaded before the server exists
 	}
 	err := l.server.Revoke(old, next)
-	l.undone.Store(err != nil)
+	l.hasRevokedCalls.Store(err != nil)
 	if err != nil {
 		log.Error(logCallsOutlive, zap.Error(err))
 	}
@@ -50,13 +50,13 @@ func (l *links) revoke(old, next *candmap.View, log *zap.Logger) {
 // finishRevoke waits again for the calls of revoked peers, if revoke gave up on any. It returns an
 // error if some are still running.
 func (l *links) finishRevoke(next *candmap.View) error {
-	if !l.undone.Load() {
+	if !l.hasRevokedCalls.Load() {
 		return nil
 	}
 	if err := l.server.Revoke(nil, next); err != nil {
 		return err
 	}
-	l.undone.Store(false)
+	l.hasRevokedCalls.Store(false)
 	return nil
 }
 
@@ -99,7 +99,7 @@ func (m *member) serve(ctx context.Context) error {
 		Node:        m.name,
 		Refused:     rpc.AuditTo(m.audit),
 		Served:      m.auditServed,
-		Called:      m.callers.noteCall,
+		Called:      m.callers.recordCall,
 		Now:         m.cfg.now,
 	})
 	return err

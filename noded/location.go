@@ -20,8 +20,8 @@ import (
 	"rolekey/rpc"
 )
 
-// instanceLimit is the timeout for querying a noded for its instance ID.
-const instanceLimit = time.Second
+// instanceTimeout is the timeout for querying a noded for its instance ID.
+const instanceTimeout = time.Second
 
 // hasAddress reports whether this machine has any of the addresses in list. It returns true if that
 // cannot be determined.
@@ -29,7 +29,7 @@ func (m *machine) hasAddress(list ...netip.Addr) bool {
 	if m.cfg.simulated {
 		return true
 	}
-	own, err := m.cfg.machine()
+	own, err := m.cfg.listMachineAddresses()
 	return err != nil || slices.ContainsFunc(list, func(a netip.Addr) bool { return a.IsLoopback() || slices.Contains(own, a) })
 }
 
@@ -62,7 +62,7 @@ func (m *member) callIfUnreached(ctx context.Context) error {
 }
 
 func (m *member) askInstance(ctx context.Context, node cluster.NodeID) (cluster.UUID, error) {
-	ctx, cancel := slack.WithTimeout(ctx, instanceLimit)
+	ctx, cancel := slack.WithTimeout(ctx, instanceTimeout)
 	defer cancel()
 	var reply rpc.VersionReply
 	err := m.client.Call(ctx, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodVersion, "", nil, &reply)
@@ -191,7 +191,7 @@ func (m *member) followSelf(ctx context.Context) error {
 			m.log.Warn("hints that are of no use any more stay", zap.Error(err))
 		}
 
-		if text := m.unheard(); text != told {
+		if text := m.describeAddressMismatch(); text != told {
 			told = text
 			if text != "" {
 				m.log.Warn(text)
@@ -207,9 +207,9 @@ func (m *member) followSelf(ctx context.Context) error {
 	}
 }
 
-// unheard returns a human-readable warning if noded listens on none of the addresses that the roster
+// describeAddressMismatch returns a human-readable warning if noded listens on none of the addresses that the roster
 // lists for this node. Otherwise it returns "".
-func (m *member) unheard() string {
+func (m *member) describeAddressMismatch() string {
 	n := m.self()
 	if n == nil || len(m.cfg.Addresses) == 0 {
 		return ""

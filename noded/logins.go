@@ -20,7 +20,7 @@ const loginsFile = "logins.json"
 func (m *member) newSessions() *logins.Sessions {
 	cfg := logins.Config{
 		RefreshSSHD: m.refreshSSHD,
-		SSHD:        m.watched,
+		SSHD:        m.describeWatchedSSHD,
 		File:        m.file(sweepFile),
 		Step:        m.step,
 		Log:         m.log,
@@ -58,8 +58,8 @@ func (m *member) refreshSSHD(ctx context.Context) {
 	}
 }
 
-// watched describes the account and the sshd whose sessions noded closes when a key is revoked.
-func (m *member) watched(ctx context.Context) (logins.SSHD, error) {
+// describeWatchedSSHD describes the account and the sshd whose sessions noded closes when a key is revoked.
+func (m *member) describeWatchedSSHD(ctx context.Context) (logins.SSHD, error) {
 	set, err := m.sshd.Settings(ctx)
 	if err != nil {
 		return logins.SSHD{}, err
@@ -90,15 +90,15 @@ func (m *member) settleSSH(ctx context.Context, q *rpc.Request) (any, error) {
 		return nil, err
 	}
 	wait := min(time.Duration(min(req.WaitMS, rpc.MaxSettleWait.Milliseconds()))*time.Millisecond, rpc.MaxSettleWait)
-	settled, err := m.logins.Await(ctx, wait, func() (logins.Look, error) { return m.underWay(ctx, req) })
+	settled, err := m.logins.Await(ctx, wait, func() (logins.Look, error) { return m.newLoginLister(ctx, req) })
 	return rpc.SSHSettleReply{Settled: settled}, err
 }
 
-// underWay returns a function that lists the SSH logins in progress, which may rely on a map older than
-// req.Version. It covers outgoing logins if req.Clients is set, and incoming ones otherwise. underWay
+// newLoginLister returns a function that lists the SSH logins in progress, which may rely on a map older than
+// req.Version. It covers outgoing logins if req.Clients is set, and incoming ones otherwise. newLoginLister
 // fails unless the files that ssh or sshd reads are up to date, which ensures that no new login relies
 // on the older map.
-func (m *member) underWay(ctx context.Context, req rpc.SSHSettleRequest) (logins.Look, error) {
+func (m *member) newLoginLister(ctx context.Context, req rpc.SSHSettleRequest) (logins.Look, error) {
 	v := m.keeper.View()
 	if v.Map == nil || v.Roster == nil || req.Version.Newer(v.At()) {
 		return nil, cluster.Errorf(cluster.CodeConflict, "this node holds map %s", v.At())

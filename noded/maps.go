@@ -97,7 +97,7 @@ func (m *member) ack(a candmap.Ack) rpc.MapAck {
 	}
 
 	var problems fault.List
-	r.SSHCommand, problems = m.asked()
+	r.SSHCommand, problems = m.checkKeyCommand()
 	addFaults(&r, slices.Concat(a.Faults, problems, fault.MakeList(fault.SSHDRefuses, m.ssh.Warnings()...)))
 
 	if v := m.keeper.View(); v.Map != nil {

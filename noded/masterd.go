@@ -91,10 +91,10 @@ func docsSince(v, since *candmap.View) (docs [][]byte) {
 	return docs
 }
 
-// absent explains why no member is running. It returns nil if this machine is not in a cluster, and an
+// explainNoMember explains why no member is running. It returns nil if this machine is not in a cluster, and an
 // error if the member is still starting or restarting. The error keeps masterd from concluding that the
 // node has left, which would make it forget the cluster and give up leadership.
-func (d *Daemon) absent() error {
+func (d *Daemon) explainNoMember() error {
 	id, err := identity.Read(d.cfg.Paths.NodeDir())
 	if err == nil && id != nil {
 		err = cluster.Errorf(cluster.CodeUnavailable, "this node's member is being started")
@@ -107,7 +107,7 @@ func (d *Daemon) absent() error {
 func (d *Daemon) serveView(ctx context.Context, _ *struct{}) (any, error) {
 	m := d.runningMember()
 	if m == nil {
-		return rpc.LocalViewReply{}, d.absent()
+		return rpc.LocalViewReply{}, d.explainNoMember()
 	}
 
 	known, err := strconv.ParseUint(rpc.LocalQuery(ctx, "serial"), 10, 64)
@@ -126,11 +126,11 @@ func (d *Daemon) serveView(ctx context.Context, _ *struct{}) (any, error) {
 }
 
 const (
-	// masterdRound is the interval at which noded checks whether masterd has restarted.
-	masterdRound = time.Second
-	// masterdRest is the base delay for batching updates to an idle masterd. On a node that is not a
+	// masterdPollInterval is the interval at which noded checks whether masterd has restarted.
+	masterdPollInterval = time.Second
+	// masterdBatchDelay is the base delay for batching updates to an idle masterd. On a node that is not a
 	// candidate, masterd enforces nothing, so updates are not urgent.
-	masterdRest = 500 * time.Millisecond
+	masterdBatchDelay = 500 * time.Millisecond
 )
 
 // followMasterd keeps the local masterd up to date until ctx ends. It forwards what changes between map
@@ -156,11 +156,11 @@ func (m *member) followMasterd(ctx context.Context) error {
 		m.takeOffered(ctx)
 		m.masterd.LookLocked(ctx)
 
-		if err := pause(ctx, wake.Align(masterdRound), news); err != nil {
+		if err := pause(ctx, wake.Align(masterdPollInterval), news); err != nil {
 			return err
 		}
 		if m.serial.Load() != serial && m.masterd.Idle() && !m.candidate(m.keeper.View()) {
-			if err := pause(ctx, pacer.ChoosePause(v, masterdRest), nil); err != nil {
+			if err := pause(ctx, pacer.ChoosePause(v, masterdBatchDelay), nil); err != nil {
 				return err
 			}
 		}

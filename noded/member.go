@@ -42,7 +42,7 @@ const (
 	sweepFile     = "sweep.json"     // unfinished revocation of SSH sessions, saved if closing them failed
 	hostsFile     = "sshd.json"      // sshd's ports at the time when they last matched the roster
 	overruledFile = "overruled.json" // describes a map that a recovery replaced without having seen it
-	addressNote   = "address.json"   // exists while this node holds the cluster address
+	addressFile   = "address.json"   // exists while this node holds the cluster address
 )
 
 // member holds all the components that run while this machine is a node of a cluster.

@@ -65,7 +65,7 @@ func New(cfg Config) (*Daemon, error) {
 	if cfg.Log == nil {
 		cfg.Log = zap.NewNop()
 	}
-	cfg.world()
+	cfg.setDefaultDependencies()
 	d := &Daemon{machine: newMachine(&cfg), turn: make(chan struct{}, 1), starting: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
 	d.audit = audit.New(audit.Config{Path: cfg.Paths.NodedAudit(), Daemon: "noded", Now: cfg.now, Log: d.log.Named("audit")}).
 		With(d.nodeName, d.heldVersion)
@@ -102,7 +102,7 @@ func (d *Daemon) Run(ctx context.Context, ready func()) error {
 
 	g := task.New(ctx)
 	g.Go("monitor", watched.Run)
-	g.Go("member", func(ctx context.Context) error { return d.follow(ctx, ready) })
+	g.Go("member", func(ctx context.Context) error { return d.superviseMember(ctx, ready) })
 	g.Go("ssh agent", d.keys.ServeAgent(agents))
 	g.Go("status line", d.showStatus)
 	g.Go("socket", func(ctx context.Context) error {
@@ -126,11 +126,11 @@ func (d *Daemon) Reload() {
 	}
 }
 
-// follow keeps the member running whenever this machine has a node identity, until ctx ends. It
+// superviseMember keeps the member running whenever this machine has a node identity, until ctx ends. It
 // restarts a member that fails, because nothing else on this machine enforces revocations.
-func (d *Daemon) follow(ctx context.Context, ready func()) error {
+func (d *Daemon) superviseMember(ctx context.Context, ready func()) error {
 	for {
-		err := d.live(ctx, ready)
+		err := d.runMember(ctx, ready)
 		ready = func() {}
 		if ctx.Err() != nil {
 			return nil // a failed start does not make the shutdown an error
@@ -148,9 +148,9 @@ func (d *Daemon) follow(ctx context.Context, ready func()) error {
 	}
 }
 
-// live starts a member, calls ready, and runs the member until it stops. It returns nil if the machine
+// runMember starts a member, calls ready, and runs the member until it stops. It returns nil if the machine
 // has no node identity, or if the member was stopped deliberately.
-func (d *Daemon) live(ctx context.Context, ready func()) error {
+func (d *Daemon) runMember(ctx context.Context, ready func()) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 

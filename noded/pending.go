@@ -20,7 +20,7 @@ func (d *Daemon) listPending(ctx context.Context) []pending.Work {
 	case m != nil && !m.feed.Removed():
 		list = append(list, m.listPending(ctx)...)
 	case m == nil:
-		if err := d.absent(); err != nil {
+		if err := d.explainNoMember(); err != nil {
 			list = pending.Report(pending.Map, "", err.Error())
 		}
 	}

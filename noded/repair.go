@@ -13,9 +13,9 @@ import (
 	"rolekey/rpc"
 )
 
-// mendTime is how long a repair waits for the files granted to services to be restored, which may
+// repairTimeout is how long a repair waits for the files granted to services to be restored, which may
 // require calling the master. It also limits the wait for masterd to rewrite its keys.
-const mendTime = 10 * time.Second
+const repairTimeout = 10 * time.Second
 
 // repair handles a request to repair this node's files. It rewrites the SSH files, the files derived
 // from the map and roster, and damaged files that are needed at startup. It also corrects the
@@ -52,7 +52,7 @@ func (m *member) repairFiles(ctx context.Context, v *candmap.View, reply *rpc.Re
 	note("authorized_keys follows the map", m.upkeep.Authorize(ctx))
 	note("known_hosts, ssh's configuration and the ssconf files follow the roster", m.derive(ctx, v))
 
-	ctx, cancel := context.WithTimeout(ctx, mendTime)
+	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
 	defer cancel()
 	note("the files of services are as their grants say", m.grants.Mend(ctx))
 }

@@ -41,9 +41,9 @@ func (m *member) routes() {
 // masterd.
 func (d *Daemon) localRoutes() http.Handler {
 	mux := http.NewServeMux()
-	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalInit, audited(d, audit.ClusterInit, inTurn(d, "initializing", d.entry.Init)))
-	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalJoin, audited(d, audit.ClusterJoin, inTurn(d, "joining", d.join)))
-	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalLeave, audited(d, audit.ClusterLeave, inTurn(d, "", d.leaveCluster)))
+	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalInit, audited(d, audit.ClusterInit, withMembershipLock(d, "initializing", d.entry.Init)))
+	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalJoin, audited(d, audit.ClusterJoin, withMembershipLock(d, "joining", d.join)))
+	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalLeave, audited(d, audit.ClusterLeave, withMembershipLock(d, "", d.leaveCluster)))
 	rpc.HandleLocal(mux, http.MethodGet, rpc.LocalLeave, d.previewLeave)
 	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalTrust, audited(d, audit.MapTrusted, d.serveTrust))
 	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalEvict, audited(d, audit.Evict, d.serveEvict))

@@ -70,15 +70,15 @@ func (m *member) awaitFresh(ctx context.Context) *candmap.View {
 	for {
 		news := m.news.Wait()
 		v := m.keeper.View()
-		if v.Map == nil || m.trusts(v) || m.heard.Load() || pause(ctx, slack.Add(askWait), news) != nil {
+		if v.Map == nil || m.trusts(v) || m.hasBeenFresh.Load() || pause(ctx, slack.Add(askWait), news) != nil {
 			return m.keeper.View()
 		}
 	}
 }
 
-// asked reports whether sshd is set up to query noded for keys through its AuthorizedKeysCommand.
+// checkKeyCommand reports whether sshd is set up to query noded for keys through its AuthorizedKeysCommand.
 // problems lists the ways in which sshd's configuration differs from what the cluster requires.
-func (m *member) asked() (asks bool, problems fault.List) {
+func (m *member) checkKeyCommand() (asks bool, problems fault.List) {
 	asks, err := m.command.State()
 	if err != nil {
 		f := fault.Fault{Code: fault.SSHDSetup, Text: err.Error()}
@@ -133,11 +133,11 @@ func (m *member) sessionsUntil() time.Time {
 	return until
 }
 
-// stateOfAsking records in s whether sshd queries noded for keys, and any problems with that setup. It
+// stateOfKeyCommand records in s whether sshd queries noded for keys, and any problems with that setup. It
 // adds the keys that noded would accept to s.Authorized, as if they were in authorized_keys.
-func (m *member) stateOfAsking(v *candmap.View, s *rpc.NodeState) {
+func (m *member) stateOfKeyCommand(v *candmap.View, s *rpc.NodeState) {
 	var problems fault.List
-	s.SSHCommand, problems = m.asked()
+	s.SSHCommand, problems = m.checkKeyCommand()
 	s.AddBlockFaults(problems...)
 	if _, err := m.command.Tells(); fault.HasCode(err, fault.JournalOnly) {
 		s.SSHNotes = append(s.SSHNotes, err.Error())

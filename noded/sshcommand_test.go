@@ -219,7 +219,7 @@ func TestForeignSettingsStay(t *testing.T) {
 		h.d.sshd.Forget()
 		h.d.command.Recheck()
 		ack := w.pushSwitch(h, func() bool {
-			_, problems := h.member().asked()
+			_, problems := h.member().checkKeyCommand()
 			return strings.Contains(fmt.Sprint(problems), c.says)
 		})
 		if ack.SSHCommand || len(ack.Problems) != 1 || !strings.Contains(ack.Problems[0], c.says) || strings.HasPrefix(ack.Problems[0], "apply") {

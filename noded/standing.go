@@ -18,10 +18,10 @@ type standing struct {
 	keeper *candmap.Keeper
 	store  candmap.Store // the storage that keeper uses
 
-	news   wake.Bell     // signalled when the view, the beacon or the map's freshness changes
-	serial atomic.Uint64 // change counter, incremented by member.changed
-	began  time.Time
-	heard  atomic.Bool // the map has been fresh at least once since the member started
+	news         wake.Bell     // signalled when the view, the beacon or the map's freshness changes
+	serial       atomic.Uint64 // change counter, incremented by member.changed
+	began        time.Time
+	hasBeenFresh atomic.Bool // the map has been fresh at least once since the member started
 
 	announced     atomic.Pointer[candmap.View]      // the last view of which waiting loops were notified
 	entryProgress pending.Progress[<-chan struct{}] // tracks whether followSelf has handled the latest notification

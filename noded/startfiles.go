@@ -71,7 +71,7 @@ func (m *member) rewriteStartFiles(ctx context.Context, note func(done string, e
 	startfiles.RewriteFaulty(ctx, m.listStartFiles(), note)
 
 	if m.checkMasterdFiles(ctx).HasFault(startfiles.Keyring, startfiles.CandidateKey) {
-		ctx, cancel := slack.WithTimeout(ctx, mendTime)
+		ctx, cancel := slack.WithTimeout(ctx, repairTimeout)
 		defer cancel()
 		note("masterd wrote its keys again", m.callMasterd(ctx, http.MethodPost, startfiles.RewritePath, struct{}{}, &struct{}{}))
 	}

@@ -160,13 +160,13 @@ func (m *member) status(s *rpc.LocalStatusReply) {
 	case m.feed.Undecided() != nil:
 		e := m.feed.Undecided()
 		s.Problem = e.Message + "; " + e.Hint
-	case m.unheard() != "":
-		s.Problem = m.unheard()
+	case m.describeAddressMismatch() != "":
+		s.Problem = m.describeAddressMismatch()
 	case !s.Fresh:
 		s.Problem = m.describeStaleMap()
 	}
 
-	if s.State == "member" && !s.Fresh && !s.MasterdLocked && locks(v) {
+	if s.State == "member" && !s.Fresh && !s.MasterdLocked && hasAutolock(v) {
 		s.Problem += "; if the master candidates were rebooted, somebody must unlock them first: gnt-cluster unlock"
 	}
 }
@@ -179,9 +179,9 @@ func readClusterName(v *candmap.View) cluster.Name {
 	return v.Roster.Settings().Name
 }
 
-// locks reports whether autolock is on, which keeps a candidate's secrets unreadable after a reboot
+// hasAutolock reports whether autolock is on, which keeps a candidate's secrets unreadable after a reboot
 // until they are unlocked.
-func locks(v *candmap.View) bool {
+func hasAutolock(v *candmap.View) bool {
 	if v.Roster == nil || v.Roster.Settings() == nil {
 		return false
 	}
@@ -205,10 +205,10 @@ func (m *member) describeStaleMap() string {
 	return text + "; this clock shows " + clocks.FormatTime(now.Wall)
 }
 
-// statusRest is the base delay between a new map and the update of the status line for systemd.
+// statusDelay is the base delay between a new map and the update of the status line for systemd.
 // Building that line probes the key files and queries masterd, which must not slow down the
 // acknowledgement of the map.
-const statusRest = 250 * time.Millisecond
+const statusDelay = 250 * time.Millisecond
 
 // showStatus keeps the status line in "systemctl status" up to date until ctx ends.
 func (d *Daemon) showStatus(ctx context.Context) error {
@@ -232,7 +232,7 @@ func (d *Daemon) showStatus(ctx context.Context) error {
 			_ = sdnotify.Status("%s", line) // the line is only informational, so ignore errors
 		}
 
-		rest := func() time.Duration { return pacer.ChoosePause(m.view(), statusRest) }
+		rest := func() time.Duration { return pacer.ChoosePause(m.view(), statusDelay) }
 		if err := awaitStatusChange(ctx, changed, news, rest); err != nil {
 			return err
 		}
@@ -281,7 +281,7 @@ func (m *member) describeMasterdDamage(ctx context.Context) string {
 	if !m.candidate(m.view()) {
 		return ""
 	}
-	ctx, cancel := slack.WithTimeout(ctx, masterdAsk)
+	ctx, cancel := slack.WithTimeout(ctx, masterdQueryTimeout)
 	defer cancel()
 	if keys, err := m.masterd.Keys(ctx); err == nil && keys.Damage != "" {
 		return "masterd neither votes nor signs, because " + keys.Damage

@@ -50,12 +50,12 @@ func TestStatusLagsOnlyBehindNews(t *testing.T) {
 			changed, news <-chan struct{}
 			want          time.Duration
 		}{
-			{"news", nil, rung, statusRest},
+			{"news", nil, rung, statusDelay},
 			{"change", rung, nil, 0},
 			{"both", rung, rung, 0},
 		} {
 			began := time.Now()
-			if err := awaitStatusChange(t.Context(), c.changed, c.news, func() time.Duration { return statusRest }); err != nil || time.Since(began) != c.want {
+			if err := awaitStatusChange(t.Context(), c.changed, c.news, func() time.Duration { return statusDelay }); err != nil || time.Since(began) != c.want {
 				t.Errorf("%s: waited %v, want %v; %v", c.name, time.Since(began), c.want, err)
 			}
 		}

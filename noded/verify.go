@@ -53,7 +53,7 @@ func (m *member) serveState(ctx context.Context, _ *rpc.Request) (any, error) {
 	m.stateOfAddress(&s)
 	m.ssh.State(ctx, v, &s)
 	s.Denied = m.denied.List()
-	m.stateOfAsking(v, &s)
+	m.stateOfKeyCommand(v, &s)
 
 	s.HostKeys = m.hosts.Seen()
 	s.SSHPorts = m.listOtherSSHPorts(ctx)
@@ -182,7 +182,7 @@ func (m *member) keyCopies(keys []cluster.SSHKey) (copies []rpc.KeyCopy, unsearc
 func (m *member) shutKeys(ctx context.Context) []rpc.ShutKey {
 	v := m.keeper.View()
 	set, err := m.sshd.Settings(ctx)
-	if asks, _ := m.asked(); asks || err != nil || v.Map == nil || !sshd.Managed(v) {
+	if asks, _ := m.checkKeyCommand(); asks || err != nil || v.Map == nil || !sshd.Managed(v) {
 		return nil
 	}
 	texts, err := sshfiles.Texts(set)

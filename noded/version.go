@@ -50,9 +50,9 @@ func heldLevel(v *candmap.View) int {
 	return cluster.FeatureLevel // masters that support levels above 6 read the HoldsLevel field instead
 }
 
-// masterdAsk is the timeout for status queries to masterd, so that a hung masterd does not block "noded
+// masterdQueryTimeout is the timeout for status queries to masterd, so that a hung masterd does not block "noded
 // status".
-const masterdAsk = 500 * time.Millisecond
+const masterdQueryTimeout = 500 * time.Millisecond
 
 // needsUpgrade returns an error if noded or masterd has found state that was written by a newer
 // release.
@@ -60,7 +60,7 @@ func (m *member) needsUpgrade(ctx context.Context) error {
 	if err := m.keeper.NeedsUpgrade(); err != nil || !m.candidate(m.view()) {
 		return err
 	}
-	ctx, cancel := slack.WithTimeout(ctx, masterdAsk)
+	ctx, cancel := slack.WithTimeout(ctx, masterdQueryTimeout)
 	defer cancel()
 	if keys, err := m.masterd.Keys(ctx); err == nil && keys.NeedsUpgrade != "" {
 		return cluster.Errorf(cluster.CodeUnsupportedFormat, "masterd: %s", keys.NeedsUpgrade).WithHint(newer.Hint)

@@ -22,10 +22,10 @@ import (
 )
 
 const (
-	// admissionLimit is how long a join keeps retrying after its first failure. It allows for the
+	// admissionTimeout is how long a join keeps retrying after its first failure. It allows for the
 	// election of a new master, which may take a minute (guarantee G11 in docs/security.rst).
-	admissionLimit = 90 * time.Second
-	admissionPause = time.Second
+	admissionTimeout = 90 * time.Second
+	admissionPause   = time.Second
 )
 
 // admission is the client side of the exchange in which this machine uses a join token to join a
@@ -36,7 +36,7 @@ type admission struct {
 	server, caller identity.Request // requests for the node's server and client certificates
 	client         *rpc.Client
 	now            func() time.Time
-	needHostKeys   error             // error from reading sshd's host keys, if any
+	hostKeysErr    error             // error from reading sshd's host keys, if any
 	seen           *candmap.Verified // newest map of the last candidate that answered; nil if none has
 }
 
@@ -66,7 +66,7 @@ func (i *Installer) newAdmission(ctx context.Context, t pki.TokenFields, addrs [
 		Software:  buildinfo.Version(),
 		Features:  cluster.FeatureLevel,
 	}
-	a.body.HostKeys, a.body.Ports, a.needHostKeys = i.sshd(ctx)
+	a.body.HostKeys, a.body.Ports, a.hostKeysErr = i.sshd(ctx)
 
 	from := addrs[0]
 	if i.mustHave(ctx, addrs[:1]) != nil {
@@ -81,12 +81,12 @@ func (i *Installer) newAdmission(ctx context.Context, t pki.TokenFields, addrs [
 // errNotYet marks a temporary failure of a join, which is worth retrying soon.
 var errNotYet = errors.New("the cluster has no master at present")
 
-// run finds the master and requests admission, retrying temporary failures for up to admissionLimit.
+// run finds the master and requests admission, retrying temporary failures for up to admissionTimeout.
 // Before a server gets the request, it must prove that it is a candidate in the map whose hash is in
 // the join token, or in a verified successor of that map.
 func (a *admission) run(ctx context.Context) (*welcome, error) {
 	w, err := a.round(ctx)
-	for failed := time.Now(); errors.Is(err, errNotYet) && time.Since(failed) < admissionLimit; {
+	for failed := time.Now(); errors.Is(err, errNotYet) && time.Since(failed) < admissionTimeout; {
 		if err := wake.Pause(ctx, admissionPause, nil); err != nil {
 			return nil, err
 		}
@@ -171,8 +171,8 @@ func (a *admission) ask(ctx context.Context, to netip.AddrPort) (w *welcome, isM
 		return w, false, nil
 	}
 
-	if w.newest.ManagesSSH() && preventsSetup(a.needHostKeys, w.newest.SSHReach == cluster.ReachNone) {
-		refusal := cluster.Errorf(cluster.CodeUnavailable, "SSH cannot be set up on this node: %v", a.needHostKeys).
+	if w.newest.ManagesSSH() && preventsSetup(a.hostKeysErr, w.newest.SSHReach == cluster.ReachNone) {
+		refusal := cluster.Errorf(cluster.CodeUnavailable, "SSH cannot be set up on this node: %v", a.hostKeysErr).
 			WithHint("install and configure sshd, or write [ssh] into noded.toml; the join token is still good")
 		return nil, true, fmt.Errorf("%w: %w", errNoSSH, refusal)
 	}

@@ -21,7 +21,7 @@ func (i *Installer) Erase() error {
 	}
 
 	dir := i.cfg.Paths.NodeDir()
-	if err := errors.Join(identity.Destroy(dir), eraseNotes(dir)); err != nil {
+	if err := errors.Join(identity.Destroy(dir), eraseAllButIdentity(dir)); err != nil {
 		return fmt.Errorf("remove state: %w", err)
 	}
 
@@ -31,8 +31,8 @@ func (i *Installer) Erase() error {
 	return os.RemoveAll(dir)
 }
 
-// eraseNotes removes everything in the node directory dir except the identity file.
-func eraseNotes(dir string) error {
+// eraseAllButIdentity removes everything in the node directory dir except the identity file.
+func eraseAllButIdentity(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil

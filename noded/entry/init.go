@@ -17,9 +17,9 @@ import (
 	"rolekey/rpc"
 )
 
-// founding records the parameters and new IDs of a "gnt-cluster init". It is saved first, so that
+// initRecord records the parameters and new IDs of a "gnt-cluster init". It is saved first, so that
 // rerunning an interrupted init continues with the same cluster.
-type founding struct {
+type initRecord struct {
 	Cluster cluster.UUID    `json:"cluster"`
 	Node    cluster.NodeID  `json:"node"`
 	Init    rpc.InitRequest `json:"init"`
@@ -51,7 +51,7 @@ func (i *Installer) Init(ctx context.Context, r *rpc.InitRequest) (reply rpc.Ini
 		return reply, err
 	}
 
-	made, first, err := i.found(ctx, f, r)
+	made, first, err := i.bootstrapCluster(ctx, f, r)
 	if err != nil {
 		return reply, fmt.Errorf("create cluster %s: %w", f.Init.Cluster, err)
 	}
@@ -146,8 +146,8 @@ func initLine(r rpc.InitRequest) string {
 
 // beginInit creates the temporary directory for an init and saves r in it. If an interrupted init has
 // left that directory, it returns that run's parameters instead, and completed is true.
-func (i *Installer) beginInit(r rpc.InitRequest) (f founding, completed bool, err error) {
-	if err := i.goesOn(i.initDir()); err != nil {
+func (i *Installer) beginInit(r rpc.InitRequest) (f initRecord, completed bool, err error) {
+	if err := i.refuseOtherInterrupted(i.initDir()); err != nil {
 		return f, false, err
 	}
 
@@ -167,7 +167,7 @@ func (i *Installer) beginInit(r rpc.InitRequest) (f founding, completed bool, er
 		return f, false, err
 	}
 
-	f = founding{Cluster: cluster.NewUUID(), Node: cluster.NewUUID(), Init: r}
+	f = initRecord{Cluster: cluster.NewUUID(), Node: cluster.NewUUID(), Init: r}
 	if err := os.MkdirAll(i.initDir(), 0o700); err != nil {
 		return f, false, fmt.Errorf("make directory: %w", err)
 	}
@@ -178,9 +178,9 @@ func (i *Installer) beginInit(r rpc.InitRequest) (f founding, completed bool, er
 	return f, false, atomicfile.WriteJSON(path, f)
 }
 
-// found bootstraps the cluster. It creates the node's keys and the recovery key, asks masterd to create
+// bootstrapCluster bootstraps the cluster. It creates the node's keys and the recovery key, asks masterd to create
 // the initial state, and installs the certificates and the first map that masterd returns.
-func (i *Installer) found(ctx context.Context, f founding, r *rpc.InitRequest) (reply rpc.InitReply, first candmap.Envelope, err error) {
+func (i *Installer) bootstrapCluster(ctx context.Context, f initRecord, r *rpc.InitRequest) (reply rpc.InitReply, first candmap.Envelope, err error) {
 	reply = rpc.InitReply{Cluster: f.Cluster, Node: f.Node}
 
 	if err := i.cfg.Step("keys"); err != nil {
@@ -223,7 +223,7 @@ func (i *Installer) found(ctx context.Context, f founding, r *rpc.InitRequest) (
 	})
 }
 
-func (i *Installer) bootstrapRequest(ctx context.Context, f founding) (rpc.BootstrapRequest, error) {
+func (i *Installer) bootstrapRequest(ctx context.Context, f initRecord) (rpc.BootstrapRequest, error) {
 	boot := rpc.BootstrapRequest{Cluster: f.Cluster, Node: f.Node, Init: f.Init, Now: i.cfg.Now().UTC()}
 	server, caller, err := identity.Prepare(i.initDir())
 	if err != nil {
@@ -242,9 +242,9 @@ func (i *Installer) bootstrapRequest(ctx context.Context, f founding) (rpc.Boots
 	return boot, err
 }
 
-// recoveryNote is the file in init's temporary directory that holds the public recovery key. It is
+// recoveryPublicFile is the file in init's temporary directory that holds the public recovery key. It is
 // written once the private key is safely stored.
-const recoveryNote = "recovery.json"
+const recoveryPublicFile = "recovery.json"
 
 // recoveryFile is where the encrypted recovery key of a cluster is stored.
 func (i *Installer) recoveryFile(id cluster.UUID) string {
@@ -254,13 +254,13 @@ func (i *Installer) recoveryFile(id cluster.UUID) string {
 // recovery creates the cluster's recovery key, and returns the public key and the path of the encrypted
 // private key. It reads that file back to confirm that it is stored before anything depends on it. When
 // an interrupted init is rerun, it returns the key of the first run.
-func (i *Installer) recovery(f founding, recipients []string) (candmap.Recovery, string, error) {
+func (i *Installer) recovery(f initRecord, recipients []string) (candmap.Recovery, string, error) {
 	if f.Init.NoRecoveryKey {
 		return candmap.Recovery{Keys: []candmap.SigningKey{}}, "", nil
 	}
 
 	path := i.recoveryFile(f.Cluster)
-	note := filepath.Join(i.initDir(), recoveryNote)
+	note := filepath.Join(i.initDir(), recoveryPublicFile)
 	var kept candmap.Recovery
 	if ok, err := atomicfile.ReadJSON(note, &kept); err != nil || ok {
 		return kept, path, err

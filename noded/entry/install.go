@@ -161,7 +161,7 @@ func (i *Installer) commit(tmp string) error {
 	// was running, noded may have written its raft term and other state to a new one.
 	dir := i.cfg.Paths.NodeDir()
 	if atomicfile.Missing(filepath.Join(dir, identity.File)) && atomicfile.Missing(i.cfg.Paths.ServerKey()) {
-		if err := eraseNotes(dir); err != nil {
+		if err := eraseAllButIdentity(dir); err != nil {
 			return fmt.Errorf("clear node directory: %w", err)
 		}
 	}
@@ -172,7 +172,7 @@ func (i *Installer) commit(tmp string) error {
 	if err := atomicfile.SyncDir(i.cfg.Paths.StateDir()); err != nil {
 		return err
 	}
-	for _, name := range []string{requestFile, recoveryNote} {
+	for _, name := range []string{requestFile, recoveryPublicFile} {
 		if err := atomicfile.Remove(filepath.Join(dir, name)); err != nil {
 			i.cfg.Log.Warn("a file of the installation is left behind", zap.Error(err)) // harmless: nothing reads the file there
 		}

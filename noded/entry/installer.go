@@ -135,9 +135,9 @@ func (i *Installer) checkMachine(ctx context.Context) error {
 	return i.cfg.Check(ctx)
 }
 
-// goesOn returns an error if a different operation (init, join or restore) was interrupted and is still
+// refuseOtherInterrupted returns an error if a different operation (init, join or restore) was interrupted and is still
 // unfinished. dir is the temporary directory of the operation that is about to run.
-func (i *Installer) goesOn(dir string) error {
+func (i *Installer) refuseOtherInterrupted(dir string) error {
 	for other, what := range map[string]string{i.initDir(): "gnt-cluster init", i.joinDir(): "noded join", i.restoreDir(): "gnt-cluster restore"} {
 		if other != dir && atomicfile.Exists(filepath.Join(other, requestFile)) {
 			return cluster.Errorf(cluster.CodeConflict, "an interrupted %s is under way on this node", what).

@@ -62,7 +62,7 @@ func TestG7InterruptedInit(t *testing.T) {
 	if err != nil || completed {
 		t.Fatal(completed, err)
 	}
-	if _, _, err := i.found(t.Context(), first, &first.Init); !errors.Is(err, errFounding) {
+	if _, _, err := i.bootstrapCluster(t.Context(), first, &first.Init); !errors.Is(err, errFounding) {
 		t.Errorf("founded by nobody: %v", err)
 	}
 	again, completed, err := i.beginInit(request())
@@ -72,7 +72,7 @@ func TestG7InterruptedInit(t *testing.T) {
 	if state, problem := i.Interrupted(); state != "initializing" || problem == "" {
 		t.Errorf("state %q, %q", state, problem)
 	}
-	if err := i.goesOn(i.joinDir()); cluster.CodeOf(err) != cluster.CodeConflict {
+	if err := i.refuseOtherInterrupted(i.joinDir()); cluster.CodeOf(err) != cluster.CodeConflict {
 		t.Errorf("a join begins beside an init: %v", err)
 	}
 	if err := i.Erase(); err != nil {

@@ -67,7 +67,7 @@ func (i *Installer) joined(t pki.TokenFields) (rpc.JoinReply, bool) {
 // beginJoin creates the temporary directory for a join, or reuses the directory of an interrupted join
 // with the same token. Keys that were prepared for a different token are deleted.
 func (i *Installer) beginJoin(t pki.TokenFields) error {
-	if err := i.goesOn(i.joinDir()); err != nil {
+	if err := i.refuseOtherInterrupted(i.joinDir()); err != nil {
 		return err
 	}
 

@@ -100,7 +100,7 @@ func (i *Installer) checkRestore(ctx context.Context, r *rpc.RestoreRequest) (as
 	if err := i.checkMachine(ctx); err != nil {
 		return as, false, err
 	}
-	if err := i.goesOn(i.restoreDir()); err != nil {
+	if err := i.refuseOtherInterrupted(i.restoreDir()); err != nil {
 		return as, false, err
 	}
 

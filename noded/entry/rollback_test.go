@@ -10,7 +10,7 @@ import (
 // Releases before 0.3.0 lack some options of init. The file has those only if root gave them.
 func TestOlderReleasesReadFiles(t *testing.T) {
 	type address struct{ Address, Netdev string }
-	rollbacktest.CheckFile[founding, struct {
+	rollbacktest.CheckFile[initRecord, struct {
 		Cluster, Node string
 		Init          struct {
 			Cluster, Node, Policy string

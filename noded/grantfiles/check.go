@@ -43,9 +43,9 @@ func access(info os.FileInfo, gid int, mode os.FileMode) string {
 	return ""
 }
 
-// wrong checks the type, link count, ownership and mode of the file at path, but not its content. It
+// findFileProblem checks the type, link count, ownership and mode of the file at path, but not its content. It
 // returns a description of the first problem, or "".
-func (f folder) wrong(path string, who readers) string {
+func (f folder) findFileProblem(path string, who readers) string {
 	info, err := f.Lstat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -54,7 +54,7 @@ func (f folder) wrong(path string, who readers) string {
 		return err.Error()
 	case !info.Mode().IsRegular():
 		return "is not a regular file"
-	case int(info.Sys().(*syscall.Stat_t).Nlink) > f.names(info, filepath.Base(path)):
+	case int(info.Sys().(*syscall.Stat_t).Nlink) > f.countLinks(info, filepath.Base(path)):
 		return "has a hard link elsewhere"
 	}
 
@@ -66,9 +66,9 @@ func (f folder) wrong(path string, who readers) string {
 	return access(info, who.gid, who.chooseMode(filepath.Base(path)))
 }
 
-// names returns how many of the two generation directories contain a hard link called name to the file
+// countLinks returns how many of the two generation directories contain a hard link called name to the file
 // that info describes.
-func (f folder) names(info os.FileInfo, name string) (n int) {
+func (f folder) countLinks(info os.FileInfo, name string) (n int) {
 	for _, g := range generations {
 		if other, err := f.Lstat(filepath.Join(g, name)); err == nil && os.SameFile(info, other) {
 			n++
@@ -112,7 +112,7 @@ func (f folder) problems(who readers) (list []string) {
 
 	names, _ := f.list(live)
 	for _, name := range slices.Sorted(slices.Values(names)) {
-		add(name, f.wrong(filepath.Join(live, name), who))
+		add(name, f.findFileProblem(filepath.Join(live, name), who))
 	}
 
 	return slices.Concat(list, changed(files), f.strays(names))

@@ -107,7 +107,7 @@ func (f folder) publish(files map[string][]byte, who readers) (done bool, err er
 	next := other(f.live())
 
 	for _, g := range generations {
-		if err := f.own(g, who.gid, folderMode); err != nil {
+		if err := f.ensureDir(g, who.gid, folderMode); err != nil {
 			return false, err
 		}
 	}
@@ -162,7 +162,7 @@ func (f folder) fill(generation string, files map[string][]byte, who readers) er
 // intact reports whether the file at path already has the content data and the right ownership and
 // mode, so that it need not be rewritten.
 func (f folder) intact(path string, data []byte, who readers) bool {
-	if f.wrong(path, who) != "" {
+	if f.findFileProblem(path, who) != "" {
 		return false
 	}
 	b, err := f.root.ReadFile(path)

@@ -89,7 +89,7 @@ func (s *Store) open() (tree, error) {
 		return tree{}, cluster.Errorf(cluster.CodeConflict, "%s is not a directory", s.cfg.Dir).
 			WithHint("move it away; to keep grants on another disk, mount that there")
 	}
-	if err := (tree{at, s.cfg.Step}).own(name, os.Getegid(), 0o711); err != nil {
+	if err := (tree{at, s.cfg.Step}).ensureDir(name, os.Getegid(), 0o711); err != nil {
 		return tree{}, fmt.Errorf("make directory of grants: %w", err)
 	}
 
@@ -145,7 +145,7 @@ func (t tree) put(grant string, who readers, files map[string][]byte) (changed b
 		return false, nil
 	}
 
-	if err := t.own(grant, who.gid, folderMode); err != nil {
+	if err := t.ensureDir(grant, who.gid, folderMode); err != nil {
 		return false, err
 	}
 	f, err := t.enter(grant)
@@ -194,7 +194,7 @@ func (s *Store) Ready(grant, group string) error {
 		if _, err := all.Lstat(grant); err != nil {
 			return nil // no directory, so there are no files to protect
 		}
-		return all.own(grant, os.Getegid(), folderMode)
+		return all.ensureDir(grant, os.Getegid(), folderMode)
 	})
 	if closeErr != nil {
 		return fmt.Errorf("%w; its number may get another group, which can read the files: %w", err, closeErr)

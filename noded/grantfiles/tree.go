@@ -165,9 +165,9 @@ func (t tree) replace(name string, create func(temp string) error) error {
 	return t.Rename(temp, name)
 }
 
-// own makes sure that name is a directory owned by this process's user, with the given group and mode.
+// ensureDir makes sure that name is a directory owned by this process's user, with the given group and mode.
 // It creates, corrects or replaces the entry as needed.
-func (t tree) own(name string, gid int, mode os.FileMode) error {
+func (t tree) ensureDir(name string, gid int, mode os.FileMode) error {
 	info, err := t.Lstat(name)
 	if err == nil && !info.IsDir() {
 		if err := t.Remove(name); err != nil {

@@ -105,7 +105,7 @@ func (h *Runner) run(ctx context.Context, req rpc.HooksRequest, effect func(func
 		if s.refused == "" {
 			limit := min(h.script, time.Until(end))
 			out := &output{left: min(room, maxScriptOutput)}
-			reason, err := h.one(ctx, filepath.Join(h.dir, folder, s.name), req.Environ(), out, limit, effect)
+			reason, err := h.runScript(ctx, filepath.Join(h.dir, folder, s.name), req.Environ(), out, limit, effect)
 			if err != nil && reason != "" {
 				reply.Results = append(reply.Results, rpc.HookResult{Script: s.name, Status: rpc.HookFailed, Reason: reason})
 			}
@@ -132,10 +132,10 @@ func (h *Runner) run(ctx context.Context, req rpc.HooksRequest, effect func(func
 // processes may still write.
 const drainDelay = 500 * time.Millisecond
 
-// one runs a single script and returns the reason why it failed, or "" if it succeeded. A non-nil err
+// runScript runs a single script and returns the reason why it failed, or "" if it succeeded. A non-nil err
 // means that the master's call was cancelled or has lost its authorization. If reason is set as well,
 // the script had already started and was killed.
-func (h *Runner) one(
+func (h *Runner) runScript(
 	ctx context.Context, path string, env []string, out *output, limit time.Duration, effect func(func() error) error,
 ) (reason string, err error) {
 	if limit <= 0 {

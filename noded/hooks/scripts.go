@@ -123,10 +123,10 @@ func firstLine(path string) string {
 
 // output keeps the beginning of a script's output.
 type output struct {
-	mu   sync.Mutex
-	said []byte
-	left int
-	more bool
+	mu       sync.Mutex
+	captured []byte
+	left     int
+	more     bool
 }
 
 // Write implements io.Writer. It never fails, so that the script can continue.
@@ -134,7 +134,7 @@ func (o *output) Write(p []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	n := min(o.left, len(p))
-	o.said = append(o.said, p[:n]...)
+	o.captured = append(o.captured, p[:n]...)
 	o.left -= n
 	o.more = o.more || n < len(p)
 	return len(p), nil
@@ -150,7 +150,7 @@ func (o *output) text() string {
 			return '?'
 		}
 		return r
-	}, strings.ToValidUTF8(string(o.said), "?"))
+	}, strings.ToValidUTF8(string(o.captured), "?"))
 
 	text = strings.TrimSpace(text)
 	if o.more {

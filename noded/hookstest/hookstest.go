@@ -15,8 +15,8 @@ import (
 	"rolekey/rpc"
 )
 
-// patience is how long a test waits for a script.
-const patience = 20 * time.Second
+// scriptTimeout is how long a test waits for a script.
+const scriptTimeout = 20 * time.Second
 
 // PreModify is a request to run the pre phase of the node-modify hook, whose script directory Dir
 // creates.
@@ -98,7 +98,7 @@ func (l *Life) await(want string) {
 		if got != want {
 			l.t.Fatalf("the script says %q, want %q", got, want)
 		}
-	case <-time.After(patience):
+	case <-time.After(scriptTimeout):
 		l.t.Fatalf("no %q from the script", want)
 	}
 }

@@ -7,5 +7,5 @@ import (
 )
 
 func TestOlderReleasesReadFiles(t *testing.T) {
-	rollbacktest.CheckFile[note, struct{ Ports []uint16 }](t)
+	rollbacktest.CheckFile[savedPorts, struct{ Ports []uint16 }](t)
 }

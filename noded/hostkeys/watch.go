@@ -23,9 +23,9 @@ import (
 )
 
 const (
-	lookEvery = 5 * time.Second
-	askEvery  = 30 * time.Second // longest retry delay, used at once if the master refuses a report
-	tellAgain = 10 * time.Minute // interval for resending an unchanged report to the master
+	checkInterval  = 5 * time.Second
+	maxRetryDelay  = 30 * time.Second // longest retry delay, used at once if the master refuses a report
+	resendInterval = 10 * time.Minute // interval for resending an unchanged report to the master
 )
 
 // Config holds the settings and dependencies of a Watch.
@@ -55,15 +55,15 @@ type Watch struct {
 
 	cfg Config
 
-	agreed []uint16  // sshd's ports as of their last match with the roster; saved in Config.File
-	said   string    // summary of the last statement that the master has answered
-	saidAt time.Time // when the master last answered a statement
-	tried  string    // summary of the last statement that Run tried to send
-	hold   time.Time // earliest time to retry after a failed attempt
-	pause  time.Duration
-	issued time.Time // timestamp of the newest signed statement
-	open   bool      // the master may still hold reported keys that it has not put in the roster
-	logged string    // the last problem or verdict, so that each is logged once
+	agreed         []uint16  // sshd's ports as of their last match with the roster; saved in Config.File
+	lastAnswered   string    // summary of the last statement that the master has answered
+	lastAnsweredAt time.Time // when the master last answered a statement
+	tried          string    // summary of the last statement that Run tried to send
+	hold           time.Time // earliest time to retry after a failed attempt
+	pause          time.Duration
+	issued         time.Time // timestamp of the newest signed statement
+	open           bool      // the master may still hold reported keys that it has not put in the roster
+	logged         string    // the last problem or verdict, so that each is logged once
 
 	mu   sync.Mutex
 	seen []cluster.SSHKey
@@ -77,8 +77,8 @@ type found struct {
 	ports []uint16         // empty if unknown
 }
 
-// note is the JSON content of Config.File: sshd's ports as of their last match with the roster.
-type note struct {
+// savedPorts is the JSON content of Config.File: sshd's ports as of their last match with the roster.
+type savedPorts struct {
 	Ports []uint16 `json:"ports"`
 }
 
@@ -87,7 +87,7 @@ func New(cfg Config) *Watch {
 	// Start with open set, because host keys reported before noded restarted may still be awaiting
 	// confirmation on the master.
 	w := &Watch{cfg: cfg, Wake: make(chan struct{}, 1), open: true}
-	var n note
+	var n savedPorts
 	if _, err := atomicfile.ReadJSON(cfg.File, &n); err != nil {
 		cfg.Log.Warn("a change of sshd's port may go unnoticed once", zap.Error(err))
 	}
@@ -105,7 +105,7 @@ func (w *Watch) Seen() []cluster.SSHKey {
 // Run compares sshd's host keys and port with the roster every few seconds, until ctx ends.
 func (w *Watch) Run(ctx context.Context) error {
 	for {
-		w.look(ctx)
+		w.checkOnce(ctx)
 
 		timer := time.NewTimer(w.choosePause())
 		select {
@@ -127,13 +127,13 @@ func (w *Watch) Run(ctx context.Context) error {
 // before w.hold and skip the retry.
 func (w *Watch) choosePause() time.Duration {
 	if w.cfg.Now().Before(w.hold) {
-		return lookEvery
+		return checkInterval
 	}
-	return wake.Align(lookEvery)
+	return wake.Align(checkInterval)
 }
 
-// look compares sshd's host keys and port with the roster once, and reports a difference to the master.
-func (w *Watch) look(ctx context.Context) {
+// checkOnce compares sshd's host keys and port with the roster once, and reports a difference to the master.
+func (w *Watch) checkOnce(ctx context.Context) {
 	own, err := w.find(ctx)
 	if err != nil {
 		w.logOnce("the host keys of this machine's sshd are not known", err)
@@ -153,7 +153,7 @@ func (w *Watch) look(ctx context.Context) {
 	port := w.port(n.Ports.SSH, own.ports)
 	input := describeInput(own, n)
 	same := port == n.Ports.SSH && sameKeys(own.keys, n.HostKeys)
-	if same && (!w.open || (!n.Flags.MasterCandidate && !n.Flags.Offline && w.said == "")) {
+	if same && (!w.open || (!n.Flags.MasterCandidate && !n.Flags.Offline && w.lastAnswered == "")) {
 		w.logged = ""
 		w.open = false
 		w.progress.Finish(input, nil)
@@ -161,7 +161,7 @@ func (w *Watch) look(ctx context.Context) {
 	}
 
 	what := fmt.Sprint(port, fingerprints(own.keys), n.Incarnation, n.Flags, v.Map.Master)
-	if same || what == w.said {
+	if same || what == w.lastAnswered {
 		w.progress.Finish(input, nil)
 	}
 	if !w.due(what) {
@@ -180,8 +180,8 @@ func (w *Watch) look(ctx context.Context) {
 		return
 	}
 
-	w.said = what
-	w.saidAt = w.cfg.Now()
+	w.lastAnswered = what
+	w.lastAnsweredAt = w.cfg.Now()
 }
 
 // describeInput summarizes the facts that decide whether the master needs a new report about sshd. The
@@ -214,11 +214,11 @@ func (w *Watch) ListPending(ctx context.Context) []pending.Work {
 func (w *Watch) due(what string) bool {
 	now := w.cfg.Now()
 	switch {
-	case what == w.said && now.Sub(w.saidAt).Abs() < tellAgain:
+	case what == w.lastAnswered && now.Sub(w.lastAnsweredAt).Abs() < resendInterval:
 		return false
 	case what != w.tried:
-		w.tried, w.pause = what, lookEvery
-	case now.Before(w.hold) && w.hold.Sub(now) <= askEvery: // a delay above askEvery means the clock was set back
+		w.tried, w.pause = what, checkInterval
+	case now.Before(w.hold) && w.hold.Sub(now) <= maxRetryDelay: // a delay above maxRetryDelay means the clock was set back
 		return false
 	}
 	return true
@@ -227,10 +227,10 @@ func (w *Watch) due(what string) bool {
 // failed schedules the next attempt after the error err, with an increasing delay.
 func (w *Watch) failed(err error) {
 	if refused(err) {
-		w.pause = askEvery
+		w.pause = maxRetryDelay
 	}
 	w.hold = w.cfg.Now().Add(w.pause)
-	w.pause = task.Backoff{First: lookEvery, Max: askEvery}.Next(w.pause)
+	w.pause = task.Backoff{First: checkInterval, Max: maxRetryDelay}.Next(w.pause)
 }
 
 // refused reports whether err is a deliberate rejection by the master, rather than a temporary failure.
@@ -281,7 +281,7 @@ func (w *Watch) agree(ports []uint16) {
 		return
 	}
 	w.agreed = slices.Clone(ports)
-	if err := atomicfile.WriteJSON(w.cfg.File, note{w.agreed}); err != nil {
+	if err := atomicfile.WriteJSON(w.cfg.File, savedPorts{w.agreed}); err != nil {
 		w.cfg.Log.Warn("a change of sshd's port may go unnoticed after a restart of noded", zap.Error(err))
 	}
 }

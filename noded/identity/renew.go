@@ -20,9 +20,9 @@ import (
 
 // Delays and intervals of the certificate renewal loop.
 const (
-	renewFirst = 100 * time.Millisecond // first retry delay; doubles up to renewRetry
-	renewRetry = time.Minute
-	renewRound = time.Minute // polling interval; one long timer would miss changes of the clock
+	renewFirst        = 100 * time.Millisecond // first retry delay; doubles up to renewRetry
+	renewRetry        = time.Minute
+	renewPollInterval = time.Minute // polling interval; one long timer would miss changes of the clock
 )
 
 // Renew renews this node's certificates when they are due, until ctx ends. On a new node it also
@@ -68,7 +68,7 @@ func (c *Certificates) renewDue(ctx context.Context) (time.Duration, error) {
 		return 0, err
 	}
 
-	next := wake.Align(renewRound)
+	next := wake.Align(renewPollInterval)
 	for _, kind := range []string{rpc.CertServer, rpc.CertIdentity} {
 		id, err := c.pair(kind).Identify()
 		if err != nil {

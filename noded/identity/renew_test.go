@@ -133,7 +133,7 @@ func TestRenewWhenDue(t *testing.T) {
 	}
 	m.down, m.asked = false, nil
 	next, err := c.renewDue(t.Context())
-	if err != nil || next != renewRound || len(m.asked) != 1 || m.asked[0] != "" {
+	if err != nil || next != renewPollInterval || len(m.asked) != 1 || m.asked[0] != "" {
 		t.Errorf("next look in %s, asked for %q, %v", next, m.asked, err)
 	}
 	select {

@@ -19,13 +19,13 @@ import (
 //   - If masterd hangs or fails, noded deletes only the keys, since the other files may be in
 //     use, and reports the incomplete cleanup in the reply's Problems.
 func (l *Masterd) DestroyKeys(caller context.Context) (rpc.KeyDestroyReply, error) {
-	ctx, cancel := context.WithTimeout(caller, workTime)
+	ctx, cancel := context.WithTimeout(caller, requestTimeout)
 	defer cancel()
 
 	var reply rpc.KeyDestroyReply
 	err := l.client.Do(ctx, http.MethodPost, rpc.LocalKeysDestroy, struct{}{}, &reply)
 	switch {
-	case absent(err):
+	case isNotRunning(err):
 		return l.remove(l.at.CandidateFiles()...), nil
 	case err == nil:
 		rest := l.remove(l.at.CandidateFiles()...)

@@ -35,9 +35,9 @@ func (l *Masterd) Tell(ctx context.Context, v *candmap.View, acts bool, current 
 	if acts {
 		l.MayAct()
 	}
-	err := l.tell(ctx, v, reply)
+	err := l.sendView(ctx, v, reply)
 	if err == nil && !acts {
-		l.rests(current)
+		l.markIdle(current)
 	}
 	return err
 }
@@ -46,28 +46,28 @@ func (l *Masterd) Tell(ctx context.Context, v *candmap.View, acts bool, current 
 // view timed out. Otherwise a hanging masterd would delay this node's acknowledgements of maps so much
 // that the master would consider noded dead, too.
 func (l *Masterd) LimitWait(ctx context.Context) (context.Context, context.CancelFunc) {
-	if l.silent.Load() {
-		return context.WithTimeout(ctx, slack.Add(tellTime)/8)
+	if l.unresponsive.Load() {
+		return context.WithTimeout(ctx, slack.Add(sendViewTimeout)/8)
 	}
 	return context.WithCancel(ctx)
 }
 
-func (l *Masterd) tell(ctx context.Context, v *candmap.View, reply func(since *candmap.View) rpc.LocalViewReply) error {
-	ctx, cancel := slack.WithTimeout(ctx, tellTime)
+func (l *Masterd) sendView(ctx context.Context, v *candmap.View, reply func(since *candmap.View) rpc.LocalViewReply) error {
+	ctx, cancel := slack.WithTimeout(ctx, sendViewTimeout)
 	defer cancel()
 
 	select {
-	case l.turn <- struct{}{}:
-		defer func() { <-l.turn }()
+	case l.sendLock <- struct{}{}:
+		defer func() { <-l.sendLock }()
 	case <-ctx.Done():
 		return errors.New("masterd on this node did not confirm the map: it is busy with an earlier one")
 	}
 
 	socket, ok := l.socket()
 	if !ok {
-		l.remember(told{})
-		l.hear(false, false)
-		l.silent.Store(false)
+		l.setConfirmed(told{})
+		l.recordLockState(false, false)
+		l.unresponsive.Store(false)
 		return nil
 	}
 
@@ -75,11 +75,11 @@ func (l *Masterd) tell(ctx context.Context, v *candmap.View, reply func(since *c
 	var answer rpc.LocalViewAnswer
 	view := reply(l.lastConfirmedView(socket))
 	err := l.client.Do(ctx, http.MethodPost, rpc.LocalView+"?origin="+view.Origin.UTC().Format(time.RFC3339Nano), view, &answer)
-	l.silent.Store(err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded))
+	l.unresponsive.Store(err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded))
 
 	if err == nil {
-		l.remember(now)
-		l.hear(answer.Locked, answer.Starting)
+		l.setConfirmed(now)
+		l.recordLockState(answer.Locked, answer.Starting)
 		if answer.Recovered != nil {
 			l.offered.Store(answer.Recovered)
 		}
@@ -89,14 +89,14 @@ func (l *Masterd) tell(ctx context.Context, v *candmap.View, reply func(since *c
 		return nil
 	}
 
-	l.remember(told{})
-	if absent(err) {
+	l.setConfirmed(told{})
+	if isNotRunning(err) {
 		return nil
 	}
 	return fmt.Errorf("masterd on this node did not confirm the map: %w", err)
 }
 
-func (l *Masterd) remember(t told) {
+func (l *Masterd) setConfirmed(t told) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.told = t
@@ -117,22 +117,22 @@ func (l *Masterd) lastConfirmedView(socket fileID) *candmap.View {
 // this candidate's keys.
 func (l *Masterd) Locked() bool { return l.locked.Load() }
 
-// hear records from masterd's answer whether its keys are locked and whether it is still starting.
-func (l *Masterd) hear(locked, starting bool) {
+// recordLockState records from masterd's answer whether its keys are locked and whether it is still starting.
+func (l *Masterd) recordLockState(locked, starting bool) {
 	l.locked.Store(locked)
-	l.unsure.Store(locked || starting)
+	l.needsLockCheck.Store(locked || starting)
 }
 
 // LookLocked refreshes the result of Locked by querying masterd. It does nothing unless masterd was
 // locked or still starting at its last answer.
 func (l *Masterd) LookLocked(ctx context.Context) {
-	if !l.unsure.Load() {
+	if !l.needsLockCheck.Load() {
 		return
 	}
-	ctx, cancel := slack.WithTimeout(ctx, tellTime)
+	ctx, cancel := slack.WithTimeout(ctx, sendViewTimeout)
 	defer cancel()
 	if reply, err := l.Keys(ctx); err == nil {
-		l.hear(reply.Locked, reply.Starting)
+		l.recordLockState(reply.Locked, reply.Starting)
 	}
 }
 
@@ -144,10 +144,10 @@ func (l *Masterd) MayAct() {
 	l.acts = true
 }
 
-// rests records that masterd has confirmed a view in which this node is not a candidate. It has no
+// markIdle records that masterd has confirmed a view in which this node is not a candidate. It has no
 // effect unless newest reports that this view is still the latest, because MayAct may already have been
 // called for a newer one.
-func (l *Masterd) rests(newest func() bool) {
+func (l *Masterd) markIdle(newest func() bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.acts = l.acts && !newest()
@@ -161,7 +161,7 @@ func (l *Masterd) Idle() bool {
 	return l.told.view != nil && !l.acts
 }
 
-func (l *Masterd) knows(t told) bool {
+func (l *Masterd) hasConfirmed(t told) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.told == t
@@ -171,25 +171,25 @@ func (l *Masterd) knows(t told) bool {
 // restarted since. It returns false if masterd's socket does not exist.
 func (l *Masterd) Untold(v *candmap.View) bool {
 	socket, ok := l.socket()
-	return ok && !l.knows(told{socket, v})
+	return ok && !l.hasConfirmed(told{socket, v})
 }
 
 // Forget sends masterd an empty view, which makes it forget the cluster. It returns nil if masterd is
 // not running.
 func (l *Masterd) Forget(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, workTime)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 
 	select {
-	case l.turn <- struct{}{}:
-		defer func() { <-l.turn }()
+	case l.sendLock <- struct{}{}:
+		defer func() { <-l.sendLock }()
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 
-	l.remember(told{})
+	l.setConfirmed(told{})
 	err := l.client.Do(ctx, http.MethodPost, rpc.LocalView, rpc.LocalViewReply{}, nil)
-	if absent(err) {
+	if isNotRunning(err) {
 		return nil
 	}
 	return err

@@ -22,16 +22,16 @@ import (
 )
 
 const (
-	// tellTime is the timeout for sending a map to masterd. It bounds how long masterd can delay this
+	// sendViewTimeout is the timeout for sending a map to masterd. It bounds how long masterd can delay this
 	// node's acknowledgement of the map.
-	tellTime = time.Second
+	sendViewTimeout = time.Second
 
-	// workTime is the timeout for requests such as bootstrapping a cluster or creating keys.
-	workTime = 30 * time.Second
+	// requestTimeout is the timeout for requests such as bootstrapping a cluster or creating keys.
+	requestTimeout = 30 * time.Second
 
-	// revivalTime is the timeout for a recovery, in which masterd reads and writes the whole cluster
+	// recoveryTimeout is the timeout for a recovery, in which masterd reads and writes the whole cluster
 	// state.
-	revivalTime = 5 * time.Minute
+	recoveryTimeout = 5 * time.Minute
 
 	maxCertificate = 64 << 10
 )
@@ -46,26 +46,26 @@ type Masterd struct {
 	offered atomic.Pointer[rpc.MapDelivery] // map from a cluster recovery that noded does not have yet
 	news    atomic.Pointer[rpc.MapPull]     // the newest maps and beacon, which a restarted noded may lack
 
-	locked atomic.Bool // true if masterd is waiting for somebody to unlock its keys
-	unsure atomic.Bool // true if masterd was locked or starting, so LookLocked must query it again
+	locked         atomic.Bool // true if masterd is waiting for somebody to unlock its keys
+	needsLockCheck atomic.Bool // true if masterd was locked or starting, so LookLocked must query it again
 
-	turn chan struct{} // a lock, held while a view is sent to masterd
-	mu   sync.Mutex    // guards told and acts
-	told told
-	acts bool // true if masterd may hold a map that lists this node as a candidate
+	sendLock chan struct{} // a lock, held while a view is sent to masterd
+	mu       sync.Mutex    // guards told and acts
+	told     told
+	acts     bool // true if masterd may hold a map that lists this node as a candidate
 
-	silent atomic.Bool // true if the last attempt to send a view to masterd timed out
+	unresponsive atomic.Bool // true if the last attempt to send a view to masterd timed out
 }
 
 // New returns a client for the masterd in the directory layout at. dial connects to the unix socket at
 // the given path.
 func New(at paths.Layout, dial func(ctx context.Context, path string) (net.Conn, error)) *Masterd {
 	there := func(ctx context.Context) (net.Conn, error) { return dial(ctx, at.MasterdSock()) }
-	return &Masterd{at: at, client: rpc.NewLocalClient(there), turn: make(chan struct{}, 1)}
+	return &Masterd{at: at, client: rpc.NewLocalClient(there), sendLock: make(chan struct{}, 1)}
 }
 
-// absent reports whether err, the error of a request to masterd, means that masterd is not running.
-func absent(err error) bool {
+// isNotRunning reports whether err, the error of a request to masterd, means that masterd is not running.
+func isNotRunning(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED)
 }
 
@@ -79,7 +79,7 @@ func (l *Masterd) Running(ctx context.Context) error {
 }
 
 func (l *Masterd) explain(err error) error {
-	if err == nil || !absent(err) {
+	if err == nil || !isNotRunning(err) {
 		return err
 	}
 	return cluster.Errorf(cluster.CodeUnavailable, "masterd does not run on this node").
@@ -95,25 +95,25 @@ func (l *Masterd) Keys(ctx context.Context) (rpc.LocalKeysReply, error) {
 
 // Bootstrap asks masterd to create the initial state of a new cluster.
 func (l *Masterd) Bootstrap(ctx context.Context, r rpc.BootstrapRequest) (rpc.BootstrapReply, error) {
-	return postRequest[rpc.BootstrapReply](ctx, l, workTime, rpc.LocalBootstrap, r)
+	return postRequest[rpc.BootstrapReply](ctx, l, requestTimeout, rpc.LocalBootstrap, r)
 }
 
 // CreateKeys asks masterd to generate this node's candidate keys, or to install its candidate
 // certificate.
 func (l *Masterd) CreateKeys(ctx context.Context, r rpc.LocalKeysRequest) (rpc.CandidateKeys, error) {
-	return postRequest[rpc.CandidateKeys](ctx, l, workTime, rpc.LocalKeysCreate, r)
+	return postRequest[rpc.CandidateKeys](ctx, l, requestTimeout, rpc.LocalKeysCreate, r)
 }
 
 // Revive asks masterd to recover the cluster from this node's copy of the state, so that it can
 // continue without the other candidates.
 func (l *Masterd) Revive(ctx context.Context, r rpc.ReviveRequest) (rpc.ReviveReply, error) {
-	return postRequest[rpc.ReviveReply](ctx, l, revivalTime, rpc.LocalRevive, r)
+	return postRequest[rpc.ReviveReply](ctx, l, recoveryTimeout, rpc.LocalRevive, r)
 }
 
 // Refound asks masterd to restore the cluster state from a backup, so that the cluster continues on
 // this node.
 func (l *Masterd) Refound(ctx context.Context, r rpc.RefoundRequest) (rpc.RefoundReply, error) {
-	return postRequest[rpc.RefoundReply](ctx, l, revivalTime, rpc.LocalRefound, r)
+	return postRequest[rpc.RefoundReply](ctx, l, recoveryTimeout, rpc.LocalRefound, r)
 }
 
 // TakeNews returns the maps and beacon that masterd has offered because noded may have lost them in a

@@ -11,19 +11,19 @@ import (
 	"rolekey/rpc"
 )
 
-// askTime bounds how long the command "noded status" waits for a masterd that hangs.
-const askTime = 500 * time.Millisecond
+// statusTimeout bounds how long the command "noded status" waits for a masterd that hangs.
+const statusTimeout = 500 * time.Millisecond
 
 // ListPending returns the work that masterd has not finished yet. That includes confirming v, the map
 // in force. acts is true if v lists this node as a candidate; if it is false, a masterd that is not
 // running has no pending work.
 func (l *Masterd) ListPending(ctx context.Context, v *candmap.View, acts bool) []pending.Work {
-	ctx, cancel := slack.WithTimeout(ctx, askTime)
+	ctx, cancel := slack.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	untold := l.Untold(v)
 	var reply rpc.LocalKeysReply
 	switch err := l.client.Do(ctx, http.MethodGet, rpc.LocalKeysState+"?"+pending.Query+"=1", nil, &reply); {
-	case absent(err) && !acts:
+	case isNotRunning(err) && !acts:
 		return nil
 	case err != nil:
 		return pending.Report(pending.Masterd, "", l.explain(err).Error())

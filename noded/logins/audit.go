@@ -119,7 +119,7 @@ func (s *Sessions) findOwner(key string) (owner Owner) {
 	if owner == (Owner{}) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		owner.Person = s.former[key]
+		owner.Person = s.revokedOwners[key]
 	}
 	return owner
 }

@@ -114,28 +114,28 @@ func (s *Sessions) translatePath(pid int, name string) string {
 	return filepath.Join(string(s.proc), strconv.Itoa(pid), "root", name)
 }
 
-// authFolders caches the ExposeAuthInfo files in the /tmp directories of sshd's processes, so that each
+// authDirCache caches the ExposeAuthInfo files in the /tmp directories of sshd's processes, so that each
 // directory is read once.
-type authFolders struct {
+type authDirCache struct {
 	uid   int
 	files map[fileID][]*authFile // keyed by directory
 }
 
 // listFiles returns the ExposeAuthInfo files in dir that d.uid owns. The owner is checked because other
 // users can write to /tmp, too.
-func (d *authFolders) listFiles(dir string) []*authFile {
+func (d *authDirCache) listFiles(dir string) []*authFile {
 	var st unix.Stat_t
 	if unix.Stat(dir, &st) != nil {
 		return nil // the process whose /tmp this is has exited
 	}
 	id := fileID{st.Dev, st.Ino}
 	if _, ok := d.files[id]; !ok {
-		d.files[id] = d.readFolder(dir)
+		d.files[id] = d.readAuthDir(dir)
 	}
 	return d.files[id]
 }
 
-func (d *authFolders) readFolder(dir string) (list []*authFile) {
+func (d *authDirCache) readAuthDir(dir string) (list []*authFile) {
 	paths, _ := filepath.Glob(filepath.Join(dir, "sshauth.*")) // Glob fails only for a malformed pattern
 	for _, path := range paths {
 		var st unix.Stat_t

@@ -7,8 +7,8 @@ import (
 	"rolekey/internal/wake"
 )
 
-// lookPause is the polling interval while waiting for logins that are in progress.
-const lookPause = 20 * time.Millisecond
+// pollInterval is the polling interval while waiting for logins that are in progress.
+const pollInterval = 20 * time.Millisecond
 
 // Look is a function that lists the SSH logins in progress, as a set of identifiers. A login keeps its
 // identifier until sshd has accepted or rejected it.
@@ -19,8 +19,8 @@ type Look func() (map[string]bool, error)
 // begin to get the function that lists the logins.
 func (s *Sessions) Await(ctx context.Context, wait time.Duration, begin func() (Look, error)) (bool, error) {
 	select {
-	case s.turn <- struct{}{}:
-		defer func() { <-s.turn }()
+	case s.awaitLock <- struct{}{}:
+		defer func() { <-s.awaitLock }()
 	case <-ctx.Done():
 		return false, context.Cause(ctx)
 	}
@@ -37,7 +37,7 @@ func await(ctx context.Context, wait time.Duration, look Look) (bool, error) {
 
 	waiting, err := look()
 	for err == nil && len(waiting) > 0 {
-		if wake.Pause(limit, lookPause, nil) != nil {
+		if wake.Pause(limit, pollInterval, nil) != nil {
 			return false, context.Cause(ctx)
 		}
 

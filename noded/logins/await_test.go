@@ -25,7 +25,7 @@ func TestAwait(t *testing.T) {
 	if !settled || err != nil || looks != 4 {
 		t.Errorf("%v, %v after %d looks", settled, err, looks)
 	}
-	for _, wait := range []time.Duration{-time.Second, 0, 3 * lookPause} {
+	for _, wait := range []time.Duration{-time.Second, 0, 3 * pollInterval} {
 		settled, err = await(t.Context(), wait, func() (map[string]bool, error) { return map[string]bool{"old": true}, nil })
 		if settled || err != nil {
 			t.Errorf("within %s: %v, %v", wait, settled, err)

@@ -24,9 +24,9 @@ type login struct {
 	id     identity
 	known  knownLogin // what is recorded about the login; zero unless it is identified
 
-	several   bool // true if sshd may have required several authentication methods
-	journaled bool // true if sshd logs to a journal; a merely suspected key then does not end the login
-	guessed   bool // true if id is based only on file timestamps, and a journal entry is still expected
+	severalMethods bool // true if sshd may have required several authentication methods
+	journaled      bool // true if sshd logs to a journal; a merely suspected key then does not end the login
+	guessed        bool // true if id is based only on file timestamps, and a journal entry is still expected
 }
 
 // findStartTime returns the start time of the login's oldest sshd process, as time since boot. sshd

@@ -147,8 +147,8 @@ type grace struct {
 // nodes, because their logins can also be recognized by address. A person may connect from any address,
 // and is recognized only by the key.
 var (
-	withNodes  = grace{time.Second, 100 * time.Millisecond}
-	withPeople = grace{5 * time.Second, 500 * time.Millisecond}
+	nodeGrace   = grace{time.Second, 100 * time.Millisecond}
+	personGrace = grace{5 * time.Second, 500 * time.Millisecond}
 )
 
 // shouldAwaitKey reports whether to postpone the decision about l, because sshd may soon reveal its key
@@ -156,13 +156,13 @@ var (
 // none), and now is the time since boot. It returns false for a login that began after sshd started to
 // refuse the revoked keys.
 func (r revocation) shouldAwaitKey(l *login, why cause, now time.Duration) bool {
-	p := withNodes
+	p := nodeGrace
 	isUnaffected := why == "" && (!r.people || l.isIdentified())
 	switch {
 	case r.isEmpty(), why == byKey, isUnaffected:
 		return false
 	case why != byAddress && r.people:
-		p = withPeople
+		p = personGrace
 	}
 
 	hasSSHDTold := len(l.auth.files) > 0 || (l.logged != nil && l.logged.Key != "")

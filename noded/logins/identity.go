@@ -49,7 +49,7 @@ func (l *login) deriveIdentity() identity {
 		keys = union(keys, byFiles.keys)
 	}
 
-	if l.several && byFiles.certainty == unidentified {
+	if l.severalMethods && byFiles.certainty == unidentified {
 		// The client may have used another key before the one that was logged.
 		return identity{keys: keys}
 	}
@@ -71,7 +71,7 @@ func (a *authInfo) deriveIdentity() (id identity) {
 
 	switch {
 	case !a.complete || slices.ContainsFunc(a.possible, func(f *authFile) bool { return !f.intact }):
-	case slices.ContainsFunc(a.possible, func(f *authFile) bool { return !f.saysSame(a.possible[0]) }):
+	case slices.ContainsFunc(a.possible, func(f *authFile) bool { return !f.hasSameContent(a.possible[0]) }):
 		id.certainty = narrowed
 	default:
 		id.certainty = exact
@@ -80,7 +80,7 @@ func (a *authInfo) deriveIdentity() (id identity) {
 	return id
 }
 
-func (a *authFile) saysSame(b *authFile) bool {
+func (a *authFile) hasSameContent(b *authFile) bool {
 	return a.method == b.method && slices.EqualFunc(a.keys, b.keys, cluster.SSHKey.Equal)
 }
 

@@ -42,7 +42,7 @@ func (s *Sessions) findPossibleFiles(logins []*login, uid int, listed time.Time)
 	}
 
 	slices.SortFunc(idle, func(a, b *login) int { return cmp.Compare(b.findEarliestFileTime(), a.findEarliestFileTime()) })
-	folders := authFolders{uid, map[fileID][]*authFile{}}
+	folders := authDirCache{uid, map[fileID][]*authFile{}}
 	candidates := make([][]*authFile, len(idle))
 	for i, l := range idle {
 		candidates[i] = l.selectCandidates(folders.listFiles(s.translatePath(l.serves[0].PID, "/tmp")), taken, listed)

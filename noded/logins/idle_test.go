@@ -82,7 +82,7 @@ func (o *office) find(c *sshdtest.Client) rpc.SSHConnection {
 // findFile returns the only file with a person's key.
 func (o *office) findFile(name string) string {
 	o.t.Helper()
-	files := (&authFolders{}).readFolder(filepath.Join(o.Dir, "tmp"))
+	files := (&authDirCache{}).readAuthDir(filepath.Join(o.Dir, "tmp"))
 	files = slices.DeleteFunc(files, func(f *authFile) bool { return !slices.ContainsFunc(f.keys, o.Public(name).Equal) })
 	if len(files) != 1 {
 		o.t.Fatalf("%d files have the key of %s", len(files), name)

@@ -40,9 +40,9 @@ const (
 	minRetry = time.Second
 	maxRetry = 10 * time.Minute
 
-	// entriesOfPID is the maximum number of journal entries kept for one process. sshd logs only one,
+	// maxEntriesPerPID is the maximum number of journal entries kept for one process. sshd logs only one,
 	// so any further entries are forged.
-	entriesOfPID = 8
+	maxEntriesPerPID = 8
 
 	// pruneFrom is the lowest threshold, in PIDs, above which loginTable is pruned of exited processes
 	// again.
@@ -88,7 +88,7 @@ func (t *loginTable) addEntry(e systemd.Login) {
 	defer t.mu.Unlock()
 
 	list := slices.DeleteFunc(t.entries[e.PID], func(o systemd.Login) bool { return isBefore(o, began) })
-	if len(list) < entriesOfPID && !slices.Contains(list, e) {
+	if len(list) < maxEntriesPerPID && !slices.Contains(list, e) {
 		list = append(list, e)
 	}
 	t.entries[e.PID] = list

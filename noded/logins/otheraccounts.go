@@ -36,7 +36,7 @@ func (s *Sessions) ListOtherAccounts(ctx context.Context) (list []rpc.AccountKey
 
 	for uid, logins := range s.findLoginsOfOthers(d, all) {
 		for _, l := range logins {
-			l.several = d.SeveralMethods && l.findStartTime() > time.Duration(s.oneMethodUntil.Load())
+			l.severalMethods = d.SeveralMethods && l.findStartTime() > time.Duration(s.oneMethodUntil.Load())
 			l.journaled = s.cfg.Journal != nil && !d.Quiet
 			s.awaitEntry(limit, l)
 		}
@@ -48,7 +48,7 @@ func (s *Sessions) ListOtherAccounts(ctx context.Context) (list []rpc.AccountKey
 		s.findPossibleFiles(logins, uid, listed)
 
 		for _, l := range logins {
-			l.several = l.several || l.mayHaveUnloggedKey()
+			l.severalMethods = l.severalMethods || l.mayHaveUnloggedKey()
 			list = append(list, s.listAccountKeys(l)...)
 		}
 	}
@@ -93,9 +93,9 @@ func (s *Sessions) awaitEntry(ctx context.Context, l *login) {
 	s.awaitBacklog(ctx)
 	for {
 		l.logged = s.logged.findEntry(l)
-		isNew := processes.SinceBoot()-l.findEarliestFileTime() < slack.Add(withPeople.age)
+		isNew := processes.SinceBoot()-l.findEarliestFileTime() < slack.Add(personGrace.age)
 		mayCome := l.logged == nil && l.journaled && isNew && s.isOpenHere(l)
-		if !mayCome || wake.Pause(ctx, lookPause, nil) != nil {
+		if !mayCome || wake.Pause(ctx, pollInterval, nil) != nil {
 			return
 		}
 	}
@@ -111,7 +111,7 @@ func (l *login) mayHaveUnloggedKey() bool {
 // isFullyLogged reports whether the journal entry alone identifies l: the login needed only one method,
 // and the entry shows either the key or a method without a key.
 func (l *login) isFullyLogged() bool {
-	return l.logged != nil && !l.several && (l.logged.Key != "" || l.logged.Method != "publickey")
+	return l.logged != nil && !l.severalMethods && (l.logged.Key != "" || l.logged.Method != "publickey")
 }
 
 // listAccountKeys returns the items of ListOtherAccounts for one login.

@@ -141,21 +141,21 @@ func (s *Sessions) load() {
 	}
 	if err != nil {
 		s.cfg.Log.Error("revoked SSH sessions may still run: the file that lists them cannot be read", zap.Error(err))
-		s.unread = true // make the next save replace the file
+		s.fileUnreadable = true // make the next save replace the file
 		return
 	}
 
-	s.filed = left.clone()
+	s.savedRevocation = left.clone()
 	s.add(left)
 }
 
 // save writes the pending revocation to cfg.File, or removes the file if nothing is pending.
 func (s *Sessions) save() error {
-	s.filing.Lock()
-	defer s.filing.Unlock()
+	s.saveMu.Lock()
+	defer s.saveMu.Unlock()
 
 	left := s.copyPending()
-	if left.equal(s.filed) && !s.unread {
+	if left.equal(s.savedRevocation) && !s.fileUnreadable {
 		return nil
 	}
 
@@ -169,7 +169,7 @@ func (s *Sessions) save() error {
 		return fmt.Errorf("record which SSH sessions are to be ended: %w", err)
 	}
 
-	s.filed = left
-	s.unread = false
+	s.savedRevocation = left
+	s.fileUnreadable = false
 	return nil
 }

@@ -26,20 +26,20 @@ func (s *Sessions) RevokePeople(old, next []sshkeys.Person) bool {
 	return s.add(lost)
 }
 
-// maxFormer limits the number of revoked keys whose owners are cached. Above it, the cache is cleared.
-const maxFormer = 4096
+// maxRevokedOwners limits the number of revoked keys whose owners are cached. Above it, the cache is cleared.
+const maxRevokedOwners = 4096
 
 // rememberOwners records the owners of revoked keys, because the new map does not list them.
 func (s *Sessions) rememberOwners(people []sshkeys.Person, revoked []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.former) > maxFormer {
-		clear(s.former)
+	if len(s.revokedOwners) > maxRevokedOwners {
+		clear(s.revokedOwners)
 	}
 	for _, p := range people {
 		for _, k := range p.Keys {
 			if p.Name != "" && slices.Contains(revoked, keyText(k)) {
-				s.former[sshkeys.Fingerprint(k)] = p.Name
+				s.revokedOwners[sshkeys.Fingerprint(k)] = p.Name
 			}
 		}
 	}

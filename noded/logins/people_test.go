@@ -153,8 +153,8 @@ func TestLoginUnderWayIsDecided(t *testing.T) {
 			sign := sync.OnceFunc(func() { close(held.signs) })
 			defer sign()
 			if !c.idle { // on a slow machine the login would be too old for the sweeps to wait
-				defer func(usual grace) { withNodes = usual }(withNodes)
-				withNodes.age = time.Hour
+				defer func(usual grace) { nodeGrace = usual }(nodeGrace)
+				nodeGrace.age = time.Hour
 			}
 			logins := make(chan *sshdtest.Client, 1)
 			go func() {

@@ -84,11 +84,11 @@ type Config struct {
 // new revocation does not wait for a sweep. s.mu may be locked while s.sweeping or s.filing is held,
 // but not the other way round.
 type Sessions struct {
-	cfg  Config
-	proc processes.Dir
-	root string        // root directory under which to look for a Ganeti installation
-	turn chan struct{} // a lock that serializes calls of Await
-	wake chan struct{} // wakes Run
+	cfg       Config
+	proc      processes.Dir
+	root      string        // root directory under which to look for a Ganeti installation
+	awaitLock chan struct{} // a lock that serializes calls of Await
+	wake      chan struct{} // wakes Run
 
 	loggedIn   chan struct{} // wakes recordLogins
 	watchUntil atomic.Int64  // time since boot until which sweeps keep polling; see watchUnfinished
@@ -113,16 +113,16 @@ type Sessions struct {
 	identifying sync.Mutex
 	unlogged    map[sessionID]bool // sessions whose login is not in the journal; guarded by identifying
 
-	filing sync.Mutex
-	filed  revocation // current content of cfg.File; guarded by filing
-	unread bool       // true if cfg.File was unreadable and must be replaced; guarded by filing
+	saveMu          sync.Mutex
+	savedRevocation revocation // current content of cfg.File; guarded by filing
+	fileUnreadable  bool       // true if cfg.File was unreadable and must be replaced; guarded by filing
 
-	mu      sync.Mutex
-	pending revocation    // keys and addresses whose logins must be ended
-	clean   int           // number of consecutive sweeps that found no revoked login
-	last    time.Time     // time of the latest sweep counted in clean
-	oldest  time.Duration // earliest start (since boot) of a connection that may use a revoked key
-	former  owners        // owners of the keys that were revoked since noded started
+	mu            sync.Mutex
+	pending       revocation    // keys and addresses whose logins must be ended
+	clean         int           // number of consecutive sweeps that found no revoked login
+	last          time.Time     // time of the latest sweep counted in clean
+	oldest        time.Duration // earliest start (since boot) of a connection that may use a revoked key
+	revokedOwners owners        // owners of the keys that were revoked since noded started
 
 	// formerNodes holds the nodes that have lost their SSH authorization since noded started, keyed by
 	// address. It is guarded by mu.
@@ -143,21 +143,21 @@ func New(cfg Config) *Sessions {
 
 func newSessions(cfg Config) *Sessions {
 	s := &Sessions{
-		cfg:         cfg,
-		proc:        processes.System,
-		root:        "/",
-		turn:        make(chan struct{}, 1),
-		wake:        make(chan struct{}, 1),
-		loggedIn:    make(chan struct{}, 1),
-		endedByKey:  map[string]int{},
-		ended:       map[string]bool{},
-		former:      owners{},
-		quotas:      loginQuotas{},
-		record:      record{path: cfg.Record, log: cfg.Log},
-		logged:      loginTable{proc: processes.System, entries: map[int][]systemd.Login{}},
-		backlog:     make(chan struct{}),
-		lookups:     make(chan lookup),
-		formerNodes: map[netip.Prefix]cluster.NodeID{},
+		cfg:           cfg,
+		proc:          processes.System,
+		root:          "/",
+		awaitLock:     make(chan struct{}, 1),
+		wake:          make(chan struct{}, 1),
+		loggedIn:      make(chan struct{}, 1),
+		endedByKey:    map[string]int{},
+		ended:         map[string]bool{},
+		revokedOwners: owners{},
+		quotas:        loginQuotas{},
+		record:        record{path: cfg.Record, log: cfg.Log},
+		logged:        loginTable{proc: processes.System, entries: map[int][]systemd.Login{}},
+		backlog:       make(chan struct{}),
+		lookups:       make(chan lookup),
+		formerNodes:   map[netip.Prefix]cluster.NodeID{},
 	}
 
 	s.backlogRead = sync.OnceFunc(func() { close(s.backlog) })

@@ -127,7 +127,7 @@ func (s *Sessions) identifyLogins(ctx context.Context, v survey, listed time.Tim
 // is still expected, and that neither the record nor an auth file of their own identifies.
 func (s *Sessions) findEntries(v survey) {
 	for _, l := range v.logins {
-		l.several = v.sshd.SeveralMethods
+		l.severalMethods = v.sshd.SeveralMethods
 		l.journaled = s.cfg.Journal != nil && !v.sshd.Quiet
 		// Call hasPassed before findEntry. In the other order, an entry that arrives between the two
 		// calls would be taken as permanently missing.

@@ -77,8 +77,8 @@ func (s *Sessions) surveyDecided(ctx context.Context, deadline time.Time) (surve
 // mayBeDecidedSoon reports whether l may have used a revoked key, and sshd or the journal may be about
 // to reveal which key it used.
 func (s *Sessions) mayBeDecidedSoon(l *login) bool {
-	isNew := processes.SinceBoot()-l.findStartTime() < slack.Add(withPeople.age)
-	awaitsMethod := l.several && (l.isUnfinished() || l.id.certainty == unidentified) && len(s.record.findDoubts(l.name())) > 0
+	isNew := processes.SinceBoot()-l.findStartTime() < slack.Add(personGrace.age)
+	awaitsMethod := l.severalMethods && (l.isUnfinished() || l.id.certainty == unidentified) && len(s.record.findDoubts(l.name())) > 0
 	return (isNew && awaitsMethod) || s.awaitsEntry(l)
 }
 

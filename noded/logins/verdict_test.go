@@ -42,17 +42,17 @@ func TestG4VerdictAwaitsKey(t *testing.T) {
 		"nothing revoked":         {why: byDoubt, empty: true},
 		"revoked key":             {why: byKey},
 		"other address":           {},
-		"may be a person":         {people: true, age: withPeople.age, want: true},
-		"too old for a person":    {people: true, age: withPeople.age + ms},
+		"may be a person":         {people: true, age: personGrace.age, want: true},
+		"too old for a person":    {people: true, age: personGrace.age + ms},
 		"identified":              {login: login{id: identity{certainty: exact}}, people: true},
-		"too old for an address":  {why: byAddress, people: true, age: withNodes.age + ms},
-		"too old for a node":      {why: byDoubt, age: withNodes.age + ms},
+		"too old for an address":  {why: byAddress, people: true, age: nodeGrace.age + ms},
+		"too old for a node":      {why: byDoubt, age: nodeGrace.age + ms},
 		"has a file":              {login: login{auth: authInfo{files: []string{"a"}}}, why: byAddress},
 		"logged with a key":       {login: login{logged: &systemd.Login{Key: "a"}}, why: byAddress},
 		"logged without a key":    {login: login{logged: &systemd.Login{}}, why: byAddress, want: true},
 		"began at the refusal":    {why: byAddress, age: ms, refused: ms, want: true},
 		"began after the refusal": {why: byAddress, refused: ms},
-		"refused long ago":        {why: byAddress, age: withNodes.age, refused: withNodes.after},
+		"refused long ago":        {why: byAddress, age: nodeGrace.age, refused: nodeGrace.after},
 	} {
 		r := revocation{people: c.people}
 		if !c.empty {

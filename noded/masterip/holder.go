@@ -32,9 +32,9 @@ type Status struct {
 	Problem string // error text of the last check, or "" if it succeeded
 }
 
-// round is the interval between checks of the cluster address. It bounds how long a change by another
+// checkInterval is the interval between checks of the cluster address. It bounds how long a change by another
 // program goes unnoticed.
-const round = 5 * time.Second
+const checkInterval = 5 * time.Second
 
 // announceAt lists the delays, from the moment the address was set, at which it is announced to the
 // local network. The announcement is repeated because packets may be lost.
@@ -47,10 +47,10 @@ type Holder struct {
 	wake chan struct{}
 
 	// The following fields are used only by Run's goroutine.
-	mine  *cluster.MasterAddress // address that noded has set, as recorded in cfg.File, or nil
-	taken time.Time              // when this process set the address
-	told  int                    // number of announcements sent since the address was set
-	next  time.Time              // when the next announcement is due; zero if none is left
+	mine              *cluster.MasterAddress // address that noded has set, as recorded in cfg.File, or nil
+	taken             time.Time              // when this process set the address
+	announcementsSent int                    // number of announcements sent since the address was set
+	next              time.Time              // when the next announcement is due; zero if none is left
 
 	mu     sync.Mutex
 	status Status
@@ -110,14 +110,14 @@ func (h *Holder) Run(ctx context.Context) error {
 		}
 
 		want := h.cfg.Look()
-		h.follow(want)
-		timer.Reset(h.pause(want))
+		h.reconcile(want)
+		timer.Reset(h.nextCheckDelay(want))
 	}
 }
 
-// pause returns how long Run waits for its next check, unless Poke wakes it earlier.
-func (h *Holder) pause(w Want) time.Duration {
-	wait := wake.Align(round)
+// nextCheckDelay returns how long Run waits for its next check, unless Poke wakes it earlier.
+func (h *Holder) nextCheckDelay(w Want) time.Duration {
+	wait := wake.Align(checkInterval)
 	if w.Left > 0 {
 		// Wake up when the lease expires, because there is no notification of that.
 		wait = min(wait, w.Left)
@@ -128,8 +128,8 @@ func (h *Holder) pause(w Want) time.Duration {
 	return wait
 }
 
-// follow sets, renews or removes the cluster address as w requires, and stores the result for Status.
-func (h *Holder) follow(w Want) {
+// reconcile sets, renews or removes the cluster address as w requires, and stores the result for Status.
+func (h *Holder) reconcile(w Want) {
 	act, life := Decide(w)
 	h.next = time.Time{}
 	s := Status{Address: w.Address}
@@ -144,16 +144,16 @@ func (h *Holder) follow(w Want) {
 		s.Held, err = h.hold(*w.Address, life)
 	}
 	if act == Keep {
-		s.Held, err = h.stands(*w.Address)
+		s.Held, err = h.isStillSet(*w.Address)
 	}
 
 	if err != nil {
 		s.Problem = err.Error()
 	}
-	h.note(s)
+	h.setStatus(s)
 }
 
-func (h *Holder) note(s Status) {
+func (h *Holder) setStatus(s Status) {
 	h.mu.Lock()
 	old := h.status
 	h.status = s
@@ -233,7 +233,7 @@ func (h *Holder) hold(m cluster.MasterAddress, life time.Duration) (held bool, e
 	}
 	if here == nil || h.taken.IsZero() {
 		h.taken = time.Now()
-		h.told = 0
+		h.announcementsSent = 0
 	}
 
 	return true, h.announce(m)
@@ -242,20 +242,20 @@ func (h *Holder) hold(m cluster.MasterAddress, life time.Duration) (held bool, e
 // announce sends the ARP or neighbour announcements for m that are due according to announceAt, and
 // schedules the next one.
 func (h *Holder) announce(m cluster.MasterAddress) error {
-	for h.told < len(announceAt) && time.Since(h.taken) >= announceAt[h.told] {
-		h.told++
+	for h.announcementsSent < len(announceAt) && time.Since(h.taken) >= announceAt[h.announcementsSent] {
+		h.announcementsSent++
 		if err := h.cfg.Kernel.Announce(m.Netdev, m.Address.Addr()); err != nil {
 			return err
 		}
 	}
-	if h.told < len(announceAt) {
-		h.next = h.taken.Add(announceAt[h.told])
+	if h.announcementsSent < len(announceAt) {
+		h.next = h.taken.Add(announceAt[h.announcementsSent])
 	}
 	return nil
 }
 
-// stands reports whether an earlier noded process set the address m, and it is still on its device.
-func (h *Holder) stands(m cluster.MasterAddress) (bool, error) {
+// isStillSet reports whether an earlier noded process set the address m, and it is still on its device.
+func (h *Holder) isStillSet(m cluster.MasterAddress) (bool, error) {
 	if h.mine == nil || *h.mine != m {
 		return false, nil
 	}

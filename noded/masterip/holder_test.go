@@ -138,7 +138,7 @@ func TestForeignAddressesAreLeftAlone(t *testing.T) {
 				t.Errorf("%s: %+v", name, m.k.all())
 			}
 			m.k.edit(nothing)
-			m.wait(round)
+			m.wait(checkInterval)
 			m.want(name+", removed", true, "")
 		})
 	}
@@ -151,10 +151,10 @@ func TestAdministratorsHands(t *testing.T) {
 		m.start()
 		m.news(true, lease)
 		m.k.edit(nothing)
-		m.wait(round)
+		m.wait(checkInterval)
 		m.want("removed by hand", true, "")
 		m.k.edit(func(p []fakePlace) []fakePlace { p[0].Forever, p[0].mine = true, false; return p })
-		m.wait(round)
+		m.wait(checkInterval)
 		m.want("made permanent by hand", false, "not by this noded")
 		m.news(false, lease)
 		if len(m.k.all()) != 1 {
@@ -206,7 +206,7 @@ func TestKernelRefuses(t *testing.T) {
 		m.news(true, lease)
 		m.want("refused", false, "operation not permitted")
 		m.k.set(nil)
-		m.wait(round)
+		m.wait(checkInterval)
 		m.want("allowed", true, "")
 		m.k.set(errors.New("busy"))
 		m.news(false, lease)
@@ -233,7 +233,7 @@ func TestDamagedRecord(t *testing.T) {
 			if s := m.h.Status(); s.Held || !contains(s.Problem, "not by this noded") {
 				t.Errorf("%q: %+v", text, s)
 			}
-			m.wait(lease + round)
+			m.wait(lease + checkInterval)
 			m.want(text, true, "")
 		})
 	}

@@ -36,7 +36,7 @@ const listTries = 5
 // Places implements Kernel.
 func (system) Places() ([]Place, error) {
 	names := map[int]string{}
-	links, err := again(netlink.LinkList)
+	links, err := retryDump(netlink.LinkList)
 	if err != nil {
 		return nil, fmt.Errorf("list network devices: %w", err)
 	}
@@ -44,7 +44,7 @@ func (system) Places() ([]Place, error) {
 		names[l.Attrs().Index] = l.Attrs().Name
 	}
 
-	list, err := again(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
+	list, err := retryDump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
 	if err != nil {
 		return nil, fmt.Errorf("list addresses: %w", err)
 	}
@@ -61,7 +61,7 @@ func (system) Places() ([]Place, error) {
 	return places, nil
 }
 
-func again[T any](list func() ([]T, error)) (out []T, err error) {
+func retryDump[T any](list func() ([]T, error)) (out []T, err error) {
 	for range listTries {
 		if out, err = list(); !errors.Is(err, netlink.ErrDumpInterrupted) {
 			return out, err

@@ -67,7 +67,7 @@ func TestRumourBringsMaps(t *testing.T) {
 			m := f.demote(honest)
 			f.silent = map[cluster.NodeID]bool{ct.NodeID(5 - honest): true}
 			n.announcements.noteVersion(m.At())
-			holds(t, n, m.At(), fetchPauseFirst+2*pullPatience)
+			holds(t, n, m.At(), fetchPauseFirst+2*hedgeDelay)
 		})
 	}
 }
@@ -154,7 +154,7 @@ func TestProvenMapIsSoughtAgain(t *testing.T) {
 		if news, err := n.cfg.Keeper.DeliverBeacon(ct.Beacon(m, ct.Epoch0.Add(time.Second), 1, 2)); err != nil || !news {
 			t.Fatal(news, err)
 		}
-		n.heardByGossip()
+		n.onGossipBeacon()
 		time.Sleep(time.Minute) // why-sleep: virtual time
 		if _, err := f.nodes[ct.NodeID(2)].Deliver(t.Context(), &rpc.MapDelivery{Maps: []candmap.Envelope{ct.Seal(m, 1, 2)}}); err != nil {
 			t.Fatal(err)

@@ -12,9 +12,9 @@ import (
 	"rolekey/rpc"
 )
 
-// awaitedLimit is how long the command "noded trust" waits for the master to deliver the confirmed map.
+// deliveryTimeout is how long the command "noded trust" waits for the master to deliver the confirmed map.
 // The master retries its deliveries every few seconds.
-const awaitedLimit = 15 * time.Second
+const deliveryTimeout = 15 * time.Second
 
 // awaited is a map that the local administrator has confirmed by its hash, and that Trust is waiting
 // for the master to deliver.
@@ -36,9 +36,9 @@ func (f *Feed) expectMap(hash cluster.Digest) (a *awaited, end func()) {
 }
 
 // awaitDelivery waits for the expected map to be delivered, and returns its acknowledgement. It returns
-// false if awaitedLimit elapses or ctx is done first.
+// false if deliveryTimeout elapses or ctx is done first.
 func (a *awaited) awaitDelivery(ctx context.Context) (candmap.Ack, bool) {
-	limit := time.NewTimer(awaitedLimit)
+	limit := time.NewTimer(deliveryTimeout)
 	defer limit.Stop()
 	select {
 	case ack := <-a.took:

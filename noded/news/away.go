@@ -22,10 +22,10 @@ const pollPause = time.Second
 // away holds the state of the polls with which a node confirms maps with other nodes after it has been
 // out of contact (see candmap.Doubt).
 type away struct {
-	turn    chan struct{} // a lock that serializes polls
-	tried   time.Time     // time of the last inconclusive poll; guarded by turn
-	problem atomic.Pointer[cluster.Error]
-	news    chan struct{} // wakes pullMissing when gossip brings a beacon that needs a poll
+	pollLock chan struct{} // a lock that serializes polls
+	tried    time.Time     // time of the last inconclusive poll; guarded by turn
+	problem  atomic.Pointer[cluster.Error]
+	news     chan struct{} // wakes pullMissing when gossip brings a beacon that needs a poll
 }
 
 // Undecided returns the reason why this node, after being out of contact, has not been able to confirm
@@ -37,21 +37,21 @@ func (f *Feed) Undecided() *cluster.Error {
 	return f.away.problem.Load()
 }
 
-// settleDoubt polls other nodes if this node has been out of contact (see candmap.Doubt), and adopts
+// confirmAfterAbsence polls other nodes if this node has been out of contact (see candmap.Doubt), and adopts
 // the branch of the map history that most of them hold. offered holds the maps of the delivery that
 // caused the call, if any.
-func (f *Feed) settleDoubt(ctx context.Context, offered []candmap.Envelope) {
+func (f *Feed) confirmAfterAbsence(ctx context.Context, offered []candmap.Envelope) {
 	before := f.cfg.Keeper.Doubt()
 	if before == candmap.Sure {
 		return
 	}
 
 	select {
-	case f.away.turn <- struct{}{}:
+	case f.away.pollLock <- struct{}{}:
 	case <-ctx.Done():
 		return
 	}
-	defer func() { <-f.away.turn }()
+	defer func() { <-f.away.pollLock }()
 
 	if now := f.cfg.Keeper.Doubt(); now == candmap.Sure || now < before {
 		return // a concurrent call has already polled with success
@@ -121,7 +121,7 @@ func (f *Feed) deliverMaps(ctx context.Context, maps []candmap.Envelope, docs []
 	if cluster.CodeOf(err) == cluster.CodeMapUnconfirmed {
 		// Retry even if this call does not poll: a concurrent call may have got the confirmation since
 		// the refusal.
-		f.settleDoubt(ctx, maps)
+		f.confirmAfterAbsence(ctx, maps)
 		ack, err = f.cfg.Keeper.Deliver(ctx, maps, docs)
 	}
 	if cluster.CodeOf(err) == cluster.CodeMapUnconfirmed && f.Undecided() == nil {
@@ -135,15 +135,15 @@ func (f *Feed) deliverMaps(ctx context.Context, maps []candmap.Envelope, docs []
 func (f *Feed) deliverBeacon(ctx context.Context, env candmap.Envelope) (news bool, err error) {
 	news, err = f.cfg.Keeper.DeliverBeacon(env)
 	if err == nil && f.cfg.Keeper.Doubt() == candmap.DoubtAll {
-		f.settleDoubt(ctx, nil)
+		f.confirmAfterAbsence(ctx, nil)
 	}
 	return news, err
 }
 
-// heardByGossip handles a new beacon that arrived by gossip. If a newer map must be fetched or other
+// onGossipBeacon handles a new beacon that arrived by gossip. If a newer map must be fetched or other
 // nodes must be polled, it wakes the goroutines that do so, because the gossip handler must not wait
 // for the network.
-func (f *Feed) heardByGossip() {
+func (f *Feed) onGossipBeacon() {
 	if at, behind := f.cfg.Keeper.Behind(); behind {
 		f.announcements.noteVersion(at)
 	}

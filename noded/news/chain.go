@@ -61,12 +61,12 @@ func (f *Feed) keepChain(ctx context.Context) error {
 }
 
 // pauseChain waits for the duration pause before the next attempt to fill the chain of maps. A
-// candidate waits at most pullMost, because other nodes get the chain from it.
+// candidate waits at most maxPullDelay, because other nodes get the chain from it.
 func (f *Feed) pauseChain(ctx context.Context, pause time.Duration) error {
-	if err := task.Pause(ctx, min(pause, pullMost)); err != nil {
+	if err := task.Pause(ctx, min(pause, maxPullDelay)); err != nil {
 		return err
 	}
-	return f.awaitChange(ctx, time.After(pause-pullMost), f.isCandidate)
+	return f.awaitChange(ctx, time.After(pause-maxPullDelay), f.isCandidate)
 }
 
 // awaitChange waits until condition returns true, and checks it whenever the node's view changes. It

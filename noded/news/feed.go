@@ -72,7 +72,7 @@ type Feed struct {
 // New returns a Feed and loads its gossip keys. The caller must start Run.
 func New(cfg Config) (*Feed, error) {
 	f := &Feed{cfg: cfg, log: cfg.Log, nodeGone: make(chan struct{}, 1), skipped: make(chan *candmap.Verified, maxSkips)}
-	f.away.turn = make(chan struct{}, 1)
+	f.away.pollLock = make(chan struct{}, 1)
 	f.away.news = make(chan struct{}, 1)
 	f.announcements.news = make(chan struct{}, 1)
 	f.otherKey = make(chan struct{}, 1)

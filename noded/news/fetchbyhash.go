@@ -27,12 +27,12 @@ const (
 // with the map and roster in known, which may be outdated. So it also asks nodes that are not
 // candidates there: every node serves its maps to the other members.
 type mapSearch struct {
-	hash   cluster.Digest
-	known  *candmap.View
-	newest cluster.Version // the newest version that this node ever held; an older map is refused
-	self   cluster.NodeID
-	client Client
-	turn   chan struct{} // a lock that serializes roster downloads, since all nodes have the same roster
+	hash       cluster.Digest
+	known      *candmap.View
+	newest     cluster.Version // the newest version that this node ever held; an older map is refused
+	self       cluster.NodeID
+	client     Client
+	rosterLock chan struct{} // a lock that serializes roster downloads, since all nodes have the same roster
 }
 
 // foundMap is the result of a mapSearch: the map, all documents of its roster, and the sender's newest
@@ -176,11 +176,11 @@ func (q *mapSearch) verifyMap(ctx context.Context, node cluster.NodeID, env cand
 	}
 
 	select {
-	case q.turn <- struct{}{}:
+	case q.rosterLock <- struct{}{}:
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
-	defer func() { <-q.turn }()
+	defer func() { <-q.rosterLock }()
 
 	docs, err := q.fetchRoster(ctx, node, v.Roster)
 	if err != nil {
@@ -255,7 +255,7 @@ func (q *mapSearch) explainFailure(answers []answer) error {
 	all := joinTexts(told)
 	switch {
 	case len(answers) == 0:
-		return cluster.Errorf(cluster.CodeUnavailable, "this node knows no other node to ask").WithHint(comeBack)
+		return cluster.Errorf(cluster.CodeUnavailable, "this node knows no other node to ask").WithHint(rejoinHint)
 	case slices.ContainsFunc(answers, func(a answer) bool { return a.offered }):
 		return cluster.Errorf(cluster.CodeUnavailable, "the map was found, but not its roster: %s", all).
 			WithHint("run the command again")
@@ -265,12 +265,12 @@ func (q *mapSearch) explainFailure(answers []answer) error {
 		return cluster.Errorf(cluster.CodeIdentityMismatch,
 			"no node could be asked: %s answer with keys that this node's roster does not list, "+
 				"perhaps because their certificates were renewed in the meantime: %s", joinTexts(strange), all).
-			WithHint(freshHash + comeBack)
+			WithHint(freshHashHint + rejoinHint)
 	case len(refusing) > 0:
-		return cluster.Errorf(cluster.CodeNotInRoster, "no node could be asked: %s no longer know this node: %s", joinTexts(refusing), all).WithHint(comeBack)
+		return cluster.Errorf(cluster.CodeNotInRoster, "no node could be asked: %s no longer know this node: %s", joinTexts(refusing), all).WithHint(rejoinHint)
 	default:
 		return cluster.Errorf(cluster.CodeUnavailable, "none of the %d nodes that this node knows could be reached: %s", len(silent), all).
-			WithHint(freshHash + "check the network and the firewall; if they have other addresses now, " + comeBack)
+			WithHint(freshHashHint + "check the network and the firewall; if they have other addresses now, " + rejoinHint)
 	}
 }
 

@@ -62,7 +62,7 @@ func (f *Feed) openGossip() error {
 	c.Key = keys[0]
 	c.Holder = f.cfg.Keeper
 	c.Log = f.log.Named("gossip")
-	c.OnNews = func(candmap.Envelope) { f.heardByGossip() }
+	c.OnNews = func(candmap.Envelope) { f.onGossipBeacon() }
 	c.OnRumour = f.announcements.noteVersion
 	c.OnUnknownKey = f.noteUnknownKey
 	if f.gossip, err = gossip.New(c); err != nil {

@@ -30,17 +30,17 @@ const hintsFile = "peers.json"
 type Hints struct {
 	path string
 
-	mu   sync.Mutex
-	said hintsByNode // current hints; replaced on each change, never modified in place
+	mu     sync.Mutex
+	byNode hintsByNode // current hints; replaced on each change, never modified in place
 }
 
 // OpenHints reads the saved address hints from a file in dir. It logs and ignores a damaged file,
 // because the administrator can enter the hints again.
 func OpenHints(dir string, log *zap.Logger) *Hints {
 	h := &Hints{path: filepath.Join(dir, hintsFile)}
-	if _, err := atomicfile.ReadJSON(h.path, &h.said); err != nil {
+	if _, err := atomicfile.ReadJSON(h.path, &h.byNode); err != nil {
 		log.Warn("cannot read the addresses of other nodes; enter them again with noded peers", zap.Error(err))
-		h.said = nil
+		h.byNode = nil
 	}
 	return h
 }
@@ -49,7 +49,7 @@ func OpenHints(dir string, log *zap.Logger) *Hints {
 func (h *Hints) All() hintsByNode {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.said
+	return h.byNode
 }
 
 // Of returns the addresses that the local administrator has entered for the node id.
@@ -60,19 +60,19 @@ func (h *Hints) editHints(edit func(hintsByNode)) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
-	next := maps.Clone(h.said)
+	next := maps.Clone(h.byNode)
 	if next == nil {
 		next = hintsByNode{}
 	}
 	edit(next)
-	if maps.EqualFunc(next, h.said, slices.Equal[[]netip.Addr]) {
+	if maps.EqualFunc(next, h.byNode, slices.Equal[[]netip.Addr]) {
 		return nil
 	}
 
 	if err := atomicfile.WriteJSON(h.path, next); err != nil {
 		return fmt.Errorf("save the addresses of other nodes: %w", err)
 	}
-	h.said = next
+	h.byNode = next
 	return nil
 }
 

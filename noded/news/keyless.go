@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// keyPatience is how long a node waits for the master to supply a missing gossip key before it
+	// keyWait is how long a node waits for the master to supply a missing gossip key before it
 	// starts polling for maps.
-	keyPatience = 5 * time.Second
+	keyWait = 5 * time.Second
 
 	// keylessPause is the interval at which a node polls for maps while it lacks a gossip key. A large
 	// cluster uses a longer one.
@@ -58,7 +58,7 @@ func (f *Feed) awaitKeyFault(ctx context.Context) bool {
 	for {
 		news := f.cfg.Changes.Wait()
 		if f.lacksGossipKey() {
-			if task.Pause(ctx, keyPatience+f.computeRekeySpread()) != nil || f.lacksGossipKey() {
+			if task.Pause(ctx, keyWait+f.computeRekeySpread()) != nil || f.lacksGossipKey() {
 				return ctx.Err() == nil
 			}
 			select {

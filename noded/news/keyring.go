@@ -23,8 +23,8 @@ type keyring struct {
 	gossip *gossip.Gossip          // the gossip instance that uses the keys
 	wanted func() []cluster.Digest // returns the digests of the keys in the roster, or nil if it has none
 
-	turn sync.Mutex // serializes changes of the keys
-	held atomic.Pointer[[]cluster.Secret]
+	changeMu sync.Mutex // serializes changes of the keys
+	held     atomic.Pointer[[]cluster.Secret]
 }
 
 // readKeys reads the gossip keys from a file, where they are concatenated, gossip.KeySize bytes each.
@@ -67,8 +67,8 @@ func chooseKeys(wanted []cluster.Digest, known []cluster.Secret) (keys []cluster
 // keys and from the master's reply. one and all are the single key and the key list in that reply. A
 // master below feature level 3 sends only the single key, which is adopted if the roster lists none.
 func (r *keyring) selectKeys(one []byte, all [][]byte) error {
-	r.turn.Lock()
-	defer r.turn.Unlock()
+	r.changeMu.Lock()
+	defer r.changeMu.Unlock()
 	have := *r.held.Load()
 	var known []cluster.Secret
 	for _, k := range append(all[:len(all):len(all)], one) {
@@ -113,8 +113,8 @@ func (r *keyring) useKeys(keys []cluster.Secret) error {
 // dropOld drops all gossip keys except the first, which this node sends with. It does nothing if the
 // roster specifies the keys.
 func (r *keyring) dropOld() error {
-	r.turn.Lock()
-	defer r.turn.Unlock()
+	r.changeMu.Lock()
+	defer r.changeMu.Unlock()
 	if keys := *r.held.Load(); r.wanted() == nil && len(keys) > 1 {
 		return r.useKeys(keys[:1])
 	}

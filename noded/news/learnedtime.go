@@ -15,9 +15,9 @@ import (
 	"rolekey/rpc"
 )
 
-// timeLimit is the timeout for asking the voters for their current time. It allows for a new connection
+// timeQueryTimeout is the timeout for asking the voters for their current time. It allows for a new connection
 // on a slow network.
-const timeLimit = 3 * time.Second
+const timeQueryTimeout = 3 * time.Second
 
 // correctLearnedTime corrects the learned time, this node's estimate of the voters' clocks, until ctx
 // is done. It asks the voters for their time whenever a beacon or map seems to have arrived late.
@@ -61,7 +61,7 @@ func (f *Feed) seemsLate() bool {
 // earliest time that a majority of them has not passed. Each answer is treated as if given when the
 // request was sent, so delaying an answer cannot lower the estimate further.
 func (f *Feed) askVotersForTime(ctx context.Context) {
-	ctx, cancel := slack.WithTimeout(ctx, timeLimit)
+	ctx, cancel := slack.WithTimeout(ctx, timeQueryTimeout)
 	defer cancel()
 
 	held := f.cfg.Keeper.View().Map

@@ -18,13 +18,13 @@ import (
 
 // Limits for polling other nodes about the maps that they hold.
 const (
-	// pollLimit is the timeout for a whole poll. It is short because the master is waiting for this
+	// pollTimeout is the timeout for a whole poll. It is short because the master is waiting for this
 	// node meanwhile.
-	pollLimit = 1500 * time.Millisecond
+	pollTimeout = 1500 * time.Millisecond
 
-	// pollMost is the maximum number of nodes that one poll asks. A poll grows toward it if nodes do
+	// maxPolledNodes is the maximum number of nodes that one poll asks. A poll grows toward it if nodes do
 	// not answer, or if too few of them have a newer map.
-	pollMost = 64
+	maxPolledNodes = 64
 
 	// Once one node has reported a newer map, the poll asks further nodes until pollVotes of them have
 	// reported one.
@@ -64,18 +64,18 @@ func (f *Feed) newPoll(held *candmap.View) *poll {
 }
 
 // askNodes runs the poll and returns its answers. It queries candmap.PollSize nodes concurrently, and
-// one more for each that fails. If no answer arrives for pullPatience, it returns if it has a quorum,
+// one more for each that fails. If no answer arrives for hedgeDelay, it returns if it has a quorum,
 // and otherwise queries further nodes.
 func (p *poll) askNodes(ctx context.Context, offered []candmap.Envelope) *candmap.Poll {
 	var all task.Fanout
 	defer all.Wait()
-	ctx, cancel := slack.WithTimeout(ctx, pollLimit)
+	ctx, cancel := slack.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 
 	answers := make(chan pollResponse, len(p.nodes))
 	wanted := candmap.PollSize
 	for {
-		for p.running+p.countAnswers() < wanted && p.asked < min(len(p.nodes), pollMost) {
+		for p.running+p.countAnswers() < wanted && p.asked < min(len(p.nodes), maxPolledNodes) {
 			n := p.nodes[p.asked]
 			p.asked, p.running = p.asked+1, p.running+1
 			all.Go(func() { answers <- p.askNode(ctx, &n) })
@@ -92,7 +92,7 @@ func (p *poll) askNodes(ctx context.Context, offered []candmap.Envelope) *candma
 			if p.newer > 0 && p.newer < pollVotes {
 				wanted = max(wanted, p.countAnswers()+candmap.PollSize)
 			}
-		case <-time.After(pullPatience):
+		case <-time.After(hedgeDelay):
 			if p.countAnswers() >= candmap.PollQuorum(len(p.nodes)) {
 				return p.buildResult(offered)
 			}

@@ -18,9 +18,9 @@ import (
 
 // Delays between attempts to pull missing maps, beacons or roster documents from other nodes.
 const (
-	pullFirst = 200 * time.Millisecond
-	pullMost  = 15 * time.Second
-	pullIdle  = time.Minute
+	pullFirst    = 200 * time.Millisecond
+	maxPullDelay = 15 * time.Second
+	pullIdle     = time.Minute
 
 	// pullAway is the maximum delay between pulls while no candidate answers, so that a candidate that
 	// comes back is found within a second. With more than 150 nodes, the maximum is pullShare times the
@@ -28,9 +28,9 @@ const (
 	pullAway  = 600 * time.Millisecond
 	pullShare = 4 * time.Millisecond
 
-	// pullPatience is how long a node waits for one candidate before it also asks the next
+	// hedgeDelay is how long a node waits for one candidate before it also asks the next
 	// one, because a machine without power never answers.
-	pullPatience = 250 * time.Millisecond
+	hedgeDelay = 250 * time.Millisecond
 )
 
 // pullMissing fetches from the candidates whatever this node lacks, until ctx is done: a beacon while
@@ -63,9 +63,9 @@ func (f *Feed) pullMissing(ctx context.Context) error {
 // of contact and too few nodes have confirmed its map since, it first polls them again, and returns a
 // shorter time if that does not help.
 func (f *Feed) chooseIdleTime(ctx context.Context) time.Duration {
-	f.settleDoubt(ctx, nil)
+	f.confirmAfterAbsence(ctx, nil)
 	if f.cfg.Keeper.Doubt() != candmap.Sure {
-		return pullMost
+		return maxPullDelay
 	}
 	return pullIdle
 }
@@ -74,9 +74,9 @@ func (f *Feed) chooseIdleTime(ctx context.Context) time.Duration {
 // last pull. The backoff may then be long, because running candidates announce new maps on their own.
 func (f *Feed) pullLimit(answered bool) time.Duration {
 	if r := f.cfg.Keeper.View().Roster; !answered && r != nil {
-		return min(pullMost, max(pullAway, time.Duration(len(r.Nodes()))*pullShare))
+		return min(maxPullDelay, max(pullAway, time.Duration(len(r.Nodes()))*pullShare))
 	}
-	return pullMost
+	return maxPullDelay
 }
 
 // lacksData reports whether this node needs to pull: a newer map is known to exist, its map is stale,
@@ -143,7 +143,7 @@ func (f *Feed) pullFromNormalNodes(ctx context.Context) {
 }
 
 // askInTurn calls ask for one node after another, until enough returns true for a result or all calls
-// have returned. If no result arrives within pullPatience, it starts the next call concurrently.
+// have returned. If no result arrives within hedgeDelay, it starts the next call concurrently.
 func askInTurn[T any](ctx context.Context, nodes []cluster.NodeID, ask func(context.Context, cluster.NodeID) T, enough func(T) bool) {
 	answers := make(chan T, len(nodes))
 	var all task.Fanout
@@ -152,13 +152,13 @@ func askInTurn[T any](ctx context.Context, nodes []cluster.NodeID, ask func(cont
 	defer cancel()
 
 	for asked, heard := 0, 0; heard < len(nodes); {
-		patience := pullPatience
+		patience := hedgeDelay
 		if asked < len(nodes) {
 			node := nodes[asked]
 			asked++
 			all.Go(func() { answers <- ask(ctx, node) })
 		} else {
-			patience = pullMost
+			patience = maxPullDelay
 		}
 
 		select {

@@ -118,7 +118,7 @@ func (f *Feed) findMap(ctx context.Context, hash cluster.Digest) (*foundMap, err
 	}
 	if known.Map == nil || known.Roster == nil {
 		return nil, cluster.Errorf(cluster.CodeUnavailable,
-			"the map or the roster on this disk is lost, so this node knows no other node to ask").WithHint(comeBack)
+			"the map or the roster on this disk is lost, so this node knows no other node to ask").WithHint(rejoinHint)
 	}
 
 	q, err := f.newMapSearch(hash, known, newest)
@@ -166,12 +166,12 @@ func tooOld(at, newest cluster.Version) error {
 		WithHint("take the hash of the newest map: gnt-cluster map on the master shows it")
 }
 
-// freshHash begins the hint that users get when waiting for the master's delivery has failed. The
+// freshHashHint begins the hint that users get when waiting for the master's delivery has failed. The
 // master delivers only its newest map, so the user's hash may be outdated.
-const freshHash = "the hash changes with every new map, so first repeat the command with the one that gnt-cluster map shows now; if that fails, too, "
+const freshHashHint = "the hash changes with every new map, so first repeat the command with the one that gnt-cluster map shows now; if that fails, too, "
 
-// comeBack is the hint of last resort for error messages: remove the node and join it again.
-const comeBack = "take this node out and back in: gnt-node remove NAME on the master (not if this " +
+// rejoinHint is the hint of last resort for error messages: remove the node and join it again.
+const rejoinHint = "take this node out and back in: gnt-node remove NAME on the master (not if this " +
 	"machine is a copy of a node that runs), noded leave --yes here, and noded join - with a new join token"
 
 // newMapSearch prepares a search for the map with the given hash. known is used to find and
@@ -182,5 +182,5 @@ func (f *Feed) newMapSearch(hash cluster.Digest, known *candmap.View, newest clu
 	if err != nil {
 		return nil, fmt.Errorf("ask for map: %w", err)
 	}
-	return &mapSearch{hash: hash, known: known, newest: newest, self: f.cfg.Self, client: client, turn: make(chan struct{}, 1)}, nil
+	return &mapSearch{hash: hash, known: known, newest: newest, self: f.cfg.Self, client: client, rosterLock: make(chan struct{}, 1)}, nil
 }

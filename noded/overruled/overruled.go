@@ -44,10 +44,10 @@ type Record struct {
 	cfg    Config
 	before atomic.Pointer[candmap.View] // view held just before a recovery; nil once Get has evaluated it
 
-	mu      sync.Mutex     // never held while a file is written
-	read    bool           // true once cfg.File has been read
-	told    *rpc.Overruled // summary of the map that a recovery overruled, or nil
-	unsaved bool
+	mu           sync.Mutex     // never held while a file is written
+	read         bool           // true once cfg.File has been read
+	overruledMap *rpc.Overruled // summary of the map that a recovery overruled, or nil
+	unsaved      bool
 
 	proof proofKeeper
 }
@@ -72,7 +72,7 @@ func (l *Record) Get() *rpc.Overruled {
 
 	if !l.read {
 		l.read = true
-		if _, err := atomicfile.ReadJSON(l.cfg.File, &l.told); err != nil {
+		if _, err := atomicfile.ReadJSON(l.cfg.File, &l.overruledMap); err != nil {
 			l.cfg.Log.Warn("what a recovery overruled cannot be read", zap.Error(err))
 		}
 	}
@@ -80,10 +80,10 @@ func (l *Record) Get() *rpc.Overruled {
 	was, now := l.before.Load(), l.cfg.Keeper.View()
 	switch {
 	case was == nil:
-	case !l.knewMore(was.Map, now):
+	case !l.wasOverruled(was.Map, now):
 		l.before.CompareAndSwap(was, nil)
 	default:
-		l.told = whatItKnew(was, now)
+		l.overruledMap = describeOverruled(was, now)
 		// The result is final only once the new roster is complete. Until then, the members of the
 		// recovered cluster are unknown.
 		if now.Complete() {
@@ -91,7 +91,7 @@ func (l *Record) Get() *rpc.Overruled {
 		}
 	}
 
-	return l.told
+	return l.overruledMap
 }
 
 // Save stores the proof and the summary of a map that a recovery has overruled since the last call, and
@@ -111,10 +111,10 @@ func (l *Record) Save() {
 	l.cfg.Log.Warn("a recovery did not know the newest map of this node", zap.Stringer("knew", found), zap.Error(err))
 }
 
-// knewMore reports whether held is newer than the map from which a cluster recovery continued. The
+// wasOverruled reports whether held is newer than the map from which a cluster recovery continued. The
 // first map of the next epoch identifies that starting point by its hash. If the starting point is
 // stored here, a mere change of master or voters is ignored.
-func (l *Record) knewMore(held *candmap.Verified, now *candmap.View) bool {
+func (l *Record) wasOverruled(held *candmap.Verified, now *candmap.View) bool {
 	var first *candmap.Map
 	for _, env := range append(l.cfg.Keeper.Chain(), now.Map.Envelope) {
 		next, err := candmap.DecodeMap(env.Payload)
@@ -130,7 +130,7 @@ func (l *Record) knewMore(held *candmap.Verified, now *candmap.View) bool {
 	if saved, err := l.cfg.Store.Load(); err == nil {
 		for _, link := range saved.Links {
 			if link.Hash == first.Previous {
-				return held.At().Newer(link.At) && l.decided(link, held)
+				return held.At().Newer(link.At) && l.hasAdminChanges(link, held)
 			}
 		}
 	}
@@ -140,11 +140,11 @@ func (l *Record) knewMore(held *candmap.Verified, now *candmap.View) bool {
 	return held.Version >= first.Version
 }
 
-// decided reports whether held differs from the stored map since in more than the master and the
+// hasAdminChanges reports whether held differs from the stored map since in more than the master and the
 // voters. Those two are ignored because they change without an administrator, for example when the
 // other candidates are switched on again after a recovery and elect a master. It returns true on any
 // error.
-func (l *Record) decided(since candmap.Link, held *candmap.Verified) bool {
+func (l *Record) hasAdminChanges(since candmap.Link, held *candmap.Verified) bool {
 	env, err := l.cfg.Store.Link(since)
 	if err != nil {
 		return true
@@ -153,14 +153,14 @@ func (l *Record) decided(since candmap.Link, held *candmap.Verified) bool {
 	if err != nil {
 		return true
 	}
-	was, werr := decisions(old)
-	is, ierr := decisions(held.Map)
+	was, werr := encodeForComparison(old)
+	is, ierr := encodeForComparison(held.Map)
 	return werr != nil || ierr != nil || !bytes.Equal(was, is)
 }
 
-// decisions encodes m for comparison with another map. It replaces the version, predecessor, issue
+// encodeForComparison encodes m for comparison with another map. It replaces the version, predecessor, issue
 // time, master and voter flags with fixed values.
-func decisions(m *candmap.Map) ([]byte, error) {
+func encodeForComparison(m *candmap.Map) ([]byte, error) {
 	c := *m
 	c.Epoch = 1
 	c.Version = 1
@@ -174,7 +174,7 @@ func decisions(m *candmap.Map) ([]byte, error) {
 	return c.Encode()
 }
 
-func whatItKnew(old, now *candmap.View) *rpc.Overruled {
+func describeOverruled(old, now *candmap.View) *rpc.Overruled {
 	o := &rpc.Overruled{Version: old.At(), Hash: old.Map.Hash, Candidates: []rpc.NodeRef{}, Unlisted: []rpc.NodeRef{}}
 	for _, c := range old.Map.Candidates {
 		o.Candidates = append(o.Candidates, rpc.NodeRef{UUID: c.UUID, Name: c.Name})
@@ -204,6 +204,6 @@ func (l *Record) Accept(hash cluster.Digest) {
 	}
 	l.before.Store(nil)
 	l.read = true
-	l.told = nil
+	l.overruledMap = nil
 	l.unsaved = false
 }

@@ -43,7 +43,7 @@ func (l *Record) SaveProof() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	if was := p.pending.Swap(nil); was != nil && l.knewMore(was.Map, l.cfg.Keeper.View()) {
+	if was := p.pending.Swap(nil); was != nil && l.wasOverruled(was.Map, l.cfg.Keeper.View()) {
 		p.unsaved = l.collectProof(was)
 	}
 	if p.unsaved == nil {

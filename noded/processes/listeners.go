@@ -49,13 +49,13 @@ func (d Dir) ListListenersOf(pid int) []Listener {
 	if len(own) == 0 {
 		return nil
 	}
-	return slices.DeleteFunc(d.listTCPListenersBeside(pid), func(l Listener) bool { return !slices.Contains(own, l.Link()) })
+	return slices.DeleteFunc(d.listTCPListenersInNamespace(pid), func(l Listener) bool { return !slices.Contains(own, l.Link()) })
 }
 
-// listTCPListenersBeside lists the listening TCP sockets in the network namespace of the process pid.
+// listTCPListenersInNamespace lists the listening TCP sockets in the network namespace of the process pid.
 // It prefers sock_diag, which is many times faster than the files in /proc, but covers only the
 // caller's own namespace.
-func (d Dir) listTCPListenersBeside(pid int) []Listener {
+func (d Dir) listTCPListenersInNamespace(pid int) []Listener {
 	if d == System && d.findOtherNetwork(pid) == "" {
 		if list, err := diagListeners(); err == nil {
 			return list

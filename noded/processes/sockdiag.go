@@ -24,7 +24,7 @@ const (
 	diagRequest = 8 + diagID
 	diagMessage = 4 + diagID + 20
 
-	diagLimit = time.Second // receive timeout for sock_diag; the kernel normally answers at once
+	diagTimeout = time.Second // receive timeout for sock_diag; the kernel normally answers at once
 )
 
 // diagConnections lists the TCP connections that match w, using sock_diag.
@@ -52,14 +52,14 @@ func askDiag(states uint32, remote uint16) (list []socket, err error) {
 	}
 	defer func() { err = errors.Join(err, unix.Close(fd)) }()
 
-	limit := unix.NsecToTimeval(int64(diagLimit))
+	limit := unix.NsecToTimeval(int64(diagTimeout))
 	if err := unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &limit); err != nil {
 		return nil, fmt.Errorf("open sock_diag: %w", err)
 	}
 
 	for _, family := range []byte{unix.AF_INET, unix.AF_INET6} {
 		part, err := listSockets(func() ([]socket, error) {
-			if err := unix.Sendto(fd, diagQuestion(family, states, remote), 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
+			if err := unix.Sendto(fd, encodeDiagRequest(family, states, remote), 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
 				return nil, err
 			}
 			return readDiag(fd)
@@ -72,9 +72,9 @@ func askDiag(states uint32, remote uint16) (list []socket, err error) {
 	return list, nil
 }
 
-// diagQuestion encodes the netlink request of askDiag for one address family. The port is in network
+// encodeDiagRequest encodes the netlink request of askDiag for one address family. The port is in network
 // byte order, and the other fields in host byte order.
-func diagQuestion(family byte, states uint32, remote uint16) []byte {
+func encodeDiagRequest(family byte, states uint32, remote uint16) []byte {
 	b := make([]byte, unix.SizeofNlMsghdr+diagRequest)
 	binary.NativeEndian.PutUint32(b, uint32(len(b)))
 	binary.NativeEndian.PutUint16(b[4:], unix.SOCK_DIAG_BY_FAMILY)

@@ -18,8 +18,8 @@ import (
 // probesAtOnce is the maximum number of concurrent probes for one request from the master.
 const probesAtOnce = 8
 
-// probeTime is the timeout for probing one node over RPC.
-const probeTime = 5 * time.Second
+// probeTimeout is the timeout for probing one node over RPC.
+const probeTimeout = 5 * time.Second
 
 // ServeLogins handles a request to test SSH logins from this node. It logs in to each target with this
 // node's keys, as root's ssh would. "gnt-cluster verify" uses it to check that a command can run there,
@@ -101,7 +101,7 @@ func (r *Reach) ServeForbidden(ctx context.Context, q *rpc.Request) (any, error)
 // must have no connection to it yet, because a firewall may pass established connections while it
 // blocks new ones.
 func probeMasterd(ctx context.Context, client *rpc.Client, id cluster.NodeID) string {
-	ctx, cancel := slack.WithTimeout(ctx, probeTime)
+	ctx, cancel := slack.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 
 	err := client.Call(ctx, rpc.Target{Node: id, Daemon: rpc.Masterd}, rpc.MethodVersion, "", nil, new(rpc.VersionReply))
@@ -115,7 +115,7 @@ func probeMasterd(ctx context.Context, client *rpc.Client, id cluster.NodeID) st
 // certificate, and once with stranger, a client without a certificate. It returns the result codes, and
 // discards any state that it receives.
 func (r *Reach) probeCall(ctx context.Context, stranger *rpc.Client, id cluster.NodeID) rpc.ProbedCall {
-	ctx, cancel := slack.WithTimeout(ctx, probeTime)
+	ctx, cancel := slack.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 
 	p := rpc.ProbedCall{Node: id}

@@ -39,7 +39,7 @@ type Reach struct {
 	cfg       Config
 	strangers sshprobe.Strangers
 	forbidden sshprobe.Strangers // tracks test logins with this node's own keys, which must be refused
-	plainly   sshprobe.Client
+	plainSSH  sshprobe.Client
 }
 
 // New returns a Reach with the given configuration.

@@ -115,7 +115,7 @@ func (r *Reach) Problems(ctx context.Context) []string {
 		if err != nil {
 			return nil // "gnt-cluster verify" reports this error separately
 		}
-		return r.plainly.Problems(ctx, r.cfg.Paths, account.Home, r.cfg.Now(), way)
+		return r.plainSSH.Problems(ctx, r.cfg.Paths, account.Home, r.cfg.Now(), way)
 	}
 	return nil
 }

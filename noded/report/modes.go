@@ -17,9 +17,9 @@ import (
 // guarded describes a file or directory of this node whose mode and owner are checked, to protect it
 // from other users.
 type guarded struct {
-	path   string
-	most   fs.FileMode // the most permissive mode allowed
-	owners []int       // user IDs that may own the file; a repair sets the first
+	path    string
+	maxMode fs.FileMode // the most permissive mode allowed
+	owners  []int       // user IDs that may own the file; a repair sets the first
 
 	// keepOwner is true if a repair must not change the file's owner, because another user owns the
 	// directory and could have put any file there.
@@ -43,9 +43,9 @@ func guardedFiles(at paths.Layout) []guarded {
 	return list
 }
 
-// wrong returns the file's faults: it is a symbolic link, its mode is too permissive, or it has the
+// listFaults returns the file's faults: it is a symbolic link, its mode is too permissive, or it has the
 // wrong owner. A missing file has no faults.
-func (g guarded) wrong() fault.List {
+func (g guarded) listFaults() fault.List {
 	info, err := os.Lstat(g.path)
 	if err != nil {
 		return nil
@@ -54,8 +54,8 @@ func (g guarded) wrong() fault.List {
 	var out fault.List
 	if info.Mode()&fs.ModeSymlink != 0 {
 		out = append(out, fault.Fault{Code: fault.SymbolicLink, Text: g.path + textform.NodeSymbolicLink})
-	} else if info.Mode().Perm()&^g.most != 0 {
-		out = append(out, fault.Fault{Code: fault.WrongMode, Text: fmt.Sprintf("%s has mode %04o, want at most %04o", g.path, info.Mode().Perm(), g.most)})
+	} else if info.Mode().Perm()&^g.maxMode != 0 {
+		out = append(out, fault.Fault{Code: fault.WrongMode, Text: fmt.Sprintf("%s has mode %04o, want at most %04o", g.path, info.Mode().Perm(), g.maxMode)})
 	}
 	if st, ok := info.Sys().(*syscall.Stat_t); ok && !slices.Contains(g.owners, int(st.Uid)) {
 		out = append(out, fault.Fault{Code: fault.WrongMode, Text: fmt.Sprintf("%s belongs to user %d", g.path, st.Uid)})
@@ -71,7 +71,7 @@ func WrongModes(at paths.Layout) []string { return ListModeFaults(at).ListTexts(
 func ListModeFaults(at paths.Layout) fault.List {
 	var out fault.List
 	for _, g := range guardedFiles(at) {
-		out = append(out, g.wrong()...)
+		out = append(out, g.listFaults()...)
 	}
 	return out
 }
@@ -80,9 +80,9 @@ func ListModeFaults(at paths.Layout) fault.List {
 // if the repair failed.
 func MendModes(at paths.Layout, note func(fault string, err error)) {
 	for _, g := range guardedFiles(at) {
-		for _, what := range g.wrong() {
+		for _, what := range g.listFaults() {
 			err := g.repairMode()
-			if left := g.wrong(); err == nil && len(left) > 0 {
+			if left := g.listFaults(); err == nil && len(left) > 0 {
 				err = left[0]
 			}
 			note(what.Text, err)
@@ -111,7 +111,7 @@ func (g guarded) repairMode() (err error) {
 	if !g.keepOwner && !slices.Contains(g.owners, int(st.Uid)) {
 		err = f.Chown(g.owners[0], -1)
 	}
-	return errors.Join(err, f.Chmod(info.Mode().Perm()&g.most))
+	return errors.Join(err, f.Chmod(info.Mode().Perm()&g.maxMode))
 }
 
 // userOf returns the user ID of the owner of dir. If dir cannot be examined, it returns its second

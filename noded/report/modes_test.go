@@ -52,14 +52,14 @@ func TestMendIsCareful(t *testing.T) {
 		t.Fatal(err)
 	}
 	rule := func(name string) guarded { return guarded{path(name), 0o600, []int{os.Geteuid()}, false} }
-	if err := rule("open").repairMode(); err != nil || len(rule("open").wrong()) > 0 {
-		t.Errorf("%v, %q", err, rule("open").wrong())
+	if err := rule("open").repairMode(); err != nil || len(rule("open").listFaults()) > 0 {
+		t.Errorf("%v, %q", err, rule("open").listFaults())
 	}
 	if info, err := os.Stat(path("open")); err != nil || info.Mode().Perm() != 0o400 {
 		t.Errorf("mode %v, %v", info.Mode(), err)
 	}
 	for _, name := range []string{"two", "link"} {
-		if err := rule(name).repairMode(); err == nil || len(rule(name).wrong()) == 0 {
+		if err := rule(name).repairMode(); err == nil || len(rule(name).listFaults()) == 0 {
 			t.Errorf("%s was changed: %v", name, err)
 		}
 	}

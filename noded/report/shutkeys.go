@@ -18,9 +18,9 @@ import (
 
 // keyLine is a line of authorized_keys.
 type keyLine struct {
-	key  cluster.SSHKey
-	from string    // comma-separated patterns of the from= option; empty allows any address
-	ends time.Time // expiry time; zero if the line never expires
+	key       cluster.SSHKey
+	from      string    // comma-separated patterns of the from= option; empty allows any address
+	expiresAt time.Time // expiry time; zero if the line never expires
 }
 
 // ShutKeys finds the keys in wanted that sshd refuses although they are in authorized_keys, because
@@ -55,8 +55,8 @@ func ShutKeys(texts [][]byte, wanted []sshkeys.Authorized, now time.Time) (shut 
 func refusedBy(lines []keyLine, from netip.Addr, now time.Time) (why string) {
 	for _, l := range lines {
 		switch {
-		case !l.ends.IsZero() && now.After(l.ends):
-			why = "its line has expired " + l.ends.UTC().Format(time.RFC3339)
+		case !l.expiresAt.IsZero() && now.After(l.expiresAt):
+			why = "its line has expired " + l.expiresAt.UTC().Format(time.RFC3339)
 		case l.from != "" && !fromMatches(l.from, from):
 			why = `its line says from="` + l.from + `"`
 		default:
@@ -116,7 +116,7 @@ func parseKeyLines(text []byte, wanted []sshkeys.Authorized) (all []keyLine) {
 			case "from":
 				k.from = value
 			case "expiry-time":
-				k.ends = expiryOf(value)
+				k.expiresAt = expiryOf(value)
 			}
 		}
 
@@ -126,10 +126,10 @@ func parseKeyLines(text []byte, wanted []sshkeys.Authorized) (all []keyLine) {
 	return all
 }
 
-// anyZone is the largest difference between UTC and a local time. sshd reads an expiry
+// maxZoneOffset is the largest difference between UTC and a local time. sshd reads an expiry
 // time without a Z in the machine's time zone, so such a line counts as expired only
 // when it has expired in every zone.
-const anyZone = 14 * time.Hour
+const maxZoneOffset = 14 * time.Hour
 
 // expiryOf parses the value of an expiry-time= option in authorized_keys. It returns the zero time for
 // an unknown format.
@@ -138,7 +138,7 @@ func expiryOf(value string) time.Time {
 	for _, layout := range []string{"20060102150405", "200601021504", "20060102"} {
 		if t, err := time.Parse(layout, digits); err == nil {
 			if !utc {
-				t = t.Add(anyZone)
+				t = t.Add(maxZoneOffset)
 			}
 			return t
 		}

@@ -25,10 +25,10 @@ const (
 	// destroyed. That is ample, since a promotion takes seconds and an interrupted one is repeated.
 	strayAge = 10 * time.Minute
 
-	// sweepRound is the interval at which Run checks for keys to destroy. sweepRetry is the initial
+	// sweepInterval is the interval at which Run checks for keys to destroy. sweepRetry is the initial
 	// retry delay after a failure.
-	sweepRound = time.Minute
-	sweepRetry = 2 * time.Second
+	sweepInterval = time.Minute
+	sweepRetry    = 2 * time.Second
 )
 
 // ServeDestroy handles the master's request to destroy this node's candidate keys. It refuses while the
@@ -40,10 +40,10 @@ func (k *Keys) ServeDestroy(ctx context.Context, q *rpc.Request) (any, error) {
 
 	var reply rpc.KeyDestroyReply
 	err := rpc.Effect(ctx, func() (err error) {
-		if err := k.begin(ctx); err != nil {
+		if err := k.lockKeys(ctx); err != nil {
 			return err
 		}
-		defer k.end()
+		defer k.unlockKeys()
 
 		if k.cfg.Identity.Candidate(k.cfg.View()) {
 			return cluster.Errorf(cluster.CodeConflict, "the map still names this node as a candidate")
@@ -96,7 +96,7 @@ func DestroyAll(ctx context.Context, ssh *rootkey.Set, masterd interface {
 func (k *Keys) Run(ctx context.Context) error {
 	retry := sweepRetry
 	for {
-		pause := sweepRound
+		pause := sweepInterval
 		input := k.readSweepInput()
 		if k.sweep(ctx) {
 			k.progress.Finish(input, nil)
@@ -104,10 +104,10 @@ func (k *Keys) Run(ctx context.Context) error {
 		} else {
 			k.progress.Finish(input, errSweepFailed)
 			pause = retry
-			retry = task.Backoff{First: sweepRetry, Max: sweepRound}.Next(retry)
+			retry = task.Backoff{First: sweepRetry, Max: sweepInterval}.Next(retry)
 		}
 
-		if err := wake.Pause(ctx, pause, k.look); err != nil {
+		if err := wake.Pause(ctx, pause, k.wakeRun); err != nil {
 			return err
 		}
 	}
@@ -131,10 +131,10 @@ func (k *Keys) ListPending() []pending.Work {
 // sweep makes one cleanup pass: it destroys the keys that this node must not have, and repairs
 // incomplete files of the remaining SSH keys. It reports whether it succeeded.
 func (k *Keys) sweep(ctx context.Context) bool {
-	if k.begin(ctx) != nil {
+	if k.lockKeys(ctx) != nil {
 		return false
 	}
-	defer k.end()
+	defer k.unlockKeys()
 
 	if v := k.cfg.View(); k.cfg.Identity.Candidate(v) {
 		k.lost.Store(false)

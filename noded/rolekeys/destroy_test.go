@@ -68,7 +68,7 @@ func TestG5FailedDestructionIsRepeated(t *testing.T) {
 			w.Lose()
 			go func() { _ = w.Run(t.Context()) }()
 			synctest.Wait()
-			must(t, w.begin(t.Context()))
+			must(t, w.lockKeys(t.Context()))
 			if got := w.ListPending(); len(got) != 1 || audited == nil || !told {
 				t.Errorf("%s: got pending %v, audited %v, masterd told %t; want all three", name, got, audited, told)
 			}
@@ -78,7 +78,7 @@ func TestG5FailedDestructionIsRepeated(t *testing.T) {
 
 			w.cfg.Masterd = &w.masterd
 			must(t, os.RemoveAll(w.dir))
-			w.end()
+			w.unlockKeys()
 
 			<-time.After(sweepRetry)
 			synctest.Wait()

@@ -53,35 +53,35 @@ type Config struct {
 // Keys manages the keys that this node holds as a master candidate. All methods may be called
 // concurrently.
 type Keys struct {
-	cfg  Config
-	turn chan struct{} // a lock, held while keys are created or destroyed
-	look chan struct{} // wakes Run
-	lost atomic.Bool   // true from a demotion (see Lose) until the keys are cleaned up
+	cfg     Config
+	keyLock chan struct{} // a lock, held while keys are created or destroyed
+	wakeRun chan struct{} // wakes Run
+	lost    atomic.Bool   // true from a demotion (see Lose) until the keys are cleaned up
 
 	progress pending.Progress[sweepInput] // result of Run's latest pass, for ListPending
 }
 
 // New returns a Keys with the given configuration. The caller must start Run.
 func New(cfg Config) *Keys {
-	return &Keys{cfg: cfg, turn: make(chan struct{}, 1), look: make(chan struct{}, 1)}
+	return &Keys{cfg: cfg, keyLock: make(chan struct{}, 1), wakeRun: make(chan struct{}, 1)}
 }
 
-func (k *Keys) begin(ctx context.Context) error {
+func (k *Keys) lockKeys(ctx context.Context) error {
 	select {
-	case k.turn <- struct{}{}:
+	case k.keyLock <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 }
 
-func (k *Keys) end() { <-k.turn }
+func (k *Keys) unlockKeys() { <-k.keyLock }
 
 // Lose records that a new map has demoted this node, so that its candidate keys must be destroyed.
 func (k *Keys) Lose() { k.lost.Store(true) }
 
 // Look makes Run check at once whether keys must be destroyed.
-func (k *Keys) Look() { wake.Poke(k.look) }
+func (k *Keys) Look() { wake.Poke(k.wakeRun) }
 
 // Listed returns the SSH keys of this node that the map lists.
 func (k *Keys) Listed() []cluster.SSHKey { return k.listedIn(k.cfg.View()) }
@@ -167,10 +167,10 @@ func checkOrder(o *rpc.SSHKeyOrder) error {
 // create creates the candidate keys that r requests. It first destroys any keys left from before a
 // demotion: if they were reused, anybody who had stolen them would have a candidate's access again.
 func (k *Keys) create(ctx context.Context, r rpc.KeyCreateRequest, d *rootkey.Draft) (keys rpc.CandidateKeys, err error) {
-	if err := k.begin(ctx); err != nil {
+	if err := k.lockKeys(ctx); err != nil {
 		return keys, err
 	}
-	defer k.end()
+	defer k.unlockKeys()
 
 	if v := k.cfg.View(); v.Map != nil && v.Map.IsScopeNode(k.cfg.Identity.Node) {
 		return keys, cluster.Errorf(cluster.CodeConflict, "this node's map says that it is or was in a scope, so it makes no candidate keys").
@@ -249,10 +249,10 @@ func (k *Keys) createSSH(keys *rpc.CandidateKeys, o *rpc.SSHKeyOrder, d *rootkey
 // Renew performs one step of renewing this node's candidate certificate. If certificate is nil, it
 // creates the key for the next certificate. Otherwise it installs certificate.
 func (k *Keys) Renew(ctx context.Context, certificate []byte) (rpc.CandidateKeys, error) {
-	if err := k.begin(ctx); err != nil {
+	if err := k.lockKeys(ctx); err != nil {
 		return rpc.CandidateKeys{}, err
 	}
-	defer k.end()
+	defer k.unlockKeys()
 	if certificate == nil && !k.cfg.Identity.Candidate(k.cfg.View()) {
 		return rpc.CandidateKeys{}, cluster.Errorf(cluster.CodeConflict, "this node is no master candidate")
 	}

@@ -111,7 +111,7 @@ func TestG5OrderToDestroyKeys(t *testing.T) {
 			case c.unknownField:
 				order["unknown"] = true
 			case c.busy:
-				must(t, w.begin(t.Context()))
+				must(t, w.lockKeys(t.Context()))
 			}
 
 			var reply rpc.KeyDestroyReply
@@ -124,7 +124,7 @@ func TestG5OrderToDestroyKeys(t *testing.T) {
 			if got := atomicfile.Missing(path); got != c.destroyed {
 				t.Errorf("%s: got a destroyed key: %t, want %t", name, got, c.destroyed)
 			}
-			if got := len(w.turn) > 0; got != c.busy {
+			if got := len(w.keyLock) > 0; got != c.busy {
 				t.Errorf("%s: got locked keys: %t, want %t", name, got, c.busy)
 			}
 		})
@@ -134,7 +134,7 @@ func TestG5OrderToDestroyKeys(t *testing.T) {
 func TestG5SweepWaitsWhileKeysAreMade(t *testing.T) {
 	w := newWorld(t, 1)
 	w.Lose()
-	must(t, w.begin(t.Context()))
+	must(t, w.lockKeys(t.Context()))
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 

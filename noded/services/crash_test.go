@@ -113,7 +113,7 @@ func TestRestoredFiles(t *testing.T) {
 		n.d.mu.Lock()
 		n.d.files["app"][grants.SecretFile], n.d.files["list"]["hosts"] = []byte("old"), []byte("old")
 		n.d.mu.Unlock()
-		time.Sleep(lookEvery + time.Minute)
+		time.Sleep(recheckInterval + time.Minute)
 		if n.d.file("app", grants.SecretFile) != "new" || n.d.file("list", "hosts") != "db1.example" {
 			t.Errorf("%q, %q", n.d.file("app", grants.SecretFile), n.d.file("list", "hosts"))
 		}
@@ -207,7 +207,7 @@ func TestDamage(t *testing.T) {
 		n.d.damaged["db"], n.d.damaged["app"] = true, true
 		delete(n.d.files, "web")
 		n.d.mu.Unlock()
-		time.Sleep(lookEvery + time.Minute)
+		time.Sleep(recheckInterval + time.Minute)
 		n.d.whole(t)
 		if n.d.file("app", grants.SecretFile) != "old" || n.d.file("web", grants.CertFile) == "" {
 			t.Errorf("%q, %q", n.d.file("app", grants.SecretFile), n.d.file("web", grants.CertFile))

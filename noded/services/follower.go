@@ -80,8 +80,8 @@ type Follower struct {
 	signatures signatures
 	failures   atomic.Uint64
 
-	noting sync.Mutex
-	noted  string // content last written to the state file cfg.Note
+	stateMu    sync.Mutex
+	savedState string // content last written to the state file cfg.Note
 }
 
 // New returns a Follower and loads its state file. The caller must start Run.
@@ -92,7 +92,7 @@ func New(cfg Config) *Follower {
 	f := &Follower{cfg: cfg, mend: make(chan chan<- error)}
 	f.status.made = map[string]made{}
 	f.signatures.byGrant = map[string]signature{}
-	f.readNote()
+	f.readState()
 	return f
 }
 
@@ -142,8 +142,8 @@ func (f *Follower) Certificates() (list []rpc.GrantReport) {
 	return list
 }
 
-// lookEvery is the interval at which the grants' files are checked even if the map has not changed.
-const lookEvery = 15 * time.Minute
+// recheckInterval is the interval at which the grants' files are checked even if the map has not changed.
+const recheckInterval = 15 * time.Minute
 
 // Run keeps the grants' files up to date with the map and renews their certificates, until ctx is done.
 func (f *Follower) Run(ctx context.Context) error {
@@ -166,10 +166,10 @@ func (f *Follower) Run(ctx context.Context) error {
 		f.mended(err)
 		next := f.untilRenewal()
 		if err != nil {
-			next = pause.next(f.lacks())
+			next = pause.next(f.isUrgent())
 		}
 
-		changed, restErr := f.rest(ctx, want, began, next, look)
+		changed, restErr := f.waitForNextUpdate(ctx, want, began, next, look)
 		if restErr != nil {
 			return restErr
 		}
@@ -179,7 +179,7 @@ func (f *Follower) Run(ctx context.Context) error {
 	}
 }
 
-// rest waits between two updates of the grants' files: for the duration d, until the grants in the map
+// waitForNextUpdate waits between two updates of the grants' files: for the duration d, until the grants in the map
 // differ from was, or until Mend is called. changed is true if the map or a clock change calls for an
 // update with a fresh backoff.
 //
@@ -189,7 +189,7 @@ func (f *Follower) Run(ctx context.Context) error {
 // Each beacon also wakes rest. It then returns if the wall clock was set back from latest, its last
 // reading, or if the last update rejected the dates of a certificate, since the master's clock may have
 // been corrected.
-func (f *Follower) rest(ctx context.Context, was Want, latest time.Time, d time.Duration, look <-chan struct{}) (changed bool, err error) {
+func (f *Follower) waitForNextUpdate(ctx context.Context, was Want, latest time.Time, d time.Duration, look <-chan struct{}) (changed bool, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, d, errRested)
 	defer cancel()
 
@@ -207,7 +207,7 @@ func (f *Follower) rest(ctx context.Context, was Want, latest time.Time, d time.
 			latest = clock
 		}
 
-		if !now.same(&was) || ((now.Master != was.Master || now.Caller != was.Caller) && f.lacks()) {
+		if !now.same(&was) || ((now.Master != was.Master || now.Caller != was.Caller) && f.isUrgent()) {
 			return true, nil
 		}
 

@@ -116,7 +116,7 @@ func (f *Follower) receive(k *known, due []*grants.Item, ders [][]byte) (out []c
 	for _, i := range due {
 		var files map[string][]byte
 		err := task.Contain(func() (err error) {
-			files, err = p.accept(k, i, issued[i.Name], f.cfg.Now(), f.lacks())
+			files, err = p.accept(k, i, issued[i.Name], f.cfg.Now(), f.isUrgent())
 			return err
 		})
 		if err != nil {

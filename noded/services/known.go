@@ -45,12 +45,12 @@ type known struct {
 // follows reports whether k matches the digests in w. The digest of the CAs is ignored if no grant of
 // this node involves a CA. It returns false if k is nil.
 func (k *known) follows(w *Want) bool {
-	return k != nil && k.list == w.List && (k.trust == w.Trust || !k.certified())
+	return k != nil && k.list == w.List && (k.trust == w.Trust || !k.usesCA())
 }
 
-// certified reports whether any grant of this node involves a service CA, by providing a certificate or
+// usesCA reports whether any grant of this node involves a service CA, by providing a certificate or
 // the CA's root certificates.
-func (k *known) certified() bool {
+func (k *known) usesCA() bool {
 	return slices.ContainsFunc(k.List.Items, func(i *grants.Item) bool { return i.Authority() != "" })
 }
 
@@ -89,7 +89,7 @@ func (k *known) complete(self Self, want *Want) error {
 		return err
 	}
 
-	if !k.certified() {
+	if !k.usesCA() {
 		k.Trust = grants.Trust{}
 		k.CRLs = nil
 		return nil

@@ -11,10 +11,10 @@ import (
 	"rolekey/internal/atomicfile"
 )
 
-// note is the JSON format of the state file Config.Note. It lets a restarted noded know which grants
+// stateFile is the JSON format of the state file Config.Note. It lets a restarted noded know which grants
 // its files belong to without asking the master. The file contains hashes of secrets, so only root may
 // read it.
-type note struct {
+type stateFile struct {
 	Known *known          `json:"known"`
 	Made  map[string]made `json:"made"`
 
@@ -23,14 +23,14 @@ type note struct {
 	Tracked bool `json:"tracked"`
 }
 
-// maxNote is the maximum size of the state file, in bytes. It exceeds the largest reply that a master
+// maxStateFile is the maximum size of the state file, in bytes. It exceeds the largest reply that a master
 // can send.
-const maxNote = 128 << 20
+const maxStateFile = 128 << 20
 
-// readNote loads the state file that an earlier run has written. If the file is missing or damaged, the
+// readState loads the state file that an earlier run has written. If the file is missing or damaged, the
 // grants are later fetched from the master again.
-func (f *Follower) readNote() {
-	n, err := loadNote(f.cfg.Note)
+func (f *Follower) readState() {
+	n, err := loadState(f.cfg.Note)
 	if err != nil {
 		f.cfg.Log.Warn("the note about the files of services cannot be read; the master will be asked", zap.Error(err))
 	}
@@ -54,36 +54,36 @@ func (f *Follower) readNote() {
 	}
 }
 
-func loadNote(path string) (*note, error) {
-	b, err := atomicfile.ReadPlain(path, maxNote)
+func loadState(path string) (*stateFile, error) {
+	b, err := atomicfile.ReadPlain(path, maxStateFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	n := new(note)
+	n := new(stateFile)
 	if err := json.Unmarshal(b, n); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return n, nil
 }
 
-// writeNote saves the current grants, and the inputs of their files, to the state file if they have
+// writeState saves the current grants, and the inputs of their files, to the state file if they have
 // changed. It does not sync the file, because losing it in a power failure is tolerable.
-func (f *Follower) writeNote() {
-	f.noting.Lock()
-	defer f.noting.Unlock()
+func (f *Follower) writeState() {
+	f.stateMu.Lock()
+	defer f.stateMu.Unlock()
 
 	f.status.mu.Lock()
-	n := note{Known: f.status.known, Made: f.status.made, Tracked: true}
+	n := stateFile{Known: f.status.known, Made: f.status.made, Tracked: true}
 	text, err := json.Marshal(n)
 	f.status.mu.Unlock()
 
 	if n.Known == nil {
 		text = nil
 	}
-	if err == nil && string(text) == f.noted {
+	if err == nil && string(text) == f.savedState {
 		return
 	}
 
@@ -97,5 +97,5 @@ func (f *Follower) writeNote() {
 		return
 	}
 
-	f.noted = string(text)
+	f.savedState = string(text)
 }

@@ -11,5 +11,5 @@ func (f *Follower) ListPending() []work.Work {
 	if !want.Known || (follows && !f.status.busy) {
 		return nil
 	}
-	return work.Report(work.Grants, "", f.status.trouble)
+	return work.Report(work.Grants, "", f.status.lastError)
 }

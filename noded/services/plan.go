@@ -46,9 +46,9 @@ type change struct {
 // cut is the revoking part of an update: grants to remove, and root certificates and CRLs to replace.
 // It is applied before any additions, and needs no further request to the master.
 type cut struct {
-	lost   []string // names of the grants whose files must be removed
-	revise []change // new root certificates and CRLs for grants that stay
-	blind  bool     // true if some files are unreadable, and so may be outdated
+	lost          []string // names of the grants whose files must be removed
+	revise        []change // new root certificates and CRLs for grants that stay
+	hasUnreadable bool     // true if some files are unreadable, and so may be outdated
 }
 
 // cut compares the files in disk with the grants in k, and returns the removals and the updates of root
@@ -61,7 +61,7 @@ func (k *known) cut(disk map[string]held) (c cut, err error) {
 		case i == nil, valueless(i), have.ofOtherKind(i):
 			c.lost = append(c.lost, name)
 		case have.barred != nil:
-			c.blind = true
+			c.hasUnreadable = true
 		case i.Authority() != "":
 			err = errors.Join(err, task.Contain(func() error {
 				next, err := k.revise(i, have)

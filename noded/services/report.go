@@ -111,7 +111,7 @@ func (f *Follower) Report() rpc.GrantsReport { return f.buildReport(nil) }
 func (f *Follower) buildReport(further []string) rpc.GrantsReport {
 	s := &f.status
 	s.mu.Lock()
-	r := rpc.GrantsReport{Trust: s.trust, List: s.list, Problem: s.trouble, Grants: []rpc.GrantReport{}}
+	r := rpc.GrantsReport{Trust: s.trust, List: s.list, Problem: s.lastError, Grants: []rpc.GrantReport{}}
 	for _, name := range slices.Sorted(maps.Keys(s.reports)) {
 		g := s.reports[name]
 		g.Value = s.made[name].Value

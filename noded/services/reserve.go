@@ -42,7 +42,7 @@ func (f *Follower) releaseReserve() bool { return os.Remove(f.locateReserve()) =
 // keepReserve grows the file that reserves disk space until it can hold the current CRLs, as far as the
 // disk allows. It deletes the file if no grant involves a CA.
 func (f *Follower) keepReserve() {
-	if f.known == nil || !f.known.certified() {
+	if f.known == nil || !f.known.usesCA() {
 		f.releaseReserve()
 		return
 	}

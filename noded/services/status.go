@@ -16,19 +16,19 @@ import (
 type status struct {
 	changed wake.Bell
 
-	mu      sync.Mutex
-	known   *known                     // grants being applied, perhaps incompletely; nil if none or unknown
-	list    cluster.Digest             // digest of the grant list whose removals have been applied
-	trust   cluster.Digest             // digest of the CA data whose revocations have been applied
-	sure    bool                       // true if the fields list and trust are valid
-	full    bool                       // true if the last update has also added all new files
-	busy    bool                       // true while an update of the files is running
-	urgent  bool                       // true if a service lacks usable files
-	renews  time.Time                  // when the next certificate is due for renewal
-	made    map[string]made            // inputs of the installed files, by grant name
-	reports map[string]rpc.GrantReport // current state of each grant, by name
-	failed  map[string]rpc.GrantReport // failures in the current update; only Problem and Cause are set
-	trouble string                     // error text of the last update, or ""
+	mu         sync.Mutex
+	known      *known                     // grants being applied, perhaps incompletely; nil if none or unknown
+	list       cluster.Digest             // digest of the grant list whose removals have been applied
+	trust      cluster.Digest             // digest of the CA data whose revocations have been applied
+	hasDigests bool                       // true if the fields list and trust are valid
+	full       bool                       // true if the last update has also added all new files
+	busy       bool                       // true while an update of the files is running
+	urgent     bool                       // true if a service lacks usable files
+	renews     time.Time                  // when the next certificate is due for renewal
+	made       map[string]made            // inputs of the installed files, by grant name
+	reports    map[string]rpc.GrantReport // current state of each grant, by name
+	failed     map[string]rpc.GrantReport // failures in the current update; only Problem and Cause are set
+	lastError  string                     // error text of the last update, or ""
 }
 
 // change calls do with s.mu held, and then wakes the goroutines that wait for a status change.
@@ -62,7 +62,7 @@ func (s *status) follow(k *known, want Want, gone bool) {
 		if gone {
 			s.list = want.List
 			s.trust = want.Trust
-			s.sure = true
+			s.hasDigests = true
 		}
 	})
 }
@@ -86,7 +86,7 @@ func (s *status) plan(p *plan) {
 	s.reports = p.reports
 	maps.Copy(s.made, p.right)
 	for name, r := range s.failed {
-		s.blame(name, r)
+		s.setProblem(name, r)
 	}
 }
 
@@ -96,8 +96,8 @@ func (s *status) recordNoFiles(want Want) {
 		s.known = nil
 		s.list = cluster.Digest{}
 		s.trust = want.Trust
-		s.sure = want.List.IsZero()
-		s.full = s.sure
+		s.hasDigests = want.List.IsZero()
+		s.full = s.hasDigests
 		s.urgent = false
 		s.renews = time.Time{}
 		s.reports = nil
@@ -125,7 +125,7 @@ func (s *status) fail(grant string, err error) {
 	if s.failed != nil {
 		s.failed[grant] = r
 	}
-	s.blame(grant, r)
+	s.setProblem(grant, r)
 }
 
 // problemOf converts err into the Problem and Cause fields of an rpc.GrantReport.
@@ -136,9 +136,9 @@ func problemOf(err error) (problem, cause string) {
 	return err.Error(), cause
 }
 
-// blame copies Problem and Cause from why into the grant's report, if it has one. The caller must hold
+// setProblem copies Problem and Cause from why into the grant's report, if it has one. The caller must hold
 // s.mu.
-func (s *status) blame(grant string, why rpc.GrantReport) {
+func (s *status) setProblem(grant string, why rpc.GrantReport) {
 	if r, ok := s.reports[grant]; ok {
 		r.Problem, r.Cause = why.Problem, why.Cause
 		s.reports[grant] = r
@@ -158,15 +158,15 @@ func (s *status) report(r rpc.GrantReport) {
 // differs from that of the previous update.
 func (s *status) ended(err error) (news bool) {
 	s.change(func() {
-		was := s.trouble
-		s.trouble = ""
+		was := s.lastError
+		s.lastError = ""
 		if err != nil {
 			// Drop repeated lines, because two steps may fail with the same error.
-			s.trouble = strings.Join(slices.Compact(strings.Split(err.Error(), "\n")), "\n")
+			s.lastError = strings.Join(slices.Compact(strings.Split(err.Error(), "\n")), "\n")
 		}
-		news = s.trouble != was
+		news = s.lastError != was
 
-		s.full = err == nil && s.sure
+		s.full = err == nil && s.hasDigests
 		if err == nil {
 			s.urgent = false
 		}
@@ -186,12 +186,12 @@ func (s *status) files() map[string]made {
 func (s *status) follows(list, trust cluster.Digest, full bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.sure && s.list == list && s.trust == trust && (s.full || !full)
+	return s.hasDigests && s.list == list && s.trust == trust && (s.full || !full)
 }
 
-// lacks reports whether an update is urgent: the map's grants have not been applied yet, or a service
+// isUrgent reports whether an update is urgent: the map's grants have not been applied yet, or a service
 // has no usable files.
-func (f *Follower) lacks() bool {
+func (f *Follower) isUrgent() bool {
 	want := f.cfg.Want()
 	if !f.status.follows(want.List, want.Trust, false) {
 		return true
@@ -202,12 +202,12 @@ func (f *Follower) lacks() bool {
 }
 
 // untilRenewal returns the time until the next certificate renewal, but at least a second and at most
-// lookEvery.
+// recheckInterval.
 func (f *Follower) untilRenewal() time.Duration {
 	f.status.mu.Lock()
 	defer f.status.mu.Unlock()
 	if f.status.renews.IsZero() {
-		return lookEvery
+		return recheckInterval
 	}
-	return min(lookEvery, max(time.Second, f.status.renews.Sub(f.cfg.Now())))
+	return min(recheckInterval, max(time.Second, f.status.renews.Sub(f.cfg.Now())))
 }

@@ -168,7 +168,7 @@ func TestStartDuringRollback(t *testing.T) {
 			h.changeWorld(w.revokeOther)
 			h.stop()
 			h.systemd.Start(dbUnit)
-			if err := os.WriteFile(h.note, []byte(strings.Replace(h.noted, `,"tracked":true`, member, 1)), 0o600); err != nil {
+			if err := os.WriteFile(h.note, []byte(strings.Replace(h.savedState, `,"tracked":true`, member, 1)), 0o600); err != nil {
 				t.Fatal(err)
 			}
 			h.startDaemon()

@@ -34,8 +34,8 @@ func (f *Follower) updateFiles(ctx context.Context, want Want) error {
 	ctx, stop := f.whileWanted(ctx, want)
 	defer stop()
 
-	err := task.Contain(func() error { return f.follow(ctx, want) })
-	f.writeNote()
+	err := task.Contain(func() error { return f.applyGrants(ctx, want) })
+	f.writeState()
 	f.keepReserve()
 
 	if errors.Is(context.Cause(ctx), errChanged) {
@@ -44,10 +44,10 @@ func (f *Follower) updateFiles(ctx context.Context, want Want) error {
 	return err
 }
 
-// follow applies want to the grants' files: removals and revocations first, then additions. A failure
+// applyGrants applies want to the grants' files: removals and revocations first, then additions. A failure
 // of one grant does not keep the others from being updated.
-func (f *Follower) follow(ctx context.Context, want Want) error {
-	k, values, err := f.learn(ctx, want)
+func (f *Follower) applyGrants(ctx context.Context, want Want) error {
+	k, values, err := f.loadGrants(ctx, want)
 	if err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func (f *Follower) follow(ctx context.Context, want Want) error {
 	c, err := k.cut(disk)
 	f.trackGrants(k, disk, c.lost)
 	err = errors.Join(err, f.remove(c.lost), f.writeRevocations(ctx, want, c.revise))
-	f.status.follow(k, want, err == nil && !c.blind)
+	f.status.follow(k, want, err == nil && !c.hasUnreadable)
 
 	err = errors.Join(err, f.add(ctx, want, k, disk, values))
 	f.cfg.Units.Only(k.units()...)
@@ -100,10 +100,10 @@ func (f *Follower) complete(ctx context.Context, want Want, k *known, disk map[s
 	return nil
 }
 
-// learn returns the grants and CA data whose digests are in want. It uses the cached copy if that
+// loadGrants returns the grants and CA data whose digests are in want. It uses the cached copy if that
 // matches. Otherwise it fetches them from the master, and also returns the secrets and file texts in
 // the reply.
-func (f *Follower) learn(ctx context.Context, want Want) (*known, map[cluster.Digest][]byte, error) {
+func (f *Follower) loadGrants(ctx context.Context, want Want) (*known, map[cluster.Digest][]byte, error) {
 	if f.known.follows(&want) {
 		return f.known, nil, nil
 	}
@@ -226,7 +226,7 @@ func (f *Follower) loseAll() error {
 		f.status.recordNoFiles(f.cfg.Want())
 		f.cfg.Units.Only()
 		f.releaseReserve()
-		f.writeNote()
+		f.writeState()
 	}
 	return err
 }

@@ -46,14 +46,14 @@ func (d Dir) writeOne(name string, texts map[string]string) error {
 	case len(text) > MaxFile:
 		return errors.Join(fmt.Errorf("ssconf_%s would have %d bytes, but Ganeti reads at most %d; the file is not written",
 			name, len(text), MaxFile), remove(path))
-	case says(path, text):
+	case hasContent(path, text):
 		return nil
 	}
 	return atomicfile.Write(path, []byte(text), atomicfile.Derived(mode))
 }
 
-// says reports whether the file at path contains exactly text and has the expected mode.
-func says(path, text string) bool {
+// hasContent reports whether the file at path contains exactly text and has the expected mode.
+func hasContent(path, text string) bool {
 	info, err := os.Lstat(path)
 	if err != nil || info.Mode() != mode || info.Size() != int64(len(text)) {
 		return false

@@ -20,8 +20,8 @@ import (
 // Timing of Files.Follow. It delays writes to batch bursts of changes, which is acceptable because
 // nothing waits for the ssconf files.
 const (
-	rest  = 250 * time.Millisecond // base delay between a change and the next write
-	round = time.Minute            // interval between checks of all files
+	writeDelay    = 250 * time.Millisecond // base delay between a change and the next write
+	checkInterval = time.Minute            // interval between checks of all files
 )
 
 // Files keeps the ssconf files of this machine up to date. There is one for each machine,
@@ -102,13 +102,13 @@ func (f *Files) Follow(ctx context.Context, changes *wake.Bell, log *zap.Logger)
 			log.Warn("ssconf files do not follow the map", zap.Error(err))
 		}
 		if check {
-			due = time.Now().Add(round)
+			due = time.Now().Add(checkInterval)
 		}
 
 		if err := wake.Pause(ctx, time.Until(due), news); err != nil {
 			return err
 		}
-		if err := wake.Pause(ctx, min(pacer.ChoosePause(f.view(), rest), max(0, time.Until(due))), nil); err != nil {
+		if err := wake.Pause(ctx, min(pacer.ChoosePause(f.view(), writeDelay), max(0, time.Until(due))), nil); err != nil {
 			return err
 		}
 	}

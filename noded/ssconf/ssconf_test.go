@@ -220,7 +220,7 @@ func TestChangeLeavesTheRest(t *testing.T) {
 			t.Errorf("%s: %q, %v", name, text, err)
 		}
 	}
-	if err := d.Change(nil, texts); err != nil || !says(d.Path(SSHPorts), texts[SSHPorts]) {
+	if err := d.Change(nil, texts); err != nil || !hasContent(d.Path(SSHPorts), texts[SSHPorts]) {
 		t.Errorf("of files that are not known one is missing: %v", err)
 	}
 }

@@ -60,11 +60,11 @@ func (c *Command) Expose(ctx context.Context, v *candmap.View, node cluster.Node
 		next.retry = c.cfg.Now().Add(retryAfter)
 	}
 	next.dropIn = c.hasAuthInfo(set)
-	c.settleAuthInfo(next)
+	c.recordAuthInfo(next)
 }
 
-// settleAuthInfo stores the result of an attempt to turn on ExposeAuthInfo, and logs a new problem.
-func (c *Command) settleAuthInfo(next authInfo) {
+// recordAuthInfo stores the result of an attempt to turn on ExposeAuthInfo, and logs a new problem.
+func (c *Command) recordAuthInfo(next authInfo) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if next.problem != nil && fmt.Sprint(next.problem) != fmt.Sprint(c.info.problem) {
@@ -133,7 +133,7 @@ func (c *Command) writeAuthInfo(set *sshd.Settings) (wrote bool, err error) {
 			return false, errNoAuthInfo
 		}
 	}
-	if exists, err := c.makeFolder(path); err != nil || !exists {
+	if exists, err := c.makeDropInDir(path); err != nil || !exists {
 		return false, err
 	}
 

@@ -60,7 +60,7 @@ func (c *Command) writeDropIn(ctx context.Context, set *sshd.Settings) error {
 	}
 
 	path := c.cfg.Paths.SSHDDropIn()
-	if exists, err := c.makeFolder(path); err != nil {
+	if exists, err := c.makeDropInDir(path); err != nil {
 		return err
 	} else if !exists {
 		return c.explainUnread(ctx, path)
@@ -175,7 +175,7 @@ func (c *Command) reloadOwn(ctx context.Context) error {
 // leftover reports whether sshd may be configured to ask noded for keys: either the drop-in exists, or
 // the marker file of an unfinished change does.
 func (c *Command) leftover() bool {
-	return atomicfile.Exists(c.cfg.Paths.SSHDDropIn()) || atomicfile.Exists(c.note())
+	return atomicfile.Exists(c.cfg.Paths.SSHDDropIn()) || atomicfile.Exists(c.markerPath())
 }
 
 // reload makes sshd read its configuration again. It validates the configuration first, because sshd
@@ -187,7 +187,7 @@ func (c *Command) reload(ctx context.Context, pidFile string) error {
 	if err := c.cfg.Step("sshd reload"); err != nil {
 		return err
 	}
-	c.countEnd(pidFile)
+	c.recordTermination(pidFile)
 	if err := c.cfg.Reload(ctx, pidFile); err != nil {
 		return fmt.Errorf("reload sshd: %w", err)
 	}
@@ -200,7 +200,7 @@ func (c *Command) ownMachine() bool { return c.cfg.Paths.Root == "" }
 
 // mark creates the marker file which records that sshd may not have loaded the latest change of the
 // drop-in. unmark removes the file.
-func (c *Command) mark() error { return mark(c.note(), c.cfg.Paths.NodeDir()) }
+func (c *Command) mark() error { return mark(c.markerPath(), c.cfg.Paths.NodeDir()) }
 
 func mark(note, dir string) error {
 	if atomicfile.Exists(note) || !atomicfile.Exists(dir) {
@@ -209,4 +209,4 @@ func mark(note, dir string) error {
 	return atomicfile.Write(note, nil, atomicfile.Durable(0o600))
 }
 
-func (c *Command) unmark() error { return atomicfile.Remove(c.note()) }
+func (c *Command) unmark() error { return atomicfile.Remove(c.markerPath()) }

@@ -41,10 +41,10 @@ type Config struct {
 // the setting, and must not run concurrently with each other or with Expose. The other methods may be
 // called at any time.
 type Command struct {
-	cfg   Config
-	baits baits
-	news  chan struct{} // wakes Watch when a test of sshd ends or a postponed reload is due
-	ends  []time.Time   // the last times at which noded terminated a socket-activated sshd
+	cfg          Config
+	baits        baits
+	wakeup       chan struct{} // wakes Watch when a test of sshd ends or a postponed reload is due
+	terminations []time.Time   // the last times at which noded terminated a socket-activated sshd
 
 	mu        sync.Mutex
 	loaded    bool
@@ -64,7 +64,7 @@ type Command struct {
 }
 
 // New returns a Command for cfg. It does not change sshd's configuration yet.
-func New(cfg Config) *Command { return &Command{cfg: cfg, news: make(chan struct{}, 1)} }
+func New(cfg Config) *Command { return &Command{cfg: cfg, wakeup: make(chan struct{}, 1)} }
 
 // State reports whether sshd asks noded for keys. problem, if not nil, explains why the cluster's
 // ssh_authorize setting is not in effect or could not be confirmed.
@@ -132,7 +132,7 @@ func (c *Command) Replaces(v *candmap.View, set *sshd.Settings) bool {
 
 	if !c.loaded {
 		c.loaded = true
-		c.asks = right && !atomicfile.Exists(c.note())
+		c.asks = right && !atomicfile.Exists(c.markerPath())
 	}
 	if (c.asks || c.installed) && !right {
 		c.asks = false
@@ -143,7 +143,7 @@ func (c *Command) Replaces(v *candmap.View, set *sshd.Settings) bool {
 	return c.asks
 }
 
-func (c *Command) note() string { return filepath.Join(c.cfg.Paths.NodeDir(), NoteFile) }
+func (c *Command) markerPath() string { return filepath.Join(c.cfg.Paths.NodeDir(), NoteFile) }
 
 func (c *Command) keyCommand(set *sshd.Settings) sshkeys.KeyCommand {
 	k := sshkeys.KeyCommand{Account: set.Account.Name, Program: c.cfg.Program}
@@ -154,9 +154,9 @@ func (c *Command) keyCommand(set *sshd.Settings) sshkeys.KeyCommand {
 	return k
 }
 
-// settle stores the result of an attempt to switch sshd's key source. If problem is not nil, it delays
+// recordResult stores the result of an attempt to switch sshd's key source. If problem is not nil, it delays
 // the next attempt by retryAfter.
-func (c *Command) settle(asks, proven bool, problem error) {
+func (c *Command) recordResult(asks, proven bool, problem error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 

@@ -69,10 +69,10 @@ func (c *Command) Follow(ctx context.Context, v *candmap.View, node cluster.Node
 func (c *Command) disable(ctx context.Context) {
 	c.endTrial()
 	if !c.leftover() || c.postponeReload() {
-		c.settle(false, false, nil)
+		c.recordResult(false, false, nil)
 		return
 	}
-	c.settle(false, false, c.Withdraw(ctx))
+	c.recordResult(false, false, c.Withdraw(ctx))
 }
 
 // enable makes sshd ask noded for keys, and runs a trial to confirm that it does. Only the first
@@ -137,7 +137,7 @@ func (c *Command) beginAttempt(ctx context.Context, v *candmap.View, node cluste
 			return nil
 		}
 		if err := c.install(ctx, set); err != nil {
-			c.settle(false, false, fmt.Errorf("authorized_keys stays in use: %w", err))
+			c.recordResult(false, false, fmt.Errorf("authorized_keys stays in use: %w", err))
 			return nil
 		}
 	}
@@ -161,14 +161,14 @@ func (c *Command) conclude(ctx context.Context, t *trial) {
 	switch {
 	case t.err == nil:
 		err := c.unmark()
-		c.settle(err == nil, err == nil, err)
+		c.recordResult(err == nil, err == nil, err)
 	case !t.conclusive:
-		c.settle(t.asked, false, fmt.Errorf("cannot find out whether sshd asks noded: %w", t.err))
+		c.recordResult(t.asked, false, fmt.Errorf("cannot find out whether sshd asks noded: %w", t.err))
 	case t.asked:
 		c.returnToFile(t.err)
 	default:
 		err := fmt.Errorf("authorized_keys stays in use: %w; systemctl reload rolekey-noded tries again", t.err)
-		c.settle(false, false, errors.Join(err, c.Withdraw(ctx)))
+		c.recordResult(false, false, errors.Join(err, c.Withdraw(ctx)))
 		c.backOff()
 	}
 }
@@ -176,7 +176,7 @@ func (c *Command) conclude(ctx context.Context, t *trial) {
 // returnToFile records that sshd does not ask noded for keys, so that Follow's caller writes them to
 // authorized_keys again. The next attempt to switch then starts from the beginning.
 func (c *Command) returnToFile(why error) {
-	c.settle(false, false, fmt.Errorf("the keys return to authorized_keys: %w", why))
+	c.recordResult(false, false, fmt.Errorf("the keys return to authorized_keys: %w", why))
 	c.Recheck()
 }
 

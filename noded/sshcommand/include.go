@@ -38,9 +38,9 @@ func readIncludes(file string) (patterns []string) {
 	return patterns
 }
 
-// makeFolder creates the directory of the file dropIn, if the directory is missing and sshd's
+// makeDropInDir creates the directory of the file dropIn, if the directory is missing and sshd's
 // configuration would include the file. exists reports whether the directory exists afterwards.
-func (c *Command) makeFolder(dropIn string) (exists bool, err error) {
+func (c *Command) makeDropInDir(dropIn string) (exists bool, err error) {
 	if !sshkeys.MissingDir(dropIn) {
 		return true, nil
 	}

@@ -42,7 +42,7 @@ func Reload(pidFile string, all bool) error {
 		if signal == syscall.SIGTERM {
 			awaitClosed(pid)
 		} else {
-			awaitAnew(pid, pidFile, all, before)
+			awaitReloaded(pid, pidFile, all, before)
 		}
 	}
 	return nil
@@ -53,10 +53,10 @@ const (
 	reloadPause = 2 * time.Millisecond // polling interval while waiting for the reload
 )
 
-// awaitAnew waits, for at most reloadTime, until the sshd process pid has finished reloading: it
+// awaitReloaded waits, for at most reloadTime, until the sshd process pid has finished reloading: it
 // listens on new sockets, none of which is in before, and sshd.Listeners finds it again. By then sshd
 // is ready to handle further signals.
-func awaitAnew(pid int, pidFile string, all bool, before []string) {
+func awaitReloaded(pid int, pidFile string, all bool, before []string) {
 	ctx, cancel := slack.WithTimeout(context.Background(), reloadTime)
 	defer cancel()
 	for len(before) > 0 && syscall.Kill(pid, 0) == nil {
@@ -92,32 +92,32 @@ func awaitClosed(pid int) {
 	}
 }
 
-// noded terminates a socket-activated sshd at most maxEnds times within endWindow. By default, systemd
+// noded terminates a socket-activated sshd at most maxTerminations times within terminationWindow. By default, systemd
 // starts a service at most five times in ten seconds. Beyond that it closes the socket, and nobody can
 // log in until an administrator starts the socket again.
 const (
-	maxEnds   = 3
-	endWindow = 12 * time.Second
+	maxTerminations   = 3
+	terminationWindow = 12 * time.Second
 )
 
-// countEnd records the current time in c.ends if the coming reload will terminate a socket-activated
+// recordTermination records the current time in c.ends if the coming reload will terminate a socket-activated
 // sshd. postponeReload uses these times to limit the rate of restarts.
-func (c *Command) countEnd(pidFile string) {
+func (c *Command) recordTermination(pidFile string) {
 	if slices.ContainsFunc(sshd.Listeners(pidFile, c.ownMachine()), borrowsSocket) {
-		c.ends = append(c.ends[max(0, len(c.ends)-maxEnds+1):], time.Now())
+		c.terminations = append(c.terminations[max(0, len(c.terminations)-maxTerminations+1):], time.Now())
 	}
 }
 
-// postponeReload reports whether a reload must wait because sshd has been terminated maxEnds times
-// within endWindow. If so, it sets a timer that wakes Watch when the wait is over.
+// postponeReload reports whether a reload must wait because sshd has been terminated maxTerminations times
+// within terminationWindow. If so, it sets a timer that wakes Watch when the wait is over.
 func (c *Command) postponeReload() bool {
-	if len(c.ends) < maxEnds || time.Since(c.ends[0]) >= endWindow {
+	if len(c.terminations) < maxTerminations || time.Since(c.terminations[0]) >= terminationWindow {
 		return false
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.postponed = c.ends[0].Add(endWindow)
-	time.AfterFunc(time.Until(c.postponed), func() { wake.Poke(c.news) })
+	c.postponed = c.terminations[0].Add(terminationWindow)
+	time.AfterFunc(time.Until(c.postponed), func() { wake.Poke(c.wakeup) })
 	return true
 }
 

@@ -101,12 +101,12 @@ func TestPostponedReloadIsPending(t *testing.T) {
 				}
 			})
 		}()
-		c.ends = slices.Repeat([]time.Time{time.Now()}, maxEnds)
+		c.terminations = slices.Repeat([]time.Time{time.Now()}, maxTerminations)
 		if !c.postponeReload() {
 			t.Fatal("the reload is not postponed")
 		}
-		wake.Poke(c.news)                        // as a trial does when it ends
-		time.Sleep(endWindow - time.Millisecond) // why-sleep: virtual time, until just before the reload
+		wake.Poke(c.wakeup)                              // as a trial does when it ends
+		time.Sleep(terminationWindow - time.Millisecond) // why-sleep: virtual time, until just before the reload
 		if len(c.ListPending()) == 0 {
 			t.Error("nothing is pending while the reload waits")
 		}

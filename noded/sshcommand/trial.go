@@ -41,7 +41,7 @@ func (c *Command) startTrial(ctx context.Context, to target, round int) *trial {
 	c.mu.Unlock()
 
 	go func() { // endTrial waits for this goroutine
-		defer wake.Poke(c.news)
+		defer wake.Poke(c.wakeup)
 		defer close(t.done)
 		t.err = task.CatchPanic(func() (err error) {
 			t.conclusive, err = c.test(ctx, to)
@@ -101,7 +101,7 @@ func (c *Command) Watch(ctx context.Context, again func()) error {
 	defer c.endTrial()
 	for {
 		select {
-		case <-c.news:
+		case <-c.wakeup:
 			now := time.Now()
 			again()
 			c.endPostponement(now)

@@ -50,7 +50,7 @@ func (s *Server) judge(ctx context.Context, set *Settings) (*Logins, error) {
 		return l, nil
 	}
 
-	ends := s.peers.ends(set.conf, s.cfg.Addresses)
+	ends := s.peers.listLocalAddrs(set.conf, s.cfg.Addresses)
 	who := s.describeVisitor(set.Account)
 	for _, p := range s.peers.list {
 		v, err := s.checkPeerLogin(ctx, set, l, p, who, ends)
@@ -68,7 +68,7 @@ func (s *Server) judge(ctx context.Context, set *Settings) (*Logins, error) {
 // it would accept the peer's login.
 func (s *Server) checkPeerLogin(ctx context.Context, set *Settings, l *Logins, p peer, who sshkeys.Visitor, ends []netip.AddrPort) (verdict, error) {
 	v := verdict{peer: p}
-	for _, from := range likeFirst(p.from, ends) {
+	for _, from := range sortByFamily(p.from, ends) {
 		who.From = from
 		who.Host = ""
 		who.Keys = p.keys
@@ -85,7 +85,7 @@ func (s *Server) checkPeerLogin(ctx context.Context, set *Settings, l *Logins, p
 			if err := l.read(c, set.Account, set.version, s.cfg.Overrides.AuthorizedKeys); err != nil {
 				return v, err
 			}
-			if i == 0 && (!v.heard || from.Is4() == ends[0].Addr().Is4()) {
+			if i == 0 && (!v.queried || from.Is4() == ends[0].Addr().Is4()) {
 				v.judge(c, set.Account, who)
 			}
 		}
@@ -93,9 +93,9 @@ func (s *Server) checkPeerLogin(ctx context.Context, set *Settings, l *Logins, p
 	return v, nil
 }
 
-// likeFirst returns the source addresses in from, sorted so that those of the same IP family as ends[0]
+// sortByFamily returns the source addresses in from, sorted so that those of the same IP family as ends[0]
 // come first. Other nodes connect to ends[0], so their ssh uses a source address of that family.
-func likeFirst(from []netip.Addr, ends []netip.AddrPort) []netip.Addr {
+func sortByFamily(from []netip.Addr, ends []netip.AddrPort) []netip.Addr {
 	return slices.SortedStableFunc(slices.Values(from), func(a, b netip.Addr) int {
 		other := func(a netip.Addr) int { return map[bool]int{true: 1}[len(ends) > 0 && a.Is4() != ends[0].Addr().Is4()] }
 		return other(a) - other(b)

@@ -57,7 +57,7 @@ func (s *Server) KnowsOptions(o cluster.KeyOptions) bool {
 // It returns nil if sshd accepts any of them, and otherwise the reasons why it refuses the first.
 func (s *Server) judgePerson(ctx context.Context, who sshkeys.Visitor, from []netip.Prefix) (why []string, err error) {
 	set := s.found
-	ends := s.peers.ends(set.conf, s.cfg.Addresses)
+	ends := s.peers.listLocalAddrs(set.conf, s.cfg.Addresses)
 	for _, who.From = range set.conf.SampleOrigins(from) {
 		for _, to := range ends {
 			c, err := s.askAboutPerson(ctx, sshkeys.Login{User: set.Account.Name, From: who.From, To: to.Addr(), Port: to.Port()})

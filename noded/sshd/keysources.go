@@ -93,7 +93,7 @@ func (s *Server) askForKeyFiles(ctx context.Context, a sshkeys.Account, groups [
 // address. If it returns an error, the list is incomplete.
 func (s *Server) askAboutAnybody(ctx context.Context, set *Settings) ([]sshkeys.Config, error) {
 	answers := []sshkeys.Config{set.conf}
-	ends := append(s.peers.ends(set.conf, s.cfg.Addresses), netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), set.Port))
+	ends := append(s.peers.listLocalAddrs(set.conf, s.cfg.Addresses), netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), set.Port))
 	for _, l := range set.conf.SampleLogins(set.Account.Name, ends) {
 		c, err := s.askAboutPerson(ctx, l)
 		if err != nil {

@@ -60,10 +60,10 @@ func sourcesOf(accepted []netip.Prefix, own []netip.Addr) (from []netip.Addr) {
 	return from
 }
 
-// ends returns the local addresses and ports at which sshd accepts connections for this node.
+// listLocalAddrs returns the local addresses and ports at which sshd accepts connections for this node.
 // Connections from other nodes arrive at the first. If sshd does not listen on the port in the roster,
 // which may be a gateway's, sshd's own port is listed first.
-func (p peers) ends(c sshkeys.Config, own []netip.Addr) []netip.AddrPort {
+func (p peers) listLocalAddrs(c sshkeys.Config, own []netip.Addr) []netip.AddrPort {
 	var ends []netip.AddrPort
 	add := func(e netip.AddrPort) {
 		if !slices.Contains(ends, e) {

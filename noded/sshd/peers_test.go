@@ -35,7 +35,7 @@ func TestEnds(t *testing.T) {
 		{"port 22\nlistenaddress 192.0.2.1:22\nlistenaddress 198.51.100.1:24", at("192.0.2.1:22"), at("192.0.2.1:22", "198.51.100.1:24")},
 		{"", at("192.0.2.1:22"), at("192.0.2.1:22")},
 	} {
-		if got := (peers{here: c.here}).ends(sshkeys.ParseConfig(c.sshd), nil); !slices.Equal(got, c.want) {
+		if got := (peers{here: c.here}).listLocalAddrs(sshkeys.ParseConfig(c.sshd), nil); !slices.Equal(got, c.want) {
 			t.Errorf("%q: %s, want %s", c.sshd, got, c.want)
 		}
 	}
@@ -44,8 +44,8 @@ func TestEnds(t *testing.T) {
 // TestRefusalsNameWhom: a reason that holds for some only says for whom.
 func TestRefusalsNameWhom(t *testing.T) {
 	l := Logins{verdicts: []verdict{
-		{peer: peer{node: cluster.NewUUID(), name: "a"}, heard: true, refused: fault.MakeList(fault.LoginRefused, "x", "y")},
-		{peer: peer{node: cluster.NewUUID(), name: "b"}, heard: true, refused: fault.MakeList(fault.LoginRefused, "x"), unread: fault.MakeList(fault.LoginRefused, sshkeys.ErrNoAuthorizedKeysFile.Error())},
+		{peer: peer{node: cluster.NewUUID(), name: "a"}, queried: true, refused: fault.MakeList(fault.LoginRefused, "x", "y")},
+		{peer: peer{node: cluster.NewUUID(), name: "b"}, queried: true, refused: fault.MakeList(fault.LoginRefused, "x"), unread: fault.MakeList(fault.LoginRefused, sshkeys.ErrNoAuthorizedKeysFile.Error())},
 	}}
 	want := []string{"x", "y; that holds for logins from a", "sshd reads no authorized_keys file; that holds for logins from b"}
 	if got := l.Refusals(false); !slices.Equal(got, want) {

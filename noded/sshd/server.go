@@ -24,19 +24,19 @@ type Server struct {
 	options []string    // sshd's command-line options; if nil, they are read from the running process
 	several atomic.Bool // set once sshd has been seen to require several authentication methods
 
-	mu      sync.Mutex
-	found   *Settings // the latest settings; nil until sshd has been queried successfully
-	stamp   string    // result of newStamp when found was read, for detecting changes
-	old     bool      // found is outdated, so sshd must be queried again
-	look    bool      // the next call of Settings must update found
-	problem error     // error of the last update of found
-	peers   peers     // the candidates whose logins are evaluated in found.Logins
-	judged  bool      // found.Logins is up to date for peers
-	asked   map[string]Question
-	version *sshkeys.Version
-	answers int
-	seen    *recordedProcess  // the last listening sshd seen since noded started
-	socket  systemd.SSHSocket // the systemd socket unit that starts this sshd; see findOwnSocket
+	mu          sync.Mutex
+	found       *Settings // the latest settings; nil until sshd has been queried successfully
+	stamp       string    // result of newStamp when found was read, for detecting changes
+	old         bool      // found is outdated, so sshd must be queried again
+	needsUpdate bool      // the next call of Settings must update found
+	problem     error     // error of the last update of found
+	peers       peers     // the candidates whose logins are evaluated in found.Logins
+	judged      bool      // found.Logins is up to date for peers
+	asked       map[string]Question
+	version     *sshkeys.Version
+	answers     int
+	seen        *recordedProcess  // the last listening sshd seen since noded started
+	socket      systemd.SSHSocket // the systemd socket unit that starts this sshd; see findOwnSocket
 
 	askedForPeople    map[string]sshkeys.Config
 	unsupportedKeyLog sync.Once
@@ -54,8 +54,8 @@ func New(cfg Config) *Server {
 func (s *Server) Settings(ctx context.Context) (*Settings, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.look || s.found == nil || s.found.Logins == nil {
-		s.look = false
+	if s.needsUpdate || s.found == nil || s.found.Logins == nil {
+		s.needsUpdate = false
 		s.problem = s.update(ctx)
 	}
 	if s.found == nil || s.found.Logins == nil {
@@ -84,7 +84,7 @@ func (s *Server) Forget() {
 	defer s.mu.Unlock()
 	s.old = true
 	s.judged = false
-	s.look = true
+	s.needsUpdate = true
 }
 
 // Problem returns a message that says why the last attempt to read sshd's configuration failed, or ""
@@ -104,7 +104,7 @@ func (s *Server) expect(p peers) {
 	if !reflect.DeepEqual(p, s.peers) {
 		s.peers = p
 		s.judged = false
-		s.look = true
+		s.needsUpdate = true
 	}
 }
 
@@ -115,7 +115,7 @@ func (s *Server) checkStamp() {
 		s.cfg.Log.Info("sshd or its configuration changed")
 		s.old = true
 	}
-	s.look = s.look || s.old || !s.judged
+	s.needsUpdate = s.needsUpdate || s.old || !s.judged
 }
 
 func (s *Server) update(ctx context.Context) error {

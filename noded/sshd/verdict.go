@@ -13,14 +13,14 @@ import (
 // verdict records whether sshd would accept the logins of one candidate.
 type verdict struct {
 	peer
-	heard   bool       // sshd was queried for at least one of the peer's addresses
+	queried bool       // sshd was queried for at least one of the peer's addresses
 	refused fault.List // reasons why sshd refuses the peer; empty if any address that ssh uses works
 	unread  fault.List // reasons why sshd reads no key file for the peer's login
 	forced  string     // the forced command that sshd runs instead of the requested one, if any
 }
 
 func (v *verdict) judge(c sshkeys.Config, a sshkeys.Account, who sshkeys.Visitor) {
-	if refused := c.ListFaults(a, who); !v.heard || len(refused) < len(v.refused) {
+	if refused := c.ListFaults(a, who); !v.queried || len(refused) < len(v.refused) {
 		v.refused = refused
 		for i, f := range refused {
 			if f.Setting == "PubkeyAcceptedAlgorithms" || f.Setting == "RequiredRSASize" {
@@ -31,7 +31,7 @@ func (v *verdict) judge(c sshkeys.Config, a sshkeys.Account, who sshkeys.Visitor
 
 	v.unread = nil
 	v.forced = c.Forced()
-	v.heard = true
+	v.queried = true
 	if err := c.Unread(a); err != nil {
 		v.unread = fault.List{{Code: fault.LoginRefused, Text: err.Error(), Setting: "AuthorizedKeysFile", Place: c.At("AuthorizedKeysFile")}}
 	}
@@ -78,7 +78,7 @@ func (v verdict) reasons(asksNoded bool) fault.List {
 func (l *Logins) Verdicts(asksNoded bool) []rpc.SSHVerdict {
 	var list []rpc.SSHVerdict
 	for _, v := range l.verdicts {
-		if v.heard {
+		if v.queried {
 			list = append(list, rpc.SSHVerdict{Node: v.node, Refused: v.reasons(asksNoded).ListTexts(), Forced: v.forced})
 		}
 	}

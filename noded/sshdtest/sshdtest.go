@@ -60,8 +60,8 @@ type Server struct {
 	t *testing.T
 }
 
-// patience is how long Client.Dies waits for a connection to close.
-const patience = time.Minute
+// closeTimeout is how long Client.Dies waits for a connection to close.
+const closeTimeout = time.Minute
 
 // soon polls for changes in sshd's state for which there is no notification.
 var soon = waittest.Wait{Limit: time.Minute, Every: time.Millisecond}
@@ -418,7 +418,7 @@ func (c *Client) Dies() bool {
 	select {
 	case <-c.ended:
 		return true
-	case <-time.After(patience):
+	case <-time.After(closeTimeout):
 		return false
 	}
 }

@@ -37,17 +37,17 @@ func countWriterTries() int { return int(slack.Add(writerTries*writerWait) / wri
 // them. The master uses these times to conclude when the keys have expired on a node that it cannot
 // reach.
 type keyFiles struct {
-	until   time.Time        // expiry time of the nodes' keys; zero if unknown
-	lease   time.Time        // latest expiry time of people's keys; zero if unknown
-	wrote   []string         // paths of the files that hold the cluster's block of keys
-	text    string           // the text of the cluster's block
-	keys    string           // the nodes' entries in the block, without the expiry time
-	tried   string           // like keys, but for the last attempt to write, even a failed one
-	report  sshkeys.Report   // reasons why sshd may refuse to read the files
-	problem error            // error of the last attempt to write the files
-	former  []cluster.SSHKey // nodes' keys that have been revoked since noded started
-	waited  bool             // the last attempt found a file that another process is writing
-	heard   bool             // keys may be added: the map has been fresh, or this is noded's first run
+	until      time.Time        // expiry time of the nodes' keys; zero if unknown
+	lease      time.Time        // latest expiry time of people's keys; zero if unknown
+	wrote      []string         // paths of the files that hold the cluster's block of keys
+	text       string           // the text of the cluster's block
+	keys       string           // the nodes' entries in the block, without the expiry time
+	tried      string           // like keys, but for the last attempt to write, even a failed one
+	report     sshkeys.Report   // reasons why sshd may refuse to read the files
+	problem    error            // error of the last attempt to write the files
+	former     []cluster.SSHKey // nodes' keys that have been revoked since noded started
+	waited     bool             // the last attempt found a file that another process is writing
+	mayAddKeys bool             // keys may be added: the map has been fresh, or this is noded's first run
 
 	// withheld holds the keys that the newest enforced map allows but that are denied on this node,
 	// with their restrictions. It is nil until loadWithheld has run.
@@ -108,8 +108,8 @@ func (f *Files) authorize(ctx context.Context, v *candmap.View, t Trust) error {
 
 	f.recordBlock(set, v.At())
 	list := sshd.Authorized(v.Map.Map)
-	f.said.asks = f.cfg.Command.Replaces(v, set)
-	if f.said.asks {
+	f.fromSSHD.asks = f.cfg.Command.Replaces(v, set)
+	if f.fromSSHD.asks {
 		list = nil // sshd gets the nodes' keys from noded at each login
 	}
 
@@ -191,20 +191,20 @@ func (f *Files) readSettings(ctx context.Context, v *candmap.View) (*sshd.Settin
 
 // recordSSHDState records why sshd would refuse candidates, and which files must be watched.
 func (f *Files) recordSSHDState(set *sshd.Settings) {
-	f.said.refusals = set.ListFaults(f.said.asks)
+	f.fromSSHD.refusals = set.ListFaults(f.fromSSHD.asks)
 	if p := f.cfg.SSHD.Problem(); p != "" {
 		// If sshd cannot be queried, report that instead, because it has to be fixed first.
-		f.said.refusals = fault.MakeList(fault.SSHDSetup, p)
+		f.fromSSHD.refusals = fault.MakeList(fault.SSHDSetup, p)
 	}
-	f.said.refusals = append(f.cfg.SSHD.ListAccountFaults(), f.said.refusals...)
+	f.fromSSHD.refusals = append(f.cfg.SSHD.ListAccountFaults(), f.fromSSHD.refusals...)
 
-	f.said.client = []string{set.KnownHosts.Path, f.cfg.Paths.SSHDropIn()}
-	f.said.files = slices.Concat(f.said.client, f.cfg.SSHD.Files(set))
+	f.fromSSHD.client = []string{set.KnownHosts.Path, f.cfg.Paths.SSHDropIn()}
+	f.fromSSHD.files = slices.Concat(f.fromSSHD.client, f.cfg.SSHD.Files(set))
 	if earlier := f.listEarlier(set); len(earlier) > 0 {
-		f.said.files = appendMissing(f.said.files, earlier...)
+		f.fromSSHD.files = appendMissing(f.fromSSHD.files, earlier...)
 		if pid := set.PidFile(); pid != "" {
 			// Watch the pid file to notice a reload of sshd, which rewrites it.
-			f.said.files = append(f.said.files, pid)
+			f.fromSSHD.files = append(f.fromSSHD.files, pid)
 		}
 	}
 }

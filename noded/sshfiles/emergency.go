@@ -76,8 +76,8 @@ func (f *Files) ListUnrestrictedKeys(set *sshd.Settings) []cluster.SSHKey {
 	return slices.DeleteFunc(append(ofPeople, others...), func(k cluster.SSHKey) bool { return !isAcceptedByAll(asked, k) })
 }
 
-// hasOwnKey reports whether the account certainly has an emergency key, which works without Rolekey.
-func (f *Files) hasOwnKey(ctx context.Context, set *sshd.Settings) bool {
+// hasEmergencyKey reports whether the account certainly has an emergency key, which works without Rolekey.
+func (f *Files) hasEmergencyKey(ctx context.Context, set *sshd.Settings) bool {
 	keys, isCertain := f.ListEmergencyKeys(ctx, set)
 	return isCertain && len(keys) > 0
 }

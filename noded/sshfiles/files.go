@@ -62,12 +62,12 @@ type Files struct {
 	repairs        repairs
 	keys           keyFiles
 	client         clientFiles
-	said           said
+	fromSSHD       sshdFacts
 	filter         func([]sshkeys.Person) []sshkeys.Person // set by FilterPeople; nil admits all people in the map
 }
 
-// said holds what was derived from sshd's settings at the last attempt to write authorized_keys.
-type said struct {
+// sshdFacts holds what was derived from sshd's settings at the last attempt to write authorized_keys.
+type sshdFacts struct {
 	asks     bool       // sshd asks noded for keys at each login (AuthorizedKeysCommand)
 	refusals fault.List // reasons why sshd refuses logins of candidates
 	files    []string   // patterns of the files to watch
@@ -79,7 +79,7 @@ func New(cfg Config) *Files {
 	f := &Files{cfg: cfg, repairs: repairs{now: cfg.Now, audit: cfg.Audit}}
 	f.history = sync.OnceValue(f.openHistory)
 	f.places = sync.OnceValue(f.openPlaces)
-	f.presenceKeeper = presenceKeeper{cfg: &f.cfg, renewed: map[string]time.Time{}, seen: map[presenceFile]sighting{}}
+	f.presenceKeeper = presenceKeeper{cfg: &f.cfg, renewed: map[string]time.Time{}, seen: map[presenceFile]presenceObservation{}}
 	return f
 }
 
@@ -108,21 +108,21 @@ func (f *Files) Repairs() int {
 func (f *Files) Warnings() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return slices.Concat(f.keys.report.Unsafe, textform.FormatBlockProblems(f.said.refusals))
+	return slices.Concat(f.keys.report.Unsafe, textform.FormatBlockProblems(f.fromSSHD.refusals))
 }
 
 // Watched returns glob patterns for the files that should be watched for changes by other programs.
 func (f *Files) Watched() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.said.files
+	return f.fromSSHD.files
 }
 
 // ListClientPaths returns the watched files that Derive writes: known_hosts and the ssh_config drop-in.
 func (f *Files) ListClientPaths() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.said.client
+	return f.fromSSHD.client
 }
 
 // Revoked records the candidates' keys that are in the map of old but not in that of next. State

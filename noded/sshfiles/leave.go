@@ -32,7 +32,7 @@ func (f *Files) Leave(ctx context.Context, deleteAdminKeys bool) (rpc.LeaveReply
 	f.recordBlock(set, cluster.Version{})
 
 	revokedLines, revokedKeys := f.findRevokedLines(set)
-	reply := rpc.LeaveReply{NoOwnKey: !f.hasOwnKey(ctx, set), Revoked: revokedLines}
+	reply := rpc.LeaveReply{NoOwnKey: !f.hasEmergencyKey(ctx, set), Revoked: revokedLines}
 	var kept []sshkeys.PersonLine
 	present := f.listPresentPeople(set, deleteAdminKeys)
 	if deleteAdminKeys {
@@ -84,7 +84,7 @@ func (f *Files) DeleteKept(ctx context.Context) (reply rpc.LeaveReply, found boo
 		})
 	})
 
-	reply = rpc.LeaveReply{NoOwnKey: !f.hasOwnKey(ctx, set), Deleted: deleted}
+	reply = rpc.LeaveReply{NoOwnKey: !f.hasEmergencyKey(ctx, set), Deleted: deleted}
 	reply.Revoked, _ = f.findRevokedLines(set)
 	if err == nil {
 		f.noteRevokedKeys(nil)

@@ -20,7 +20,7 @@ func (f *Files) PreviewLeave(ctx context.Context) (rpc.LeaveReply, error) {
 		return rpc.LeaveReply{}, err
 	}
 
-	reply := rpc.LeaveReply{NoOwnKey: !f.hasOwnKey(ctx, set)}
+	reply := rpc.LeaveReply{NoOwnKey: !f.hasEmergencyKey(ctx, set)}
 	var kept []sshkeys.PersonLine
 	if f.cfg.Cluster.IsZero() {
 		kept = f.listPresentPeople(set, true)

@@ -108,13 +108,13 @@ func listOtherWriters(path string, id cluster.UUID, own cluster.NodeID) (nodes [
 // files it writes.
 type presenceKeeper struct {
 	cfg     *Config
-	renewed map[string]time.Time      // when this node last touched its presence file, by key file path
-	seen    map[presenceFile]sighting // the last observed state of other nodes' presence files
+	renewed map[string]time.Time                 // when this node last touched its presence file, by key file path
+	seen    map[presenceFile]presenceObservation // the last observed state of other nodes' presence files
 }
 
-// sighting holds the modification time of another node's presence file, and the local time at which
+// presenceObservation holds the modification time of another node's presence file, and the local time at which
 // this node first saw that value.
-type sighting struct{ modified, since time.Time }
+type presenceObservation struct{ modified, since time.Time }
 
 func (k *presenceKeeper) describeOwn(file string) presenceFile {
 	return presenceFile{file, k.cfg.Cluster, k.cfg.Node}
@@ -158,7 +158,7 @@ func (k *presenceKeeper) deleteUnrenewed(presenceFiles []presenceFile, all bool)
 		}
 
 		if !k.seen[m].modified.Equal(info.ModTime()) {
-			k.seen[m] = sighting{info.ModTime(), k.cfg.Now()}
+			k.seen[m] = presenceObservation{info.ModTime(), k.cfg.Now()}
 		}
 		if all || k.cfg.Now().Sub(k.seen[m].since) >= presenceLife {
 			_ = os.Remove(m.path()) // if this fails, the key file is still reported as shared

@@ -14,8 +14,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-// putting holds the state of one attempt to write the cluster's block to all key files.
-type putting struct {
+// blockWrite holds the state of one attempt to write the cluster's block to all key files.
+type blockWrite struct {
 	*Files
 	set   *sshd.Settings
 	block sshkeys.Block
@@ -30,7 +30,7 @@ type putting struct {
 // who should not have it.
 func (f *Files) writeBlock(ctx context.Context, set *sshd.Settings, b sshkeys.Block) (map[string]sshkeys.Report, error) {
 	b.Listed = f.history().HasKey
-	p := putting{Files: f, set: set, block: b, reports: map[string]sshkeys.Report{}}
+	p := blockWrite{Files: f, set: set, block: b, reports: map[string]sshkeys.Report{}}
 	before := f.places().list()
 	earlier := f.listEarlier(set)
 	all := appendMissing(slices.Clone(before), earlier...)
@@ -66,7 +66,7 @@ func (f *Files) writeBlock(ctx context.Context, set *sshd.Settings, b sshkeys.Bl
 
 // writeTargets writes the block to each file in p.set.Targets. accepted is true if all writes succeeded
 // and the files pass sshd's StrictModes checks.
-func (p *putting) writeTargets() (accepted bool, err error) {
+func (p *blockWrite) writeTargets() (accepted bool, err error) {
 	accepted = true
 	for _, file := range p.set.Targets {
 		report, applyErr := p.asWriter(file).Apply(p.block)
@@ -82,7 +82,7 @@ func (p *putting) writeTargets() (accepted bool, err error) {
 
 // writeEarlier updates the block in a key file that was used earlier, or removes the block if unused is
 // true. It never creates the file, and returns an error only if old keys may be left in it.
-func (p *putting) writeEarlier(file sshkeys.File, unused bool) error {
+func (p *blockWrite) writeEarlier(file sshkeys.File, unused bool) error {
 	if isTarget(p.set, file.Path) || atomicfile.Missing(file.Path) {
 		return nil
 	}

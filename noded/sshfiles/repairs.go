@@ -23,9 +23,9 @@ type repairs struct {
 }
 
 type repairCount struct {
-	untold int64 // number of repairs since the last audit log entry
-	told   time.Time
-	times  []time.Time // times of the repairs within the last rivalWindow
+	unlogged int64 // number of repairs since the last audit log entry
+	loggedAt time.Time
+	times    []time.Time // times of the repairs within the last rivalWindow
 }
 
 // count records n repairs of the file at path.
@@ -39,7 +39,7 @@ func (r *repairs) count(path string, n int) {
 		r.byPath[path] = c
 	}
 
-	c.untold += int64(n)
+	c.unlogged += int64(n)
 	r.all++
 	if len(c.times) < 1000 {
 		c.times = append(c.times, r.now())
@@ -57,9 +57,9 @@ func (r *repairs) writeAuditLines() {
 	now := r.now()
 	for path, c := range r.byPath {
 		c.times = slices.DeleteFunc(c.times, func(t time.Time) bool { return now.Sub(t) > rivalWindow })
-		if c.untold > 0 && (c.told.IsZero() || now.Sub(c.told) >= auditEvery) {
-			r.audit.Write(audit.Event{Act: audit.KeysRepaired, Target: path, Count: c.untold})
-			c.untold, c.told = 0, now
+		if c.unlogged > 0 && (c.loggedAt.IsZero() || now.Sub(c.loggedAt) >= auditEvery) {
+			r.audit.Write(audit.Event{Act: audit.KeysRepaired, Target: path, Count: c.unlogged})
+			c.unlogged, c.loggedAt = 0, now
 		}
 	}
 }

@@ -41,7 +41,7 @@ func (f *Files) State(ctx context.Context, v *candmap.View, out *rpc.NodeState) 
 				"write to this path (run chmod go-w and chown root): " + path,
 		})
 	}
-	out.AddBlockFaults(slices.Concat(f.said.refusals, fault.MakeList(fault.KeyFile, f.repairs.listContestedFiles()...))...)
+	out.AddBlockFaults(slices.Concat(f.fromSSHD.refusals, fault.MakeList(fault.KeyFile, f.repairs.listContestedFiles()...))...)
 
 	set, err := f.cfg.SSHD.Settings(ctx)
 	if err != nil || v.Map == nil {
@@ -61,7 +61,7 @@ func (f *Files) State(ctx context.Context, v *candmap.View, out *rpc.NodeState) 
 
 	out.PeopleUntil = f.keys.lease
 	out.StrictPenalties = set.HasStrictPenalties()
-	out.SSHVerdicts = set.Verdicts(f.said.asks)
+	out.SSHVerdicts = set.Verdicts(f.fromSSHD.asks)
 	out.SSHNotes = set.ListNotes()
 	if out.RefusedKeys, err = f.cfg.SSHD.JudgePeople(ctx, sshd.ListPeopleOn(v.Map.Map, f.cfg.Node, f.cfg.Now())); err != nil {
 		out.AddBlockFaults(fault.Fault{Code: fault.SSHDSetup, Text: err.Error()})

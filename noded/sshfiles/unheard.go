@@ -17,8 +17,8 @@ import (
 // read-only disk cannot store the newer one. On the very first run there is no such risk, and nothing
 // is omitted.
 func (f *Files) omitUnconfirmedKeys(set *sshd.Settings, t Trust, nodes []sshkeys.Authorized, people []sshkeys.Person) ([]sshkeys.Authorized, []sshkeys.Person) {
-	f.keys.heard = f.keys.heard || t.Fresh || len(f.places().list()) == 0
-	if f.keys.heard {
+	f.keys.mayAddKeys = f.keys.mayAddKeys || t.Fresh || len(f.places().list()) == 0
+	if f.keys.mayAddKeys {
 		return nodes, people
 	}
 

@@ -22,7 +22,7 @@ import (
 
 // Client checks the configuration of the ssh(1) client. It caches the result until one of the known
 // configuration files changes. Since ssh may read other files as well, the cache also expires after
-// plainFor.
+// clientCacheTime.
 type Client struct {
 	mu    sync.Mutex
 	stamp string // cache key: the expected settings, and the sizes and times of the files
@@ -31,8 +31,8 @@ type Client struct {
 }
 
 const (
-	plainFor  = 10 * time.Minute
-	plainWait = 3 * time.Second
+	clientCacheTime = 10 * time.Minute
+	clientTimeout   = 3 * time.Second
 )
 
 // Problems returns the reasons why a plain "ssh NODE", without options, would not use the settings in
@@ -56,8 +56,8 @@ func (p *Client) Problems(ctx context.Context, at paths.Layout, home string, now
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	if p.stamp != stamp || now.Sub(p.at).Abs() > plainFor {
-		ctx, cancel := slack.WithTimeout(ctx, plainWait)
+	if p.stamp != stamp || now.Sub(p.at).Abs() > clientCacheTime {
+		ctx, cancel := slack.WithTimeout(ctx, clientTimeout)
 		defer cancel()
 		said := askSSH(ctx, program, at, home, want)
 		if len(said) > 0 && ctx.Err() != nil { // ssh timed out; do not cache this result

@@ -48,7 +48,7 @@ func (n Network) TryOwnKeys(ctx context.Context, t rpc.SSHTarget, user string, o
 			r.Stranger = rpc.LoginAdmitted
 			return nil
 		}
-		return answers(c)
+		return checkShell(c)
 	})
 	if err != nil {
 		r.Error, r.Fault = err.Error(), classifyError(err)
@@ -76,7 +76,7 @@ func tryLogin(ctx context.Context, t rpc.SSHTarget, user string, own []ssh.Signe
 			r.Stranger = rpc.LoginAdmitted
 			return nil
 		}
-		return answers(c)
+		return checkShell(c)
 	})
 
 	if bait.taken.Load() {
@@ -85,7 +85,7 @@ func tryLogin(ctx context.Context, t rpc.SSHTarget, user string, own []ssh.Signe
 	}
 	if tooMany(err) {
 		// sshd allows only one attempt per connection, so try again without the throwaway key.
-		err = probeWith(ctx, t, user, dial, ssh.PublicKeys(own...), answers)
+		err = probeWith(ctx, t, user, dial, ssh.PublicKeys(own...), checkShell)
 	} else if bait.Offered.Load() && r.Stranger == "" && (accepted || ctx.Err() == nil) {
 		// sshd refused the throwaway key. The condition excludes a timeout, after which sshd may not
 		// have decided yet.
@@ -176,20 +176,20 @@ func (b *Bait) Sign(random io.Reader, data []byte) (*ssh.Signature, error) {
 // errNoAnswer means that the login succeeded, but the test command did not produce its expected output.
 var errNoAnswer error = fault.Fault{Code: fault.NoCommand, Text: "root can log in, and " + textform.LoginNoCommand}
 
-// maxSaid is the maximum number of bytes kept of the test command's output.
-const maxSaid = 16 << 10
+// maxOutput is the maximum number of bytes kept of the test command's output.
+const maxOutput = 16 << 10
 
-// answers checks that the account's shell runs commands. It sends an echo command in which the shell
+// checkShell checks that the account's shell runs commands. It sends an echo command in which the shell
 // must join two random words, so a program that only repeats its input, or runs a different command,
 // fails the check.
-func answers(client *ssh.Client) error {
+func checkShell(client *ssh.Client) error {
 	session, err := client.NewSession()
 	if err != nil {
 		return fmt.Errorf("%w: %w", errNoAnswer, err)
 	}
 
 	first, second := rand.Text(), rand.Text()
-	said := new(firstWords)
+	said := new(outputHead)
 	session.Stdout, session.Stderr = said, said
 	err = session.Run("echo " + first + `""` + second)
 
@@ -205,21 +205,21 @@ func answers(client *ssh.Client) error {
 	return fmt.Errorf("%w: the login printed nothing", errNoAnswer)
 }
 
-// firstWords keeps the beginning of a command's output, from both streams.
-type firstWords struct {
+// outputHead keeps the beginning of a command's output, from both streams.
+type outputHead struct {
 	mu   sync.Mutex
 	kept bytes.Buffer
 }
 
 // Write implements io.Writer.
-func (w *firstWords) Write(p []byte) (int, error) {
+func (w *outputHead) Write(p []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.kept.Write(p[:min(len(p), maxSaid-w.kept.Len())])
+	w.kept.Write(p[:min(len(p), maxOutput-w.kept.Len())])
 	return len(p), nil
 }
 
-func (w *firstWords) String() string {
+func (w *outputHead) String() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.kept.String()

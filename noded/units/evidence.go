@@ -35,14 +35,14 @@ const (
 // evidence records when the files of a grant were opened, to judge whether the grant's unit reads them
 // on a reload.
 type evidence struct {
-	Parts map[grants.Part]reading `json:"parts,omitempty"`
+	Parts map[grants.Part]partEvidence `json:"parts,omitempty"`
 
 	watched time.Duration // when watching the files began; 0 if they are not watched
 	start   time.Duration // time of the unit's last start during which the files were watched
 }
 
-// reading tracks the changes and opens of one part of a grant's files, such as its certificate.
-type reading struct {
+// partEvidence tracks the changes and opens of one part of a grant's files, such as its certificate.
+type partEvidence struct {
 	AtStart bool          `json:"at_start,omitempty"` // the unit was seen to read this file at its start
 	Changed time.Duration `json:"changed,omitempty"`  // time of the last change; 0 if the unit has started or stopped since
 	Since   time.Time     `json:"since,omitzero"`     // time of the first change after which the file was not opened
@@ -54,22 +54,22 @@ type reading struct {
 	opens       []time.Duration
 }
 
-func (e *evidence) updatePart(part grants.Part, update func(*reading)) {
+func (e *evidence) updatePart(part grants.Part, update func(*partEvidence)) {
 	if e.Parts == nil {
-		e.Parts = map[grants.Part]reading{}
+		e.Parts = map[grants.Part]partEvidence{}
 	}
 	r := e.Parts[part]
 	update(&r)
 	e.Parts[part] = r
 }
 
-func (e *evidence) updateParts(update func(*reading)) {
+func (e *evidence) updateParts(update func(*partEvidence)) {
 	for part := range e.Parts {
 		e.updatePart(part, update)
 	}
 }
 
-func (e *evidence) hasPart(match func(reading) bool) bool {
+func (e *evidence) hasPart(match func(partEvidence) bool) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(e.Parts)), match)
 }
 
@@ -79,7 +79,7 @@ func (e *evidence) noteChange(c Change, at time.Duration, now time.Time) {
 			continue
 		}
 
-		e.updatePart(part, func(r *reading) {
+		e.updatePart(part, func(r *partEvidence) {
 			if r.Changed == 0 || r.Opened {
 				r.Since = now
 			}
@@ -92,7 +92,7 @@ func (e *evidence) noteChange(c Change, at time.Duration, now time.Time) {
 }
 
 func (e *evidence) moveChanges(to time.Duration) {
-	e.updateParts(func(r *reading) {
+	e.updateParts(func(r *partEvidence) {
 		if r.Changed != 0 {
 			r.Changed = to
 		}
@@ -100,7 +100,7 @@ func (e *evidence) moveChanges(to time.Duration) {
 }
 
 func (e *evidence) noteReload(began, ended time.Duration) {
-	e.updateParts(func(r *reading) {
+	e.updateParts(func(r *partEvidence) {
 		if r.Changed >= began {
 			return
 		}
@@ -118,7 +118,7 @@ func (e *evidence) noteReload(began, ended time.Duration) {
 // noteOpen records that a file of the given part was opened at the time at. It reports whether that was
 // the first open to match a reload after a change.
 func (e *evidence) noteOpen(part grants.Part, at time.Duration) bool {
-	e.updatePart(part, func(r *reading) { r.opens = append(r.opens[max(0, len(r.opens)+1-maxOpens):], at) })
+	e.updatePart(part, func(r *partEvidence) { r.opens = append(r.opens[max(0, len(r.opens)+1-maxOpens):], at) })
 	return e.matchOpens()
 }
 
@@ -135,7 +135,7 @@ func (e *evidence) matchOpens() (found bool) {
 		}
 	}
 
-	e.updateParts(func(r *reading) {
+	e.updateParts(func(r *partEvidence) {
 		if r.Changed == 0 || r.Opened {
 			return
 		}
@@ -167,7 +167,7 @@ func (e *evidence) noteStatus(s unitctl.Status, asked, now time.Duration) {
 
 	isWatched := s.State == unitctl.Active && e.watched != 0 && e.watched < s.Started
 	isInStart := func(at time.Duration) bool { return s.Started < at && at <= max(s.Started, s.Activated)+startTime }
-	e.updateParts(func(r *reading) {
+	e.updateParts(func(r *partEvidence) {
 		if r.Changed < s.Started || (s.State == unitctl.Stopped && r.Changed < asked) {
 			r.Changed = 0
 		}

@@ -79,7 +79,7 @@ func (r *Reloader) dropChanges(u *unit, match func(change) bool) {
 	}
 	if !u.Backlog.hasKind(kindRestart) {
 		r.endActivity(u, &u.restart)
-		u.loads++
+		u.restartGeneration++
 		u.turn = turnWait{}
 	}
 }
@@ -106,10 +106,10 @@ func (r *Reloader) noteDeath(u *unit) {
 		u.Died = u.seen
 		r.cfg.Log.Error("A unit has ended after its reload or restart, and noded does not start it", zap.String("unit", u.name))
 	case u.acting > 0:
-	case s.State == unitctl.Active && u.process != 0 && s.Started != u.process:
+	case s.State == unitctl.Active && u.processStarted != 0 && s.Started != u.processStarted:
 		u.Touched = 0
 		r.cfg.Log.Warn("A unit has started again right after its reload, which may have ended it", zap.String("unit", u.name))
-	case s.State == unitctl.Stopped, s.State == unitctl.Active && age >= failureTime, age >= limit:
+	case s.State == unitctl.Stopped, s.State == unitctl.Active && age >= failureTime, age >= commandTimeout:
 		u.Touched = 0
 	case s.State == unitctl.Active && age >= cleanExitTime:
 		u.survived = true
@@ -130,9 +130,9 @@ func (r *Reloader) touchUnit(u *unit, k kind, command func() error) error {
 		u.acting++
 		watched = u.status.State != unitctl.Unknown
 		if watched {
-			u.process = 0
+			u.processStarted = 0
 			if k == kindReload && !u.restarting {
-				u.process = u.status.Started
+				u.processStarted = u.status.Started
 			}
 			mark()
 			_ = r.saveRecords() // on failure, Run saves again and logs the error
@@ -174,5 +174,5 @@ func computeWatchPause(age time.Duration) time.Duration {
 			return min(next-age+time.Millisecond, failureTime)
 		}
 	}
-	return lookPause
+	return recheckInterval
 }

@@ -44,7 +44,7 @@ func TestStartConfirms(t *testing.T) {
 			n.startDaemon()
 			n.checkOutcome("before a start "+name, fails)
 			startUnit()
-			if passTime(lookPause); len(n.State()) > 0 {
+			if passTime(recheckInterval); len(n.State()) > 0 {
 				t.Errorf("without a report, a start %s is not noticed", name)
 			}
 		}

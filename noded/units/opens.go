@@ -67,7 +67,7 @@ func (r *Reloader) watchGrants() {
 func (r *Reloader) resumeWatching() {
 	r.watchGrants()
 	for _, g := range r.selectWatched("") {
-		if u := r.ensureUnit(g.Unit); g.hasPart(func(p reading) bool { return p.AtStart && p.Changed != 0 && !p.Opened }) {
+		if u := r.ensureUnit(g.Unit); g.hasPart(func(p partEvidence) bool { return p.AtStart && p.Changed != 0 && !p.Opened }) {
 			r.markDue(u)
 			u.addReload(max(g.Changed, g.Revised))
 		}

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	attempts  = 3                // maximum number of reloads in a row of a unit that is always busy
-	lookPause = 10 * time.Second // longest interval between checks of a unit that needs a new start
+	attempts        = 3                // maximum number of reloads in a row of a unit that is always busy
+	recheckInterval = 10 * time.Second // longest interval between checks of a unit that needs a new start
 )
 
 // reloadIfRunning reloads a unit unless it is stopped, and ensures that it reads its files after this
@@ -54,7 +54,7 @@ func describeAbsence(unit string, key kind) error {
 func (r *Reloader) attemptReload(ctx context.Context, u *unit) {
 	var began time.Duration
 	r.update(func() { began = r.readClock() })
-	one, cancel := context.WithTimeout(ctx, limit)
+	one, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 	err := reloadIfRunning(one, u.name, func() unitctl.Status {
 		status, _ := r.inspectUnit(one, u) // if systemd does not answer, the reload reports why
@@ -95,7 +95,7 @@ func (r *Reloader) finishReload(u *unit, began time.Duration, err error) {
 		r.dropChanges(u, covered)
 	case u.status.CannotReload:
 		r.noteProblem(u, &u.reload, err)
-		u.reload.postpone(lookPause)
+		u.reload.postpone(recheckInterval)
 	default:
 		r.noteProblem(u, &u.reload, err)
 		u.reload.postpone(maxPause)

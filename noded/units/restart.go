@@ -21,7 +21,7 @@ func (r *Reloader) mayRestart(u *unit) bool {
 // is granted.
 func (r *Reloader) attemptRestart(ctx context.Context, u *unit) {
 	var loads int
-	r.update(func() { loads = u.loads })
+	r.update(func() { loads = u.restartGeneration })
 	if _, ok := r.prepareRestart(ctx, u); !ok || !r.obtainTurn(ctx, u) {
 		return
 	}
@@ -32,7 +32,7 @@ func (r *Reloader) attemptRestart(ctx context.Context, u *unit) {
 	r.update(func() {
 		// Use the turn only if u.loads is unchanged. Otherwise the unit briefly needed no restart, and
 		// if a report showed that, the master has given the turn to another node.
-		u.restarting = ok && u.loads == loads && r.mayRestart(u) && !u.Backlog.hasKind(kindLoss) && time.Since(granted) < turnLife
+		u.restarting = ok && u.restartGeneration == loads && r.mayRestart(u) && !u.Backlog.hasKind(kindLoss) && time.Since(granted) < turnLife
 		ok, began = u.restarting, u.seen
 		if ok {
 			u.Turn = &openTurn{Began: r.readClock()}
@@ -97,7 +97,7 @@ func (r *Reloader) awaitJob(u *unit) {
 	if u.turn.busySince.IsZero() {
 		u.turn.busySince = time.Now()
 	}
-	if time.Since(u.turn.busySince) >= limit {
+	if time.Since(u.turn.busySince) >= commandTimeout {
 		r.failRestart(u, fmt.Errorf("a start, stop or reload of %s does not finish", u.name))
 		return
 	}
@@ -112,7 +112,7 @@ func (r *Reloader) failRestart(u *unit, err error) {
 	if u.restart.manual {
 		u.restart.postpone(maxPause)
 	} else {
-		u.restart.postpone(lookPause)
+		u.restart.postpone(recheckInterval)
 	}
 }
 
@@ -120,7 +120,7 @@ func (r *Reloader) failRestart(u *unit, err error) {
 // from its backlog. before is the unit's status at the time began. The restart turn stays open until
 // watchUnit sees that the unit works.
 func (r *Reloader) restartUnit(ctx context.Context, u *unit, before unitctl.Status, began time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 
 	r.cfg.Log.Info("A unit is restarted, because its files have changed", zap.String("unit", u.name))

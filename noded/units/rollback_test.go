@@ -7,5 +7,5 @@ import (
 )
 
 func TestOlderReleasesReadFiles(t *testing.T) {
-	rollbacktest.CheckFile[[]note, []struct{ Unit, Since string }](t)
+	rollbacktest.CheckFile[[]dueEntry, []struct{ Unit, Since string }](t)
 }

@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	limit      = 5 * time.Minute // timeout for one reload or restart; systemd's default is shorter
-	firstPause = time.Second     // delay before the first retry; doubles with each further failure
-	maxPause   = 5 * time.Minute
+	commandTimeout = 5 * time.Minute // timeout for one reload or restart; systemd's default is shorter
+	firstPause     = time.Second     // delay before the first retry; doubles with each further failure
+	maxPause       = 5 * time.Minute
 )
 
 // activity is the retry state of one action on a unit: reloading, restarting or watching it. Run

@@ -23,14 +23,14 @@ import (
 // file need not survive a power failure, because all units start afresh after one.
 type files struct {
 	boot    string
-	due     []note
+	due     []dueEntry
 	records []byte
 	deaths  int  // number of units that the saved records list as dead
 	failing bool // the last attempt to write one of the two files failed
 }
 
-// note is an entry of Config.File: a unit that needs a reload, and since when.
-type note struct {
+// dueEntry is an entry of Config.File: a unit that needs a reload, and since when.
+type dueEntry struct {
 	Unit  string    `json:"unit"`
 	Since time.Time `json:"since"`
 }
@@ -212,20 +212,20 @@ func (r *Reloader) loadDueList() error {
 }
 
 func (r *Reloader) isNoted(unit string) bool {
-	return slices.ContainsFunc(r.files.due, func(n note) bool { return n.Unit == unit })
+	return slices.ContainsFunc(r.files.due, func(n dueEntry) bool { return n.Unit == unit })
 }
 
-func (r *Reloader) listDue() []note {
-	due := []note{}
+func (r *Reloader) listDue() []dueEntry {
+	due := []dueEntry{}
 	for _, name := range slices.Sorted(maps.Keys(r.units)) {
 		if u := r.units[name]; u.needsReload() {
-			due = append(due, note{name, u.Since})
+			due = append(due, dueEntry{name, u.Since})
 		}
 	}
 	return due
 }
 
-func (r *Reloader) writeDueList(due []note) error {
+func (r *Reloader) writeDueList(due []dueEntry) error {
 	err := atomicfile.WriteJSON(r.cfg.File, due)
 	if err == nil {
 		r.files.due = due
@@ -237,7 +237,7 @@ func (r *Reloader) writeDueList(due []note) error {
 // finished reloads from the file; if noded crashes before that, these units are just reloaded once
 // more.
 func (r *Reloader) saveNewReloads() error {
-	if due := r.listDue(); slices.ContainsFunc(due, func(n note) bool { return !r.isNoted(n.Unit) }) {
+	if due := r.listDue(); slices.ContainsFunc(due, func(n dueEntry) bool { return !r.isNoted(n.Unit) }) {
 		if err := r.writeDueList(due); err != nil {
 			return err
 		}
@@ -278,7 +278,7 @@ func (r *Reloader) saveRecords() error {
 // consecutive failures it logs only the first.
 func (r *Reloader) saveAll() {
 	err := r.saveRecords()
-	if due := r.listDue(); !slices.EqualFunc(due, r.files.due, func(a, b note) bool { return a.Unit == b.Unit }) {
+	if due := r.listDue(); !slices.EqualFunc(due, r.files.due, func(a, b dueEntry) bool { return a.Unit == b.Unit }) {
 		err = errors.Join(err, r.writeDueList(due))
 	}
 	if err != nil && !r.files.failing {

@@ -98,7 +98,7 @@ func (r *Reloader) trackGrant(next Grant) {
 			g.Unit = old.Unit
 			g.Lost = true
 			g.Parts = old.Parts
-			g.updateParts(func(p *reading) { *p = reading{AtStart: p.AtStart} })
+			g.updateParts(func(p *partEvidence) { *p = partEvidence{AtStart: p.AtStart} })
 		}
 		delete(r.former, next.Name)
 		delete(r.lost, next.Name)

@@ -61,7 +61,7 @@ func (r *Reloader) obtainTurn(ctx context.Context, u *unit) (ok bool) {
 		switch {
 		case ctx.Err() != nil || !u.Backlog.hasKind(kindRestart):
 		case err != nil && cluster.CodeOf(err) != cluster.CodeForbidden:
-			ok = r.endureSilence(u, place, err)
+			ok = r.handleNoMaster(u, place, err)
 		default:
 			ok = u.acceptAnswer(reply, err)
 		}
@@ -80,10 +80,10 @@ func (u *unit) acceptAnswer(reply rpc.RestartTurnReply, refusal error) (granted 
 	return refusal == nil && reply.Granted
 }
 
-// endureSilence handles a request for a restart turn that no master answered. It returns true if u must
+// handleNoMaster handles a request for a restart turn that no master answered. It returns true if u must
 // be restarted anyway, because the master has been unresponsive for long enough and the unit's
 // certificate is about to expire.
-func (r *Reloader) endureSilence(u *unit, place float64, err error) (restart bool) {
+func (r *Reloader) handleNoMaster(u *unit, place float64, err error) (restart bool) {
 	if u.turn.silentSince.IsZero() {
 		u.turn.silentSince = time.Now()
 	}

@@ -124,13 +124,13 @@ type unit struct {
 
 	reload, restart, watch activity
 
-	acting     int           // number of reload and restart commands in progress
-	restarting bool          // noded is running the commands that restart the unit
-	loads      int           // generation counter; grows whenever the unit is found to need no restart
-	survived   bool          // the unit has run for cleanExitTime since its last reload or restart
-	process    time.Duration // start time of the process that was last reloaded; 0 if unknown
-	turn       turnWait
-	opened     time.Duration // when one of the unit's files was last seen to be opened
+	acting            int           // number of reload and restart commands in progress
+	restarting        bool          // noded is running the commands that restart the unit
+	restartGeneration int           // generation counter; grows whenever the unit is found to need no restart
+	survived          bool          // the unit has run for cleanExitTime since its last reload or restart
+	processStarted    time.Duration // start time of the process that was last reloaded; 0 if unknown
+	turn              turnWait
+	opened            time.Duration // when one of the unit's files was last seen to be opened
 }
 
 // Open returns a Reloader with the pending reloads and restarts that an earlier run saved. A damaged

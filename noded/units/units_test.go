@@ -190,7 +190,7 @@ func TestEachByItself(t *testing.T) {
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		if ends["quick.service"] != 0 || ends["hangs.service"] != limit {
+		if ends["quick.service"] != 0 || ends["hangs.service"] != commandTimeout {
 			t.Errorf("ended after %v", ends)
 		}
 		if s := r.State(); len(s) != 1 || s[0].Unit != "hangs.service" {

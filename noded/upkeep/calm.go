@@ -10,16 +10,16 @@ import (
 // After another program changes an SSH file, noded waits until there has been no change for quietFor
 // before it reads the file. A program that writes in place may not be done yet, and would lose the rest
 // of its output if the file were replaced. If the changes never stop, noded waits at most quietMost.
-// After a burst of answerOnce repairs, it makes at most one per answerRate.
+// After a burst of repairBurst repairs, it makes at most one per repairInterval.
 const (
-	quietFor   = time.Second
-	quietMost  = 5 * time.Second
-	answerRate = 5 * time.Second
-	answerOnce = 3
+	quietFor       = time.Second
+	quietMost      = 5 * time.Second
+	repairInterval = 5 * time.Second
+	repairBurst    = 3
 )
 
-// calm debounces and rate-limits file change events, to decide when to read the SSH files again.
-type calm struct {
+// debouncer debounces and rate-limits file change events, to decide when to read the SSH files again.
+type debouncer struct {
 	events  <-chan struct{} // change events from the file watcher; nil without a watcher
 	noticed func()          // called for each event
 	limit   *rate.Limiter
@@ -28,18 +28,20 @@ type calm struct {
 	first, last time.Time // times of the first and last unhandled event; first is zero if there is none
 }
 
-func newCalm(events <-chan struct{}) *calm {
-	return &calm{events: events, noticed: func() {}, limit: rate.NewLimiter(rate.Every(answerRate), answerOnce)}
+func newDebouncer(events <-chan struct{}) *debouncer {
+	return &debouncer{events: events, noticed: func() {}, limit: rate.NewLimiter(rate.Every(repairInterval), repairBurst)}
 }
 
 // answered must be called after each check that repaired a file. It charges the repair to the rate
 // limit, which may delay the handling of later events.
-func (c *calm) answered() { c.next = time.Now().Add(min(c.limit.Reserve().Delay(), answerRate)) }
+func (c *debouncer) answered() {
+	c.next = time.Now().Add(min(c.limit.Reserve().Delay(), repairInterval))
+}
 
 // wait blocks until pending file events are due to be handled or, if there are none, for the duration
 // every. If ring is closed first, it returns at once with news set to true, and leaves any pending
 // events for the next call.
-func (c *calm) wait(ctx context.Context, every time.Duration, ring <-chan struct{}) (news bool, err error) {
+func (c *debouncer) wait(ctx context.Context, every time.Duration, ring <-chan struct{}) (news bool, err error) {
 	timer := time.NewTimer(every)
 	defer timer.Stop()
 
@@ -62,9 +64,9 @@ func (c *calm) wait(ctx context.Context, every time.Duration, ring <-chan struct
 }
 
 // hasEvents reports whether a file change event is waiting to be handled.
-func (c *calm) hasEvents() bool { return !c.first.IsZero() }
+func (c *debouncer) hasEvents() bool { return !c.first.IsZero() }
 
-func (c *calm) noteEvent() {
+func (c *debouncer) noteEvent() {
 	c.noticed()
 	c.last = time.Now()
 	if c.first.IsZero() {
@@ -74,7 +76,7 @@ func (c *calm) noteEvent() {
 
 // untilAnswer returns how long to wait before handling the pending events: until the files have been
 // quiet for long enough, and the rate limit allows it.
-func (c *calm) untilAnswer() time.Duration {
+func (c *debouncer) untilAnswer() time.Duration {
 	quiet := min(time.Until(c.last.Add(quietFor)), time.Until(c.first.Add(quietMost)))
 	return max(quiet, time.Until(c.next))
 }

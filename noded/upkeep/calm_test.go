@@ -13,7 +13,7 @@ import (
 func TestCalm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		events := make(chan struct{}, 1)
-		c := newCalm(events)
+		c := newDebouncer(events)
 		wait := func() time.Duration {
 			began := time.Now()
 			if _, err := c.wait(t.Context(), round, nil); err != nil {
@@ -47,7 +47,7 @@ func TestCalm(t *testing.T) {
 		// Events without end.
 		tick := time.NewTicker(quietFor / 2)
 		defer tick.Stop()
-		c = newCalm(tickEvents(t, tick))
+		c = newDebouncer(tickEvents(t, tick))
 		if got := wait(); got > quietMost+quietFor {
 			t.Errorf("events without end: %s", got)
 		}
@@ -59,7 +59,7 @@ func TestCalm(t *testing.T) {
 func TestCalmPassesNews(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		events, ring, began := make(chan struct{}, 1), make(chan struct{}), time.Now()
-		c := newCalm(events)
+		c := newDebouncer(events)
 		wake.Poke(events)
 		time.AfterFunc(quietFor/2, func() { close(ring) })
 		if news, err := c.wait(t.Context(), round, ring); !news || err != nil || time.Since(began) != quietFor/2 {

@@ -59,10 +59,10 @@ type Upkeep struct {
 	allowed     logins.Access            // the access that the map allowed at the last call of Authorize
 	followed    atomic.Pointer[followed] // the view last written; nil before the first write and after a failure
 
-	checked  time.Time                         // wall-clock time of Run's last call of Authorize; used only by Run
-	derived  *candmap.View                     // the view last passed to followRoster; used only by Run
-	lookNow  atomic.Bool                       // set by Recheck to force a check of all files
-	progress pending.Progress[<-chan struct{}] // tracks which signal of Config.News Run has handled
+	checked    time.Time                         // wall-clock time of Run's last call of Authorize; used only by Run
+	derived    *candmap.View                     // the view last passed to followRoster; used only by Run
+	forceCheck atomic.Bool                       // set by Recheck to force a check of all files
+	progress   pending.Progress[<-chan struct{}] // tracks which signal of Config.News Run has handled
 }
 
 // New returns an Upkeep for the SSH files in cfg. The caller must start its Run method.
@@ -75,7 +75,7 @@ func New(cfg Config) *Upkeep {
 }
 
 // Recheck makes Run check all files at the next signal of Config.News.
-func (u *Upkeep) Recheck() { u.lookNow.Store(true) }
+func (u *Upkeep) Recheck() { u.forceCheck.Store(true) }
 
 // ListPending reports pending work if Run has not yet successfully handled a new view or a change of
 // the files.
@@ -189,7 +189,7 @@ func (u *Upkeep) maintainFiles(ctx context.Context) error {
 	if u.watch != nil {
 		events = u.watch.News()
 	}
-	calm := newCalm(events)
+	calm := newDebouncer(events)
 	calm.noticed = u.progress.Reopen
 
 	var due time.Time // time of the next full check of all files
@@ -197,7 +197,7 @@ func (u *Upkeep) maintainFiles(ctx context.Context) error {
 		news := u.cfg.News.Wait()
 		repairs := u.cfg.Files.Repairs()
 		v := u.cfg.View()
-		isForced := u.lookNow.Swap(false) || u.followed.Load() == nil
+		isForced := u.forceCheck.Swap(false) || u.followed.Load() == nil
 		checkAll := isForced || (!onlyNews && !time.Now().Before(due))
 		check := checkAll || !onlyNews
 		delay := u.cfg.Files.FindClientDelay(v)
@@ -222,7 +222,7 @@ func (u *Upkeep) maintainFiles(ctx context.Context) error {
 		if checkAll {
 			due = time.Now().Add(wake.Align(chooseRound(v)))
 		}
-		pause := min(time.Until(due), cmp.Or(delay, round), u.untilNextEnd(v))
+		pause := min(time.Until(due), cmp.Or(delay, round), u.untilNextExpiry(v))
 
 		var err error
 		if onlyNews, err = calm.wait(ctx, pause, news); err != nil {
@@ -301,8 +301,8 @@ func changesKnownHosts(old, next *candmap.View) bool {
 	return old.Roster != next.Roster && !reflect.DeepEqual(sshfiles.Hosts(old.Roster), sshfiles.Hosts(next.Roster))
 }
 
-// untilNextEnd returns the time until the next person's access expires, but at most the constant round.
-func (u *Upkeep) untilNextEnd(v *candmap.View) time.Duration {
+// untilNextExpiry returns the time until the next person's access expires, but at most the constant round.
+func (u *Upkeep) untilNextExpiry(v *candmap.View) time.Duration {
 	next := round
 	for _, p := range u.cfg.Files.People(v, u.cfg.Trust()) {
 		next = min(next, p.Until.Sub(u.cfg.Now()))

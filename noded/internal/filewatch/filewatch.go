@@ -27,9 +27,9 @@ import (
 	"go.uber.org/zap"
 )
 
-// again is the interval at which a Watcher retries after a failure, and checks that it is watching the
+// recheckInterval is the interval at which a Watcher retries after a failure, and checks that it is watching the
 // right directories, including any that were missing.
-const again = 20 * time.Second
+const recheckInterval = 20 * time.Second
 
 // Watcher watches files. Create it with New.
 type Watcher struct {
@@ -46,7 +46,7 @@ type Watcher struct {
 
 // New returns a Watcher that watches no files until Set is called.
 func New(log *zap.Logger) *Watcher {
-	return &Watcher{log: log, news: make(chan struct{}, 1), set: make(chan struct{}, 1), open: fsnotify.NewWatcher, wait: again, quiet: map[string]bool{}}
+	return &Watcher{log: log, news: make(chan struct{}, 1), set: make(chan struct{}, 1), open: fsnotify.NewWatcher, wait: recheckInterval, quiet: map[string]bool{}}
 }
 
 // Set replaces the list of watched files. The paths must be absolute. Neither the files nor their

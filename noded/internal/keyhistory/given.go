@@ -19,7 +19,7 @@ var publicBudgets = map[origin]budget{ofPerson: {256 << 10, 2048}, ofNode: {128 
 // holderBytes is the approximate space that one node ID in record.Holders takes in the history file.
 const holderBytes = 40
 
-func (h *History) noteGiven(keys []cluster.SSHKey, at cluster.Version) {
+func (h *History) recordGiven(keys []cluster.SSHKey, at cluster.Version) {
 	for _, k := range keys {
 		if r := h.records[cluster.DigestOf(k.Blob)]; !r.Given.Newer(at) {
 			r.Given = at
@@ -30,16 +30,16 @@ func (h *History) noteGiven(keys []cluster.SSHKey, at cluster.Version) {
 	}
 }
 
-// noteHolders records which of m's candidates hold which SSH keys. It marks a key as Exposed if one of
+// recordHolders records which of m's candidates hold which SSH keys. It marks a key as Exposed if one of
 // its holders is not a candidate in m. If m forbids all logins between nodes, it also marks the node
 // keys that earlier maps authorized.
-func (h *History) noteHolders(m *candmap.Map) {
+func (h *History) recordHolders(m *candmap.Map) {
 	isCandidate := map[cluster.NodeID]bool{}
 	givesKeys := m.SSHReach != cluster.ReachNone
 	for _, c := range m.Candidates {
 		isCandidate[c.UUID] = true
 		if givesKeys {
-			h.noteGiven(c.SSH, m.At())
+			h.recordGiven(c.SSH, m.At())
 		}
 
 		for _, k := range c.SSH {

@@ -75,10 +75,10 @@ func (h *History) RecordMap(m *candmap.Map) {
 
 	for _, p := range m.ListPeopleOn(h.node) {
 		if p.Until.IsZero() || p.Until.After(m.Issued) {
-			h.noteGiven(p.SSH, m.At())
+			h.recordGiven(p.SSH, m.At())
 		}
 	}
-	h.noteHolders(m)
+	h.recordHolders(m)
 
 	h.dropSurplus()
 }

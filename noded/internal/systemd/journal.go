@@ -15,10 +15,10 @@ import (
 )
 
 const (
-	maxEntry   = 1 << 20          // maximum bytes per entry; journalctl omits fields over 4 KiB
-	maxMatches = 256              // maximum number of PIDs on one journalctl command line
-	queryLimit = 5 * time.Second  // timeout for systemctl and for one-off journal queries
-	syncLimit  = 30 * time.Second // timeout for journalctl --sync, which waits for the disk
+	maxEntry     = 1 << 20          // maximum bytes per entry; journalctl omits fields over 4 KiB
+	maxMatches   = 256              // maximum number of PIDs on one journalctl command line
+	queryTimeout = 5 * time.Second  // timeout for systemctl and for one-off journal queries
+	syncTimeout  = 30 * time.Second // timeout for journalctl --sync, which waits for the disk
 )
 
 // ReadMonotonic returns the current value of CLOCK_MONOTONIC, which does not advance while the machine
@@ -49,7 +49,7 @@ func (h *Host) FollowLogins(ctx context.Context, since time.Time, found func(Log
 // this boot. Logins with the same PID are sorted by time, and may come from different processes, since
 // PIDs are reused.
 func (h *Host) FindLogins(ctx context.Context, pids []int) (list []Login, err error) {
-	ctx, cancel := context.WithTimeout(ctx, queryLimit)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	for some := range slices.Chunk(pids, maxMatches) {
 		var matches []string
@@ -66,7 +66,7 @@ func (h *Host) FindLogins(ctx context.Context, pids []int) (list []Login, err er
 // SyncJournal blocks until journald has stored or dropped every message that was logged before the
 // call.
 func (h *Host) SyncJournal(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, syncLimit)
+	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
 	if err := h.newCommand(ctx, "journalctl", "--sync").Run(); err != nil {
 		return fmt.Errorf("journalctl --sync: %w", err)
@@ -76,7 +76,7 @@ func (h *Host) SyncJournal(ctx context.Context) error {
 
 // HasJournal reports whether the journal is readable and actually stores entries.
 func (h *Host) HasJournal(ctx context.Context) (found bool) {
-	ctx, cancel := context.WithTimeout(ctx, queryLimit)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	err := h.readJournal(ctx, []string{"--lines=1"}, func([]byte) { found = true })
 	return err == nil && found

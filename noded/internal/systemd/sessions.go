@@ -163,7 +163,7 @@ func (h *Host) FindSessionLogin(ctx context.Context, s Session) (l Login, ok boo
 // findLeader returns the PID of the process that opened the session s, according to logind's journal
 // entries, or 0 if there is no such entry.
 func (h *Host) findLeader(ctx context.Context, s Session) (pid int, err error) {
-	ctx, cancel := context.WithTimeout(ctx, queryLimit)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	var entries []entry
 	err = h.readJournal(ctx, []string{"MESSAGE_ID=" + sessionStarted, "SESSION_ID=" + s.ID}, func(line []byte) {
@@ -175,10 +175,10 @@ func (h *Host) findLeader(ctx context.Context, s Session) (pid int, err error) {
 }
 
 // selectLeader returns the session leader's PID from the entry whose time is closest to the start of s,
-// or 0 if no entry is within lateEntry of it. Earlier entries are considered too, because journald
+// or 0 if no entry is within maxEntrySkew of it. Earlier entries are considered too, because journald
 // stamps an entry with the time at which it woke up, which may precede the sending.
 func selectLeader(entries []entry, s Session) (pid int) {
-	closest := lateEntry
+	closest := maxEntrySkew
 	for _, e := range entries {
 		if distance := (e.monotonic() - s.Began).Abs(); distance < closest {
 			pid, closest = e.Leader, distance
@@ -191,13 +191,13 @@ func selectLeader(entries []entry, s Session) (pid int) {
 // leader's PID. It returns false unless exactly one is close to the start of s. A slightly later login
 // qualifies too, because journald may receive it after the session has begun.
 func selectOpener(list []Login, s Session) (Login, bool) {
-	list = slices.DeleteFunc(list, func(l Login) bool { return l.Monotonic < s.Began-maxSetup || l.Monotonic > s.Began+lateEntry })
+	list = slices.DeleteFunc(list, func(l Login) bool { return l.Monotonic < s.Began-maxSetup || l.Monotonic > s.Began+maxEntrySkew })
 	if len(list) != 1 {
 		return Login{}, false
 	}
 	return list[0], true
 }
 
-// lateEntry is the largest expected difference between a journal entry's timestamp and the time at
+// maxEntrySkew is the largest expected difference between a journal entry's timestamp and the time at
 // which the entry was sent.
-const lateEntry = 10 * time.Second
+const maxEntrySkew = 10 * time.Second

@@ -71,7 +71,7 @@ func (h *Host) stampSockets() string {
 }
 
 func (h *Host) querySSHSockets(ctx context.Context) ([]SSHSocket, error) {
-	ctx, cancel := context.WithTimeout(ctx, queryLimit)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 
 	text, err := h.newCommand(ctx, "systemctl", "show", "--property=Id,ActiveState,Listen,Accept,Triggers", "*.socket").Output()

@@ -73,7 +73,7 @@ func (h *Host) controlScopes(ctx context.Context, ids []string, args ...string) 
 	for _, id := range ids {
 		args = append(args, "session-"+id+".scope")
 	}
-	ctx, cancel := context.WithTimeout(ctx, queryLimit)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	if out, err := h.newCommand(ctx, "systemctl", args...).CombinedOutput(); err != nil {
 		return fmt.Errorf("systemctl %s: %w: %.300s", args[0], err, safetext.Line(strings.TrimSpace(string(out))))

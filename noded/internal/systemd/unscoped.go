@@ -69,7 +69,7 @@ func (h *Host) listSuspects(found scopes, listed map[int]bool, uid int) (suspect
 	isRelative, isSuspect := map[int]bool{}, map[int]bool{}
 	for _, e := range found.Entries {
 		f := found.facts[e.PID]
-		if e.PID == 1 || (!f.inUnit && found.isCleared(e)) || listed[e.PID] || ownUnit().MatchString(f.group) || isInOtherSlice(f.group, uid) {
+		if e.PID == 1 || (!f.inUnit && found.lineageLacksConnection(e)) || listed[e.PID] || ownUnit().MatchString(f.group) || isInOtherSlice(f.group, uid) {
 			continue
 		}
 
@@ -95,9 +95,9 @@ func (h *Host) listSuspects(found scopes, listed map[int]bool, uid int) (suspect
 	return slices.DeleteFunc(suspects, func(p processes.Process) bool { return !isSuspect[p.PID] || !p.IsRunning() })
 }
 
-// isCleared reports whether e and its ancestors are already known to have no SSH_CONNECTION in their
+// lineageLacksConnection reports whether e and its ancestors are already known to have no SSH_CONNECTION in their
 // environment.
-func (s scopes) isCleared(e *proctable.Entry) bool {
+func (s scopes) lineageLacksConnection(e *proctable.Entry) bool {
 	for depth := 0; e != nil && e.PID > 1 && depth < len(s.Entries); e, depth = s.ByPID[e.Parent], depth+1 {
 		if !s.facts[e.PID].lacksConnection.Load() {
 			return false
@@ -201,7 +201,7 @@ func (h *Host) findLoginFrom(ctx context.Context, from netip.AddrPort, began tim
 		return Login{}, false, nil
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, queryLimit)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 
 	start := time.Now().Add(began - ReadMonotonic())
@@ -211,7 +211,7 @@ func (h *Host) findLoginFrom(ctx context.Context, from netip.AddrPort, began tim
 			if l.From == from {
 				list = append(list, l)
 			}
-		}, fmt.Sprint("--since=@", max(start.Add(-before).Unix(), 1)), fmt.Sprint("--until=@", start.Add(lateEntry).Unix()))
+		}, fmt.Sprint("--since=@", max(start.Add(-before).Unix(), 1)), fmt.Sprint("--until=@", start.Add(maxEntrySkew).Unix()))
 		if err != nil {
 			break
 		}
