@@ -49,7 +49,7 @@ func (d *Daemon) Admit(ctx context.Context, spec rapi.AdmitSpec) (rapi.AdmitResu
 		Cluster:    held.Cluster,
 		Record:     rec.ID,
 		Name:       rec.Name,
-		Candidates: doors(held),
+		Candidates: listJoinAddresses(held),
 		MapPin:     anchor(m.node.State(), held),
 		Seed:       seed,
 	})
@@ -80,15 +80,15 @@ func anchor(s *state.State, held *candmap.Verified) cluster.Digest {
 	return held.Hash
 }
 
-// maxDoors is the maximum number of candidate addresses in a join token.
-const maxDoors = 3
+// maxJoinAddresses is the maximum number of candidate addresses in a join token.
+const maxJoinAddresses = 3
 
-// doors returns the masterd addresses of up to maxDoors candidates, at which a new node can ask to
+// listJoinAddresses returns the masterd addresses of up to maxJoinAddresses candidates, at which a new node can ask to
 // join. The master's address comes first.
-func doors(m *candmap.Verified) []netip.AddrPort {
+func listJoinAddresses(m *candmap.Verified) []netip.AddrPort {
 	var out []netip.AddrPort
 	add := func(c *candmap.Candidate) {
-		if c != nil && len(out) < maxDoors {
+		if c != nil && len(out) < maxJoinAddresses {
 			out = append(out, netip.AddrPortFrom(c.Addresses[0], c.MasterdPort))
 		}
 	}

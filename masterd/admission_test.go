@@ -52,7 +52,7 @@ func TestAnchorIsKeptForEver(t *testing.T) {
 func TestDoors(t *testing.T) {
 	m := candmaptest.Map(3)
 	candmaptest.SetVoters(m, 1, 2, 3, 4, 5)
-	got := doors(&candmap.Verified{Map: m})
+	got := listJoinAddresses(&candmap.Verified{Map: m})
 	var want []netip.AddrPort
 	for _, n := range []int{3, 1, 2} {
 		want = append(want, netip.AddrPortFrom(candmaptest.Addr(n), 1812))

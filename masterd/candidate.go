@@ -26,23 +26,23 @@ import (
 // runs raft, the RPC server on the masterd port and the signer, and also the master's work while this
 // node is raft's leader.
 type candidate struct {
-	d      *Daemon
-	self   *standing.Node
-	keeper *candmap.Keeper
-	node   *consensus.Node
-	store  *consensus.Store
-	snaps  *consensus.Snapshots
-	memory memory
-	client *rpc.Client
-	lane   *rpc.Client // separate client for raft's messages, so that other calls cannot delay them
-	server *rpc.Server
-	signer *signer.Signer
-	peers  *peers.Peers
-	keys   *keyserver.Server
-	log    *zap.Logger
-	office office
-	drain  rootDrain
-	logEnd logEndCache
+	d          *Daemon
+	self       *standing.Node
+	keeper     *candmap.Keeper
+	node       *consensus.Node
+	store      *consensus.Store
+	snaps      *consensus.Snapshots
+	memory     memory
+	client     *rpc.Client
+	raftClient *rpc.Client // separate client for raft's messages, so that other calls cannot delay them
+	server     *rpc.Server
+	signer     *signer.Signer
+	peers      *peers.Peers
+	keys       *keyserver.Server
+	log        *zap.Logger
+	office     office
+	drain      rootDrain
+	logEnd     logEndCache
 
 	ring      *seal.Keyring // encrypts the raft log (store) and the snapshots (snaps)
 	logFile   os.FileInfo   // identifies the raft.db file that store has opened
@@ -90,7 +90,7 @@ func (m *candidate) connect() (err error) {
 	if m.client, err = rpc.NewClient(cfg); err != nil {
 		return err
 	}
-	if m.lane, err = rpc.NewClient(cfg); err != nil {
+	if m.raftClient, err = rpc.NewClient(cfg); err != nil {
 		return err
 	}
 
@@ -98,7 +98,7 @@ func (m *candidate) connect() (err error) {
 		Self:    m.self.UUID,
 		Keeper:  m.keeper,
 		Client:  m.client,
-		Lane:    m.lane,
+		Lane:    m.raftClient,
 		Evicted: d.noded.Evicted,
 		Signers: d.vault.Signers,
 		Audit:   d.audit,
@@ -248,7 +248,7 @@ func (m *candidate) close() error {
 	if m.store != nil {
 		errs = append(errs, m.store.Close())
 	}
-	for _, c := range []*rpc.Client{m.client, m.lane} {
+	for _, c := range []*rpc.Client{m.client, m.raftClient} {
 		if c != nil {
 			errs = append(errs, c.Close())
 		}

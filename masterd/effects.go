@@ -19,7 +19,7 @@ func (d *Daemon) Revoke(_ context.Context, old, next *candmap.View) {
 		return
 	}
 	m.client.Recheck()
-	m.lane.Recheck()
+	m.raftClient.Recheck()
 	if err := m.server.Revoke(old, next); err != nil {
 		d.log.Error("calls of a revoked peer still run", zap.Error(err))
 	}

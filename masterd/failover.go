@@ -30,9 +30,9 @@ const (
 	failoverLimit   = 30 * time.Second
 	failoverCommits = 15 // on slow disks, the timeout grows to the duration of this many commits
 	campaignTries   = 5
-	// electionLook is the interval for polling the state of an election. Polling is needed because raft
+	// electionPoll is the interval for polling the state of an election. Polling is needed because raft
 	// sends no notification when an election is lost.
-	electionLook = 5 * time.Millisecond
+	electionPoll = 5 * time.Millisecond
 )
 
 // Failover implements rapi.Backend.
@@ -142,7 +142,7 @@ func (f *failover) takeOver(ctx context.Context) error {
 			return err
 		}
 		if leads {
-			err := f.awaitOffice(ctx, self)
+			err := f.awaitMasterRole(ctx, self)
 			f.notePrevious(st.Head().Version)
 			return err
 		}
@@ -157,7 +157,7 @@ func (f *failover) takeOver(ctx context.Context) error {
 func (f *failover) awaitState(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, failoverLimit/2)
 	defer cancel()
-	_ = task.Until(ctx, electionLook, func() (bool, error) { return f.m.node.Resumed(), nil })
+	_ = task.Until(ctx, electionPoll, func() (bool, error) { return f.m.node.Resumed(), nil })
 }
 
 // campaign tries once to become leader, and reports whether this node leads. First it
@@ -221,13 +221,13 @@ func (f *failover) ask(ctx context.Context, leader raft.ServerID) bool {
 		return false
 	}
 	f.did("asked the master to hand over")
-	return task.Until(ctx, electionLook, func() (bool, error) { return n.Leads(), nil }) == nil
+	return task.Until(ctx, electionPoll, func() (bool, error) { return n.Leads(), nil }) == nil
 }
 
 // awaitLeader waits until raft has a leader and this node is not campaigning, and returns that leader.
 func (f *failover) awaitLeader(ctx context.Context) (leader raft.ServerID, err error) {
 	n := f.m.node
-	err = task.Until(ctx, electionLook, func() (bool, error) {
+	err = task.Until(ctx, electionPoll, func() (bool, error) {
 		leader = n.Leader()
 		return leader != "" && !n.Campaigns(), nil
 	})
@@ -247,13 +247,13 @@ func (f *failover) catchUp(ctx context.Context, leader raft.ServerID) error {
 		f.did("the master does not tell how long its log is: %v", err)
 		return nil
 	}
-	return task.Until(ctx, electionLook, func() (bool, error) { return f.m.node.LastIndex() >= seen.Last, nil })
+	return task.Until(ctx, electionPoll, func() (bool, error) { return f.m.node.LastIndex() >= seen.Last, nil })
 }
 
-// awaitOffice waits until this node, which has just been elected, has published the map that lists it
+// awaitMasterRole waits until this node, which has just been elected, has published the map that lists it
 // as master, and can work without the old master.
-func (f *failover) awaitOffice(ctx context.Context, self *state.Node) error {
-	err := task.Until(ctx, electionLook, func() (bool, error) {
+func (f *failover) awaitMasterRole(ctx context.Context, self *state.Node) error {
+	err := task.Until(ctx, electionPoll, func() (bool, error) {
 		if f.m.office.holder() != nil {
 			return f.isIndependent(self), nil
 		}
@@ -307,7 +307,7 @@ func (f *failover) handOver(ctx context.Context, ref string) error {
 func (f *failover) awaitSuccessor(ctx context.Context, to *state.Node, oldTerm uint64) error {
 	n := f.m.node
 	old := f.m.self.UUID
-	return task.Until(ctx, electionLook, func() (bool, error) {
+	return task.Until(ctx, electionPoll, func() (bool, error) {
 		switch now := f.m.keeper.View().Map.Master; {
 		case n.Term() > oldTerm && n.Leads():
 			return false, cluster.Errorf(cluster.CodeUnavailable, "%s did not keep the master role, and %s was elected again", to.Name, f.reply.Previous).

@@ -127,10 +127,10 @@ const (
 )
 
 // While the voters refuse to sign because of clock differences, the leader reads their clocks every
-// clocksPause. After clocksPatience it retries its work, whatever the clocks show.
+// clocksPause. After clocksTimeout it retries its work, whatever the clocks show.
 const (
-	clocksPause    = time.Second
-	clocksPatience = 10 * time.Second
+	clocksPause   = time.Second
+	clocksTimeout = 10 * time.Second
 )
 
 // handOn transfers leadership to another voter after the leader's work has failed with cause. If the
@@ -178,10 +178,10 @@ func (m *candidate) handOn(ctx context.Context, cause error) {
 // voter's noded is down. After these retries the leader resigns, so that another voter can try.
 const maxRefusals = 10
 
-// awaitClocks waits, for at most clocksPatience, until the voters' clocks agree well enough for some
+// awaitClocks waits, for at most clocksTimeout, until the voters' clocks agree well enough for some
 // voter to work as master, or until this node loses leadership.
 func (m *candidate) awaitClocks(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, clocksPatience)
+	ctx, cancel := context.WithTimeout(ctx, clocksTimeout)
 	defer cancel()
 	_ = task.Until(ctx, clocksPause, func() (bool, error) {
 		return !m.node.Leads() || !m.readClocks(ctx, m.self.UUID).IsBlocked(m.self.UUID), nil

@@ -21,7 +21,7 @@ func (d *Daemon) localRoutes() http.Handler {
 	rpc.HandleLocal(top, http.MethodPost, rpc.LocalView, func(ctx context.Context, v *rpc.LocalViewReply) (any, error) {
 		v.Origin, _ = time.Parse(time.RFC3339Nano, rpc.LocalQuery(ctx, "origin")) // stays zero if an older noded omits the parameter
 		err := d.noded.Take(ctx, v)
-		return rpc.LocalViewAnswer{Recovered: d.recovery.News(v.Map), News: d.newsFor(v), Locked: d.locked(), Starting: d.starting()}, err
+		return rpc.LocalViewAnswer{Recovered: d.recovery.News(v.Map), News: d.mapForStaleNoded(v), Locked: d.locked(), Starting: d.starting()}, err
 	})
 
 	rpc.HandleLocal(top, http.MethodPost, rpc.LocalRevive, d.revive)

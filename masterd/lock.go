@@ -19,9 +19,9 @@ import (
 // settings. It also checks after every change of the state.
 const lockRound = 5 * time.Second
 
-// lockRest is how long a candidate waits before it applies changed autolock settings to its disk. The
+// lockDelay is how long a candidate waits before it applies changed autolock settings to its disk. The
 // same change may have revoked somebody's access, and enforcing that has priority.
-const lockRest = 500 * time.Millisecond
+const lockDelay = 500 * time.Millisecond
 
 // followLock keeps this node's keyring in line with the autolock settings in the replicated state,
 // until ctx is done. While there is no leader or the cluster is stalled, it also finds out which voters
@@ -35,7 +35,7 @@ func (m *candidate) followLock(ctx context.Context) error {
 		credential := m.d.tpm.State().Status
 		done := m.lockFollowed.Load()
 		if s, err := m.known(); err == nil && (done == nil || credential != doneTPM || !reflect.DeepEqual(nodekeys.LockOrder(s), *done)) {
-			_ = task.Pause(ctx, lockRest) // if ctx is done, m.lock returns the error
+			_ = task.Pause(ctx, lockDelay) // if ctx is done, m.lock returns the error
 			if o, err := m.lock(ctx); err == nil {
 				m.lockFollowed.Store(&o)
 				doneTPM = credential

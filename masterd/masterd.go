@@ -147,7 +147,7 @@ func (d *Daemon) fatal(err error) {
 // follow runs this node as a candidate for as long as the map lists it as one.
 func (d *Daemon) follow(ctx context.Context) error {
 	for {
-		if err := d.live(ctx); err != nil && ctx.Err() == nil && d.outdated.Load() == nil {
+		if err := d.superviseCandidate(ctx); err != nil && ctx.Err() == nil && d.outdated.Load() == nil {
 			if errors.Is(err, peers.ErrRestored) {
 				d.log.Error("not serving as a candidate", zap.Error(err))
 			} else {
@@ -171,9 +171,9 @@ func (d *Daemon) follow(ctx context.Context) error {
 	}
 }
 
-// live runs this node as a candidate until that fails, or until the map stops listing the node as one.
+// superviseCandidate runs this node as a candidate until that fails, or until the map stops listing the node as one.
 // It returns nil at once if the candidate may not start (see mayStart).
-func (d *Daemon) live(ctx context.Context) error {
+func (d *Daemon) superviseCandidate(ctx context.Context) error {
 	if err := d.use(ctx); err != nil {
 		return err
 	}
@@ -187,7 +187,7 @@ func (d *Daemon) live(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	done := make(chan error, 1)
-	go func() { done <- d.act(ctx, self) }() // the loop below always waits for this goroutine
+	go func() { done <- d.runCandidate(ctx, self) }() // the loop below always waits for this goroutine
 
 	for {
 		select {
@@ -215,9 +215,9 @@ func (d *Daemon) live(ctx context.Context) error {
 	}
 }
 
-// act creates the candidate and runs it until ctx is done or it fails. Creating it blocks while the
+// runCandidate creates the candidate and runs it until ctx is done or it fails. Creating it blocks while the
 // disk is full.
-func (d *Daemon) act(ctx context.Context, self *standing.Node) error {
+func (d *Daemon) runCandidate(ctx context.Context, self *standing.Node) error {
 	m, err := newCandidate(ctx, d, self)
 	if err != nil {
 		return err
@@ -255,7 +255,7 @@ func (d *Daemon) mayStart() bool {
 	err := d.vault.Open(ctx)
 	d.vault.Settle(d.noded.Node().SigningKey())
 	if err != nil {
-		d.unopened(self, err)
+		d.recordOpenError(self, err)
 		return false
 	}
 

@@ -211,11 +211,11 @@ func (m *candidate) readState(*seal.Keyring) (*state.State, consensus.Position, 
 	return nil, consensus.Position{}, failed
 }
 
-// newsFor returns masterd's copy of the newest map and beacon if v shows that noded's map is stale, and
+// mapForStaleNoded returns masterd's copy of the newest map and beacon if v shows that noded's map is stale, and
 // nil otherwise. masterd got both from noded earlier; they are signed and dated, so noded can verify
 // them. A noded that has just restarted may be stale, and if this node is the only candidate, it has
 // nobody else to ask.
-func (d *Daemon) newsFor(v *rpc.LocalViewReply) *rpc.MapPull {
+func (d *Daemon) mapForStaleNoded(v *rpc.LocalViewReply) *rpc.MapPull {
 	self := d.noded.Node()
 	if v.Fresh || !self.Same(v) {
 		return nil

@@ -21,9 +21,9 @@ import (
 // node has shown, signed or verified. Only root, on the local socket, can read such an unconfirmed
 // state, and the reply is marked as unconfirmed.
 const (
-	// silence is how long a candidate may go without contact with a master before it assumes that it is
+	// contactTimeout is how long a candidate may go without contact with a master before it assumes that it is
 	// cut off. A shorter gap may just be due to an election or a restart.
-	silence = 5 * time.Second
+	contactTimeout = 5 * time.Second
 
 	// lagLimit is how long a reader waits for the local state to catch up with a map that arrived
 	// before the raft entry that produced it. That normally takes milliseconds.
@@ -51,7 +51,7 @@ func (m *candidate) known() (*state.State, error) {
 	if err := m.behind(m.following(at), at); err != nil {
 		return nil, err
 	}
-	if time.Since(m.node.Heard()) > silence {
+	if time.Since(m.node.Heard()) > contactTimeout {
 		return nil, m.unsure("the cluster may have decided something since")
 	}
 	return m.node.State(), nil
@@ -151,7 +151,7 @@ func (m *candidate) unsure(why string) error {
 // isMasterExpected reports whether raft has a leader, or is likely to have one soon because this node
 // has only just lost contact or started.
 func (m *candidate) isMasterExpected() bool {
-	return m.node.Leader() != "" || time.Since(m.node.Heard()) < silence || time.Since(m.memory.began) < silence
+	return m.node.Leader() != "" || time.Since(m.node.Heard()) < contactTimeout || time.Since(m.memory.began) < contactTimeout
 }
 
 // age returns the time since this node's last contact with a master. If there has been none since the
@@ -174,15 +174,15 @@ func (m *candidate) replayed() *state.State {
 	return s
 }
 
-// memories is a RAPI backend that serves a fixed state, which may be outdated. Root's local requests
+// unconfirmedBackend is a RAPI backend that serves a fixed state, which may be outdated. Root's local requests
 // use it when this node cannot confirm that its state is current.
-type memories struct {
+type unconfirmedBackend struct {
 	*Daemon
 	state *state.State
 }
 
 // State implements rapi.Backend.
-func (o memories) State() (*state.State, error) { return o.state, nil }
+func (o unconfirmedBackend) State() (*state.State, error) { return o.state, nil }
 
 // rootAPI returns the RAPI handler for the local socket. A GET request with wire.UnconfirmedHeader is
 // answered even if this node's state may be outdated. In that case the reply has the same header, with
@@ -194,7 +194,7 @@ func (d *Daemon) rootAPI() http.Handler {
 			if s, age, locked := d.unconfirmed(); s != nil {
 				w.Header().Set(wire.UnconfirmedHeader, strconv.Itoa(int(age.Seconds())))
 				w.Header()[wire.LockedHeader] = locked
-				rapi.New(memories{d, s}, d.cfg.Now).ServeHTTP(w, r)
+				rapi.New(unconfirmedBackend{d, s}, d.cfg.Now).ServeHTTP(w, r)
 				return
 			}
 		}

@@ -19,9 +19,9 @@ import (
 	"rolekey/seal"
 )
 
-// unopened records err as the reason why the candidate's keys cannot be opened. It does not log the
+// recordOpenError records err as the reason why the candidate's keys cannot be opened. It does not log the
 // same reason twice in a row, because mayStart tries again at every beacon.
-func (d *Daemon) unopened(self *standing.Node, err error) {
+func (d *Daemon) recordOpenError(self *standing.Node, err error) {
 	locked := cluster.CodeOf(err) == cluster.CodeLocked
 	if locked {
 		err = lock.Locked(self.Name())

@@ -126,7 +126,7 @@ func read(r io.Reader) (*Backup, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := strict(maps, &b.Maps); err != nil {
+	if err := decodeStrictly(maps, &b.Maps); err != nil {
 		return nil, err
 	}
 
@@ -178,7 +178,7 @@ func ReadHeader(r io.Reader) (Header, error) {
 	if err := newer.CheckLevel(h.FeatureLevel); err != nil {
 		return h, err
 	}
-	return h, strict(text, &h)
+	return h, decodeStrictly(text, &h)
 }
 
 // readField reads one length-prefixed field of at most limit bytes. The buffer grows as the data
@@ -198,7 +198,7 @@ func readField(r io.Reader, limit uint32) ([]byte, error) {
 	return buf.Bytes(), nil
 }
 
-func strict(text []byte, into any) error {
+func decodeStrictly(text []byte, into any) error {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
 	if err := d.Decode(into); err != nil {

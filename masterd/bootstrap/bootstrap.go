@@ -35,7 +35,7 @@ func Found(at paths.Layout, v *vault.Vault, r *rpc.BootstrapRequest) (rpc.Bootst
 	}
 	first, err := Founded(at, v, r.Cluster)
 	if err == nil && first == nil {
-		first, err = found(at, v, r)
+		first, err = createCluster(at, v, r)
 	}
 	if err != nil {
 		return rpc.BootstrapReply{}, fmt.Errorf("create cluster: %w", err)
@@ -88,9 +88,9 @@ func Founded(at paths.Layout, v *vault.Vault, id cluster.UUID) (*state.State, er
 	return s, err
 }
 
-// found generates the CA, the node's keys and the initial state of a new cluster, and commits that
+// createCluster generates the CA, the node's keys and the initial state of a new cluster, and commits that
 // state to disk.
-func found(at paths.Layout, v *vault.Vault, r *rpc.BootstrapRequest) (*state.State, error) {
+func createCluster(at paths.Layout, v *vault.Vault, r *rpc.BootstrapRequest) (*state.State, error) {
 	ca, err := pki.NewCA(r.Cluster, r.Init.Cluster, r.Now)
 	if err != nil {
 		return nil, err

@@ -66,5 +66,5 @@ func (t *Transport) awaitConfirmation(ctx context.Context, id raft.ServerID, ter
 func (t *Transport) watchConfirmations() <-chan struct{} {
 	t.matchMu.Lock()
 	defer t.matchMu.Unlock()
-	return t.news
+	return t.matchChanged
 }

@@ -12,16 +12,16 @@ import (
 // keyTerm is the key under which raft stores the current term.
 const keyTerm = "CurrentTerm"
 
-// retryTerm is the delay between two attempts to write the current term to disk.
-const retryTerm = 500 * time.Millisecond
+// termRetryDelay is the delay between two attempts to write the current term to disk.
+const termRetryDelay = 500 * time.Millisecond
 
 // retryingStore wraps a stable store and retries a failed write of the current term, because raft would
 // panic on that error. Until the write succeeds, this node does not answer the other servers. Once the
 // disk has room again, the node continues without intervention.
 type retryingStore struct {
 	raft.StableStore
-	end context.Context // cancelled when the Node shuts down
-	say func(error)
+	end      context.Context // cancelled when the Node shuts down
+	logError func(error)
 }
 
 // SetUint64 implements raft.StableStore. It retries a failed write of the current term until the write
@@ -33,11 +33,11 @@ func (s retryingStore) SetUint64(key []byte, v uint64) error {
 		if err == nil || string(key) != keyTerm {
 			return err
 		}
-		s.say(err)
+		s.logError(err)
 		select {
 		case <-s.end.Done():
 			return nil
-		case <-time.After(retryTerm):
+		case <-time.After(termRetryDelay):
 		}
 	}
 }

@@ -95,12 +95,12 @@ type Node struct {
 	// to accept entries again; see isTransferHung.
 	transferEnded atomic.Pointer[time.Time]
 
-	kept    atomic.Uint64 // the commit index that was last saved to disk
-	commits chan struct{} // wakes watchDisk when there is a new commit index to save
+	savedCommitIndex atomic.Uint64 // the commit index that was last saved to disk
+	commits          chan struct{} // wakes watchDisk when there is a new commit index to save
 
 	votes          *voteStore
 	followed       atomic.Pointer[Office] // the most recent leader that this node has accepted
-	before         Office                 // the leader that storeLeader saved before this node restarted
+	savedLeader    Office                 // the leader that storeLeader saved before this node restarted
 	transferTarget atomic.Pointer[Office] // target of this leader's transfer, and the term being given up
 	asking         singleflight.Group     // merges concurrent checks of whether a leader has a majority
 	liars          *pauses                // blocks servers that contradicted committed entries
@@ -130,16 +130,16 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 
 	life, stop := context.WithCancel(context.Background())
 	n := &Node{
-		cfg:       cfg,
-		transport: NewTransport(cfg.ID, cfg.Sender),
-		fsm:       newFSM(cfg.Fatal),
-		stop:      stop,
-		proposing: semaphore.NewWeighted(outstanding),
-		left:      make(chan cluster.NodeID, 8),
-		elections: semaphore.NewWeighted(allElections),
-		commits:   make(chan struct{}, 1),
-		began:     time.Now(),
-		before:    loadLeader(cfg.Stable),
+		cfg:         cfg,
+		transport:   NewTransport(cfg.ID, cfg.Sender),
+		fsm:         newFSM(cfg.Fatal),
+		stop:        stop,
+		proposing:   semaphore.NewWeighted(outstanding),
+		left:        make(chan cluster.NodeID, 8),
+		elections:   semaphore.NewWeighted(allElections),
+		commits:     make(chan struct{}, 1),
+		began:       time.Now(),
+		savedLeader: loadLeader(cfg.Stable),
 	}
 
 	n.votes = newVoteStore(n.newRetryingStore(life))
@@ -164,7 +164,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		n.floor = min(done, n.history.start.Index)
 	}
 	n.floor = n.history.findIndexOfMap(cfg.Held, n.floor)
-	n.kept.Store(n.floor)
+	n.savedCommitIndex.Store(n.floor)
 
 	started, err := n.startRaft(ctx, logs)
 	if err != nil {
@@ -223,14 +223,14 @@ func (n *Node) Close() error {
 	n.stop()
 	_ = n.transport.Close() // cannot fail; it only cancels a context
 
-	end := time.Now().Add(settleLimit)
+	end := time.Now().Add(drainTimeout)
 	n.drainProposals(end)
 	n.awaitApplied(end)
 
 	err := n.awaitFuture(context.Background(), n.raft.Shutdown())
 	n.watchdog.Wait()
 
-	ctx, cancel := context.WithTimeout(context.Background(), settleLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 	defer cancel()
 	if n.findCommitIndex() != n.floor {
 		// This is best effort. If it fails, the next run starts with a lower known commit index.
@@ -239,11 +239,11 @@ func (n *Node) Close() error {
 	return err
 }
 
-// settleLimit is how long Close waits for entries that are being committed or applied. settlePause is
+// drainTimeout is how long Close waits for entries that are being committed or applied. drainInterval is
 // the polling interval of that wait.
 const (
-	settleLimit = 200 * time.Millisecond
-	settlePause = time.Millisecond
+	drainTimeout  = 200 * time.Millisecond
+	drainInterval = time.Millisecond
 )
 
 // drainProposals makes Propose refuse new proposals, and waits for the running ones to finish, at most
@@ -265,7 +265,7 @@ func (n *Node) drainProposals(end time.Time) {
 // keys.
 func (n *Node) awaitApplied(end time.Time) {
 	// why-sleep: raft has no event for an applied entry.
-	for ; time.Now().Before(end); time.Sleep(settlePause) {
+	for ; time.Now().Before(end); time.Sleep(drainInterval) {
 		s := n.raft.Stats()
 		settled := s["last_log_index"] == s["commit_index"] || n.raft.State() != raft.Leader
 		if settled && s["fsm_pending"] == "0" && s["applied_index"] == s["commit_index"] {
@@ -326,7 +326,7 @@ func (n *Node) Propose(ctx context.Context, kind string, body any, meta state.Me
 		return state.Result{}, err
 	}
 
-	f := n.raft.Apply(data, n.findEnqueueLimit())
+	f := n.raft.Apply(data, n.findEnqueueTimeout())
 	if err := n.awaitFuture(ctx, f); err != nil {
 		return state.Result{}, addErrorCode("commit "+kind, err)
 	}
@@ -361,12 +361,12 @@ func (n *Node) encodeCommand(kind string, body any, meta state.Meta) ([]byte, er
 // Barrier returns when this node has applied every committed entry. It also tells the
 // followers at once which entries are committed.
 func (n *Node) Barrier(ctx context.Context) error {
-	return addErrorCode("raft barrier", n.awaitFuture(ctx, n.raft.Barrier(n.findEnqueueLimit())))
+	return addErrorCode("raft barrier", n.awaitFuture(ctx, n.raft.Barrier(n.findEnqueueTimeout())))
 }
 
 // Kick appends an empty entry to the log, so that raft sends the followers the current commit index
 // along with it. Kick does not wait for the entry to be committed.
-func (n *Node) Kick() { n.raft.Barrier(n.findEnqueueLimit()) }
+func (n *Node) Kick() { n.raft.Barrier(n.findEnqueueTimeout()) }
 
 // VerifyLeader returns an error unless a majority of the voters confirms that this node is still the
 // leader.

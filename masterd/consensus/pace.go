@@ -48,14 +48,14 @@ func (n *Node) Timing() Timing {
 	return t
 }
 
-// findEnqueueLimit returns the timeout for handing a request to raft's main loop. It includes time for
+// findEnqueueTimeout returns the timeout for handing a request to raft's main loop. It includes time for
 // disk writes, because the loop may be busy writing.
-func (n *Node) findEnqueueLimit() time.Duration { return n.cfg.Timing.Hung + n.allowForWrites() }
+func (n *Node) findEnqueueTimeout() time.Duration { return n.cfg.Timing.Hung + n.allowForWrites() }
 
-// calmness is the factor by which a leader reduces its heartbeat rate from raft's default of ten
+// leaderHeartbeatFactor is the factor by which a leader reduces its heartbeat rate from raft's default of ten
 // heartbeats per heartbeat timeout. Fewer are enough, because followers also receive several
 // replication messages in that time.
-const calmness = 2
+const leaderHeartbeatFactor = 2
 
 // adjustTimeouts reconfigures raft with the timeouts that Timing currently returns. While this node
 // leads, it also lowers the heartbeat rate. It is safe to call while raft is still starting, and then
@@ -69,7 +69,7 @@ func (n *Node) adjustTimeouts() {
 	times := time.Duration(1)
 	t := n.Timing()
 	if n.raft.State() == raft.Leader {
-		times = calmness
+		times = leaderHeartbeatFactor
 	}
 
 	// If elections are failing, another voter's disk may be slower than this node's, so lengthen the

@@ -46,18 +46,18 @@ func (n *Node) measureQuorumAge() time.Duration {
 
 // The polling interval and the maximum waiting time of Calm.
 const (
-	calmPause = 20 * time.Millisecond
-	calmLimit = 10 * time.Second
+	calmInterval = 20 * time.Millisecond
+	calmTimeout  = 10 * time.Second
 )
 
 // Calm blocks while the voters are slow to answer this leader, which happens when their machines are
 // busy. Call it before each piece of work that puts load on the nodes, so that the master's own work
-// does not cost it the leadership. Calm gives up after calmLimit, assuming that such a long delay has
+// does not cost it the leadership. Calm gives up after calmTimeout, assuming that such a long delay has
 // another cause.
 func (n *Node) Calm(ctx context.Context) {
-	for end := time.Now().Add(calmLimit); n.measureQuorumAge() > n.cfg.Timing.LeaderLease/3 && time.Now().Before(end); {
+	for end := time.Now().Add(calmTimeout); n.measureQuorumAge() > n.cfg.Timing.LeaderLease/3 && time.Now().Before(end); {
 		select {
-		case <-time.After(calmPause):
+		case <-time.After(calmInterval):
 		case <-ctx.Done():
 			return
 		}

@@ -35,21 +35,21 @@ func (n *Node) CaughtUp(id raft.ServerID) bool {
 // AddNonvoter adds a server that receives the log but has no vote.
 func (n *Node) AddNonvoter(ctx context.Context, id raft.ServerID) error {
 	n.transport.dropConfirmations(id)
-	return addErrorCode("add raft non-voter", n.awaitFuture(ctx, n.raft.AddNonvoter(id, raft.ServerAddress(id), 0, n.findEnqueueLimit())))
+	return addErrorCode("add raft non-voter", n.awaitFuture(ctx, n.raft.AddNonvoter(id, raft.ServerAddress(id), 0, n.findEnqueueTimeout())))
 }
 
 // AddVoter makes server id a voter immediately. The server must already have caught up with the log;
 // see CaughtUp.
 func (n *Node) AddVoter(ctx context.Context, id raft.ServerID) error {
-	return addErrorCode("add raft voter", n.awaitFuture(ctx, n.raft.AddVoter(id, raft.ServerAddress(id), 0, n.findEnqueueLimit())))
+	return addErrorCode("add raft voter", n.awaitFuture(ctx, n.raft.AddVoter(id, raft.ServerAddress(id), 0, n.findEnqueueTimeout())))
 }
 
 // DemoteVoter turns server id into a non-voter.
 func (n *Node) DemoteVoter(ctx context.Context, id raft.ServerID) error {
-	return addErrorCode("demote raft voter", n.awaitFuture(ctx, n.raft.DemoteVoter(id, 0, n.findEnqueueLimit())))
+	return addErrorCode("demote raft voter", n.awaitFuture(ctx, n.raft.DemoteVoter(id, 0, n.findEnqueueTimeout())))
 }
 
 // RemoveServer removes a server from raft's configuration.
 func (n *Node) RemoveServer(ctx context.Context, id raft.ServerID) error {
-	return addErrorCode("remove raft server", n.awaitFuture(ctx, n.raft.RemoveServer(id, 0, n.findEnqueueLimit())))
+	return addErrorCode("remove raft server", n.awaitFuture(ctx, n.raft.RemoveServer(id, 0, n.findEnqueueTimeout())))
 }

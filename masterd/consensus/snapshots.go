@@ -63,13 +63,13 @@ func OpenSnapshots(cfg SnapshotsConfig) (*Snapshots, error) {
 		cfg.Now = time.Now
 	}
 	s := &Snapshots{dir: cfg.Dir, keyring: cfg.Keyring, now: cfg.Now}
-	if err := s.prepareFolder(); err != nil {
+	if err := s.prepareDir(); err != nil {
 		return nil, fmt.Errorf("open snapshots: %w", err)
 	}
 	return s, nil
 }
 
-func (s *Snapshots) prepareFolder() error {
+func (s *Snapshots) prepareDir() error {
 	switch err := os.Mkdir(s.dir, 0o700); {
 	case err == nil:
 		if err := atomicfile.SyncDir(filepath.Dir(s.dir)); err != nil {

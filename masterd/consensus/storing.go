@@ -101,7 +101,7 @@ func (n *Node) Storing(ctx context.Context, ids []raft.ServerID) map[raft.Server
 	defer cancel()
 	grace := time.NewTicker(slack.Add(storeGrace))
 	defer grace.Stop()
-	look := time.NewTicker(termLook)
+	look := time.NewTicker(termCheckInterval)
 	defer look.Stop()
 
 	term := n.Term()
@@ -138,8 +138,8 @@ func (n *Node) Storing(ctx context.Context, ids []raft.ServerID) map[raft.Server
 }
 
 const (
-	storeGrace = time.Second
-	termLook   = 20 * time.Millisecond // how often Storing checks that this node still leads
+	storeGrace        = time.Second
+	termCheckInterval = 20 * time.Millisecond // how often Storing checks that this node still leads
 )
 
 // isFailing reports whether server id failed to store the entries that this leader last sent it.

@@ -20,17 +20,17 @@ import (
 // without messages. If nothing listens at the leader's address, or the leader replies that it has
 // stepped down, the voters elect another leader at once.
 
-// quiet determines how soon a voter checks whether its leader is still running: after Timing.Heartbeat,
+// leaderCheckDivisor determines how soon a voter checks whether its leader is still running: after Timing.Heartbeat,
 // divided by this number, without a message from the leader. An idle leader sends a message at least
 // every 2 * Timing.Commit.
-const quiet = 2
+const leaderCheckDivisor = 2
 
-// After a connection from the leader has closed, a voter checks asksOften times, at intervals of
-// askPause, whether the leader is gone. One check is not enough: an exiting process may still accept
+// After a connection from the leader has closed, a voter checks leaderRechecks times, at intervals of
+// leaderRecheckInterval, whether the leader is gone. One check is not enough: an exiting process may still accept
 // connections for a moment, and other voters may be about to start an election.
 const (
-	asksOften = 10
-	askPause  = 50 * time.Millisecond
+	leaderRechecks        = 10
+	leaderRecheckInterval = 50 * time.Millisecond
 )
 
 // Left must be called when a connection from node has closed. If that node is the leader, this triggers
@@ -95,14 +95,14 @@ func (n *Node) watchLeader(ctx context.Context) {
 		return
 	}
 
-	silence := n.cfg.Timing.Heartbeat / quiet
+	silence := n.cfg.Timing.Heartbeat / leaderCheckDivisor
 	var leader, replaced raft.ServerID
 	// asks is the number of rapid checks that remain after a connection from the leader has closed.
 	// They continue regardless of their results.
 	for asks := 0; ; asks = max(0, asks-1) {
 		wait := chooseWatchPause(leader == n.cfg.ID && n.Leads(), silence, n.measureSilence())
 		if asks > 0 {
-			wait = askPause
+			wait = leaderRecheckInterval
 		}
 
 		var left cluster.NodeID
@@ -117,7 +117,7 @@ func (n *Node) watchLeader(ctx context.Context) {
 			leader, replaced = now, ""
 		}
 		if node, _, err := ParseServerID(leader); err == nil && node == left {
-			asks = asksOften
+			asks = leaderRechecks
 		}
 
 		// Try only once to replace each leader, because each attempt uses up a term. If the attempt

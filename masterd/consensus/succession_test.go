@@ -161,7 +161,7 @@ func TestHandoverWithSlowDisksIsLeftAlone(t *testing.T) {
 				b.disk.delay.Store(drawDelay(10 * time.Millisecond))
 			}
 			l.hangUp(old.id)
-			time.Sleep(time.Duration(drawDelay(askPause))) // why-sleep: virtual time
+			time.Sleep(time.Duration(drawDelay(leaderRecheckInterval))) // why-sleep: virtual time
 			if err := next.node.AskLeader(t.Context(), old.id); err != nil {
 				t.Fatal(err)
 			}
@@ -190,7 +190,7 @@ func TestSlowHandoverIsLeftAlone(t *testing.T) {
 			go func() { _ = old.node.Transfer(t.Context(), next.id) }() // the roles show the result
 			until(t, time.Second, "the old leader has stepped down", func() bool { return !old.node.Leads() })
 			l.hangUp(old.id)
-			time.Sleep(asksOften * askPause) // why-sleep: virtual time
+			time.Sleep(leaderRechecks * leaderRecheckInterval) // why-sleep: virtual time
 			if now := third.node.Term(); now != term {
 				t.Errorf("the third voter has started an election in term %d", now)
 			}

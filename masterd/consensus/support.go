@@ -58,14 +58,14 @@ func (n *Node) checkLeaderSupport(ctx context.Context, o Office) error {
 		return nil
 	}
 
-	if n.readRules().Majority && (o.Term != n.Term() || n.Leader() != o.Leader) && o != n.before {
+	if n.readRules().Majority && (o.Term != n.Term() || n.Leader() != o.Leader) && o != n.savedLeader {
 		if err := n.checkMajority(ctx, o); err != nil {
 			return err
 		}
 	}
 
 	n.followed.Store(&o)
-	if *n.votes.last.Load() != o && o != n.before {
+	if *n.votes.last.Load() != o && o != n.savedLeader {
 		n.storeLeader(o)
 	}
 	return nil

@@ -97,14 +97,14 @@ type Transport struct {
 	heartbeatMu sync.RWMutex
 	heartbeat   func(raft.RPC)
 
-	matchMu  sync.Mutex
-	match    map[raft.ServerID]confirmation
-	news     chan struct{}               // closed and replaced when match changes
-	failing  map[raft.ServerID]time.Time // when each server began failing to store entries
-	unstored map[raft.ServerID]Mark      // last entry of the earliest-ending request that each server failed to write
-	repaired map[raft.ServerID]time.Time // when each server last resumed storing entries after being stuck
-	answered map[raft.ServerID]time.Time // when each server last responded
-	refusing map[raft.ServerID]bool      // servers that reject this leader's log; see Node.RefusesLog
+	matchMu      sync.Mutex
+	match        map[raft.ServerID]confirmation
+	matchChanged chan struct{}               // closed and replaced when match changes
+	failing      map[raft.ServerID]time.Time // when each server began failing to store entries
+	unstored     map[raft.ServerID]Mark      // last entry of the earliest-ending request that each server failed to write
+	repaired     map[raft.ServerID]time.Time // when each server last resumed storing entries after being stuck
+	answered     map[raft.ServerID]time.Time // when each server last responded
+	refusing     map[raft.ServerID]bool      // servers that reject this leader's log; see Node.RefusesLog
 
 	ctx   context.Context // cancelled when the transport is closed
 	close context.CancelFunc
@@ -125,18 +125,18 @@ var (
 func NewTransport(local raft.ServerID, sender Sender) *Transport {
 	ctx, cancel := context.WithCancel(context.Background())
 	return &Transport{
-		local:    local,
-		sender:   sender,
-		inbox:    make(chan raft.RPC),
-		match:    map[raft.ServerID]confirmation{},
-		news:     make(chan struct{}),
-		failing:  map[raft.ServerID]time.Time{},
-		unstored: map[raft.ServerID]Mark{},
-		repaired: map[raft.ServerID]time.Time{},
-		answered: map[raft.ServerID]time.Time{},
-		refusing: map[raft.ServerID]bool{},
-		ctx:      ctx,
-		close:    cancel,
+		local:        local,
+		sender:       sender,
+		inbox:        make(chan raft.RPC),
+		match:        map[raft.ServerID]confirmation{},
+		matchChanged: make(chan struct{}),
+		failing:      map[raft.ServerID]time.Time{},
+		unstored:     map[raft.ServerID]Mark{},
+		repaired:     map[raft.ServerID]time.Time{},
+		answered:     map[raft.ServerID]time.Time{},
+		refusing:     map[raft.ServerID]bool{},
+		ctx:          ctx,
+		close:        cancel,
 	}
 }
 
@@ -258,8 +258,8 @@ func (t *Transport) noteConfirmation(id raft.ServerID, c confirmation) {
 		return
 	}
 	t.match[id] = c
-	close(t.news)
-	t.news = make(chan struct{})
+	close(t.matchChanged)
+	t.matchChanged = make(chan struct{})
 	if t.hooks.Confirmed != nil {
 		t.hooks.Confirmed(id, c.term, c.index)
 	}

@@ -11,16 +11,16 @@ import (
 	"rolekey/cluster"
 )
 
-// patience is the timeout for every wait for raft, as a multiple of findEnqueueLimit (Timing.Hung on a
+// waitTimeoutFactor is the timeout for every wait for raft, as a multiple of findEnqueueTimeout (Timing.Hung on a
 // healthy disk). Raft itself would wait forever if the voters respond but do not store the log.
-const patience = 3
+const waitTimeoutFactor = 3
 
 // awaitFuture waits for the raft future f and returns its error. It gives up when ctx is done or after
 // a timeout, in which case the operation may still be committed later.
 func (n *Node) awaitFuture(ctx context.Context, f raft.Future) error {
 	done := make(chan error, 1)
 	go func() { done <- f.Error() }() // exits when raft resolves f, at the latest at shutdown
-	limit := time.NewTimer(patience * n.findEnqueueLimit())
+	limit := time.NewTimer(waitTimeoutFactor * n.findEnqueueTimeout())
 	defer limit.Stop()
 	select {
 	case err := <-done:
@@ -35,7 +35,7 @@ func (n *Node) awaitFuture(ctx context.Context, f raft.Future) error {
 // acquireSlot acquires share units of the semaphore that limits concurrent proposals. It has the same
 // timeout as awaitFuture.
 func (n *Node) acquireSlot(ctx context.Context, share int64) error {
-	limited, cancel := context.WithTimeout(ctx, patience*n.findEnqueueLimit())
+	limited, cancel := context.WithTimeout(ctx, waitTimeoutFactor*n.findEnqueueTimeout())
 	defer cancel()
 	err := n.proposing.Acquire(limited, share)
 	if err != nil && ctx.Err() == nil {
@@ -51,7 +51,7 @@ func (n *Node) newLaggingError() error {
 	if say := n.transport.hooks.Late; say != nil {
 		why = say(n.listLagging())
 	}
-	return cluster.Errorf(cluster.CodeNoQuorum, "no majority of the voters has stored the entry within %s: %s", patience*n.findEnqueueLimit(), why).
+	return cluster.Errorf(cluster.CodeNoQuorum, "no majority of the voters has stored the entry within %s: %s", waitTimeoutFactor*n.findEnqueueTimeout(), why).
 		WithHint("the change may still take effect later; gnt-cluster status names the remedies")
 }
 

@@ -44,11 +44,11 @@ func (n *Node) watchDisk(ctx context.Context) {
 			return
 		}
 
-		if done := n.findCommitIndex(); done != n.kept.Load() && !n.Leads() && n.Disk() == "" && n.storeCommitIndex(ctx) == nil {
-			n.kept.Store(done)
+		if done := n.findCommitIndex(); done != n.savedCommitIndex.Load() && !n.Leads() && n.Disk() == "" && n.storeCommitIndex(ctx) == nil {
+			n.savedCommitIndex.Store(done)
 		}
 
-		if !leads && !n.hasUnkeptCommits() {
+		if !leads && !n.hasUnsavedCommits() {
 			n.awaitDiskWork(ctx, roles)
 			tick.Reset(round)
 		}
@@ -73,12 +73,12 @@ func (n *Node) checkLeader(ctx context.Context) error {
 // moment ago.
 func (n *Node) isDiskHung(ctx context.Context) bool {
 	done := n.findCommitIndex()
-	if a := n.readActivity(); done == n.kept.Load() && a.silence < 2*a.write {
+	if a := n.readActivity(); done == n.savedCommitIndex.Load() && a.silence < 2*a.write {
 		return false
 	}
 	err := n.storeCommitIndex(ctx)
 	if err == nil {
-		n.kept.Store(done)
+		n.savedCommitIndex.Store(done)
 	}
 	return errors.Is(err, errHangs) // raft notices other errors by itself
 }
@@ -113,13 +113,13 @@ func isRoleChange(o *raft.Observation) bool {
 	return is
 }
 
-// hasUnkeptCommits reports whether the commit index has changed since it was last saved to disk.
-func (n *Node) hasUnkeptCommits() bool { return n.findCommitIndex() != n.kept.Load() }
+// hasUnsavedCommits reports whether the commit index has changed since it was last saved to disk.
+func (n *Node) hasUnsavedCommits() bool { return n.findCommitIndex() != n.savedCommitIndex.Load() }
 
 // noteCommits wakes watchDisk if there is a new commit index to save. It is called after raft has
 // handled a message.
 func (n *Node) noteCommits() {
-	if n.hasUnkeptCommits() {
+	if n.hasUnsavedCommits() {
 		wake.Poke(n.commits)
 	}
 }

@@ -50,7 +50,7 @@ func TestHeartbeatsFollowTheRole(t *testing.T) {
 		until(t, 10*time.Second, "the other leads", boxes[1].node.Leads)
 		time.Sleep(DefaultTiming.Hung / 4)
 		synctest.Wait()
-		for i, times := range []time.Duration{1, calmness, 1} {
+		for i, times := range []time.Duration{1, leaderHeartbeatFactor, 1} {
 			if got := boxes[i].node.raft.ReloadableConfig().HeartbeatTimeout; got != times*DefaultTiming.Heartbeat {
 				t.Errorf("server %d has a heartbeat timeout of %s", i, got)
 			}

@@ -23,14 +23,14 @@ import (
 // the time that the scripts may take and a margin for the network round trip.
 const Limit = rpc.HookPhaseLimit + 2*time.Second
 
-// While a node runs scripts, it is pinged at intervals of pulsePause, with the timeout pulseLimit. This
+// While a node runs scripts, it is pinged at intervals of pulseInterval, with the timeout pulseTimeout. This
 // keeps a machine that has just died from delaying the operation until the whole phase times out.
 const (
-	pulsePause = 500 * time.Millisecond
-	pulseLimit = 4 * time.Second
+	pulseInterval = 500 * time.Millisecond
+	pulseTimeout  = 4 * time.Second
 
-	// awayLimit is the timeout of the ping that checks whether a recently unresponsive node is back.
-	awayLimit = 300 * time.Millisecond
+	// awayTimeout is the timeout of the ping that checks whether a recently unresponsive node is back.
+	awayTimeout = 300 * time.Millisecond
 )
 
 // Op describes a cluster operation for which hook scripts are run.
@@ -111,17 +111,17 @@ func Run(ctx context.Context, ask Asker, s *state.State, c Call, away func(clust
 		switch n := s.Node(id); {
 		case n == nil || n.Flags.Offline || slices.Contains(c.Nodes[:i], id):
 		case c.Phase == rpc.HooksPost && c.Idle.Has(id):
-		case away != nil && away(id) && !back(ctx, ask, id):
+		case away != nil && away(id) && !isResponsive(ctx, ask, id):
 			parts[i] = Report{{Node: n.Name, Unasked: "it does not answer"}}
 		default:
-			parts[i] = one(ctx, ask, n, req, c.Idle)
+			parts[i] = runOnNode(ctx, ask, n, req, c.Idle)
 		}
 	})
 	return slices.Concat(parts...)
 }
 
-func back(ctx context.Context, ask Asker, node cluster.NodeID) bool {
-	ctx, cancel := slack.WithTimeout(ctx, awayLimit)
+func isResponsive(ctx context.Context, ask Asker, node cluster.NodeID) bool {
+	ctx, cancel := slack.WithTimeout(ctx, awayTimeout)
 	defer cancel()
 	return ask.Pulse(ctx, node) == nil
 }
@@ -142,9 +142,9 @@ func request(s *state.State, c Call) rpc.HooksRequest {
 	return r
 }
 
-// watched sends req to node, and pings the node while it waits for the reply. It cancels the request as
+// callWithPings sends req to node, and pings the node while it waits for the reply. It cancels the request as
 // soon as a ping fails.
-func watched(ctx context.Context, ask Asker, node cluster.NodeID, req rpc.HooksRequest) (reply rpc.HooksReply, err error) {
+func callWithPings(ctx context.Context, ask Asker, node cluster.NodeID, req rpc.HooksRequest) (reply rpc.HooksReply, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	var watch task.Fanout
 	defer watch.Wait()
@@ -153,12 +153,12 @@ func watched(ctx context.Context, ask Asker, node cluster.NodeID, req rpc.HooksR
 	watch.Go(func() {
 		for {
 			select {
-			case <-time.After(pulsePause):
+			case <-time.After(pulseInterval):
 			case <-ctx.Done():
 				return
 			}
 
-			beat, stop := context.WithTimeout(ctx, pulseLimit)
+			beat, stop := context.WithTimeout(ctx, pulseTimeout)
 			err := ask.Pulse(beat, node)
 			stop()
 			if err != nil && ctx.Err() == nil {
@@ -175,8 +175,8 @@ func watched(ctx context.Context, ask Asker, node cluster.NodeID, req rpc.HooksR
 	return reply, err
 }
 
-func one(ctx context.Context, ask Asker, n *state.Node, req rpc.HooksRequest, idle *Idle) Report {
-	reply, err := watched(ctx, ask, n.UUID, req)
+func runOnNode(ctx context.Context, ask Asker, n *state.Node, req rpc.HooksRequest, idle *Idle) Report {
+	reply, err := callWithPings(ctx, ask, n.UUID, req)
 	if err == nil && reply.NoPost {
 		idle.Add(n.UUID)
 	}
@@ -185,16 +185,16 @@ func one(ctx context.Context, ask Asker, n *state.Node, req rpc.HooksRequest, id
 	case cluster.CodeOf(err) == cluster.CodeNotFound:
 		return nil // the node runs an older build that does not support hooks
 	case err != nil:
-		return Report{{Node: n.Name, Unasked: plain(err.Error(), maxReason)}}
+		return Report{{Node: n.Name, Unasked: sanitizeText(err.Error(), maxReason)}}
 	}
 
 	var out Report
 	for _, r := range reply.Results[:min(len(reply.Results), maxScripts)] {
 		out = append(out, Result{Node: n.Name, HookResult: rpc.HookResult{
-			Script: plain(r.Script, maxReason),
+			Script: sanitizeText(r.Script, maxReason),
 			Status: r.Status,
-			Reason: plain(r.Reason, maxReason),
-			Output: plain(r.Output, maxOutput),
+			Reason: sanitizeText(r.Reason, maxReason),
+			Output: sanitizeText(r.Output, maxOutput),
 		}})
 	}
 	return out
@@ -208,9 +208,9 @@ const (
 	maxOutput  = 2500
 )
 
-// plain replaces unprintable characters, which could manipulate a terminal, with '?', and truncates
+// sanitizeText replaces unprintable characters, which could manipulate a terminal, with '?', and truncates
 // text to limit.
-func plain(text string, limit int) string {
+func sanitizeText(text string, limit int) string {
 	text = strings.Map(func(r rune) rune {
 		if r != '\n' && r != '\t' && !unicode.IsPrint(r) {
 			return '?'
@@ -226,9 +226,9 @@ func (r Result) failed() bool {
 	return r.Unasked == "" && r.Status != rpc.HookSucceeded && r.Status != rpc.HookRefused
 }
 
-// said returns the text to show for a failed script: the reason for the failure, followed by the
+// describeFailure returns the text to show for a failed script: the reason for the failure, followed by the
 // script's output. If there is output, a reason that is just the exit code is omitted.
-func (r Result) said() string {
+func (r Result) describeFailure() string {
 	switch {
 	case r.Output == "":
 		return r.Reason
@@ -253,7 +253,7 @@ const (
 func (a *Abort) Error() string {
 	text := "hooks execution failed:"
 	for _, r := range a.Failed {
-		text += fmt.Sprintf("\n  node: %s, script: %s, output: %s", r.Node, r.Script, safetext.CutText(r.said(), maxVetoShare, " …"))
+		text += fmt.Sprintf("\n  node: %s, script: %s, output: %s", r.Node, r.Script, safetext.CutText(r.describeFailure(), maxVetoShare, " …"))
 	}
 	return safetext.CutText(text, maxVeto, " …")
 }
@@ -263,7 +263,7 @@ func (a *Abort) Error() string {
 func (a *Abort) Args() []any {
 	list := [][3]string{}
 	for _, r := range a.Failed[:min(len(a.Failed), maxVetoes)] {
-		list = append(list, [3]string{string(r.Node), r.Script, safetext.CutText(r.said(), maxVetoShare, " …")})
+		list = append(list, [3]string{string(r.Node), r.Script, safetext.CutText(r.describeFailure(), maxVetoShare, " …")})
 	}
 	return []any{list}
 }

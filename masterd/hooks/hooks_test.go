@@ -92,7 +92,7 @@ func TestOnlyAnswersVeto(t *testing.T) {
 		if got := r.Warnings(); !slices.Equal(got, want) {
 			t.Errorf("%q", got)
 		}
-		if took := time.Since(began); took != pulsePause+pulseLimit {
+		if took := time.Since(began); took != pulseInterval+pulseTimeout {
 			t.Errorf("a dead node cost %s", took)
 		}
 		if len(n.asked) != 4 {

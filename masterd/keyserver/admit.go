@@ -72,7 +72,7 @@ func (s *Server) introduce(pin cluster.Digest) (rpc.AdmitReply, error) {
 	var maps []candmap.Envelope
 	for _, e := range s.master.State().Chain {
 		if e.Hash == pin {
-			maps = s.since(e.Version, pin)
+			maps = s.chainFromPin(e.Version, pin)
 			break
 		}
 	}
@@ -83,9 +83,9 @@ func (s *Server) introduce(pin cluster.Digest) (rpc.AdmitReply, error) {
 	return rpc.AdmitReply{Maps: maps}, nil
 }
 
-// since returns the chain of signed maps from version v to the newest. It returns nil unless the chain
+// chainFromPin returns the chain of signed maps from version v to the newest. It returns nil unless the chain
 // includes the map whose hash is pin.
-func (s *Server) since(v cluster.Version, pin cluster.Digest) []candmap.Envelope {
+func (s *Server) chainFromPin(v cluster.Version, pin cluster.Digest) []candmap.Envelope {
 	before := cluster.Version{Epoch: v.Epoch, Version: v.Version - 1}
 	maps := s.master.Chain(before)
 	if !slices.ContainsFunc(maps, func(e candmap.Envelope) bool { return e.Hash() == pin }) {

@@ -119,7 +119,7 @@ func (s *Server) renew(ctx context.Context, call Call, req rpc.CertificateReques
 		return nil, err
 	}
 
-	if pins[len(pins)-1] == csr.Pin && s.holds(current) {
+	if pins[len(pins)-1] == csr.Pin && s.isCertCurrent(current) {
 		return current, nil // a repeated request after a lost reply gets the same certificate
 	}
 	if err := s.mayRenew(call, n, kind, pins, current); err != nil {
@@ -154,8 +154,8 @@ func (s *Server) renew(ctx context.Context, call Call, req rpc.CertificateReques
 	return der, err
 }
 
-// holds reports whether der is a well-formed certificate that is not yet due for renewal.
-func (s *Server) holds(der []byte) bool {
+// isCertCurrent reports whether der is a well-formed certificate that is not yet due for renewal.
+func (s *Server) isCertCurrent(der []byte) bool {
 	cert, err := pki.ParseCertDER(der)
 	if err != nil {
 		return false
@@ -164,9 +164,9 @@ func (s *Server) holds(der []byte) bool {
 	return err == nil && s.now().Before(id.RenewAt())
 }
 
-// renewPause is the shortest time between two renewals of one certificate. Each renewal
+// minRenewInterval is the shortest time between two renewals of one certificate. Each renewal
 // makes a new map version, which every node fetches and verifies.
-const renewPause = time.Hour
+const minRenewInterval = time.Hour
 
 // mayRenew refuses a renewal that the node does not need. Otherwise a member could cause
 // an unlimited number of map versions.
@@ -191,7 +191,7 @@ func (s *Server) mayRenew(call Call, n *state.Node, kind pki.Kind, pins []cluste
 		return nil // this certificate was missed by a cluster-wide renewal
 	}
 
-	if age := now.Sub(id.Issued()); age.Abs() < renewPause {
+	if age := now.Sub(id.Issued()); age.Abs() < minRenewInterval {
 		return cluster.Errorf(cluster.CodeBusy, "the %s certificate of node %s was renewed %s ago", kind, n.Name, age.Round(time.Second)).
 			WithHint("one renewal an hour is enough; the node asks again automatically")
 	}

@@ -36,7 +36,7 @@ func (s *Server) GrantCerts(ctx context.Context, call Call, req rpc.GrantCertsRe
 	}
 
 	var o *order
-	if err := s.busy(ctx, func() (err error) {
+	if err := s.runLimited(ctx, func() (err error) {
 		if o, err = newOrder(n, st.GrantsOf(n.UUID), req); err != nil {
 			return err
 		}
@@ -45,7 +45,7 @@ func (s *Server) GrantCerts(ctx context.Context, call Call, req rpc.GrantCertsRe
 		return rpc.GrantCertsReply{}, nil, err
 	}
 
-	repeated := o.answers(n) && o.hasUsableDate(n.Issued, s.now())
+	repeated := o.matchesLastIssue(n) && o.hasUsableDate(n.Issued, s.now())
 	if !repeated {
 		if err := s.checkEarlierDate(st, n); err != nil {
 			return rpc.GrantCertsReply{}, nil, err
@@ -57,7 +57,7 @@ func (s *Server) GrantCerts(ctx context.Context, call Call, req rpc.GrantCertsRe
 
 	var ders [][]byte
 	var issued Issued
-	err = s.busy(ctx, func() (err error) {
+	err = s.runLimited(ctx, func() (err error) {
 		ders, issued, err = s.sign(n.UUID, o)
 		return err
 	})
@@ -81,9 +81,9 @@ func (s *Server) checkEarlierDate(st *state.State, n *state.Node) error {
 		WithHint("the node asks again automatically; gnt-cluster status compares the clocks")
 }
 
-// busy runs CPU-intensive work under a concurrency limit. This keeps some CPUs free for raft, however
+// runLimited runs CPU-intensive work under a concurrency limit. This keeps some CPUs free for raft, however
 // many requests the nodes send.
-func (s *Server) busy(ctx context.Context, work func() error) error {
+func (s *Server) runLimited(ctx context.Context, work func() error) error {
 	select {
 	case s.signing <- struct{}{}:
 		defer func() { <-s.signing }()
@@ -196,8 +196,8 @@ func errListChanged(n *state.Node) error {
 		WithHint("the node asks again automatically, once it has the newest map")
 }
 
-// answers reports whether node n's most recent certificates were issued for exactly this request.
-func (o *order) answers(n *state.Node) bool {
+// matchesLastIssue reports whether node n's most recent certificates were issued for exactly this request.
+func (o *order) matchesLastIssue(n *state.Node) bool {
 	i := n.Issued
 	return i != nil && i.Incarnation == n.Incarnation && i.Request == o.digest && i.List == o.listed
 }
@@ -217,7 +217,7 @@ func (s *Server) sign(node cluster.NodeID, o *order) ([][]byte, Issued, error) {
 	if n == nil {
 		return nil, nil, cluster.Errorf(cluster.CodeNotInRoster, "node %s is not in the cluster", node)
 	}
-	if st.GrantsOf(node).Digest() != o.listed || !o.answers(n) {
+	if st.GrantsOf(node).Digest() != o.listed || !o.matchesLastIssue(n) {
 		return nil, nil, errListChanged(n)
 	}
 	if !o.hasUsableDate(n.Issued, s.now()) {

@@ -87,14 +87,14 @@ func (s *Server) openClaim(st *state.State, n *state.Node, req pki.SignedHosts) 
 	return state.HostKeysClaim{Node: n.UUID, Incarnation: h.Incarnation, Issued: h.Issued, Keys: h.Keys, Port: h.Port}, nil
 }
 
-// pace rate-limits host key changes by recording the times of each node's recent changes.
-type pace struct {
+// claimLimiter rate-limits host key changes by recording the times of each node's recent changes.
+type claimLimiter struct {
 	mu    sync.Mutex
 	taken map[cluster.NodeID][]time.Time
 }
 
 // take records a host key change by node and returns true, unless the node has reached its rate limit.
-func (p *pace) take(node cluster.NodeID, now time.Time) bool {
+func (p *claimLimiter) take(node cluster.NodeID, now time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 

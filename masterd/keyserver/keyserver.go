@@ -47,7 +47,7 @@ type Master interface {
 type Server struct {
 	master  Master
 	now     func() time.Time
-	claims  pace
+	claims  claimLimiter
 	signed  signed        // cache of the CA certificates and revocation lists that Grants returns
 	signing chan struct{} // semaphore that limits concurrent CPU-intensive work in GrantCerts
 }

@@ -429,7 +429,7 @@ func TestRenewalKeepsTheKeyInUse(t *testing.T) {
 		if _, err := n.contact(rpc.CertificateRequest{Kind: state.CertIdentity, CSR: csr(t, k)}); err != nil {
 			t.Fatal(err)
 		}
-		n.o.lab.Now = n.o.lab.Now.Add(renewPause)
+		n.o.lab.Now = n.o.lab.Now.Add(minRenewInterval)
 	}
 	if got := n.node().Identity; !slices.Equal(got, []cluster.Digest{pinOf(t, n.identity), pinOf(t, next)}) {
 		t.Error("the key that the node still uses is not pinned any more")

@@ -92,7 +92,7 @@ func TestRenewalOfACertificateFromTheFuture(t *testing.T) {
 	if _, err := n.contact(rpc.CertificateRequest{Kind: state.CertServer, CSR: csr(t, key(t))}); err != nil {
 		t.Fatal(err)
 	}
-	n.o.lab.Now = good.Add(2 * renewPause)
+	n.o.lab.Now = good.Add(2 * minRenewInterval)
 	if _, err := n.contact(rpc.CertificateRequest{Kind: state.CertServer, CSR: csr(t, key(t))}); err != nil {
 		t.Errorf("the certificate is not valid for years, and no other is issued: %v", err)
 	}

@@ -29,7 +29,7 @@ func (l *Leader) sendBeacons(ctx context.Context) error {
 			every = min(every, time.Second)
 		}
 		l.wakeReconciler() // the replies to the beacon show which nodes have an outdated map
-		if err := wake.Pause(ctx, every-time.Since(began), l.sooner); err != nil {
+		if err := wake.Pause(ctx, every-time.Since(began), l.beaconWake); err != nil {
 			return err
 		}
 	}
@@ -37,7 +37,7 @@ func (l *Leader) sendBeacons(ctx context.Context) error {
 
 // requestBeacon makes sendBeacons send the next beacon immediately. It is called when the lease was
 // shortened or when nodes have missed a map.
-func (l *Leader) requestBeacon() { wake.Poke(l.sooner) }
+func (l *Leader) requestBeacon() { wake.Poke(l.beaconWake) }
 
 // Beacon delivers a beacon to all nodes now.
 func (l *Leader) Beacon(ctx context.Context) error { return l.sendBeacon(ctx, beaconTimeout) }

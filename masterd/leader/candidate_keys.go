@@ -20,9 +20,9 @@ import (
 
 // Intervals and timeout of the calls that check the keys of candidates.
 const (
-	ensureRound = time.Minute      // interval for a candidate that has all keys
-	ensureSSH   = 5 * time.Second  // interval for a candidate that lacks an SSH key
-	ensureLimit = 10 * time.Second // timeout of one call
+	ensureRound   = time.Minute      // interval for a candidate that has all keys
+	ensureSSH     = 5 * time.Second  // interval for a candidate that lacks an SSH key
+	ensureTimeout = 10 * time.Second // timeout of one call
 )
 
 // requeueBackoff gives the delay before the master queues another job to replace keys or certificates,
@@ -136,7 +136,7 @@ func (l *Leader) mayInstallCert(node cluster.NodeID, cert cluster.Digest) bool {
 }
 
 func (l *Leader) askKeys(ctx context.Context, st *state.State, n *state.Node) (rpc.CandidateKeys, error) {
-	ctx, cancel := context.WithTimeout(ctx, ensureLimit)
+	ctx, cancel := context.WithTimeout(ctx, ensureTimeout)
 	defer cancel()
 	return nodekeys.AskKeys(ctx, l.cfg.Nodes, st, n, nodekeys.KeyRequest(st, n, n.Certs.Candidate))
 }
@@ -234,7 +234,7 @@ func (l *Leader) hasOtherIntactCandidate(ctx context.Context, n *state.Node) boo
 			return false
 		}
 
-		ctx, cancel := context.WithTimeout(ctx, ensureLimit)
+		ctx, cancel := context.WithTimeout(ctx, ensureTimeout)
 		defer cancel()
 		facts, err := l.cfg.Nodes.Facts(ctx, other.UUID, rpc.FactsRequest{})
 		return err == nil && facts.StartFiles != nil && facts.StartFiles.Intact

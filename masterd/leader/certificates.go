@@ -22,9 +22,9 @@ import (
 // certRound is how often the master checks the validity periods of all certificates.
 const certRound = time.Minute
 
-// wrongDate is the clock difference beyond which a node may reject a new certificate. A certificate's
+// maxDateSkew is the clock difference beyond which a node may reject a new certificate. A certificate's
 // validity is backdated by this much when it is issued.
-const wrongDate = time.Hour
+const maxDateSkew = time.Hour
 
 // certWatch is the state that ensureCertificates keeps between calls to schedule certificate renewal
 // jobs.
@@ -118,9 +118,9 @@ func (l *Leader) IsClockAgreed() bool {
 func (w worker) IsClockAgreed() bool { return w.l.IsClockAgreed() }
 
 // isDateDisputed reports whether the clocks of most online nodes are known to differ from this master's
-// by more than wrongDate.
+// by more than maxDateSkew.
 func (l *Leader) isDateDisputed() bool {
-	return l.holdsForMostClocks(func(r clocks.Reading) bool { return r.DiffersFrom(clocks.Reading{}, wrongDate) })
+	return l.holdsForMostClocks(func(r clocks.Reading) bool { return r.DiffersFrom(clocks.Reading{}, maxDateSkew) })
 }
 
 // holdsForMostClocks reports whether more than half of the online nodes are reachable and have a clock

@@ -29,9 +29,9 @@ type clock struct {
 
 func newClock(wall func() time.Time) *clock { return &clock{wall: wall} }
 
-// drift is how far the wall clock may deviate from the time that the voters confirmed, plus the time
+// maxClockDrift is how far the wall clock may deviate from the time that the voters confirmed, plus the time
 // elapsed since, before readTime stops using it. So readTime adopts slow corrections, but not jumps.
-const drift = candmap.MaxSkew / 2
+const maxClockDrift = candmap.MaxSkew / 2
 
 // readTime returns the wall clock's time. If the wall clock has jumped since the voters last confirmed
 // it, readTime returns the confirmed time plus the time elapsed since then.
@@ -45,7 +45,7 @@ func (c *clock) listTimes() []time.Time {
 	wall := c.wall()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if run := c.at.Add(time.Since(c.on)); !c.at.IsZero() && wall.Sub(run).Abs() > drift {
+	if run := c.at.Add(time.Since(c.on)); !c.at.IsZero() && wall.Sub(run).Abs() > maxClockDrift {
 		return []time.Time{run, wall}
 	}
 	return []time.Time{wall}

@@ -58,7 +58,7 @@ func (c *nodeClocks) findReading(n *state.Node, now time.Time) (r clocks.Reading
 // date of the newest map. Masters of those releases cannot reach any node while their date precedes the
 // certificates, but a master of this release can.
 func (l *Leader) checkOldDate(ctx context.Context, st *state.State, date time.Time) error {
-	if st.FeatureLevel >= clocks.Level || !st.Founded() || st.HeadMap().Issued.Sub(date) <= wrongDate {
+	if st.FeatureLevel >= clocks.Level || !st.Founded() || st.HeadMap().Issued.Sub(date) <= maxDateSkew {
 		return nil
 	}
 	if self := st.Node(l.cfg.Self); self == nil || !rotateops.HasPostdatedCert(self, date) {
@@ -68,7 +68,7 @@ func (l *Leader) checkOldDate(ctx context.Context, st *state.State, date time.Ti
 	others := l.readOtherClocks(ctx, st)
 	later := 0
 	for _, r := range others {
-		if r.Offset > wrongDate {
+		if r.Offset > maxDateSkew {
 			later++
 		}
 	}
@@ -76,7 +76,7 @@ func (l *Leader) checkOldDate(ctx context.Context, st *state.State, date time.Ti
 		return nil
 	}
 
-	all := clocks.Compare(append(others, clocks.Reading{Node: st.NameOf(l.cfg.Self)}), wrongDate)
+	all := clocks.Compare(append(others, clocks.Reading{Node: st.NameOf(l.cfg.Self)}), maxDateSkew)
 	return cluster.Errorf(cluster.CodeConflict,
 		"This change is not made, because the master's date would make nodes of older releases refuse all SSH keys: %s",
 		all.DescribeTimes(l.now())).
@@ -93,7 +93,7 @@ func (l *Leader) readOtherClocks(ctx context.Context, st *state.State) (readings
 		}
 	}
 
-	ctx, cancel := slack.WithTimeout(ctx, answerLimit)
+	ctx, cancel := slack.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 
 	r := voterclocks.Reader{Nodes: l.cfg.Nodes, Now: l.now, State: st}

@@ -42,15 +42,15 @@ func TestG7ClockJumps(t *testing.T) {
 		}
 		wrong = 0
 		c.noteConfirmed(time.Now())
-		for _, jump := range []time.Duration{time.Hour, -time.Hour, 2 * drift} {
+		for _, jump := range []time.Duration{time.Hour, -time.Hour, 2 * maxClockDrift} {
 			wrong = jump
 			time.Sleep(time.Second)
 			if got := c.readTime(); !got.Equal(time.Now()) {
 				t.Errorf("wall clock off by %s: leads with %s off", jump, time.Until(got))
 			}
 		}
-		wrong = drift / 2
-		if got := c.readTime(); !got.Equal(time.Now().Add(drift / 2)) {
+		wrong = maxClockDrift / 2
+		if got := c.readTime(); !got.Equal(time.Now().Add(maxClockDrift / 2)) {
 			t.Errorf("a small correction is not followed: %s off", time.Until(got))
 		}
 	})

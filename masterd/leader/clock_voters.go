@@ -56,7 +56,7 @@ func (l *Leader) watchClocks(ctx context.Context) error {
 }
 
 func (l *Leader) readClocks(ctx context.Context, next *candmap.Map) voterclocks.Survey {
-	r := voterclocks.Reader{Nodes: l.cfg.Nodes, Self: l.cfg.Self, Now: l.cfg.Now, State: l.cfg.Raft.State(), Limit: answerLimit}
+	r := voterclocks.Reader{Nodes: l.cfg.Nodes, Self: l.cfg.Self, Now: l.cfg.Now, State: l.cfg.Raft.State(), Limit: answerTimeout}
 	return r.ReadClocks(ctx, l.cfg.Self, l.getPublishedMap().Map, next)
 }
 
@@ -65,9 +65,9 @@ func (l *Leader) readClocks(ctx context.Context, next *candmap.Map) voterclocks.
 // its time, but its masterd still signs.
 func (l *Leader) isClockAccepted(ctx context.Context) bool {
 	if l.hasUnpublished() {
-		return l.confirmClock(ctx, answerLimit, l.now()) == nil
+		return l.confirmClock(ctx, answerTimeout, l.now()) == nil
 	}
-	_, err := l.makeBeacon(ctx, answerLimit)
+	_, err := l.makeBeacon(ctx, answerTimeout)
 	return err == nil || errors.Is(err, signer.ErrClockOnly)
 }
 

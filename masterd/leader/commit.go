@@ -112,10 +112,10 @@ func (l *Leader) noteRequest(v cluster.Version, id string) {
 	}
 }
 
-// nameRequest attaches to ctx the ID of the request that produced map version v, if this master still
+// attachRequestID attaches to ctx the ID of the request that produced map version v, if this master still
 // has that ID. A node's audit log records the request ID of the first delivery of a map, and the
 // reconciler may deliver the map before the original request does.
-func (l *Leader) nameRequest(ctx context.Context, v cluster.Version) context.Context {
+func (l *Leader) attachRequestID(ctx context.Context, v cluster.Version) context.Context {
 	if r := l.newestRequest.Load(); r != nil && r.version == v {
 		return rpc.WithRequestID(ctx, r.id)
 	}

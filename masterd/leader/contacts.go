@@ -54,7 +54,7 @@ type Contact struct {
 	asked    time.Time  // when a delivery last began or ended; the retry delay is measured from then
 	Failures int        // number of consecutive failed deliveries
 	slow     int        // number of slow answers since the last quick one
-	healthy  time.Time  // when the node last answered a health probe; see probeIfLate
+	probedAt time.Time  // when the node last answered a health probe; see probeIfLate
 
 	// These fields describe the last failure.
 	refused bool           // the connection was refused immediately
@@ -140,7 +140,7 @@ func (r *contactTable) noteAnswer(id cluster.NodeID, ack rpc.MapAck, now time.Ti
 	}
 
 	last := r.nodes[id]
-	c.healthy = last.healthy
+	c.probedAt = last.probedAt
 	overlapsLast := slow > 0 && now.Add(-slow).Before(last.At)
 	if overlapsLast {
 		c.slow = max(last.slow, 1) // slow calls that overlapped in time count as one slow answer

@@ -38,7 +38,7 @@ func (l *Leader) ensureIsolation(ctx context.Context) {
 
 	if len(due) > 0 {
 		l.push.startBackground(func() {
-			task.ForEach(due, maxIsolating, func(_ int, n *state.Node) { l.settleIsolation(ctx, n) })
+			task.ForEach(due, maxIsolating, func(_ int, n *state.Node) { l.completeIsolationStep(ctx, n) })
 		})
 	}
 }
@@ -51,7 +51,7 @@ func (l *Leader) followsHead(st *state.State, n *state.Node) bool {
 	return n.Joined && c.Failures == 0 && c.Ack.Version == st.Head().Version && (n.Isolation != state.IsolationEnding || c.enforcesMap())
 }
 
-func (l *Leader) settleIsolation(ctx context.Context, n *state.Node) {
+func (l *Leader) completeIsolationStep(ctx context.Context, n *state.Node) {
 	var err error
 	if n.Isolation == state.IsolationConfirmed {
 		err = l.destroyState(ctx, n.UUID, n.Name)
@@ -66,7 +66,7 @@ func (l *Leader) settleIsolation(ctx context.Context, n *state.Node) {
 }
 
 func (l *Leader) destroyState(ctx context.Context, id cluster.NodeID, name cluster.Name) error {
-	ctx, cancel := context.WithTimeout(ctx, ensureLimit)
+	ctx, cancel := context.WithTimeout(ctx, ensureTimeout)
 	defer cancel()
 	reply, err := l.cfg.Nodes.KeyDestroy(ctx, id)
 	return nodekeys.Remains(name, reply, err)

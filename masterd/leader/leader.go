@@ -58,15 +58,15 @@ type Leader struct {
 	work     func(context.Context) error // runs the jobs
 
 	// Run sets term and former before it closes ready. They do not change afterwards.
-	term   context.Context // canceled when the term ends
-	former cluster.NodeID  // the previous master, if that was another node
-	ready  chan struct{}   // closed once a published map lists this node as the master
+	term           context.Context // canceled when the term ends
+	previousMaster cluster.NodeID  // the previous master, if that was another node
+	ready          chan struct{}   // closed once a published map lists this node as the master
 
 	// Each of these channels wakes one loop. It buffers one signal, and senders do not block.
-	wake    chan struct{} // starts the reconciler's next round
-	sooner  chan struct{} // makes sendBeacons send a beacon immediately
-	signed  chan struct{} // makes moveVoters update raft's voters, for example after a map was signed
-	refused chan struct{} // tells watchClocks that a voter has rejected this master's time
+	wake       chan struct{} // starts the reconciler's next round
+	beaconWake chan struct{} // makes sendBeacons send a beacon immediately
+	signed     chan struct{} // makes moveVoters update raft's voters, for example after a map was signed
+	refused    chan struct{} // tells watchClocks that a voter has rejected this master's time
 
 	newestRequest atomic.Pointer[mapRequest] // the request that produced this master's last committed map
 	signing       atomic.Int32               // number of changes that are collecting signatures for their maps
@@ -99,19 +99,19 @@ func newLocks() workLocks {
 // New returns a Leader for one term. Call Run once to start it.
 func New(cfg Config) *Leader {
 	l := &Leader{
-		cfg:       cfg,
-		clock:     newClock(cfg.Now),
-		ready:     make(chan struct{}),
-		wake:      make(chan struct{}, 1),
-		sooner:    make(chan struct{}, 1),
-		signed:    make(chan struct{}, 1),
-		workLocks: newLocks(),
-		refused:   make(chan struct{}, 1),
+		cfg:        cfg,
+		clock:      newClock(cfg.Now),
+		ready:      make(chan struct{}),
+		wake:       make(chan struct{}, 1),
+		beaconWake: make(chan struct{}, 1),
+		signed:     make(chan struct{}, 1),
+		workLocks:  newLocks(),
+		refused:    make(chan struct{}, 1),
 		reconcilerState: reconcilerState{
 			promotionQueued:  map[cluster.NodeID]time.Time{},
 			isolationAsked:   map[cluster.NodeID]time.Time{},
 			overruledAudited: map[cluster.NodeID]cluster.Digest{},
-			believed:         map[cluster.NodeID]belief{},
+			replacedFor:      map[cluster.NodeID]mapReplacement{},
 		},
 	}
 
@@ -209,8 +209,8 @@ func (l *Leader) runTerm(ctx context.Context) error {
 	g.Go("root keys", l.followRootKeys)
 	g.Go("authorities", l.rotateAuthorities)
 	g.Go("services", func(ctx context.Context) error { return l.rotator.FollowServices(ctx, l.cfg.Raft.Watch) })
-	if !l.former.IsZero() {
-		g.Go("hooks", func(ctx context.Context) error { l.runFailoverHooks(ctx, l.former); return nil })
+	if !l.previousMaster.IsZero() {
+		g.Go("hooks", func(ctx context.Context) error { l.runFailoverHooks(ctx, l.previousMaster); return nil })
 	}
 	g.Go("jobs", l.runJobs)
 	return g.Wait()
@@ -260,7 +260,7 @@ func (l *Leader) beginTerm(ctx context.Context) error {
 		return err
 	}
 
-	l.former = st.Master
+	l.previousMaster = st.Master
 	l.cfg.Raft.Kick()
 	return l.publishBriefly(ctx, result.Version)
 }

@@ -28,10 +28,10 @@ const (
 
 // levelAnswer is one daemon's reply to the query for its feature level.
 type levelAnswer struct {
-	node   *state.Node
-	daemon rpc.Daemon
-	knows  int // highest feature level that the daemon supports; 0 if it did not answer
-	holds  bool
+	node     *state.Node
+	daemon   rpc.Daemon
+	maxLevel int // highest feature level that the daemon supports; 0 if it did not answer
+	holds    bool
 }
 
 // followLevel polls the nodes until ctx is done. It records which of them hold the cluster's feature
@@ -84,8 +84,8 @@ func findAllowedLevel(st *state.State, answers []levelAnswer) (level int, holder
 		case n == nil:
 		case a.holds:
 			return 0, string(n.Name)
-		case a.knows < level && !n.Flags.Offline:
-			level = a.knows
+		case a.maxLevel < level && !n.Flags.Offline:
+			level = a.maxLevel
 			holder = string(n.Name)
 		}
 	}
@@ -116,9 +116,9 @@ func (l *Leader) askLevels(ctx context.Context, st *state.State) (answers []leve
 	ctx, cancel := slack.WithTimeout(ctx, pushTimeout)
 	defer cancel()
 	return task.Map(answers, task.Unlimited, func(a levelAnswer) levelAnswer {
-		a.knows, a.holds = l.askLevel(ctx, rpc.Target{Node: a.node.UUID, Daemon: a.daemon})
-		if a.daemon == rpc.Noded && a.knows > 0 {
-			l.access.updateAnswers(a.node, func(heard *accessAnswers) { heard.features = a.knows })
+		a.maxLevel, a.holds = l.askLevel(ctx, rpc.Target{Node: a.node.UUID, Daemon: a.daemon})
+		if a.daemon == rpc.Noded && a.maxLevel > 0 {
+			l.access.updateAnswers(a.node, func(heard *accessAnswers) { heard.features = a.maxLevel })
 		}
 		return a
 	})
@@ -143,7 +143,7 @@ func (l *Leader) askLevel(ctx context.Context, to rpc.Target) (knows int, holds 
 // release that does not read the file hold-feature-level.
 func (l *Leader) recordHolds(ctx context.Context, answers []levelAnswer) {
 	for _, a := range answers {
-		if a.daemon != rpc.Noded || a.knows < levelHolds || a.holds == a.node.HoldsLevel() {
+		if a.daemon != rpc.Noded || a.maxLevel < levelHolds || a.holds == a.node.HoldsLevel() {
 			continue
 		}
 

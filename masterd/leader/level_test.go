@@ -141,7 +141,7 @@ func TestNewNodeIsAskedBeforeTheLevelRises(t *testing.T) {
 		if level, _ := findAllowedLevel(st, answers); level != 0 {
 			t.Errorf("level %d is allowed, although %s was not asked", level, n.Name)
 		}
-		answers = append(answers, levelAnswer{node: n, knows: cluster.FeatureLevel})
+		answers = append(answers, levelAnswer{node: n, maxLevel: cluster.FeatureLevel})
 	}
 	if level, _ := findAllowedLevel(st, answers); level != cluster.FeatureLevel {
 		t.Errorf("all nodes are upgraded, and allow level %d", level)

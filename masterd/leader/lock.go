@@ -74,7 +74,7 @@ func (l *Leader) removeRecipient(ctx context.Context, st *state.State, a state.A
 // hasLateLock reports whether a candidate in st.Lock.Exposed has locked its data by now. The cluster's
 // current keys may have been readable on the disk of such a candidate, so they must then be renewed.
 func (l *Leader) hasLateLock(ctx context.Context, st *state.State) bool {
-	ctx, cancel := context.WithTimeout(ctx, ensureLimit)
+	ctx, cancel := context.WithTimeout(ctx, ensureTimeout)
 	defer cancel()
 	for _, n := range st.Candidates() {
 		c := l.push.contacts.getContact(n.UUID)

@@ -51,9 +51,9 @@ func (l *Leader) isMisdated(limit time.Duration, readings ...time.Time) bool {
 	return slices.ContainsFunc(readings, func(now time.Time) bool { return newest.Sub(now) > limit })
 }
 
-// belief records that the master replaced the map because a node claimed to have received a timestamp
+// mapReplacement records that the master replaced the map because a node claimed to have received a timestamp
 // in the future.
-type belief struct {
+type mapReplacement struct {
 	at     time.Time // when the map was replaced, with a monotonic reading
 	helped bool      // the node has reported a plausible lease expiry since then
 }
@@ -79,13 +79,13 @@ func (l *Leader) replaceForNodes(ctx context.Context) {
 
 		lead := c.leaseUntil.Add(-held.Lease()).Sub(now)
 		isStuck := lead > harmless || (lead > minCorrection && !c.Ack.Fresh)
-		last, wasBelieved := l.believed[n.UUID]
+		last, wasBelieved := l.replacedFor[n.UUID]
 		isCredible := !wasBelieved || (last.helped && time.Since(last.at) >= held.Lease())
 		switch {
 		case isStuck && isCredible:
 			stuck = append(stuck, n.UUID)
 		case !isStuck && wasBelieved:
-			l.believed[n.UUID] = belief{at: last.at, helped: true}
+			l.replacedFor[n.UUID] = mapReplacement{at: last.at, helped: true}
 		}
 	}
 
@@ -93,7 +93,7 @@ func (l *Leader) replaceForNodes(ctx context.Context) {
 		return
 	}
 	for _, id := range stuck {
-		l.believed[id] = belief{at: time.Now()}
+		l.replacedFor[id] = mapReplacement{at: time.Now()}
 	}
 }
 

@@ -139,7 +139,7 @@ func TestOnlyAMissedChangeNeedsABeacon(t *testing.T) {
 			r := newIdleReign(t, labOf(t, nodes-1, 1800))
 
 			err := r.changeLease(3600)
-			if got := len(r.l.sooner); got != want || err != nil {
+			if got := len(r.l.beaconWake); got != want || err != nil {
 				t.Errorf("%d nodes: got %d requests for a beacon, error %v; want %d, nil", nodes, got, err, want)
 			}
 		})

@@ -28,12 +28,12 @@ const (
 	// all nodes at the same time.
 	perNode = time.Millisecond
 
-	// heavyDocs limits the bytes of roster data sent along with a map, summed over all nodes. A map may
+	// maxBroadcastBytes limits the bytes of roster data sent along with a map, summed over all nodes. A map may
 	// revoke roles, so a large roster must not delay it. If the new roster documents exceed the limit,
 	// a diff of the roster is sent instead. If the diff is too large as well, the map is sent alone,
 	// and the missing documents follow to at most rostersAtOnce nodes at a time.
-	heavyDocs     = 8 << 20
-	rostersAtOnce = 32
+	maxBroadcastBytes = 8 << 20
+	rostersAtOnce     = 32
 )
 
 // pusher delivers maps and beacons to all nodes in parallel, and records their answers in contacts. It
@@ -134,7 +134,7 @@ func (p *pusher) scaleTimeout(limit time.Duration) time.Duration {
 }
 
 // buildMessage returns the first message to send to each node. It contains the map, plus the new roster
-// documents or else the roster diff, if they fit within heavyDocs.
+// documents or else the roster diff, if they fit within maxBroadcastBytes.
 func (d delivery) buildMessage() rpc.MapDelivery {
 	m := rpc.MapDelivery{Maps: []candmap.Envelope{d.env}}
 	switch change := [][]byte{d.change}; {
@@ -146,14 +146,14 @@ func (d delivery) buildMessage() rpc.MapDelivery {
 	return m.Shared()
 }
 
-// isTooLarge reports whether sending docs to all nodes of the delivery would exceed heavyDocs bytes in
+// isTooLarge reports whether sending docs to all nodes of the delivery would exceed maxBroadcastBytes bytes in
 // total.
 func (d delivery) isTooLarge(docs [][]byte) bool {
 	size := 0
 	for _, doc := range docs {
 		size += len(doc)
 	}
-	return size*(len(d.nodes)+len(d.offline)) > heavyDocs
+	return size*(len(d.nodes)+len(d.offline)) > maxBroadcastBytes
 }
 
 // deliverToAll delivers the map to every node. It waits until the online nodes have answered or failed,
@@ -275,7 +275,7 @@ func (p *pusher) deliverToNode(ctx context.Context, node cluster.NodeID, what rp
 }
 
 func (p *pusher) deliverWithin(parent context.Context, node cluster.NodeID, what rpc.MapDelivery, limit time.Duration) (rpc.MapAck, error) {
-	calls := mapCalls{pusher: p, limit: limit, node: node, answers: p.contacts.getContact(node).isAwaited()}
+	calls := mapCalls{pusher: p, limit: limit, node: node, expectsAnswer: p.contacts.getContact(node).isAwaited()}
 	ack, err := calls.putNewestMap(parent, what)
 	if cluster.CodeOf(err) == cluster.CodeTooLarge && len(what.Docs) > 0 {
 		// Retry with the map alone, which is enough to revoke roles. deliverMissingDocs then sends the

@@ -75,10 +75,10 @@ func (c *deltaCache) findDelta(env candmap.Envelope, held cluster.Digest) *rpc.M
 // timeout, limit.
 type mapCalls struct {
 	*pusher
-	node    cluster.NodeID
-	limit   time.Duration
-	answers bool          // whether the node is expected to answer
-	took    time.Duration // total duration of the calls so far, excluding waits for largeSlots
+	node          cluster.NodeID
+	limit         time.Duration
+	expectsAnswer bool          // whether the node is expected to answer
+	took          time.Duration // total duration of the calls so far, excluding waits for largeSlots
 }
 
 // putNewestMap sends the map to the node, as a delta if the map is large. If the node cannot use the
@@ -101,7 +101,7 @@ func (c *mapCalls) putNewestMap(ctx context.Context, what rpc.MapDelivery) (rpc.
 // putMaps makes one PutMap call within the remaining time. A large message first waits for a slot in
 // largeSlots, unless the node is not expected to answer.
 func (c *mapCalls) putMaps(ctx context.Context, what rpc.MapDelivery) (rpc.MapAck, error) {
-	if size := countMapBytes(what); c.answers && size > largeMap && c.size != nil && size*c.size() > heavyDocs {
+	if size := countMapBytes(what); c.expectsAnswer && size > largeMap && c.size != nil && size*c.size() > maxBroadcastBytes {
 		release, err := c.takeLargeSlot(ctx)
 		if err != nil {
 			return rpc.MapAck{}, err
@@ -115,7 +115,7 @@ func (c *mapCalls) putMaps(ctx context.Context, what rpc.MapDelivery) (rpc.MapAc
 	began := time.Now()
 	ack, err := c.call.PutMap(ctx, c.node, what)
 	c.took += time.Since(began)
-	c.answers = true // a further call is made only if the node has answered this one
+	c.expectsAnswer = true // a further call is made only if the node has answered this one
 	return ack, err
 }
 

@@ -18,7 +18,7 @@ func TestG4RosterDelaysNoRevocation(t *testing.T) {
 	world := newNodeds()
 	world.up(ids...)
 	env, at := theMap()
-	doc := make([]byte, heavyDocs/3)
+	doc := make([]byte, maxBroadcastBytes/3)
 	for _, id := range ids {
 		world.nodes[id].answer = func(d rpc.MapDelivery) (rpc.MapAck, error) {
 			ack := rpc.MapAck{Enforced: true, Version: at}
@@ -48,7 +48,7 @@ func TestG4RosterDelaysNoRevocation(t *testing.T) {
 
 // TestG4LargeClustersGetTheChange: a node that has the roster before needs only what changed.
 func TestG4LargeClustersGetTheChange(t *testing.T) {
-	doc, change := make([]byte, heavyDocs/3), make([]byte, 1000)
+	doc, change := make([]byte, maxBroadcastBytes/3), make([]byte, 1000)
 	for nodes, want := range map[int][]byte{2: doc, 4: change, 10_000: nil} {
 		m := delivery{nodes: make([]cluster.NodeID, nodes), docs: [][]byte{doc}, change: change}.buildMessage()
 		if len(m.Docs) != len(m.Docs[:min(1, len(want))]) || want != nil && &m.Docs[0][0] != &want[0] {

@@ -61,7 +61,7 @@ func (l *Leader) publishHead(ctx context.Context) {
 	head := l.cfg.Raft.State().Head().Version
 	d, err := l.signMaps(ctx, head)
 	if err == nil {
-		l.announceIfMissed(l.push.deliverToAll(l.nameRequest(ctx, d.at), d, nil))
+		l.announceIfMissed(l.push.deliverToAll(l.attachRequestID(ctx, d.at), d, nil))
 	} else if ctx.Err() == nil {
 		l.cfg.Log.Warn("a committed map is not published yet", zap.Stringer("version", head), zap.Error(err))
 	}
@@ -101,7 +101,7 @@ func (l *Leader) updateLagging(ctx context.Context) {
 }
 
 func (l *Leader) updateNode(ctx context.Context, n *state.Node, at cluster.Version, what rpc.MapDelivery) {
-	ack, err := l.push.deliverToNode(l.nameRequest(ctx, at), n.UUID, what)
+	ack, err := l.push.deliverToNode(l.attachRequestID(ctx, at), n.UUID, what)
 	switch {
 	case err != nil:
 		l.cfg.Log.Debug("node is behind and does not take the map", zap.String("node", string(n.Name)), zap.Error(err))
@@ -155,7 +155,7 @@ type reconcilerState struct {
 	promotionQueued  map[cluster.NodeID]time.Time      // when promoteAgain last tried to promote each node
 	isolationAsked   map[cluster.NodeID]time.Time      // when ensureIsolation last tried each node
 	overruledAudited map[cluster.NodeID]cluster.Digest // hash of the overruled map last audited for each node
-	believed         map[cluster.NodeID]belief         // nodes for which a future-dated map was replaced
+	replacedFor      map[cluster.NodeID]mapReplacement // nodes for which a future-dated map was replaced
 }
 
 // wakeReconciler starts the next round of the reconciler at once.

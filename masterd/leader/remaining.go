@@ -49,7 +49,7 @@ type accessWatch struct {
 
 	derived     state.Revocations // cached revocations of derivedFrom, a state that does not store them itself
 	derivedFrom *state.State
-	turn        chan struct{} // lock that serializes storeConfirmations
+	commitLock  chan struct{} // lock that serializes storeConfirmations
 }
 
 // accessAnswers holds the answers about remaining access from one incarnation (installation) of a node.
@@ -80,9 +80,9 @@ type accessAnswers struct {
 
 func newAccessWatch() *accessWatch {
 	return &accessWatch{
-		nodes:  map[cluster.NodeID]accessAnswers{},
-		proofs: map[*[]string]bool{},
-		turn:   make(chan struct{}, 1),
+		nodes:      map[cluster.NodeID]accessAnswers{},
+		proofs:     map[*[]string]bool{},
+		commitLock: make(chan struct{}, 1),
 	}
 }
 

@@ -105,7 +105,7 @@ func (l *Leader) isAccessDue(st *state.State) bool {
 	// Run more often than listInterval. A command may have queried a node between two polls, so that
 	// node's listInterval can expire long before the next poll would otherwise run.
 	isListRead := now.Sub(l.access.listRead).Abs() < readerTimeout
-	if isListRead && now.Sub(l.access.polled).Abs() >= max(reportInterval, spreadPolls(len(st.Nodes))) {
+	if isListRead && now.Sub(l.access.polled).Abs() >= max(reportInterval, computeMinPollInterval(len(st.Nodes))) {
 		return true
 	}
 
@@ -148,7 +148,7 @@ func (l *Leader) pollAccess(ctx context.Context) (settled bool) {
 
 		waited := in.Now.Sub(a.asked).Abs()
 		isRead := interval > 0 && waited >= interval
-		hasPaused := unsettled && waited >= max(pause, spreadPolls(len(open)))
+		hasPaused := unsettled && waited >= max(pause, computeMinPollInterval(len(open)))
 		hasNewMap := a.head != heard.Ack.Version && (q.Fresh || hasOtherQuestions)
 		canAsk := a.busy == 0 && heard.Answers && heard.Ack.Version == in.State.Head().Version
 		if canAsk && (isRead || hasPaused || hasNewMap) {
@@ -175,8 +175,8 @@ func isRevoking(st *state.State, now time.Time, maxAge time.Duration) bool {
 	return false
 }
 
-// spreadPolls returns the minimum polling interval for the given number of nodes.
-func spreadPolls(nodes int) time.Duration { return time.Duration(nodes) * pollPerNode }
+// computeMinPollInterval returns the minimum polling interval for the given number of nodes.
+func computeMinPollInterval(nodes int) time.Duration { return time.Duration(nodes) * pollPerNode }
 
 // choosePollInterval returns the polling interval for nodes from which no answer is outstanding, or 0
 // if they need not be polled. It also records the time of this poll.
@@ -184,7 +184,7 @@ func (l *Leader) choosePollInterval(in access.Input) time.Duration {
 	l.access.mu.Lock()
 	defer l.access.mu.Unlock()
 	l.access.polled = in.Now
-	switch least := spreadPolls(len(in.State.Nodes)); {
+	switch least := computeMinPollInterval(len(in.State.Nodes)); {
 	case in.Now.Sub(l.access.reportsRead).Abs() < readerTimeout:
 		return max(reportInterval, least)
 	case in.Now.Sub(l.access.listRead).Abs() < readerTimeout && in.NeedsReports():

@@ -308,8 +308,8 @@ func (l *Leader) storeConfirmations(ctx context.Context) {
 	}
 
 	select {
-	case l.access.turn <- struct{}{}:
-		defer func() { <-l.access.turn }()
+	case l.access.commitLock <- struct{}{}:
+		defer func() { <-l.access.commitLock }()
 	case <-ctx.Done():
 		return
 	}

@@ -54,15 +54,15 @@ type rootKeyWatch struct {
 
 // rootKeyRequest describes the last request to a node for root's default SSH keys.
 type rootKeyRequest struct {
-	rootKeyOccasion
+	rootKeyTrigger
 	began   time.Time
 	pause   time.Duration // delay until the next request; 0 if the node's release does not support it
 	running bool
 }
 
-// rootKeyOccasion holds the properties of a node whose change makes the master ask it for root's SSH
+// rootKeyTrigger holds the properties of a node whose change makes the master ask it for root's SSH
 // keys again immediately.
-type rootKeyOccasion struct {
+type rootKeyTrigger struct {
 	instance  cluster.UUID // identifies the running instance of the node's noded
 	candidate bool
 }
@@ -139,12 +139,12 @@ func (w *rootKeyWatch) hasUnstored(st *state.State) bool {
 	return access.SelectUnstored(st, w.keys) != nil
 }
 
-// findOccasion returns n's current noded instance and role. ok is true if n can be asked for root's
+// findRootKeyTrigger returns n's current noded instance and role. ok is true if n can be asked for root's
 // keys: it is reachable, and has a fresh map by which it accepts this node as its master. The caller
 // must hold l.rootKeys.mu.
-func (l *Leader) findOccasion(n *state.Node) (o rootKeyOccasion, ok bool) {
+func (l *Leader) findRootKeyTrigger(n *state.Node) (o rootKeyTrigger, ok bool) {
 	c := l.push.contacts.getContact(n.UUID)
-	return rootKeyOccasion{c.Ack.Instance.ID, n.Flags.MasterCandidate}, c.Failures == 0 && c.Ack.Fresh && !l.rootKeys.first.Newer(c.Ack.Version)
+	return rootKeyTrigger{c.Ack.Instance.ID, n.Flags.MasterCandidate}, c.Failures == 0 && c.Ack.Fresh && !l.rootKeys.first.Newer(c.Ack.Version)
 }
 
 // followRootKeys polls the nodes for root's default SSH keys and commits new keys, until ctx is done.
@@ -185,11 +185,11 @@ func (l *Leader) beginDueRequests(st *state.State) (due []cluster.NodeID) {
 	defer w.mu.Unlock()
 
 	for id, n := range st.Nodes {
-		o, answers := l.findOccasion(n)
+		o, answers := l.findRootKeyTrigger(n)
 		last, asked := w.requests[id]
-		isOld := last.pause > 0 && now.Sub(last.began).Abs() >= max(last.pause, spreadPolls(len(st.Nodes)))
-		if answers && !last.running && (!asked || last.rootKeyOccasion != o || isOld) {
-			w.requests[id] = rootKeyRequest{rootKeyOccasion: o, began: now, running: true}
+		isOld := last.pause > 0 && now.Sub(last.began).Abs() >= max(last.pause, computeMinPollInterval(len(st.Nodes)))
+		if answers && !last.running && (!asked || last.rootKeyTrigger != o || isOld) {
+			w.requests[id] = rootKeyRequest{rootKeyTrigger: o, began: now, running: true}
 			due = append(due, id)
 		}
 	}
@@ -332,7 +332,7 @@ func (l *Leader) listRootKeyWork(st *state.State) (list []pending.Work) {
 	}
 
 	for _, n := range st.SortedNodes() {
-		_, answers := l.findOccasion(n)
+		_, answers := l.findRootKeyTrigger(n)
 		_, known := w.keys[n.UUID]
 		if last, asked := w.requests[n.UUID]; answers && !known && (!asked || last.running) {
 			list = append(list, pending.Report(pending.Access, n.Name, "")...)

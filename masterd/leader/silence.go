@@ -24,8 +24,8 @@ const (
 	// longSilence is the time without a map or beacon after which the master assumes a long outage. It
 	// is shorter than the trust period, because other nodes may have been out of contact for longer
 	// than this one.
-	longSilence    = candmap.TrustPeriod / 2
-	beaconPatience = 3 * time.Second
+	longSilence        = candmap.TrustPeriod / 2
+	beaconRetryTimeout = 3 * time.Second
 )
 
 // wasSilent reports whether this node's last map or beacon is so old that the trust period may have
@@ -61,7 +61,7 @@ func (l *Leader) restoreTrust(ctx context.Context, next state.ChainEntry) error 
 	return nil
 }
 
-// awaitBeacon is like makeBeacon, but retries for up to beaconPatience while the voters confirm the
+// awaitBeacon is like makeBeacon, but retries for up to beaconRetryTimeout while the voters confirm the
 // clock without signing. A voter that has just started may do that, because it does not know yet how
 // much of its log is committed.
 func (l *Leader) awaitBeacon(ctx context.Context) (candmap.Envelope, error) {
@@ -71,7 +71,7 @@ func (l *Leader) awaitBeacon(ctx context.Context) (candmap.Envelope, error) {
 			return candmap.Envelope{}, err
 		}
 		env, err := l.makeBeacon(ctx, beaconTimeout)
-		if !errors.Is(err, signer.ErrClockOnly) || time.Since(began) > beaconPatience {
+		if !errors.Is(err, signer.ErrClockOnly) || time.Since(began) > beaconRetryTimeout {
 			return env, err
 		}
 	}

@@ -47,9 +47,9 @@ func (p *pusher) probeHealth(parent context.Context, node cluster.NodeID) bool {
 
 	c := p.contacts.nodes[node]
 	if err == nil {
-		c.healthy = time.Now()
+		c.probedAt = time.Now()
 	} else if parent.Err() == nil {
-		c.healthy = time.Time{}
+		c.probedAt = time.Time{}
 	}
 	p.contacts.nodes[node] = c
 	return err == nil
@@ -58,7 +58,7 @@ func (p *pusher) probeHealth(parent context.Context, node cluster.NodeID) bool {
 // markIfSlow wraps err with callerror.ErrSlow if err is a timeout and the node has recently answered a
 // health probe. Otherwise it returns err unchanged.
 func (c Contact) markIfSlow(err error) error {
-	if errors.Is(err, context.DeadlineExceeded) && time.Since(c.healthy) < slack.Add(healthMemory) {
+	if errors.Is(err, context.DeadlineExceeded) && time.Since(c.probedAt) < slack.Add(healthMemory) {
 		return fmt.Errorf("%w (%w)", callerror.ErrSlow, err)
 	}
 	return err

@@ -112,8 +112,8 @@ func (l *Leader) probeVoters(ctx context.Context, also ...cluster.NodeID) roles.
 	return v
 }
 
-// answerLimit is the timeout for a quick query to a node, such as whether its masterd is alive.
-const answerLimit = time.Second
+// answerTimeout is the timeout for a quick query to a node, such as whether its masterd is alive.
+const answerTimeout = time.Second
 
 // checkVoters checks in parallel whether masterd works on the nodes ids, and returns nil or an error
 // for each. Those that are also in inRaft must store a new log entry as well, because a voter whose
@@ -141,7 +141,7 @@ func (l *Leader) checkVoters(ctx context.Context, ids, inRaft []cluster.NodeID) 
 }
 
 func (l *Leader) pingCandidates(ctx context.Context, ids []cluster.NodeID) map[cluster.NodeID]error {
-	ctx, cancel := slack.WithTimeout(ctx, answerLimit)
+	ctx, cancel := slack.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	others := slices.Compact(slices.SortedFunc(slices.Values(ids), state.CompareID))
 	others = slices.DeleteFunc(others, func(id cluster.NodeID) bool { return id == l.cfg.Self })

@@ -91,7 +91,7 @@ func (e *Enrollment) stampFile() (stamp string) {
 	return stamp
 }
 
-func (e *Enrollment) snapshot() (goal, reading) {
+func (e *Enrollment) snapshot() (goal, credentialState) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.goal, e.last
@@ -99,7 +99,7 @@ func (e *Enrollment) snapshot() (goal, reading) {
 
 // checkCredential decrypts the TPM credential, reseals it if necessary, and returns the result. ok is
 // false if the check was interrupted.
-func (e *Enrollment) checkCredential(ctx context.Context) (_ reading, ok bool) {
+func (e *Enrollment) checkCredential(ctx context.Context) (_ credentialState, ok bool) {
 	e.mu.Lock()
 	e.begun++
 	number := e.begun
@@ -107,7 +107,7 @@ func (e *Enrollment) checkCredential(ctx context.Context) (_ reading, ok bool) {
 
 	before := e.State()
 	if e.useTurn(ctx, e.repairCredential) != nil {
-		return reading{}, false
+		return credentialState{}, false
 	}
 
 	e.mu.Lock()
@@ -136,22 +136,22 @@ func (e *Enrollment) logChange(before, now rpc.TPMState) {
 
 // repairCredential returns what the TPM credential contains. If the credential does not hold the lock
 // keys in g, and g.mend permits replacing it, these keys are sealed into it first.
-func (e *Enrollment) repairCredential(ctx context.Context, g goal, last reading) reading {
+func (e *Enrollment) repairCredential(ctx context.Context, g goal, last credentialState) credentialState {
 	if !g.hasLock() {
-		return reading{}
+		return credentialState{}
 	}
 	if e.lacksCredential() {
-		return reading{at: time.Now()}
+		return credentialState{at: time.Now()}
 	}
 
-	if g.key.IsZero() || g.mend != mendAny || last.meets(g) {
+	if g.key.IsZero() || g.reseal != resealAny || last.meets(g) {
 		r := e.unsealKeys(ctx, g)
-		if g.key.IsZero() || g.mend == mendNone || !r.enrolled || r.err != nil || r.meets(g) {
+		if g.key.IsZero() || g.reseal == resealNever || !r.enrolled || r.err != nil || r.meets(g) {
 			return r
 		}
 	}
 
-	sealed := reading{err: e.cfg.Step("seal lock key")}
+	sealed := credentialState{err: e.cfg.Step("seal lock key")}
 	if sealed.err == nil {
 		sealed = e.sealKeys(ctx, g)
 	}
@@ -165,35 +165,35 @@ func (e *Enrollment) repairCredential(ctx context.Context, g goal, last reading)
 	return r
 }
 
-func (e *Enrollment) unsealKeys(ctx context.Context, g goal) reading {
+func (e *Enrollment) unsealKeys(ctx context.Context, g goal) credentialState {
 	ctx, cancel := context.WithTimeout(ctx, tpm.Limit)
 	defer cancel()
 	text, err := tpm.Unseal(ctx, e.cfg.Paths)
 	defer clear(text)
-	return e.interpretAnswer(reading{keys: parseKeys(g.ctx, text)}, err)
+	return e.interpretAnswer(credentialState{keys: parseKeys(g.ctx, text)}, err)
 }
 
-func (e *Enrollment) sealKeys(ctx context.Context, g goal) reading {
+func (e *Enrollment) sealKeys(ctx context.Context, g goal) credentialState {
 	ctx, cancel := context.WithTimeout(ctx, tpm.Limit)
 	defer cancel()
 	text := formatKeys(g.ctx, g.listKeys())
 	defer clear(text)
-	return e.interpretAnswer(reading{keys: g.listKeys()}, tpm.Seal(ctx, e.cfg.Paths, text))
+	return e.interpretAnswer(credentialState{keys: g.listKeys()}, tpm.Seal(ctx, e.cfg.Paths, text))
 }
 
 // interpretAnswer converts the result of a call to the TPM helper into a reading. r holds the keys that
 // were sealed or unsealed, and err is the call's error.
-func (e *Enrollment) interpretAnswer(r reading, err error) reading {
+func (e *Enrollment) interpretAnswer(r credentialState, err error) credentialState {
 	r.at = time.Now()
 	r.enrolled = true
 
 	switch {
 	case errors.Is(err, tpm.ErrNotEnrolled):
-		return reading{at: r.at}
+		return credentialState{at: r.at}
 	case errors.Is(err, tpm.ErrNoHelper):
 		_, last := e.snapshot()
 		_, hidden := os.Lstat(tpm.CredentialPath(e.cfg.Paths))
-		return reading{at: r.at, enrolled: last.enrolled || hidden == nil, err: err}
+		return credentialState{at: r.at, enrolled: last.enrolled || hidden == nil, err: err}
 	case err != nil:
 		r.keys, r.err = nil, err
 	}

@@ -17,9 +17,9 @@ import (
 	"rolekey/seal"
 )
 
-// sealLimit is how long a change of the lock key waits for the TPM. It is shorter than the time that
+// sealTimeout is how long a change of the lock key waits for the TPM. It is shorter than the time that
 // noded allows masterd for creating the keys of a new candidate.
-const sealLimit = 20 * time.Second
+const sealTimeout = 20 * time.Second
 
 // Enrollment keeps the current lock key in the TPM credential, a file sealed by the machine's TPM, if
 // that file exists. Its methods may be called concurrently.
@@ -28,9 +28,9 @@ const sealLimit = 20 * time.Second
 // the credential first gets both keys, then the keyring is locked with the new key, and finally the old
 // key is removed from the credential.
 type Enrollment struct {
-	cfg       Config
-	unsealed  func(fits bool)
-	sealLimit time.Duration
+	cfg         Config
+	unsealed    func(fits bool)
+	sealTimeout time.Duration
 
 	turn    sync.Mutex // serializes calls to the TPM helper; must be acquired before mu
 	due     chan struct{}
@@ -38,7 +38,7 @@ type Enrollment struct {
 
 	mu        sync.Mutex
 	goal      goal
-	last      reading
+	last      credentialState
 	interrupt context.CancelCauseFunc // cancels the TPM call of the goroutine that holds e.turn
 	urgent    bool                    // true while a change of the lock key waits for or holds e.turn
 	begun     uint64                  // number of credential checks started so far
@@ -53,18 +53,18 @@ type goal struct {
 	// key is the current lock key, or zero while the node waits to be unlocked. next is its replacement
 	// during a key change, and zero otherwise.
 	key, next seal.LockKey
-	mend      mending
+	reseal    resealPolicy
 }
 
-// mending specifies when masterd reseals the TPM credential without an administrator's command. A
+// resealPolicy specifies when masterd reseals the TPM credential without an administrator's command. A
 // credential that breaks while masterd is running and the lock key is unchanged is only reported,
 // because that means that somebody else has changed the machine.
-type mending int
+type resealPolicy int
 
 const (
-	mendNone     mending = iota
-	mendOutdated         // after startup: reseal a credential that decrypts but holds the wrong keys
-	mendAny              // after a change of the lock key: reseal even one that does not decrypt
+	resealNever    resealPolicy = iota
+	resealOutdated              // after startup: reseal a credential that decrypts but holds the wrong keys
+	resealAny                   // after a change of the lock key: reseal even one that does not decrypt
 )
 
 func (g goal) listKeys() []seal.LockKey {
@@ -78,8 +78,8 @@ func (g goal) equals(o goal) bool {
 	return g.ctx == o.ctx && g.id == o.id && g.key.ID() == o.key.ID() && g.next.ID() == o.next.ID()
 }
 
-// reading is the result of the last attempt to read or write the TPM credential.
-type reading struct {
+// credentialState is the result of the last attempt to read or write the TPM credential.
+type credentialState struct {
 	at       time.Time // time of the attempt; zero if there has been none
 	enrolled bool
 	keys     []seal.LockKey
@@ -87,12 +87,12 @@ type reading struct {
 	sealErr  error // why the desired keys could not be sealed into the credential
 }
 
-func (r reading) holds(id seal.KeyID) bool {
+func (r credentialState) holds(id seal.KeyID) bool {
 	return slices.ContainsFunc(r.keys, func(k seal.LockKey) bool { return k.ID() == id })
 }
 
 // meets reports whether the credential holds exactly the lock keys that g requires.
-func (r reading) meets(g goal) bool {
+func (r credentialState) meets(g goal) bool {
 	return slices.EqualFunc(r.keys, g.listKeys(), func(a, b seal.LockKey) bool { return a.ID() == b.ID() })
 }
 
@@ -100,7 +100,7 @@ func (r reading) meets(g goal) bool {
 // start Run. While the node is locked, unsealed is called after each attempt to get the lock key from
 // the TPM, with fits set if the right key was obtained.
 func NewEnrollment(cfg Config, unsealed func(fits bool)) *Enrollment {
-	return &Enrollment{cfg: cfg.withDefaults(), unsealed: unsealed, sealLimit: sealLimit, due: make(chan struct{}, 1)}
+	return &Enrollment{cfg: cfg.withDefaults(), unsealed: unsealed, sealTimeout: sealTimeout, due: make(chan struct{}, 1)}
 }
 
 // track records that the keyring on disk is locked with the key with this id, and requests a check of
@@ -113,14 +113,14 @@ func (e *Enrollment) track(ctx seal.Context, id seal.KeyID, key seal.LockKey) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 
-	g := goal{ctx: ctx, id: id, key: key, mend: max(e.goal.mend, mendOutdated)}
+	g := goal{ctx: ctx, id: id, key: key, reseal: max(e.goal.reseal, resealOutdated)}
 	if g.equals(e.goal) {
 		return
 	}
 
 	if !g.hasLock() {
 		g = goal{}
-		e.last = reading{}
+		e.last = credentialState{}
 	}
 	e.goal = g
 	wake.Poke(e.due)
@@ -163,15 +163,15 @@ func (e *Enrollment) addNext(ctx seal.Context, key, next seal.LockKey) error {
 		return nil
 	}
 
-	g := goal{ctx: ctx, id: key.ID(), key: key, next: next, mend: mendAny}
+	g := goal{ctx: ctx, id: key.ID(), key: key, next: next, reseal: resealAny}
 	defer e.seizeTurn(g)()
 
-	r := reading{at: time.Now()}
+	r := credentialState{at: time.Now()}
 	if !e.lacksCredential() {
 		if err := e.cfg.Step("seal both keys"); err != nil {
 			return err
 		}
-		call, cancel := context.WithTimeoutCause(context.Background(), e.sealLimit, fmt.Errorf("waited for %s", e.sealLimit))
+		call, cancel := context.WithTimeoutCause(context.Background(), e.sealTimeout, fmt.Errorf("waited for %s", e.sealTimeout))
 		defer cancel()
 		r = e.sealKeys(call, g)
 	}
@@ -209,7 +209,7 @@ func (e *Enrollment) seizeTurn(g goal) (release func()) {
 // useTurn acquires e.turn, calls f with the current goal and the last reading, and stores the reading
 // that f returns. If a change of the lock key interrupts it, it stores nothing and returns
 // errInterrupted.
-func (e *Enrollment) useTurn(ctx context.Context, f func(context.Context, goal, reading) reading) error {
+func (e *Enrollment) useTurn(ctx context.Context, f func(context.Context, goal, credentialState) credentialState) error {
 	e.turn.Lock()
 	defer e.turn.Unlock()
 
@@ -236,7 +236,7 @@ func (e *Enrollment) useTurn(ctx context.Context, f func(context.Context, goal, 
 
 	e.last = r
 	if g.equals(e.goal) && !g.key.IsZero() && (r.meets(g) || (!r.enrolled && r.err == nil)) {
-		e.goal.mend = mendNone
+		e.goal.reseal = resealNever
 	}
 	return nil
 }
@@ -249,7 +249,7 @@ var ErrNoLockKey = cluster.Errorf(cluster.CodeConflict, "this node has no lock k
 // process running as root must have called tpm.Permit first.
 func (e *Enrollment) Enroll(ctx context.Context) error {
 	var failed error
-	err := e.useTurn(ctx, func(ctx context.Context, g goal, last reading) reading {
+	err := e.useTurn(ctx, func(ctx context.Context, g goal, last credentialState) credentialState {
 		if g.key.IsZero() {
 			failed = ErrNoLockKey
 			return last
@@ -264,7 +264,7 @@ func (e *Enrollment) Enroll(ctx context.Context) error {
 		if failed != nil {
 			return last
 		}
-		return reading{at: time.Now(), enrolled: true, keys: g.listKeys()}
+		return credentialState{at: time.Now(), enrolled: true, keys: g.listKeys()}
 	})
 
 	switch {

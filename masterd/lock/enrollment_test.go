@@ -224,7 +224,7 @@ func TestG4BrokenTPMDelaysNoRevocation(t *testing.T) {
 			m := newEnrolled(t)
 			credential, old := m.readCredential(), m.lock.key.ID()
 			m.chip.SetFault(fault)
-			m.enrollment.sealLimit = 50 * time.Millisecond
+			m.enrollment.sealTimeout = 50 * time.Millisecond
 			must(t, m.lock.Follow(m.ring, newOrder(t, 2)))
 			if id, _ := m.ring.Locked(); id == old || string(m.readCredential()) != string(credential) {
 				t.Error("the lock key is the old one, or the credential has changed")

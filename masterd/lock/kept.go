@@ -21,8 +21,8 @@ const maxKept = 4 << 10
 func (l *Lock) keep(ctx seal.Context, keys ...seal.LockKey) error {
 	path := l.cfg.Paths.LockKey()
 	if !l.cfg.InMemory(filepath.Dir(path)) {
-		if !l.told {
-			l.told = true
+		if !l.warnedNotKept {
+			l.warnedNotKept = true
 			l.cfg.Log.Warn("the lock key is not kept, because this directory is not in memory: somebody must unlock this node after each restart of masterd",
 				zap.String("folder", filepath.Dir(path)))
 		}

@@ -35,11 +35,11 @@ type Config struct {
 
 // Lock opens and locks one keyring. Its methods must not be called concurrently.
 type Lock struct {
-	cfg  Config
-	key  seal.LockKey // lock key of the opened keyring; zero if the keyring has no lock
-	next seal.LockKey // lock key to which Follow is switching the keyring
-	told bool         // whether the warning that the key cannot be kept in memory was logged
-	old  bool         // whether the warning that the service manager's key is outdated was logged
+	cfg                 Config
+	key                 seal.LockKey // lock key of the opened keyring; zero if the keyring has no lock
+	next                seal.LockKey // lock key to which Follow is switching the keyring
+	warnedNotKept       bool         // whether the warning that the key cannot be kept in memory was logged
+	warnedOldCredential bool         // whether the warning that the service manager's key is outdated was logged
 
 	// seen has, by person, the hash of the encrypted copy of the lock key as this process wrote it or
 	// first read it.
@@ -119,10 +119,10 @@ func (l *Lock) Open(ctx seal.Context) (*seal.Keyring, error) {
 // warnOfCredential logs a warning, once, if the service manager has passed in a lock key. It is called
 // when no available key opens the keyring, so that key must be outdated.
 func (l *Lock) warnOfCredential() {
-	if l.old || l.cfg.Credential == "" || atomicfile.Missing(l.cfg.Credential) {
+	if l.warnedOldCredential || l.cfg.Credential == "" || atomicfile.Missing(l.cfg.Credential) {
 		return
 	}
-	l.old = true
+	l.warnedOldCredential = true
 	l.cfg.Log.Warn("the lock key from the service manager does not fit: encrypt the current one again, see docs/unlock.rst",
 		zap.String("file", l.cfg.Credential))
 }

@@ -49,10 +49,10 @@ func (e *Enrollment) State() rpc.TPMState {
 	case r.err != nil:
 		return rpc.TPMState{Status: rpc.TPMUnknown, Problem: r.err.Error()}
 	}
-	return e.judgeLoaded(g)
+	return e.checkLoadedCredential(g)
 }
 
-func (r reading) explainMismatch() string {
+func (r credentialState) explainMismatch() string {
 	switch {
 	case r.sealErr != nil:
 		return r.sealErr.Error()
@@ -64,11 +64,11 @@ func (r reading) explainMismatch() string {
 	return "the credential holds an earlier lock key"
 }
 
-// judgeLoaded checks the credential that the service manager passes to masterd if an administrator's
+// checkLoadedCredential checks the credential that the service manager passes to masterd if an administrator's
 // own unit file loads one. It returns TPMStale if that credential lacks the current lock key, and the
 // zero state otherwise.
-func (e *Enrollment) judgeLoaded(g goal) rpc.TPMState {
-	if e.cfg.Credential == "" || atomicfile.Missing(e.cfg.Credential) || (reading{keys: readKeys(g.ctx, e.cfg.Credential)}).holds(g.id) {
+func (e *Enrollment) checkLoadedCredential(g goal) rpc.TPMState {
+	if e.cfg.Credential == "" || atomicfile.Missing(e.cfg.Credential) || (credentialState{keys: readKeys(g.ctx, e.cfg.Credential)}).holds(g.id) {
 		return rpc.TPMState{}
 	}
 	return rpc.TPMState{Status: rpc.TPMStale, Problem: "the credential that the service manager gave to masterd does not hold the lock key"}

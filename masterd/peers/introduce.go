@@ -16,11 +16,11 @@ import (
 // Limits for an introduction, in which this candidate sends its map to a node that does not recognise
 // it.
 const (
-	introduceLimit  = 3 * time.Second
-	introducePause  = 2 * time.Second // minimum interval between two introductions to the same node
-	introduceRounds = 16              // maximum number of deliveries in one introduction
-	introduceBytes  = 2 << 20         // maximum size of the roster documents in one delivery
-	introduceQueue  = 16
+	introduceTimeout = 3 * time.Second
+	introducePause   = 2 * time.Second // minimum interval between two introductions to the same node
+	introduceRounds  = 16              // maximum number of deliveries in one introduction
+	introduceBytes   = 2 << 20         // maximum size of the roster documents in one delivery
+	introduceQueue   = 16
 )
 
 // introducer sends this candidate's map to nodes that refuse its calls because they do not recognise
@@ -79,7 +79,7 @@ func (i *introducer) run(ctx context.Context) error {
 // map may still lack the roster, which lists the CAs. Nothing is sent to a node with a newer map, since
 // its refusal of this candidate is justified.
 func (i *introducer) introduce(ctx context.Context, node cluster.NodeID) error {
-	ctx, cancel := context.WithTimeout(ctx, introduceLimit)
+	ctx, cancel := context.WithTimeout(ctx, introduceTimeout)
 	defer cancel()
 
 	to := rpc.Target{Node: node, Daemon: rpc.Noded}

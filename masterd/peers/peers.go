@@ -74,13 +74,13 @@ func (p *Peers) evicts(id cluster.NodeID) bool { return slices.Contains(p.Evicte
 // errEvicted is returned instead of calling a peer that root on this node has evicted.
 var errEvicted error = cluster.Errorf(cluster.CodeEvicted, "root on this node has evicted it")
 
-// askLimit is the timeout for querying the status of one candidate.
-const askLimit = time.Second
+// askTimeout is the timeout for querying the status of one candidate.
+const askTimeout = time.Second
 
 // Ask returns a peer's raft status, and the newest raft position and signature that the peer has seen
 // from this node.
 func (p *Peers) Ask(ctx context.Context, peer cluster.NodeID) (rpc.SeenReply, error) {
-	ctx, cancel := slack.WithTimeout(ctx, askLimit)
+	ctx, cancel := slack.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	var seen rpc.SeenReply
 	err := p.Client.Call(ctx, rpc.Target{Node: peer, Daemon: rpc.Masterd}, rpc.MethodSeen, p.Self.String(), nil, &seen)
@@ -118,7 +118,7 @@ func (p *Peers) Sign(ctx context.Context, voter cluster.NodeID, req rpc.SignRequ
 	}
 
 	if candmap.IsMapType(req.PayloadType) && asked != nil {
-		p.seen.signed(lifeOf(asked), proof{req.Version, reply.Signature})
+		p.seen.signed(candidacyOf(asked), proof{req.Version, reply.Signature})
 	}
 	return append([]candmap.Signature{reply.Signature}, reply.Also...), nil
 }

@@ -86,7 +86,7 @@ func (p *Peers) Hooks() consensus.Hooks {
 		Rules:        p.rules,
 		Voters:       p.voters,
 		Master:       p.master,
-		Late:         p.late,
+		Late:         p.explainLate,
 		Ask:          p.stance,
 	}
 }
@@ -117,7 +117,7 @@ func (p *Peers) votes(c *candmap.Candidate) bool {
 // it.
 func (p *Peers) confirmed(id raft.ServerID, term, index uint64) {
 	if c := p.candidate(id); c != nil {
-		p.seen.note(lifeOf(c), rpc.Seen{Term: term, Index: index})
+		p.seen.note(candidacyOf(c), rpc.Seen{Term: term, Index: index})
 	}
 }
 
@@ -198,16 +198,16 @@ func (p *Peers) stance(ctx context.Context, id raft.ServerID) (consensus.Stance,
 		Leads:   leads,
 		Led:     leads || seen.Led,
 		Stuck:   seen.Disk != "",
-		Follows: told(seen.Follows),
-		Voted:   told(seen.Voted),
-		Heir:    told(seen.Heir),
+		Follows: decodeOffice(seen.Follows),
+		Voted:   decodeOffice(seen.Voted),
+		Heir:    decodeOffice(seen.Heir),
 	}, err
 }
 
-// late asks each of servers why it has not stored the raft log, and returns the reasons as one line of
+// explainLate asks each of servers why it has not stored the raft log, and returns the reasons as one line of
 // text.
-func (p *Peers) late(servers []raft.ServerID) string {
-	ctx, cancel := slack.WithTimeout(context.Background(), askLimit)
+func (p *Peers) explainLate(servers []raft.ServerID) string {
+	ctx, cancel := slack.WithTimeout(context.Background(), askTimeout)
 	defer cancel()
 
 	why := task.Map(servers, task.Unlimited, func(id raft.ServerID) string {

@@ -17,8 +17,8 @@ import (
 // only, so it is lost when this masterd exits.
 type seenBook struct {
 	mu     sync.Mutex
-	last   map[life]rpc.Seen
-	proofs map[life]proof
+	last   map[candidacy]rpc.Seen
+	proofs map[candidacy]proof
 }
 
 // proof is a peer's signature of a map.
@@ -27,20 +27,24 @@ type proof struct {
 	by      candmap.Signature
 }
 
-// life identifies one period during which a node is a candidate. A node destroys its raft state when it
+// candidacy identifies one period during which a node is a candidate. A node destroys its raft state when it
 // is demoted, and creates new keys when it is promoted again. So what was seen from it in one period,
 // even in a message that arrives late, must not make it look like a restored copy in the next.
-type life struct {
+type candidacy struct {
 	node        cluster.NodeID
 	incarnation uint64
 	signing     string
 }
 
-func lifeOf(c *candmap.Candidate) life { return life{c.UUID, c.Incarnation, string(c.Signing)} }
+func candidacyOf(c *candmap.Candidate) candidacy {
+	return candidacy{c.UUID, c.Incarnation, string(c.Signing)}
+}
 
-func newSeenBook() *seenBook { return &seenBook{last: map[life]rpc.Seen{}, proofs: map[life]proof{}} }
+func newSeenBook() *seenBook {
+	return &seenBook{last: map[candidacy]rpc.Seen{}, proofs: map[candidacy]proof{}}
+}
 
-func (b *seenBook) note(l life, s rpc.Seen) {
+func (b *seenBook) note(l candidacy, s rpc.Seen) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	old := b.last[l]
@@ -55,7 +59,7 @@ func (b *seenBook) note(l life, s rpc.Seen) {
 
 // signed records the signature p of peer l, unless a signature of that map or a newer one is already
 // recorded.
-func (b *seenBook) signed(l life, p proof) {
+func (b *seenBook) signed(l candidacy, p proof) {
 	b.note(l, rpc.Seen{Version: p.version})
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -64,13 +68,13 @@ func (b *seenBook) signed(l life, p proof) {
 	}
 }
 
-func (b *seenBook) proof(l life) proof {
+func (b *seenBook) proof(l candidacy) proof {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.proofs[l]
 }
 
-func (b *seenBook) of(l life) rpc.Seen {
+func (b *seenBook) of(l candidacy) rpc.Seen {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.last[l]
@@ -78,14 +82,14 @@ func (b *seenBook) of(l life) rpc.Seen {
 
 // keep drops the records of all peers except the current candidates of map m.
 func (b *seenBook) keep(m *candmap.Verified) {
-	listed := map[life]bool{}
+	listed := map[candidacy]bool{}
 	for _, c := range m.Candidates {
-		listed[lifeOf(&c)] = true
+		listed[candidacyOf(&c)] = true
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	maps.DeleteFunc(b.last, func(l life, _ rpc.Seen) bool { return !listed[l] })
-	maps.DeleteFunc(b.proofs, func(l life, _ proof) bool { return !listed[l] })
+	maps.DeleteFunc(b.last, func(l candidacy, _ rpc.Seen) bool { return !listed[l] })
+	maps.DeleteFunc(b.proofs, func(l candidacy, _ proof) bool { return !listed[l] })
 }
 
 // Follow applies the new map m: it drops the records of candidates that m does not list, and tells raft
@@ -109,30 +113,30 @@ func (p *Peers) ServeSeen(_ context.Context, q *rpc.Request) (any, error) {
 	n := p.raft.Load()
 	stance := n.Stance()
 	reply := rpc.SeenReply{Last: n.LastIndex(), Now: stance.Term, Leads: &stance.Leads, Led: stance.Led, Disk: n.Disk(), Evicted: p.Evicted()}
-	reply.Follows = tell(stance.Follows)
-	reply.Voted = tell(stance.Voted)
-	reply.Heir = tell(stance.Heir)
+	reply.Follows = encodeOffice(stance.Follows)
+	reply.Voted = encodeOffice(stance.Voted)
+	reply.Heir = encodeOffice(stance.Heir)
 	reply.VoteRefusal = string(n.VoteRefusal())
 
 	if c := p.Keeper.View().Map.Candidate(node); c != nil {
-		reply.Seen = p.seen.of(lifeOf(c))
-		reply.Signed = p.signedMap(p.seen.proof(lifeOf(c)))
+		reply.Seen = p.seen.of(candidacyOf(c))
+		reply.Signed = p.signedMap(p.seen.proof(candidacyOf(c)))
 	}
 	return reply, nil
 }
 
-// tell converts o, a leader and its term, to the form used in RPC replies. It returns nil for the zero
+// encodeOffice converts o, a leader and its term, to the form used in RPC replies. It returns nil for the zero
 // value.
-func tell(o consensus.Office) *rpc.Office {
+func encodeOffice(o consensus.Office) *rpc.Office {
 	if o == (consensus.Office{}) {
 		return nil
 	}
 	return &rpc.Office{Term: o.Term, Leader: string(o.Leader)}
 }
 
-// told converts a leader and its term from the form used in RPC replies. It returns the zero value for
+// decodeOffice converts a leader and its term from the form used in RPC replies. It returns the zero value for
 // nil.
-func told(o *rpc.Office) consensus.Office {
+func decodeOffice(o *rpc.Office) consensus.Office {
 	if o == nil {
 		return consensus.Office{}
 	}

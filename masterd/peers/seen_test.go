@@ -43,7 +43,7 @@ func TestRaftMessagesAreBounded(t *testing.T) {
 func TestG3SeenBookKeepsTheNewest(t *testing.T) {
 	v := func(n uint64) cluster.Version { return cluster.Version{Epoch: 1, Version: n} }
 	book := newSeenBook()
-	one := life{node: candmaptest.NodeID(1)}
+	one := candidacy{node: candmaptest.NodeID(1)}
 	for _, c := range []struct{ note, want rpc.Seen }{
 		{rpc.Seen{Term: 5, Index: 100}, rpc.Seen{Term: 5, Index: 100}},
 		{rpc.Seen{Term: 5, Index: 90}, rpc.Seen{Term: 5, Index: 100}},
@@ -58,7 +58,7 @@ func TestG3SeenBookKeepsTheNewest(t *testing.T) {
 			t.Errorf("after %+v the book says %+v, want %+v", c.note, got, c.want)
 		}
 	}
-	if got := book.of(life{node: candmaptest.NodeID(2)}); got != (rpc.Seen{}) {
+	if got := book.of(candidacy{node: candmaptest.NodeID(2)}); got != (rpc.Seen{}) {
 		t.Errorf("of a node never seen it says %+v", got)
 	}
 }
@@ -87,10 +87,10 @@ func TestG3SeenBookForgetsAFormerLife(t *testing.T) {
 		"admitted again":        {with(func(m *candmap.Map) { m.Candidates[2].Incarnation = 2 }), false},
 	} {
 		book := newSeenBook()
-		former := lifeOf(candmaptest.Verified(first, 1, 2, 3).Candidate(id))
+		former := candidacyOf(candmaptest.Verified(first, 1, 2, 3).Candidate(id))
 		now := former
 		if entry := c.next.Candidate(id); entry != nil {
-			now = lifeOf(entry)
+			now = candidacyOf(entry)
 		}
 		book.note(former, seen)
 		book.keep(c.next)

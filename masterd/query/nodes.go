@@ -36,24 +36,24 @@ var nodeFields = []Field[node]{
 	{Name: "voter", Title: "Voter", Kind: KindBool, Doc: "Whether it votes and signs maps", Cell: always(func(n node) any { return n.Voter })},
 	{
 		Name: "map_version", Title: "MapVersion", Kind: KindNumber,
-		Doc: "Version of the map that it last confirmed to the master", Cell: confirmed(func(n node) any { return n.MapVersion }),
+		Doc: "Version of the map that it last confirmed to the master", Cell: zeroUntilReported(func(n node) any { return n.MapVersion }),
 	},
 	{
 		Name: "map_epoch", Title: "MapEpoch", Kind: KindNumber,
-		Doc: "Epoch of the map that it last confirmed to the master", Cell: confirmed(func(n node) any { return n.MapEpoch }),
+		Doc: "Epoch of the map that it last confirmed to the master", Cell: zeroUntilReported(func(n node) any { return n.MapEpoch }),
 	},
 	{Name: "addresses", Title: "Addresses", Kind: KindList, Doc: "All addresses", Cell: nodeAddresses},
 	{
 		Name: "fresh", Title: "Fresh", Kind: KindBool, Doc: "Whether its map is fresh, as far as the master knows",
-		Cell: heard(func(n node) any { return n.Fresh }),
+		Cell: nullUntilReported(func(n node) any { return n.Fresh }),
 	},
 	{
 		Name: "reachable", Title: "Reachable", Kind: KindBool,
-		Doc: "Whether it answered the master's last call", Cell: heard(func(n node) any { return n.Reachable }),
+		Doc: "Whether it answered the master's last call", Cell: nullUntilReported(func(n node) any { return n.Reachable }),
 	},
 	{
 		Name: "locked", Title: "Locked", Kind: KindBool,
-		Doc: "Whether it is a master candidate that waits to be unlocked", Cell: heard(func(n node) any { return n.Locked }),
+		Doc: "Whether it is a master candidate that waits to be unlocked", Cell: nullUntilReported(func(n node) any { return n.Locked }),
 	},
 	{Name: "health", Title: "Health", Doc: "Its worst condition in a word, such as unreachable or locked; ok if it has none", Cell: nodeHealth},
 	{
@@ -82,17 +82,17 @@ var nodeFields = []Field[node]{
 // ganetiNodeFields are further node fields that exist for compatibility, because scripts written for
 // Ganeti may request them.
 var ganetiNodeFields = []Field[node]{
-	never[node]("group", "Group", KindText, "Node group"),
-	never[node]("group.uuid", "GroupUUID", KindText, "UUID of the node group"),
-	never[node]("powered", "Powered", KindBool, "Whether it is thought to be powered on"),
-	never[node]("custom_ndparams", "CustomNodeParameters", KindOther, "Node parameters of its own"),
-	never[node]("pinst_cnt", "Pinst", KindNumber, "Number of instances that have it as primary"),
-	never[node]("sinst_cnt", "Sinst", KindNumber, "Number of instances that have it as secondary"),
-	never[node]("pinst_list", "PriInstances", KindList, "Instances that have it as primary"),
-	never[node]("sinst_list", "SecInstances", KindList, "Instances that have it as secondary"),
-	never[node]("hv_state", "HypervisorState", KindOther, "State of the hypervisor"),
-	never[node]("disk_state", "DiskState", KindOther, "State of the disks"),
-	never[node]("bootid", "BootID", KindText, "Identity of the last boot"),
+	unsupportedField[node]("group", "Group", KindText, "Node group"),
+	unsupportedField[node]("group.uuid", "GroupUUID", KindText, "UUID of the node group"),
+	unsupportedField[node]("powered", "Powered", KindBool, "Whether it is thought to be powered on"),
+	unsupportedField[node]("custom_ndparams", "CustomNodeParameters", KindOther, "Node parameters of its own"),
+	unsupportedField[node]("pinst_cnt", "Pinst", KindNumber, "Number of instances that have it as primary"),
+	unsupportedField[node]("sinst_cnt", "Sinst", KindNumber, "Number of instances that have it as secondary"),
+	unsupportedField[node]("pinst_list", "PriInstances", KindList, "Instances that have it as primary"),
+	unsupportedField[node]("sinst_list", "SecInstances", KindList, "Instances that have it as secondary"),
+	unsupportedField[node]("hv_state", "HypervisorState", KindOther, "State of the hypervisor"),
+	unsupportedField[node]("disk_state", "DiskState", KindOther, "State of the disks"),
+	unsupportedField[node]("bootid", "BootID", KindText, "Identity of the last boot"),
 	measured("cnodes", "CNodes", "Number of NUMA domains", func(n node) *int { return n.CNodes }),
 	measured("cnos", "CNOs", "Number of processors of the system", func(n node) *int { return n.CNOS }),
 	measured("csockets", "CSockets", "Number of processor sockets", func(n node) *int { return n.CSockets }),
@@ -102,8 +102,8 @@ var ganetiNodeFields = []Field[node]{
 	space("mfree", "MFree", "Memory that programs could have, in MiB", func(n node) *int { return n.MFree }),
 	space("mnode", "MNode", "Memory in use, in MiB", func(n node) *int { return n.MNode }),
 	space("mtotal", "MTotal", "Memory, in MiB", func(n node) *int { return n.MTotal }),
-	never[node]("spfree", "SpFree", KindNumber, "Free spindles"),
-	never[node]("sptotal", "SpTotal", KindNumber, "Spindles"),
+	unsupportedField[node]("spfree", "SpFree", KindNumber, "Free spindles"),
+	unsupportedField[node]("sptotal", "SpTotal", KindNumber, "Spindles"),
 }
 
 // nodeName returns the cell with a node's full name. Filters also treat the name's leading labels as
@@ -137,10 +137,10 @@ func nodeAddresses(n node) Cell {
 	return Cell{Value: list, Text: strings.Join(list, ",")}
 }
 
-// silence returns the cell status for values that the master learns from the node's answers. It is
+// reportStatus returns the cell status for values that the master learns from the node's answers. It is
 // StatusNormal if the node has confirmed a map, and otherwise gives the reason why the values are
 // missing.
-func silence(n node) Status {
+func reportStatus(n node) Status {
 	switch {
 	case n.MapVersion > 0:
 		return StatusNormal
@@ -150,17 +150,17 @@ func silence(n node) Status {
 	return StatusNoData
 }
 
-// confirmed returns the cell function for a number that the node reports to the master. Until the node
+// zeroUntilReported returns the cell function for a number that the node reports to the master. Until the node
 // has answered, the cell is marked as missing, but its JSON value is 0 rather than null.
-func confirmed(value func(node) any) func(node) Cell {
-	return func(n node) Cell { return Cell{Status: silence(n), Value: value(n)} }
+func zeroUntilReported(value func(node) any) func(node) Cell {
+	return func(n node) Cell { return Cell{Status: reportStatus(n), Value: value(n)} }
 }
 
-// heard returns the cell function for a value that depends on the node's answers to the master. Until
+// nullUntilReported returns the cell function for a value that depends on the node's answers to the master. Until
 // the node has answered, the cell is marked as missing and its JSON value is null.
-func heard(value func(node) any) func(node) Cell {
+func nullUntilReported(value func(node) any) func(node) Cell {
 	return func(n node) Cell {
-		if status := silence(n); status != StatusNormal {
+		if status := reportStatus(n); status != StatusNormal {
 			return Cell{Status: status}
 		}
 		return Cell{Value: value(n)}

@@ -81,9 +81,9 @@ func always[T any](value func(T) any) func(T) Cell {
 	return func(row T) Cell { return Cell{Value: value(row)} }
 }
 
-// never returns the definition of a Ganeti field that Rolekey does not support. Its value is
+// unsupportedField returns the definition of a Ganeti field that Rolekey does not support. Its value is
 // unavailable in every row.
-func never[T any](name, title string, kind Kind, doc string) Field[T] {
+func unsupportedField[T any](name, title string, kind Kind, doc string) Field[T] {
 	return Field[T]{
 		Name:  name,
 		Title: title,

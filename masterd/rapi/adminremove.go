@@ -51,7 +51,7 @@ func (a *api) removeAdministrator(r *http.Request) (any, error) {
 // awaitRemoval waits until job has removed the named person, and returns the resulting state. It fails
 // if the job ends without removing the person, or if the cluster cannot make progress.
 func (a *api) awaitRemoval(ctx context.Context, job int64, name string) (*state.State, error) {
-	look := time.NewTicker(checkQuorum)
+	look := time.NewTicker(quorumCheckInterval)
 	defer look.Stop()
 
 	for {

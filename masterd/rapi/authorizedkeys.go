@@ -21,7 +21,7 @@ import (
 // access to the node in the URL path, or to all nodes if the path has none. Only the master serves it,
 // because only the master knows which people the nodes have blocked with "noded deny".
 func (a *api) exportAuthorizedKeys(r *http.Request) (any, error) {
-	if err := a.checkOffice(r); err != nil {
+	if err := a.checkLeadership(r); err != nil {
 		return nil, err
 	}
 	s, err := a.b.State()

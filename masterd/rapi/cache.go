@@ -18,9 +18,9 @@ import (
 
 // prepared is an already encoded response body with its ETag.
 type prepared struct {
-	text []byte
-	etag string
-	kind string // media type; empty means application/json
+	text        []byte
+	etag        string
+	contentType string // media type; empty means application/json
 }
 
 func prepareAnswer(v any) (prepared, error) {
@@ -48,7 +48,7 @@ func (p prepared) writeAnswer(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	w.Header().Set("Content-Type", cmp.Or(p.kind, "application/json"))
+	w.Header().Set("Content-Type", cmp.Or(p.contentType, "application/json"))
 	_, _ = w.Write(p.text) // ignore the error: the client may have closed the connection
 }
 

@@ -48,7 +48,7 @@ func (a *api) getNodeDetails(r *http.Request) (any, error) {
 
 	d.PendingHostKeys = pendingHostKeys(n.PendingHostKeys)
 	d.Pending = append(d.Pending, pendingOf(s, n, c, d.Certificates)...)
-	d.Pending = append(d.Pending, endedOf(n.Name, d.Certificates, a.now())...)
+	d.Pending = append(d.Pending, describeExpired(n.Name, d.Certificates, a.now())...)
 	return d, nil
 }
 
@@ -107,9 +107,9 @@ func describeCertificates(n *state.Node) []wire.NodeCertificate {
 	return out
 }
 
-// endedOf returns a message for each of a node's certificates that has expired. A running node renews
+// describeExpired returns a message for each of a node's certificates that has expired. A running node renews
 // its certificates, so these must have expired while the node was switched off.
-func endedOf(node cluster.Name, certs []wire.NodeCertificate, now time.Time) (out []string) {
+func describeExpired(node cluster.Name, certs []wire.NodeCertificate, now time.Time) (out []string) {
 	for _, c := range certs {
 		switch limit := c.NotAfter.Add(pki.Grace); {
 		case !now.After(c.NotAfter):

@@ -63,7 +63,7 @@ func (a *api) servePublicFile(mediaType string, do publicFile) http.Handler {
 			writeError(w, errorBody(err))
 			return
 		}
-		p.kind = mediaType
+		p.contentType = mediaType
 		p.writeAnswer(w, r)
 	})
 }
@@ -110,14 +110,14 @@ type publicLists struct {
 }
 
 type publicList struct {
-	of   issue
+	of   crlVersion
 	text prepared // the revocation lists of all the CA's root certificates, in PEM
 	der  prepared // the revocation list of the root that currently issues certificates, in DER
 }
 
-// issue identifies one version of a revocation list by its number, signing root and expiry. A cached
+// crlVersion identifies one version of a revocation list by its number, signing root and expiry. A cached
 // list is reused while these stay the same.
-type issue struct {
+type crlVersion struct {
 	number uint64
 	root   cluster.Digest
 	until  time.Time
@@ -126,7 +126,7 @@ type issue struct {
 // getList returns the revocation lists of the service CA g, one for each of its root certificates. It
 // signs new lists if the cached ones are outdated.
 func (l *publicLists) getList(g *state.GrantAuthority, now time.Time) (publicList, error) {
-	of := issue{g.Number, cluster.DigestOf(g.Roots[0].Cert), now.UTC().Truncate(day).Add(day + crlLife)}
+	of := crlVersion{g.Number, cluster.DigestOf(g.Roots[0].Cert), now.UTC().Truncate(day).Add(day + crlLife)}
 
 	l.mu.Lock()
 	defer l.mu.Unlock()

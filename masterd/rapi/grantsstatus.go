@@ -27,7 +27,7 @@ func (a *api) getGrantsStatus(r *http.Request) (any, error) {
 	if !ok {
 		return nil, errNoGrantsReporter
 	}
-	if err := a.checkOffice(r); err != nil {
+	if err := a.checkLeadership(r); err != nil {
 		return nil, err
 	}
 
@@ -70,7 +70,7 @@ func (a *api) getGrantsStatus(r *http.Request) (any, error) {
 func askGrants(ctx context.Context, from GrantsReporter, s *state.State, n *state.Node, now time.Time) wire.NodeGrants {
 	out := wire.NodeGrants{
 		Node:    string(n.Name),
-		Ends:    omitZeroTime(lastEnd(n)),
+		Ends:    omitZeroTime(findLastExpiry(n)),
 		Held:    !n.HeldGrants.IsZero(),
 		Grants:  []wire.GrantState{},
 		Reloads: []wire.GrantReload{},
@@ -109,9 +109,9 @@ func askGrants(ctx context.Context, from GrantsReporter, s *state.State, n *stat
 	return out
 }
 
-// lastEnd returns the latest expiry time of the service certificates issued to n, or zero if there are
+// findLastExpiry returns the latest expiry time of the service certificates issued to n, or zero if there are
 // none.
-func lastEnd(n *state.Node) (last time.Time) {
+func findLastExpiry(n *state.Node) (last time.Time) {
 	if n.Issued == nil {
 		return last
 	}

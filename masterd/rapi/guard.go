@@ -43,10 +43,10 @@ func (a *api) guardWrite(r *http.Request, op ops.Info) (*state.State, error) {
 	return a.checkMaster(r, op.Level)
 }
 
-// checkOffice returns nil if this node is the active master, and otherwise an error that explains why
+// checkLeadership returns nil if this node is the active master, and otherwise an error that explains why
 // not. For a GET request, which changes nothing, the error omits its usual note on whether the change
 // took effect.
-func (a *api) checkOffice(r *http.Request) error {
+func (a *api) checkLeadership(r *http.Request) error {
 	b, ok := a.b.(rapibackend.OfficeChecker)
 	switch {
 	case !ok:
@@ -60,7 +60,7 @@ func (a *api) checkOffice(r *http.Request) error {
 // checkMaster returns the state. It fails unless this node is the master, and the cluster has at least
 // the given feature level.
 func (a *api) checkMaster(r *http.Request, level int) (*state.State, error) {
-	if err := a.checkOffice(r); err != nil {
+	if err := a.checkLeadership(r); err != nil {
 		return nil, err
 	}
 	s, err := a.b.State()

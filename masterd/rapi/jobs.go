@@ -15,11 +15,11 @@ import (
 )
 
 // A request that waits for a job to change returns after maxWait at the latest, as in Ganeti. While it
-// waits, it checks at intervals of checkQuorum that the cluster still has a quorum. That needs polling,
+// waits, it checks at intervals of quorumCheckInterval that the cluster still has a quorum. That needs polling,
 // because losing the quorum does not change the state.
 const (
-	maxWait     = 10 * time.Second
-	checkQuorum = time.Second
+	maxWait             = 10 * time.Second
+	quorumCheckInterval = time.Second
 )
 
 func jobID(r *http.Request) int64 {
@@ -139,7 +139,7 @@ func (a *api) awaitJobChange(r *http.Request) (any, error) {
 	}
 
 	limit := time.NewTimer(maxWait)
-	look := time.NewTicker(checkQuorum)
+	look := time.NewTicker(quorumCheckInterval)
 	defer limit.Stop()
 	defer look.Stop()
 

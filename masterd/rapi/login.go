@@ -19,13 +19,13 @@ import (
 // Limits for password logins. Checking a password takes about 60 ms of CPU time, so only a few are
 // checked at a time. A client address with repeated failures has to wait before it may try again.
 const (
-	checksAtOnce  = 2
-	checkPatience = 5 * time.Second
-	cacheLife     = time.Minute
-	cacheSize     = 1024
-	freeFailures  = 10               // failed logins allowed from one address before it has to wait
-	failureEvery  = 10 * time.Second // an address's failure count drops by one in this interval
-	throttledMax  = 4096             // maximum number of addresses whose failures are tracked
+	checksAtOnce      = 2
+	checkQueueTimeout = 5 * time.Second
+	cacheLife         = time.Minute
+	cacheSize         = 1024
+	freeFailures      = 10               // failed logins allowed from one address before it has to wait
+	failureEvery      = 10 * time.Second // an address's failure count drops by one in this interval
+	throttledMax      = 4096             // maximum number of addresses whose failures are tracked
 )
 
 // Logins identifies remote callers by client certificate or password. A successful password check is
@@ -37,15 +37,15 @@ type Logins struct {
 	slots  chan struct{}
 	secret [32]byte // HMAC key for deriving the cache keys, so that the cache holds no passwords
 
-	mu     sync.Mutex
-	known  map[[32]byte]time.Time
-	failed map[netip.Prefix]*debt
-	nobody func() (cluster.Secret, error) // returns a dummy hash for unknown users, which no password matches
+	mu        sync.Mutex
+	known     map[[32]byte]time.Time
+	failed    map[netip.Prefix]*failureCount
+	dummyHash func() (cluster.Secret, error) // returns a dummy hash for unknown users, which no password matches
 }
 
-// debt counts the recent failed logins from one client address. The count drops by one in each
+// failureCount counts the recent failed logins from one client address. The count drops by one in each
 // failureEvery interval.
-type debt struct {
+type failureCount struct {
 	count float64
 	at    time.Time
 }
@@ -58,12 +58,12 @@ func NewLogins(state func() (*state.State, error), now func() time.Time) *Logins
 		now:    now,
 		slots:  make(chan struct{}, checksAtOnce),
 		known:  map[[32]byte]time.Time{},
-		failed: map[netip.Prefix]*debt{},
+		failed: map[netip.Prefix]*failureCount{},
 	}
 	_, _ = rand.Read(l.secret[:]) // never fails since Go 1.24
 	// Compute the dummy hash only at the first login, so that the slow hashing does not delay this
 	// node's promotion to candidate.
-	l.nobody = sync.OnceValues(func() (cluster.Secret, error) { return rapiusers.HashBytes(l.secret[:]) })
+	l.dummyHash = sync.OnceValues(func() (cluster.Secret, error) { return rapiusers.HashBytes(l.secret[:]) })
 	return l
 }
 
@@ -109,7 +109,7 @@ func (l *Logins) byCertificate(s *state.State, r *http.Request) (Caller, error) 
 // checkLogin verifies name and password, and returns the user. It takes as long to refuse an unknown
 // name as a wrong password.
 func (l *Logins) checkLogin(ctx context.Context, s *state.State, peer netip.Prefix, name, password string) (*state.RAPIUser, error) {
-	kept, err := l.nobody()
+	kept, err := l.dummyHash()
 	if err != nil {
 		return nil, err
 	}
@@ -131,7 +131,7 @@ func (l *Logins) checkLogin(ctx context.Context, s *state.State, peer netip.Pref
 		return nil, tooMany(wait)
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, checkPatience)
+	ctx, cancel := context.WithTimeout(ctx, checkQueueTimeout)
 	defer cancel()
 	select {
 	case l.slots <- struct{}{}:
@@ -215,13 +215,13 @@ func (l *Logins) recordFailure(p netip.Prefix) {
 
 	d := l.failed[p]
 	if d == nil {
-		d = &debt{}
+		d = &failureCount{}
 		l.failed[p] = d
 	}
 	d.count = d.computeRemainder(now) + 1
 	d.at = now
 }
 
-func (d *debt) computeRemainder(now time.Time) float64 {
+func (d *failureCount) computeRemainder(now time.Time) float64 {
 	return max(0, d.count-now.Sub(d.at).Seconds()/failureEvery.Seconds())
 }

@@ -13,7 +13,7 @@ var OpenAPI []byte
 
 var preparedOpenAPI = sync.OnceValue(func() prepared {
 	p := prepareText(OpenAPI)
-	p.kind = "application/yaml"
+	p.contentType = "application/yaml"
 	return p
 })
 

@@ -78,15 +78,15 @@ func buildRouter(a *api, identify func(*http.Request) (Caller, error), record fu
 	r.Handle("/ui", http.RedirectHandler(ui.Prefix, http.StatusPermanentRedirect)).Methods(http.MethodGet)
 	r.PathPrefix(ui.Prefix).Handler(a.statusPage(gate)).Methods(http.MethodGet)
 
-	for _, path := range notOurs {
+	for _, path := range unsupportedPaths {
 		r.Handle(path, gate.protectHandler(cluster.PermissionRead, foreignResource))
 	}
 	return r
 }
 
-// notOurs lists the paths of Ganeti features that Rolekey does not have. They are answered with 501 Not
+// unsupportedPaths lists the paths of Ganeti features that Rolekey does not have. They are answered with 501 Not
 // Implemented.
-var notOurs = []string{
+var unsupportedPaths = []string{
 	"/2/instances", "/2/instances/{rest:.*}", "/2/instances-multi-alloc", "/2/groups", "/2/groups/{rest:.*}", "/2/networks", "/2/networks/{rest:.*}",
 	"/2/os", "/2/filters", "/2/filters/{rest:.*}", "/2/nodes/{node}/{what:powercycle|evacuate|migrate|storage}", "/2/nodes/{node}/storage/{rest:.*}",
 }

@@ -23,7 +23,7 @@ func (a *api) listRootKeys(r *http.Request) (any, error) {
 	if !ok {
 		return nil, cluster.Errorf(cluster.CodeUnavailable, "this daemon cannot ask the nodes for their keys")
 	}
-	if err := a.checkOffice(r); err != nil {
+	if err := a.checkLeadership(r); err != nil {
 		return nil, err
 	}
 

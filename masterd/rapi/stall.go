@@ -27,10 +27,10 @@ func (a *api) checkJobCanRun(r *http.Request, job int64) error {
 		return report.RefuseWait(job)
 	}
 
-	// Keep waiting during a short election, but not during a long one. The error from checkOffice is a
+	// Keep waiting during a short election, but not during a long one. The error from checkLeadership is a
 	// DetailedError once there has been no master for a long time, even if elections are still going
 	// on.
-	err := a.checkOffice(r)
+	err := a.checkLeadership(r)
 	isElectionOverdue := cluster.CodeOf(err) == cluster.CodeUnavailable && errors.As(err, new(*redact.DetailedError))
 	if isElectionOverdue || errors.Is(err, &cluster.Error{Code: cluster.CodeNoQuorum}) {
 		return voterclocks.NameWaitingJob(err, job)

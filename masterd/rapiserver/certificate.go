@@ -25,15 +25,15 @@ type certificates struct {
 
 	isClockAgreed func() bool // see Config.IsClockAgreed; may be nil
 
-	mu    sync.Mutex
-	known *tls.Certificate
-	from  facts
-	until time.Time
+	mu     sync.Mutex
+	cached *tls.Certificate
+	from   certInputs
+	until  time.Time
 }
 
-// facts holds the inputs from which the cached certificate was built. The certificate is rebuilt when
+// certInputs holds the inputs from which the cached certificate was built. The certificate is rebuilt when
 // they change.
-type facts struct {
+type certInputs struct {
 	own, ca string
 	since   time.Time
 	names   string
@@ -45,14 +45,14 @@ func (c *certificates) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 		return nil, err
 	}
 
-	names, addrs := c.reached(s)
-	from := facts{string(s.RAPI.Cert), string(s.CA.Cert), s.RAPI.Since, fmt.Sprint(names, addrs)}
+	names, addrs := c.listNamesAndAddresses(s)
+	from := certInputs{string(s.RAPI.Cert), string(s.CA.Cert), s.RAPI.Since, fmt.Sprint(names, addrs)}
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	if c.known != nil && c.from == from && !c.isDue() {
-		return c.known, nil
+	if c.cached != nil && c.from == from && !c.isDue() {
+		return c.cached, nil
 	}
 
 	made, err := c.make(s, names, addrs)
@@ -60,7 +60,7 @@ func (c *certificates) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 		return nil, fmt.Errorf("make RAPI's certificate: %w", err)
 	}
 
-	c.known, c.from = made, from
+	c.cached, c.from = made, from
 	c.until = pki.RenewAt(made.Leaf.NotBefore, made.Leaf.NotAfter, cluster.DigestOf(made.Certificate[0]))
 	return made, nil
 }
@@ -69,12 +69,12 @@ func (c *certificates) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 // come or because it was issued while the clock was ahead and is not valid yet.
 func (c *certificates) isDue() bool {
 	now := c.now()
-	misdated := now.Before(c.known.Leaf.NotBefore) && c.isClockAgreed != nil && c.isClockAgreed()
+	misdated := now.Before(c.cached.Leaf.NotBefore) && c.isClockAgreed != nil && c.isClockAgreed()
 	return misdated || !now.Before(c.until)
 }
 
-// reached lists the names and addresses at which clients reach this candidate.
-func (c *certificates) reached(s *state.State) ([]cluster.Name, []netip.Addr) {
+// listNamesAndAddresses lists the names and addresses at which clients reach this candidate.
+func (c *certificates) listNamesAndAddresses(s *state.State) ([]cluster.Name, []netip.Addr) {
 	var names []cluster.Name
 	addrs := c.self.Addresses
 	if n := s.Node(c.self.UUID); n != nil {

@@ -29,7 +29,7 @@ func (r *Recovery) offer(compute computeFunc, dry bool) (*state.State, error) {
 		return nil, err
 	}
 
-	noted, err := r.readNote()
+	noted, err := r.readOfferedMap()
 	if err != nil {
 		return nil, err
 	}
@@ -47,13 +47,13 @@ func (r *Recovery) offer(compute computeFunc, dry bool) (*state.State, error) {
 	if dry {
 		return next, nil
 	}
-	return next, r.writeNote(next.Head().Payload)
+	return next, r.writeOfferedMap(next.Head().Payload)
 }
 
 // offered recomputes the state whose map was last offered for signing. It returns errChanged if payload
 // is not that map, or if compute yields a different map.
 func (r *Recovery) offered(compute computeFunc, payload []byte) (*state.State, error) {
-	noted, err := r.readNote()
+	noted, err := r.readOfferedMap()
 	if err != nil {
 		return nil, err
 	}
@@ -105,13 +105,13 @@ func (r *Recovery) offerCA(s *state.State, newest *candmap.Verified, roster *can
 var errChanged = cluster.Errorf(cluster.CodeConflict, "the signed map is not the one that this node would recover with now").
 	WithHint("run the command again")
 
-// note holds the map that was last offered to the recovery keys for signing, as saved on disk.
-type note struct {
+// offeredMap holds the map that was last offered to the recovery keys for signing, as saved on disk.
+type offeredMap struct {
 	*candmap.Map
 	hash cluster.Digest
 }
 
-func (r *Recovery) readNote() (*note, error) {
+func (r *Recovery) readOfferedMap() (*offeredMap, error) {
 	payload, err := readIfThere(r.Paths.RecoveryNote())
 	if err != nil || payload == nil {
 		return nil, err
@@ -120,9 +120,9 @@ func (r *Recovery) readNote() (*note, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the map that was offered for signing: %w", err)
 	}
-	return &note{m, cluster.DigestOf(payload)}, nil
+	return &offeredMap{m, cluster.DigestOf(payload)}, nil
 }
 
-func (r *Recovery) writeNote(payload []byte) error {
+func (r *Recovery) writeOfferedMap(payload []byte) error {
 	return atomicfile.Write(r.Paths.RecoveryNote(), payload, atomicfile.Durable(0o600))
 }

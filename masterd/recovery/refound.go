@@ -227,7 +227,7 @@ func (r *Recovery) commitRefound(a *archive, req *rpc.RefoundRequest) (rpc.Refou
 	if err != nil {
 		return rpc.RefoundReply{}, err
 	}
-	if err := a.authorized(env, req.NoRecovery); err != nil {
+	if err := a.checkSignatures(env, req.NoRecovery); err != nil {
 		return rpc.RefoundReply{}, err
 	}
 
@@ -240,15 +240,15 @@ func (r *Recovery) commitRefound(a *archive, req *rpc.RefoundRequest) (rpc.Refou
 	return a.reply(next, &done), nil
 }
 
-// authorized checks that the recovery keys have signed the map in env. If the cluster has no recovery
+// checkSignatures checks that the recovery keys have signed the map in env. If the cluster has no recovery
 // keys and the parameter without is true, their signatures are not required. Each of the other nodes
 // then accepts the map only after an administrator has trusted it on that node.
-func (a *archive) authorized(env candmap.Envelope, without bool) error {
+func (a *archive) checkSignatures(env candmap.Envelope, without bool) error {
 	if a.newest.Recovery.Threshold == 0 && without {
 		_, err := candmap.Genesis(env, env.Hash())
 		return err
 	}
-	return follows(a.newest, env)
+	return checkSuccessor(a.newest, env)
 }
 
 func (a *archive) reply(next *state.State, done *rpc.MapDelivery) rpc.RefoundReply {

@@ -66,7 +66,7 @@ func (r *Recovery) Commit(req *rpc.ReviveRequest) (rpc.ReviveReply, error) {
 	if err != nil {
 		return rpc.ReviveReply{}, err
 	}
-	if err := follows(b.newest, env); err != nil {
+	if err := checkSuccessor(b.newest, env); err != nil {
 		return rpc.ReviveReply{}, err
 	}
 
@@ -90,9 +90,9 @@ func (r *Recovery) sign(payload []byte, by []candmap.Signature) (candmap.Envelop
 	return candmap.Merge(candmap.MapEnvelope(payload), append(by, own)...), nil
 }
 
-// follows checks that the map in env is a valid successor of newest, signed by the recovery keys that
+// checkSuccessor checks that the map in env is a valid successor of newest, signed by the recovery keys that
 // newest lists.
-func follows(newest *candmap.Verified, env candmap.Envelope) error {
+func checkSuccessor(newest *candmap.Verified, env candmap.Envelope) error {
 	if _, err := candmap.Follow(newest, env); err != nil {
 		return cluster.Errorf(cluster.CodeBadSignature, "the recovery keys of map %s did not sign it: %v", newest.At(), err)
 	}

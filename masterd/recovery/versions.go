@@ -19,8 +19,8 @@ import (
 	"rolekey/rpc"
 )
 
-// versionLimit is the timeout for asking one node for its map version.
-const versionLimit = 5 * time.Second
+// versionTimeout is the timeout for asking one node for its map version.
+const versionTimeout = 5 * time.Second
 
 var errOtherMachine = errors.New("another machine answers at its address")
 
@@ -57,7 +57,7 @@ func (a *archive) findRoster() *candmap.Roster {
 // be authenticated. An unauthenticated answer is accepted only if it reports a newer or conflicting
 // map, because such an answer can at worst cause the restore to be refused.
 func askVersion(ctx context.Context, client *rpc.Client, n candmap.RosterNode, m *candmap.Verified) answer {
-	ctx, cancel := context.WithTimeout(ctx, versionLimit)
+	ctx, cancel := context.WithTimeout(ctx, versionTimeout)
 	defer cancel()
 
 	var presented atomic.Pointer[x509.Certificate]

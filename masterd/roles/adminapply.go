@@ -75,7 +75,7 @@ func PlanTeam(s *state.State, r TeamRequest, now time.Time) (TeamPlan, error) {
 	t.planRemovals()
 	slices.SortFunc(t.plan.People, func(a, b MemberPlan) int { return strings.Compare(a.Name, b.Name) })
 
-	t.noteRenames()
+	t.markRenames()
 	t.warnOfPassedKeys()
 	t.warnOfSuspended()
 
@@ -163,9 +163,9 @@ func (t *teamPlanner) describeChange(name string, next *state.Admin) MemberPlan 
 	return p
 }
 
-// noteRenames detects renames and marks them in the plan. An added person who gets a key of a removed
+// markRenames detects renames and marks them in the plan. An added person who gets a key of a removed
 // person is treated as that person under a new name.
-func (t *teamPlanner) noteRenames() {
+func (t *teamPlanner) markRenames() {
 	for i := range t.plan.People {
 		to := &t.plan.People[i]
 		j := slices.IndexFunc(t.plan.People, func(from MemberPlan) bool {

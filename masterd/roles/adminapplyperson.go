@@ -180,7 +180,7 @@ func (t *teamPlanner) buildRecord(p, present teamfile.Person) (*state.Admin, err
 	}
 
 	next.Until = p.Until // set directly, because r.into would reject an expiry in the past
-	return &next, r.into(t.s, &next, t.now)
+	return &next, r.applyTo(t.s, &next, t.now)
 }
 
 func (r *AdminRequest) setKeys(keys []teamfile.Key) {

@@ -12,9 +12,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// from applies r.From to a, which sets the networks and nodes from which the person's SSH keys may be
+// changeFrom applies r.From to a, which sets the networks and nodes from which the person's SSH keys may be
 // used.
-func (r AdminRequest) from(s *state.State, a *state.Admin) error {
+func (r AdminRequest) changeFrom(s *state.State, a *state.Admin) error {
 	switch {
 	case len(a.SSH) == 0 && r.From != nil && len(*r.From) > 0:
 		return refuseLimitWithoutKey(r.Name, "from")

@@ -11,8 +11,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-// keys applies the request's changes of SSH keys to the record a, and validates the resulting keys.
-func (r AdminRequest) keys(s *state.State, a *state.Admin) error {
+// changeKeys applies the request's changes of SSH keys to the record a, and validates the resulting keys.
+func (r AdminRequest) changeKeys(s *state.State, a *state.Admin) error {
 	if r.SSH != nil {
 		a.SSH = *r.SSH
 	}

@@ -16,9 +16,9 @@ import (
 func (t *teamPlanner) checkReadmitted() error {
 	var first error
 	var options, needed []string
-	ended := t.listEndedKeys()
+	ended := t.indexRevokedKeys()
 	for _, m := range t.plan.People {
-		at, cause := t.findReturn(m, ended)
+		at, cause := t.findReadmission(m, ended)
 		if cause == nil {
 			continue
 		}
@@ -44,9 +44,9 @@ func (t *teamPlanner) checkReadmitted() error {
 	return nil
 }
 
-// endedKeys maps each revoked key to a message that states whose key it was and when it was revoked.
+// revokedKeys maps each revoked key to a message that states whose key it was and when it was revoked.
 // SSH keys are indexed by fingerprint, and recipient keys by digest.
-type endedKeys struct {
+type revokedKeys struct {
 	ssh        map[string]string
 	recipients map[cluster.Digest]string
 
@@ -55,9 +55,9 @@ type endedKeys struct {
 	unknown map[string]string
 }
 
-func (t *teamPlanner) listEndedKeys() endedKeys {
+func (t *teamPlanner) indexRevokedKeys() revokedKeys {
 	r := t.s.ListRevocations()
-	e := endedKeys{map[string]string{}, map[cluster.Digest]string{}, map[string]string{}}
+	e := revokedKeys{map[string]string{}, map[cluster.Digest]string{}, map[string]string{}}
 
 	for _, k := range r.Keys {
 		if k.IsRevoked(t.now) {
@@ -75,9 +75,9 @@ func (t *teamPlanner) listEndedKeys() endedKeys {
 	return e
 }
 
-// findReturn checks whether m would restore revoked or expired access. If so, it returns the location
+// findReadmission checks whether m would restore revoked or expired access. If so, it returns the location
 // of the cause in the team file and an error that describes it. Otherwise the error is nil.
-func (t *teamPlanner) findReturn(m MemberPlan, ended endedKeys) (teamfile.Place, error) {
+func (t *teamPlanner) findReadmission(m MemberPlan, ended revokedKeys) (teamfile.Place, error) {
 	at := teamfile.Place{Name: m.Name}
 	if m.Next == nil {
 		return at, nil
@@ -85,7 +85,7 @@ func (t *teamPlanner) findReturn(m MemberPlan, ended endedKeys) (teamfile.Place,
 
 	for i, k := range m.Next.SSH {
 		has := func(a state.Admin) bool { return HasSSHKey(a.SSH, k) }
-		if why := t.explainReturn(m, has, ended.ssh[k.Fingerprint()]); why != "" {
+		if why := t.explainReadmission(m, has, ended.ssh[k.Fingerprint()]); why != "" {
 			at.Field = teamfile.FieldKeys
 			at.Item = i + 1
 			return at, refuse(WrongState, "The SSH key %s %s", k.Fingerprint(), why)
@@ -95,7 +95,7 @@ func (t *teamPlanner) findReturn(m MemberPlan, ended endedKeys) (teamfile.Place,
 	if text := m.Next.Recipient; text != "" {
 		has := func(a state.Admin) bool { return a.Recipient == text }
 		record := cmp.Or(ended.recipients[cluster.DigestOf([]byte(text))], ended.ssh[fingerprintOf(text)], ended.unknown[m.Name])
-		if why := t.explainReturn(m, has, record); why != "" {
+		if why := t.explainReadmission(m, has, record); why != "" {
 			at.Field = teamfile.FieldRecipient
 			return at, refuse(WrongState, "The recipient key %s %s", fingerprintOf(text), why)
 		}
@@ -108,10 +108,10 @@ func (t *teamPlanner) findReturn(m MemberPlan, ended endedKeys) (teamfile.Place,
 	return at, nil
 }
 
-// explainReturn explains why giving a key to the person in m requires --readmit, or returns "" if it
+// explainReadmission explains why giving a key to the person in m requires --readmit, or returns "" if it
 // does not. has reports whether an administrator holds the key. record describes the key's revocation,
 // and is "" if none is recorded.
-func (t *teamPlanner) explainReturn(m MemberPlan, has func(state.Admin) bool, record string) string {
+func (t *teamPlanner) explainReadmission(m MemberPlan, has func(state.Admin) bool, record string) string {
 	i := slices.IndexFunc(t.s.Admins, has)
 	switch {
 	case has(m.Old):

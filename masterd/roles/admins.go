@@ -77,7 +77,7 @@ func (p *AdminPlan) GotRecipient() bool {
 // certificate for the remote API.
 func PlanAdmin(s *state.State, r AdminRequest, cert bool, now time.Time) (AdminPlan, error) {
 	if r.Remove {
-		return planFarewell(s, r, now)
+		return planAdminRemoval(s, r, now)
 	}
 
 	p := AdminPlan{Results: [][2]string{}}
@@ -98,7 +98,7 @@ func PlanAdmin(s *state.State, r AdminRequest, cert bool, now time.Time) (AdminP
 			return p, err
 		}
 	}
-	if err := r.into(s, &next, now); err != nil {
+	if err := r.applyTo(s, &next, now); err != nil {
 		return p, err
 	}
 
@@ -121,7 +121,7 @@ func PlanAdmin(s *state.State, r AdminRequest, cert bool, now time.Time) (AdminP
 
 	p.Nodes = CompareNodeAccess(s, old, &next, now)
 	p.Messages = append(p.Messages, p.Nodes.Messages...)
-	p.warnOfEnd(s, now)
+	p.warnOfExpiry(s, now)
 	p.compare(s)
 
 	if len(next.SSH) == 0 && next.Recipient == "" && !cert {
@@ -134,9 +134,9 @@ func unknownAdmin(name string) error {
 	return refuse(UnknownEntity, "There is no administrator %s", name).withHint("gnt-cluster admin list shows all")
 }
 
-// warnOfEnd adds a warning if this change sets an expiry time and, as a result, the SSH access of every
+// warnOfExpiry adds a warning if this change sets an expiry time and, as a result, the SSH access of every
 // administrator without a scope will expire.
-func (p *AdminPlan) warnOfEnd(s *state.State, now time.Time) {
+func (p *AdminPlan) warnOfExpiry(s *state.State, now time.Time) {
 	last := p.Next.Until
 	if len(p.Next.SSH) == 0 || p.Next.Scope != nil || last.IsZero() || last.Equal(p.Old.Until) {
 		return
@@ -156,8 +156,8 @@ func (p *AdminPlan) warnOfEnd(s *state.State, now time.Time) {
 		"From "+last.Format(time.RFC3339)+" on, no administrator can log in by SSH with a key of the cluster's list"))
 }
 
-// planFarewell plans the removal of a person.
-func planFarewell(s *state.State, r AdminRequest, now time.Time) (AdminPlan, error) {
+// planAdminRemoval plans the removal of a person.
+func planAdminRemoval(s *state.State, r AdminRequest, now time.Time) (AdminPlan, error) {
 	p := AdminPlan{Results: [][2]string{}}
 	old := s.Admin(r.Name)
 	cert := s.RAPI.AdminNamed(r.Name)
@@ -213,13 +213,13 @@ func samePerson(old, next *state.Admin) bool {
 	return sameSSH && (old.Recipient == "" || fingerprintOf(old.Recipient) == fingerprintOf(next.Recipient))
 }
 
-// into validates the request and applies it to the person's record a.
-func (r AdminRequest) into(s *state.State, a *state.Admin, now time.Time) error {
+// applyTo validates the request and applies it to the person's record a.
+func (r AdminRequest) applyTo(s *state.State, a *state.Admin, now time.Time) error {
 	if err := candmap.CheckPersonName(r.Name); err != nil {
 		return refuse(WrongInput, "%v", err)
 	}
 
-	if err := r.keys(s, a); err != nil {
+	if err := r.changeKeys(s, a); err != nil {
 		return err
 	}
 	a.Comments = r.mergeComments(s, a)
@@ -228,7 +228,7 @@ func (r AdminRequest) into(s *state.State, a *state.Admin, now time.Time) error 
 			withHint("gnt-cluster modify --ssh-setup=yes changes that")
 	}
 
-	if err := r.from(s, a); err != nil {
+	if err := r.changeFrom(s, a); err != nil {
 		return err
 	}
 	if err := r.changeScope(s, a); err != nil {
@@ -244,14 +244,14 @@ func (r AdminRequest) into(s *state.State, a *state.Admin, now time.Time) error 
 		a.Until = candmap.Stamp(*r.Until)
 	}
 
-	if err := r.recipient(a, now); err != nil {
+	if err := r.changeRecipient(a, now); err != nil {
 		return err
 	}
 	return r.checkScopedPowers(s, a)
 }
 
-// recipient changes the key to which secrets are encrypted for the person.
-func (r AdminRequest) recipient(a *state.Admin, now time.Time) error {
+// changeRecipient changes the key to which secrets are encrypted for the person.
+func (r AdminRequest) changeRecipient(a *state.Admin, now time.Time) error {
 	if r.Recipient == nil {
 		return nil
 	}

@@ -55,7 +55,7 @@ func CheckParams(s *state.State, c state.ParamsPatch, rapi bool) error {
 		}
 	}
 	if is(c.SSHSetup, false) {
-		return mayLeaveSSH(s)
+		return checkSSHSetupOff(s)
 	}
 	return nil
 }
@@ -115,9 +115,9 @@ func ListReachWarnings(s *state.State, next state.Params, now time.Time) []Messa
 		finding.RunInCluster("gnt-cluster admin add NAME --ssh-key FILE").WithCondition("to add one"))}
 }
 
-// mayLeaveSSH checks whether Rolekey may stop managing the root account's SSH files. It returns an
+// checkSSHSetupOff checks whether Rolekey may stop managing the root account's SSH files. It returns an
 // error if any administrator has SSH keys, because the nodes would remove those keys.
-func mayLeaveSSH(s *state.State) error {
+func checkSSHSetupOff(s *state.State) error {
 	var names []string
 	for _, a := range s.Admins {
 		if len(a.SSH) > 0 {

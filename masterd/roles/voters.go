@@ -81,7 +81,7 @@ func NextVoters(v View) VoterStep {
 
 	want := v.wanted()
 	for _, next := range []func([]cluster.NodeID) (VoterStep, bool){
-		v.repairMap, v.removeFormerCandidates, v.addStandby, v.demoteSurplus, v.addVoters, v.moveMap,
+		v.repairMap, v.removeFormerCandidates, v.addStandby, v.demoteSurplus, v.addVoters, v.updateMapVoters,
 	} {
 		if s, ok := next(want); ok {
 			return s
@@ -212,7 +212,7 @@ func (v View) pick(voters []cluster.NodeID) []cluster.NodeID {
 // anymore. It tries unresponsive voters first, then other voters, then non-voters.
 func (v View) removeFormerCandidates([]cluster.NodeID) (VoterStep, bool) {
 	former := v.deadFirst(subtract(subtract(v.RaftVoters, v.Candidates), v.MapVoters))
-	if id, ok := v.mayLeave(former); ok {
+	if id, ok := v.findRemovableVoter(former); ok {
 		return VoterStep{Kind: RemoveRaft, Node: id}, true
 	}
 	if gone := subtract(v.RaftNonvoters, v.Candidates); len(gone) > 0 {
@@ -235,7 +235,7 @@ func (v View) addStandby([]cluster.NodeID) (VoterStep, bool) {
 // want nor a voter in the map.
 func (v View) demoteSurplus(want []cluster.NodeID) (VoterStep, bool) {
 	surplus := v.deadFirst(subtract(subtract(v.RaftVoters, want), v.MapVoters))
-	id, ok := v.mayLeave(surplus)
+	id, ok := v.findRemovableVoter(surplus)
 	return VoterStep{Kind: DemoteRaft, Node: id}, ok
 }
 
@@ -250,8 +250,8 @@ func (v View) addVoters(want []cluster.NodeID) (VoterStep, bool) {
 	return VoterStep{}, false
 }
 
-// moveMap returns a step that sets the map's voters to want, once all nodes in want are voters in raft.
-func (v View) moveMap(want []cluster.NodeID) (VoterStep, bool) {
+// updateMapVoters returns a step that sets the map's voters to want, once all nodes in want are voters in raft.
+func (v View) updateMapVoters(want []cluster.NodeID) (VoterStep, bool) {
 	if slices.Equal(want, v.MapVoters) || len(subtract(want, v.RaftVoters)) > 0 {
 		return VoterStep{}, false
 	}
@@ -264,9 +264,9 @@ func (v View) maySetMap(voters []cluster.NodeID) bool {
 	return len(voters) > 0 && v.majority(v.MapVoters) && v.majority(voters)
 }
 
-// mayLeave returns the first node in ids that can safely stop being a raft voter, because a majority of
+// findRemovableVoter returns the first node in ids that can safely stop being a raft voter, because a majority of
 // the remaining voters is reachable.
-func (v View) mayLeave(ids []cluster.NodeID) (cluster.NodeID, bool) {
+func (v View) findRemovableVoter(ids []cluster.NodeID) (cluster.NodeID, bool) {
 	for _, id := range ids {
 		if v.majority(without(v.RaftVoters, id)) {
 			return id, true

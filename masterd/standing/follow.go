@@ -43,7 +43,7 @@ type Config struct {
 // called concurrently.
 type Follower struct {
 	Config
-	taking chan struct{} // acts as a mutex that is held while a report from noded is applied
+	applying chan struct{} // acts as a mutex that is held while a report from noded is applied
 
 	mu   sync.Mutex
 	node *Node // nil if this machine is not known to be in a cluster
@@ -54,7 +54,9 @@ type Follower struct {
 }
 
 // NewFollower returns a Follower that knows of no cluster yet.
-func NewFollower(cfg Config) *Follower { return &Follower{Config: cfg, taking: make(chan struct{}, 1)} }
+func NewFollower(cfg Config) *Follower {
+	return &Follower{Config: cfg, applying: make(chan struct{}, 1)}
+}
 
 // Node returns this node's cluster membership, or nil if this machine is not known to be in a cluster.
 func (f *Follower) Node() *Node {
@@ -108,22 +110,22 @@ func (f *Follower) Take(ctx context.Context, v *rpc.LocalViewReply) error {
 		return err
 	}
 	defer end()
-	return f.take(ctx, v)
+	return f.applyView(ctx, v)
 }
 
 // begin acquires the lock that serializes the processing of noded's reports, and returns a function
 // that releases it. Without the lock, two concurrent reports could each create a Node.
 func (f *Follower) begin(ctx context.Context) (end func(), err error) {
 	select {
-	case f.taking <- struct{}{}:
-		return func() { <-f.taking }, nil
+	case f.applying <- struct{}{}:
+		return func() { <-f.applying }, nil
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
 }
 
-func (f *Follower) take(ctx context.Context, v *rpc.LocalViewReply) error {
-	f.takeEvictions(v.Evicted)
+func (f *Follower) applyView(ctx context.Context, v *rpc.LocalViewReply) error {
+	f.applyEvictions(v.Evicted)
 	f.hints.Store(&v.Hints)
 
 	if v.Cluster.IsZero() {
@@ -196,7 +198,7 @@ func isTrustedByRoot(k *candmap.Keeper, v *rpc.LocalViewReply, err error) bool {
 	return false
 }
 
-func (f *Follower) takeEvictions(list []rpc.Eviction) {
+func (f *Follower) applyEvictions(list []rpc.Eviction) {
 	var ids []cluster.NodeID
 	for _, e := range list {
 		ids = append(ids, e.Node)

@@ -132,7 +132,7 @@ func (s *State) listAccessItems() (out []accessItem) {
 // size of the roster's index is limited, it returns at most candmap.MaxCandidates items. Any further
 // nodes are treated as demoted.
 func (s *State) listWaitingItems() (out []accessItem) {
-	waiting := s.sortedIDs(func(n *Node) bool { return n.WasCandidate })
+	waiting := s.selectNodesByID(func(n *Node) bool { return n.WasCandidate })
 	for _, n := range waiting[:min(len(waiting), candmap.MaxCandidates)] {
 		out = append(out, accessItem{Waiting: n.UUID})
 	}

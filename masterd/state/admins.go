@@ -132,7 +132,7 @@ func (c *AdminChange) apply(d *draft) error {
 	}
 
 	d.Admins = notEmpty(kept)
-	d.mapped = true
+	d.mapMayChange = true
 	d.recordRecipientOwner(d.Admin(c.Name))
 	if old != nil && old.Recipient != "" && (c.Set == nil || c.Set.Recipient != old.Recipient) {
 		d.Lock.renew()

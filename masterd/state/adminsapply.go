@@ -91,7 +91,7 @@ func (c *AdminsChange) apply(d *draft) (err error) {
 	}
 
 	d.Admins = notEmpty(kept)
-	d.mapped = true
+	d.mapMayChange = true
 	has := d.Recipients()
 	if slices.ContainsFunc(had, func(r Recipient) bool { return !slices.Contains(has, r) }) {
 		d.Lock.renew()

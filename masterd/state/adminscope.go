@@ -73,7 +73,7 @@ func (s *State) ListOpenNodes(a *Admin, at time.Time) (nodes []cluster.NodeID) {
 		nodes, _ = s.ResolveNodes(a)
 		return nodes
 	}
-	for _, n := range s.sortedIDs(func(*Node) bool { return true }) {
+	for _, n := range s.selectNodesByID(func(*Node) bool { return true }) {
 		nodes = append(nodes, n.UUID)
 	}
 	return nodes

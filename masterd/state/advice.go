@@ -9,8 +9,8 @@ import (
 	"rolekey/pki"
 )
 
-// needsNewString lists the error codes of a refused join whose hint advises creating a new join token.
-var needsNewString = []cluster.Code{cluster.CodeTokenUnknown, cluster.CodeTokenUsed, cluster.CodeTokenExpired, cluster.CodeTokenNodeMismatch}
+// needsNewToken lists the error codes of a refused join whose hint advises creating a new join token.
+var needsNewToken = []cluster.Code{cluster.CodeTokenUnknown, cluster.CodeTokenUsed, cluster.CodeTokenExpired, cluster.CodeTokenNodeMismatch}
 
 // Advise takes refused, the error for a join with the token of r, and adapts its hint so that the
 // suggested commands work in this state. A member of the cluster can only be added with --readd, which
@@ -18,7 +18,7 @@ var needsNewString = []cluster.Code{cluster.CodeTokenUnknown, cluster.CodeTokenU
 // nor removed.
 func (s *State) Advise(r pki.Record, refused error) error {
 	var e *cluster.Error
-	if !errors.As(refused, &e) || !slices.Contains(needsNewString, e.Code) {
+	if !errors.As(refused, &e) || !slices.Contains(needsNewToken, e.Code) {
 		return refused
 	}
 

@@ -116,7 +116,7 @@ func (s *State) step(c Command) (*draft, *cluster.Error) {
 	if s.Founded() == (c.Kind == KindGenesis) {
 		return nil, cluster.Errorf(cluster.CodeConflict, "%s: the cluster must be founded first, and only once", c.Kind)
 	}
-	if err := s.mayEmit(b); err != nil {
+	if err := s.checkCommandLevel(b); err != nil {
 		return nil, asError(fmt.Errorf("%s: %w", c.Kind, err))
 	}
 
@@ -152,7 +152,7 @@ type draft struct {
 	ownsGrants       bool // Grants has been copied, and may be modified
 	remote           bool // the change is treated as a request over the remote API
 	ownJobs          bool
-	mapped           bool // map or roster may have changed
+	mapMayChange     bool // map or roster may have changed
 	anew             bool // make a new map even if its content is unchanged
 	res              Result
 
@@ -169,7 +169,7 @@ type draft struct {
 // result. It then derives the next candidate map and stores it in d, if its content differs from the
 // current map or d.anew is set.
 func (d *draft) deriveMap(before *State) error {
-	if !d.mapped {
+	if !d.mapMayChange {
 		return nil
 	}
 	if err := d.checkGanetiConflicts(before); err != nil {
@@ -184,7 +184,7 @@ func (d *draft) deriveMap(before *State) error {
 		return err
 	}
 	d.followKeptFiles(before)
-	d.settleReturned()
+	d.pruneRecovered()
 
 	if err := d.checkNamedNodes(before); err != nil {
 		return err
@@ -258,7 +258,7 @@ func (d *draft) putNode(n *Node) {
 		d.ownNodes = true
 	}
 	d.Nodes[n.UUID] = n
-	d.mapped = true
+	d.mapMayChange = true
 }
 
 func (d *draft) putJob(j *Job) {

@@ -21,7 +21,7 @@ func (c *AdmissionCreate) apply(d *draft) error {
 	if err := d.mayReadd(r.Node, r.Name); err != nil {
 		return err
 	}
-	if err := cmp.Or(d.checkCapableWish(r.Name, r.MasterCapable), d.checkAdmittedTags(r)); err != nil {
+	if err := cmp.Or(d.checkCapableOption(r.Name, r.MasterCapable), d.checkAdmittedTags(r)); err != nil {
 		return err
 	}
 
@@ -222,7 +222,7 @@ func (d *draft) admit(c *NodeAdmit, r pki.Record, old *Node) error {
 		}
 	}
 
-	if err := cmp.Or(d.checkUnique(n), d.checkCapableWish(r.Name, r.MasterCapable)); err != nil {
+	if err := cmp.Or(d.checkUnique(n), d.checkCapableOption(r.Name, r.MasterCapable)); err != nil {
 		return err
 	}
 

@@ -52,7 +52,7 @@ func (c *SetMaster) apply(d *draft) error {
 		return conflict("node %s is not a master candidate, so it cannot become master", c.Node)
 	}
 	d.Master = c.Node
-	d.mapped = true
+	d.mapMayChange = true
 	d.anew = c.Anew
 	d.res.Node = c.Node
 	return nil
@@ -82,13 +82,13 @@ func (d *draft) setVoters(voters *[]cluster.NodeID) error {
 			d.putNode(&c)
 		}
 	}
-	d.mapped = true
+	d.mapMayChange = true
 	return nil
 }
 
 func (c *ParamsChange) apply(d *draft) error {
 	d.Params = d.Params.Patch(c.Params)
-	d.mapped = true
+	d.mapMayChange = true
 	return d.linkJob(c.Job)
 }
 
@@ -97,17 +97,17 @@ func (c *FeatureLevel) apply(d *draft) error {
 		return conflict("feature level %d: it is %d already, and only rises", c.Level, d.FeatureLevel)
 	}
 	if d.FeatureLevel < LevelGrants && c.Level >= LevelGrants {
-		d.doubtOpen()
+		d.markOpenTokensRemote()
 	}
 	d.FeatureLevel = c.Level
-	d.mapped = true
+	d.mapMayChange = true
 	return nil
 }
 
-// doubtOpen marks all unused join tokens as requested over the remote API. It is called when the
+// markOpenTokensRemote marks all unused join tokens as requested over the remote API. It is called when the
 // cluster reaches LevelGrants, because records from lower feature levels do not store how the token was
 // requested. The administrator must then confirm the grants of the nodes that join with these tokens.
-func (d *draft) doubtOpen() {
+func (d *draft) markOpenTokensRemote() {
 	table := maps.Clone(d.Admissions)
 	for id, r := range table {
 		if r.State == pki.RecordOpen {
@@ -121,7 +121,7 @@ func (d *draft) doubtOpen() {
 func (c *ClusterChange) apply(d *draft) error {
 	if c.Name != nil {
 		d.Cluster.Name = *c.Name
-		d.mapped = true
+		d.mapMayChange = true
 	}
 
 	d.Cluster.Tags = mergeTags(d.Cluster.Tags, c.AddTags, c.DelTags)

@@ -84,7 +84,7 @@ func (c *grantsWire) apply(d *draft) error {
 	g.Text = c.Text
 	g.Config = c.Config
 	g.catalog = nil
-	d.mapped = true
+	d.mapMayChange = true
 	g.Renewals = dropRecords(g.Renewals, func(r GrantRenewal) bool { return g.Config.Grant(r.Grant) == nil })
 
 	if err := g.followAuthorities(c.New, d.now); err != nil {
@@ -94,10 +94,10 @@ func (c *grantsWire) apply(d *draft) error {
 	return d.checkSubjects(&before)
 }
 
-// lastEnd returns the latest expiry among the recorded certificates that the service CAs have issued to
+// lastCertificateExpiry returns the latest expiry among the recorded certificates that the service CAs have issued to
 // nodes and people.
-func (s *State) lastEnd() time.Time {
-	last := s.Grants.findPeopleEnd()
+func (s *State) lastCertificateExpiry() time.Time {
+	last := s.Grants.findPeopleExpiry()
 	for _, n := range s.Nodes {
 		if n.Issued == nil {
 			continue
@@ -115,7 +115,7 @@ func (s *State) lastEnd() time.Time {
 // A record is kept until the certificates issued so far have expired.
 func (d *draft) moveGrants(next *grants.Config) {
 	g := d.Grants
-	until := d.lastEnd()
+	until := d.lastCertificateExpiry()
 	keep := d.findLastKeep()
 
 	moved := slices.Clone(g.Moved)
@@ -209,7 +209,7 @@ func (c *grantValueWire) apply(d *draft) error {
 
 	d.followReplacedSecrets(before)
 	g.catalog = nil
-	d.mapped = true
+	d.mapMayChange = true
 	return nil
 }
 
@@ -297,10 +297,10 @@ func (c *GrantIssue) apply(d *draft) error {
 	}
 
 	n := *old
-	mapped := d.mapped
+	mapped := d.mapMayChange
 	n.Issued = next
 	d.putNode(&n)
-	d.mapped = mapped // undo putNode's flag: Issued is in neither the map nor the roster
+	d.mapMayChange = mapped // undo putNode's flag: Issued is in neither the map nor the roster
 	d.res.Node = c.Node
 	return nil
 }

@@ -83,13 +83,13 @@ func (c *authoritiesWire) apply(d *draft) error {
 
 	if c.Step != AuthoritiesRequest && c.Step != AuthoritiesFinish {
 		d.Grants.catalog = nil
-		d.mapped = true
+		d.mapMayChange = true
 	}
 	return d.linkJob(c.Job)
 }
 
 func (c *authoritiesWire) changeAll(d *draft) error {
-	last := d.lastEnd()
+	last := d.lastCertificateExpiry()
 	for i := range d.Grants.Authorities {
 		if err := c.change(d, &d.Grants.Authorities[i], last); err != nil {
 			return err

@@ -22,13 +22,13 @@ func (d *draft) adoptGrants(newest *candmap.Roster) {
 	d.deriveGrants(nil)
 	var until time.Time
 	if d.Grants != nil {
-		until = d.Grants.longestEnd(d.now)
+		until = d.Grants.longestExpiry(d.now)
 	}
 
 	for _, r := range newest.Nodes() {
 		n := d.Nodes[r.UUID] // may be modified, because adoptNode has copied it
 		if d.Grants != nil && (n.Issued == nil || n.Issued.Incarnation != n.Incarnation) {
-			n.Issued = n.skipIssues(until, d.computeKeep(until.Sub(d.now))).Issued
+			n.Issued = n.assumeUnknownIssues(until, d.computeKeep(until.Sub(d.now))).Issued
 		}
 
 		wasHeld := !n.HeldGrants.IsZero()
@@ -47,7 +47,7 @@ func (d *draft) adoptGrants(newest *candmap.Roster) {
 
 		n.HeldGrants = r.Grants
 		if r.Grants.IsZero() {
-			n.distrust()
+			n.withholdGrants()
 		}
 		d.FeatureLevel = max(d.FeatureLevel, LevelGrants)
 	}
@@ -76,25 +76,25 @@ func (d *draft) adoptGrants(newest *candmap.Roster) {
 // had their keys.
 const unknownIssues = 8
 
-// skipIssues returns s with records for the service certificates that may have been issued after s was
+// assumeUnknownIssues returns s with records for the service certificates that may have been issued after s was
 // saved, so that they are revoked if their node loses the grant. It does not modify s.
-func (s *State) skipIssues(now time.Time) *State {
+func (s *State) assumeUnknownIssues(now time.Time) *State {
 	if s.Grants == nil || len(s.Grants.Authorities) == 0 {
 		return s
 	}
 	out := *s
-	until := s.Grants.longestEnd(now)
+	until := s.Grants.longestExpiry(now)
 	out.Grants = s.assumePersonIssues(now)
 	out.Nodes = make(map[cluster.NodeID]*Node, len(s.Nodes))
 	for id, n := range s.Nodes {
-		out.Nodes[id] = n.skipIssues(until, s.computeKeep(until.Sub(now)))
+		out.Nodes[id] = n.assumeUnknownIssues(until, s.computeKeep(until.Sub(now)))
 	}
 	return &out
 }
 
-// longestEnd returns an upper bound for the expiry of a certificate that any grant issues at the time
+// longestExpiry returns an upper bound for the expiry of a certificate that any grant issues at the time
 // now.
-func (g *Grants) longestEnd(now time.Time) time.Time {
+func (g *Grants) longestExpiry(now time.Time) time.Time {
 	longest := grants.DefaultLifetime
 	for _, g := range g.Config.Grants {
 		if g.Certificate != nil {
@@ -104,7 +104,7 @@ func (g *Grants) longestEnd(now time.Time) time.Time {
 	return now.Add(longest)
 }
 
-func (n *Node) skipIssues(until time.Time, keep time.Duration) *Node {
+func (n *Node) assumeUnknownIssues(until time.Time, keep time.Duration) *Node {
 	next := Issued{Incarnation: n.Incarnation}
 	if n.Issued != nil && n.Issued.Incarnation == n.Incarnation {
 		next = *n.Issued

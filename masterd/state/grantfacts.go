@@ -37,7 +37,7 @@ func (d *draft) followFacts(before *State) {
 func (n *Node) followFacts(old *Node, byRoot bool, level int) {
 	if old == nil {
 		if !byRoot {
-			n.distrust()
+			n.withholdGrants()
 		}
 		return
 	}
@@ -45,7 +45,7 @@ func (n *Node) followFacts(old *Node, byRoot bool, level int) {
 	from, now := old.facts(), n.facts()
 	another := old.Incarnation != n.Incarnation
 	if (another && !byRoot) || (!n.HeldGrants.IsZero() && (another || (level < LevelVerbatim && !from.Within(&now)))) {
-		n.distrust()
+		n.withholdGrants()
 		return
 	}
 
@@ -85,8 +85,8 @@ func (s *State) certifies(n, other *Node) bool {
 		(c.Name == other.Name || slices.ContainsFunc(c.Addresses, func(a netip.Addr) bool { return slices.Contains(other.Addresses, a) }))
 }
 
-// distrust withholds all grants from the node until the administrator confirms them.
-func (n *Node) distrust() {
+// withholdGrants withholds all grants from the node until the administrator confirms them.
+func (n *Node) withholdGrants() {
 	n.HeldGrants = cluster.Digest{}
 	n.Confirmed = &grants.Facts{Name: n.Name, Addresses: n.Addresses, Selectors: []string{}}
 }

@@ -80,7 +80,7 @@ func (s *State) deriveGrants(before *State) {
 	known := grants.Selections{}
 	for id, n := range s.Nodes {
 		if before != nil {
-			if g := before.lists[id]; g != nil && g.catalog == s.Grants.catalog && g.node.getsAs(n) {
+			if g := before.lists[id]; g != nil && g.catalog == s.Grants.catalog && g.node.hasSameGrantInputs(n) {
 				s.lists[id] = g
 				continue
 			}
@@ -89,8 +89,8 @@ func (s *State) deriveGrants(before *State) {
 	}
 }
 
-// getsAs reports whether n and o agree in all fields that determine which grants a node receives.
-func (n *Node) getsAs(o *Node) bool {
+// hasSameGrantInputs reports whether n and o agree in all fields that determine which grants a node receives.
+func (n *Node) hasSameGrantInputs(o *Node) bool {
 	return n == o || (n.Incarnation == o.Incarnation && n.Name == o.Name && n.Flags == o.Flags && n.WasCandidate == o.WasCandidate &&
 		n.Ganeti.Role == o.Ganeti.Role && n.Confirmed == o.Confirmed && slices.Equal(n.Addresses, o.Addresses) && slices.Equal(n.Tags, o.Tags))
 }

@@ -104,7 +104,7 @@ func (s *State) FindEntitlement(person, grant string, now time.Time) (Entitlemen
 			WithHint("on the master: gnt-cluster suspended")
 	}
 
-	e := Entitlement{p, s.Grants.Authority(p.Grant.Certificate.Authority), login.Digest, s.findAccessEnd(login)}
+	e := Entitlement{p, s.Grants.Authority(p.Grant.Certificate.Authority), login.Digest, s.findAccessExpiry(login)}
 	if !now.Before(e.Ends) {
 		return Entitlement{}, cluster.Errorf(cluster.CodeForbidden, "the access of %s expired at %s", person, e.Ends.Format(time.RFC3339)).
 			WithHint("gnt-cluster admin show %s", person)
@@ -120,14 +120,14 @@ func (s *State) findPersonGrant(person, grant string) (_ PersonGrant, named bool
 	return PersonGrant{person, g}, g != nil && slices.Contains(g.To, grants.ToAdmin+person)
 }
 
-// findAccessEnd returns when the remote API stops accepting an administrator's certificate.
-func (s *State) findAccessEnd(login *RAPIAdmin) time.Time {
+// findAccessExpiry returns when the remote API stops accepting an administrator's certificate.
+func (s *State) findAccessExpiry(login *RAPIAdmin) time.Time {
 	end := login.NotAfter
-	if a := s.Admin(login.Name); a != nil && isEarlierEnd(a.Until, end) {
+	if a := s.Admin(login.Name); a != nil && isEarlierExpiry(a.Until, end) {
 		end = a.Until
 	}
 	for _, r := range s.ListSuspended(HolderPerson, login.Name) {
-		if r.Kind == ReturnedUntil && isEarlierEnd(r.Until, end) {
+		if r.Kind == ReturnedUntil && isEarlierExpiry(r.Until, end) {
 			end = r.Until
 		}
 	}
@@ -160,9 +160,9 @@ func (e *Entitlement) allows(c *PersonCertificate) bool {
 	return c.Login == e.Login && c.Terms == e.DigestTerms() && !c.Until.After(e.Ends)
 }
 
-// findPeopleEnd returns the latest expiry of the certificates issued to people, or zero if there are
+// findPeopleExpiry returns the latest expiry of the certificates issued to people, or zero if there are
 // none.
-func (g *Grants) findPeopleEnd() (last time.Time) {
+func (g *Grants) findPeopleExpiry() (last time.Time) {
 	if g == nil {
 		return last
 	}

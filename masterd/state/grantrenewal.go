@@ -39,6 +39,6 @@ func (c *GrantRenewal) apply(d *draft) error {
 
 	d.Grants.Renewals = append(selectRecords(d.Grants.Renewals, func(r GrantRenewal) bool { return r.Grant != c.Grant }), *c)
 	d.Grants.catalog = nil
-	d.mapped = true
+	d.mapMayChange = true
 	return nil
 }

@@ -80,7 +80,7 @@ func (d *draft) revokeLost(before *State) {
 		for _, i := range items {
 			serials := d.listSerials(node, i.Name)
 			issuers := d.Grants.issuersOf(i)
-			d.noteLostGrant(node.Name, i.Name, serials, before.Grants.listIssuingRoots(issuers...))
+			d.collectLostGrant(node.Name, i.Name, serials, before.Grants.listIssuingRoots(issuers...))
 			for _, name := range issuers {
 				lost[name] = append(lost[name], serials...)
 			}

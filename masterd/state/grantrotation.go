@@ -87,9 +87,9 @@ type LeftBehind struct {
 // MaxLeftBehind is the maximum number of LeftBehind records for one CA.
 const MaxLeftBehind = 1024
 
-// noteLeftBehind adds list to a.LeftBehind, replacing earlier records for the same services. It keeps
+// recordLeftBehind adds list to a.LeftBehind, replacing earlier records for the same services. It keeps
 // the newest MaxLeftBehind records.
-func (a *GrantAuthority) noteLeftBehind(list []LeftBehind) {
+func (a *GrantAuthority) recordLeftBehind(list []LeftBehind) {
 	a.LeftBehind = append(selectRecords(a.LeftBehind, func(old LeftBehind) bool {
 		return !slices.ContainsFunc(list, func(l LeftBehind) bool { return l.Node == old.Node && l.Grant == old.Grant })
 	}), list...)
@@ -144,8 +144,8 @@ func (c *authoritiesWire) changeOne(d *draft) error {
 	if !d.Grants.Held.IsZero() {
 		return conflict("since a recovery it is not sure what the nodes trust")
 	}
-	a.noteLeftBehind(c.Only.LeftBehind)
-	return c.change(d, a, d.lastEnd())
+	a.recordLeftBehind(c.Only.LeftBehind)
+	return c.change(d, a, d.lastCertificateExpiry())
 }
 
 // makeRoom checks that the CA a can take the new root certificate in c. If a already has a next root

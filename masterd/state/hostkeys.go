@@ -27,7 +27,7 @@ func (p *PendingHostKeys) Digest() (cluster.Digest, error) {
 	return cluster.DigestOf(b), err
 }
 
-func (p *PendingHostKeys) says(keys []cluster.SSHKey, port uint16) bool {
+func (p *PendingHostKeys) matchesClaim(keys []cluster.SSHKey, port uint16) bool {
 	return p != nil && p.Port == port && sameHostKeys(p.Keys, keys)
 }
 
@@ -109,10 +109,10 @@ func (n *Node) judge(c *HostKeysClaim) HostKeysVerdict {
 		return HostKeysWithdraw
 	case current:
 		return HostKeysCurrent
-	case p.says(c.Keys, c.Port) && p.Rejected:
+	case p.matchesClaim(c.Keys, c.Port) && p.Rejected:
 		return HostKeysRejected
 	case n.Flags.MasterCandidate || n.WasCandidate:
-		if p.says(c.Keys, c.Port) {
+		if p.matchesClaim(c.Keys, c.Port) {
 			return HostKeysWaits
 		}
 		return HostKeysPending

@@ -97,9 +97,9 @@ func (s *State) IsMarked(name cluster.Name) bool {
 	return slices.ContainsFunc(s.Removed, func(t Tombstone) bool { return t.WasScoped && t.Name == name })
 }
 
-// checkCapableWish refuses a join token that requests master_capable=yes for a node name that has been
+// checkCapableOption refuses a join token that requests master_capable=yes for a node name that has been
 // in a scope. capable is nil if the token does not specify the flag.
-func (s *State) checkCapableWish(name cluster.Name, capable *bool) error {
+func (s *State) checkCapableOption(name cluster.Name, capable *bool) error {
 	if capable != nil && *capable && s.IsMarked(name) {
 		return refuseMarked(name)
 	}

@@ -46,7 +46,7 @@ func (u *JobUpdate) storeFindings(j *Job, d *draft) error {
 		return nil
 	}
 
-	if err := d.mayEmit(u); err != nil {
+	if err := d.checkCommandLevel(u); err != nil {
 		return err
 	}
 	if measureJSON(u.Findings) > maxFindings {

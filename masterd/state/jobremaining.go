@@ -80,7 +80,7 @@ func (u *JobUpdate) storeRemaining(j *Job, d *draft) error {
 	if len(u.Remaining) == 0 {
 		return nil
 	}
-	if err := d.mayEmit(u); err != nil {
+	if err := d.checkCommandLevel(u); err != nil {
 		return err
 	}
 	if measureJSON(u.Remaining) > MaxRemaining {
@@ -100,7 +100,7 @@ func shortenRemaining(list remaining.List, limit int) remaining.List {
 
 	room := limit - summaryRoom
 	fits := make([]bool, len(list))
-	for _, i := range orderByTurns(list) {
+	for _, i := range orderRoundRobin(list) {
 		if size := measureJSON(list[i]) + len(","); size <= room {
 			room -= size
 			fits[i] = true
@@ -120,9 +120,9 @@ func shortenRemaining(list remaining.List, limit int) remaining.List {
 	return append(kept, summarizeRemaining(worst, fmt.Sprintf("the job has no room for %d more entries, about this or other nodes", len(omitted))))
 }
 
-// orderByTurns returns the indexes of list in round-robin order: the first entry of each node, then the
+// orderRoundRobin returns the indexes of list in round-robin order: the first entry of each node, then the
 // second entry of each node, and so on.
-func orderByTurns(list remaining.List) []int {
+func orderRoundRobin(list remaining.List) []int {
 	order := make([]int, len(list))
 	turn := make([]int, len(list))
 	seen := map[string]int{}

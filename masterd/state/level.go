@@ -90,9 +90,9 @@ type raiser interface {
 	raises() int
 }
 
-// mayEmit returns an error if b needs a higher feature level than the cluster has, because some nodes
+// checkCommandLevel returns an error if b needs a higher feature level than the cluster has, because some nodes
 // could not read the command.
-func (s *State) mayEmit(b body) error {
+func (s *State) checkCommandLevel(b body) error {
 	l, ok := b.(leveled)
 	if !ok || l.level() <= s.FeatureLevel {
 		return nil

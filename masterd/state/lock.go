@@ -92,7 +92,7 @@ func (c *LockChange) apply(d *draft) error {
 	if err := d.checkLock(); err != nil {
 		return err
 	}
-	d.mapped = true
+	d.mapMayChange = true
 	return d.linkJob(c.Job)
 }
 

@@ -205,7 +205,7 @@ func findRevokedLogin(r *Returned, p *candmap.Person) bool {
 	case r.Kind == ReturnedOptions:
 		return findStricterOptions(r, p)
 	case r.Kind == ReturnedUntil:
-		earlier := isEarlierEnd(p.Until, r.Until)
+		earlier := isEarlierExpiry(p.Until, r.Until)
 		r.Until = p.Until
 		return earlier
 	}
@@ -215,8 +215,8 @@ func findRevokedLogin(r *Returned, p *candmap.Person) bool {
 	return narrower
 }
 
-// isEarlierEnd reports whether the expiry a is earlier than the expiry b. A zero time means no expiry.
-func isEarlierEnd(a, b time.Time) bool { return !a.IsZero() && (b.IsZero() || a.Before(b)) }
+// isEarlierExpiry reports whether the expiry a is earlier than the expiry b. A zero time means no expiry.
+func isEarlierExpiry(a, b time.Time) bool { return !a.IsZero() && (b.IsZero() || a.Before(b)) }
 
 func coversNetwork(list []netip.Prefix, n netip.Prefix) bool {
 	return slices.ContainsFunc(list, func(p netip.Prefix) bool { return p.Bits() <= n.Bits() && p.Contains(n.Addr()) })

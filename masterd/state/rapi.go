@@ -137,7 +137,7 @@ func (c *rapiUserWire) apply(d *draft) error {
 	}
 
 	d.RAPI.Users = notEmpty(users)
-	d.mapped = true
+	d.mapMayChange = true
 	return d.RAPI.check()
 }
 
@@ -156,7 +156,7 @@ func (c *RAPIAdminChange) apply(d *draft) error {
 	}
 
 	d.RAPI.Admins = notEmpty(admins)
-	d.mapped = true
+	d.mapMayChange = true
 	return d.RAPI.check()
 }
 

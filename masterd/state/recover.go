@@ -59,7 +59,7 @@ type Revival struct {
 // Apart from the new machine in r.Replace, no node becomes a candidate unless the newest map lists it.
 // Nobody regains access that had been revoked as of that map.
 func Recover(s *State, r Revival) (*State, error) {
-	s = s.skipIssues(candmap.Stamp(r.Issued))
+	s = s.assumeUnknownIssues(candmap.Stamp(r.Issued))
 	d, newest, err := revive(s, r)
 	if err != nil {
 		return nil, fmt.Errorf("recover state: %w", err)
@@ -140,7 +140,7 @@ func revive(s *State, r Revival) (*draft, *candmap.Map, error) {
 		d.adoptCAs(r)
 	}
 	if !contained || r.Old {
-		d.revokeOpen()
+		d.revokeOpenTokens()
 	}
 
 	d.dropPendingIsolation()
@@ -308,10 +308,10 @@ func (d *draft) adoptNode(r candmap.RosterNode, m *candmap.Map) {
 	d.Nodes[n.UUID] = n
 }
 
-// revokeOpen revokes all join tokens that the recovered state records as unused, because they may have
+// revokeOpenTokens revokes all join tokens that the recovered state records as unused, because they may have
 // been used or revoked after the state was saved. A token that is already bound to a key remains valid
 // for that node only.
-func (d *draft) revokeOpen() {
+func (d *draft) revokeOpenTokens() {
 	table := maps.Clone(d.Admissions)
 	for id, r := range table {
 		if revoked, err := r.Revoke(); err == nil && r.State == pki.RecordOpen {
@@ -384,7 +384,7 @@ func (d *draft) install(r Revival, newest *candmap.Map) error {
 		d.Nodes[id] = &n
 	}
 
-	d.mapped = true
+	d.mapMayChange = true
 	return nil
 }
 
@@ -409,7 +409,7 @@ func (d *draft) replace(n Node) error {
 		n.Ganeti.Role = old.Ganeti.Role
 		n.Confirmed = old.Confirmed
 		if !old.HeldGrants.IsZero() {
-			n.distrust()
+			n.withholdGrants()
 		}
 	}
 
@@ -436,7 +436,7 @@ func (d *draft) replace(n Node) error {
 // when they answer, sorted by UUID. It leaves out offline nodes, which are promoted when they are set
 // online.
 func (s *State) Again() []*Node {
-	return s.sortedIDs(func(n *Node) bool {
+	return s.selectNodesByID(func(n *Node) bool {
 		return n.WasCandidate && !n.Flags.MasterCandidate && !n.Flags.Offline && !n.Flags.Drained && n.Flags.MasterCapable
 	})
 }

@@ -47,7 +47,7 @@ func (d *draft) adoptMarks(m *candmap.Map, old map[cluster.NodeID]*Node) {
 // scopes (IsolationConfirmed), so that the administrator must confirm them again. No map shows whether
 // the administrator has since removed the tags by which they would enter a scope.
 func (d *draft) dropPendingIsolation() {
-	for _, old := range d.sortedIDs(func(n *Node) bool { return n.Isolation == IsolationConfirmed }) {
+	for _, old := range d.selectNodesByID(func(n *Node) bool { return n.Isolation == IsolationConfirmed }) {
 		n := *old
 		n.Isolation = ""
 		d.putNode(&n)

@@ -29,7 +29,7 @@ func (c *RecoveryChange) level() int {
 
 func (c *RecoveryChange) apply(d *draft) error {
 	d.Recovery = c.Recovery
-	d.mapped = true
+	d.mapMayChange = true
 	return d.setRecoveryRecipients(c.Recipients)
 }
 
@@ -53,7 +53,7 @@ func OfferRecovery(s *State, r candmap.Recovery, meta Meta) ([]byte, error) {
 	copied := *s
 	d := &draft{State: &copied, now: candmap.Stamp(meta.Time)}
 	c := &RecoveryChange{Recovery: r}
-	if err := s.mayEmit(c); err != nil {
+	if err := s.checkCommandLevel(c); err != nil {
 		return nil, err
 	}
 

@@ -94,7 +94,7 @@ func (c *caWire) apply(d *draft) error {
 		return badFormat("CA: step %.40q", c.Step)
 	}
 
-	d.mapped = true
+	d.mapMayChange = true
 	return d.linkJob(c.Job)
 }
 
@@ -185,7 +185,7 @@ func (c *NodesCerts) apply(d *draft) error {
 		}
 	}
 
-	d.mapped = true
+	d.mapMayChange = true
 	return d.linkJob(c.Job)
 }
 
@@ -234,7 +234,7 @@ func (c *gossipKeysWire) apply(d *draft) error {
 		d.GossipToo = cluster.NewSecret(c.Keys[1])
 	}
 
-	d.mapped = true
+	d.mapMayChange = true
 	return d.linkJob(c.Job)
 }
 

@@ -20,7 +20,7 @@ func (d *draft) recordRecovery(r Revival, newest *candmap.Map) {
 		return
 	}
 
-	d.settleReturned()
+	d.pruneRecovered()
 	next := &Recovered{Epoch: newest.Epoch + 1, Time: d.now, Unheard: map[cluster.NodeID]uint64{}, Issuers: d.listIssuers(), Nodes: d.listNodeTable()}
 	if d.Recovered != nil {
 		next.Returned, next.Examined = d.Recovered.Returned, d.Recovered.Examined
@@ -48,7 +48,7 @@ func (d *draft) recordRecovery(r Revival, newest *candmap.Map) {
 	d.requireListing(next.Carried, newest)
 	d.recordEmptyNodes(next)
 	d.Recovered = next
-	d.settleReturned()
+	d.pruneRecovered()
 }
 
 // requireListing clears Marks in the restored candidate roles of the nodes that were candidates until

@@ -40,7 +40,7 @@ func TestLostGrantsOfNode(t *testing.T) {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	lose := func(version uint64, node cluster.Name, grant string, life time.Duration) {
 		var d draft
-		d.noteLostGrant(node, grant, []Revoked{{Until: now.Add(life)}}, nil)
+		d.collectLostGrant(node, grant, []Revoked{{Until: now.Add(life)}}, nil)
 		r.followGrants(d.lostGrants, &State{headMap: &candmap.Map{Epoch: 1, Version: version, Issued: now}})
 	}
 	lose(1, "node1", "web", 3*time.Hour)

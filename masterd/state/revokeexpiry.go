@@ -71,9 +71,9 @@ func (r *Revocations) ListLongerLeases(held cluster.Version) (list []Expiry) {
 	return list
 }
 
-// noteLeases adds an EarlierLease if the map with the given version has shortened a lease. earlier and
+// recordLeases adds an EarlierLease if the map with the given version has shortened a lease. earlier and
 // present are the expiry times under the old and the new leases.
-func (r *Revocations) noteLeases(version cluster.Version, earlier, present Expiry) {
+func (r *Revocations) recordLeases(version cluster.Version, earlier, present Expiry) {
 	if present.extend(earlier) == present {
 		return
 	}

@@ -60,10 +60,10 @@ func (d *draft) listNewMaps(before *State) (list []*candmap.Map) {
 // followMachines adds the nodes that were removed between the two states to r.Machines, and drops the
 // records of machines that have joined again.
 func (r *Revocations) followMachines(before, after *State) {
-	for _, n := range after.sortedIDs(func(n *Node) bool { return before.Nodes[n.UUID] == nil }) {
+	for _, n := range after.selectNodesByID(func(n *Node) bool { return before.Nodes[n.UUID] == nil }) {
 		r.takeBackMachine(n)
 	}
-	for _, n := range before.sortedIDs(func(n *Node) bool { return after.Nodes[n.UUID] == nil }) {
+	for _, n := range before.selectNodesByID(func(n *Node) bool { return after.Nodes[n.UUID] == nil }) {
 		r.recordMachine(n, before, after)
 	}
 }
@@ -82,15 +82,15 @@ func (r *Revocations) recordMachine(n *Node, before, after *State) *RemovedMachi
 	}
 
 	if after.FeatureLevel >= LevelInventory {
-		r.noteEnds(&r.Machines[last])
+		r.recordKeyExpiries(&r.Machines[last])
 	}
 	return &r.Machines[last]
 }
 
-// noteEnds fills in m.Ends for a newly removed machine, with the expiry dates that the machine's last
+// recordKeyExpiries fills in m.Ends for a newly removed machine, with the expiry dates that the machine's last
 // map sets for individual keys. It removes a key from m.Keys if the key has expired and the machine has
 // confirmed that no access by it remains.
-func (r *Revocations) noteEnds(m *RemovedMachine) {
+func (r *Revocations) recordKeyExpiries(m *RemovedMachine) {
 	cleared := r.FindClearance(m.Node)
 	for i := range r.Keys {
 		k := &r.Keys[i]
@@ -328,9 +328,9 @@ func (r *Revocations) limitRecipients() {
 	}
 }
 
-// noteLostGrant collects in d.lostGrants the certificates that are revoked because node has lost grant.
+// collectLostGrant collects in d.lostGrants the certificates that are revoked because node has lost grant.
 // recordRevocations stores them later.
-func (d *draft) noteLostGrant(node cluster.Name, grant string, serials []Revoked, roots []IssuingRoot) {
+func (d *draft) collectLostGrant(node cluster.Name, grant string, serials []Revoked, roots []IssuingRoot) {
 	if len(serials) == 0 {
 		return
 	}

@@ -78,7 +78,7 @@ func newMapStep(prev, next *candmap.Map, expiry Expiry, places memberPlaces) *ma
 // was and is specify how sshd obtains the authorized keys under prev and next.
 func (r *Revocations) followMap(prev, next *candmap.Map, was, is cluster.SSHAuthorize, places memberPlaces, level int) {
 	expiry := computeExpiry(prev, next.Issued, was)
-	r.noteLeases(next.At(), expiry, computeExpiry(next, next.Issued, is))
+	r.recordLeases(next.At(), expiry, computeExpiry(next, next.Issued, is))
 	step := newMapStep(prev, next, expiry, places)
 	if level >= LevelKeyLimits {
 		r.followKeyLimits(step)
@@ -116,7 +116,7 @@ func (r *Revocations) followKeys(step *mapStep, level int) {
 		}
 		given[k.Fingerprint] = true
 		if !k.Ends.IsZero() {
-			changed = append(changed, scheduleEnd(*k, old, next, expiry))
+			changed = append(changed, scheduleExpiry(*k, old, next, expiry))
 		}
 	}
 
@@ -137,9 +137,9 @@ func revokeKey(k listedKey, next *candmap.Map, e Expiry) RevokedKey {
 	return k
 }
 
-// scheduleEnd returns the record for k, a key for which the map next sets an expiry date. old is the
+// scheduleExpiry returns the record for k, a key for which the map next sets an expiry date. old is the
 // key's entry in the previous map, or nil if the key is new.
-func scheduleEnd(k listedKey, old *listedKey, next *candmap.Map, e Expiry) RevokedKey {
+func scheduleExpiry(k listedKey, old *listedKey, next *candmap.Map, e Expiry) RevokedKey {
 	k.Version = next.At()
 	k.Time = next.Issued
 	k.Expires = next.Issued

@@ -20,7 +20,7 @@ func (d *draft) listReplaced(before *State) []*Node {
 		return nil
 	}
 
-	return before.sortedIDs(func(old *Node) bool {
+	return before.selectNodesByID(func(old *Node) bool {
 		n := d.Nodes[old.UUID]
 		return n != nil && n.Incarnation > old.Incarnation && !sharesAddress(old.Addresses, n.Addresses)
 	})

@@ -159,7 +159,7 @@ func (r *Revocations) followSchedules(step *mapStep) {
 // shared.
 func (r *Revocations) limitPartial() {
 	byKey := map[string][]*RevokedKey{}
-	waiting := r.indexUncleared()
+	waiting := r.indexClearances()
 	for i := range r.Partial {
 		k := &r.Partial[i]
 		byKey[k.Fingerprint] = append(byKey[k.Fingerprint], k)
@@ -181,7 +181,7 @@ func (r *Revocations) limitPartial() {
 // Merging must never make a revocation seem complete. So a record is merged into one with an earlier
 // map version only if its nodes have completed the revocation. Otherwise the nodes move to a record
 // with a later version, which they must then confirm.
-func mergeTwoRecords(records []*RevokedKey, waiting unclearedNodes) []*RevokedKey {
+func mergeTwoRecords(records []*RevokedKey, waiting clearanceGroups) []*RevokedKey {
 	slices.SortStableFunc(records, func(a, b *RevokedKey) int { return a.Version.Compare(b.Version) })
 	from, into := 0, 1
 	if i := slices.IndexFunc(records[1:], waiting.isCleared); i >= 0 {
@@ -194,18 +194,18 @@ func mergeTwoRecords(records []*RevokedKey, waiting unclearedNodes) []*RevokedKe
 	return slices.Delete(records, from, from+1)
 }
 
-// unclearedNodes holds the groups of Revocations.Cleared, with the nodes of each group converted to a
+// clearanceGroups holds the groups of Revocations.Cleared, with the nodes of each group converted to a
 // bitmap.
-type unclearedNodes []clearedReach
+type clearanceGroups []clearedReach
 
 type clearedReach struct {
 	Clearance
 	nodes Reach
 }
 
-func (r *Revocations) indexUncleared() unclearedNodes {
+func (r *Revocations) indexClearances() clearanceGroups {
 	places := r.Nodes.IndexPlaces()
-	list := unclearedNodes{}
+	list := clearanceGroups{}
 	others := clearedReach{nodes: places.makeReach(r.Nodes)}
 	for _, g := range r.Cleared {
 		if len(g.Nodes) == 0 {
@@ -221,7 +221,7 @@ func (r *Revocations) indexUncleared() unclearedNodes {
 }
 
 // isCleared reports whether all nodes of a record have completed the revocation.
-func (u unclearedNodes) isCleared(k *RevokedKey) bool {
+func (u clearanceGroups) isCleared(k *RevokedKey) bool {
 	return !slices.ContainsFunc(u, func(g clearedReach) bool { return !g.Covers(k) && !g.nodes.intersect(k.Reach).isEmpty() })
 }
 

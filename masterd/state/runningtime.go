@@ -177,6 +177,6 @@ func (c *Tick) apply(d *draft) error {
 			d.bumpList(a)
 		}
 	}
-	d.mapped = true
+	d.mapMayChange = true
 	return nil
 }

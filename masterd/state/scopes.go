@@ -171,7 +171,7 @@ func (c *Scope) covers(n *Node) bool {
 // builds the map's scopes from the nodes with that flag.
 func (d *draft) markScopeNodes() {
 	scopes := slices.Collect(maps.Values(d.indexScopes()))
-	for _, old := range d.sortedIDs(func(n *Node) bool { return n.Isolation == IsolationComplete && !n.WasScoped }) {
+	for _, old := range d.selectNodesByID(func(n *Node) bool { return n.Isolation == IsolationComplete && !n.WasScoped }) {
 		if slices.ContainsFunc(scopes, func(c *Scope) bool { return c.covers(old) }) {
 			n := *old
 			n.WasScoped = true
@@ -183,7 +183,7 @@ func (d *draft) markScopeNodes() {
 // addScopes adds to m the nodes that are or were in a scope, and the people who have a scope. If
 // several people have equal scopes, their nodes are computed only once.
 func (s *State) addScopes(m *candmap.Map) {
-	marked := s.sortedIDs(func(n *Node) bool { return n.WasScoped })
+	marked := s.selectNodesByID(func(n *Node) bool { return n.WasScoped })
 	for _, n := range marked {
 		m.ScopeNodes = append(m.ScopeNodes, n.UUID)
 	}

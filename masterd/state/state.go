@@ -180,12 +180,12 @@ func (s *State) SortedNodes() []*Node {
 
 // Candidates returns the master candidates that the map lists, sorted by UUID.
 func (s *State) Candidates() []*Node {
-	return s.sortedIDs((*Node).listed)
+	return s.selectNodesByID((*Node).listed)
 }
 
 // Voters returns the sorted IDs of the candidate map's voters.
 func (s *State) Voters() []cluster.NodeID {
-	voters := s.sortedIDs(func(n *Node) bool { return n.Voter })
+	voters := s.selectNodesByID(func(n *Node) bool { return n.Voter })
 	ids := make([]cluster.NodeID, len(voters))
 	for i, n := range voters {
 		ids[i] = n.UUID
@@ -193,7 +193,7 @@ func (s *State) Voters() []cluster.NodeID {
 	return ids
 }
 
-func (s *State) sortedIDs(keep func(*Node) bool) []*Node {
+func (s *State) selectNodesByID(keep func(*Node) bool) []*Node {
 	var out []*Node
 	for _, n := range s.Nodes {
 		if keep(n) {

@@ -51,7 +51,7 @@ func (c *OverruledReport) apply(d *draft) error {
 	for _, id := range c.Heard {
 		delete(next.Unheard, id)
 	}
-	d.mapped = true
+	d.mapMayChange = true
 	return nil
 }
 
@@ -214,7 +214,7 @@ func (s *State) applySuspensions(p candmap.Person) (_ candmap.Person, ok bool) {
 		switch {
 		case r.Kind == ReturnedSSHKey:
 			p.SSH = slices.DeleteFunc(slices.Clone(p.SSH), func(k cluster.SSHKey) bool { return sshkeys.Fingerprint(k) == r.Value })
-		case r.Kind == ReturnedUntil && isEarlierEnd(r.Until, p.Until):
+		case r.Kind == ReturnedUntil && isEarlierExpiry(r.Until, p.Until):
 			p.Until = r.Until
 		case r.Kind == ReturnedOptions:
 			p.Options = r.restrictOptions(&p)

@@ -30,7 +30,7 @@ func (c *ReturnedConfirm) apply(d *draft) error {
 	}
 	next := d.copyRecovered()
 	next.Returned = slices.DeleteFunc(next.Returned, covers)
-	d.mapped = true
+	d.mapMayChange = true
 	return nil
 }
 
@@ -98,10 +98,10 @@ func (s *State) isSettled(r *Returned) bool {
 	return false
 }
 
-// settleReturned cleans up d.Recovered. Access that the administrator has removed or changed is dropped
+// pruneRecovered cleans up d.Recovered. Access that the administrator has removed or changed is dropped
 // from Recovered.Returned, and is marked as Regiven in Recovered.Carried. Nodes that have been removed
 // or added again are dropped from Recovered.Unheard, because they cannot report their old map any more.
-func (d *draft) settleReturned() {
+func (d *draft) pruneRecovered() {
 	if r := d.Recovered; r == nil || len(r.Unheard)+len(r.Carried)+len(r.Returned) == 0 {
 		return
 	}

@@ -35,7 +35,7 @@ func (s *State) listNodeTable() (table NodeTable) {
 		table = s.Recovered.Nodes
 	}
 	var ids []cluster.NodeID
-	for _, n := range s.sortedIDs(func(*Node) bool { return true }) {
+	for _, n := range s.selectNodesByID(func(*Node) bool { return true }) {
 		ids = append(ids, n.UUID)
 	}
 	return table.addNodes(ids, func(cluster.NodeID) bool { return true })

@@ -99,10 +99,10 @@ func (p *Page) status(w http.ResponseWriter, r *http.Request) {
 // Timing of an event stream. A stream ends after streamLife, and also as soon as anybody may have lost
 // access to the page. The browser then opens a new stream, for which its login is checked again.
 const (
-	look       = 500 * time.Millisecond
-	streamLife = 10 * time.Minute
-	heartbeat  = 5 * time.Second
-	patience   = 20 * time.Second // write timeout, in case a browser stops reading
+	pollInterval = 500 * time.Millisecond
+	streamLife   = 10 * time.Minute
+	heartbeat    = 5 * time.Second
+	writeTimeout = 20 * time.Second // write timeout, in case a browser stops reading
 )
 
 // events streams the page's data as server-sent events, sending it again whenever it changes.
@@ -117,19 +117,19 @@ func (p *Page) events(w http.ResponseWriter, r *http.Request) {
 
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("X-Accel-Buffering", "no") // keeps an nginx proxy from buffering the events
-	s := stream{w: w, conn: http.NewResponseController(w), may: p.allow(r)}
+	s := stream{w: w, conn: http.NewResponseController(w), callerPermission: p.allow(r)}
 	// Clear the read deadline. If that is not supported, the server's timeout ends the stream, and the
 	// browser reconnects.
 	_ = s.conn.SetReadDeadline(time.Time{})
 
-	ticks := time.NewTicker(look)
+	ticks := time.NewTicker(pollInterval)
 	end := time.NewTimer(streamLife)
 	defer ticks.Stop()
 	defer end.Stop()
 
 	for first := p.feed.News().Logins; ; {
 		news := p.feed.News()
-		if news.Logins != first || s.tell(&news) != nil {
+		if news.Logins != first || s.sendUpdate(&news) != nil {
 			return
 		}
 		select {
@@ -144,25 +144,25 @@ func (p *Page) events(w http.ResponseWriter, r *http.Request) {
 
 // stream is the connection over which one browser receives server-sent events.
 type stream struct {
-	w     http.ResponseWriter
-	conn  *http.ResponseController
-	may   cluster.Permission
-	seen  uint64 // Serial of the last News that was sent
-	wrote time.Time
+	w                http.ResponseWriter
+	conn             *http.ResponseController
+	callerPermission cluster.Permission
+	seen             uint64 // Serial of the last News that was sent
+	wrote            time.Time
 }
 
-// tell sends news to the browser unless it has already been sent. In that case it sends a keep-alive
+// sendUpdate sends news to the browser unless it has already been sent. In that case it sends a keep-alive
 // event once per heartbeat interval.
-func (s *stream) tell(news *News) error {
+func (s *stream) sendUpdate(news *News) error {
 	if news.Serial == s.seen && time.Since(s.wrote) < heartbeat {
 		return nil
 	}
 
 	s.wrote = time.Now()
-	_ = s.conn.SetWriteDeadline(s.wrote.Add(patience)) // if unsupported, the server's own timeout applies
+	_ = s.conn.SetWriteDeadline(s.wrote.Add(writeTimeout)) // if unsupported, the server's own timeout applies
 
 	event := "status"
-	text := news.For(s.may)
+	text := news.For(s.callerPermission)
 	switch {
 	case news.Serial == s.seen:
 		event = "alive"

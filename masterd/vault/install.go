@@ -12,9 +12,9 @@ import (
 	"rolekey/seal"
 )
 
-// errUnfit means that a candidate certificate cannot be parsed, or does not match the private key on
+// errUnusableCert means that a candidate certificate cannot be parsed, or does not match the private key on
 // disk.
-var errUnfit = errors.New("read candidate certificate")
+var errUnusableCert = errors.New("read candidate certificate")
 
 // installLocked checks that the certificate is a candidate certificate for this
 // node and for one of its keys, and writes it to disk.
@@ -29,7 +29,7 @@ func (v *Vault) installLocked(ctx seal.Context, der []byte) error {
 
 	pair, next, err := v.pairFor(v.ring, cert)
 	switch {
-	case errors.Is(err, errUnfit):
+	case errors.Is(err, errUnusableCert):
 		return fmt.Errorf("install candidate certificate: %w", keysLost("the key on disk is another"))
 	case err != nil:
 		return fmt.Errorf("install candidate certificate: %w", orLost(err))
@@ -73,7 +73,7 @@ func (v *Vault) findLocked(ctx seal.Context) error {
 		}
 	}
 	err := v.openLocked(ctx)
-	if errors.Is(err, errUnfit) {
+	if errors.Is(err, errUnusableCert) {
 		// The certificate on disk is unusable. Remove it and retry, since it is about to be replaced.
 		if err = atomicfile.Remove(v.at.CandidateCert()); err == nil {
 			err = v.openLocked(ctx)
@@ -82,16 +82,16 @@ func (v *Vault) findLocked(ctx seal.Context) error {
 	return orLost(err)
 }
 
-// lostKeys lists the errors that mean that the keys are permanently unreadable, so that retrying cannot
+// permanentKeyErrors lists the errors that mean that the keys are permanently unreadable, so that retrying cannot
 // help.
-var lostKeys = []error{
+var permanentKeyErrors = []error{
 	seal.ErrKeyringMissing, seal.ErrKeyringDamaged, seal.ErrKeyringForeign, seal.ErrWrongKey, seal.ErrTruncated, seal.ErrTampered,
 }
 
 // orLost converts err to an error with CodeKeysLost if it indicates damaged or missing files. Other
 // errors, such as those from an unresponsive disk, may be temporary and are returned unchanged.
 func orLost(err error) error {
-	if slices.ContainsFunc(lostKeys, func(lost error) bool { return errors.Is(err, lost) }) {
+	if slices.ContainsFunc(permanentKeyErrors, func(lost error) bool { return errors.Is(err, lost) }) {
 		return keysLost(err.Error())
 	}
 	return err

@@ -42,7 +42,7 @@ func (v *Vault) pairFor(ring *seal.Keyring, cert *x509.Certificate) (pair pki.Pa
 		if pair, err = pki.NewPair(cert, key); err == nil {
 			return pair, false, nil
 		}
-		err = fmt.Errorf("%w: %w", errUnfit, err)
+		err = fmt.Errorf("%w: %w", errUnusableCert, err)
 	}
 
 	if key, nextErr := readKey(ring, v.at.NextCandidateKey()); nextErr == nil {

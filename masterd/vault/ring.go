@@ -15,7 +15,7 @@ import (
 // nothing has been encrypted with the keyring yet, it also locks the keyring, so that no private key is
 // ever on disk under an unlocked keyring. o may be nil.
 func (v *Vault) ringLocked(ctx seal.Context, o *rpc.LockOrder) (*seal.Keyring, error) {
-	if o != nil && o.On && v.readable() {
+	if o != nil && o.On && v.hasUnlockedLeftovers() {
 		if reply := v.destroyLocked(); len(reply.Problems) > 0 {
 			return nil, fmt.Errorf("create candidate keys: remove those of an earlier promotion: %q", reply.Problems)
 		}
@@ -37,10 +37,10 @@ func (v *Vault) ringLocked(ctx seal.Context, o *rpc.LockOrder) (*seal.Keyring, e
 	return ring, nil
 }
 
-// readable reports whether an interrupted promotion has left keys under an unlocked keyring, where
+// hasUnlockedLeftovers reports whether an interrupted promotion has left keys under an unlocked keyring, where
 // anybody with the disk can read them. No map lists such keys: they have no certificate yet, and raft
 // has never run with them.
-func (v *Vault) readable() bool {
+func (v *Vault) hasUnlockedLeftovers() bool {
 	if _, locked, err := seal.LockID(v.at.Keyring()); err != nil || locked {
 		return false
 	}

@@ -239,7 +239,7 @@ func (v *Vault) readClient(ring *seal.Keyring) (*tls.Certificate, error) {
 
 	cert, err := pki.ParseCert(text)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errUnfit, err)
+		return nil, fmt.Errorf("%w: %w", errUnusableCert, err)
 	}
 
 	pair, next, err := v.pairFor(ring, cert)

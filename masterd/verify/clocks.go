@@ -21,9 +21,9 @@ func (c *check) findAllowance() time.Duration {
 	return clocks.FindAllowance(c.s.FeatureLevel, c.held.Lease())
 }
 
-// noteClock records a reading of n's clock. reported is the time in the node's answer, and is ignored
+// recordClock records a reading of n's clock. reported is the time in the node's answer, and is ignored
 // if zero. sent and got are the local times at which the call began and ended.
-func (c *check) noteClock(n *state.Node, reported, sent, got time.Time) {
+func (c *check) recordClock(n *state.Node, reported, sent, got time.Time) {
 	if !reported.IsZero() {
 		c.readings[n.UUID] = clocks.MakeReading(n.Name, reported, got, got.Sub(sent).Abs())
 	}
@@ -49,7 +49,7 @@ func (c *check) askClocks(ctx context.Context, failed map[cluster.NodeID]error) 
 		if reported, err := c.ask.Clock(ctx, n.UUID); err == nil {
 			mu.Lock()
 			defer mu.Unlock()
-			c.noteClock(n, reported, sent, c.clock())
+			c.recordClock(n, reported, sent, c.clock())
 		}
 	})
 

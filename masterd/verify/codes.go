@@ -64,7 +64,7 @@ const (
 
 // Codes lists every code that a report can contain, most severe first.
 func Codes() []string {
-	return slices.Clone(worst)
+	return slices.Clone(codesBySeverity)
 }
 
 // checkCodes refuses unknown codes in the list of errors to ignore, because a typing
@@ -82,8 +82,8 @@ func checkCodes(codes []string) error {
 	return nil
 }
 
-// worst lists the error codes from most to least severe.
-var worst = append([]string{
+// codesBySeverity lists the error codes from most to least severe.
+var codesBySeverity = append([]string{
 	CodeNodeGate, CodeNodeVersion, CodeNodeKey, CodeClientCert, CodeNodeTime, CodeNodeSSH,
 	CodeNodeMap, CodeNodeRPC, CodeClusterConfig, CodeClusterGrant, CodeNodeGrant, CodeClusterCert,
 	CodeNodeNet, CodeClusterFileCheck, CodeNodeFileCheck, CodeNodeHooks,
@@ -96,5 +96,5 @@ func rankError(f *Finding) int {
 	if health.Condition(f.typed.Code) == health.Fork {
 		return -2
 	}
-	return slices.Index(worst, f.Code)
+	return slices.Index(codesBySeverity, f.Code)
 }

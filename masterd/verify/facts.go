@@ -63,7 +63,7 @@ func (c *check) checkFacts() {
 			f := c.reportNode(n, CodeNodeSSH, "does not accept the SSH key of %s from %s: %s", c.nameNode(k.Node), k.Address, k.Why).
 				groupUnder("a line in authorized_keys refuses a master candidate")
 			f.setRemedies(RepairNode, repairRemedy)
-			c.noteCause(f, fault.LoginRefused, n.UUID, k.Node)
+			c.recordCause(f, fault.LoginRefused, n.UUID, k.Node)
 		}
 
 		c.reportMachine(n, a, f)

@@ -19,7 +19,7 @@ func (c *check) askVersions(ctx context.Context, failed map[cluster.NodeID]error
 	c.versions = map[cluster.NodeID]rpc.VersionReply{}
 	ctx, cancel := context.WithTimeout(ctx, c.scaleTimeout())
 	defer cancel()
-	for _, r := range task.Collect(c.listNotSilent(failed), task.Unlimited, func(n *state.Node) (rpc.VersionReply, error) {
+	for _, r := range task.Collect(c.listNotTimedOut(failed), task.Unlimited, func(n *state.Node) (rpc.VersionReply, error) {
 		return c.ask.VersionAt(ctx, rpc.Target{Node: n.UUID, Daemon: rpc.Noded})
 	}) {
 		if r.Err == nil {

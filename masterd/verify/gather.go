@@ -71,11 +71,11 @@ func (c *check) reportUnreachable(ctx context.Context, n *state.Node, err error)
 		return
 	}
 
-	c.reportSilence(n, err)
+	c.reportUnresponsive(n, err)
 }
 
-// reportSilence reports a node whose noded gives no answer.
-func (c *check) reportSilence(n *state.Node, err error) {
+// reportUnresponsive reports a node whose noded gives no answer.
+func (c *check) reportUnresponsive(n *state.Node, err error) {
 	var f *Finding
 	switch why := describeError(err); {
 	case cluster.CodeOf(err) == cluster.CodeIdentityMismatch:
@@ -126,18 +126,18 @@ func (c *check) haveNewestMap() bool {
 	return true
 }
 
-// silence wraps the error of a node that timed out. Such a node is not queried again, because each
+// unresponsiveError wraps the error of a node that timed out. Such a node is not queried again, because each
 // retry would cost another full timeout.
-type silence struct{ error }
+type unresponsiveError struct{ error }
 
 // Unwrap returns the error of the call that timed out.
-func (s silence) Unwrap() error { return s.error }
+func (s unresponsiveError) Unwrap() error { return s.error }
 
-func isSilence(err error) bool { return errors.As(err, new(silence)) }
+func isUnresponsive(err error) bool { return errors.As(err, new(unresponsiveError)) }
 
-// listNotSilent returns the nodes that are not offline, and whose last call did not time out.
-func (c *check) listNotSilent(failed map[cluster.NodeID]error) []*state.Node {
-	return slices.DeleteFunc(slices.Clone(c.listOnline()), func(n *state.Node) bool { return isSilence(failed[n.UUID]) })
+// listNotTimedOut returns the nodes that are not offline, and whose last call did not time out.
+func (c *check) listNotTimedOut(failed map[cluster.NodeID]error) []*state.Node {
+	return slices.DeleteFunc(slices.Clone(c.listOnline()), func(n *state.Node) bool { return isUnresponsive(failed[n.UUID]) })
 }
 
 // askStates queries the state of all online nodes, stores the replies in c.answers, and returns the
@@ -152,12 +152,12 @@ func (c *check) askStates(ctx context.Context, before map[cluster.NodeID]error) 
 	c.readings = map[cluster.NodeID]clocks.Reading{}
 	failed := map[cluster.NodeID]error{}
 	for _, n := range c.listOnline() {
-		if isSilence(before[n.UUID]) {
+		if isUnresponsive(before[n.UUID]) {
 			failed[n.UUID] = before[n.UUID]
 		}
 	}
 
-	task.ForEach(c.listNotSilent(before), task.Unlimited, func(_ int, n *state.Node) {
+	task.ForEach(c.listNotTimedOut(before), task.Unlimited, func(_ int, n *state.Node) {
 		began := time.Now()
 		sent := c.clock()
 		a, err := c.ask.State(ctx, n.UUID)
@@ -168,9 +168,9 @@ func (c *check) askStates(ctx context.Context, before map[cluster.NodeID]error) 
 		switch {
 		case err == nil:
 			c.answers[n.UUID] = a
-			c.noteClock(n, a.Time, sent, got)
-		case time.Since(began) >= unanswered:
-			failed[n.UUID] = silence{err}
+			c.recordClock(n, a.Time, sent, got)
+		case time.Since(began) >= unansweredAfter:
+			failed[n.UUID] = unresponsiveError{err}
 		default:
 			failed[n.UUID] = err
 		}

@@ -23,7 +23,7 @@ func (c *check) checkHostKeys() {
 		return
 	}
 	if c.forbidsReach() {
-		c.noteHostKeyChanges()
+		c.reportHostKeyChanges()
 		return
 	}
 
@@ -46,7 +46,7 @@ func (c *check) checkHostKeys() {
 				"each could impersonate the other, and ssh from other nodes refuses it", sshkeys.Fingerprint(k), owner.Name).
 				setCause("shares a host key with another node, so ssh refuses it", sshkeys.Fingerprint(k)+" of "+string(owner.Name))
 			c.setSharedKeysRemedy(f, n, a.HostKeys)
-			c.noteCause(f, fault.UnknownHostKey, n.UUID, cluster.NodeID{})
+			c.recordCause(f, fault.UnknownHostKey, n.UUID, cluster.NodeID{})
 			return
 		}
 
@@ -59,7 +59,7 @@ func (c *check) checkHostKeys() {
 		f.setRemedies(RepairNone,
 			c.runWithSSHDUnit(n, restartSSHD),
 			runInCluster("gnt-node add --readd %s", n.Name).WithCondition("if the machine was installed again (this revokes its present keys)"))
-		c.noteCause(f, fault.UnknownHostKey, n.UUID, cluster.NodeID{})
+		c.recordCause(f, fault.UnknownHostKey, n.UUID, cluster.NodeID{})
 	})
 
 	c.reportClones()
@@ -75,9 +75,9 @@ func (c *check) reportPendingHostKeys(n *state.Node, p *state.PendingHostKeys) {
 		setCause(what, fmt.Sprintf("%s, port %d", joinFingerprints(p.Keys), p.Port))
 	f.setRemedies(RepairNone, health.ClassifyHostKeys(p).ListRemedies(n)...)
 
-	c.noteCause(f, fault.UnknownHostKey, n.UUID, cluster.NodeID{})
+	c.recordCause(f, fault.UnknownHostKey, n.UUID, cluster.NodeID{})
 	if p.Port != n.Ports.SSH {
-		c.noteCause(f, fault.Unreachable, n.UUID, cluster.NodeID{})
+		c.recordCause(f, fault.Unreachable, n.UUID, cluster.NodeID{})
 	}
 }
 

@@ -46,7 +46,7 @@ func (c *check) planInbound() (all []*inboundProbe) {
 }
 
 func (c *check) probeInbound(ctx context.Context, all []*inboundProbe) {
-	ctx, cancel := context.WithTimeout(ctx, oneProbe)
+	ctx, cancel := context.WithTimeout(ctx, singleProbeTimeout)
 	defer cancel()
 
 	task.ForEach(all, task.Unlimited, func(_ int, p *inboundProbe) {

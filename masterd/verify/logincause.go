@@ -12,9 +12,9 @@ type cause struct {
 	text     string
 }
 
-// noteCause records that finding f makes SSH logins fail with the fault code o. to and from are the
+// recordCause records that finding f makes SSH logins fail with the fault code o. to and from are the
 // target node and the source candidate of the affected logins; a zero ID matches any node.
-func (c *check) noteCause(f *Finding, o fault.Code, to, from cluster.NodeID) {
+func (c *check) recordCause(f *Finding, o fault.Code, to, from cluster.NodeID) {
 	c.causes = append(c.causes, cause{to: to, from: from, obstacle: o, text: f.Text})
 }
 

@@ -16,10 +16,10 @@ import (
 // The master's limits for probes (test logins and calls). The node that makes a probe also applies
 // timeouts of its own.
 const (
-	probeTimeout = 5 * time.Minute                  // timeout for all probes together
-	oneProbe     = rpc.MaxSSHProbeTime + askTimeout // timeout for one probe, including the call to the node
-	unanswered   = askTimeout - time.Second/2       // a call that fails after this long is treated as a timeout
-	loginsToFail = 3                                // how many candidates try a node at which all logins fail
+	probeTimeout       = 5 * time.Minute                  // timeout for all probes together
+	singleProbeTimeout = rpc.MaxSSHProbeTime + askTimeout // timeout for one probe, including the call to the node
+	unansweredAfter    = askTimeout - time.Second/2       // a call that fails after this long is treated as a timeout
+	loginsToFail       = 3                                // how many candidates try a node at which all logins fail
 )
 
 // login is an attempt of a candidate to log in to one address of a node.
@@ -220,7 +220,7 @@ func (c *check) listSources() []*state.Node {
 // tryLogin asks the source node to attempt login l, and stores the result in l. The returned verdict
 // tells the scheduler whether to skip further attempts from that source or to that target.
 func (c *check) tryLogin(ctx context.Context, l *login) verdict {
-	ctx, cancel := context.WithTimeout(ctx, oneProbe)
+	ctx, cancel := context.WithTimeout(ctx, singleProbeTimeout)
 	defer cancel()
 
 	began := time.Now()
@@ -250,5 +250,5 @@ func (c *check) tryLogin(ctx context.Context, l *login) verdict {
 // isTimeout reports whether the login, which lasted for took, failed because the target did not answer.
 // A refusal is not a timeout, however late it arrives.
 func (l *login) isTimeout(took time.Duration) bool {
-	return l.problem != "" && took >= unanswered && (l.obstacle == fault.Unreachable || l.obstacle == fault.TooSlow)
+	return l.problem != "" && took >= unansweredAfter && (l.obstacle == fault.Unreachable || l.obstacle == fault.TooSlow)
 }

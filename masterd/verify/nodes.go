@@ -236,7 +236,7 @@ func (c *check) checkKeys() {
 			f := c.reportNode(n, CodeNodeSSH, "The SSH key of master candidate '%s' is not the one in the candidate map", n.Name).
 				setCause("its SSH key is not the one in the candidate map", "")
 			f.setRemedies(RepairSSHKeys, sshKeysRemedy)
-			c.noteCause(f, fault.LoginRefused, cluster.NodeID{}, n.UUID)
+			c.recordCause(f, fault.LoginRefused, cluster.NodeID{}, n.UUID)
 		}
 
 		c.checkAuthorizedKeys(n, a)
@@ -285,7 +285,7 @@ func (c *check) checkAuthorizedKeys(n *state.Node, a rpc.NodeState) {
 					e.Name, e.UUID, n.Name).
 					setCause(missingKeyCause, "the key of "+string(e.Name))
 				f.setRemedies(RepairNode, repairRemedy)
-				c.noteCause(f, fault.LoginRefused, n.UUID, e.UUID)
+				c.recordCause(f, fault.LoginRefused, n.UUID, e.UUID)
 			}
 		}
 	}

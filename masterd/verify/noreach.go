@@ -43,10 +43,10 @@ func adviseOnNodeKey(owner cluster.Name) []finding.Remedy {
 	}
 }
 
-// noteHostKeyChanges adds a notice for each node with new host keys that the administrator has not
+// reportHostKeyChanges adds a notice for each node with new host keys that the administrator has not
 // accepted. It is used when nodes do not log in to each other. A notice is enough then, because only
 // workstations use the roster's host keys.
-func (c *check) noteHostKeyChanges() {
+func (c *check) reportHostKeyChanges() {
 	for _, n := range c.s.SortedNodes() {
 		switch p := n.PendingHostKeys; {
 		case p == nil:

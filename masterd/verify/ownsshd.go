@@ -53,7 +53,7 @@ func (c *check) planOwnOffers(turn int) (all []*ownOffer) {
 // makeOwnOffers asks the nodes to test their own sshd, and stores the results in all. No concurrency
 // limit is needed, because each node connects only to itself.
 func (c *check) makeOwnOffers(ctx context.Context, all []*ownOffer) {
-	ctx, cancel := context.WithTimeout(ctx, oneProbe+c.scaleTimeout())
+	ctx, cancel := context.WithTimeout(ctx, singleProbeTimeout+c.scaleTimeout())
 	defer cancel()
 
 	task.ForEach(all, task.Unlimited, func(_ int, o *ownOffer) {

@@ -32,10 +32,10 @@ type strayKeys struct {
 	scopes []scopeSet
 	all    task.Fanout
 
-	mu     sync.Mutex
-	lines  []strayLine
-	shared sharedKeys
-	silent []string // names of the nodes that could not list all of their keys
+	mu              sync.Mutex
+	lines           []strayLine
+	shared          sharedKeys
+	incompleteNodes []string // names of the nodes that could not list all of their keys
 }
 
 // personKey is an administrator's SSH key, together with the owner's name and scope.
@@ -107,7 +107,7 @@ func (k *strayKeys) addReply(n *state.Node, reply rpc.RootKeysReply, err error) 
 	defer k.mu.Unlock()
 
 	if err != nil || len(reply.Problems) > 0 {
-		k.silent = append(k.silent, node)
+		k.incompleteNodes = append(k.incompleteNodes, node)
 	}
 	for _, r := range reply.Keys {
 		if p, ok := k.people[string(r.Key.Blob)]; ok {
@@ -124,7 +124,7 @@ func (k *strayKeys) addReply(n *state.Node, reply rpc.RootKeysReply, err error) 
 // by node and location.
 func (k *strayKeys) awaitLines() []strayLine {
 	k.all.Wait()
-	slices.Sort(k.silent)
+	slices.Sort(k.incompleteNodes)
 	slices.SortFunc(k.lines, func(a, b strayLine) int { return strings.Compare(a.node+a.place, b.node+b.place) })
 	return k.lines
 }
@@ -198,7 +198,7 @@ func (c *check) reportStrayKey(lines []strayLine) {
 
 // reportUnknownLines adds a notice about the nodes that could not list all keys of their root account.
 func (c *check) reportUnknownLines(k *strayKeys) {
-	if len(k.silent) > 0 {
-		c.reportNotice("it is not known whether other lines for root's account contain keys of people, on: " + joinNames(k.silent))
+	if len(k.incompleteNodes) > 0 {
+		c.reportNotice("it is not known whether other lines for root's account contain keys of people, on: " + joinNames(k.incompleteNodes))
 	}
 }

@@ -38,8 +38,8 @@ type Outsider interface {
 // targetsEach is the number of other nodes to which each regular node makes unauthorized test calls.
 const targetsEach = 2
 
-// counted tallies the test logins and calls of a run by outcome.
-type counted struct {
+// attemptCounts tallies the test logins and calls of a run by outcome.
+type attemptCounts struct {
 	logins, refusedLogins, refusedCalls int
 	earlier                             int // refused logins whose result was reused from a recent run
 	cutOff                              int // attempts that did not reach the target node
@@ -145,7 +145,7 @@ func (c *check) planProbes() []*peerProbe {
 }
 
 func (c *check) runProbe(ctx context.Context, p *peerProbe) verdict {
-	ctx, cancel := context.WithTimeout(ctx, oneProbe)
+	ctx, cancel := context.WithTimeout(ctx, singleProbeTimeout)
 	defer cancel()
 
 	began := time.Now()
@@ -156,7 +156,7 @@ func (c *check) runProbe(ctx context.Context, p *peerProbe) verdict {
 	}
 
 	p.reply, p.err = c.ask.Probe(ctx, p.from.UUID, req)
-	switch slow := time.Since(began) >= unanswered; {
+	switch slow := time.Since(began) >= unansweredAfter; {
 	case p.err != nil && cluster.CodeOf(p.err) == cluster.CodeNotFound:
 		return verdict{fromGone: unknownProbe}
 	case p.err != nil && (slow || cluster.CodeOf(p.err) == cluster.CodeUnavailable):

@@ -43,7 +43,7 @@ func (c *check) reportBlockProblems(n *state.Node, a rpc.NodeState) map[string]*
 		if p.Code == fault.NoCommand {
 			obstacle = p.Code
 		}
-		c.noteCause(f, obstacle, n.UUID, cluster.NodeID{})
+		c.recordCause(f, obstacle, n.UUID, cluster.NodeID{})
 		known[p.Text] = f
 	}
 	return known

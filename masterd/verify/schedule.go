@@ -66,10 +66,10 @@ func runAttempts(list []attempt) {
 	s := scheduler{list: list, done: make(chan attemptResult), from: map[cluster.NodeID]*endpoint{}, to: map[cluster.NodeID]*endpoint{}}
 	for _, a := range list {
 		if s.from[a.from] == nil {
-			s.from[a.from] = &endpoint{room: atOnceFrom}
+			s.from[a.from] = &endpoint{freeSlots: atOnceFrom}
 		}
 		if s.to[a.to] == nil {
-			s.to[a.to] = &endpoint{room: atOnceTo}
+			s.to[a.to] = &endpoint{freeSlots: atOnceTo}
 		}
 	}
 
@@ -101,13 +101,13 @@ type scheduler struct {
 
 // endpoint holds the scheduling state of one node, either as a source or as a target of attempts.
 type endpoint struct {
-	room  int               // number of free slots for concurrent attempts
-	queue []int             // indexes of the attempts that are waiting for a slot
-	gone  [kinds]skipReason // per kind, the reason to skip this node's attempts, or zero
+	freeSlots int               // number of free slots for concurrent attempts
+	queue     []int             // indexes of the attempts that are waiting for a slot
+	gone      [kinds]skipReason // per kind, the reason to skip this node's attempts, or zero
 }
 
 func (p *endpoint) releaseSlot(k kind, gone skipReason) {
-	p.room++
+	p.freeSlots++
 	p.gone[k] = cmp.Or(p.gone[k], gone)
 }
 
@@ -126,7 +126,7 @@ func (s *scheduler) startAttempts() {
 // resumeQueue retries the attempts that are queued at p. The queue may hold thousands of attempts, so
 // it stops as soon as p has no free slot.
 func (s *scheduler) resumeQueue(p *endpoint) {
-	for p.room > 0 && len(p.queue) > 0 {
+	for p.freeSlots > 0 && len(p.queue) > 0 {
 		i := p.queue[0]
 		p.queue = p.queue[1:]
 		if s.list[i].kind == authorized {
@@ -147,7 +147,7 @@ func (s *scheduler) tryAttempt(i int) {
 	}
 
 	for _, p := range []*endpoint{from, to} {
-		if p.room == 0 {
+		if p.freeSlots == 0 {
 			p.queue = append(p.queue, i)
 			if a.kind == authorized {
 				s.waiting++
@@ -156,8 +156,8 @@ func (s *scheduler) tryAttempt(i int) {
 		}
 	}
 
-	from.room--
-	to.room--
+	from.freeSlots--
+	to.freeSlots--
 	s.running++
 	s.work.Go(func() {
 		e := attemptResult{index: i}

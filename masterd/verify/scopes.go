@@ -122,14 +122,14 @@ func findWaysOut(scopes []scopeSet, private, public []keyPlace) (from, to map[ke
 	return from, to
 }
 
-// longPath is the length to which a path reported by a node is shortened, so that it cannot crowd other
+// maxPathLength is the length to which a path reported by a node is shortened, so that it cannot crowd other
 // nodes out of a finding's text.
-const longPath = 60
+const maxPathLength = 60
 
 func describePlaces(places map[keyPlace]bool) string {
 	var texts []string
 	for p := range places {
-		texts = append(texts, string(p.node.Name)+":"+safetext.Shorten(p.file, longPath))
+		texts = append(texts, string(p.node.Name)+":"+safetext.Shorten(p.file, maxPathLength))
 	}
 	slices.Sort(texts)
 	return joinNames(texts)

@@ -53,11 +53,11 @@ func describeAttempts(n int) string {
 	return formatCount(n, "unauthorized attempt") + " were"
 }
 
-// mostNames limits the number of names in a line.
-const mostNames = 20
+// maxNamesInLine limits the number of names in a line.
+const maxNamesInLine = 20
 
-// joinNames joins up to mostNames names for a message, and replaces the rest with a count.
-func joinNames(names []string) string { return safetext.JoinNames(names, mostNames) }
+// joinNames joins up to maxNamesInLine names for a message, and replaces the rest with a count.
+func joinNames(names []string) string { return safetext.JoinNames(names, maxNamesInLine) }
 
 func formatWarnings(warnings int) string {
 	if warnings == 0 {

@@ -89,7 +89,7 @@ type check struct {
 	masterLead    time.Duration // how far the master's clock is ahead of the median clock
 
 	id    string // the request id of this run in the nodes' audit logs
-	count counted
+	count attemptCounts
 	reported
 	faults
 

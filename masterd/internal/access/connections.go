@@ -71,10 +71,10 @@ func (m *member) listPossibleKeys(c rpc.SSHConnection) []*state.RevokedKey {
 	})
 }
 
-// maxDoubts limits how many unidentified connections and sessions are attributed to one revoked key on
+// maxUnidentified limits how many unidentified connections and sessions are attributed to one revoked key on
 // one node. Each of them may have used any key, so without the limit a long report would keep the
 // master busy.
-const maxDoubts = 50
+const maxUnidentified = 50
 
 // addDoubtfulConnection records connection c, whose key is unknown, as possible access for each
 // person's key in keys that sshd may still have accepted when c began. Keys of nodes are skipped: they
@@ -93,7 +93,7 @@ func (m *member) addDoubtfulConnection(keys []*state.RevokedKey, c rpc.SSHConnec
 func (m *member) selectDoubtfulKeys(keys []*state.RevokedKey, cause string, refused state.Clearance) []*state.RevokedKey {
 	var list []*state.RevokedKey
 	for _, k := range keys {
-		isCounted := k.Holder.Kind == remaining.Person && m.doubts[k] < maxDoubts
+		isCounted := k.Holder.Kind == remaining.Person && m.doubts[k] < maxUnidentified
 		mayHaveOpened := isCounted && m.isJudgedByReport(k) && !refused.Covers(k)
 		isDoubtful := mayHaveOpened && !m.dismissed[cause]
 		if isDoubtful {

@@ -9,9 +9,9 @@ import (
 	"rolekey/rpc"
 )
 
-// ageError is the tolerance for comparing times that are derived from the ages in acknowledgements. It
+// ageTolerance is the tolerance for comparing times that are derived from the ages in acknowledgements. It
 // exceeds the time that an acknowledgement may take to reach the master.
-const ageError = 5 * time.Second
+const ageTolerance = 5 * time.Second
 
 // addCopies adds an entry to out for each node that has been cloned. A clone is detected when a second
 // noded process with the node's identity calls a master candidate.
@@ -59,6 +59,6 @@ func (n Node) dateInstance(i rpc.Instance) time.Time {
 func (n Node) isCopiedBy(caller rpc.Instance, at time.Time) bool {
 	own := n.Ack.Instance
 	isAnother := !own.ID.IsZero() && own.ID != caller.ID
-	ranBefore := isAnother && at.Sub(n.dateInstance(own)) > ageError
+	ranBefore := isAnother && at.Sub(n.dateInstance(own)) > ageTolerance
 	return ranBefore && n.Heard.After(at)
 }

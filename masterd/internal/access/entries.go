@@ -65,7 +65,7 @@ func mergeExposures(all []exposure) remaining.Entry {
 		Node:       f.name,
 		Reason:     f.reason,
 		Severity:   f.severity,
-		Until:      findEnd(lead),
+		Until:      findLatestExpiry(lead),
 	}
 
 	var details []string
@@ -165,8 +165,8 @@ func computeID(all []exposure) string {
 	return remaining.ShortenToID(text)
 }
 
-// findEnd returns the latest expiry time (until) in all, or nil if any element has none.
-func findEnd(all []exposure) *time.Time {
+// findLatestExpiry returns the latest expiry time (until) in all, or nil if any element has none.
+func findLatestExpiry(all []exposure) *time.Time {
 	if slices.ContainsFunc(all, func(f exposure) bool { return f.until.IsZero() }) {
 		return nil
 	}

@@ -59,9 +59,9 @@ type entryKey struct {
 	qualifier string
 }
 
-// setEnd sets the expiry of f. expiry is a time on a node's clock, and m is that clock's margin of
-// error, from which the time shown to users is derived. setEnd does nothing if expiry is zero.
-func (f *exposure) setEnd(expiry time.Time, m clocks.Margin) {
+// setExpiry sets the expiry of f. expiry is a time on a node's clock, and m is that clock's margin of
+// error, from which the time shown to users is derived. setExpiry does nothing if expiry is zero.
+func (f *exposure) setExpiry(expiry time.Time, m clocks.Margin) {
 	if !expiry.IsZero() {
 		f.expiry = expiry
 		f.until = m.StateEnd(expiry)

@@ -22,9 +22,9 @@ type formerCandidate struct {
 	isKnown     bool              // whether keys is known, because the state still has the map that lists them
 }
 
-// listLostCertificates returns, for each node that has lost the candidate role, the record of the
+// listRevokedCertificates returns, for each node that has lost the candidate role, the record of the
 // certificate that was revoked when it last did so. The newest record comes first.
-func (in Input) listLostCertificates() (list []*state.RevokedKey) {
+func (in Input) listRevokedCertificates() (list []*state.RevokedKey) {
 	seen := map[cluster.NodeID]bool{}
 	for i := range slices.Backward(in.Revocations.Keys) {
 		k := &in.Revocations.Keys[i]
@@ -87,7 +87,7 @@ func (in Input) listCandidateKeys() (list []string) {
 // ssh_reach=none, so that the checks recognize these keys. The state has no records of them. They are
 // not added to a.keys: Rolekey authorized them on no node, so no node has to confirm their revocation.
 func (a *assessment) addUnrecordedKeys() {
-	lost := a.listLostCertificates()
+	lost := a.listRevokedCertificates()
 	if len(lost) == 0 {
 		return
 	}
@@ -149,7 +149,7 @@ func (a *assessment) addKnownSharedKeys(out entries) {
 		return
 	}
 
-	for _, certificate := range a.listLostCertificates() {
+	for _, certificate := range a.listRevokedCertificates() {
 		keys := a.findKnownSharedKeys(a.describeFormerCandidate(certificate))
 		if len(keys) == 0 {
 			// The remaining nodes lost their role even earlier, so they do not know a current key

@@ -27,7 +27,7 @@ func (m *member) checkUnmanagedLines() {
 
 		place := fmt.Sprintf("line %d of %s", line.Line, quote(line.File))
 		f := describeKey(k, remaining.UnmanagedLine, remaining.SSHKey)
-		f.setEnd(line.Expires, m.Clocks.FindMargin(m.node.UUID))
+		f.setExpiry(line.Expires, m.Clocks.FindMargin(m.node.UUID))
 		f.detail = fmt.Sprintf("the key %s is in %s, which Rolekey did not write", k.Fingerprint, place)
 		f.brief = new(k.Fingerprint + " is in " + place)
 		if line.ForcesCommand() {

@@ -42,9 +42,9 @@ func (in Input) IndexRootKeys() map[string][]cluster.Name {
 	return holders
 }
 
-// lostKey is one of the root account's own SSH keys, such as /root/.ssh/id_ed25519, on a machine that
+// rootAccountKey is one of the root account's own SSH keys, such as /root/.ssh/id_ed25519, on a machine that
 // has lost its role in the cluster or may lose it later.
-type lostKey struct {
+type rootAccountKey struct {
 	fingerprint, file string
 	machine           cluster.NodeID
 	name              cluster.Name // name of the machine
@@ -54,13 +54,13 @@ type lostKey struct {
 
 // indexLostKeys returns the root account's own SSH keys on former candidates and on drained, offline
 // and removed nodes, indexed by fingerprint.
-func (in Input) indexLostKeys() map[string][]lostKey {
-	return in.indexMachineKeys(func(k lostKey) bool { return k.hasLostRole() && !k.isOnCandidate() })
+func (in Input) indexLostKeys() map[string][]rootAccountKey {
+	return in.indexMachineKeys(func(k rootAccountKey) bool { return k.hasLostRole() && !k.isOnCandidate() })
 }
 
 // indexMachineKeys returns the keys in in.RootKeys for which isWanted returns true, indexed by
 // fingerprint.
-func (in Input) indexMachineKeys(isWanted func(lostKey) bool) map[string][]lostKey {
+func (in Input) indexMachineKeys(isWanted func(rootAccountKey) bool) map[string][]rootAccountKey {
 	demoted := map[cluster.NodeID]cluster.Version{}
 	// The records are ordered oldest first, so each node ends up with its latest version.
 	for i := range in.Revocations.Keys {
@@ -71,10 +71,10 @@ func (in Input) indexMachineKeys(isWanted func(lostKey) bool) map[string][]lostK
 		}
 	}
 
-	index := map[string][]lostKey{}
+	index := map[string][]rootAccountKey{}
 	for _, id := range slices.SortedFunc(maps.Keys(in.RootKeys), state.CompareID) {
 		for fingerprint, file := range in.RootKeys[id].Files {
-			k := lostKey{fingerprint: fingerprint, file: file, machine: id, member: in.State.Node(id)}
+			k := rootAccountKey{fingerprint: fingerprint, file: file, machine: id, member: in.State.Node(id)}
 			if k.member != nil {
 				k.name = k.member.Name
 				k.revocation.version = demoted[id]
@@ -98,17 +98,19 @@ func (in Input) indexMachineKeys(isWanted func(lostKey) bool) map[string][]lostK
 
 // belongsTo reports whether k is a key of node n's own machine. It compares UUIDs rather than names,
 // because a replaced machine has the same name as its replacement.
-func (k lostKey) belongsTo(n *state.Node) bool {
+func (k rootAccountKey) belongsTo(n *state.Node) bool {
 	return k.machine == n.UUID || (k.member != nil && k.member.UUID == n.UUID)
 }
 
 // hasLostRole reports whether the key's machine was demoted or removed, or is drained or offline.
-func (k lostKey) hasLostRole() bool {
+func (k rootAccountKey) hasLostRole() bool {
 	wasRevoked := k.revocation != (revocation{})
 	return wasRevoked || (k.member != nil && isOutOfService(k.member))
 }
 
-func (k lostKey) isOnCandidate() bool { return k.member != nil && k.member.Flags.MasterCandidate }
+func (k rootAccountKey) isOnCandidate() bool {
+	return k.member != nil && k.member.Flags.MasterCandidate
+}
 
 func isOutOfService(n *state.Node) bool { return n.Flags.Drained || n.Flags.Offline }
 
@@ -140,16 +142,16 @@ func (a *assessment) getRootKeySearch() *rootKeySearch {
 // getFullKeySearch is like getRootKeySearch, but covers the keys of all machines, whatever their role.
 func (a *assessment) getFullKeySearch() *rootKeySearch {
 	if a.fullKeySearch == nil {
-		a.fullKeySearch = a.newRootKeySearch(a.indexMachineKeys(func(k lostKey) bool { return k.name != "" }))
+		a.fullKeySearch = a.newRootKeySearch(a.indexMachineKeys(func(k rootAccountKey) bool { return k.name != "" }))
 	}
 	return a.fullKeySearch
 }
 
 // newRootKeySearch returns a search for the given keys, which are indexed by fingerprint. It deletes
 // from that map the keys that the cluster has revoked, because other checks already report them.
-func (a *assessment) newRootKeySearch(keys map[string][]lostKey) *rootKeySearch {
+func (a *assessment) newRootKeySearch(keys map[string][]rootAccountKey) *rootKeySearch {
 	s := &rootKeySearch{assessment: a, lost: keys, owners: map[netip.Addr]*state.Node{}}
-	maps.DeleteFunc(s.lost, func(fingerprint string, _ []lostKey) bool { return a.byFingerprint[fingerprint] != nil })
+	maps.DeleteFunc(s.lost, func(fingerprint string, _ []rootAccountKey) bool { return a.byFingerprint[fingerprint] != nil })
 	if len(s.lost) == 0 {
 		return s
 	}
@@ -167,9 +169,9 @@ func (a *assessment) newRootKeySearch(keys map[string][]lostKey) *rootKeySearch 
 // account's own SSH keys.
 type rootKeySearch struct {
 	*assessment
-	lost    map[string][]lostKey       // the keys to search for, by fingerprint
-	holders map[string][]cluster.Name  // for each fingerprint, all machines that have that key
-	owners  map[netip.Addr]*state.Node // the node to which each address belongs
+	lost    map[string][]rootAccountKey // the keys to search for, by fingerprint
+	holders map[string][]cluster.Name   // for each fingerprint, all machines that have that key
+	owners  map[netip.Addr]*state.Node  // the node to which each address belongs
 }
 
 func (s rootKeySearch) addLines(m *member, r *rpc.RootKeysReply) {
@@ -192,14 +194,14 @@ func (s rootKeySearch) addLines(m *member, r *rpc.RootKeysReply) {
 // mayComeFrom reports whether the machine with key k may connect from an address in from, the from=
 // option of an authorized_keys line. A machine can have addresses that the cluster has not recorded, so
 // only the addresses of other nodes are ruled out.
-func (s rootKeySearch) mayComeFrom(k lostKey, from []netip.Addr) bool {
+func (s rootKeySearch) mayComeFrom(k rootAccountKey, from []netip.Addr) bool {
 	mayBeOwn := func(address netip.Addr) bool { return s.findOtherOwner(k, address) == nil }
 	return len(from) == 0 || slices.ContainsFunc(from, mayBeOwn)
 }
 
 // findOtherOwner returns the node to which address belongs. It returns nil if the address belongs to no
 // node, or to the machine with key k.
-func (s rootKeySearch) findOtherOwner(k lostKey, address netip.Addr) *state.Node {
+func (s rootKeySearch) findOtherOwner(k rootAccountKey, address netip.Addr) *state.Node {
 	address = address.Unmap().WithZone("")
 	isOwn := k.member != nil && slices.Contains(k.member.Addresses, address)
 	if isOwn {
@@ -208,9 +210,9 @@ func (s rootKeySearch) findOtherOwner(k lostKey, address netip.Addr) *state.Node
 	return s.owners[address]
 }
 
-func (s rootKeySearch) describeLine(k lostKey, n *state.Node, line rpc.RootKey) exposure {
+func (s rootKeySearch) describeLine(k rootAccountKey, n *state.Node, line rpc.RootKey) exposure {
 	f := k.placeOn(n, remaining.SSHKey, "")
-	f.setEnd(line.Expires, s.Clocks.FindMargin(n.UUID))
+	f.setExpiry(line.Expires, s.Clocks.FindMargin(n.UUID))
 	f.detail = fmt.Sprintf("line %d of %s has the key %s, which %s had in %s",
 		line.Line, quote(line.File), k.fingerprint, k.name, k.file)
 	if line.ForcesCommand() {
@@ -231,7 +233,7 @@ func (s rootKeySearch) describeLine(k lostKey, n *state.Node, line rpc.RootKey) 
 
 // describeOtherHolders returns a suffix for an entry's text that lists the other machines which also
 // have key k, or "" if there are none.
-func (s rootKeySearch) describeOtherHolders(k lostKey) string {
+func (s rootKeySearch) describeOtherHolders(k rootAccountKey) string {
 	isSameMachine := func(name cluster.Name) bool { return name == k.name }
 	others := slices.DeleteFunc(slices.Clone(s.holders[k.fingerprint]), isSameMachine)
 	if len(others) == 0 {
@@ -294,7 +296,7 @@ func (s rootKeySearch) addConnections(m *member, connections []rpc.SSHConnection
 // placeOn returns an exposure which states that key k gives access to account on node n. An empty
 // account means root. Each pair of key and account gets a separate list entry, so that dismissing one
 // does not hide another.
-func (k lostKey) placeOn(n *state.Node, credential remaining.Credential, account string) exposure {
+func (k rootAccountKey) placeOn(n *state.Node, credential remaining.Credential, account string) exposure {
 	qualifier := " " + k.fingerprint
 	if account != "" {
 		qualifier += " " + account

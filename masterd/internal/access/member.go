@@ -34,7 +34,7 @@ type member struct {
 	exposures []exposure
 	listed    []exposure
 
-	doubts map[*state.RevokedKey]int // number of unidentified logins attributed to each key, up to maxDoubts
+	doubts map[*state.RevokedKey]int // number of unidentified logins attributed to each key, up to maxUnidentified
 
 	sighted    []remaining.Sighting // access that the last report shows
 	unanswered []remaining.Sighting // access that earlier reports showed and that was not checked again

@@ -150,7 +150,7 @@ func ProveLoss(in Input, loss Loss) Proof {
 // findCredentials looks up the certificate and SSH keys that the node had when it was last a candidate,
 // and stores them in p.
 func (p *prover) findCredentials() {
-	lost := p.listLostCertificates()
+	lost := p.listRevokedCertificates()
 	i := slices.IndexFunc(lost, func(k *state.RevokedKey) bool { return k.Node == p.Loss.Node })
 	if i < 0 {
 		return
@@ -206,7 +206,7 @@ func (p *prover) listKnownSecrets() (known []string) {
 		return known
 	}
 	for _, r := range p.Rotations {
-		isKnown := r.Exposed && p.knowsRoot(r.Authority)
+		isKnown := r.Exposed && p.knowsCAKey(r.Authority)
 		if isKnown {
 			known = append(known, "the key of CA "+r.Authority)
 		}
@@ -229,10 +229,10 @@ func (p *prover) listKnownSecrets() (known []string) {
 	return known
 }
 
-// knowsRoot reports whether the node may know the key of the named service CA, that is, whether its
+// knowsCAKey reports whether the node may know the key of the named service CA, that is, whether its
 // loss of role may be a reason for the CA's key rotation. It returns true for a removed node, because
 // the state does not list removed nodes among these reasons.
-func (p *prover) knowsRoot(authority string) bool {
+func (p *prover) knowsCAKey(authority string) bool {
 	authorities := p.State.Grants.Authorities
 	i := slices.IndexFunc(authorities, func(a state.GrantAuthority) bool { return a.Name == authority })
 	cannotTell := i < 0 || authorities[i].Rotation == nil || p.State.Node(p.Loss.Node) == nil

@@ -66,7 +66,7 @@ func ListQuestions(in Input) map[cluster.NodeID]Questions {
 			out[d.Node] = q
 		}
 	}
-	for _, id := range a.listUnsettledServices() {
+	for _, id := range a.listNodesWithPendingServices() {
 		q := out[id]
 		q.Services = true
 		out[id] = q

@@ -110,6 +110,6 @@ func (a *assessment) placeOnMachine(m *state.RemovedMachine, f exposure) exposur
 		f.detail = "former machine at " + m.Addresses[0].String() + ": " + f.detail
 	}
 
-	f.setEnd(f.until, a.Clocks.FindMargin(m.Node))
+	f.setExpiry(f.until, a.Clocks.FindMargin(m.Node))
 	return f
 }

@@ -146,7 +146,7 @@ func (a *assessment) noteUnsearchedMachines(all gaps, holder cluster.Name) {
 	keys := slices.Concat(slices.Collect(maps.Values(a.getRootKeySearch().lost))...)
 	for i := range a.Revocations.Machines {
 		machine := &a.Revocations.Machines[i]
-		isSought := func(k lostKey) bool { return k.name != machine.Name && (holder == "" || k.name == holder) }
+		isSought := func(k rootAccountKey) bool { return k.name != machine.Name && (holder == "" || k.name == holder) }
 		if slices.ContainsFunc(keys, isSought) && len(a.listEntriesOn(machine)) > 0 {
 			all.notePlace(gapRemoved, gapPlace{node: machine.Name})
 		}

@@ -87,7 +87,7 @@ func (a *assessment) noteRootKeyGaps(all gaps) {
 		return
 	}
 	wasCandidate := map[cluster.NodeID]bool{}
-	for _, k := range a.listLostCertificates() {
+	for _, k := range a.listRevokedCertificates() {
 		wasCandidate[k.Node] = true
 	}
 

@@ -64,7 +64,7 @@ func (a *assessment) areServicesKnown(id cluster.NodeID) bool {
 // visitRevokingGrants calls visit for each grant, on each node, that has a systemd unit and whose CA
 // has revoked certificates that have not expired. end is when the last of these certificates expires.
 func (a *assessment) visitRevokingGrants(visit func(n *state.Node, i *grants.Item, end time.Time)) {
-	ends := a.findRevokedEnds()
+	ends := a.findRevokedExpiries()
 	if len(ends) == 0 {
 		return
 	}
@@ -91,9 +91,9 @@ func (a *assessment) visitStaleServices(visit func(exposure)) {
 	})
 }
 
-// listUnsettledServices returns the nodes that the master must query because their services are not yet
+// listNodesWithPendingServices returns the nodes that the master must query because their services are not yet
 // known to have loaded the current revocation lists or secrets. The result may contain duplicates.
-func (a *assessment) listUnsettledServices() (ids []cluster.NodeID) {
+func (a *assessment) listNodesWithPendingServices() (ids []cluster.NodeID) {
 	a.visitRevokingGrants(func(n *state.Node, i *grants.Item, _ time.Time) {
 		heard := a.Nodes[n.UUID].Services
 		if !a.areServicesKnown(n.UUID) || heard.Reloading || slices.Contains(heard.Stale, i.Name) {
@@ -111,9 +111,9 @@ func (a *assessment) listUnsettledServices() (ids []cluster.NodeID) {
 	return ids
 }
 
-// findRevokedEnds maps the name of each service CA to the time at which its last revoked certificate
+// findRevokedExpiries maps the name of each service CA to the time at which its last revoked certificate
 // expires. It omits CAs that have no revoked, unexpired certificate.
-func (a *assessment) findRevokedEnds() map[string]time.Time {
+func (a *assessment) findRevokedExpiries() map[string]time.Time {
 	ends := map[string]time.Time{}
 	if a.State.Grants == nil {
 		return ends

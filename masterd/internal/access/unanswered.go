@@ -149,7 +149,7 @@ func (m *member) restoreExposures(s remaining.Sighting) (list []exposure) {
 
 	for i := range list {
 		list[i].detail = s.Detail
-		list[i].setEnd(expiry, m.Clocks.FindMargin(m.node.UUID))
+		list[i].setExpiry(expiry, m.Clocks.FindMargin(m.node.UUID))
 	}
 	return list
 }

@@ -54,7 +54,7 @@ func (m *member) addUnconfirmed(k *state.RevokedKey) {
 	expiry, margin := m.findExpiry(k), m.findMargin(k)
 	switch {
 	case !margin.HasPassed(expiry, m.Now):
-		f.setEnd(expiry, margin)
+		f.setExpiry(expiry, margin)
 	case k.Credential == remaining.Certificate:
 		return
 	default:

@@ -31,9 +31,9 @@ type Answer[T any] struct {
 	Err   error
 }
 
-// errSilent is the error that AskNodes reports for a node that it skips because the node did not
+// errUnresponsive is the error that AskNodes reports for a node that it skips because the node did not
 // respond to the delivery of the map.
-var errSilent = errors.New("it does not answer")
+var errUnresponsive = errors.New("it does not answer")
 
 // AskNodes calls ask for the cluster's nodes in parallel, with limit as the shared timeout, and returns
 // one Answer per node, sorted by name. Nodes that are offline or did not respond to the delivery of the
@@ -48,7 +48,7 @@ func AskNodes[T any](ctx context.Context, r *Run, limit time.Duration, ask func(
 		case n.Flags.Offline:
 			a.Err = ErrOffline
 		case r.IsAway(n):
-			a.Err = errSilent
+			a.Err = errUnresponsive
 		default:
 			a.Reply, a.Err = ask(ctx, n.UUID)
 		}
@@ -99,12 +99,12 @@ func AwaitChannel[T any](ctx context.Context, came <-chan T) error {
 }
 
 // Raft's set of voters is updated in the background to match the map. A promotion waits up to RaftLimit
-// for the update, and a job that revokes a role waits up to VotesLimit. votesPause is the polling
+// for the update, and a job that revokes a role waits up to VotesLimit. votesPollInterval is the polling
 // interval.
 const (
-	RaftLimit  = 10 * time.Second
-	VotesLimit = 30 * time.Second
-	votesPause = 5 * time.Millisecond
+	RaftLimit         = 10 * time.Second
+	VotesLimit        = 30 * time.Second
+	votesPollInterval = 5 * time.Millisecond
 )
 
 // AwaitRaft polls the current set of voters until the check function wrong returns nil for it. If that
@@ -112,7 +112,7 @@ const (
 func (r *Run) AwaitRaft(ctx context.Context, limit time.Duration, wrong func(roles.View) error) error {
 	end := time.Now().Add(limit)
 	// Poll, because raft sends no notification when a new configuration takes effect.
-	return task.Retry(ctx, task.Backoff{First: votesPause, Max: votesPause}, func() (bool, error) {
+	return task.Retry(ctx, task.Backoff{First: votesPollInterval, Max: votesPollInterval}, func() (bool, error) {
 		v := r.Master.Voting(ctx)
 		err := errors.New("raft's configuration cannot be read")
 		if slices.Contains(v.RaftVoters, v.Leader) {

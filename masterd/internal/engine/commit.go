@@ -43,7 +43,7 @@ func (r *Run) Commit(ctx context.Context, left *Checkpoint, command Command) (js
 	// Build the command after the warnings are logged, so that its job update includes them.
 	kind, body := build()
 	if _, err := r.commitAndReport(ctx, kind, body); err != nil {
-		r.noteRefusal(err)
+		r.markIfOutdated(err)
 		return nil, err
 	}
 
@@ -132,7 +132,7 @@ func (r *Run) WarnOfCommand(command func() (kind string, body any)) {
 func (r *Run) CheckCommand(kind string, body any) error {
 	r.WarnOfCommand(func() (string, any) { return kind, body })
 	_, err := state.Propose(r.State(), kind, body, state.Meta{Time: r.Now()})
-	r.noteRefusal(err)
+	r.markIfOutdated(err)
 	return err
 }
 

@@ -46,10 +46,10 @@ func NextJob(s *state.State) *state.Job {
 	}
 
 	if !slices.ContainsFunc(active, (*state.Job).IsRootRevocation) {
-		return chooseBesideSync(active)
+		return chooseWithSyncPriority(active)
 	}
 
-	own := passRenewals(slices.DeleteFunc(active, func(j *state.Job) bool { return !j.IsRootChange() }), (*state.Job).IsRootRevocation)
+	own := overtakeRenewals(slices.DeleteFunc(active, func(j *state.Job) bool { return !j.IsRootChange() }), (*state.Job).IsRootRevocation)
 	if i := slices.IndexFunc(own, func(j *state.Job) bool { return !isReporting(j) }); i > 0 && own[i].IsRootRevocation() {
 		return own[i]
 	}
@@ -61,20 +61,20 @@ func listQueue(s *state.State) []*state.Job {
 	return slices.DeleteFunc(slices.Collect(s.ActiveJobs()), func(j *state.Job) bool { return IsCancelPending(j) || hasLeftQueue(j) })
 }
 
-// chooseBesideSync selects the next job when the queue holds no revocation by root on the master. This
+// chooseWithSyncPriority selects the next job when the queue holds no revocation by root on the master. This
 // is normally the oldest job. While a demotion by Ganeti sync is queued, only such demotions and root's
 // changes are eligible.
-func chooseBesideSync(active []*state.Job) *state.Job {
+func chooseWithSyncPriority(active []*state.Job) *state.Job {
 	if !slices.ContainsFunc(active, (*state.Job).IsSyncDemotion) {
 		return active[0]
 	}
 	ordered := slices.DeleteFunc(active, func(j *state.Job) bool { return !j.IsSyncDemotion() && !j.IsRootChange() })
-	return passRenewals(ordered, (*state.Job).IsSyncDemotion)[0]
+	return overtakeRenewals(ordered, (*state.Job).IsSyncDemotion)[0]
 }
 
-// passRenewals lets a revocation overtake key renewals. If revokes returns true for the first job that
+// overtakeRenewals lets a revocation overtake key renewals. If revokes returns true for the first job that
 // is not a renewal, it returns queue without the renewals. Otherwise it returns queue unchanged.
-func passRenewals(queue []*state.Job, revokes func(*state.Job) bool) []*state.Job {
+func overtakeRenewals(queue []*state.Job, revokes func(*state.Job) bool) []*state.Job {
 	if others := slices.DeleteFunc(slices.Clone(queue), isRenewal); len(others) > 0 && revokes(others[0]) {
 		return others
 	}
@@ -111,9 +111,9 @@ func MustYield(s *state.State, running *state.Job) bool {
 	})
 }
 
-// watchTurn returns a context that is canceled with errSuspended when job id must be suspended. Calling
+// watchSuspension returns a context that is canceled with errSuspended when job id must be suspended. Calling
 // stop terminates the watching goroutine and waits for it to exit.
-func (r *Runner) watchTurn(ctx context.Context, id int64) (turn context.Context, stop func()) {
+func (r *Runner) watchSuspension(ctx context.Context, id int64) (turn context.Context, stop func()) {
 	turn, cancel := context.WithCancelCause(ctx)
 	done := make(chan struct{})
 	go func() {

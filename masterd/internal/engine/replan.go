@@ -51,10 +51,10 @@ func (r *Run) runPlans(ctx context.Context, op Operation) (json.RawMessage, erro
 // commit.
 func (r *Run) MarkOutdated() { r.outdated = true }
 
-// noteRefusal marks the plan as outdated, so that it is retried, if err means that the precondition of
+// markIfOutdated marks the plan as outdated, so that it is retried, if err means that the precondition of
 // its command does not hold. Other conflicts fail the job, because a second attempt could undo what an
 // administrator has done in the meantime.
-func (r *Run) noteRefusal(err error) {
+func (r *Run) markIfOutdated(err error) {
 	if errors.Is(err, state.ErrOutdated) {
 		r.MarkOutdated()
 	}

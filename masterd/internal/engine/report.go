@@ -29,9 +29,9 @@ type report struct {
 	// op is the index of the operation that reported the finding, or noOperation.
 	op int
 
-	// ofStep is true for a non-advisory finding that was reported after the operation's commit. A new
+	// afterCommit is true for a non-advisory finding that was reported after the operation's commit. A new
 	// master repeats the steps after the commit, and so determines again whether it applies.
-	ofStep bool
+	afterCommit bool
 
 	// result is the (kind, value) pair that the finding adds to the operation's result. If it is zero,
 	// listResults derives default pairs.
@@ -114,7 +114,7 @@ func (r *Run) ReportWithResult(f finding.Finding, kind, value string) {
 	f = limitTexts(f)
 	f.Severity = cmp.Or(f.Severity, finding.Warning)
 	f.Advisory = f.Advisory || r.DryRun || ops.Lookup(r.Body()).Has(ops.CompletesLater)
-	if r.addReport(report{Finding: f, op: r.Index, ofStep: !f.Advisory && r.HasCommitted(), result: [2]string{kind, value}}) {
+	if r.addReport(report{Finding: f, op: r.Index, afterCommit: !f.Advisory && r.HasCommitted(), result: [2]string{kind, value}}) {
 		r.Log(textform.FormatJobLine(f, describeFinding(f)))
 	}
 }
@@ -194,7 +194,7 @@ func (r *Run) restoreFindings() {
 // succeed. Such a finding makes the job incomplete only if the new master reports it again.
 func (r *Run) listInterimFindings() (list finding.List) {
 	for _, p := range r.reports {
-		p.Advisory = p.Advisory || (p.ofStep && p.op == r.Index)
+		p.Advisory = p.Advisory || (p.afterCommit && p.op == r.Index)
 		list = append(list, p.Finding)
 	}
 	return list

@@ -50,8 +50,8 @@ type operationState struct {
 	// late confirmation of the map does not complete the job.
 	hasSkippedWork bool
 
-	// counted is true once the operation has recorded which nodes have the newest map.
-	counted bool
+	// hasRecordedSpread is true once the operation has recorded which nodes have the newest map.
+	hasRecordedSpread bool
 
 	// idle records the nodes that reported during the pre hooks that they have no post hooks. It is nil
 	// if this Run has not run the pre hooks, for example because an earlier master did.
@@ -135,7 +135,7 @@ func (r *Run) runOperation(ctx context.Context) (json.RawMessage, error) {
 	}
 
 	result, err := r.runPlans(ctx, op)
-	if err == nil && op.Has(ops.InForce) && !r.counted && !r.DryRun {
+	if err == nil && op.Has(ops.InForce) && !r.hasRecordedSpread && !r.DryRun {
 		err = r.ConfirmMap(ctx)
 	}
 	return result, err

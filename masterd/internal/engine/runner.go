@@ -22,14 +22,14 @@ type Runner struct {
 	log    *zap.Logger
 
 	mu sync.Mutex
-	// left holds the runs that have left the queue during this term to finish in the background, by job
+	// backgroundRuns holds the runs that have left the queue during this term to finish in the background, by job
 	// ID. finishSurvey removes each entry when it takes over the job.
-	left map[int64]*Run
+	backgroundRuns map[int64]*Run
 }
 
 // New makes a runner.
 func New(m Master, t *Table, log *zap.Logger) *Runner {
-	return &Runner{master: m, table: t, log: log, left: map[int64]*Run{}}
+	return &Runner{master: m, table: t, log: log, backgroundRuns: map[int64]*Run{}}
 }
 
 // Run runs jobs until ctx is canceled, which happens when this node loses leadership. It returns
@@ -97,7 +97,7 @@ func (r *Runner) RunJob(ctx context.Context, j *state.Job) error {
 		return err
 	}
 
-	turn, endTurn := r.watchTurn(ctx, j.ID)
+	turn, endTurn := r.watchSuspension(ctx, j.ID)
 	defer endTurn()
 	run := &Run{Master: r.master, table: r.table, Job: j, Update: state.JobUpdate{ID: j.ID}, Began: findStartState(r.master.State(), j)}
 	wanted, stop := r.watchState(turn, ErrCanceled, func(s *state.State) bool { return isOver(s, j.ID) })

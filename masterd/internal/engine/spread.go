@@ -170,7 +170,7 @@ func (r *Run) recordUnreachable(s Spread) {
 		list[i].Answer = safetext.Shorten(list[i].Answer, state.MaxAnswer)
 	}
 	r.Update.Unreachable = &list
-	r.counted = true
+	r.hasRecordedSpread = true
 
 	for _, text := range s.Unsaved {
 		r.ReportWarning("cannot-store", nil, text)
@@ -220,8 +220,8 @@ func (r *Run) ClearConfirmed(isProved func(*state.Node) bool) {
 	}
 }
 
-// isSilent reports whether the node is listed as unreachable and gave no answer at all.
-func (s Spread) isSilent(node cluster.Name) bool {
+// isUnresponsive reports whether the node is listed as unreachable and gave no answer at all.
+func (s Spread) isUnresponsive(node cluster.Name) bool {
 	for _, u := range s.Unreachable {
 		if u.Node == string(node) && u.Answer == "" {
 			return true
@@ -243,5 +243,5 @@ func (r *Run) ListUnreachable() []state.Unreachable {
 
 // IsAway reports whether n did not respond when the job delivered the map to it.
 func (r *Run) IsAway(n *state.Node) bool {
-	return Spread{Unreachable: r.ListUnreachable()}.isSilent(n.Name)
+	return Spread{Unreachable: r.ListUnreachable()}.isUnresponsive(n.Name)
 }

@@ -29,7 +29,7 @@ var errRevocationWaits = errors.New("a revocation waits")
 
 func hasLeftQueue(j *state.Job) bool { return j.Step == stepSurvey }
 
-func takesRole(op opcode.Request) bool { return op.TakesRole() && !op.DryRun }
+func revokesRole(op opcode.Request) bool { return op.TakesRole() && !op.DryRun }
 
 // isRevocationWaiting reports whether a queued job other than the job with ID running revokes access.
 // Dry runs are ignored.
@@ -46,7 +46,7 @@ func (r *Run) IsRevocationWaiting() bool { return isRevocationWaiting(r.State(),
 // place in the queue meanwhile, so surveyInQueue stops and returns false as soon as a revocation is
 // waiting.
 func (r *Runner) surveyInQueue(ctx context.Context, run *Run) (complete bool, err error) {
-	if !run.Job.HasOp(takesRole) {
+	if !run.Job.HasOp(revokesRole) {
 		return true, nil
 	}
 	run.Surveyed = run.Now()
@@ -74,7 +74,7 @@ func (r *Runner) leaveQueue(ctx context.Context, run *Run) error {
 
 	run.addOpenResults()
 	for i := range run.reports {
-		run.reports[i].ofStep = false
+		run.reports[i].afterCommit = false
 	}
 
 	run.Update.Step = new(stepSurvey)
@@ -84,7 +84,7 @@ func (r *Runner) leaveQueue(ctx context.Context, run *Run) error {
 	}
 
 	r.mu.Lock()
-	r.left[run.Job.ID] = run
+	r.backgroundRuns[run.Job.ID] = run
 	r.mu.Unlock()
 
 	return r.updateActive(ctx, run.Job, run.BuildUpdate())
@@ -131,12 +131,12 @@ func (r *Runner) finishSurvey(ctx context.Context, j *state.Job, turn chan struc
 	}
 
 	r.mu.Lock()
-	if earlier := r.left[j.ID]; earlier != nil {
+	if earlier := r.backgroundRuns[j.ID]; earlier != nil {
 		run.LastSpread = earlier.LastSpread
 		run.hasSkippedWork = earlier.hasSkippedWork
 		run.finished = earlier.finished
 	}
-	delete(r.left, j.ID)
+	delete(r.backgroundRuns, j.ID)
 	r.mu.Unlock()
 
 	run.awaitSlowNodes(ctx)

@@ -9,9 +9,9 @@ import (
 	"rolekey/pki"
 )
 
-// awaitClocks is the advice that is shown instead of the usual remedies when clock skew explains a
+// fixClockAdvice is the advice that is shown instead of the usual remedies when clock skew explains a
 // fault.
-var awaitClocks = finding.GiveAdvice("correct the clock that is reported as wrong; this then ends automatically")
+var fixClockAdvice = finding.GiveAdvice("correct the clock that is reported as wrong; this then ends automatically")
 
 func (f *Facts) readLease() time.Duration {
 	if head := f.State.HeadMap(); head != nil {

@@ -109,19 +109,19 @@ func compareGanetiRole(s *state.State, n *state.Node) (d GanetiDifference, diffe
 	case n.IsHeldFromSync():
 		d.Warning, d.Level = true, finding.OK
 		d.Text = "is a master candidate in Ganeti, but lost that role here, so it cannot serve as Ganeti's master"
-		d.Remedies = []finding.Remedy{adviseReturn(n), finding.GiveAdvice("demote it with Ganeti's /usr/sbin/gnt-node modify").WithCondition("or")}
+		d.Remedies = []finding.Remedy{advisePromotion(n), finding.GiveAdvice("demote it with Ganeti's /usr/sbin/gnt-node modify").WithCondition("or")}
 	case !s.Params.RAPIMayPromote:
 		d.Text = "is a master candidate in Ganeti, but sync may not promote it (rapi-may-promote=no)"
-		d.Remedies = []finding.Remedy{adviseReturn(n)}
+		d.Remedies = []finding.Remedy{advisePromotion(n)}
 	default:
 		d.Level, d.Text = finding.Busy, "is a master candidate in Ganeti, but not here until the next sync"
 	}
 	return d, true
 }
 
-// adviseReturn returns the next command needed to make n, a master candidate in Ganeti, a candidate in
+// advisePromotion returns the next command needed to make n, a master candidate in Ganeti, a candidate in
 // Rolekey as well.
-func adviseReturn(n *state.Node) finding.Remedy {
+func advisePromotion(n *state.Node) finding.Remedy {
 	option := "--master-candidate=yes"
 	switch {
 	case n.Flags.Offline:

@@ -135,7 +135,7 @@ type Node struct {
 // Assess returns the health of the cluster and of each node.
 func Assess(f Facts) *Assessment {
 	a := &Assessment{Facts: f, byID: make(map[cluster.NodeID]int, len(f.State.Nodes))}
-	a.Level = PickWorse(f.rateOffice(), RateRemaining(f.Remaining...))
+	a.Level = PickWorse(f.rateLeadership(), RateRemaining(f.Remaining...))
 	a.Returned = len(f.State.ListReturned())
 	if a.Returned > 0 {
 		a.Level = finding.Error
@@ -166,7 +166,7 @@ func PickWorse(a, b finding.Severity) finding.Severity {
 	return finding.List{{Severity: a}, {Severity: b}}.FindWorst()
 }
 
-func (f *Facts) rateOffice() finding.Severity {
+func (f *Facts) rateLeadership() finding.Severity {
 	switch {
 	case f.Leads:
 		return finding.OK

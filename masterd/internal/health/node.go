@@ -13,8 +13,8 @@ import (
 // How long a node may take to apply a new map, and to join the cluster, before the delay is reported as
 // a fault.
 const (
-	mapPatience  = 5 * time.Second
-	joinPatience = time.Minute
+	mapGracePeriod  = 5 * time.Second
+	joinGracePeriod = time.Minute
 )
 
 // symptom is a condition found on a node, with optional details.
@@ -48,7 +48,7 @@ func (f *Facts) assessNode(n *state.Node, wrongClock finding.List) Node {
 		case s.Condition == WrongClock:
 			found = wrongClock[0]
 		case s.Condition == Stale && c.Clock.ExplainsStaleMap(f.State.FeatureLevel, f.readLease()):
-			found.Remedies = []finding.Remedy{awaitClocks}
+			found.Remedies = []finding.Remedy{fixClockAdvice}
 		case s.Condition == Unreachable:
 			found.Remedies = c.Silence.ListAllRemedies(f.State, n, AdviseIfGone(n, f.Contacts[f.State.Master].TooFewAnswers))
 		case s.Condition == RefusesLog:
@@ -67,7 +67,7 @@ func (f *Facts) examineNode(n *state.Node, c *Contact) (list symptoms) {
 	switch {
 	case n.Flags.Offline:
 		return symptoms{{Condition: Offline}}
-	case !n.Joined && f.Now.Sub(n.MTime) < joinPatience:
+	case !n.Joined && f.Now.Sub(n.MTime) < joinGracePeriod:
 		return symptoms{{Condition: Joining}}
 	case !n.Joined:
 		return symptoms{{Condition: NotJoined}}
@@ -95,7 +95,7 @@ func (f *Facts) examineNode(n *state.Node, c *Contact) (list symptoms) {
 func (f *Facts) examineMap(c *Contact) (list symptoms) {
 	behind := f.State.Head().Version.Newer(c.Version) || c.Applying
 	head := f.State.HeadMap()
-	recent := head != nil && f.Now.Sub(head.Issued) < mapPatience
+	recent := head != nil && f.Now.Sub(head.Issued) < mapGracePeriod
 	list.addIf(behind && recent, Updating, "")
 	list.addIf(behind && !recent, Behind, "")
 	list.addIf(!c.Fresh, Stale, "")

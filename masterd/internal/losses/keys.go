@@ -51,7 +51,7 @@ func (c comparison) compareKey(k cluster.SSHKey, was, is *state.Admin) (kind Kin
 		kind = Owner
 	}
 
-	places := listPlaces(c.before, was)
+	places := listSourceNetworks(c.before, was)
 	if !c.before.HasLogin(was, c.now) || len(places) == 0 {
 		return kind // the key gave no access before, so it has none to lose
 	}
@@ -59,10 +59,10 @@ func (c comparison) compareKey(k cluster.SSHKey, was, is *state.Admin) (kind Kin
 	if c.losesNodes(was, is) {
 		kind |= Nodes
 	}
-	if !coversPlaces(listPlaces(c.after, is), places) {
+	if !coversNetworks(listSourceNetworks(c.after, is), places) {
 		kind |= Places
 	}
-	if endsEarlier(was.Until, is.Until) {
+	if expiresEarlier(was.Until, is.Until) {
 		kind |= Time
 	}
 	if had, has := was.Options.Find(k), is.Options.Find(k); (has.VerifyRequired && !had.VerifyRequired) || (had.NoTouchRequired && !has.NoTouchRequired) {

@@ -121,7 +121,7 @@ func canUnlock(s *state.State, now time.Time) bool {
 func compareOthers(before, after *state.State) (list []Loss) {
 	for _, name := range before.AdminNames() {
 		was, is := before.Admin(name), after.Admin(name)
-		isShortened := was != nil && is != nil && endsEarlier(was.Until, is.Until)
+		isShortened := was != nil && is != nil && expiresEarlier(was.Until, is.Until)
 		if was != nil && was.Recipient != "" && (is == nil || is.Recipient != was.Recipient || isShortened) {
 			list = append(list, Loss{Kind: Recipient, Person: name})
 		}
@@ -137,6 +137,6 @@ func compareOthers(before, after *state.State) (list []Loss) {
 	return list
 }
 
-// endsEarlier reports whether the new expiry time (is) comes before the old one (was). The zero time
+// expiresEarlier reports whether the new expiry time (is) comes before the old one (was). The zero time
 // means no expiry.
-func endsEarlier(was, is time.Time) bool { return !is.IsZero() && (was.IsZero() || is.Before(was)) }
+func expiresEarlier(was, is time.Time) bool { return !is.IsZero() && (was.IsZero() || is.Before(was)) }

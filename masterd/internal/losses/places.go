@@ -22,10 +22,10 @@ var neverSources = []netip.Prefix{
 func CanBeSource(p netip.Prefix) bool { return !coversNetwork(neverSources, p) }
 
 // HasPlace reports whether there is any address from which the SSH keys of a person can be used.
-func HasPlace(s *state.State, a *state.Admin) bool { return len(listPlaces(s, a)) > 0 }
+func HasPlace(s *state.State, a *state.Admin) bool { return len(listSourceNetworks(s, a)) > 0 }
 
-// listPlaces returns the networks from which the SSH keys of a person can be used.
-func listPlaces(s *state.State, a *state.Admin) []netip.Prefix {
+// listSourceNetworks returns the networks from which the SSH keys of a person can be used.
+func listSourceNetworks(s *state.State, a *state.Admin) []netip.Prefix {
 	if len(a.From)+len(a.FromNodes) == 0 {
 		return anywhere
 	}
@@ -40,8 +40,8 @@ func listPlaces(s *state.State, a *state.Admin) []netip.Prefix {
 	return list
 }
 
-// coversPlaces reports whether every network in b is contained in some network in a.
-func coversPlaces(a, b []netip.Prefix) bool {
+// coversNetworks reports whether every network in b is contained in some network in a.
+func coversNetworks(a, b []netip.Prefix) bool {
 	return !slices.ContainsFunc(b, func(p netip.Prefix) bool { return !coversNetwork(a, p) })
 }
 

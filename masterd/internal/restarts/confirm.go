@@ -88,7 +88,7 @@ func (s Service) JudgeRequested(g *state.Grants, authorities ...string) Presente
 	result := PresentsCurrent
 	for _, name := range authorities {
 		switch found := s.compareRequested(g, name); {
-		case found == PresentsUnknown || !s.hasPresentRoots(g, name):
+		case found == PresentsUnknown || !s.hasCurrentRoots(g, name):
 			result = PresentsUnknown
 		case found == PresentsEarlier:
 			return found
@@ -97,9 +97,9 @@ func (s Service) JudgeRequested(g *state.Grants, authorities ...string) Presente
 	return result
 }
 
-// hasPresentRoots reports whether the service's ca.pem contains the newest root certificate of the
+// hasCurrentRoots reports whether the service's ca.pem contains the newest root certificate of the
 // given CA, and no retired root certificate.
-func (s Service) hasPresentRoots(g *state.Grants, authority string) bool {
+func (s Service) hasCurrentRoots(g *state.Grants, authority string) bool {
 	var published []cluster.Digest
 	for _, a := range g.Authorities {
 		for _, root := range a.Roots {

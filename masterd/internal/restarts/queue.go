@@ -15,8 +15,8 @@ const (
 	turnInterval = 30 * time.Second
 )
 
-// urgentPatience is how long an urgent restart request stays in effect after the node last repeated it.
-const urgentPatience = 2 * time.Minute
+// urgentRequestTTL is how long an urgent restart request stays in effect after the node last repeated it.
+const urgentRequestTTL = 2 * time.Minute
 
 // Queue is the master's in-memory record of the requests to restart one unit. Safety does not depend on
 // it, so a new master starts with an empty Queue.
@@ -55,7 +55,7 @@ func (q *Queue) NoteTurn(node cluster.NodeID, now time.Time) {
 // NoteRequest records that node has asked for permission to restart the unit, and returns the Request
 // to pass to Situation.Decide. turn is the unit's current restart turn.
 func (q *Queue) NoteRequest(turn state.RestartTurn, node cluster.NodeID, urgent bool, now time.Time) Request {
-	if q.holder != turn.Node || now.Sub(q.last).Abs() > urgentPatience {
+	if q.holder != turn.Node || now.Sub(q.last).Abs() > urgentRequestTTL {
 		q.holder = turn.Node
 		q.first = time.Time{}
 	}

@@ -16,10 +16,10 @@ import (
 // services and advances anyway.
 const expiryMargin = 30 * 24 * time.Hour
 
-// limitNow returns the time to use when checking whether certificates are old or expired: in.Now,
+// plausibleNow returns the time to use when checking whether certificates are old or expired: in.Now,
 // capped at a plausible date. The cap keeps a clock that jumps ahead from causing a root certificate to
 // be replaced or dropped.
-func (in *Input) limitNow() time.Time { return in.State.LimitDate(in.Now) }
+func (in *Input) plausibleNow() time.Time { return in.State.LimitDate(in.Now) }
 
 // MakeRoot creates a root certificate and key for a service CA. From feature level clocks.Level on, the
 // certificate is valid from 1970, so that it is usable even if the clock was ahead. Lower levels do not
@@ -34,9 +34,9 @@ func MakeRoot(s *state.State, authority string, now time.Time) (*services.Root, 
 	return services.NewRootFrom(authority, s.Cluster.Name, time.Date(1970, 1, 2, 0, 0, 0, 0, time.UTC), now)
 }
 
-// readLife returns the creation and expiry times of a root certificate. ok is false if the certificate
+// readValidity returns the creation and expiry times of a root certificate. ok is false if the certificate
 // cannot be parsed.
-func readLife(r *state.GrantRoot) (made, ends time.Time, ok bool) {
+func readValidity(r *state.GrantRoot) (made, ends time.Time, ok bool) {
 	cert, err := x509.ParseCertificate(r.Cert)
 	if err != nil {
 		return made, ends, false
@@ -53,26 +53,26 @@ func isOld(r *state.GrantRoot, now time.Time) bool {
 // isExpiring reports whether the issuing root certificate is so close to its expiry that the rotation
 // must stop waiting for the services. If the next root was created late, the services still get half of
 // the time that was left at its creation.
-func (c *course) isExpiring() bool {
-	_, ends, ok := readLife(&c.Roots[0])
+func (c *caRotation) isExpiring() bool {
+	_, ends, ok := readValidity(&c.Roots[0])
 	margin := expiryMargin
 	if c.Next {
-		made, _, _ := readLife(c.NewestRoot())
+		made, _, _ := readValidity(c.NewestRoot())
 		margin = min(margin, max(0, ends.Sub(made)/2))
 	}
-	return ok && (c.Next || !c.HasRoom()) && !c.in.limitNow().Before(ends.Add(-margin))
+	return ok && (c.Next || !c.HasRoom()) && !c.in.plausibleNow().Before(ends.Add(-margin))
 }
 
 // haveFormerRootsEnded reports whether all of the CA's previous root certificates have expired.
-func (c *course) haveFormerRootsEnded() bool {
+func (c *caRotation) haveFormerRootsEnded() bool {
 	return !slices.ContainsFunc(c.Roots[1:], func(r state.GrantRoot) bool {
-		_, ends, ok := readLife(&r)
-		return !ok || c.in.limitNow().Before(ends)
+		_, ends, ok := readValidity(&r)
+		return !ok || c.in.plausibleNow().Before(ends)
 	})
 }
 
 // haveFormerCertificatesEnded reports whether all certificates that the CA's previous roots issued to
 // nodes have expired.
-func (c *course) haveFormerCertificatesEnded() bool {
-	return !slices.ContainsFunc(c.Roots[1:], func(r state.GrantRoot) bool { return r.Ends.IsZero() || c.in.limitNow().Before(r.Ends) })
+func (c *caRotation) haveFormerCertificatesEnded() bool {
+	return !slices.ContainsFunc(c.Roots[1:], func(r state.GrantRoot) bool { return r.Ends.IsZero() || c.in.plausibleNow().Before(r.Ends) })
 }

@@ -10,33 +10,33 @@ import (
 	"rolekey/masterd/state"
 )
 
-// course holds the status of one service CA's rotation.
-type course struct {
+// caRotation holds the status of one service CA's rotation.
+type caRotation struct {
 	*state.GrantAuthority
-	in        *Input
-	record    state.GrantRotation
-	phase     grants.Phase
-	newest    cluster.Digest   // digest of the root certificate that services must switch to
-	wantsRoot bool             // true if even the newest root certificate must be replaced
-	open      []service        // services that have not confirmed the phase, except those below
-	givenUp   []service        // lagging services on demoted nodes whose waiting time has run out
-	silent    []grants.Awaited // services that are stopped or give no evidence of what they loaded
+	in                  *Input
+	record              state.GrantRotation
+	phase               grants.Phase
+	newest              cluster.Digest   // digest of the root certificate that services must switch to
+	wantsRoot           bool             // true if even the newest root certificate must be replaced
+	open                []service        // services that have not confirmed the phase, except those below
+	givenUp             []service        // lagging services on demoted nodes whose waiting time has run out
+	unconfirmedServices []grants.Awaited // services that are stopped or give no evidence of what they loaded
 }
 
-// listCourses returns the rotations that are not finished.
-func listCourses(in *Input) (list []*course) {
+// listCARotations returns the rotations that are not finished.
+func listCARotations(in *Input) (list []*caRotation) {
 	all := ListAuthorities(in.State)
 	for i := range all {
 		if record, ok := in.FindRotation(&all[i]); ok {
-			list = append(list, newCourse(in, &all[i], record))
+			list = append(list, newCARotation(in, &all[i], record))
 		}
 	}
 	return list
 }
 
-func newCourse(in *Input, a *state.GrantAuthority, record state.GrantRotation) *course {
-	c := &course{GrantAuthority: a, in: in, record: record, phase: grants.PhaseDrop, newest: cluster.DigestOf(a.NewestRoot().Cert)}
-	c.wantsRoot = record.Requested || WantsRoot(a, in.limitNow())
+func newCARotation(in *Input, a *state.GrantAuthority, record state.GrantRotation) *caRotation {
+	c := &caRotation{GrantAuthority: a, in: in, record: record, phase: grants.PhaseDrop, newest: cluster.DigestOf(a.NewestRoot().Cert)}
+	c.wantsRoot = record.Requested || WantsRoot(a, in.plausibleNow())
 	switch {
 	case !a.Next && len(a.Roots) > 1:
 		c.phase = grants.PhaseIssue
@@ -49,7 +49,7 @@ func newCourse(in *Input, a *state.GrantAuthority, record state.GrantRotation) *
 		switch {
 		case s.progress == confirmed:
 		case s.progress == unconfirmed:
-			c.silent = append(c.silent, s.Awaited)
+			c.unconfirmedServices = append(c.unconfirmedServices, s.Awaited)
 		case c.isOverdue(s) && !c.awaitsLastTurn(s):
 			c.givenUp = append(c.givenUp, s)
 		default:
@@ -66,7 +66,7 @@ func (in *Input) isShared() bool { return in.State.FeatureLevel < state.LevelSer
 // canPrepare reports whether the CA needs a next root certificate and can get one now. Below
 // state.LevelServices, a next root that is already prepared cannot be replaced; it must become the
 // issuing root first.
-func (c *course) canPrepare() bool {
+func (c *caRotation) canPrepare() bool {
 	if c.Next {
 		return c.wantsRoot && !c.in.isShared()
 	}
@@ -75,22 +75,22 @@ func (c *course) canPrepare() bool {
 
 // isUnpublished reports whether the rotation has yet to create the root certificate that the services
 // are to trust.
-func (c *course) isUnpublished() bool { return c.phase == grants.PhaseTrust && c.canPrepare() }
+func (c *caRotation) isUnpublished() bool { return c.phase == grants.PhaseTrust && c.canPrepare() }
 
-func (c *course) hasLostRole(n *state.Node) bool {
+func (c *caRotation) hasLostRole(n *state.Node) bool {
 	return !n.Flags.MasterCandidate && slices.ContainsFunc(c.record.Lost, func(l state.LostRole) bool {
 		return l.Node == n.UUID && l.Incarnation == n.Incarnation
 	})
 }
 
-func (c *course) hasOpen(kinds ...progress) bool {
+func (c *caRotation) hasOpen(kinds ...progress) bool {
 	return slices.ContainsFunc(c.open, func(s service) bool { return slices.Contains(kinds, s.progress) })
 }
 
 // needsStep reports whether the current phase needs the administrator's --step command to end. The drop
 // phase does not, because the step that removed the old root certificate also serves as the
 // confirmation for services that cannot give one.
-func (c *course) needsStep() bool {
+func (c *caRotation) needsStep() bool {
 	config := &c.in.State.Grants.Config
 	switch {
 	case c.phase == grants.PhaseDrop:
@@ -104,10 +104,10 @@ func (c *course) needsStep() bool {
 		slices.ContainsFunc(c.open, func(s service) bool { return s.progress == unprovable && s.Unit != "" && !c.hasLostRole(s.node) })
 }
 
-func (c *course) isOrdered() bool { return c.in.Order.Steps[c.Name] == c.DigestStage() }
+func (c *caRotation) isOrdered() bool { return c.in.Order.Steps[c.Name] == c.DigestStage() }
 
 // isReady reports whether the rotation may advance from its current phase.
-func (c *course) isReady() bool {
+func (c *caRotation) isReady() bool {
 	switch {
 	case c.isUnpublished(), c.in.Order.Loading[c.Name]:
 		return false
@@ -122,13 +122,13 @@ func (c *course) isReady() bool {
 // isFormerUnused reports whether the CA's previous root certificates can be dropped without
 // confirmation, because nothing that they issued is still valid. A manually renewed CA keeps waiting
 // for the administrator until those root certificates have themselves expired.
-func (c *course) isFormerUnused() bool {
+func (c *caRotation) isFormerUnused() bool {
 	return c.haveFormerRootsEnded() ||
 		(c.haveFormerCertificatesEnded() && c.in.State.Grants.Config.ResolveRenewMode(c.Name) == grants.RenewAutomatic)
 }
 
 // listAwaited returns the services that the current phase is waiting for, ordered by node and grant.
-func (c *course) listAwaited() []grants.Awaited {
+func (c *caRotation) listAwaited() []grants.Awaited {
 	list := []grants.Awaited{}
 	needsStep := c.needsStep()
 	for _, s := range c.open {
@@ -140,7 +140,7 @@ func (c *course) listAwaited() []grants.Awaited {
 }
 
 // listSkipped returns the services that are able to confirm the current phase but have not done so.
-func (c *course) listSkipped() (list []grants.Awaited) {
+func (c *caRotation) listSkipped() (list []grants.Awaited) {
 	for _, s := range slices.Concat(c.open, c.givenUp) {
 		if s.progress != unprovable {
 			list = append(list, s.Awaited)
@@ -152,7 +152,7 @@ func (c *course) listSkipped() (list []grants.Awaited) {
 // listDelaying returns the demoted nodes that are holding up the rotation, and whose waiting time (see
 // LostPatience) is therefore running. It omits delays that are not the node's fault, such as queuing
 // for a restart together with other nodes.
-func (c *course) listDelaying() (nodes []cluster.NodeID) {
+func (c *caRotation) listDelaying() (nodes []cluster.NodeID) {
 	othersRestart := slices.ContainsFunc(c.open, func(s service) bool { return s.needsTurn() && !c.hasLostRole(s.node) })
 	for _, s := range c.open {
 		excused := c.isUnpublished() || s.progress == unprovable || (s.needsTurn() && othersRestart)
@@ -166,7 +166,7 @@ func (c *course) listDelaying() (nodes []cluster.NodeID) {
 // listUnsettled returns the nodes to query again, because their services' progress may have changed. A
 // demoted node whose waiting time has run out is queried only while the phase waits for the
 // administrator anyway. This keeps the next step from wrongly reporting that node as skipped.
-func (c *course) listUnsettled() (nodes []cluster.NodeID) {
+func (c *caRotation) listUnsettled() (nodes []cluster.NodeID) {
 	for _, s := range c.givenUp {
 		if c.needsStep() && !c.in.Answers[s.node.UUID].Silent {
 			nodes = append(nodes, s.node.UUID)
@@ -188,7 +188,7 @@ func (c *course) listUnsettled() (nodes []cluster.NodeID) {
 
 // describe returns the rotation's status in the form that commands display. alone is true if no other
 // CA is being rotated.
-func (c *course) describe(alone bool) grants.Rotation {
+func (c *caRotation) describe(alone bool) grants.Rotation {
 	command, restart := c.chooseCommand(alone)
 	return grants.Rotation{
 		Authority: c.Name,
@@ -210,7 +210,7 @@ const maxRepairs = 8
 // listRepairs returns the remedies for the first few failed services that hold up the phase until the
 // administrator acts. It omits demoted nodes, for which the rotation waits only a limited time. Blocked
 // restarts are listed last, because they are caused by other failures.
-func (c *course) listRepairs() (list []finding.Remedy) {
+func (c *caRotation) listRepairs() (list []finding.Remedy) {
 	for _, blocked := range []bool{false, true} {
 		for _, s := range c.open {
 			holdsPhase := s.progress == failed && !c.hasLostRole(s.node)
@@ -222,7 +222,7 @@ func (c *course) listRepairs() (list []finding.Remedy) {
 	return list
 }
 
-func (c *course) chooseCommand(alone bool) (command string, restart finding.Remedy) {
+func (c *caRotation) chooseCommand(alone bool) (command string, restart finding.Remedy) {
 	only := ""
 	if !alone && !c.in.isShared() {
 		only = " --authority " + c.Name

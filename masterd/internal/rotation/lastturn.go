@@ -26,20 +26,20 @@ type LastTurn struct {
 
 // isOverdue reports whether service s runs on a demoted node for which the rotation has already waited
 // LostPatience.
-func (c *course) isOverdue(s service) bool {
+func (c *caRotation) isOverdue(s service) bool {
 	return c.hasLostRole(s.node) && c.in.Waited[s.node.UUID] >= LostPatience && s.progress != unprovable
 }
 
 // awaitsLastTurn reports whether the rotation keeps waiting for an overdue service on a demoted node,
 // because other nodes block its restart and the extra TurnPatience has not run out. The content of the
 // demoted node's own report is ignored.
-func (c *course) awaitsLastTurn(s service) bool {
+func (c *caRotation) awaitsLastTurn(s service) bool {
 	id := s.node.UUID
 	end := max(LostPatience, c.in.WaitedEarlier[c.Name][id]) + TurnPatience
 	return s.item != nil && s.item.Restart != "" && !c.in.Answers[id].Silent && c.in.Waited[id] < end && c.describeUnit(s.Unit).IsBlocked(id)
 }
 
-func (c *course) describeUnit(unit string) restarts.Situation {
+func (c *caRotation) describeUnit(unit string) restarts.Situation {
 	s := restarts.Situation{State: c.in.State, Unit: unit, Seen: map[cluster.NodeID]restarts.Status{}, Now: c.in.Now}
 	for id, answer := range c.in.Answers {
 		if answer.Report != nil {
@@ -53,7 +53,7 @@ func (c *course) describeUnit(unit string) restarts.Situation {
 // LastTurn). A node qualifies only once it has the current phase's files, and only while its waiting
 // time is running (see Plan.Delaying).
 func ListLastTurns(in Input) (turns []LastTurn) {
-	for _, c := range listCourses(&in) {
+	for _, c := range listCARotations(&in) {
 		for _, s := range c.open {
 			if s.blocked && c.isOverdue(s) && c.hasFiles(s, in.Answers[s.node.UUID].Report) && slices.Contains(c.listDelaying(), s.node.UUID) {
 				turns = append(turns, LastTurn{s.node.UUID, s.Unit, c.Name})

@@ -38,7 +38,7 @@ func FollowNotes(notes map[string]state.GrantRotation, s *state.State, now time.
 // them is old enough to explain the rotation, it assumes that a CA key was exposed.
 func reconstructRotation(s *state.State, a *state.GrantAuthority, now time.Time) state.GrantRotation {
 	note := state.GrantRotation{Since: now.UTC().Truncate(time.Second)}
-	made := listMade(a)
+	made := listCreationTimes(a)
 	if len(made) > 1 && made[1].Before(now) {
 		note.Since = made[1]
 	}
@@ -49,7 +49,7 @@ func reconstructRotation(s *state.State, a *state.GrantAuthority, now time.Time)
 // addLosses returns note extended by the former candidates that know the key of one of CA a's trusted
 // root certificates.
 func addLosses(note state.GrantRotation, s *state.State, a *state.GrantAuthority) state.GrantRotation {
-	made := listMade(a)
+	made := listCreationTimes(a)
 	lost := slices.DeleteFunc(s.ListLostRoles(), func(l state.LostRole) bool {
 		isNoted := slices.ContainsFunc(note.Lost, func(n state.LostRole) bool { return n.Node == l.Node && n.Time.Equal(l.Time) })
 		return isNoted || (len(made) > 0 && l.Time.Before(made[0]))
@@ -61,10 +61,10 @@ func addLosses(note state.GrantRotation, s *state.State, a *state.GrantAuthority
 	return note
 }
 
-// listMade returns the creation times of the CA's root certificates, oldest first.
-func listMade(a *state.GrantAuthority) (times []time.Time) {
+// listCreationTimes returns the creation times of the CA's root certificates, oldest first.
+func listCreationTimes(a *state.GrantAuthority) (times []time.Time) {
 	for i := range a.Roots {
-		if made, _, ok := readLife(&a.Roots[i]); ok {
+		if made, _, ok := readValidity(&a.Roots[i]); ok {
 			times = append(times, made)
 		}
 	}

@@ -15,7 +15,7 @@ func MakePlan(in Input) Plan {
 		return planRecovered(&in)
 	}
 
-	courses := listCourses(&in)
+	courses := listCARotations(&in)
 	p := Plan{Rotations: []grants.Rotation{}}
 	for _, c := range courses {
 		p.Rotations = append(p.Rotations, c.describe(len(courses) == 1))
@@ -50,7 +50,7 @@ func PlanAuthority(in Input, authority string) *Change {
 		}
 		return nil
 	}
-	for _, c := range listCourses(&in) {
+	for _, c := range listCARotations(&in) {
 		if c.Name == authority {
 			return c.planStep()
 		}
@@ -66,10 +66,10 @@ var endings = map[grants.Phase]string{
 // planStep returns the next step of this CA's rotation, or nil if none is possible. It may prepare a
 // new root certificate before the previous ones have been dropped, unless the CA already has the
 // maximum number.
-func (c *course) planStep() *Change {
+func (c *caRotation) planStep() *Change {
 	switch {
 	case c.isReady():
-		return &Change{Step: endings[c.phase], Authorities: []string{c.Name}, Skipped: c.listSkipped(), Unconfirmed: c.silent}
+		return &Change{Step: endings[c.phase], Authorities: []string{c.Name}, Skipped: c.listSkipped(), Unconfirmed: c.unconfirmedServices}
 	case c.canPrepare() && !c.in.Overheard:
 		return &Change{Step: state.AuthoritiesPrepare, Authorities: []string{c.Name}, Fresh: []string{c.Name}}
 	}
@@ -79,7 +79,7 @@ func (c *course) planStep() *Change {
 // planShared returns the next rotation step for a cluster that has only the raft commands of
 // state.LevelGrants. These commands act on all CAs together: one switches every CA to its next root
 // certificate, and another retires all previous roots once no CA has a next root.
-func planShared(in *Input, courses []*course) *Change {
+func planShared(in *Input, courses []*caRotation) *Change {
 	for _, c := range courses {
 		if c.phase == grants.PhaseDrop && c.isReady() {
 			return c.planStep()
@@ -87,17 +87,17 @@ func planShared(in *Input, courses []*course) *Change {
 	}
 
 	group := selectFront(courses)
-	isExpiring := slices.ContainsFunc(courses, (*course).isExpiring)
-	if len(group) > 0 && (isExpiring || !slices.ContainsFunc(group, func(c *course) bool { return !c.isReady() })) {
+	isExpiring := slices.ContainsFunc(courses, (*caRotation).isExpiring)
+	if len(group) > 0 && (isExpiring || !slices.ContainsFunc(group, func(c *caRotation) bool { return !c.isReady() })) {
 		change := &Change{Step: endings[group[0].phase], Authorities: listNames(group), Shared: true}
 		for _, c := range group {
 			change.Skipped = append(change.Skipped, c.listSkipped()...)
-			change.Unconfirmed = append(change.Unconfirmed, c.silent...)
+			change.Unconfirmed = append(change.Unconfirmed, c.unconfirmedServices...)
 		}
 		return change
 	}
 
-	if fresh := listNames(selectCourses(courses, (*course).canPrepare)); len(fresh) > 0 && !in.Overheard {
+	if fresh := listNames(selectCARotations(courses, (*caRotation).canPrepare)); len(fresh) > 0 && !in.Overheard {
 		return &Change{Step: state.AuthoritiesPrepare, Authorities: fresh, Fresh: fresh, Shared: true}
 	}
 	return nil
@@ -105,17 +105,17 @@ func planShared(in *Input, courses []*course) *Change {
 
 // selectFront returns the rotations that the next step advances when all CAs must move together. These
 // are the CAs with a next root certificate or, if there are none, the CAs in the issue phase.
-func selectFront(courses []*course) []*course {
-	if next := selectCourses(courses, func(c *course) bool { return c.Next }); len(next) > 0 {
+func selectFront(courses []*caRotation) []*caRotation {
+	if next := selectCARotations(courses, func(c *caRotation) bool { return c.Next }); len(next) > 0 {
 		return next
 	}
-	return selectCourses(courses, func(c *course) bool { return c.phase == grants.PhaseIssue })
+	return selectCARotations(courses, func(c *caRotation) bool { return c.phase == grants.PhaseIssue })
 }
 
 // shareWaits explains the delay of rotations that are ready but must advance together with others. It
 // adds to each the services and remedies of the rotations that hold it up.
-func shareWaits(rotations []grants.Rotation, courses []*course) {
-	blockers := selectCourses(selectFront(courses), func(c *course) bool { return !c.isReady() })
+func shareWaits(rotations []grants.Rotation, courses []*caRotation) {
+	blockers := selectCARotations(selectFront(courses), func(c *caRotation) bool { return !c.isReady() })
 	for i, c := range courses {
 		if c.phase == grants.PhaseDrop || !c.isReady() {
 			continue
@@ -133,11 +133,11 @@ func shareWaits(rotations []grants.Rotation, courses []*course) {
 	}
 }
 
-func selectCourses(courses []*course, keep func(*course) bool) []*course {
-	return slices.DeleteFunc(slices.Clone(courses), func(c *course) bool { return !keep(c) })
+func selectCARotations(courses []*caRotation, keep func(*caRotation) bool) []*caRotation {
+	return slices.DeleteFunc(slices.Clone(courses), func(c *caRotation) bool { return !keep(c) })
 }
 
-func listNames(courses []*course) (names []string) {
+func listNames(courses []*caRotation) (names []string) {
 	for _, c := range courses {
 		names = append(names, c.Name)
 	}

@@ -63,7 +63,7 @@ func describeRecovered(in *Input, a *state.GrantAuthority) grants.Rotation {
 		switch report := in.Answers[s.node.UUID].Report; {
 		case report == nil:
 			s.Reason = "the node has not answered"
-		case isUnused(report, s.Grant, in.limitNow()):
+		case isUnused(report, s.Grant, in.plausibleNow()):
 			continue
 		default:
 			s.Reason = "it keeps its files from before the recovery"

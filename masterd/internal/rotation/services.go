@@ -74,7 +74,7 @@ const maxMissed = 3
 
 // judgeService returns s with its progress in the current rotation phase filled in from its node's last
 // answer.
-func (c *course) judgeService(s service) service {
+func (c *caRotation) judgeService(s service) service {
 	answer := c.in.Answers[s.node.UUID]
 	switch {
 	case s.Grant == "":
@@ -103,7 +103,7 @@ func adviseOnSilence(n *state.Node) []finding.Remedy {
 	return append(health.Unexplained.ListRemedies(n), health.AdviseOffline(n, "if the machine is gone"))
 }
 
-func (c *course) judgeReport(s service, r *rpc.GrantsReport) service {
+func (c *caRotation) judgeReport(s service, r *rpc.GrantsReport) service {
 	files := findGrant(r, s.Grant)
 	var barred error
 	// Call CheckIssuable only if the node reports a problem, because it may have to scan all nodes.
@@ -131,7 +131,7 @@ func (c *course) judgeReport(s service, r *rpc.GrantsReport) service {
 
 // isCurrent reports whether r is based on the node's current grants and root certificates. A problem in
 // an older report may have been resolved since.
-func (c *course) isCurrent(s service, r *rpc.GrantsReport) bool {
+func (c *caRotation) isCurrent(s service, r *rpc.GrantsReport) bool {
 	roster := c.in.State.Roster()
 	return r.List == roster.Node(s.node.UUID).Grants && r.Trust == roster.Settings().Grants
 }
@@ -148,7 +148,7 @@ func findGrant(r *rpc.GrantsReport, name string) rpc.GrantReport {
 
 // hasFiles reports whether the node has written the files that service s needs for the current rotation
 // phase.
-func (c *course) hasFiles(s service, r *rpc.GrantsReport) bool {
+func (c *caRotation) hasFiles(s service, r *rpc.GrantsReport) bool {
 	roster := c.in.State.Roster()
 	if c.isUnpublished() || r.List != roster.Node(s.node.UUID).Grants {
 		return false
@@ -168,13 +168,13 @@ func (c *course) hasFiles(s service, r *rpc.GrantsReport) bool {
 		(c.phase != grants.PhaseDrop || !slices.ContainsFunc(roots.Trusted, func(root cluster.Digest) bool { return !c.isPublished(s, root) }))
 }
 
-func (c *course) issuesFor(s service) bool {
+func (c *caRotation) issuesFor(s service) bool {
 	return s.item.Certificate != nil && s.item.Certificate.Authority == c.Name
 }
 
 // isPublished reports whether root is the digest of a current root certificate of any CA that service s
 // uses.
-func (c *course) isPublished(s service, root cluster.Digest) bool {
+func (c *caRotation) isPublished(s service, root cluster.Digest) bool {
 	return slices.ContainsFunc(s.item.ListAuthorities(), func(name string) bool {
 		return slices.ContainsFunc(c.in.State.Grants.Authority(name).Roots, func(r state.GrantRoot) bool { return cluster.DigestOf(r.Cert) == root })
 	})
@@ -184,7 +184,7 @@ func (c *course) isPublished(s service, root cluster.Digest) bool {
 // evidence that it really uses the current phase's files. The certificate and the trusted roots are
 // checked separately, because presenting a new certificate does not prove that the service trusts the
 // new roots.
-func (c *course) judgeEvidence(s service, r *rpc.GrantsReport) service {
+func (c *caRotation) judgeEvidence(s service, r *rpc.GrantsReport) service {
 	seen := restarts.Service{Node: s.node, Item: s.item, Report: r}
 	part := grants.PartRoots
 	shown := seen.JudgeRequested(c.in.State.Grants, c.Name)
@@ -279,7 +279,7 @@ func quoteNode(text string) string {
 // ListCutOff returns the services that would lose their connections for longer than a reload takes if
 // the given CA's root certificates were replaced without a transition.
 func ListCutOff(in Input, authority string) (list []grants.Awaited) {
-	c := &course{in: &in, phase: grants.PhaseTrust, wantsRoot: true, GrantAuthority: &state.GrantAuthority{}}
+	c := &caRotation{in: &in, phase: grants.PhaseTrust, wantsRoot: true, GrantAuthority: &state.GrantAuthority{}}
 	for _, s := range listServices(in.State, authority) {
 		judged := c.judgeService(s)
 		if report := in.Answers[s.node.UUID].Report; report != nil && judged.progress == pending {

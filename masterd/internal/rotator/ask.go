@@ -15,10 +15,10 @@ import (
 
 // The concurrency limit and the timeouts for querying nodes about their services.
 const (
-	askedAtOnce     = 64
-	answerLimit     = 2500 * time.Millisecond
-	slowAnswerLimit = 5 * time.Second // timeout that outlasts a node's own systemd and TLS timeouts
-	refreshLimit    = 3 * time.Second // timeout for querying all nodes while a command is waiting
+	askedAtOnce       = 64
+	answerTimeout     = 2500 * time.Millisecond
+	slowAnswerTimeout = 5 * time.Second // timeout that outlasts a node's own systemd and TLS timeouts
+	refreshTimeout    = 3 * time.Second // timeout for querying all nodes while a command is waiting
 )
 
 // askNodes queries the nodes about their services' files, and stores and returns the answers. A node
@@ -41,11 +41,11 @@ func (d *Driver) askNodes(ctx context.Context, nodes []cluster.NodeID) map[clust
 func (d *Driver) askNode(ctx context.Context, id cluster.NodeID) rotation.Answer {
 	d.mu.Lock()
 	last := d.answers[id]
-	limit := answerLimit
+	limit := answerTimeout
 	d.mu.Unlock()
 
 	if last.Missed > 0 {
-		limit = slowAnswerLimit
+		limit = slowAnswerTimeout
 	}
 
 	ctx, cancel := slack.WithTimeout(ctx, limit)

@@ -39,8 +39,8 @@ type Driver struct {
 	// The function may be replaced before the Driver is first used.
 	IsReachable func(node cluster.NodeID, err error) bool
 
-	c    Cluster
-	turn chan struct{} // a lock that is held from planning a step until it is committed
+	c        Cluster
+	stepLock chan struct{} // a lock that is held from planning a step until it is committed
 
 	mu       sync.Mutex
 	answers  map[cluster.NodeID]rotation.Answer
@@ -58,7 +58,7 @@ func New(c Cluster) *Driver {
 	return &Driver{
 		IsReachable: func(cluster.NodeID, error) bool { return false },
 		c:           c,
-		turn:        make(chan struct{}, 1),
+		stepLock:    make(chan struct{}, 1),
 		answers:     map[cluster.NodeID]rotation.Answer{},
 		observed:    map[cluster.NodeID]observation{},
 	}
@@ -104,7 +104,7 @@ func (d *Driver) Rotations() []grants.Rotation { return rotation.MakePlan(d.obse
 
 // RefreshRotations implements rotation.Lister.
 func (d *Driver) RefreshRotations(ctx context.Context) []grants.Rotation {
-	ctx, cancel := slack.WithTimeout(ctx, refreshLimit)
+	ctx, cancel := slack.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
 	d.askNodes(ctx, rotation.MakePlan(d.observe()).Ask)
 	return d.Rotations()
@@ -112,7 +112,7 @@ func (d *Driver) RefreshRotations(ctx context.Context) []grants.Rotation {
 
 // PreviewRotations implements rotation.Lister.
 func (d *Driver) PreviewRotations(ctx context.Context, next *state.State) []grants.Rotation {
-	ctx, cancel := slack.WithTimeout(ctx, refreshLimit)
+	ctx, cancel := slack.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
 	d.mu.Lock()
 	in := d.makeInput(next)

@@ -124,7 +124,7 @@ func TestReplaceWaitsForRaftOnly(t *testing.T) {
 	w := newWorld(t, state.LevelServices, "b.service")
 	w.demote(statetest.ID(2))
 	w.replicas = append(w.replicas, statetest.ID(2))
-	if err := w.driver.Replace(t.Context(), "a", w.commit); !errors.Is(err, errOverheard) {
+	if err := w.driver.Replace(t.Context(), "a", w.commit); !errors.Is(err, errFormerReplica) {
 		t.Errorf("while it is a replica: %v", err)
 	}
 	w.replicas = nil

@@ -8,9 +8,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// faultPatience is how long a possibly transient fault must persist before the cluster status shows it.
+// faultGracePeriod is how long a possibly transient fault must persist before the cluster status shows it.
 // Even with the polling delay of longestInterval, a fault appears within a minute.
-const faultPatience = 20 * time.Second
+const faultGracePeriod = 20 * time.Second
 
 // seenFault is a fault that has appeared in every answer from a node since the recorded time.
 type seenFault struct {
@@ -27,7 +27,7 @@ func followFaults(before []seenFault, found []restarts.Fault) (list []seenFault)
 		if at := slices.IndexFunc(before, func(old seenFault) bool { return old.Fault == f }); at >= 0 {
 			seen = before[at]
 		}
-		seen.isShown = !f.MayBeTransient() || time.Since(seen.since) >= faultPatience
+		seen.isShown = !f.MayBeTransient() || time.Since(seen.since) >= faultGracePeriod
 		list = append(list, seen)
 	}
 	return list

@@ -44,7 +44,7 @@ func TestFaultsOfFilesMustLast(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, state.LevelEvidence, "")
 			w.noteReport(edit)
-			time.Sleep(faultPatience)
+			time.Sleep(faultGracePeriod)
 			w.wantFaults(name + ", in one report")
 
 			w.noteReport(edit)
@@ -62,7 +62,7 @@ func TestNodeThatMakesProgressHasNoFault(t *testing.T) {
 		for i := range byte(3) {
 			w.noteReport(func(r *rpc.GrantsReport) { r.Trust = cluster.Digest{i} })
 			w.wantFaults("behind by one change")
-			time.Sleep(faultPatience)
+			time.Sleep(faultGracePeriod)
 		}
 	})
 }
@@ -77,7 +77,7 @@ func TestSilenceKeepsFaults(t *testing.T) {
 		w.driver.noteSilence(id, context.DeadlineExceeded)
 		w.wantFaults("one missed answer", restarts.FaultUnloaded)
 
-		time.Sleep(faultPatience)
+		time.Sleep(faultGracePeriod)
 		w.driver.noteSilence(id, context.DeadlineExceeded)
 		w.wantFaults("lasting silence", restarts.FaultSilent, restarts.FaultUnloaded)
 

@@ -23,7 +23,7 @@ const (
 	shortPause    = time.Second      // interval after an error, or while a timeout is running
 	longestPause  = 10 * time.Second // longest interval between queries to a lagging node
 	idlePause     = time.Minute      // interval between checks of the root certificates' age
-	jobPatience   = 10 * time.Second // how long a rotation step waits for active jobs to finish
+	maxJobWait    = 10 * time.Second // how long a rotation step waits for active jobs to finish
 )
 
 // background holds the state that Run keeps between iterations of its loop.
@@ -133,7 +133,7 @@ func (b *background) tryStep(ctx context.Context, p rotation.Plan) time.Duration
 
 // yieldsToJobs reports whether a rotation step must wait for the active jobs. A job waits for the
 // services to load every change that is made while it runs, so a step would delay the job and could
-// change its exit code. A step waits at most jobPatience, except for a job that has committed the
+// change its exit code. A step waits at most maxJobWait, except for a job that has committed the
 // revocation of a role.
 func (b *background) yieldsToJobs() bool {
 	if b.deferred.IsZero() {
@@ -141,7 +141,7 @@ func (b *background) yieldsToJobs() bool {
 	}
 	for j := range b.c.State().ActiveJobs() {
 		takesRole := slices.ContainsFunc(j.Ops, func(op json.RawMessage) bool { return opcode.ParseRequest(op).TakesRole() })
-		if time.Since(b.deferred) < jobPatience || (takesRole && j.HasCommitted()) {
+		if time.Since(b.deferred) < maxJobWait || (takesRole && j.HasCommitted()) {
 			return true
 		}
 	}

@@ -189,7 +189,7 @@ func (d *Driver) storeObservation(id cluster.NodeID, old, next observation) {
 	}
 	for _, f := range next.faults {
 		if !f.isShown {
-			interval = min(faultPatience-time.Since(f.since), interval)
+			interval = min(faultGracePeriod-time.Since(f.since), interval)
 		}
 	}
 	next.due = time.Now().Add(interval)
@@ -215,7 +215,7 @@ func (d *Driver) FollowServices(ctx context.Context, watch func() <-chan struct{
 		s := d.c.State()
 		due, pause := d.listDueNodes(s)
 		task.ForEach(due, askedAtOnce, func(_ int, id cluster.NodeID) {
-			ctx, cancel := slack.WithTimeout(ctx, slowAnswerLimit)
+			ctx, cancel := slack.WithTimeout(ctx, slowAnswerTimeout)
 			defer cancel()
 
 			report, err := d.c.GrantsSettle(ctx, id, rpc.GrantsSettleRequest{Check: s.GrantsOf(id).HasCheck()})

@@ -18,14 +18,14 @@ import (
 // resulting map.
 type Commit func(ctx context.Context, planned rotation.Change, command state.AuthoritiesChange) error
 
-var errOverheard = errors.New("raft has not yet removed a former master candidate, which would learn the new keys")
+var errFormerReplica = errors.New("raft has not yet removed a former master candidate, which would learn the new keys")
 
-// withTurn calls do with the current planning input, while holding the lock that serializes the
+// withStepLock calls do with the current planning input, while holding the lock that serializes the
 // rotation steps of all service CAs.
-func (d *Driver) withTurn(ctx context.Context, do func(rotation.Input) error) error {
+func (d *Driver) withStepLock(ctx context.Context, do func(rotation.Input) error) error {
 	select {
-	case d.turn <- struct{}{}:
-		defer func() { <-d.turn }()
+	case d.stepLock <- struct{}{}:
+		defer func() { <-d.stepLock }()
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
@@ -41,7 +41,7 @@ func (d *Driver) withTurn(ctx context.Context, do func(rotation.Input) error) er
 func CheckReplicas(v roles.View) error {
 	isFormer := func(id cluster.NodeID) bool { return !slices.Contains(v.Candidates, id) }
 	if !slices.Contains(v.RaftVoters, v.Leader) || slices.ContainsFunc(slices.Concat(v.RaftVoters, v.RaftNonvoters), isFormer) {
-		return errOverheard
+		return errFormerReplica
 	}
 	return nil
 }
@@ -54,7 +54,7 @@ func (d *Driver) Advance(ctx context.Context, order rotation.Order, commit Commi
 }
 
 func (d *Driver) takeStep(ctx context.Context, order rotation.Order, commit Commit) (p rotation.Plan, err error) {
-	err = d.withTurn(ctx, func(in rotation.Input) error {
+	err = d.withStepLock(ctx, func(in rotation.Input) error {
 		in.Order = order
 		p = d.makePlan(in)
 		if p.Change == nil {
@@ -69,7 +69,7 @@ func (d *Driver) takeStep(ctx context.Context, order rotation.Order, commit Comm
 // Request starts a rotation of the given CA by requesting a new root certificate. Below
 // state.LevelServices, the request exists only in this master's memory until it is carried out.
 func (d *Driver) Request(ctx context.Context, authority string, order state.GrantRotation, commit Commit) error {
-	return d.withTurn(ctx, func(in rotation.Input) error {
+	return d.withStepLock(ctx, func(in rotation.Input) error {
 		a := in.State.Grants.Authority(authority)
 		if a == nil {
 			return nil
@@ -87,9 +87,9 @@ func (d *Driver) Request(ctx context.Context, authority string, order state.Gran
 // authority means all service CAs. Only that form works below state.LevelServices, or after a recovery
 // from data that is older than what the nodes have.
 func (d *Driver) Replace(ctx context.Context, authority string, commit Commit) error {
-	return d.withTurn(ctx, func(in rotation.Input) error {
+	return d.withStepLock(ctx, func(in rotation.Input) error {
 		if in.Overheard {
-			return errOverheard
+			return errFormerReplica
 		}
 
 		change := rotation.Change{Step: state.AuthoritiesReplace, Shared: authority == ""}

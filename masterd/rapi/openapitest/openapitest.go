@@ -72,7 +72,7 @@ func (c *Checker) Operation(r *http.Request) string {
 func (c *Checker) Check(r *http.Request, body []byte, status int, header http.Header, answer []byte) error {
 	route, params, err := c.router.FindRoute(r)
 	if err != nil {
-		return c.refused(status, answer, err)
+		return c.checkRefusal(status, answer, err)
 	}
 
 	r = r.Clone(r.Context())
@@ -91,9 +91,9 @@ func (c *Checker) Check(r *http.Request, body []byte, status int, header http.He
 	return errors.Join(err, openapi3filter.ValidateResponse(r.Context(), told))
 }
 
-// refused checks that a request for which the specification has no route received an error status and a
+// checkRefusal checks that a request for which the specification has no route received an error status and a
 // well-formed error body. why is the error from the route lookup.
-func (c *Checker) refused(status int, answer []byte, why error) error {
+func (c *Checker) checkRefusal(status int, answer []byte, why error) error {
 	if status < 400 {
 		return fmt.Errorf("the document does not have it (%w), and the answer is %d", why, status)
 	}

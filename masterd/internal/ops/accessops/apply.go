@@ -32,7 +32,7 @@ func applyTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest) (json.Ra
 
 	r.AdjustSpread = new(formerAccess).adjustExpiry
 	for _, subject := range req.Subjects {
-		warnOfPersonGrants(r, describeSubject(req, subject))
+		warnOfPersonGrants(r, makeSubjectRequest(req, subject))
 	}
 
 	left := planTeamSteps(r, &p)
@@ -107,28 +107,28 @@ func dryRunTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest, p *role
 			lost[m.Name] = append(lost[m.Name], k.Fingerprint())
 		}
 	}
-	return json.Marshal(append(left.Results, followTeam(ctx, r, req, next, lost)...))
+	return json.Marshal(append(left.Results, followUpOnTeam(ctx, r, req, next, lost)...))
 }
 
 func runTeamStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error {
 	req, err := ops.ClusterAdminApply.Decode(r.Body())
 	if err == nil {
-		left.Results = append(left.Results, followTeam(ctx, r, req, r.State(), nil)...)
+		left.Results = append(left.Results, followUpOnTeam(ctx, r, req, r.State(), nil)...)
 	}
 	return err
 }
 
-// followTeam does the follow-up work for each person in req, and returns pairs for the job's result. It
+// followUpOnTeam does the follow-up work for each person in req, and returns pairs for the job's result. It
 // removes key lines and processes left by revoked keys if requested, gives advice, and warns about
 // unmanaged key lines.
 //
 // next is the state with the change applied. In a dry run, lost maps each person to the fingerprints of
 // the keys that would be revoked, which the current state does not record.
-func followTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest, next *state.State, lost map[string][]string) [][2]string {
+func followUpOnTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest, next *state.State, lost map[string][]string) [][2]string {
 	var items [][][2]string
 	var keyed []keyedPerson
 	for _, subject := range req.Subjects {
-		op := describeSubject(req, subject)
+		op := makeSubjectRequest(req, subject)
 		op.former.planned = next
 		if subject.LosesKeys || subject.LosesNodes || subject.Open || leftNodes(next, subject) {
 			results := closeAccess(ctx, r, op, lost[subject.Name])
@@ -151,8 +151,8 @@ func leftNodes(s *state.State, p opcode.Subject) bool {
 	return p.Revokes && slices.ContainsFunc(s.Revocations.Partial, func(k state.RevokedKey) bool { return k.Holder == MakePersonHolder(p.Name) })
 }
 
-// describeSubject builds a single-person request for p from the team request req, so that the follow-up
+// makeSubjectRequest builds a single-person request for p from the team request req, so that the follow-up
 // steps for a single person can be reused.
-func describeSubject(req ops.TeamRequest, p opcode.Subject) *adminRequest {
+func makeSubjectRequest(req ops.TeamRequest, p opcode.Subject) *adminRequest {
 	return &adminRequest{ops.AdminRequest{Name: p.Name, Remove: p.Removed, Closing: req.Closing}, &formerAccess{Name: p.Name}}
 }

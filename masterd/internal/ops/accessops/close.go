@@ -24,8 +24,8 @@ import (
 // (opcode.Closing).
 const stepClose roles.StepKind = "close-access"
 
-// closeLimit is the timeout for the nodes to carry out one cleanup option, such as --kill-processes.
-const closeLimit = 30 * time.Second
+// closeTimeout is the timeout for the nodes to carry out one cleanup option, such as --kill-processes.
+const closeTimeout = 30 * time.Second
 
 // Limits on how much of the nodes' replies is included in a job's result.
 const (
@@ -100,7 +100,7 @@ func closeOnNodes(ctx context.Context, r *engine.Run, c closingOption, person st
 	// A node removes a key's lines and processes only if its own map has revoked the key, so nodes that
 	// lack the new map miss this step.
 	r.NoteSkippedWork()
-	for _, a := range engine.AskNodes(ctx, r, closeLimit, order) {
+	for _, a := range engine.AskNodes(ctx, r, closeTimeout, order) {
 		if a.Err != nil && !keys.wereOn(a.Node.UUID) {
 			continue
 		}

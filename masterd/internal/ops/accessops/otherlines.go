@@ -26,8 +26,8 @@ func (op *adminRequest) touchesSSH() bool {
 	return op.SSH != nil || len(op.AddSSH) > 0 || op.From != nil || op.Until != nil || op.On != nil
 }
 
-// otherLinesLimit is how long a job waits for the nodes to list their authorized_keys lines.
-const otherLinesLimit = 5 * time.Second
+// otherLinesTimeout is how long a job waits for the nodes to list their authorized_keys lines.
+const otherLinesTimeout = 5 * time.Second
 
 // warnOfOtherLines warns about unmanaged authorized_keys lines that bypass the restrictions of person
 // p, or keep p from getting a shell. If op restricts existing access, the job is incomplete on nodes
@@ -53,7 +53,7 @@ func warnOfOtherLinesOf(ctx context.Context, r *engine.Run, people []keyedPerson
 	}
 
 	var silent []string
-	for _, a := range engine.AskNodes(ctx, r, otherLinesLimit, r.Master.RootKeys) {
+	for _, a := range engine.AskNodes(ctx, r, otherLinesTimeout, r.Master.RootKeys) {
 		if a.Err != nil || len(a.Reply.Problems) > 0 {
 			silent = append(silent, string(a.Node.Name))
 		}

@@ -24,8 +24,8 @@ import (
 // the candidates have applied the change, which requires new data keys if a key was revoked.
 const stepRelock roles.StepKind = "relock"
 
-// lockLimit is how long a candidate may take to encrypt its data with new keys.
-const lockLimit = time.Minute
+// lockTimeout is how long a candidate may take to encrypt its data with new keys.
+const lockTimeout = time.Minute
 
 // relockData waits until the candidates have applied a change to the set of keys that can unlock them,
 // and reports the candidates that have not. If a key was revoked, it also warns about what that key can
@@ -104,7 +104,7 @@ func adviseUnlock(node cluster.Name, why error) []finding.Remedy {
 // awaitAllLocks waits until every candidate's keyring matches the autolock settings in the state. It
 // returns an error for each candidate that failed or timed out.
 func awaitAllLocks(ctx context.Context, r *engine.Run) map[cluster.NodeID]error {
-	ctx, cancel := context.WithTimeout(ctx, lockLimit)
+	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()
 
 	s := r.State()
@@ -128,13 +128,13 @@ func awaitAllLocks(ctx context.Context, r *engine.Run) map[cluster.NodeID]error 
 		what = "data keys: unlocked"
 	}
 	r.AddPhaseProgress(what, len(s.Candidates()), names)
-	warnOfCredentials(r, s.Candidates(), credentials)
+	warnOfBrokenTPMs(r, s.Candidates(), credentials)
 	return missed
 }
 
-// warnOfCredentials warns about each candidate whose TPM cannot unlock it after a change of the lock
+// warnOfBrokenTPMs warns about each candidate whose TPM cannot unlock it after a change of the lock
 // key. credentials[i] is the TPM state of nodes[i].
-func warnOfCredentials(r *engine.Run, nodes []*state.Node, credentials []rpc.TPMState) {
+func warnOfBrokenTPMs(r *engine.Run, nodes []*state.Node, credentials []rpc.TPMState) {
 	for i, n := range nodes {
 		if credentials[i].Broken() {
 			r.ReportWarning("tpm-broken", finding.AboutNode(n.Name, safetext.Shorten(safetext.Line(credentials[i].Problem), maxTPMProblem)),

@@ -48,7 +48,7 @@ func makeSelection(s *state.State, raw json.RawMessage) *selection {
 	case request.EndsReach():
 		return &selection{covers: isByNodeKey, awaits: isByNodeKey, fresh: true}
 	case id == opcode.ClusterLock:
-		return &selection{covers: opensDisk, fresh: s.Lock.On}
+		return &selection{covers: decryptsDisk, fresh: s.Lock.On}
 	case id == opcode.NodeRemove, request.SetsAddresses():
 		return makeBastionSelection(s, request.Node)
 	case request.EndsScopes(), id == opcode.TagsDel && request.IsRevocation():
@@ -154,12 +154,12 @@ func makeRenewalSelection(s *state.State, op ops.RenewRequest) *selection {
 	}
 	covers := func(e remaining.Entry) bool {
 		ofNode := (e.Holder.Kind == remaining.Node && e.Holder.Name != string(e.Node)) || e.Holder == remaining.SharedSSHKey
-		return (ofNode && e.Reason != remaining.OnlyExpires) || opensDisk(e)
+		return (ofNode && e.Reason != remaining.OnlyExpires) || decryptsDisk(e)
 	}
-	return &selection{covers: covers, awaits: func(e remaining.Entry) bool { return op.ClusterCertificate && opensDisk(e) }, fresh: true}
+	return &selection{covers: covers, awaits: func(e remaining.Entry) bool { return op.ClusterCertificate && decryptsDisk(e) }, fresh: true}
 }
 
-func opensDisk(e remaining.Entry) bool { return e.Credential == remaining.RecipientKey }
+func decryptsDisk(e remaining.Entry) bool { return e.Credential == remaining.RecipientKey }
 
 // isByNodeKey reports whether e is about a node's SSH key, or about a session or process that was
 // started with such a key.

@@ -15,10 +15,10 @@ import (
 
 // After a switch to --ssh-authorize=command, each node tests whether its sshd asks noded for keys, and
 // may acknowledge the map before a slow test has finished. The job polls for the result every
-// trialPause for up to trialLimit, unless another job is waiting.
+// trialPollInterval for up to trialTimeout, unless another job is waiting.
 const (
-	trialLimit = 15 * time.Second
-	trialPause = 500 * time.Millisecond
+	trialTimeout      = 15 * time.Second
+	trialPollInterval = 500 * time.Millisecond
 )
 
 // checkAuthorizeCommand reports the nodes whose sshd does not ask noded for authorized keys. It does
@@ -41,11 +41,11 @@ func checkAuthorizeCommand(ctx context.Context, r *engine.Run) {
 }
 
 // awaitTrials polls the nodes as long as any of them is still testing its sshd configuration, and
-// returns the latest result. It gives up after trialLimit, or when another job is waiting.
+// returns the latest result. It gives up after trialTimeout, or when another job is waiting.
 func awaitTrials(ctx context.Context, r *engine.Run, s engine.Spread) engine.Spread {
-	ctx, cancel := context.WithTimeout(ctx, trialLimit)
+	ctx, cancel := context.WithTimeout(ctx, trialTimeout)
 	defer cancel()
-	for hasTrials(s) && !hasOthersWaiting(r) && task.Pause(ctx, trialPause) == nil {
+	for hasTrials(s) && !hasOthersWaiting(r) && task.Pause(ctx, trialPollInterval) == nil {
 		again, err := r.Master.Republish(ctx)
 		if err != nil || ctx.Err() != nil {
 			break

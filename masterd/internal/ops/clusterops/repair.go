@@ -35,7 +35,7 @@ func repairFindings(ctx context.Context, r *engine.Run, op wire.Verify, report v
 		return false, nil, err
 	}
 
-	m := repairer{r: r, op: op, report: report, done: map[string]error{}, said: map[string]bool{}, lines: map[string]int{}}
+	m := repairer{r: r, op: op, report: report, done: map[string]error{}, loggedLines: map[string]bool{}, lines: map[string]int{}}
 	if err := m.makeRepairs(ctx); err != nil {
 		return false, nil, err
 	}
@@ -93,9 +93,9 @@ type repairer struct {
 	lines    map[string]int // number of log lines for each level and finding text
 	outcomes finding.List
 
-	said      map[string]bool // lines that logOnce has written, keyed by object name and text
-	second    recheck
-	hasQueued bool
+	loggedLines map[string]bool // lines that logOnce has written, keyed by object name and text
+	second      recheck
+	hasQueued   bool
 }
 
 // maxRepeats is the maximum number of lines with the same level and cause in the default human-readable
@@ -178,10 +178,10 @@ func (m *repairer) makeRepairs(ctx context.Context) (err error) {
 // the text was new.
 func (m *repairer) logOnce(level string, f *verify.Finding, text string) bool {
 	key := f.Name + " " + text
-	if m.said[key] {
+	if m.loggedLines[key] {
 		return false
 	}
-	m.said[key] = true
+	m.loggedLines[key] = true
 	m.logRow(level, f, text)
 	return true
 }

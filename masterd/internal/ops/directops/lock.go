@@ -17,9 +17,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// proofLife is the lifetime, in minutes, of the code with which a user proves possession of a recipient
+// proofLifetimeMinutes is the lifetime, in minutes, of the code with which a user proves possession of a recipient
 // key.
-const proofLife = 15
+const proofLifetimeMinutes = 15
 
 // ProofKey is the HMAC key for the codes that prove possession of a recipient key. Each process has its
 // own key, so a code is valid only on the master that issued it.
@@ -43,11 +43,11 @@ func (k ProofKey) makeCode(to []state.Recipient, minute int64) string {
 	return text[:4] + "-" + text[4:8] + "-" + text[8:12] + "-" + text[12:]
 }
 
-// checkCode reports whether code was issued for the given recipient keys within the last proofLife
+// checkCode reports whether code was issued for the given recipient keys within the last proofLifetimeMinutes
 // minutes.
 func (k ProofKey) checkCode(code string, to []state.Recipient, now time.Time) bool {
 	code = strings.ToLower(strings.TrimSpace(code))
-	for age := range int64(proofLife) {
+	for age := range int64(proofLifetimeMinutes) {
 		if hmac.Equal([]byte(code), []byte(k.makeCode(to, now.Unix()/60-age))) {
 			return true
 		}
@@ -95,7 +95,7 @@ func (k ProofKey) PlanLock(s *state.State, req wire.LockSet, dryRun bool, now ti
 	case *req.On && !s.Lock.On && (req.Proof != "" || !dryRun) && !k.checkCode(req.Proof, s.Recipients(), now):
 		return ops.LockRequest{}, cluster.Errorf(cluster.CodeConflict,
 			"the code proves no recipient key: it is wrong, older than %d minutes, "+
-				"from another master, or a recipient key was changed since", proofLife).
+				"from another master, or a recipient key was changed since", proofLifetimeMinutes).
 			WithHint("run the command again without --proof, for another message")
 	}
 	return ops.LockRequest{On: req.On}, nil

@@ -16,9 +16,9 @@ import (
 	"rolekey/rpc"
 )
 
-// revokingLimit is the timeout for querying the nodes before a change that revokes certificates. Other
-// changes use the longer reloadCheckLimit.
-const revokingLimit = 100 * time.Millisecond
+// revokingCheckTimeout is the timeout for querying the nodes before a change that revokes certificates. Other
+// changes use the longer reloadCheckTimeout.
+const revokingCheckTimeout = 100 * time.Millisecond
 
 // WarnOfMove adds warnings to e about services that lose connectivity because their grants move to
 // another CA. It must be called before the commit, because it asks the nodes whether their services
@@ -70,9 +70,9 @@ func (e *Effect) listUnloaded(ctx context.Context, ask AskUnits, s *state.State,
 		return names
 	}
 
-	limit := reloadCheckLimit
+	limit := reloadCheckTimeout
 	if e.Revokes {
-		limit = revokingLimit
+		limit = revokingCheckTimeout
 	}
 	ctx, cancel := slack.WithTimeout(ctx, limit)
 	defer cancel()

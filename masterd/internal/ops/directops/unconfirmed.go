@@ -20,7 +20,7 @@ import (
 // confirm that they use their new files, with advice on how to fix that. unchanged is the subset of
 // lines that concern only grants that the change does not modify.
 func (c GrantsChange) DescribeUnconfirmed(ctx context.Context, ask AskUnits, s, next *state.State, observed []restarts.Observed) (lines, unchanged []string) {
-	ctx, cancel := slack.WithTimeout(ctx, reloadCheckLimit)
+	ctx, cancel := slack.WithTimeout(ctx, reloadCheckTimeout)
 	defer cancel()
 
 	byNode := map[cluster.Name][]restarts.Observed{}
@@ -37,7 +37,7 @@ func (c GrantsChange) DescribeUnconfirmed(ctx context.Context, ask AskUnits, s, 
 		items, changed := c.listItemsWithUnits(s, next, n)
 		report := fetchUnits(ctx, ask, n.UUID, items)
 		for _, i := range items {
-			if text := describeDoubt(i, restarts.FindService(report, i.Unit()), c.listUnprovable(i, byNode[n.Name])); text != "" {
+			if text := explainUnconfirmedUnit(i, restarts.FindService(report, i.Unit()), c.listUnprovable(i, byNode[n.Name])); text != "" {
 				doubts = append(doubts, doubt{text, slices.Contains(changed, i)})
 			}
 		}
@@ -122,9 +122,9 @@ func (c GrantsChange) listUnprovable(i *grants.Item, observed []restarts.Observe
 	return slices.DeleteFunc(parts, func(part grants.Part) bool { return slices.Contains(provable, part) })
 }
 
-// describeDoubt explains why it cannot be confirmed that the unit of grant i has loaded a change: the
+// explainUnconfirmedUnit explains why it cannot be confirmed that the unit of grant i has loaded a change: the
 // unit is stopped, or some parts cannot be verified. It returns "" if neither applies.
-func describeDoubt(i *grants.Item, unit rpc.ServiceReport, unprovable []grants.Part) string {
+func explainUnconfirmedUnit(i *grants.Item, unit rpc.ServiceReport, unprovable []grants.Part) string {
 	var clauses []string
 	// Skip units that have failed or died, because the job that follows reports them.
 	if restarts.IsStopped(unit) && !unit.Failed && !unit.Died {

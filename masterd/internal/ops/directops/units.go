@@ -70,9 +70,9 @@ func describeOverride(s restarts.Situation, o state.RestartOverride) wire.Allowe
 	return out
 }
 
-// reloadCheckLimit is the timeout for querying the nodes about their systemd units during a change of
+// reloadCheckTimeout is the timeout for querying the nodes about their systemd units during a change of
 // the grants.
-const reloadCheckLimit = 2 * time.Second
+const reloadCheckTimeout = 2 * time.Second
 
 // reloadCheck is the result of asking one node about the units that its grants reload: which units
 // cannot reload, and whether the query failed.
@@ -88,7 +88,7 @@ func WarnOfReloads(ctx context.Context, askUnits AskUnits, s *state.State, unkno
 		return []string{"this daemon cannot ask the nodes whether their units can reload"}
 	}
 
-	ctx, cancel := slack.WithTimeout(ctx, reloadCheckLimit)
+	ctx, cancel := slack.WithTimeout(ctx, reloadCheckTimeout)
 	defer cancel()
 	nodes := s.SortedNodes()
 	checks := task.Map(nodes, MaxAsked, func(n *state.Node) reloadCheck {

@@ -17,14 +17,14 @@ import (
 	"rolekey/rpc"
 )
 
-// Timeouts for waiting until a node's services have applied a change. The default is servicesLimit.
+// Timeouts for waiting until a node's services have applied a change. The default is servicesTimeout.
 //
 // ServicesFailed applies to a node that has tried and failed. It also limits the wait for new
 // certificates while another job is queued, because that job may revoke the role of the very node that
 // is slow. servicesOffline applies to an offline node, which may not respond at all, and to a node that
 // this job has already given up on once.
 const (
-	servicesLimit   = 10 * time.Second
+	servicesTimeout = 10 * time.Second
 	ServicesFailed  = 2 * time.Second
 	servicesOffline = time.Second
 	servicesRound   = 2 * time.Second // how long the node may wait for its services in one call

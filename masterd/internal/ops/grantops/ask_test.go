@@ -33,7 +33,7 @@ func TestAnsweringNodeIsNotUnreachable(t *testing.T) {
 		lab.Do(state.KindGenesis, statetest.Genesis())
 		lab.Add(4)
 		for _, late := range [][]cluster.NodeID{nil, {statetest.ID(4)}} {
-			g := newServicesWait(&engine.Run{Master: waitingNode{s: lab.S}, Late: late}, false, servicesLimit)
+			g := newServicesWait(&engine.Run{Master: waitingNode{s: lab.S}, Late: late}, false, servicesTimeout)
 			if _, why, ok := g.awaitNode(t.Context(), lab.S.Node(statetest.ID(4))); ok || len(why) == 0 {
 				t.Errorf("late %v: follows %t, reasons %q", late, ok, why)
 			}

@@ -19,9 +19,9 @@ import (
 // its role. The job that revokes the role reports what the rotation is waiting for, but does not wait
 // for the rotation itself.
 
-// exposedLimit is the timeout for asking the nodes about the progress of CA rotations. It is short
+// rotationQueryTimeout is the timeout for asking the nodes about the progress of CA rotations. It is short
 // because the answers only add detail to the job's messages.
-const exposedLimit = 100 * time.Millisecond
+const rotationQueryTimeout = 100 * time.Millisecond
 
 // ReportExposed warns about the service CA keys and secrets that are known to a candidate whose role
 // the job has revoked. It returns the entries of remaining access for those CA keys.
@@ -31,7 +31,7 @@ func ReportExposed(ctx context.Context, r *engine.Run) remaining.List {
 		return nil
 	}
 	defer warnOfKnownSecrets(r, s)
-	ctx, cancel := slack.WithTimeout(ctx, exposedLimit)
+	ctx, cancel := slack.WithTimeout(ctx, rotationQueryTimeout)
 	defer cancel()
 	return warnOfKnownRoots(r, s, r.Master.RefreshRotations(ctx), "")
 }
@@ -44,7 +44,7 @@ func DryRunExposed(ctx context.Context, r *engine.Run, kind string, body any) {
 	}
 	next := r.SimulateCommand(kind, body)
 	defer warnOfKnownSecrets(r, next)
-	ctx, cancel := slack.WithTimeout(ctx, exposedLimit)
+	ctx, cancel := slack.WithTimeout(ctx, rotationQueryTimeout)
 	defer cancel()
 	r.Preview = append(r.Preview, warnOfKnownRoots(r, next, r.Master.PreviewRotations(ctx, next), "after this change, ")...)
 }

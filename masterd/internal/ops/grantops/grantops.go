@@ -41,7 +41,7 @@ func awaitGrants(ctx context.Context, r *engine.Run, op opcode.Grants) (json.Raw
 		return nil, err
 	}
 
-	nodes := listNodesBehind(nil, s)
+	nodes := listAffectedNodes(nil, s)
 	g := newServicesWait(r, true, NewCertificatesLimit)
 	if s.Grants == nil {
 		return result, nil

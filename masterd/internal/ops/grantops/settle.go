@@ -25,9 +25,9 @@ func mustServicesFollow(r *engine.Run) bool {
 	return !r.DryRun && ops.HasTrait(r.Job, ops.InForce|ops.ServicesFollow)
 }
 
-// listNodesBehind returns the nodes whose services are affected by the changes between the two states.
+// listAffectedNodes returns the nodes whose services are affected by the changes between the two states.
 // If before is nil, it returns all nodes that are not offline.
-func listNodesBehind(before, after *state.State) (nodes []*state.Node) {
+func listAffectedNodes(before, after *state.State) (nodes []*state.Node) {
 	for _, n := range after.SortedNodes() {
 		if before == nil {
 			if !n.Flags.Offline {
@@ -64,8 +64,8 @@ func SettleGrants(ctx context.Context, r *engine.Run, failed error) {
 		before = nil
 		changed = false
 	}
-	nodes := slices.DeleteFunc(listNodesBehind(before, s), func(n *state.Node) bool { return string(n.Name) == r.Rejoining })
-	g := newServicesWait(r, false, servicesLimit)
+	nodes := slices.DeleteFunc(listAffectedNodes(before, s), func(n *state.Node) bool { return string(n.Name) == r.Rejoining })
+	g := newServicesWait(r, false, servicesTimeout)
 	if len(nodes) == 0 {
 		return
 	}

@@ -25,9 +25,9 @@ const (
 	RetryPause = 250 * time.Millisecond
 )
 
-// behindPause is the interval between retries of a call to a node that does not have the newest map
+// behindRetryInterval is the interval between retries of a call to a node that does not have the newest map
 // yet.
-const behindPause = 50 * time.Millisecond
+const behindRetryInterval = 50 * time.Millisecond
 
 // WithRetry wraps nodes so that KeyCreate is retried, for up to RetryLimit, as long as repeats returns
 // true for its error.
@@ -56,5 +56,5 @@ func (p retrying) KeyCreate(ctx context.Context, id cluster.NodeID, req rpc.KeyC
 // does not have the newest map.
 func RetryWhileBehind(ctx context.Context, call func() error) error {
 	isBehind := func(err error) bool { return engine.IsNotReady(err) || cluster.CodeOf(err) == cluster.CodeConflict }
-	return engine.RetryWhile(ctx, RetryLimit, behindPause, isBehind, call)
+	return engine.RetryWhile(ctx, RetryLimit, behindRetryInterval, isBehind, call)
 }

@@ -133,15 +133,15 @@ func awaitVoteLoss(ctx context.Context, r *engine.Run, node cluster.Name) error 
 	return p
 }
 
-// refillLimit is how long a job waits for the candidates that it has promoted to become voters.
-const refillLimit = 5 * time.Second
+// refillTimeout is how long a job waits for the candidates that it has promoted to become voters.
+const refillTimeout = 5 * time.Second
 
 // awaitThreeVoters waits until a cluster that has lost one of its three voters has three again,
-// provided that it has enough candidates. It gives up after refillLimit, or when a revocation job is
+// provided that it has enough candidates. It gives up after refillTimeout, or when a revocation job is
 // waiting, and then warns that the master is the only voter.
 func awaitThreeVoters(ctx context.Context, r *engine.Run) {
 	isSingle := func() bool { return len(r.State().Voters()) == 1 && len(r.State().Candidates()) >= 3 }
-	limited, cancel := slack.WithTimeout(ctx, refillLimit)
+	limited, cancel := slack.WithTimeout(ctx, refillTimeout)
 	defer cancel()
 
 	changed := r.Master.Watch()

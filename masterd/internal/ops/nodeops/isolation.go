@@ -35,7 +35,7 @@ func runIsolationStep(ctx context.Context, r *engine.Run, left *engine.Checkpoin
 func completeIsolation(ctx context.Context, r *engine.Run, n *state.Node) {
 	var err error
 	if n.Isolation == state.IsolationConfirmed || n.Isolation == state.IsolationComplete {
-		err = settleIsolation(ctx, r, n, destroyState)
+		err = confirmIsolation(ctx, r, n, destroyState)
 	}
 
 	n = r.State().Node(n.UUID)
@@ -58,7 +58,7 @@ func completeIsolation(ctx context.Context, r *engine.Run, n *state.Node) {
 // people with a scope have no access left on the node, it promotes the node if the candidate pool has
 // room.
 func endIsolation(ctx context.Context, r *engine.Run, n *state.Node) {
-	err := settleIsolation(ctx, r, n, confirmMap)
+	err := confirmIsolation(ctx, r, n, confirmMap)
 	n = r.State().Node(n.UUID)
 	if n == nil || ctx.Err() != nil {
 		return
@@ -101,10 +101,10 @@ func reportIsolation(r *engine.Run, p roles.Plan) {
 	}
 }
 
-// settleIsolation gets the confirmation that node n must give before its isolation (see
+// confirmIsolation gets the confirmation that node n must give before its isolation (see
 // state.Isolation) can advance. It calls ask to contact the node, and commits the confirmation if ask
 // succeeds.
-func settleIsolation(ctx context.Context, r *engine.Run, n *state.Node, ask func(context.Context, *engine.Run, *state.Node) error) error {
+func confirmIsolation(ctx context.Context, r *engine.Run, n *state.Node, ask func(context.Context, *engine.Run, *state.Node) error) error {
 	if !n.Isolation.IsPending() {
 		// The leader has already recorded the node's confirmation in the background.
 		return r.ConfirmMap(ctx)

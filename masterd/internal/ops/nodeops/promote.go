@@ -182,14 +182,14 @@ func installKeys(ctx context.Context, r *engine.Run, node *state.Node, cert []by
 func checkNotRevoked(r *engine.Run, id cluster.NodeID) error {
 	s := r.State()
 	for later := r.Job.ID + 1; later < s.NextJob; later++ {
-		if j := s.Jobs[later]; j != nil && j.HasCommitted() && j.IsRootRevocation() && takesRoleOf(s, j, id) {
+		if j := s.Jobs[later]; j != nil && j.HasCommitted() && j.IsRootRevocation() && revokesRoleOf(s, j, id) {
 			return fmt.Errorf("root on the master has taken the role of node %s in job %d, after this job was submitted", r.NameNode(id), later)
 		}
 	}
 	return nil
 }
 
-func takesRoleOf(s *state.State, j *state.Job, id cluster.NodeID) bool {
+func revokesRoleOf(s *state.State, j *state.Job, id cluster.NodeID) bool {
 	return j.HasOp(func(op opcode.Request) bool {
 		n := s.Find(op.NodeRef())
 		return op.TakesRole() && !op.DryRun && n != nil && n.UUID == id

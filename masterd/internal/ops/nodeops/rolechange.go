@@ -30,7 +30,7 @@ func changeRole(
 	n := r.State().Node(p.Node)
 	willCommit := n != nil && !p.NoOp() && !r.DryRun
 	if willCommit {
-		if err := r.PrepareCommit(ctx, n, takesRole(p)); err != nil {
+		if err := r.PrepareCommit(ctx, n, revokesRole(p)); err != nil {
 			return nil, err
 		}
 		if p, err = plan(r.State()); err != nil {
@@ -167,9 +167,9 @@ func appendPostStep(p roles.Plan) roles.Plan {
 	return p
 }
 
-// takesRole reports whether p demotes a node, drains it or sets it offline. Such a node does not run
+// revokesRole reports whether p demotes a node, drains it or sets it offline. Such a node does not run
 // the pre hooks, because its scripts could veto or delay the change.
-func takesRole(p roles.Plan) bool {
+func revokesRole(p roles.Plan) bool {
 	was, is := p.OldFlags, p.NewFlags
 	goesOffline := is.Offline && !was.Offline
 	getsDrained := is.Drained && !was.Drained

@@ -29,10 +29,10 @@ import (
 // StepRenewAuthorities is the job step that renews the service CAs.
 const StepRenewAuthorities roles.StepKind = "renew-authorities"
 
-// phaseLimit is how long a job keeps waiting in one phase of a CA rotation while no further service
+// phaseTimeout is how long a job keeps waiting in one phase of a CA rotation while no further service
 // confirms the phase. The job uses the timeout grantops.ServicesFailed instead if no service is making
 // progress, or if another job is waiting.
-const phaseLimit = 30 * time.Second
+const phaseTimeout = 30 * time.Second
 
 // maxWaiting is the maximum number of unfinished CA rotations that a job's result describes
 // individually.
@@ -138,7 +138,7 @@ func renewAuthorities(ctx context.Context, r *engine.Run, left *checkpoint) erro
 		return err
 	}
 
-	waiting, err := accompanyRotations(ctx, r, d, order)
+	waiting, err := driveRotations(ctx, r, d, order)
 	if err == nil {
 		left.Renew.logRenewedAuthorities(r, found, waiting)
 		warnOfUnconfirmed(r, old, found)
@@ -220,9 +220,9 @@ func commitRotation(ctx context.Context, r *engine.Run, planned rotation.Change,
 	return err
 }
 
-// accompanyRotations advances the rotations of the service CAs until they finish or stop making
+// driveRotations advances the rotations of the service CAs until they finish or stop making
 // progress. It returns the rotations that are still unfinished.
-func accompanyRotations(ctx context.Context, r *engine.Run, d *rotator.Driver, order *rotationOrder) ([]grants.Rotation, error) {
+func driveRotations(ctx context.Context, r *engine.Run, d *rotator.Driver, order *rotationOrder) ([]grants.Rotation, error) {
 	began := time.Now()
 	// moved is the time of the last progress. busy is the last time at which work, such as a reload,
 	// was still under way.
@@ -231,7 +231,7 @@ func accompanyRotations(ctx context.Context, r *engine.Run, d *rotator.Driver, o
 	fewest := math.MaxInt
 	for pause := engine.FollowBackoff.First; ; pause = engine.FollowBackoff.Next(pause) {
 		p, err := d.Advance(ctx, rotation.Order{Steps: order.Steps, Now: order.Now}, makeRotationCommit(r))
-		if err != nil && (cluster.CodeOf(err) != cluster.CodeConflict || time.Since(moved) >= phaseLimit) {
+		if err != nil && (cluster.CodeOf(err) != cluster.CodeConflict || time.Since(moved) >= phaseTimeout) {
 			return nil, err
 		}
 		if p.Change != nil && err == nil {
@@ -248,14 +248,14 @@ func accompanyRotations(ctx context.Context, r *engine.Run, d *rotator.Driver, o
 
 		waiting := order.selectRotations(p.Rotations)
 		// Each service that confirms the phase resets the timeout, because three restarts in sequence
-		// already take longer than phaseLimit.
+		// already take longer than phaseTimeout.
 		if n := countAwaited(waiting); err == nil && n < fewest {
 			moved = time.Now()
 			fewest = n
 		}
 
 		stalled := !p.Pending && err == nil && (!p.Failed || time.Since(busy) >= grantops.ServicesFailed)
-		if len(waiting) == 0 || stalled || time.Since(moved) >= phaseLimit || (r.AreOthersWaiting() && time.Since(began) >= grantops.ServicesFailed) {
+		if len(waiting) == 0 || stalled || time.Since(moved) >= phaseTimeout || (r.AreOthersWaiting() && time.Since(began) >= grantops.ServicesFailed) {
 			return waiting, context.Cause(ctx)
 		}
 		if err := task.Pause(ctx, pause); err != nil {

@@ -35,7 +35,7 @@ func renewCA(ctx context.Context, r *engine.Run, left *checkpoint) error {
 	// Warn before renewing the nodes' certificates: API clients need the new CA even if the rest of the
 	// job fails or is canceled.
 	warnOfWorkstations(ctx, r)
-	g := &certRotation{Run: r, since: since, onward: true}
+	g := &certRotation{Run: r, since: since, uncancelable: true}
 	if err := g.runPasses(ctx); err != nil {
 		return err
 	}
@@ -145,7 +145,7 @@ func makeCA(r *engine.Run, since time.Time) (*state.NextCA, error) {
 	return &state.NextCA{Cert: ca.Cert.Raw, Key: key}, err
 }
 
-// awaitTrust waits, for at most certLimit, until every reachable node trusts all root certificates of
+// awaitTrust waits, for at most certCallTimeout, until every reachable node trusts all root certificates of
 // the cluster CA, including the next one.
 func awaitTrust(ctx context.Context, r *engine.Run) {
 	s := r.State()
@@ -171,7 +171,7 @@ func awaitTrust(ctx context.Context, r *engine.Run) {
 // still need the previous CA. The exception is a renewal of exposed keys, which may proceed with a
 // third CA: after a restore, it would otherwise wait for nodes that no longer exist.
 func finishCAChange(ctx context.Context, r *engine.Run, order *renewal) error {
-	g := &certRotation{Run: r, onward: true}
+	g := &certRotation{Run: r, uncancelable: true}
 	if err := g.runPasses(ctx); err != nil {
 		return err
 	}
@@ -182,7 +182,7 @@ func finishCAChange(ctx context.Context, r *engine.Run, order *renewal) error {
 	s := r.State()
 	if mayOverlap := order.Rotation.Exposed && s.HasRoomForCA(); len(s.CA.Old) > 0 && !mayOverlap {
 		return fmt.Errorf("the previous authority is still trusted, because these nodes need it: "+
-			"%s; bring them back, remove them or add them again", listHolders(r, s))
+			"%s; bring them back, remove them or add them again", listNodesNeedingOldCA(r, s))
 	}
 	return nil
 }
@@ -194,7 +194,7 @@ func retireCA(ctx context.Context, r *engine.Run) error {
 	if len(s.CA.Old) == 0 {
 		return nil
 	}
-	if names := listHolders(r, s); len(names) > 0 {
+	if names := listNodesNeedingOldCA(r, s); len(names) > 0 {
 		r.ReportWarning("former-ca-trusted", finding.About(finding.KindNode, names...),
 			fmt.Sprintf("the previous authority stays trusted for at most %d days, until these nodes are renewed", RenewLimit/(24*time.Hour)))
 		return nil
@@ -207,17 +207,17 @@ func retireCA(ctx context.Context, r *engine.Run) error {
 	return err
 }
 
-// listHolders returns the names of the nodes that still need the previous cluster CA.
-func listHolders(r *engine.Run, s *state.State) (names []cluster.Name) {
+// listNodesNeedingOldCA returns the names of the nodes that still need the previous cluster CA.
+func listNodesNeedingOldCA(r *engine.Run, s *state.State) (names []cluster.Name) {
 	for _, n := range s.SortedNodes() {
-		if needsFormer(s, n, r.Now()) {
+		if needsOldCA(s, n, r.Now()) {
 			names = append(names, n.Name)
 		}
 	}
 	return names
 }
 
-func needsFormer(s *state.State, n *state.Node, now time.Time) bool {
+func needsOldCA(s *state.State, n *state.Node, now time.Time) bool {
 	if !n.RenewBefore.IsZero() && now.Sub(n.RenewBefore) > RenewLimit {
 		return false
 	}
@@ -243,7 +243,7 @@ func renewDue(ctx context.Context, r *engine.Run) error {
 			return err
 		}
 	}
-	g := &certRotation{Run: r, onward: true, postdated: r.Master.IsClockAgreed()}
+	g := &certRotation{Run: r, uncancelable: true, postdated: r.Master.IsClockAgreed()}
 	if err := g.runPasses(ctx); err != nil {
 		return err
 	}

@@ -23,9 +23,9 @@ import (
 
 // Limits for renewing the nodes' certificates.
 const (
-	certLimit  = 5 * time.Second // timeout for one round of calls to the nodes
-	certPasses = 3               // maximum passes over the nodes; new nodes may join during a pass
-	certChunk  = 192             // maximum number of certificates in one raft log entry
+	certCallTimeout = 5 * time.Second // timeout for one round of calls to the nodes
+	certPasses      = 3               // maximum passes over the nodes; new nodes may join during a pass
+	certChunk       = 192             // maximum number of certificates in one raft log entry
 )
 
 // certRotation replaces the nodes' certificates in phases. Each phase is computed from the replicated
@@ -33,10 +33,10 @@ const (
 // masterd/internal/ops/rotateops/README.rst.
 type certRotation struct {
 	*engine.Run
-	since  time.Time      // replace certificates issued before this time; if zero, only those that are due
-	only   cluster.NodeID // the node to renew; zero means all nodes
-	onward bool           // true if the renewal can no longer be canceled
-	missed map[cluster.NodeID]error
+	since        time.Time      // replace certificates issued before this time; if zero, only those that are due
+	only         cluster.NodeID // the node to renew; zero means all nodes
+	uncancelable bool           // true if the renewal can no longer be canceled
+	missed       map[cluster.NodeID]error
 
 	postdated bool // if true, also replace certificates that are not valid yet
 	// issued holds the digests of the certificates that this run has issued, so that it does not
@@ -78,7 +78,7 @@ func (g *certRotation) runPasses(ctx context.Context) error {
 }
 
 // mustStop reports whether the renewal has been canceled and must not issue any more certificates.
-func (g *certRotation) mustStop() bool { return !g.onward && g.IsCanceling() }
+func (g *certRotation) mustStop() bool { return !g.uncancelable && g.IsCanceling() }
 
 // runPass runs each phase of the renewal once: prepare keys, issue certificates, install them, and
 // retire the old ones. If the renewal has been canceled, it only finishes switching to the new
@@ -116,7 +116,7 @@ func (g *certRotation) listNodes() (out []*state.Node) {
 // callNodes calls do for the nodes in parallel, and records their errors in g.missed. Offline nodes are
 // recorded as missed without being called.
 func (g *certRotation) callNodes(ctx context.Context, nodes []*state.Node, do func(ctx context.Context, n *state.Node) error) {
-	ctx, cancel := context.WithTimeout(ctx, certLimit)
+	ctx, cancel := context.WithTimeout(ctx, certCallTimeout)
 	defer cancel()
 
 	errs := task.Map(nodes, task.Unlimited, func(n *state.Node) error {
@@ -315,7 +315,7 @@ func (g *certRotation) retireCerts(ctx context.Context, used map[cluster.NodeID]
 		}
 
 		due := g.listDueKinds(s, n)
-		mark := chooseMark(n, due, g.since)
+		mark := chooseRenewBefore(n, due, g.since)
 		open := len(due) > 0 || len(listPendingCerts(n)) > retired
 		switch {
 		case open && n.RenewBefore.Before(mark) && !g.mustStop():

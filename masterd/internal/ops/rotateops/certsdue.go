@@ -64,10 +64,10 @@ func chooseIssueTime(since, now time.Time) time.Time {
 	return now
 }
 
-// chooseMark returns the RenewBefore time for node n after a renewal has failed to replace its
+// chooseRenewBefore returns the RenewBefore time for node n after a renewal has failed to replace its
 // certificates of the given kinds. It is the later of since and their issue times, so they are replaced
 // even if since came from a clock that was behind. If since is zero, so is the result.
-func chooseMark(n *state.Node, kinds []string, since time.Time) time.Time {
+func chooseRenewBefore(n *state.Node, kinds []string, since time.Time) time.Time {
 	if since.IsZero() {
 		return since
 	}
@@ -185,7 +185,7 @@ func CertsDue(s *state.State, now time.Time, reachable func(cluster.NodeID) bool
 			(n.Keys != nil && n.Keys.RenewSigning) || (deep && len(listKindsDue(s, n, n.RenewBefore, now)) > 0)) {
 			return true
 		}
-		needed = needed || (deep && len(s.CA.Old) > 0 && needsFormer(s, n, now))
+		needed = needed || (deep && len(s.CA.Old) > 0 && needsOldCA(s, n, now))
 	}
 	return s.CA.Next != nil || (deep && len(s.CA.Old) > 0 && !needed)
 }

@@ -18,12 +18,12 @@ import (
 	"rolekey/rpc"
 )
 
-// followLimit is how long a phase of the gossip key rotation waits for reachable nodes to apply the
-// change. followAsk is the timeout for one query to a node. A phase does not wait for unreachable
+// gossipPhaseTimeout is how long a phase of the gossip key rotation waits for reachable nodes to apply the
+// change. gossipQueryTimeout is the timeout for one query to a node. A phase does not wait for unreachable
 // nodes.
 const (
-	followLimit = 10 * time.Second
-	followAsk   = 3 * time.Second
+	gossipPhaseTimeout = 10 * time.Second
+	gossipQueryTimeout = 3 * time.Second
 )
 
 // renewGossip replaces the gossip key: all nodes learn the new key, then encrypt with
@@ -97,11 +97,11 @@ func awaitGossipKeys(ctx context.Context, r *engine.Run, phase string) (followed
 	return awaitNodes(ctx, r, "gossip key: "+phase, func(s rpc.NodeState) bool { return slices.Equal(s.GossipKeys, want) })
 }
 
-// awaitNodes polls the online nodes, for at most followLimit, until has returns true for the state of
+// awaitNodes polls the online nodes, for at most gossipPhaseTimeout, until has returns true for the state of
 // each reachable node. It adds the outcome to the job's progress. followed is true for each node that
 // met the condition.
 func awaitNodes(ctx context.Context, r *engine.Run, phase string, has func(rpc.NodeState) bool) (followed map[cluster.NodeID]bool, err error) {
-	bounded, cancel := context.WithTimeout(ctx, followLimit)
+	bounded, cancel := context.WithTimeout(ctx, gossipPhaseTimeout)
 	defer cancel()
 
 	online := slices.DeleteFunc(slices.Clone(r.State().SortedNodes()), func(n *state.Node) bool { return n.Flags.Offline })
@@ -125,7 +125,7 @@ func awaitNodes(ctx context.Context, r *engine.Run, phase string, has func(rpc.N
 // the reason for giving up.
 func awaitNode(ctx context.Context, r *engine.Run, node cluster.NodeID, has func(rpc.NodeState) bool) (why string) {
 	err := task.Retry(ctx, engine.FollowBackoff, func() (bool, error) {
-		asking, cancel := context.WithTimeout(ctx, followAsk)
+		asking, cancel := context.WithTimeout(ctx, gossipQueryTimeout)
 		defer cancel()
 
 		s, err := r.Master.Inspect(asking, node)

@@ -110,7 +110,7 @@ func listOldSigners(r *engine.Run, left *checkpoint) (nodes []*state.Node) {
 // prepareSigning asks the candidates that have an old signing key to create a new one. It returns the
 // new public keys in fresh, and the errors of the other candidates in missed.
 func prepareSigning(ctx context.Context, r *engine.Run, left *checkpoint) (fresh map[cluster.NodeID]candmap.SigningKey, missed map[cluster.NodeID]error) {
-	ctx, cancel := context.WithTimeout(ctx, prepareLimit)
+	ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
 	defer cancel()
 
 	s := r.State()
@@ -203,7 +203,7 @@ func commitSigning(ctx context.Context, r *engine.Run, fresh map[cluster.NodeID]
 // retireSigning asks the candidates to destroy the signing keys that the map no longer lists. The
 // master retries later for candidates that do not answer.
 func retireSigning(ctx context.Context, r *engine.Run, left *checkpoint) error {
-	bounded, cancel := context.WithTimeout(ctx, prepareLimit)
+	bounded, cancel := context.WithTimeout(ctx, prepareTimeout)
 	defer cancel()
 
 	s := r.State()

@@ -37,8 +37,8 @@ type SSHRotation struct {
 
 // Timeouts for the candidates to create their new keys. RSA keys take much longer to generate.
 const (
-	prepareLimit    = 10 * time.Second
-	prepareLimitRSA = time.Minute
+	prepareTimeout    = 10 * time.Second
+	prepareTimeoutRSA = time.Minute
 )
 
 func rotateSSHKeys(ctx context.Context, r *engine.Run, left *checkpoint) error {
@@ -96,9 +96,9 @@ func (g *SSHRotation) prepareKeys(ctx context.Context) error {
 		s = g.State()
 	}
 
-	limit := prepareLimit
+	limit := prepareTimeout
 	if s.Params.SSHKeyType == "rsa" {
-		limit = prepareLimitRSA
+		limit = prepareTimeoutRSA
 	}
 	bounded, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
