@@ -93,7 +93,7 @@ func write(path string, data []byte, opts Options) error {
 		err = opts.fs().Rename(temp, path)
 	}
 	if err != nil {
-		return errors.Join(reason(err), discard(opts.fs(), temp))
+		return errors.Join(stripPath(err), discard(opts.fs(), temp))
 	}
 
 	if !opts.Sync {
@@ -103,9 +103,9 @@ func write(path string, data []byte, opts Options) error {
 	return SyncDirOn(opts.fs(), filepath.Dir(path))
 }
 
-// reason strips the temporary file's path from err, because Write adds the target's path to the error
+// stripPath strips the temporary file's path from err, because Write adds the target's path to the error
 // instead.
-func reason(err error) error {
+func stripPath(err error) error {
 	if at := (*fs.PathError)(nil); errors.As(err, &at) {
 		return at.Err
 	}

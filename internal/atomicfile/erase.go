@@ -19,7 +19,7 @@ import (
 // It continues after a failure, and returns the removed paths and one error for each entry that it
 // could not remove. A missing directory is treated as empty.
 func Erase(dir string, names ...string) (removed []string, remains []error) {
-	d, err := openFolder(dir)
+	d, err := openDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -54,7 +54,7 @@ func Erase(dir string, names ...string) (removed []string, remains []error) {
 // Leftovers lists the temporary files of interrupted writes in dir. It returns nil if dir does not
 // exist.
 func Leftovers(dir string) ([]string, error) {
-	d, err := openFolder(dir)
+	d, err := openDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -80,7 +80,7 @@ func leftovers(d *os.File) ([]string, error) {
 	return slices.DeleteFunc(names, func(name string) bool { return !isTemp(name) }), err
 }
 
-func openFolder(path string) (*os.File, error) {
+func openDir(path string) (*os.File, error) {
 	return os.OpenFile(path, os.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW, 0)
 }
 
@@ -100,14 +100,14 @@ func unlink(d *os.File, name string) error {
 	if err != nil {
 		return err
 	}
-	if err := empty(os.NewFile(uintptr(fd), name)); err != nil {
+	if err := removeContents(os.NewFile(uintptr(fd), name)); err != nil {
 		return err
 	}
 	return unix.Unlinkat(at, name, unix.AT_REMOVEDIR)
 }
 
-// empty removes everything in the directory d, and closes d.
-func empty(d *os.File) error {
+// removeContents removes everything in the directory d, and closes d.
+func removeContents(d *os.File) error {
 	defer func() { _ = d.Close() }()
 	names, err := d.Readdirnames(-1)
 	errs := []error{err}

@@ -207,7 +207,7 @@ func TestEndDoesNotWaitForAHungDisk(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		began := time.Now()
-		if err := l.Run(ctx); err == nil || time.Since(began) != flushLimit {
+		if err := l.Run(ctx); err == nil || time.Since(began) != flushTimeout {
 			t.Errorf("ended after %s: %v", time.Since(began), err)
 		}
 		close(d.hang)

@@ -162,8 +162,8 @@ func (l *line) encode() []byte {
 	return append(b, '\n')
 }
 
-// of copies the fields of e into l, truncating texts that are too long.
-func (l *line) of(e Event) {
+// fillFrom copies the fields of e into l, truncating texts that are too long.
+func (l *line) fillFrom(e Event) {
 	l.Act = e.Act
 	l.Outcome = e.outcome()
 	l.Code = e.Code

@@ -14,10 +14,10 @@ import (
 
 // Limits of the queue of unwritten lines, and of the goroutine that writes them.
 const (
-	maxQueue   = 1 << 20         // queue size in bytes; a line that does not fit is dropped and counted as lost
-	retryPause = 2 * time.Second // delay before retrying a failed write
-	syncPause  = time.Second     // the longest time before a written line is synced to disk
-	flushLimit = 2 * time.Second // how long Run waits at shutdown for the queue to be written
+	maxQueue     = 1 << 20         // queue size in bytes; a line that does not fit is dropped and counted as lost
+	retryPause   = 2 * time.Second // delay before retrying a failed write
+	syncPause    = time.Second     // the longest time before a written line is synced to disk
+	flushTimeout = 2 * time.Second // how long Run waits at shutdown for the queue to be written
 )
 
 // Config configures a log.
@@ -43,13 +43,13 @@ type queue struct {
 	cfg  Config
 	lost atomic.Int64 // total number of lines dropped because the queue was full
 
-	mu     sync.Mutex
-	shares shares
-	lines  [][]byte
-	bytes  int   // size of all unwritten lines, including those that the writer has taken
-	untold int64 // number of lost lines not yet reported in the log file
-	reopen bool
-	wake   chan struct{}
+	mu             sync.Mutex
+	shares         rateLimits
+	lines          [][]byte
+	bytes          int   // size of all unwritten lines, including those that the writer has taken
+	unreportedLost int64 // number of lost lines not yet reported in the log file
+	reopen         bool
+	wake           chan struct{}
 }
 
 // New returns a log. Until Run is called, lines wait in the queue.
@@ -65,7 +65,7 @@ func New(cfg Config) *Log {
 	}
 
 	return &Log{
-		queue:   &queue{cfg: cfg, wake: make(chan struct{}, 1), shares: newShares()},
+		queue:   &queue{cfg: cfg, wake: make(chan struct{}, 1), shares: newRateLimits()},
 		node:    func() string { return "" },
 		version: func() cluster.Version { return cluster.Version{} },
 	}
@@ -102,7 +102,7 @@ func (q *queue) admit(e *Event) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	first := q.shares.left == 0
-	if q.bytes > strangersQueue {
+	if q.bytes > maxLimitedQueue {
 		q.shares.leave(1 + e.Count)
 	} else if q.shares.take(e, q.cfg.Now()) {
 		return true
@@ -120,7 +120,7 @@ func (q *queue) encode(node string, e Event) []byte {
 	}
 	w.Time = w.Time.UTC().Round(0)
 	w.Node = w.clip(node)
-	w.of(e)
+	w.fillFrom(e)
 	return w.encode()
 }
 
@@ -128,7 +128,7 @@ func (q *queue) push(b []byte) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.bytes+len(b) > maxQueue {
-		q.untold++
+		q.unreportedLost++
 		q.lost.Add(1)
 		return
 	}
@@ -180,7 +180,7 @@ func (l *Log) Start(ctx context.Context, software string) (stop func()) {
 }
 
 // Run writes queued events to the file until ctx is done, and then flushes the queue. If the disk
-// hangs, it gives up after flushLimit and returns an error.
+// hangs, it gives up after flushTimeout and returns an error.
 func (l *Log) Run(ctx context.Context) error {
 	w := &writer{queue: l.queue, node: l.node, end: make(chan struct{})}
 	done := make(chan struct{})
@@ -189,7 +189,7 @@ func (l *Log) Run(ctx context.Context) error {
 	<-ctx.Done()
 	close(w.end)
 
-	limit := time.NewTimer(flushLimit)
+	limit := time.NewTimer(flushTimeout)
 	defer limit.Stop()
 	select {
 	case <-done:

@@ -16,8 +16,8 @@ const (
 	peerRate, peerBurst = rate.Limit(1), 100
 	allRate, allBurst   = rate.Limit(2), 500
 	peersKnown          = 4096
-	strangersQueue      = maxQueue / 4     // rate-limited lines are omitted while the queue holds more bytes than this
-	tellPause           = 10 * time.Second // delay before a separate line reports the number of omitted lines
+	maxLimitedQueue     = maxQueue / 4     // rate-limited lines are omitted while the queue holds more bytes than this
+	omittedReportDelay  = 10 * time.Second // delay before a separate line reports the number of omitted lines
 )
 
 // byPeers lists the kinds of events that remote peers can trigger at any time. They are rate-limited
@@ -34,21 +34,21 @@ func (e *Event) limited() bool {
 	return byPeers[e.Act] || (e.outcome() != OK && webserver.Network(e.Remote).IsValid())
 }
 
-// shares rate-limits the audit lines that remote peers trigger, and counts the lines that it omits.
-type shares struct {
+// rateLimits rate-limits the audit lines that remote peers trigger, and counts the lines that it omits.
+type rateLimits struct {
 	all   *rate.Limiter
 	peers map[any]*rate.Limiter
 	left  int64     // number of omitted lines not yet reported in the log
 	since time.Time // when the first unreported line was omitted
 }
 
-func newShares() shares {
-	return shares{all: rate.NewLimiter(allRate, allBurst), peers: map[any]*rate.Limiter{}}
+func newRateLimits() rateLimits {
+	return rateLimits{all: rate.NewLimiter(allRate, allBurst), peers: map[any]*rate.Limiter{}}
 }
 
 // take reports whether the rate limits allow e to be written. If so, it adds the number of omitted
 // events that are still unreported to e.Count. If not, it counts e as omitted.
-func (s *shares) take(e *Event, now time.Time) bool {
+func (s *rateLimits) take(e *Event, now time.Time) bool {
 	if !s.peer(e).AllowN(now, 1) || !s.all.AllowN(now, 1) {
 		s.leave(1 + e.Count)
 		return false
@@ -58,7 +58,7 @@ func (s *shares) take(e *Event, now time.Time) bool {
 	return true
 }
 
-func (s *shares) leave(n int64) {
+func (s *rateLimits) leave(n int64) {
 	if s.left == 0 {
 		s.since = time.Now()
 	}
@@ -67,7 +67,7 @@ func (s *shares) leave(n int64) {
 
 // peer returns the rate limiter for the peer that caused e. A peer is identified by its certificate, or
 // by its network address if it has no certificate.
-func (s *shares) peer(e *Event) *rate.Limiter {
+func (s *rateLimits) peer(e *Event) *rate.Limiter {
 	var key any = e.PeerDigest
 	if e.PeerDigest == (cluster.Digest{}) {
 		key = webserver.Network(e.Remote)
@@ -86,6 +86,6 @@ func (s *shares) peer(e *Event) *rate.Limiter {
 
 // due returns how long to wait before the number of omitted lines is logged. The second result is false
 // if there are no omitted lines to report.
-func (s *shares) due() (time.Duration, bool) {
-	return max(0, tellPause-time.Since(s.since)), s.left > 0
+func (s *rateLimits) due() (time.Duration, bool) {
+	return max(0, omittedReportDelay-time.Since(s.since)), s.left > 0
 }

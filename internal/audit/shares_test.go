@@ -31,7 +31,7 @@ func TestStrangersAreLimited(t *testing.T) {
 				t.Fatalf("%s: %d lines", act, len(got))
 			}
 			l.Write(refusal(act, "192.0.2.1:1"))
-			time.Sleep(tellPause)
+			time.Sleep(omittedReportDelay)
 			synctest.Wait()
 			got := d.lines(t)
 			if last := got[len(got)-1]; last.Act != LinesLeftOut || last.Count != 1 {

@@ -95,12 +95,12 @@ func (w *writer) round(ending bool) bool {
 func (w *writer) take(ending bool) {
 	w.mu.Lock()
 	reopen := w.reopen
-	lost := w.untold
+	lost := w.unreportedLost
 	left := int64(0)
 	w.rest = w.lines
 	w.lines = nil
 	w.reopen = false
-	w.untold = 0
+	w.unreportedLost = 0
 	if due, any := w.shares.due(); any && (due == 0 || ending) {
 		left, w.shares.left = w.shares.left, 0
 	}
@@ -112,16 +112,16 @@ func (w *writer) take(ending bool) {
 
 	if lost > 0 {
 		w.cfg.Log.Warn("audit lines were lost because the disk did not take them", zap.Int64("count", lost))
-		w.tell(Event{Act: LinesLost, Outcome: Failed, Count: lost})
+		w.appendOwnEvent(Event{Act: LinesLost, Outcome: Failed, Count: lost})
 	}
 	if left > 0 {
-		w.tell(Event{Act: LinesLeftOut, Count: left})
+		w.appendOwnEvent(Event{Act: LinesLeftOut, Count: left})
 	}
 }
 
-// tell appends e, an event about the log itself, to the lines being written, bypassing the queue's size
+// appendOwnEvent appends e, an event about the log itself, to the lines being written, bypassing the queue's size
 // limit.
-func (w *writer) tell(e Event) {
+func (w *writer) appendOwnEvent(e Event) {
 	b := w.encode(w.node(), e)
 	w.rest = append(w.rest, b)
 	w.mu.Lock()

@@ -10,21 +10,21 @@ import (
 	"time"
 )
 
-// mistake is an error at a particular key of the grants file.
-type mistake struct {
+// keyError is an error at a particular key of the grants file.
+type keyError struct {
 	key  []string // path of the offending TOML key
 	text string
 }
 
 // Error implements error.
-func (m *mistake) Error() string { return written(m.key...) + ": " + m.text }
+func (m *keyError) Error() string { return formatKey(m.key...) + ": " + m.text }
 
-// written formats a key path in TOML's dotted notation, quoting parts where necessary.
-func written(key ...string) string {
+// formatKey formats a key path in TOML's dotted notation, quoting parts where necessary.
+func formatKey(key ...string) string {
 	parts := make([]string, len(key))
 	for i, k := range key {
 		parts[i] = k
-		if k == "" || len(k) > MaxNameLength || strange(k, letters+digits+"-_") != "" {
+		if k == "" || len(k) > MaxNameLength || findDisallowed(k, letters+digits+"-_") != "" {
 			parts[i] = fmt.Sprintf("%.80q", k)
 		}
 	}
@@ -32,7 +32,7 @@ func written(key ...string) string {
 }
 
 func wrong(key []string, format string, args ...any) error {
-	return &mistake{key, fmt.Sprintf(format, args...)}
+	return &keyError{key, fmt.Sprintf(format, args...)}
 }
 
 // keyPath returns the full path of a key within one particular TOML table, for use in error messages.
@@ -191,7 +191,7 @@ func checkAuthority(name string, authorities, key []string) error {
 	case slices.Contains(authorities, name):
 		return nil
 	case len(authorities) == 0:
-		return wrong(key, "there is no authority %.80q: add the line [%s]", name, written(keyAuthority, name))
+		return wrong(key, "there is no authority %.80q: add the line [%s]", name, formatKey(keyAuthority, name))
 	}
 	return wrong(key, "there is no authority %.80q; %s", name, hint(name, authorities...))
 }

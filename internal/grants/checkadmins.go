@@ -20,7 +20,7 @@ const maxPerson = 64
 
 // checkPerson accepts the same names as candmap.CheckPersonName.
 func checkPerson(name string) error {
-	if name == "" || len(name) > maxPerson || strange(name, letters+digits+"._@+-") != "" || strange(name[:1], letters+digits) != "" {
+	if name == "" || len(name) > maxPerson || findDisallowed(name, letters+digits+"._@+-") != "" || findDisallowed(name[:1], letters+digits) != "" {
 		return fmt.Errorf("person %.80q: want 1 to %d letters, digits and . _ @ + -, beginning with a letter or digit", name, maxPerson)
 	}
 	return nil

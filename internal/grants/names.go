@@ -18,7 +18,7 @@ const (
 // CheckName validates the name of a grant, a CA, a secret or a file. Such names must also be safe to
 // use as directory names.
 func CheckName(name string) error {
-	switch i := strange(name, lowerCase+digits+"-_."); {
+	switch i := findDisallowed(name, lowerCase+digits+"-_."); {
 	case name == "" || len(name) > MaxNameLength:
 		return fmt.Errorf("name %.80q: want 1 to %d characters", name, MaxNameLength)
 	case i != "":
@@ -39,7 +39,7 @@ const (
 
 // CheckGroup checks the name of a Unix group.
 func CheckGroup(name string) error {
-	switch i := strange(name, letters+digits+"-_."); {
+	switch i := findDisallowed(name, letters+digits+"-_."); {
 	case name == "" || len(name) > maxGroup:
 		return fmt.Errorf("group %.80q: want 1 to %d characters", name, maxGroup)
 	case i != "":
@@ -53,7 +53,7 @@ func CheckGroup(name string) error {
 // CheckUnit checks the name of a systemd unit that can be reloaded or restarted.
 func CheckUnit(name string) error {
 	base, isService := strings.CutSuffix(name, unitService)
-	switch i := strange(name, letters+digits+":-_.\\@"); {
+	switch i := findDisallowed(name, letters+digits+":-_.\\@"); {
 	case name == "" || len(name) > maxUnit:
 		return fmt.Errorf("unit %.80q: want 1 to %d characters", name, maxUnit)
 	case i != "":
@@ -70,8 +70,8 @@ func CheckUnit(name string) error {
 	return nil
 }
 
-// strange returns the first character of s that is not in allowed, or "" if there is none.
-func strange(s, allowed string) string {
+// findDisallowed returns the first character of s that is not in allowed, or "" if there is none.
+func findDisallowed(s, allowed string) string {
 	for _, r := range s {
 		if !strings.ContainsRune(allowed, r) {
 			return string(r)

@@ -81,7 +81,7 @@ func Diff(before, after *List) (added, changed, removed []string) {
 		switch {
 		case was == nil:
 			added = append(added, i.Name)
-		case i.digest != was.digest || i.named(after) != was.named(before):
+		case i.digest != was.digest || i.formatNodeValues(after) != was.formatNodeValues(before):
 			changed = append(changed, i.Name)
 		}
 	}
@@ -93,9 +93,9 @@ func Diff(before, after *List) (added, changed, removed []string) {
 	return added, changed, removed
 }
 
-// named returns a string with the node-specific names and addresses that go into the item's files on
+// formatNodeValues returns a string with the node-specific names and addresses that go into the item's files on
 // l's node. Comparing these strings shows whether a new node name or address affects the files.
-func (i *Item) named(l *List) string {
+func (i *Item) formatNodeValues(l *List) string {
 	switch {
 	case i.Certificate != nil:
 		dns, ips := i.Certificate.Resolve(l)
@@ -121,5 +121,5 @@ func (i *Item) HasSameContent(l *List, former *Item, formerList *List) bool {
 		i.Check = ""
 		return i.Sealed().digest
 	}
-	return (i.digest == former.digest || reduce(*i) == reduce(*former)) && i.named(l) == former.named(formerList)
+	return (i.digest == former.digest || reduce(*i) == reduce(*former)) && i.formatNodeValues(l) == former.formatNodeValues(formerList)
 }

@@ -43,7 +43,7 @@ func Locate(path, text string, err error) error {
 }
 
 func addLine(path string, doc *strictoml.Document, err error) error {
-	if m := (*mistake)(nil); errors.As(err, &m) {
+	if m := (*keyError)(nil); errors.As(err, &m) {
 		path = fmt.Sprintf("%s:%d", path, lineOf(doc, m.key))
 	}
 	return fmt.Errorf("%s: %w", path, err)
@@ -94,7 +94,7 @@ func (f *file) add(doc *strictoml.Document, key []string) error {
 	table := key[0]
 	if table != keyAuthority && table != keyGrant {
 		if best := nearest(table, keyAuthority, keyGrant); best != "" {
-			return wrong(key, "did you mean %s?", written(append([]string{best}, key[1:]...)...))
+			return wrong(key, "did you mean %s?", formatKey(append([]string{best}, key[1:]...)...))
 		}
 		return wrong(key, "want tables [%s.NAME] and [%s.NAME]", keyAuthority, keyGrant)
 	}

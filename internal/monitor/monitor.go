@@ -25,13 +25,13 @@ const (
 
 // Resource limits and timeouts of the monitoring server.
 const (
-	maxConns    = 16
-	maxScrapes  = 4 // maximum number of concurrent scrapes
-	headerBytes = 8 << 10
-	readLimit   = 5 * time.Second
-	writeLimit  = 30 * time.Second
-	idleLimit   = 2 * time.Minute
-	retryPause  = 10 * time.Second
+	maxConns     = 16
+	maxScrapes   = 4 // maximum number of concurrent scrapes
+	headerBytes  = 8 << 10
+	readTimeout  = 5 * time.Second
+	writeTimeout = 30 * time.Second
+	idleTimeout  = 2 * time.Minute
+	retryDelay   = 10 * time.Second
 )
 
 // Config configures a Server. The functions are called at each request, must not block,
@@ -149,7 +149,7 @@ func (s *Server) Run(ctx context.Context) error {
 			s.cfg.Log.Warn("monitoring is not served; trying again", zap.Stringer("address", s.cfg.Addr), zap.Error(err))
 		}
 		select {
-		case <-time.After(retryPause):
+		case <-time.After(retryDelay):
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
@@ -167,10 +167,10 @@ func (s *Server) serve(ctx context.Context) error {
 		Handler:           s.Handler(),
 		MaxHeaderBytes:    headerBytes,
 		ErrorLog:          quiet,
-		ReadHeaderTimeout: readLimit,
-		ReadTimeout:       readLimit,
-		WriteTimeout:      writeLimit,
-		IdleTimeout:       idleLimit,
+		ReadHeaderTimeout: readTimeout,
+		ReadTimeout:       readTimeout,
+		WriteTimeout:      writeTimeout,
+		IdleTimeout:       idleTimeout,
 	}
 
 	served := make(chan error, 1)
@@ -200,11 +200,11 @@ func (s *Server) Handler() http.Handler {
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
 		switch err := cmp.Or(s.cfg.Ready(), s.findFault()); {
 		case err == nil:
-			say(w, http.StatusOK, "ok")
+			writeText(w, http.StatusOK, "ok")
 		case fromHere(r):
-			say(w, http.StatusServiceUnavailable, "not ready: "+err.Error())
+			writeText(w, http.StatusServiceUnavailable, "not ready: "+err.Error())
 		default:
-			say(w, http.StatusServiceUnavailable, "not ready")
+			writeText(w, http.StatusServiceUnavailable, "not ready")
 		}
 	})
 	return mux
@@ -215,11 +215,11 @@ func (s *Server) Handler() http.Handler {
 func (s *Server) serveHealth(w http.ResponseWriter, r *http.Request) {
 	switch err := s.findFault(); {
 	case err == nil:
-		say(w, http.StatusOK, "ok")
+		writeText(w, http.StatusOK, "ok")
 	case fromHere(r):
-		say(w, http.StatusOK, "degraded: "+err.Error())
+		writeText(w, http.StatusOK, "degraded: "+err.Error())
 	default:
-		say(w, http.StatusOK, "degraded")
+		writeText(w, http.StatusOK, "degraded")
 	}
 }
 
@@ -233,7 +233,7 @@ func (s *Server) findFault() error {
 	return nil
 }
 
-func say(w http.ResponseWriter, status int, text string) {
+func writeText(w http.ResponseWriter, status int, text string) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.WriteHeader(status)
 	_, _ = w.Write([]byte(text + "\n")) // an error means that the client has gone

@@ -197,7 +197,7 @@ func TestTakenPortIsTriedAgain(t *testing.T) {
 				return nil, errors.New("address already in use")
 			},
 		})
-		ctx, cancel := context.WithTimeout(t.Context(), 5*retryPause-time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*retryDelay-time.Second)
 		defer cancel()
 		if err := s.Run(ctx); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("a taken port ended the daemon: %v", err)

@@ -21,9 +21,9 @@ import (
 const (
 	enforceFile = "/sys/fs/selinux/enforce"
 	attribute   = "security.selinux"
-	// toolTime is the timeout for one run of matchpathcon or restorecon, each of which reads all file
+	// toolTimeout is the timeout for one run of matchpathcon or restorecon, each of which reads all file
 	// contexts of the policy.
-	toolTime = 30 * time.Second
+	toolTimeout = 30 * time.Second
 )
 
 // Enabled reports whether SELinux is enforcing or permissive.
@@ -71,7 +71,7 @@ func lookUpLabel(ctx context.Context, path, kind string) (label, error) {
 // runTool runs an SELinux utility and returns its standard output. It looks in /usr/sbin and then
 // /sbin, which covers all distributions.
 func runTool(ctx context.Context, name string, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, toolTime)
+	ctx, cancel := context.WithTimeout(ctx, toolTimeout)
 	defer cancel()
 
 	path := filepath.Join("/usr/sbin", name)

@@ -78,7 +78,7 @@ func (g *Group) Wait() error {
 }
 
 func (g *Group) finish(name string, err error) {
-	if err == nil || g.asked(err) {
+	if err == nil || g.isCancellation(err) {
 		return
 	}
 	g.once.Do(func() {
@@ -87,9 +87,9 @@ func (g *Group) finish(name string, err error) {
 	})
 }
 
-// asked reports whether err is merely the result of the group's context being done, and so is not a
+// isCancellation reports whether err is merely the result of the group's context being done, and so is not a
 // failure of the task.
-func (g *Group) asked(err error) bool {
+func (g *Group) isCancellation(err error) bool {
 	if g.ctx.Err() == nil {
 		return false
 	}

@@ -131,7 +131,7 @@ func (h Helper) execute(ctx context.Context, conn net.Conn, q request) ([]byte, 
 		return nil, cluster.Errorf(cluster.CodeConflict, "root has not asked to enroll this machine").WithHint("as root: gnt-cluster unlock --enroll-tpm")
 	}
 
-	credential, err := h.encryptAndTry(ctx, q.Keys)
+	credential, err := h.encryptAndVerify(ctx, q.Keys)
 	if err != nil {
 		return nil, err
 	}
@@ -148,9 +148,9 @@ func (h Helper) execute(ctx context.Context, conn net.Conn, q request) ([]byte, 
 	})
 }
 
-// encryptAndTry encrypts keys into a credential, and verifies that the TPM can decrypt the credential
+// encryptAndVerify encrypts keys into a credential, and verifies that the TPM can decrypt the credential
 // again before returning it.
-func (h Helper) encryptAndTry(ctx context.Context, keys []byte) ([]byte, error) {
+func (h Helper) encryptAndVerify(ctx context.Context, keys []byte) ([]byte, error) {
 	credential, err := h.Cipher.Encrypt(ctx, keys)
 	if err != nil {
 		return nil, err
@@ -178,7 +178,7 @@ func (h Helper) replaceCredential(ctx context.Context, credential []byte, check 
 	}
 	defer dir.Close()
 
-	if err := lockFolder(ctx, dir); err != nil {
+	if err := lockDir(ctx, dir); err != nil {
 		return fmt.Errorf("lock %s: %w", dir.Name(), err)
 	}
 
@@ -192,7 +192,7 @@ func (h Helper) replaceCredential(ctx context.Context, credential []byte, check 
 	return atomicfile.SyncDir(filepath.Dir(dir.Name()))
 }
 
-func lockFolder(ctx context.Context, dir *os.File) error {
+func lockDir(ctx context.Context, dir *os.File) error {
 	for {
 		if err := unix.Flock(int(dir.Fd()), unix.LOCK_EX|unix.LOCK_NB); !errors.Is(err, unix.EWOULDBLOCK) {
 			return err

@@ -30,10 +30,10 @@ const (
 	writeTime    = 90 * time.Second
 	idleTime     = 2 * time.Minute
 	streams      = 64
-	// unread limits the data that the server buffers before the handler reads it, for example while a
+	// maxUnreadBytes limits the data that the server buffers before the handler reads it, for example while a
 	// password is being checked. The value is the smallest that HTTP/2 allows, and equals the maximum
 	// size of a request.
-	unread = 64 << 10
+	maxUnreadBytes = 64 << 10
 )
 
 // Config configures Serve.
@@ -63,8 +63,8 @@ func Serve(ctx context.Context, cfg Config) error {
 		BaseContext:       func(net.Listener) context.Context { return ctx },
 		HTTP2: &http.HTTP2Config{
 			MaxConcurrentStreams:          streams,
-			MaxReceiveBufferPerConnection: unread,
-			MaxReceiveBufferPerStream:     unread,
+			MaxReceiveBufferPerConnection: maxUnreadBytes,
+			MaxReceiveBufferPerStream:     maxUnreadBytes,
 		},
 		TLSConfig: &tls.Config{
 			MinVersion:             tls.VersionTLS12,
@@ -74,7 +74,7 @@ func Serve(ctx context.Context, cfg Config) error {
 		},
 	}
 
-	bound := &bound{peers: map[netip.Prefix]int{}}
+	bound := &connLimiter{peers: map[netip.Prefix]int{}}
 	served := make(chan error, len(cfg.Listeners))
 	for _, l := range cfg.Listeners {
 		// Serve waits for each of these goroutines below, by receiving from served.
@@ -140,14 +140,14 @@ func (c *calls) wait() {
 	c.wg.Wait()
 }
 
-// bound counts the open connections, in total and per peer, to enforce the connection limits.
-type bound struct {
+// connLimiter counts the open connections, in total and per peer, to enforce the connection limits.
+type connLimiter struct {
 	mu    sync.Mutex
 	all   int
 	peers map[netip.Prefix]int
 }
 
-func (b *bound) take(p netip.Prefix) bool {
+func (b *connLimiter) take(p netip.Prefix) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.all >= conns || b.peers[p] >= connsPerPeer {
@@ -158,7 +158,7 @@ func (b *bound) take(p netip.Prefix) bool {
 	return true
 }
 
-func (b *bound) give(p netip.Prefix) {
+func (b *connLimiter) give(p netip.Prefix) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.all--
@@ -186,7 +186,7 @@ func Network(addr string) netip.Prefix {
 
 type listener struct {
 	net.Listener
-	bound *bound
+	bound *connLimiter
 }
 
 // Accept implements net.Listener.

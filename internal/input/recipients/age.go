@@ -18,9 +18,9 @@ import (
 
 const agePrefix = "age1"
 
-// maxAge is the maximum length of an age public key that is displayed in full as its own fingerprint.
+// maxAgeKeyLength is the maximum length of an age public key that is displayed in full as its own fingerprint.
 // Longer keys, such as post-quantum ones, are displayed as a SHA-256 hash.
-const maxAge = 100
+const maxAgeKeyLength = 100
 
 func parseAge(word string) (Recipient, error) {
 	if strings.ToUpper(word) == word { // accept an all-upper-case key, as found in QR codes
@@ -35,7 +35,7 @@ func parseAge(word string) (Recipient, error) {
 	}
 
 	r := Recipient{Kind: Age, Fingerprint: word, Text: word}
-	if len(word) > maxAge {
+	if len(word) > maxAgeKeyLength {
 		sum := sha256.Sum256([]byte(word))
 		r.Fingerprint = "SHA256:" + base64.RawStdEncoding.EncodeToString(sum[:])
 	}

@@ -132,7 +132,7 @@ func checkEntity(e *openpgp.Entity) (pgpKey, error) {
 			return pgpKey{}, fmt.Errorf("%s was revoked on %s", name, at.UTC().Format(time.DateOnly))
 		}
 	}
-	id := oneName(e)
+	id := keepPreferredUserID(e)
 	if _, err := e.EncryptionKeyWithError(time.Time{}, nil); err != nil {
 		return pgpKey{}, fmt.Errorf("nothing can be encrypted to the %s: %w", name, reason(err))
 	}
@@ -159,10 +159,10 @@ func (k pgpKey) makeRecipient() (Recipient, error) {
 	return r, nil
 }
 
-// oneName removes all user IDs from e except one, which it returns. It prefers a primary user ID, and
+// keepPreferredUserID removes all user IDs from e except one, which it returns. It prefers a primary user ID, and
 // then the most recently signed. This keeps results deterministic, since the library would pick among
 // equally ranked IDs at random.
-func oneName(e *openpgp.Entity) (best *openpgp.Identity) {
+func keepPreferredUserID(e *openpgp.Entity) (best *openpgp.Identity) {
 	var of *packet.Signature
 	for _, name := range slices.Sorted(maps.Keys(e.Identities)) {
 		id := e.Identities[name]

@@ -89,7 +89,7 @@ func TestRoundTrip(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		if again := must(Parse(r.Text))(t); again.Text != r.Text || again.Fingerprint != r.Fingerprint || len(r.Fingerprint) > maxAge {
+		if again := must(Parse(r.Text))(t); again.Text != r.Text || again.Fingerprint != r.Fingerprint || len(r.Fingerprint) > maxAgeKeyLength {
 			t.Errorf("%s: %+v is read as %+v", name, r, again)
 		}
 		file := must(Encrypt([]Recipient{r}, cluster.NewSecret([]byte(secret))))(t)

@@ -16,7 +16,7 @@ type subkey struct {
 
 func (s subkey) hasBegun(now time.Time) bool { return !now.Before(s.PublicKey.CreationTime) }
 
-func (s subkey) hasEnded(now time.Time) bool { return !s.end.IsZero() && !now.Before(s.end) }
+func (s subkey) hasExpired(now time.Time) bool { return !s.end.IsZero() && !now.Before(s.end) }
 
 // outlasts reports whether s expires later than other.
 func (s subkey) outlasts(other subkey) bool {
@@ -32,7 +32,7 @@ func listSubkeys(e *openpgp.Entity) (list []subkey) {
 		one := *e
 		one.Subkeys = subkeys
 		if key, err := one.EncryptionKeyWithError(time.Time{}, nil); err == nil && (key.PublicKey == e.PrimaryKey) == (subkeys == nil) {
-			list = append(list, subkey{key, findEnd(e, key)})
+			list = append(list, subkey{key, findExpiry(e, key)})
 		}
 	}
 
@@ -44,9 +44,9 @@ func listSubkeys(e *openpgp.Entity) (list []subkey) {
 	return list
 }
 
-// findEnd returns when key stops being usable for encryption: the earliest expiry of the key itself,
+// findExpiry returns when key stops being usable for encryption: the earliest expiry of the key itself,
 // the primary key of e, and their self-signatures. It returns the zero time if none of them expires.
-func findEnd(e *openpgp.Entity, key openpgp.Key) (end time.Time) {
+func findExpiry(e *openpgp.Entity, key openpgp.Key) (end time.Time) {
 	limit := func(from time.Time, seconds *uint32) {
 		if seconds == nil || *seconds == 0 {
 			return
@@ -85,7 +85,7 @@ func findLongest(list []subkey) subkey {
 // one that expires last, since the owner can still decrypt with it.
 func chooseSubkey(list []subkey, now time.Time) subkey {
 	for _, s := range list {
-		if s.hasBegun(now) && !s.hasEnded(now) {
+		if s.hasBegun(now) && !s.hasExpired(now) {
 			return s
 		}
 	}
@@ -97,7 +97,7 @@ func chooseSubkey(list []subkey, now time.Time) subkey {
 func dropUnneeded(list []subkey, now time.Time) (needed []subkey) {
 	for _, s := range list {
 		replaces := func(preferred subkey) bool { return preferred.hasBegun(now) && !s.outlasts(preferred) }
-		if !s.hasEnded(now) && !slices.ContainsFunc(needed, replaces) {
+		if !s.hasExpired(now) && !slices.ContainsFunc(needed, replaces) {
 			needed = append(needed, s)
 		}
 	}

@@ -60,7 +60,7 @@ func (d *Document) FindItemLine(n int, key ...string) int {
 	}
 
 	var at toml.ParseError
-	if !errors.As(refuse(d.text, d.Keys[i]), &at) {
+	if !errors.As(provokeError(d.text, d.Keys[i]), &at) {
 		return 0
 	}
 
@@ -78,9 +78,9 @@ type refuser struct{}
 
 func (refuser) UnmarshalTOML(any) error { return errors.New("refused") }
 
-// refuse provokes a decoding error for the value of key and returns that error. It is used to locate
+// provokeError provokes a decoding error for the value of key and returns that error. It is used to locate
 // the key, because the TOML parser reveals positions only in errors.
-func refuse(text string, key []string) error {
+func provokeError(text string, key []string) error {
 	var table map[string]toml.Primitive
 	meta, err := toml.Decode(text, &table)
 	for _, k := range key[:len(key)-1] {

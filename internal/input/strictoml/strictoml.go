@@ -36,7 +36,7 @@ func unknownKey(path, text string, key toml.Key) error {
 
 	for l := range strings.Lines(text) {
 		n++
-		name, isTable, ok := word(l)
+		name, isTable, ok := parseLineStart(l)
 		if isTable {
 			here = name == table
 			if ok && name == key.String() {
@@ -52,9 +52,9 @@ func unknownKey(path, text string, key toml.Key) error {
 	return fmt.Errorf("%s: unknown key %q", path, key)
 }
 
-// word returns the name of the key or table that a line of TOML begins with; table is true for a table
+// parseLineStart returns the name of the key or table that a line of TOML begins with; table is true for a table
 // header. It is used only to build error messages, after the parser has validated the text.
-func word(line string) (name string, table, ok bool) {
+func parseLineStart(line string) (name string, table, ok bool) {
 	line = strings.TrimSpace(line)
 	switch {
 	case line == "" || line[0] == '#':

@@ -107,10 +107,10 @@ func (n *Node) isSelectedBy(selectors []string) bool {
 		slices.ContainsFunc(n.Tags, func(tag string) bool { return slices.Contains(selectors, tagPrefix+tag) }))
 }
 
-// intersectPlaces intersects two "from" lists, which limit the source addresses of a person's logins:
+// intersectSources intersects two "from" lists, which limit the source addresses of a person's logins:
 // present is the cluster's list and wanted is the team file's. ok is false if present allows some
 // addresses but the intersection allows none.
-func (l nodeList) intersectPlaces(present, wanted []string) (from []string, ok bool) {
+func (l nodeList) intersectSources(present, wanted []string) (from []string, ok bool) {
 	allowed := l.listNetworks(wanted...)
 	if len(wanted) == 0 || slices.Contains(wanted, anywhere) || slices.ContainsFunc(allowed, func(p netip.Prefix) bool { return p.Bits() == 0 }) {
 		return present, true

@@ -82,7 +82,7 @@ func compareTables(m Member, want Person, nodes nodeList) (Loss, bool) {
 		after.From = nil
 	} else {
 		after.On = nodes.intersectScopes(m, want.On)
-		if from, ok := nodes.intersectPlaces(m.From, want.From); ok {
+		if from, ok := nodes.intersectSources(m.From, want.From); ok {
 			after.From = from
 		} else {
 			l.MovesTo = want.From

@@ -165,8 +165,8 @@ func (f *File) checkKey(key toml.Key) error {
 	return fmt.Errorf("unknown key %.80q: a person has %s", key.String(), strings.Join(Fields, ", "))
 }
 
-// refuse prefixes err with the file's path and with the line number and TOML key of the position at.
-func (f *File) refuse(at Place, err error) error {
+// errorAt prefixes err with the file's path and with the line number and TOML key of the position at.
+func (f *File) errorAt(at Place, err error) error {
 	return fmt.Errorf("%s: %s: %w", f.nameLine(f.findLine(at)), safetext.Line(at.String()), err)
 }
 

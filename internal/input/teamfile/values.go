@@ -22,9 +22,9 @@ const maxComment = 1024
 // lastYear is the latest year that the cluster can store in an expiry time.
 const lastYear = 2199
 
-// earliestEnd is the earliest expiry time that parsing returns. Earlier times are raised to it, because
+// earliestExpiry is the earliest expiry time that parsing returns. Earlier times are raised to it, because
 // the cluster cannot store them.
-var earliestEnd = time.Date(2000, 1, 2, 0, 0, 0, 0, time.UTC)
+var earliestExpiry = time.Date(2000, 1, 2, 0, 0, 0, 0, time.UTC)
 
 var (
 	errLineBreak = errors.New("the text has a line break, and must be one key; " + strictoml.AdviceOnBackslash)
@@ -59,7 +59,7 @@ func (f *File) readPerson(p *Person) (err error) {
 func readValue[T any](f *File, at Place, parse func(any) (T, error)) (v T, err error) {
 	if raw := f.doc.Value(at.listKey()...); raw != nil {
 		if v, err = parse(raw); err != nil {
-			return v, f.refuse(at, err)
+			return v, f.errorAt(at, err)
 		}
 	}
 	return v, nil
@@ -82,7 +82,7 @@ func (f *File) readList(at Place) ([]string, error) {
 		}
 	}
 	if !ok {
-		return nil, f.refuse(at, errList)
+		return nil, f.errorAt(at, errList)
 	}
 	return list, nil
 }
@@ -92,7 +92,7 @@ func (f *File) readList(at Place) ([]string, error) {
 func (f *File) readLimit(at Place, unlimited string) ([]string, error) {
 	list, err := f.readList(at)
 	if list != nil && len(list) == 0 {
-		return nil, f.refuse(at, fmt.Errorf("the list is empty: name at least one entry, or leave %s out for %s", at.Field, unlimited))
+		return nil, f.errorAt(at, fmt.Errorf("the list is empty: name at least one entry, or leave %s out for %s", at.Field, unlimited))
 	}
 	for i, text := range list {
 		list[i] = strings.TrimSpace(text)
@@ -108,15 +108,15 @@ func (f *File) readKeys(name string) (keys []Key, err error) {
 
 		switch {
 		case errors.Is(err, pubkeys.ErrSeveral):
-			return nil, f.refuse(at, errSeveral)
+			return nil, f.errorAt(at, errSeveral)
 		case err != nil && strings.ContainsAny(strings.TrimSpace(line), "\n\r"):
-			return nil, f.refuse(at, errLineBreak)
+			return nil, f.errorAt(at, errLineBreak)
 		case err != nil:
-			return nil, f.refuse(at, err)
+			return nil, f.errorAt(at, err)
 		case strings.ContainsFunc(key.Comment, unicode.IsControl) && len(f.Warnings) < maxUnread:
-			f.Warnings = append(f.Warnings, f.refuse(at, errControl).Error())
+			f.Warnings = append(f.Warnings, f.errorAt(at, errControl).Error())
 		case pubkeys.IsEmergencyComment(key.Comment) && len(f.Warnings) < maxUnread:
-			f.Warnings = append(f.Warnings, f.refuse(at, errEmergency).Error())
+			f.Warnings = append(f.Warnings, f.errorAt(at, errEmergency).Error())
 		}
 		keys = append(keys, key)
 	}
@@ -164,8 +164,8 @@ func parseUntil(raw any) (t time.Time, err error) {
 		return time.Time{}, err
 	case t.UTC().Year() > lastYear:
 		return time.Time{}, fmt.Errorf("want a time before the year %d, or leave %s out", lastYear+1, FieldUntil)
-	case t.Before(earliestEnd):
-		return earliestEnd, nil
+	case t.Before(earliestExpiry):
+		return earliestExpiry, nil
 	}
 	return t.UTC().Truncate(time.Millisecond), nil
 }

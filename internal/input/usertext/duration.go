@@ -24,8 +24,8 @@ var (
 	ErrLongDuration = errors.New("want less than 292 years")
 )
 
-// maxDuration is the length of the longest text that ParseDuration reads.
-const maxDuration = 100
+// maxDurationLength is the length of the longest text that ParseDuration reads.
+const maxDurationLength = 100
 
 // durationPart matches the first number of a duration, and its unit.
 var durationPart = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^([0-9]+\.?[0-9]*|\.[0-9]+)([^0-9.]+)`) })
@@ -41,7 +41,7 @@ func ParseDuration(text string) (time.Duration, error) {
 	if rest == "0" {
 		return 0, nil
 	}
-	if rest == "" || len(rest) > maxDuration {
+	if rest == "" || len(rest) > maxDurationLength {
 		return 0, ErrDuration
 	}
 

@@ -67,7 +67,7 @@ func FuzzParseDuration(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		got, err := ParseDuration(text)
 		want, refused := time.ParseDuration(text)
-		if refused != nil || len(text) > maxDuration || errors.Is(err, ErrLongDuration) {
+		if refused != nil || len(text) > maxDurationLength || errors.Is(err, ErrLongDuration) {
 			return
 		}
 		if rounding := time.Duration(len(text)); err != nil || (got-want).Abs() > rounding {

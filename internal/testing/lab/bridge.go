@@ -43,9 +43,9 @@ func nodad(address string) string {
 	return ""
 }
 
-// enterBridge prepares this process's namespaces for IsolationNetns: it makes mounts private and
+// setUpBridge prepares this process's namespaces for IsolationNetns: it makes mounts private and
 // creates the bridge that connects the nodes. It returns the path of the ip program.
-func enterBridge() (ip string, err error) {
+func setUpBridge() (ip string, err error) {
 	if ip, err = findIP(); err != nil {
 		return "", err
 	}
@@ -83,7 +83,7 @@ func (c routeCutter) apply(s *spawner, verb string, pairs [][2]*node) error {
 				batches[way[0]] = b
 			}
 			for i, to := range way[1].Addresses {
-				fmt.Fprintf(b, "route %s %s dev %s src %s\n", verb, to, pitDevice, way[0].Addresses[i])
+				fmt.Fprintf(b, "route %s %s dev %s src %s\n", verb, to, dropDevice, way[0].Addresses[i])
 			}
 		}
 	}

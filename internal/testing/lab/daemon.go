@@ -17,8 +17,8 @@ import (
 	"rolekey/internal/task"
 )
 
-// stopLimit is how long a daemon may take to end after SIGTERM.
-const stopLimit = 30 * time.Second
+// stopTimeout is how long a daemon may take to end after SIGTERM.
+const stopTimeout = 30 * time.Second
 
 // daemon tracks one of a node's daemons, whether or not it is running. It is guarded by node.mu.
 type daemon struct {
@@ -219,7 +219,7 @@ func greets(ctx context.Context, address string) bool {
 }
 
 // stopDaemons stops masterd, noded and sshd on a node with SIGTERM, in that order, and kills their
-// descendants. If a daemon does not exit within stopLimit, stopDaemons kills it and returns an error.
+// descendants. If a daemon does not exit within stopTimeout, stopDaemons kills it and returns an error.
 func (h *holder) stopDaemons(n *node) error {
 	var errs []error
 	for _, d := range []*daemon{n.daemons[Masterd], n.daemons[Noded], n.daemons[SSHD]} {
@@ -254,14 +254,14 @@ func (h *holder) stopOne(d *daemon) error {
 	select {
 	case <-p.done:
 		return nil
-	case <-time.After(stopLimit):
+	case <-time.After(stopTimeout):
 	}
 
 	if err := h.spawn.signal(p, syscall.SIGKILL, true); err != nil {
 		return ignoreDone(err)
 	}
 	<-p.done
-	return fmt.Errorf("it ignored SIGTERM for %v and was killed", stopLimit)
+	return fmt.Errorf("it ignored SIGTERM for %v and was killed", stopTimeout)
 }
 
 // signalDaemon sends sig to one daemon. If sig is SIGKILL, it waits for the daemon to exit.

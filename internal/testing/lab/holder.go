@@ -135,7 +135,7 @@ func newHolder(s spec) (*holder, error) {
 		return nil, err
 	}
 
-	if err := h.settle(); err != nil {
+	if err := h.prepareIsolation(); err != nil {
 		return nil, err
 	}
 	if h.spawn, err = newSpawner(); err != nil {
@@ -151,14 +151,14 @@ func newHolder(s spec) (*holder, error) {
 	return h, h.state.write()
 }
 
-// settle prepares the network and the user accounts for the cluster's isolation mode. Without
+// prepareIsolation prepares the network and the user accounts for the cluster's isolation mode. Without
 // namespaces, it also checks whether the host's directory permissions allow sshd's StrictModes.
-func (h *holder) settle() (err error) {
+func (h *holder) prepareIsolation() (err error) {
 	if h.spec.Machines {
-		return h.settleMachines()
+		return h.prepareMachines()
 	}
 	if h.spec.Namespaces {
-		if h.cut, err = enterNamespaces(h.spec.Dir, h.user); err != nil {
+		if h.cut, err = setUpNamespaces(h.spec.Dir, h.user); err != nil {
 			return err
 		}
 	} else {
@@ -176,10 +176,10 @@ func (h *holder) settle() (err error) {
 	return h.user.preparePrivsep()
 }
 
-// settleMachines prepares a cluster for IsolationNetns. It creates the bridge, and reads the host's PAM
+// prepareMachines prepares a cluster for IsolationNetns. It creates the bridge, and reads the host's PAM
 // configuration and accounts, from which those of the nodes are derived.
-func (h *holder) settleMachines() (err error) {
-	if h.ip, err = enterBridge(); err != nil {
+func (h *holder) prepareMachines() (err error) {
+	if h.ip, err = setUpBridge(); err != nil {
 		return err
 	}
 	h.cut = routeCutter{h.ip}
@@ -349,7 +349,7 @@ func (h *holder) snapshot() *State {
 	s.Cuts = slices.Clone(s.Cuts)
 	for i, n := range h.nodes {
 		s.Nodes[i].PIDs = n.livePIDs()
-		if uuid := joinedAs(n.Node); uuid != "" {
+		if uuid := readNodeUUID(n.Node); uuid != "" {
 			s.Nodes[i].UUID = uuid
 		}
 	}

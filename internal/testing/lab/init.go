@@ -101,7 +101,7 @@ func (s *machineSpec) joinNetwork() error {
 	if err := runIP(s.IP, lines...); err != nil {
 		return kindf(kindNoNamespaces, "set up the network: %v", err)
 	}
-	if err := makePit(s.IP); err != nil {
+	if err := createDropDevice(s.IP); err != nil {
 		return kindf(kindNoNamespaces, "make a device for cuts: %v", err)
 	}
 	return nil

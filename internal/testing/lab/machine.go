@@ -20,10 +20,10 @@ const machineSpaces = unix.CLONE_NEWNET | unix.CLONE_NEWNS | unix.CLONE_NEWPID |
 // process (see pid_namespaces(7)). When the cluster's supervisor exits, the kernel kills init and all
 // other processes in the namespaces, and then removes the mounts and devices.
 type machine struct {
-	init  *process
-	stdin *os.File    // standard input of init; closing it makes init exit
-	said  *os.File    // pipe on which init reports the result of its setup
-	forks chan func() // functions to run on a thread inside the node's namespaces
+	init       *process
+	stdin      *os.File    // standard input of init; closing it makes init exit
+	reportPipe *os.File    // pipe on which init reports the result of its setup
+	forks      chan func() // functions to run on a thread inside the node's namespaces
 }
 
 // bootMachines creates the namespaces of all nodes at the same time.
@@ -49,7 +49,7 @@ func (h *holder) bootMachines() error {
 	}
 
 	for _, n := range h.nodes {
-		if err := n.machine.settle(n.Name); err != nil {
+		if err := n.machine.awaitSetup(n.Name); err != nil {
 			return err
 		}
 	}
@@ -95,15 +95,15 @@ func (h *holder) startInit(n *node) (*machine, error) {
 		}
 		return nil, err
 	}
-	return &machine{init: p, stdin: ours, said: said, forks: make(chan func())}, nil
+	return &machine{init: p, stdin: ours, reportPipe: said, forks: make(chan func())}, nil
 }
 
-// settle waits for the node's init process to finish its setup, and then starts the thread that forks
+// awaitSetup waits for the node's init process to finish its setup, and then starts the thread that forks
 // processes inside the node's namespaces.
-func (m *machine) settle(name string) error {
-	defer m.said.Close()
+func (m *machine) awaitSetup(name string) error {
+	defer m.reportPipe.Close()
 	var r reply
-	if err := json.NewDecoder(m.said).Decode(&r); err != nil {
+	if err := json.NewDecoder(m.reportPipe).Decode(&r); err != nil {
 		return fmt.Errorf("set up %s: no report: %w", name, err)
 	}
 	if r.Error != nil {

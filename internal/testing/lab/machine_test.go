@@ -223,7 +223,7 @@ func look(t *testing.T) traces {
 		}
 	}
 	for _, i := range list {
-		if strings.HasPrefix(i.Name, "veth") || i.Name == bridgeDevice || i.Name == pitDevice {
+		if strings.HasPrefix(i.Name, "veth") || i.Name == bridgeDevice || i.Name == dropDevice {
 			tr.devices += i.Name + " "
 		}
 	}

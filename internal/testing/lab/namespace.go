@@ -14,13 +14,13 @@ import (
 )
 
 // Policy routing for partitions. The rules that cut nodes off (priority prefCut) come before the rule
-// for the "local" table (prefLocal). They select the routing table tablePit, which sends packets to
-// pitDevice to be dropped.
+// for the "local" table (prefLocal). They select the routing table dropTable, which sends packets to
+// dropDevice to be dropped.
 const (
-	prefCut   = 10
-	prefLocal = 100
-	tablePit  = 77
-	pitDevice = "pit0"
+	prefCut    = 10
+	prefLocal  = 100
+	dropTable  = 77
+	dropDevice = "pit0"
 )
 
 // namespaceAttr returns the attributes that start the cluster's supervisor in new network and mount
@@ -40,10 +40,10 @@ func namespaceAttr() *syscall.SysProcAttr {
 	return attr
 }
 
-// enterNamespaces configures this process's new namespaces for IsolationLoopback: the loopback device,
+// setUpNamespaces configures this process's new namespaces for IsolationLoopback: the loopback device,
 // the routing rules, and private copies of the account files. All its errors match ErrNoNamespaces, so
 // that the cluster is then started without namespaces.
-func enterNamespaces(dir string, u *labUser) (cutter, error) {
+func setUpNamespaces(dir string, u *labUser) (cutter, error) {
 	ip, err := findIP()
 	if err != nil {
 		return nil, err
@@ -61,44 +61,44 @@ func enterNamespaces(dir string, u *labUser) (cutter, error) {
 	}
 
 	c := &ruleCutter{ip: ip, action: "blackhole"}
-	if err := digPit(ip); err == nil {
-		c.action = fmt.Sprintf("lookup %d", tablePit)
+	if err := routeToDropDevice(ip); err == nil {
+		c.action = fmt.Sprintf("lookup %d", dropTable)
 	}
 	return c, nil
 }
 
-// digPit creates a device that drops packets without an error for the sender, and makes it the default
-// route of tablePit. A blackhole rule is only the fallback for kernels without such a device, because
+// routeToDropDevice creates a device that drops packets without an error for the sender, and makes it the default
+// route of dropTable. A blackhole rule is only the fallback for kernels without such a device, because
 // it makes connect(2) fail immediately with EINVAL, unlike a real partition.
-func digPit(ip string) error {
-	if err := makePit(ip); err != nil {
+func routeToDropDevice(ip string) error {
+	if err := createDropDevice(ip); err != nil {
 		return err
 	}
 	// Raise the device's MTU, because a small one would lower the path MTU of connections that survive
 	// the partition.
-	_ = runIP(ip, "link set "+pitDevice+" mtu 65535")
-	if err := os.WriteFile("/proc/sys/net/ipv4/conf/"+pitDevice+"/route_localnet", []byte("1"), 0); err != nil {
+	_ = runIP(ip, "link set "+dropDevice+" mtu 65535")
+	if err := os.WriteFile("/proc/sys/net/ipv4/conf/"+dropDevice+"/route_localnet", []byte("1"), 0); err != nil {
 		return fmt.Errorf("route 127.0.0.0/8 to the device for partitions: %w", err)
 	}
-	return runIP(ip, fmt.Sprintf("route add default dev %s table %d", pitDevice, tablePit))
+	return runIP(ip, fmt.Sprintf("route add default dev %s table %d", dropDevice, dropTable))
 }
 
-// makePit creates pitDevice, the network device that drops packets during a partition. It uses the
+// createDropDevice creates dropDevice, the network device that drops packets during a partition. It uses the
 // first of several device types that the kernel supports.
-func makePit(ip string) error {
+func createDropDevice(ip string) error {
 	var errs []error
 	for _, kind := range []string{"dummy", "ifb", "veth peer name pit1"} {
-		err := runIP(ip, "link add "+pitDevice+" type "+kind)
+		err := runIP(ip, "link add "+dropDevice+" type "+kind)
 		if err == nil {
-			return openPit(ip, strings.HasPrefix(kind, "veth"))
+			return enableDropDevice(ip, strings.HasPrefix(kind, "veth"))
 		}
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
 }
 
-func openPit(ip string, pair bool) error {
-	lines := []string{"link set " + pitDevice + " arp off up"}
+func enableDropDevice(ip string, pair bool) error {
+	lines := []string{"link set " + dropDevice + " arp off up"}
 	if pair {
 		// Bring up the veth peer as well. It drops the packets, because it has no matching address.
 		lines = append(lines, "link set pit1 up")

@@ -129,9 +129,9 @@ func (n Node) File(path string) string { return filepath.Join(n.Root, path) }
 // Short returns the node's name without the domain, which is also the name of the node's directory.
 func (n Node) Short() string { return strings.TrimSuffix(n.Name, "."+Domain) }
 
-// joinedAs reads the node's current UUID from its identity file. The UUID changes when a node is
+// readNodeUUID reads the node's current UUID from its identity file. The UUID changes when a node is
 // removed from the cluster and added again.
-func joinedAs(n Node) string {
+func readNodeUUID(n Node) string {
 	var id struct {
 		Node string `json:"node"`
 	}

@@ -125,13 +125,13 @@ func (c *Conn) SetDeadline(t time.Time) error {
 
 // SetReadDeadline implements net.Conn.
 func (c *Conn) SetReadDeadline(t time.Time) error {
-	c.in.set(func() { c.in.readEnd = t })
+	c.in.set(func() { c.in.readDeadline = t })
 	return c.setError()
 }
 
 // SetWriteDeadline implements net.Conn.
 func (c *Conn) SetWriteDeadline(t time.Time) error {
-	c.out.set(func() { c.out.writeEnd = t })
+	c.out.set(func() { c.out.writeDeadline = t })
 	return c.setError()
 }
 

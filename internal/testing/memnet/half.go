@@ -27,15 +27,15 @@ type half struct {
 	sender, receiver *Host
 	from, to         netip.Addr
 
-	mu       sync.Mutex
-	changed  chan struct{} // closed and replaced whenever the other fields guarded by mu change
-	queue    []segment
-	size     int
-	wrote    error // if not nil, the error that all further writes return
-	read     error // if not nil, the error that all further reads return
-	gone     error // write error after the reader has closed; withheld while the return link is blocked
-	readEnd  time.Time
-	writeEnd time.Time
+	mu            sync.Mutex
+	changed       chan struct{} // closed and replaced whenever the other fields guarded by mu change
+	queue         []segment
+	size          int
+	writeErr      error // if not nil, the error that all further writes return
+	readErr       error // if not nil, the error that all further reads return
+	gone          error // write error after the reader has closed; withheld while the return link is blocked
+	readDeadline  time.Time
+	writeDeadline time.Time
 }
 
 func newHalf(from, to *Host) *half {
@@ -94,10 +94,10 @@ func (h *half) Read(p []byte) (int, error) {
 
 	for {
 		links := h.net.links.Load()
-		if h.read != nil {
-			return 0, h.read
+		if h.readErr != nil {
+			return 0, h.readErr
 		}
-		if passed(h.readEnd) {
+		if passed(h.readDeadline) {
 			return 0, os.ErrDeadlineExceeded
 		}
 
@@ -111,7 +111,7 @@ func (h *half) Read(p []byte) (int, error) {
 		if len(p) == 0 {
 			return 0, nil
 		}
-		h.wait(links, h.readEnd, next)
+		h.wait(links, h.readDeadline, next)
 	}
 }
 
@@ -156,15 +156,15 @@ func (h *half) Write(p []byte) (n int, err error) {
 		if n == len(p) {
 			return n, nil
 		}
-		h.wait(links, h.writeEnd)
+		h.wait(links, h.writeDeadline)
 	}
 }
 
 func (h *half) writeError(l *links) error {
 	switch {
-	case h.wrote != nil:
-		return h.wrote
-	case passed(h.writeEnd):
+	case h.writeErr != nil:
+		return h.writeErr
+	case passed(h.writeDeadline):
 		return os.ErrDeadlineExceeded
 	case h.gone != nil && !l.blocks(h.to, h.from):
 		return h.gone
@@ -191,8 +191,8 @@ func (h *half) push(l *links, s segment) {
 func (h *half) finish(err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	ended := h.wrote != nil
-	h.wrote = err
+	ended := h.writeErr != nil
+	h.writeErr = err
 	if ended {
 		h.wake()
 		return
@@ -207,7 +207,7 @@ func (h *half) reset() {
 	defer h.mu.Unlock()
 
 	links := h.net.links.Load()
-	h.wrote = net.ErrClosed
+	h.writeErr = net.ErrClosed
 	arrived := h.queue[:0:0]
 	now := time.Now()
 	for _, s := range h.queue {
@@ -227,7 +227,7 @@ func (h *half) reset() {
 // blocked.
 func (h *half) leave(err error) {
 	h.set(func() {
-		h.read = net.ErrClosed
+		h.readErr = net.ErrClosed
 		if h.gone == nil {
 			h.gone = err
 		}
@@ -237,11 +237,11 @@ func (h *half) leave(err error) {
 // abort makes both reads and writes fail with err immediately, regardless of latency and partitions.
 func (h *half) abort(err error) {
 	h.set(func() {
-		if h.wrote == nil {
-			h.wrote = err
+		if h.writeErr == nil {
+			h.writeErr = err
 		}
-		if h.read == nil {
-			h.read = err
+		if h.readErr == nil {
+			h.readErr = err
 		}
 	})
 }

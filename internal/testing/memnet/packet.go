@@ -26,12 +26,12 @@ type packetConn struct {
 	host *Host
 	addr netip.AddrPort
 
-	mu      sync.Mutex
-	changed chan struct{}
-	queue   []packet
-	closed  bool
-	readEnd time.Time
-	sendEnd time.Time
+	mu            sync.Mutex
+	changed       chan struct{}
+	queue         []packet
+	closed        bool
+	readDeadline  time.Time
+	writeDeadline time.Time
 }
 
 func newPacketConn(h *Host, addr netip.AddrPort) *packetConn {
@@ -69,15 +69,15 @@ func (p *packetConn) poll() (*packet, <-chan struct{}, time.Time, error) {
 	switch {
 	case p.closed:
 		return nil, nil, time.Time{}, net.ErrClosed
-	case passed(p.readEnd):
+	case passed(p.readDeadline):
 		return nil, nil, time.Time{}, os.ErrDeadlineExceeded
 	case len(p.queue) == 0:
-		return nil, p.changed, p.readEnd, nil
+		return nil, p.changed, p.readDeadline, nil
 	}
 
 	first := p.queue[0]
 	if !passed(first.ready) {
-		return nil, p.changed, earliest([]time.Time{p.readEnd, first.ready}), nil
+		return nil, p.changed, earliest([]time.Time{p.readDeadline, first.ready}), nil
 	}
 	p.queue = p.queue[1:]
 	return &first, nil, time.Time{}, nil
@@ -128,7 +128,7 @@ func (p *packetConn) canSend(size int) error {
 	switch {
 	case p.closed:
 		return net.ErrClosed
-	case passed(p.sendEnd):
+	case passed(p.writeDeadline):
 		return os.ErrDeadlineExceeded
 	case size > maxPacket:
 		return syscall.EMSGSIZE
@@ -175,13 +175,13 @@ func (p *packetConn) SetDeadline(t time.Time) error {
 
 // SetReadDeadline implements net.PacketConn.
 func (p *packetConn) SetReadDeadline(t time.Time) error {
-	p.set(func() { p.readEnd = t })
+	p.set(func() { p.readDeadline = t })
 	return nil
 }
 
 // SetWriteDeadline implements net.PacketConn; sending never waits.
 func (p *packetConn) SetWriteDeadline(t time.Time) error {
-	p.set(func() { p.sendEnd = t })
+	p.set(func() { p.writeDeadline = t })
 	return nil
 }
 

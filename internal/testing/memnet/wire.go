@@ -11,12 +11,12 @@ import (
 // enough other packets is resent after one extra round trip. The last packets of a write, and handshake
 // packets, are resent after a timeout that doubles with each loss.
 const (
-	packetData  = 1448 // maximum payload bytes in one TCP packet
-	packetHead  = 52   // header bytes per packet
-	followers   = 3    // packets that must follow a lost one to trigger fast retransmit
-	retransmit  = 200 * time.Millisecond
-	dialTimeout = time.Second
-	mostLost    = 15 // maximum number of consecutive losses of the same packet
+	packetData    = 1448 // maximum payload bytes in one TCP packet
+	packetHead    = 52   // header bytes per packet
+	followers     = 3    // packets that must follow a lost one to trigger fast retransmit
+	retransmit    = 200 * time.Millisecond
+	synRetransmit = time.Second
+	mostLost      = 15 // maximum number of consecutive losses of the same packet
 )
 
 // Traffic counts the packets and bytes that a host has sent and received, including headers and
@@ -130,7 +130,7 @@ func (l *links) dialDelay(from, to netip.Addr) time.Duration {
 	if from == to {
 		return 0
 	}
-	return backoff(dialTimeout, l.loss.repeated()+l.loss.repeated())
+	return backoff(synRetransmit, l.loss.repeated()+l.loss.repeated())
 }
 
 // backoff is the sum of n timeouts, each twice as long as the one before.
