@@ -25,7 +25,7 @@ type ganetiOption struct {
 	instead string
 
 	// fine, if set, is the one value with which an otherwise refused option is accepted.
-	fine string
+	acceptedValue string
 
 	// as, if set, is the name of the Rolekey option for which this option is an alias.
 	as string
@@ -51,12 +51,12 @@ var ganetiOptions = []ganetiOption{
 	{names: "node-parameters=", where: "cluster init,cluster modify", instead: "set them for each node: gnt-node modify --node-parameters ssh_port=PORT NODE"},
 	{names: "master-netmask=", where: "cluster init,cluster modify", instead: "it is part of the address: --master-ip 192.0.2.9/24"},
 	{
-		names: "use-external-mip-script=", where: "cluster init,cluster modify", fine: "no",
+		names: "use-external-mip-script=", where: "cluster init,cluster modify", acceptedValue: "no",
 		instead: "noded sets the master's address itself; use hooks for anything else",
 	},
-	{names: "maintain-node-health= user-shutdown= auto-balance-cluster=", where: "cluster init,cluster modify", fine: "no", instead: noMachines},
+	{names: "maintain-node-health= user-shutdown= auto-balance-cluster=", where: "cluster init,cluster modify", acceptedValue: "no", instead: noMachines},
 	{names: "no-lvm-storage no-drbd-storage", where: "cluster init"},
-	{names: "modify-etc-hosts=", where: "cluster modify", fine: "no", instead: "Rolekey leaves /etc/hosts alone"},
+	{names: "modify-etc-hosts=", where: "cluster modify", acceptedValue: "no", instead: "Rolekey leaves /etc/hosts alone"},
 	{names: "force/f", where: "cluster modify"},
 	{names: "max-running-jobs= max-tracked-jobs=", where: "cluster modify", instead: "one job runs at a time; leave it out"},
 	{
@@ -76,7 +76,7 @@ var ganetiOptions = []ganetiOption{
 
 	{names: "node-group/g= no-nplus1-mem no-hv-param-assessment verify-ssh-clutter", where: "cluster verify"},
 	{names: "debug-simulate-errors", where: "cluster verify", instead: "no errors are simulated; leave it out"},
-	{names: "node-group/g=", where: "cluster command,cluster copyfile", fine: "default", instead: noGroups},
+	{names: "node-group/g=", where: "cluster command,cluster copyfile", acceptedValue: "default", instead: noGroups},
 	{names: "roman", where: "cluster info", instead: "leave it out"},
 
 	{names: "no-ssh-key-check", where: "cluster renew-crypto"},
@@ -132,7 +132,7 @@ func (foreignValue) Type() string { return "string" }
 
 // Set implements pflag.Value.
 func (v foreignValue) Set(s string) error {
-	if v.instead == "" || (v.fine != "" && s == v.fine) {
+	if v.instead == "" || (v.acceptedValue != "" && s == v.acceptedValue) {
 		return nil
 	}
 	return foreignError(v.instead)
@@ -146,8 +146,8 @@ func (e foreignError) Error() string { return string(e) }
 
 var optionForm = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^([a-z0-9-]+)(?:/([a-zA-Z]))?(=?)$`) })
 
-// addGanetis adds hidden flags to cmd for the options that only Ganeti's version of the command has.
-func addGanetis(cmd *cobra.Command) {
+// addGanetiOptions adds hidden flags to cmd for the options that only Ganeti's version of the command has.
+func addGanetiOptions(cmd *cobra.Command) {
 	f := cmd.Flags()
 	path := strings.TrimPrefix(cmd.CommandPath(), "gnt-")
 

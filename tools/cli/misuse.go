@@ -91,7 +91,7 @@ func (a *app) prepareCommands(cmd *cobra.Command) {
 
 	if !cmd.HasSubCommands() {
 		cmd.Aliases = append(cmd.Aliases, strings.Fields(aliases[cmd.Name()])...)
-		addGanetis(cmd)
+		addGanetiOptions(cmd)
 		complete.AddCompletion(&a.run, cmd)
 		return
 	}

@@ -53,14 +53,14 @@ func (t table) put(page []byte, name string) ([]byte, error) {
 // tables returns the tables for the README, keyed by the names in their ".. table NAME" markers.
 func (r *results) tables() map[string]table {
 	return map[string]table{
-		"spread": r.spread(), "traffic": r.traffic(), "room": r.room(), "removals": r.listRemovals(),
+		"spread": r.listPropagation(), "traffic": r.traffic(), "room": r.listSizes(), "removals": r.listRemovals(),
 		"renewals": r.listRenewals(), "delays": r.listDelays(),
 	}
 }
 
-// spread returns the table of how long a revocation takes to reach the last node. It has a row for each
+// listPropagation returns the table of how long a revocation takes to reach the last node. It has a row for each
 // cluster size and rate of packet loss, and a column for each delivery method.
-func (r *results) spread() table {
+func (r *results) listPropagation() table {
 	t := table{{"nodes", "lost packets", "push", "gossip", "both"}}
 	columns := map[string]int{"push": 2, "gossip": 3, "both": 4}
 	rows := map[string][]string{}
@@ -91,7 +91,7 @@ func (r *results) traffic() table {
 	return t
 }
 
-func (r *results) room() table {
+func (r *results) listSizes() table {
 	t := table{{"nodes", "map", "roster", "state", "memory", "list", "verify"}}
 	for _, s := range r.Sizes {
 		t = append(t, []string{

@@ -140,7 +140,7 @@ func serve(ctx context.Context, cfg masterd.Config, stderr io.Writer) error {
 	}
 
 	d := masterd.New(cfg)
-	defer hearHangups(log, d.Reload)()
+	defer reloadOnSIGHUP(log, d.Reload)()
 	err := d.Run(ctx, func() { ready(log) })
 	if ctx.Err() != nil && (err == nil || errors.Is(err, context.Canceled) || errors.Is(err, context.Cause(ctx))) {
 		log.Info("stopped")
@@ -152,12 +152,12 @@ func serve(ctx context.Context, cfg masterd.Config, stderr io.Writer) error {
 	return err
 }
 
-// hearHangups calls reload on each SIGHUP until stop is called. The service manager sends that signal,
+// reloadOnSIGHUP calls reload on each SIGHUP until stop is called. The service manager sends that signal,
 // which would otherwise terminate the daemon.
 //
 // A reload only reopens the audit log, which may have been renamed. It reads no configuration, because
 // all settings that can change at run time are in the replicated state.
-func hearHangups(log *zap.Logger, reload func()) (stop func()) {
+func reloadOnSIGHUP(log *zap.Logger, reload func()) (stop func()) {
 	hup := make(chan os.Signal, 1)
 	signal.Notify(hup, syscall.SIGHUP)
 

@@ -22,8 +22,8 @@ import (
 // largest RSA key that Rolekey accepts is shorter.
 const maxKeyText = 8 << 10
 
-// askPause is the time between two attempts to reach noded.
-const askPause = 20 * time.Millisecond
+// retryInterval is the time between two attempts to reach noded.
+const retryInterval = 20 * time.Millisecond
 
 func authorizedKeysCommand(root *string, std streams) *cobra.Command {
 	return &cobra.Command{
@@ -58,13 +58,13 @@ func askKeys(ctx context.Context, root, user, key string) (string, error) {
 	dial := func(ctx context.Context) (net.Conn, error) { return paths.DialUnix(ctx, at.NodedSock()) }
 	c := rpc.NewLocalClient(dial, uint32(os.Geteuid())) // accept answers only from a process of this user
 	defer c.Close()
-	return askAgain(ctx, c, rpc.AuthorizedKeysRequest{User: user, Blob: blob, SSHD: os.Getppid()})
+	return askWithRetry(ctx, c, rpc.AuthorizedKeysRequest{User: user, Blob: blob, SSHD: os.Getppid()})
 }
 
-// askAgain asks noded for the authorized_keys lines that match req. If noded is not running, it retries
+// askWithRetry asks noded for the authorized_keys lines that match req. If noded is not running, it retries
 // for a short time, since a restart takes only a moment. It does not retry if noded hangs and the
 // request times out.
-func askAgain(ctx context.Context, c *rpc.LocalClient, req rpc.AuthorizedKeysRequest) (string, error) {
+func askWithRetry(ctx context.Context, c *rpc.LocalClient, req rpc.AuthorizedKeysRequest) (string, error) {
 	for began := time.Now(); ; {
 		var reply rpc.AuthorizedKeysReply
 		err := askOnce(ctx, c, req, &reply)
@@ -72,7 +72,7 @@ func askAgain(ctx context.Context, c *rpc.LocalClient, req rpc.AuthorizedKeysReq
 			return reply.Lines, err
 		}
 		select {
-		case <-time.After(askPause):
+		case <-time.After(retryInterval):
 		case <-ctx.Done():
 			return "", context.Cause(ctx)
 		}

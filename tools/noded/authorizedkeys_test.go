@@ -126,7 +126,7 @@ func TestAuthorizedKeysGivesUpInTime(t *testing.T) {
 		c := rpc.NewLocalClient(func(context.Context) (net.Conn, error) { return near, nil })
 		defer c.Close()
 		began := time.Now()
-		lines, err := askAgain(t.Context(), c, rpc.AuthorizedKeysRequest{User: "root"})
+		lines, err := askWithRetry(t.Context(), c, rpc.AuthorizedKeysRequest{User: "root"})
 		if took := time.Since(began); err == nil || lines != "" || took != rpc.AskTime {
 			t.Errorf("%q, %v after %v", lines, err, took)
 		}

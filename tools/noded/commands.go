@@ -87,7 +87,7 @@ func joinCommand(root *string, std streams) *cobra.Command {
 			// Check that the token is meant for this machine. Skip the check with --root, which allows
 			// several nodes to run on one machine.
 			if *root == "" {
-				if err := rightNode(token, node, std); err != nil {
+				if err := checkTokenNode(token, node, std); err != nil {
 					return fmt.Errorf("join: %w: %w", errDeclined, err)
 				}
 			}
@@ -112,7 +112,7 @@ func joinCommand(root *string, std streams) *cobra.Command {
 				return err
 			}
 			warnOfReplaced(std.err, reply)
-			printLacks(std.err, reply.Lacks)
+			printMissingGrants(std.err, reply.Lacks)
 			warnAfterJoin(cmd.Context(), *root, before, std.err)
 			return explainUnreached(reply)
 		},
@@ -162,9 +162,9 @@ func warnOfReplaced(w io.Writer, r rpc.JoinReply) {
 	fmt.Fprint(w, output.AdaptProse(w, fmt.Sprintf(text, r.Name, address, dismissal)))
 }
 
-// printLacks prints the grants that the services of a newly joined node have not received yet. lacks
+// printMissingGrants prints the grants that the services of a newly joined node have not received yet. lacks
 // has one line for each problem.
-func printLacks(w io.Writer, lacks string) {
+func printMissingGrants(w io.Writer, lacks string) {
 	if lacks == "" {
 		return
 	}

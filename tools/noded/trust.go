@@ -27,7 +27,7 @@ func trustCommand(root *string, std streams) *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("trust: %w", err)
 			}
-			if !yes && !compared(std, hash) {
+			if !yes && !confirmHash(std, hash) {
 				return fmt.Errorf("trust: %w; give --yes", errDeclined)
 			}
 			return trust(cmd.Context(), *root, hash, std.out)
@@ -38,9 +38,9 @@ func trustCommand(root *string, std streams) *cobra.Command {
 	return cmd
 }
 
-// compared asks the user to confirm that hash is the hash of the master's candidate map, and reports
+// confirmHash asks the user to confirm that hash is the hash of the master's candidate map, and reports
 // whether the answer is yes. No answer means no.
-func compared(std streams, hash cluster.Digest) bool {
+func confirmHash(std streams, hash cluster.Digest) bool {
 	fmt.Fprintf(std.err, "This node will obey the master and the candidates in map %s.\nDoes gnt-cluster map on the master show this hash? [y/N] ", hash)
 	answer, err := bufio.NewReader(io.LimitReader(std.in, 16)).ReadString('\n')
 	if err != nil && err != io.EOF {

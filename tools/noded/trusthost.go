@@ -12,10 +12,10 @@ import (
 	"rolekey/tools/internal/keyboard"
 )
 
-// rightNode returns an error if the join token appears to be meant for a different machine. It compares
+// checkTokenNode returns an error if the join token appears to be meant for a different machine. It compares
 // the node name in the token with given, the value of --node-name, or with the host name if given is
 // empty. If the host name differs, a user at a terminal can confirm the join anyway.
-func rightNode(token, given string, std streams) error {
+func checkTokenNode(token, given string, std streams) error {
 	parsed, err := pki.ParseToken(token)
 	if err != nil {
 		return nil // the daemon will report that the token is invalid
@@ -23,7 +23,7 @@ func rightNode(token, given string, std streams) error {
 
 	name := string(parsed.Fields().Name)
 	if given != "" {
-		return givenNode(given, name)
+		return checkGivenName(given, name)
 	}
 
 	host, err := os.Hostname()
@@ -47,9 +47,9 @@ func rightNode(token, given string, std streams) error {
 	}
 }
 
-// givenNode checks that given, the value of --node-name, matches name, the node name in the join token.
+// checkGivenName checks that given, the value of --node-name, matches name, the node name in the join token.
 // given may be just the part of name before the first dot.
-func givenNode(given, name string) error {
+func checkGivenName(given, name string) error {
 	want, err := cluster.ParseName(given)
 	if err != nil {
 		return fmt.Errorf("--node-name: %w", err)

@@ -41,7 +41,7 @@ func TestStringOfAnotherMachine(t *testing.T) {
 		{other, "node_3", "character '_' is not allowed"},
 		{label(host) + ".example.com", "", ""},
 	} {
-		err := rightNode(tokenFor(t, cluster.Name(strings.ToLower(c.of))), c.given, streams{in: strings.NewReader("y\n"), err: io.Discard})
+		err := checkTokenNode(tokenFor(t, cluster.Name(strings.ToLower(c.of))), c.given, streams{in: strings.NewReader("y\n"), err: io.Discard})
 		if (err == nil) != (c.says == "") || err != nil && !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%+v: %v", c, err)
 		}

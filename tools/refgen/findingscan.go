@@ -18,7 +18,7 @@ func findReportedCodes(src source) map[string]bool {
 	functions, codes := map[string]int{}, map[string]bool{}
 	files := slices.Concat(slices.Collect(maps.Values(src))...)
 	for _, f := range listNodes[*ast.FuncDecl](files) {
-		noteCodeParameter(functions, f.Name.Name, f.Type)
+		recordCodeParameter(functions, f.Name.Name, f.Type)
 	}
 
 	for _, e := range src.listConstants("internal/finding", "Code") {
@@ -30,7 +30,7 @@ func findReportedCodes(src source) map[string]bool {
 		for n := range ast.Preorder(file) {
 			if a, ok := n.(*ast.AssignStmt); ok {
 				if closure, ok := a.Rhs[0].(*ast.FuncLit); ok {
-					noteCodeParameter(parameters, readName(a.Lhs[0]), closure.Type)
+					recordCodeParameter(parameters, readName(a.Lhs[0]), closure.Type)
 				}
 			}
 
@@ -70,9 +70,9 @@ func selectCode(n ast.Node, parameters map[string]int) ast.Expr {
 	return nil
 }
 
-// noteCodeParameter stores the index of function's finding.Code parameter in positions[name], if it has
+// recordCodeParameter stores the index of function's finding.Code parameter in positions[name], if it has
 // such a parameter.
-func noteCodeParameter(positions map[string]int, name string, function *ast.FuncType) {
+func recordCodeParameter(positions map[string]int, name string, function *ast.FuncType) {
 	position := 0
 	for _, field := range function.Params.List {
 		if types.ExprString(field.Type) == codeType {

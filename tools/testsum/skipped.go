@@ -12,9 +12,9 @@ import (
 // logLine matches the first line of a message that a test has logged.
 var logLine = regexp.MustCompile(`(?m)^\s+\S+\.go:\d+: (?:SKIP: )?(.+)`)
 
-// noteSkip records a skipped test for the summary. It uses the last log message in the test's output as
+// recordSkip records a skipped test for the summary. It uses the last log message in the test's output as
 // the reason.
-func (s *summary) noteSkip(pkg, test, output string) {
+func (s *summary) recordSkip(pkg, test, output string) {
 	reason := "no reason is given"
 	for _, match := range logLine.FindAllStringSubmatch(output, -1) {
 		reason = match[1]

@@ -257,7 +257,7 @@ func (s *summary) countSkip(pkgName, name string, t *test) outcome {
 	}
 
 	s.skipped++
-	s.noteSkip(pkgName, name, output)
+	s.recordSkip(pkgName, name, output)
 	if s.skips.exemptsTest(pkgName, name, output) {
 		return exempt
 	}

@@ -128,7 +128,7 @@ func (c *Client) decodeRefusal(ctx context.Context, status int, text []byte) err
 	case e.ClocksDiffer:
 		return &clocksError{err}
 	case e.Reason == cluster.CodeNotMaster, e.Reason == cluster.CodeNoQuorum:
-		return &officeError{err, e}
+		return &notActiveMasterError{err, e}
 	case e.Reason != cluster.CodeUnavailable:
 		return err
 	case !c.remote && c.isOutsideCluster(ctx):

@@ -33,7 +33,7 @@ func (c *Client) NewMasterdClient() *rpc.LocalClient {
 // dialLocal connects to a socket of this machine. It refuses if the command works over the
 // remote API or from a workstation, because this machine may belong to another cluster.
 func (c *Client) dialLocal(ctx context.Context, socket string) (net.Conn, error) {
-	if c.isAway() {
+	if c.mayBeOutsideCluster() {
 		return nil, errNotRemote
 	}
 	return daemonsocket.Dial(ctx, socket)
@@ -59,9 +59,9 @@ func (c *Client) fetchStatusOnce(ctx context.Context) (rpc.LocalStatusReply, err
 	return s, err
 }
 
-// clocksLimit is the timeout of CompareClocks, in case noded hangs. A working noded answers sooner,
+// clocksTimeout is the timeout of CompareClocks, in case noded hangs. A working noded answers sooner,
 // because its own timeout for querying other nodes is shorter.
-const clocksLimit = 3 * time.Second
+const clocksTimeout = 3 * time.Second
 
 // CompareClocks asks the local noded to compare the clocks of the cluster's nodes, which works without
 // a master. It returns no findings if the clocks agree or noded cannot be asked.
@@ -69,7 +69,7 @@ func (c *Client) CompareClocks(ctx context.Context) finding.List {
 	if c.IsRemote() {
 		return nil
 	}
-	ctx, cancel := slack.WithTimeout(ctx, clocksLimit)
+	ctx, cancel := slack.WithTimeout(ctx, clocksTimeout)
 	defer cancel()
 	node := c.NewNodedClient()
 	defer node.Close()
@@ -106,7 +106,7 @@ func (c *Client) HasNoMap() bool {
 // release of Rolekey. That would explain why masterd refuses requests or does not answer, and no other
 // advice would help the user.
 func (c *Client) CheckRelease(ctx context.Context) error {
-	if c.isAway() {
+	if c.mayBeOutsideCluster() {
 		return nil
 	}
 	switch s, err := c.fetchStatusOnce(ctx); {

@@ -17,7 +17,7 @@ import (
 func (c *Client) locateMaster(ctx context.Context) error {
 	err := Retry(ctx, func(bool) error {
 		err := c.followMasterURL(ctx)
-		inElection := errors.As(err, new(*officeError))
+		inElection := errors.As(err, new(*notActiveMasterError))
 		if !inElection && (!IsRetryable(err) || !c.answered.Load()) {
 			return err
 		}
@@ -39,7 +39,7 @@ func (c *Client) locateMaster(ctx context.Context) error {
 // is sent to it.
 func (c *Client) followMasterURL(ctx context.Context) error {
 	err := c.probeMaster(ctx)
-	var refused *officeError
+	var refused *notActiveMasterError
 	if !errors.As(err, &refused) || !isServerURL(refused.body.MasterURL) {
 		return err
 	}

@@ -76,9 +76,9 @@ func (c *Client) checkRequestSendable(path string, in any) error {
 	return cmp.Or(c.CheckSendable([]byte(path)), c.CheckSendable(body))
 }
 
-// isAway reports whether this machine may be outside the cluster that the client calls, so that the
+// mayBeOutsideCluster reports whether this machine may be outside the cluster that the client calls, so that the
 // local daemons must not be used.
-func (c *Client) isAway() bool { return c.remote || (c.tunnel != nil && c.here == nil) }
+func (c *Client) mayBeOutsideCluster() bool { return c.remote || (c.tunnel != nil && c.here == nil) }
 
 // dialMasterd connects to the socket of masterd: through the tunnel, or on this machine.
 func (c *Client) dialMasterd(ctx context.Context) (net.Conn, error) {
@@ -131,20 +131,20 @@ func (c *Client) readHere(ctx context.Context, r Request) bool {
 	return answered
 }
 
-// officeError wraps an error response from a node that is not the active master.
-type officeError struct {
+// notActiveMasterError wraps an error response from a node that is not the active master.
+type notActiveMasterError struct {
 	error
 	body wire.Error
 }
 
 // Unwrap returns the cause for errors.As.
-func (e *officeError) Unwrap() error { return e.error }
+func (e *notActiveMasterError) Unwrap() error { return e.error }
 
-// classifyRefusal makes the error from a node that is not the master (an officeError) retryable, if the
+// classifyRefusal makes the error from a node that is not the master (an notActiveMasterError) retryable, if the
 // request was certainly not executed or the next master can tell whether it was. Other errors are
 // returned unchanged.
 func classifyRefusal(r *Request, err error) error {
-	var refused *officeError
+	var refused *notActiveMasterError
 	if !errors.As(err, &refused) {
 		return err
 	}

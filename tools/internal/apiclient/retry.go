@@ -132,7 +132,7 @@ var errAnswerLost = cluster.Errorf(cluster.CodeUnavailable,
 // isMasterUnreached reports whether err means that no active master has answered.
 func isMasterUnreached(err error) bool {
 	return errors.As(err, new(*TunnelError)) ||
-		errors.As(err, new(*officeError)) ||
+		errors.As(err, new(*notActiveMasterError)) ||
 		cluster.CodeOf(err) == cluster.CodeUnavailable
 }
 

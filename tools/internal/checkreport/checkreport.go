@@ -27,14 +27,14 @@ func Fetch(req rpc.CheckRequest, call Call) (reply rpc.CheckReply, err error) {
 			WithHint("systemctl restart rolekey-noded rolekey-masterd; then: noded check")
 	}
 	if reply.Report == nil {
-		reply.Report = convertReleased(reply.Findings)
+		reply.Report = convertOldFindings(reply.Findings)
 	}
 	return reply, err
 }
 
-// convertReleased converts the findings that a noded of release 0.3.0 reports to the current format.
+// convertOldFindings converts the findings that a noded of release 0.3.0 reports to the current format.
 // That release does not indicate whether a remedy is a command or plain advice.
-func convertReleased(rows []rpc.CheckFinding) finding.List {
+func convertOldFindings(rows []rpc.CheckFinding) finding.List {
 	list := finding.List{}
 	for _, row := range rows {
 		f := describeCheck(row.Check, finding.Error, row.Text)

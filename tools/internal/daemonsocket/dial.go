@@ -21,17 +21,17 @@ import (
 )
 
 const (
-	// lifeLimit is the timeout for a daemon's reply to a liveness probe.
-	lifeLimit = 10 * time.Second
+	// probeTimeout is the timeout for a daemon's reply to a liveness probe.
+	probeTimeout = 10 * time.Second
 
-	// waitSteps is the number of shorter waits into which lifeLimit is split. If the command or the
+	// waitSteps is the number of shorter waits into which probeTimeout is split. If the command or the
 	// whole machine is suspended, that uses up only one of them, and the daemon is not mistaken for
 	// frozen.
 	waitSteps = 10
 
-	// lifeRequest is the liveness probe. The net/http server answers it without calling a handler, so
+	// probeRequest is the liveness probe. The net/http server answers it without calling a handler, so
 	// it works with every release of the daemons and waits for none of their locks.
-	lifeRequest = "OPTIONS * HTTP/1.0\r\n\r\n"
+	probeRequest = "OPTIONS * HTTP/1.0\r\n\r\n"
 )
 
 // frozenPaths is the set of socket paths whose last liveness probe timed out. Further probes of these
@@ -51,7 +51,7 @@ func (e *FrozenError) Error() string {
 	if e.Sent {
 		outcome = "the request may have been carried out, or may still be"
 	}
-	return fmt.Sprintf("%s on this machine has given no sign of life for %s; %s", e.Daemon, lifeLimit, outcome)
+	return fmt.Sprintf("%s on this machine has given no sign of life for %s; %s", e.Daemon, probeTimeout, outcome)
 }
 
 // Explain converts e to a cluster.Error with CodeUnavailable and a hint to restart the daemon.
@@ -62,7 +62,7 @@ func (e *FrozenError) Explain() *cluster.Error {
 // Dial connects to the daemon's socket at path. If the daemon is frozen, Dial or a later Read fails
 // with a *FrozenError. The caller must not set a read deadline on the connection.
 func Dial(ctx context.Context, path string) (net.Conn, error) {
-	return socket{path, slack.Add(lifeLimit)}.dial(ctx)
+	return socket{path, slack.Add(probeTimeout)}.dial(ctx)
 }
 
 type socket struct {
@@ -94,7 +94,7 @@ func (s socket) isFrozen(ctx context.Context) bool {
 	}
 	defer func() { _ = conn.Close() }()
 
-	if _, err := io.WriteString(conn, lifeRequest); err != nil {
+	if _, err := io.WriteString(conn, probeRequest); err != nil {
 		return false
 	}
 

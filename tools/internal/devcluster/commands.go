@@ -27,7 +27,7 @@ func upCommand(dir *string) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg.Dir = *dir
 			if cfg.Bin == "" {
-				cfg.Bin = ownFolder()
+				cfg.Bin = findBinDir()
 			}
 
 			c, err := lab.Up(cmd.Context(), cfg)
@@ -67,9 +67,9 @@ func quietenSSH(ctx context.Context, c *lab.Cluster) error {
 	return nil
 }
 
-// ownFolder returns the directory of the devcluster executable if it also contains the daemons.
+// findBinDir returns the directory of the devcluster executable if it also contains the daemons.
 // Otherwise it returns "", which selects the repository's bin/ directory.
-func ownFolder() string {
+func findBinDir() string {
 	exe, err := os.Executable()
 	if err != nil {
 		return ""

@@ -120,21 +120,21 @@ var shortForms = []struct{ word, short string }{
 // insertWord builds the gnt-cluster arguments for a shortcut such as "rolekey status". It puts the
 // subcommand word before args, but after a leading help or completion request.
 func insertWord(word string, args []string) []string {
-	if len(args) > 0 && leastWords[args[0]] > 0 {
+	if len(args) > 0 && minArgsWithProgram[args[0]] > 0 {
 		return slices.Concat(args[:1], []string{word}, args[1:])
 	}
 	return append([]string{word}, args...)
 }
 
-// leastWords maps cobra's help and completion commands to the minimum number of arguments, counting the
+// minArgsWithProgram maps cobra's help and completion commands to the minimum number of arguments, counting the
 // command itself, at which the second argument is a complete program name.
-var leastWords = map[string]int{"help": 2, "__complete": 3, "__completeNoDesc": 3}
+var minArgsWithProgram = map[string]int{"help": 2, "__complete": 3, "__completeNoDesc": 3}
 
 // wordFirst moves the program's name to the front of a help or shell completion request, so that the
 // program handles it: "help node list" becomes "node help list". If the program's name is itself being
 // completed, args is returned unchanged.
 func wordFirst(root *cobra.Command, args []string) []string {
-	if len(args) == 0 || leastWords[args[0]] == 0 || len(args) < leastWords[args[0]] {
+	if len(args) == 0 || minArgsWithProgram[args[0]] == 0 || len(args) < minArgsWithProgram[args[0]] {
 		return args
 	}
 	if c, _, err := root.Find(args[1:2]); err != nil || !c.DisableFlagParsing { // args[1] is not a program

@@ -75,12 +75,14 @@ func ListUnprovedFiles(n Node, f Facts) []string {
 	return files
 }
 
-// namesKey reports whether id's file has the name that Ganeti uses for root's key, such as id_rsa.
-func (c Config) namesKey(id Identity) bool { return path.Base(id.File) == "id_"+c.SSHKeyType }
+// hasGanetiFileName reports whether id's file has the name that Ganeti uses for root's key, such as id_rsa.
+func (c Config) hasGanetiFileName(id Identity) bool { return path.Base(id.File) == "id_"+c.SSHKeyType }
 
 // HasGanetiKey reports whether root on the machine has a key pair of the type configured in Ganeti,
 // such as id_rsa.
-func (f Facts) HasGanetiKey(cfg Config) bool { return slices.ContainsFunc(f.Identities, cfg.namesKey) }
+func (f Facts) HasGanetiKey(cfg Config) bool {
+	return slices.ContainsFunc(f.Identities, cfg.hasGanetiFileName)
+}
 
 // FindSharedKey returns the largest group of nodes that share one root key for Ganeti's ssh, or nil if
 // there is none. Ganeti cannot manage a shared key, because demoting one of these nodes would revoke
@@ -90,7 +92,7 @@ func FindSharedKey(cfg Config, facts map[cluster.Name]Facts) (sharing []cluster.
 	hasGanetiKey := slices.ContainsFunc(cfg.Nodes, func(n Node) bool { return n.Candidate && facts[n.Name].HasGanetiKey(cfg) })
 	for _, n := range cfg.Nodes {
 		for _, id := range ListIdentities(n, facts[n.Name]) {
-			if key := id.Key.Fingerprint(); cfg.namesKey(id) || !hasGanetiKey {
+			if key := id.Key.Fingerprint(); cfg.hasGanetiFileName(id) || !hasGanetiKey {
 				holders[key] = slices.Compact(append(holders[key], n.Name))
 			}
 		}

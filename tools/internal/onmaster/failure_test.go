@@ -15,7 +15,7 @@ func TestOnlyPassingFailuresAreAwaited(t *testing.T) {
 		"Host key verification failed.":                                                                      false,
 		"KnownHostsCommand-HOSTNAME: initgroups(root, 0): Operation not permitted\nKnownHostsCommand failed": false,
 	} {
-		if err := explainFailure(login{host: "node2", account: root}, sshFailed, said); isPassing(err) != want {
+		if err := explainFailure(login{host: "node2", account: root}, sshFailed, said); isTemporary(err) != want {
 			t.Errorf("passing is not %t: %v", want, err)
 		}
 	}

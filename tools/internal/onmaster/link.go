@@ -14,9 +14,9 @@ import (
 	"rolekey/tools/internal/apiclient"
 )
 
-// electionPauses defines the growing delay between attempts to find the master during an election. Each
+// electionBackoff defines the growing delay between attempts to find the master during an election. Each
 // attempt costs an SSH login.
-var electionPauses = task.Backoff{First: 100 * time.Millisecond, Max: 2 * time.Second}
+var electionBackoff = task.Backoff{First: 100 * time.Millisecond, Max: 2 * time.Second}
 
 // Link finds the master and connects to it. It implements apiclient.Tunnel.
 type Link struct {
@@ -27,9 +27,9 @@ type Link struct {
 	// already had no master for apiclient.ElectionLimit.
 	CountsVacancy atomic.Bool
 
-	life   context.Context // context of all SSH sessions; canceled by Close
-	cancel context.CancelFunc
-	search func(context.Context) (net.Conn, error) // one attempt to reach the master; *waitError means retry
+	sessionCtx context.Context // context of all SSH sessions; canceled by Close
+	cancel     context.CancelFunc
+	search     func(context.Context) (net.Conn, error) // one attempt to reach the master; *waitError means retry
 
 	mu       sync.Mutex // guards the fields below; held while Dial searches for the master
 	cluster  cluster.UUID
@@ -48,7 +48,7 @@ type login struct {
 
 func newLink() *Link {
 	l := &Link{}
-	l.life, l.cancel = context.WithCancel(context.Background())
+	l.sessionCtx, l.cancel = context.WithCancel(context.Background())
 	return l
 }
 
@@ -59,16 +59,16 @@ func (l *Link) Dial(context.Context) (net.Conn, error) {
 	defer l.mu.Unlock()
 
 	end := time.Now().Add(apiclient.ElectionLimit)
-	for pause := electionPauses.First; ; pause = electionPauses.Next(pause) {
-		conn, err := l.search(l.life)
+	for pause := electionBackoff.First; ; pause = electionBackoff.Next(pause) {
+		conn, err := l.search(l.sessionCtx)
 		waiting, ok := err.(*waitError)
 		switch {
 		case !ok:
 			return conn, err
 		case time.Now().After(end), l.CountsVacancy.Load() && waiting.isOverdue():
 			return nil, waiting.explain()
-		case task.Pause(l.life, pause) != nil:
-			return nil, l.life.Err()
+		case task.Pause(l.sessionCtx, pause) != nil:
+			return nil, l.sessionCtx.Err()
 		}
 	}
 }
@@ -176,5 +176,5 @@ func (w *waitError) explain() error {
 		WithHint("a majority of the voters must be up and unlocked to elect one, and its sshd must answer")
 }
 
-// isPassing reports whether err, an error from Link.visit, may be temporary.
-func isPassing(err error) bool { return cluster.CodeOf(err) == cluster.CodeUnavailable }
+// isTemporary reports whether err, an error from Link.visit, may be temporary.
+func isTemporary(err error) bool { return cluster.CodeOf(err) == cluster.CodeUnavailable }

@@ -57,7 +57,7 @@ func (n nodeSearch) dialMaster(ctx context.Context, own greeting) (net.Conn, err
 	}
 	_, conn, err := n.visit(ctx, login{string(own.Master), root, route})
 	switch {
-	case isPassing(err):
+	case isTemporary(err):
 		return nil, &waitError{unreached: []error{err}}
 	case err == nil && conn == nil:
 		// The node that was contacted is not the master at present. Retry; a new candidate map will

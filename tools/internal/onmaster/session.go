@@ -18,7 +18,7 @@ import (
 const (
 	greetingLimit = 2 * time.Minute // timeout for the login; matches the time that sshd allows
 	exitLimit     = 2 * time.Second // how long ssh may take to exit after closing its output
-	maxComplaint  = 4 << 10         // maximum number of bytes kept from ssh's standard error
+	maxStderr     = 4 << 10         // maximum number of bytes kept from ssh's standard error
 )
 
 // fixedOptions are passed to ssh before all other options, so that no ssh configuration can override
@@ -33,10 +33,10 @@ var fixedOptions = []string{
 // session is a running ssh process. The embedded Conn is connected to its standard input and output.
 type session struct {
 	net.Conn
-	ssh       *exec.Cmd
-	complaint tailBuffer
-	stop      context.CancelFunc
-	wait      func() error
+	ssh        *exec.Cmd
+	stderrTail tailBuffer
+	stop       context.CancelFunc
+	wait       func() error
 }
 
 // startSession starts ssh to run command on a remote host. route holds ssh's options and the
@@ -53,7 +53,7 @@ func startSession(ctx context.Context, route []string, command string) (*session
 	s.ssh = exec.CommandContext(ctx, "ssh", slices.Concat(fixedOptions, route, []string{command})...)
 	s.ssh.Stdin = theirs
 	s.ssh.Stdout = theirs
-	s.ssh.Stderr = &s.complaint
+	s.ssh.Stderr = &s.stderrTail
 	s.ssh.WaitDelay = exitLimit
 	s.ssh.Cancel = func() error { return s.ssh.Process.Signal(syscall.SIGTERM) }
 	s.wait = sync.OnceValue(s.ssh.Wait)
@@ -108,7 +108,7 @@ func (s *session) awaitGreeting(to login) (greeting, error) {
 		defer s.Close()
 		defer time.AfterFunc(exitLimit, s.stop).Stop()
 		_ = s.wait() // the exit code is read from ProcessState below
-		return g, explainFailure(to, s.ssh.ProcessState.ExitCode(), s.complaint.format())
+		return g, explainFailure(to, s.ssh.ProcessState.ExitCode(), s.stderrTail.format())
 	case err != nil:
 		_ = s.Close()
 		return g, fmt.Errorf("read what %s says about itself: %w", to.host, err)
@@ -116,13 +116,13 @@ func (s *session) awaitGreeting(to login) (greeting, error) {
 	return g, nil
 }
 
-// tailBuffer is an io.Writer that keeps only the last maxComplaint bytes written to it.
+// tailBuffer is an io.Writer that keeps only the last maxStderr bytes written to it.
 type tailBuffer struct{ kept []byte }
 
 // Write implements io.Writer.
 func (b *tailBuffer) Write(p []byte) (int, error) {
 	b.kept = append(b.kept, p...)
-	b.kept = b.kept[max(0, len(b.kept)-maxComplaint):]
+	b.kept = b.kept[max(0, len(b.kept)-maxStderr):]
 	return len(p), nil
 }
 

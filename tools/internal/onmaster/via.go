@@ -57,10 +57,10 @@ func NewVia(via string) (*Link, error) {
 
 // round holds the state of one attempt to find the master.
 type round struct {
-	visited []string
-	passing []error  // temporary errors, from hosts that may answer later
-	refusal error    // the first permanent error, such as a refused login
-	witness greeting // the latest answer that explains why there is no master
+	visited       []string
+	temporaryErrs []error  // temporary errors, from hosts that may answer later
+	refusal       error    // the first permanent error, such as a refused login
+	witness       greeting // the latest answer that explains why there is no master
 }
 
 // findMaster makes one attempt to connect to the master. It tries each known host in turn, and follows
@@ -68,35 +68,35 @@ type round struct {
 func (v *viaSearch) findMaster(ctx context.Context) (net.Conn, error) {
 	var r round
 	for _, host := range v.listHosts() {
-		if conn, err := v.followNames(ctx, &r, host); conn != nil || err != nil {
+		if conn, err := v.followReferrals(ctx, &r, host); conn != nil || err != nil {
 			return conn, err
 		}
 	}
 
 	switch {
-	case r.refusal != nil && (v.cluster.IsZero() || len(r.passing) == 0):
+	case r.refusal != nil && (v.cluster.IsZero() || len(r.temporaryErrs) == 0):
 		return nil, r.refusal
 	case v.cluster.IsZero():
 		// No host has ever answered, so there is no sign of an election that is worth waiting for.
-		return nil, errors.Join(r.passing...)
+		return nil, errors.Join(r.temporaryErrs...)
 	case len(v.candidates) > 0:
 		// Some candidate has been in contact with a majority. Leave out r.witness, since the node that
 		// reports having no master may merely be cut off.
-		return nil, &waitError{unreached: r.passing}
+		return nil, &waitError{unreached: r.temporaryErrs}
 	}
-	return nil, &waitError{r.passing, r.witness}
+	return nil, &waitError{r.temporaryErrs, r.witness}
 }
 
-// followNames logs in to host, then to the node that host reports as the master, and so on, until it
+// followReferrals logs in to host, then to the node that host reports as the master, and so on, until it
 // has a connection to the master. It returns an error only if the login to a presumed master fails
 // permanently. Other failures are recorded in r, and the result is then nil, nil.
-func (v *viaSearch) followNames(ctx context.Context, r *round, host string) (net.Conn, error) {
+func (v *viaSearch) followReferrals(ctx context.Context, r *round, host string) (net.Conn, error) {
 	for named := false; host != "" && len(r.visited) < maxVisits && !slices.Contains(r.visited, host); named = true {
 		r.visited = append(r.visited, host)
 		g, conn, err := v.visitAccounts(ctx, host)
 		switch {
-		case isPassing(err):
-			r.passing = append(r.passing, err)
+		case isTemporary(err):
+			r.temporaryErrs = append(r.temporaryErrs, err)
 			return nil, nil
 		case err != nil && (named || host == v.last):
 			return nil, err

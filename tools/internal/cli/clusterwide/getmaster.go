@@ -22,7 +22,7 @@ func NewGetMasterCommand(a *core.App) *cobra.Command {
 		Args:    core.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if a.Client.FollowsMaster() {
-				return printMasterInOffice(cmd.Context(), a)
+				return printActiveMaster(cmd.Context(), a)
 			}
 
 			if err := a.Client.CheckRelease(cmd.Context()); err != nil {
@@ -48,20 +48,20 @@ func NewGetMasterCommand(a *core.App) *cobra.Command {
 			case s.MasterdLocked:
 				err = &core.ExitError{
 					Code: core.ExitNoQuorum,
-					Text: fmt.Sprintf(oldMaster,
+					Text: fmt.Sprintf(unconfirmedMasterText,
 						fmt.Sprintf("this master candidate is locked; on your workstation: "+
 							"gnt-cluster unlock %s --identity FILE", s.Name)),
 				}
 			default:
-				err = &core.ExitError{Code: core.ExitNoQuorum, Text: fmt.Sprintf(oldMaster, "ask another node")}
+				err = &core.ExitError{Code: core.ExitNoQuorum, Text: fmt.Sprintf(unconfirmedMasterText, "ask another node")}
 			}
 			return err
 		},
 	})
 }
 
-// printMasterInOffice prints the name of the master that the client has reached.
-func printMasterInOffice(ctx context.Context, a *core.App) error {
+// printActiveMaster prints the name of the master that the client has reached.
+func printActiveMaster(ctx context.Context, a *core.App) error {
 	var i wire.Info
 	if err := a.Client.Get(ctx, "/2/info", &i); err != nil {
 		return err
@@ -79,9 +79,9 @@ func printMaster(a *core.App, name string) error {
 	return nil
 }
 
-// oldMaster is the message saying that the printed name of the master may be outdated. It is returned
+// unconfirmedMasterText is the message saying that the printed name of the master may be outdated. It is returned
 // as an error, so that scripts notice it, too.
-const oldMaster = "Not confirmed: this node has not heard from the cluster lately; another node may be the master by now\nhint: %s"
+const unconfirmedMasterText = "Not confirmed: this node has not heard from the cluster lately; another node may be the master by now\nhint: %s"
 
 var errNoMaster = &core.ExitError{Code: core.ExitFailed, Text: "This node does not know the current master"}
 

@@ -23,8 +23,8 @@ import (
 	"rolekey/tools/internal/cli/keyinput"
 )
 
-// awaitMaster is how long "gnt-cluster init" waits for the new cluster's master to become ready.
-const awaitMaster = 20 * time.Second
+// masterReadyTimeout is how long "gnt-cluster init" waits for the new cluster's master to become ready.
+const masterReadyTimeout = 20 * time.Second
 
 // chooseRecovery is the error message for a "gnt-cluster init" that was not given exactly one of
 // --recovery-recipient and --no-recovery-key.
@@ -156,9 +156,9 @@ func noteNextSteps(a *core.App, req rpc.InitRequest) {
   Check the cluster:  gnt-cluster status`)
 }
 
-// AwaitReady polls masterd at growing intervals until it is the active master, for at most awaitMaster.
+// AwaitReady polls masterd at growing intervals until it is the active master, for at most masterReadyTimeout.
 func AwaitReady(ctx context.Context, a *core.App) error {
-	ctx, cancel := context.WithTimeout(ctx, awaitMaster)
+	ctx, cancel := context.WithTimeout(ctx, masterReadyTimeout)
 	defer cancel()
 
 	var last error
@@ -174,7 +174,7 @@ func AwaitReady(ctx context.Context, a *core.App) error {
 		return err
 	}
 
-	a.PrintWarning("The cluster is created, but its master daemon is not ready after %s.", awaitMaster)
+	a.PrintWarning("The cluster is created, but its master daemon is not ready after %s.", masterReadyTimeout)
 	if last == nil {
 		last = &core.ExitError{Code: core.ExitFailed, Text: "See the log of masterd."}
 	}

@@ -13,8 +13,8 @@ import (
 	"rolekey/tools/internal/help"
 )
 
-// completeLimit limits how long a shell waits for completions.
-const completeLimit = 2 * time.Second
+// completeTimeout limits how long a shell waits for completions.
+const completeTimeout = 2 * time.Second
 
 // sources maps a placeholder in the help text, such as NODE, to the function that fetches its possible
 // values.
@@ -60,7 +60,7 @@ func FromCluster(a *core.App, list func(context.Context, *core.App) []string) co
 		if a.CreateClient() != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		ctx, cancel := slack.WithTimeout(context.Background(), completeLimit)
+		ctx, cancel := slack.WithTimeout(context.Background(), completeTimeout)
 		defer cancel()
 		return list(ctx, a), cobra.ShellCompDirectiveNoFileComp
 	}

@@ -11,8 +11,8 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// nameLimit is the timeout for asking noded for this machine's node name.
-const nameLimit = time.Second
+// ownNameTimeout is the timeout for asking noded for this machine's node name.
+const ownNameTimeout = time.Second
 
 // DescribeReader returns the context in which the user reads findings, so that suggested commands fit
 // it: the connection options of this run, and this machine's node name. The name is empty if noded does
@@ -22,7 +22,7 @@ func (a *App) DescribeReader(ctx context.Context) finding.Reader {
 	if a.Client == nil {
 		return r
 	}
-	ctx, cancel := slack.WithTimeout(ctx, nameLimit)
+	ctx, cancel := slack.WithTimeout(ctx, ownNameTimeout)
 	defer cancel()
 	r.Node = string(a.Client.FetchOwnName(ctx))
 	return r

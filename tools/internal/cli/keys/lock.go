@@ -73,7 +73,7 @@ func ChangeLock(ctx context.Context, a *core.App, s jobrun.Submission, f LockFla
 			return err
 		}
 		if !i.Rolekey.Autolock {
-			code, err := provenBy(ctx, a, f)
+			code, err := obtainProofCode(ctx, a, f)
 			if err != nil {
 				return err
 			}
@@ -93,10 +93,10 @@ func putLock(ctx context.Context, a *core.App, s jobrun.Submission, body wire.Lo
 	})
 }
 
-// provenBy returns the code that proves that the user can unlock candidates. The master encrypts this
+// obtainProofCode returns the code that proves that the user can unlock candidates. The master encrypts this
 // code to the keys that can unlock them. It is taken from --proof, decrypted with --identity, or typed
 // in by the user.
-func provenBy(ctx context.Context, a *core.App, f LockFlags) (string, error) {
+func obtainProofCode(ctx context.Context, a *core.App, f LockFlags) (string, error) {
 	switch f.proof {
 	case "":
 	case "-":

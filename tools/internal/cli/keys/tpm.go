@@ -15,7 +15,7 @@ import (
 func enrollTPM(ctx context.Context, a *core.App) error {
 	// Query masterd before calling tpm.Permit, so that a user who is not root, or not on a node, gets
 	// the usual error message.
-	if err := askUnlock(ctx, a, http.MethodGet, rpc.LocalEnrollTPM, nil, nil); err != nil {
+	if err := callMasterd(ctx, a, http.MethodGet, rpc.LocalEnrollTPM, nil, nil); err != nil {
 		return err
 	}
 
@@ -25,7 +25,7 @@ func enrollTPM(ctx context.Context, a *core.App) error {
 	}
 	defer revoke()
 
-	if err := askUnlock(ctx, a, http.MethodPost, rpc.LocalEnrollTPM, struct{}{}, nil); err != nil {
+	if err := callMasterd(ctx, a, http.MethodPost, rpc.LocalEnrollTPM, struct{}{}, nil); err != nil {
 		return err
 	}
 	a.PrintData("enrolled: the TPM has decrypted the lock key on trial, and unlocks this node after a reboot")

@@ -65,7 +65,7 @@ func NewUnlockCommand(a *core.App) *cobra.Command {
 // printSealed prints the encrypted lock key of this node.
 func printSealed(ctx context.Context, a *core.App, name string) error {
 	var reply rpc.SealedLockKeys
-	if err := askUnlock(ctx, a, http.MethodGet, rpc.LocalUnlock+"?"+url.Values{"name": {name}}.Encode(), nil, &reply); err != nil {
+	if err := callMasterd(ctx, a, http.MethodGet, rpc.LocalUnlock+"?"+url.Values{"name": {name}}.Encode(), nil, &reply); err != nil {
 		return err
 	}
 	for _, text := range reply.Copies {
@@ -89,7 +89,7 @@ func takeLockKey(ctx context.Context, a *core.App) error {
 	defer clear(key)
 
 	var reply rpc.UnlockReply
-	if err := askUnlock(ctx, a, http.MethodPost, rpc.LocalUnlock, rpc.UnlockRequest{Key: key}, &reply); err != nil {
+	if err := callMasterd(ctx, a, http.MethodPost, rpc.LocalUnlock, rpc.UnlockRequest{Key: key}, &reply); err != nil {
 		return err
 	}
 
@@ -134,9 +134,9 @@ func promptLockKey(prompt func(text string) ([]byte, error)) ([]byte, error) {
 	}
 }
 
-// askUnlock makes a call to the local masterd, and retries while masterd is unavailable. After a
+// callMasterd makes a call to the local masterd, and retries while masterd is unavailable. After a
 // reboot, masterd needs a moment to learn from noded which node it is running on.
-func askUnlock(ctx context.Context, a *core.App, verb, path string, req, reply any) error {
+func callMasterd(ctx context.Context, a *core.App, verb, path string, req, reply any) error {
 	masterd := a.Client.NewMasterdClient()
 	defer masterd.Close()
 	return apiclient.Retry(ctx, func(bool) error {

@@ -68,7 +68,7 @@ func newUnlockKey(ctx context.Context, a *core.App, dryRun bool) error {
 
 	text := fmt.Sprintf("# Unlocks the master candidates of %s. Made: %s\n# public key: %s\n%s\n",
 		info.Name, a.Now().UTC().Format(time.RFC3339), key.Recipient(), key)
-	if err := printWhole(a, text); err != nil {
+	if err := printAndSync(a, text); err != nil {
 		return fmt.Errorf("the unlock key cannot be written, and nothing was changed: %w", err)
 	}
 	a.PrintWarning("This key is shown only once. Keep it in a safe outside the cluster, on paper or encrypted.")
@@ -92,9 +92,9 @@ func warnIfUnused(a *core.App, err error) {
 	a.PrintWarning("The printed key may be in use. Keep it, and the key before it, until this command has succeeded: run it again.")
 }
 
-// printWhole writes text, of which no other copy exists, to standard output. If the output is a regular
+// printAndSync writes text, of which no other copy exists, to standard output. If the output is a regular
 // file, it syncs the file, so that success means that the text is on disk.
-func printWhole(a *core.App, text string) error {
+func printAndSync(a *core.App, text string) error {
 	if _, err := io.Copy(a.Out, strings.NewReader(text)); err != nil {
 		return err
 	}

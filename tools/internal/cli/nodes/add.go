@@ -220,7 +220,7 @@ func printAdmission(ctx context.Context, a *core.App, req wire.Admit, e *jobend.
 	if r.WasScoped {
 		a.PrintNote("%s is or was in a scope, so it joins with master_capable=no.", req.Name)
 	}
-	warnOfTwo(a, r.Outlook, req.Name)
+	warnOfTwoCandidates(a, r.Outlook, req.Name)
 	return nil
 }
 
@@ -292,9 +292,9 @@ func checkStyle(ctx context.Context, a *core.App, name cluster.Name) error {
 	}
 }
 
-// warnOfTwo explains the consequences if the cluster will have exactly two master candidates after the
+// warnOfTwoCandidates explains the consequences if the cluster will have exactly two master candidates after the
 // join. Only one of them votes, because a second voter would add risk but no fault tolerance.
-func warnOfTwo(a *core.App, o wire.VoterOutlook, joining cluster.Name) {
+func warnOfTwoCandidates(a *core.App, o wire.VoterOutlook, joining cluster.Name) {
 	if o.Candidates != 2 || len(o.Voters) == 0 {
 		return
 	}

@@ -17,8 +17,8 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// maxAsked limits how many nodes "gnt-node info" queries concurrently.
-const maxAsked = 16
+// maxConcurrentQueries limits how many nodes "gnt-node info" queries concurrently.
+const maxConcurrentQueries = 16
 
 // nodeReport is the JSON output of "gnt-node info" for one node.
 type nodeReport struct {
@@ -70,7 +70,7 @@ func NewNodeInfoCommand(a *core.App) *cobra.Command {
 // inspectNodes fetches the details and the live state of each node, several nodes at a time.
 func inspectNodes(ctx context.Context, a *core.App, nodes []wire.Node) []nodeReport {
 	reports := make([]nodeReport, len(nodes))
-	task.ForEach(nodes, maxAsked, func(i int, n wire.Node) {
+	task.ForEach(nodes, maxConcurrentQueries, func(i int, n wire.Node) {
 		r := &reports[i]
 		*r = nodeReport{Node: n, State: json.RawMessage("null")}
 		if err := a.Client.Get(ctx, core.BuildNodePath(n.UUID.String(), "/details"), &r.Details); err != nil {

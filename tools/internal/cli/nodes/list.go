@@ -18,9 +18,9 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// nodeObject lists the fields that "gnt-node list --json" prints unless -o selects others. Later
+// defaultJSONFields lists the fields that "gnt-node list --json" prints unless -o selects others. Later
 // releases may add fields.
-var nodeObject = []string{
+var defaultJSONFields = []string{
 	"uuid", "name", "role", "address", "master_candidate", "drained", "offline", "master_capable", "vm_capable", "voter", "map_version", "health",
 }
 
@@ -28,7 +28,7 @@ var nodeObject = []string{
 func NewListNodesCommand(a *core.App) *cobra.Command {
 	l := &listing.Options[wire.Node]{
 		Table:    query.Nodes,
-		Object:   nodeObject,
+		Object:   defaultJSONFields,
 		Defaults: []string{"name", "role", "address", "voter", "map_version"},
 	}
 

@@ -82,7 +82,7 @@ func modifyNode(
 		path = jobrun.AppendQuery(path, url.Values{"no-promote": noPromote}.Encode())
 	}
 
-	if takesRole(m) {
+	if revokesRole(m) {
 		warnOfOwnKey(ctx, a, s, node)
 	}
 
@@ -97,8 +97,8 @@ func modifyNode(
 	return a.SuggestNodes(ctx, err, node)
 }
 
-// takesRole reports whether applying m to a master candidate would demote it.
-func takesRole(m wire.NodeModify) bool {
+// revokesRole reports whether applying m to a master candidate would demote it.
+func revokesRole(m wire.NodeModify) bool {
 	return opcode.Request{
 		ID:        opcode.NodeSetParams,
 		Candidate: m.MasterCandidate,
@@ -111,7 +111,7 @@ func takesRole(m wire.NodeModify) bool {
 // isDemotionOfMaster reports whether node is the current master and m would demote it. It returns false
 // if fetching the node fails.
 func isDemotionOfMaster(ctx context.Context, a *core.App, node string, m wire.NodeModify) bool {
-	if !takesRole(m) {
+	if !revokesRole(m) {
 		return false
 	}
 	var n wire.Node

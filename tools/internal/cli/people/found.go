@@ -53,7 +53,7 @@ func findKeys(ctx context.Context, a *core.App) (r foundReport, err error) {
 	if err := a.Client.Get(ctx, "/2/root-keys", &r.FoundKeys); err != nil {
 		return r, err
 	}
-	r.Commands = addCommands(r.FoundKeys)
+	r.Commands = buildAddCommands(r.FoundKeys)
 	return r, nil
 }
 
@@ -122,7 +122,7 @@ func describeOwner(k wire.FoundKey) string {
 	case k.Node != "":
 		return "master candidate " + k.Node
 	case len(k.Machines) > 0:
-		return "a machine's: root on " + safetext.JoinNames(k.Machines, mostMachines) +
+		return "a machine's: root on " + safetext.JoinNames(k.Machines, maxListedMachines) +
 			" has the private key, and no change of role revokes it"
 	case why != "":
 		return "nobody's in the list of administrators, and cannot be: " + why
@@ -136,8 +136,8 @@ func describeOwner(k wire.FoundKey) string {
 	return "nobody's in the list of administrators"
 }
 
-// mostMachines is the maximum number of names shown when listing the machines that hold a private key.
-const mostMachines = 3
+// maxListedMachines is the maximum number of names shown when listing the machines that hold a private key.
+const maxListedMachines = 3
 
 // isWrittenByRolekey reports whether any authorized_keys line with k has a comment that begins with
 // "rolekey:", as the lines that Rolekey writes do.
@@ -278,10 +278,10 @@ func describeRevoked(k wire.FoundKey, r wire.FoundKeys) (whose, disable string) 
 	}
 }
 
-// addCommands returns shell commands that add the found keys to the list of administrators, one command
+// buildAddCommands returns shell commands that add the found keys to the list of administrators, one command
 // for each person whose name it guesses from the keys' comments. The commands are safe to paste,
 // whatever a node has reported. Keys that may have been revoked are left out.
-func addCommands(r wire.FoundKeys) []string {
+func buildAddCommands(r wire.FoundKeys) []string {
 	var names []string
 	administrators := r.Administrators
 	of := map[string][]string{}

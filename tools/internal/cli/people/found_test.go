@@ -25,17 +25,17 @@ func TestGuessName(t *testing.T) {
 // TestAdminFoundWithEarlierMaster: a master that does not name revoked keys gets no key offered.
 func TestAdminFoundWithEarlierMaster(t *testing.T) {
 	r := wire.FoundKeys{Keys: []wire.FoundKey{{Key: "ssh-ed25519 AAAA", Fingerprint: "SHA256:abcdefghijk", Lines: []wire.FoundLine{{Comment: "eve"}}}}}
-	if got := addCommands(r); len(got) != 0 {
+	if got := buildAddCommands(r); len(got) != 0 {
 		t.Errorf("%q", got)
 	}
-	if r.Removed = []wire.Revocation{}; len(addCommands(r)) != 1 {
+	if r.Removed = []wire.Revocation{}; len(buildAddCommands(r)) != 1 {
 		t.Error("a key that is known not to be revoked is not offered")
 	}
 }
 
 func TestMachineKeyIsNotOffered(t *testing.T) {
 	k := wire.FoundKey{Key: "ssh-ed25519 AAAA", Fingerprint: "SHA256:abcdefghijk", Lines: []wire.FoundLine{{Comment: "root@a"}}, Machines: []cluster.Name{"a", "b", "c", "d"}}
-	if got := addCommands(wire.FoundKeys{Keys: []wire.FoundKey{k}, Removed: []wire.Revocation{}}); len(got) != 0 {
+	if got := buildAddCommands(wire.FoundKeys{Keys: []wire.FoundKey{k}, Removed: []wire.Revocation{}}); len(got) != 0 {
 		t.Errorf("%q", got)
 	}
 	if got := describeOwner(k); !strings.Contains(got, "root on a, b, c and 1 more has") {

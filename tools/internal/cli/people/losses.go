@@ -89,7 +89,7 @@ func listKeptAccess(a *core.App, losses, applied []teamfile.Loss) []keptAccess {
 	list := []keptAccess{}
 	for _, l := range losses {
 		name := l.Before.Name
-		if hasEnded(l.Before.Until, a.Now()) {
+		if hasExpired(l.Before.Until, a.Now()) {
 			continue
 		}
 
@@ -107,7 +107,7 @@ func listKeptAccess(a *core.App, losses, applied []teamfile.Loss) []keptAccess {
 	return list
 }
 
-func hasEnded(until, now time.Time) bool { return !until.IsZero() && !until.After(now) }
+func hasExpired(until, now time.Time) bool { return !until.IsZero() && !until.After(now) }
 
 // describeLoss returns a description of the access that a person loses, and the arguments for a
 // "gnt-cluster admin" command that revokes that access and changes nothing else.
@@ -120,7 +120,7 @@ func describeLoss(l teamfile.Loss, now time.Time) (access string, words []string
 		return "all access", remove
 	case is == nil:
 		return "all access (the file has none of the present keys)", remove
-	case hasEnded(is.Until, now):
+	case hasExpired(is.Until, now):
 		return "all access (by the file it has expired)", remove
 	}
 

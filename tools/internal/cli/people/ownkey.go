@@ -14,9 +14,9 @@ import (
 	"rolekey/tools/internal/cli/jobrun"
 )
 
-// ownKeyLimit is the timeout for looking up who owns the SSH key that the caller logged in with. It
+// ownKeyTimeout is the timeout for looking up who owns the SSH key that the caller logged in with. It
 // bounds how long that lookup can delay a revocation.
-const ownKeyLimit = 3 * time.Second
+const ownKeyTimeout = 3 * time.Second
 
 // keyFilter reports whether a change revokes a person's key.
 type keyFilter func(person string, key wire.PersonKey) bool
@@ -32,7 +32,7 @@ func warnOfOwnKey(ctx context.Context, a *core.App, s jobrun.Submission, revokes
 		return false
 	}
 
-	ctx, cancel := slack.WithTimeout(ctx, ownKeyLimit)
+	ctx, cancel := slack.WithTimeout(ctx, ownKeyTimeout)
 	defer cancel()
 
 	var people []wire.Person

@@ -66,7 +66,7 @@ func confirmLogins(ctx context.Context, a *core.App, f *accessFlags, change func
 		return nil
 	}
 
-	present = slices.DeleteFunc(present, func(p wire.Person) bool { return !opensMaster(p) })
+	present = slices.DeleteFunc(present, func(p wire.Person) bool { return !canLogInToMaster(p) })
 	if len(present) == 0 {
 		return nil
 	}
@@ -84,8 +84,8 @@ func confirmLogins(ctx context.Context, a *core.App, f *accessFlags, change func
 	return a.RequireConfirmation("Change the places? (--yes-do-it does not ask.)")
 }
 
-// opensMaster reports whether p has SSH keys that are authorized on all nodes, and thus on the master.
-func opensMaster(p wire.Person) bool {
+// canLogInToMaster reports whether p has SSH keys that are authorized on all nodes, and thus on the master.
+func canLogInToMaster(p wire.Person) bool {
 	return len(p.SSH) > 0 && len(p.On) == 0 && (p.NodeCount == nil || *p.NodeCount > 0) && !slices.Contains(p.Suspended, string(state.ReturnedScope))
 }
 

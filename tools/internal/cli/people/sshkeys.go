@@ -68,7 +68,7 @@ func loadSSHKeys(a *core.App, arg string) (keys []pubkeys.Key, source string, er
 	keys, err = pubkeys.Parse(in.Data)
 	switch {
 	case errors.Is(err, pubkeys.ErrPrivate):
-		err = core.UsageErrorf("%s is a private key, which must stay with its owner. Give the public one%s", source, publicBeside(in.Path))
+		err = core.UsageErrorf("%s is a private key, which must stay with its owner. Give the public one%s", source, formatPublicKeyHint(in.Path))
 	case errors.As(err, new(*pubkeys.LineError)):
 		err = core.UsageErrorf("%s, %v", source, err)
 	case err != nil:
@@ -77,9 +77,9 @@ func loadSSHKeys(a *core.App, arg string) (keys []pubkeys.Key, source string, er
 	return keys, source, err
 }
 
-// publicBeside returns the end of an error message that tells the user how to get the public key for
+// formatPublicKeyHint returns the end of an error message that tells the user how to get the public key for
 // the private key in file. It points to the matching .pub file if that exists.
-func publicBeside(file string) string {
+func formatPublicKeyHint(file string) string {
 	if _, err := os.Stat(file + ".pub"); err == nil && file != "" {
 		return ": " + file + ".pub"
 	}

@@ -46,8 +46,8 @@ func NewRAPIUserCommand(a *core.App) *cobra.Command {
 
 func buildUserPath(name string) string { return "/2/users/" + url.PathEscape(name) }
 
-// passwordFile is the hint in usage errors that explains how to supply a password.
-const passwordFile = "--password-file FILE, or type it when the command asks"
+// passwordHint is the hint in usage errors that explains how to supply a password.
+const passwordHint = "--password-file FILE, or type it when the command asks"
 
 // addedUser is the JSON output of "rapi-user add".
 type addedUser struct {
@@ -61,7 +61,7 @@ func newRAPIUserAddCommand(a *core.App) *cobra.Command {
 		Use:     "add NAME",
 		Short:   "Add a user of the remote API",
 		Example: "  gnt-cluster rapi-user add ansible --permission write --password-file ansible.pw",
-		Args:    core.NameOnly("password", passwordFile),
+		Args:    core.NameOnly("password", passwordHint),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var users []wire.User
 			if err := a.Client.Get(cmd.Context(), "/2/users", &users); err != nil {
@@ -123,7 +123,7 @@ func newRAPIUserPasswdCommand(a *core.App) *cobra.Command {
 		Use:     "passwd NAME",
 		Short:   "Change a user's password or permission",
 		Example: "  gnt-cluster rapi-user passwd ansible\n  gnt-cluster rapi-user passwd ansible --permission read",
-		Args:    core.NameOnly("password", passwordFile),
+		Args:    core.NameOnly("password", passwordHint),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			u, err := fetchUser(cmd.Context(), a, args[0])
 			if err != nil {

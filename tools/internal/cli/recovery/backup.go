@@ -105,7 +105,7 @@ func writeBackup(ctx context.Context, a *core.App, path string, recipients []str
 	}
 
 	if about.Note != nil {
-		noteBackup(ctx, a, about.Note)
+		recordBackup(ctx, a, about.Note)
 		about.Note = nil
 	}
 	if about.Readers == nil {
@@ -118,14 +118,14 @@ func writeBackup(ctx context.Context, a *core.App, path string, recipients []str
 	return printBackup(a, about, path == "-")
 }
 
-// notePatience is how long the command waits for masterd to record on its disk that a backup was
+// recordBackupTimeout is how long the command waits for masterd to record on its disk that a backup was
 // completed.
-const notePatience = 2 * time.Second
+const recordBackupTimeout = 2 * time.Second
 
-// noteBackup notifies masterd that the backup has been stored, so that "gnt-cluster status" can show
+// recordBackup notifies masterd that the backup has been stored, so that "gnt-cluster status" can show
 // it. A failure causes only a warning, since the backup itself is still valid.
-func noteBackup(ctx context.Context, a *core.App, note *readiness.BackupNote) {
-	ctx, cancel := slack.WithTimeout(ctx, notePatience)
+func recordBackup(ctx context.Context, a *core.App, note *readiness.BackupNote) {
+	ctx, cancel := slack.WithTimeout(ctx, recordBackupTimeout)
 	defer cancel()
 	if err := askMasterd(ctx, a, readiness.NotePath, note, &struct{}{}); err != nil {
 		a.PrintWarning("The backup is complete, but gnt-cluster status may not show it: %v", err)

@@ -29,7 +29,7 @@ func NewFailoverCommand(a *core.App) *cobra.Command {
 		Args: core.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if noVoting {
-				return noVotingHere()
+				return refuseNoVoting()
 			}
 			return runFailover(cmd.Context(), a, to)
 		},
@@ -45,9 +45,9 @@ func NewFailoverCommand(a *core.App) *cobra.Command {
 	return cmd
 }
 
-// noVotingHere returns the error for Ganeti's option --no-voting, which Rolekey does not support. The
+// refuseNoVoting returns the error for Ganeti's option --no-voting, which Rolekey does not support. The
 // error explains what to use instead.
-func noVotingHere() error {
+func refuseNoVoting() error {
 	return &core.PrereqError{
 		Class: "wrong_input",
 		Text:  "A failover without a vote is impossible: the voters would sign no map of such a master, and no node would obey it",

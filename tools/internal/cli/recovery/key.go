@@ -177,9 +177,9 @@ func askMasterd(ctx context.Context, a *core.App, path string, req, reply any) e
 	return nil
 }
 
-// offers is the maximum number of attempts to install a new recovery key. If the cluster changes
+// maxKeyChangeAttempts is the maximum number of attempts to install a new recovery key. If the cluster changes
 // between preparing the map and submitting its signatures, the map must be prepared and signed again.
-const offers = 10
+const maxKeyChangeAttempts = 10
 
 func putRecoveryKey(ctx context.Context, a *core.App, next rpc.RecoveryKeysRequest, old []ed25519.PrivateKey) error {
 	var done rpc.RecoveryKeysReply
@@ -191,7 +191,7 @@ func putRecoveryKey(ctx context.Context, a *core.App, next rpc.RecoveryKeysReque
 		if err == nil {
 			break
 		}
-		if code := cluster.CodeOf(err); try == offers || (code != cluster.CodeConflict && code != cluster.CodeBadSignature) {
+		if code := cluster.CodeOf(err); try == maxKeyChangeAttempts || (code != cluster.CodeConflict && code != cluster.CodeBadSignature) {
 			return err
 		}
 	}

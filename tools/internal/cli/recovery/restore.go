@@ -126,7 +126,7 @@ func restoreBackup(ctx context.Context, a *core.App, path string, f restoreFlags
 		a.PrintResult("An interrupted restore is completed.")
 	} else if len(plan.Restore.Confirmed) > 0 {
 		// The commit queried the nodes again, so warn if none of them confirmed the map that time.
-		warnOfSilence(a, b.Header, done)
+		warnOfUnconfirmedMap(a, b.Header, done)
 	}
 
 	return finishRestore(ctx, a, done)
@@ -340,8 +340,8 @@ func explainMissingDocuments(err error) error {
 			"copy it again. If the error stays, copy the directory of another node")
 }
 
-// followLimit is how long a restore or recovery waits for the reachable nodes to accept the new map.
-const followLimit = 30 * time.Second
+// followTimeout is how long a restore or recovery waits for the reachable nodes to accept the new map.
+const followTimeout = 30 * time.Second
 
 // finishDryRestore completes "restore --dry-run" by printing the plan. It returns an error unless the
 // backup, the recovery key and the nodes are consistent with each other.
@@ -401,11 +401,11 @@ func finishRestore(ctx context.Context, a *core.App, done rpc.RecoverReply) erro
 	return err
 }
 
-// awaitFollowers waits up to followLimit for the nodes that answered during the restore or recovery to
+// awaitFollowers waits up to followTimeout for the nodes that answered during the restore or recovery to
 // confirm a map of the new epoch. It returns the nodes that did not, each with the reason. Nodes
 // already known to be unable to accept the map are skipped.
 func awaitFollowers(ctx context.Context, a *core.App, done rpc.RecoverReply) map[cluster.Name]string {
-	ctx, cancel := slack.WithTimeout(ctx, followLimit)
+	ctx, cancel := slack.WithTimeout(ctx, followTimeout)
 	defer cancel()
 	defer a.ShowWait("the nodes to follow")()
 

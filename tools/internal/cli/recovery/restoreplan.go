@@ -19,7 +19,7 @@ import (
 // standard error.
 func printRestore(a *core.App, printf func(format string, args ...any), h backup.Header, plan rpc.RecoverReply) {
 	r := plan.Restore
-	warnOfSilence(a, h, plan)
+	warnOfUnconfirmedMap(a, h, plan)
 	printf("Backup of cluster %s, made %s ago: %s on %s, map %s",
 		h.Name, a.Now().Sub(h.Created).Round(time.Minute), output.FormatTime(h.Created), h.Node, h.Version)
 	printAnswers(printf, plan)
@@ -53,9 +53,9 @@ func printRestore(a *core.App, printf func(format string, args ...any), h backup
 	warnOfNotFollowing(a, "cannot follow", r)
 }
 
-// warnOfSilence prints a warning if no node has confirmed the map that the restore starts from. In that
+// warnOfUnconfirmedMap prints a warning if no node has confirmed the map that the restore starts from. In that
 // case, the restore undoes removals of people and nodes made since the backup.
-func warnOfSilence(a *core.App, h backup.Header, plan rpc.RecoverReply) {
+func warnOfUnconfirmedMap(a *core.App, h backup.Header, plan rpc.RecoverReply) {
 	if len(plan.Restore.Confirmed) > 0 {
 		return
 	}

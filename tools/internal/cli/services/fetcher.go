@@ -21,8 +21,8 @@ import (
 // Timeouts for one master candidate to check or to issue a certificate. The timeout for checks is short
 // because every kubectl invocation waits for one.
 const (
-	checkLimit = 2 * time.Second
-	issueLimit = 10 * time.Second
+	checkTimeout = 2 * time.Second
+	issueTimeout = 10 * time.Second
 )
 
 // fetcher fetches a person's certificates for one grant into a directory. It also stores the URLs of
@@ -85,7 +85,7 @@ func (f *fetcher) fetchCredential(ctx context.Context, limit time.Duration) (*pe
 func (f *fetcher) askMaster(ctx context.Context, r *apiclient.Request, limit time.Duration) error {
 	err := f.learnCandidates(ctx)
 	if err == nil {
-		err = f.askCandidates(ctx, r, issueLimit)
+		err = f.askCandidates(ctx, r, issueTimeout)
 	}
 	if mayAnswerElsewhere(err) {
 		return apiclient.MarkRetryable(err, limit)
@@ -96,10 +96,10 @@ func (f *fetcher) askMaster(ctx context.Context, r *apiclient.Request, limit tim
 // learnCandidates refreshes the stored list of master candidates' URLs. It fails if no candidate
 // answers.
 func (f *fetcher) learnCandidates(ctx context.Context) error {
-	if err := f.askCandidates(ctx, &apiclient.Request{Method: http.MethodGet, Path: f.path, ID: rpc.NewRequestID()}, issueLimit); err != nil {
+	if err := f.askCandidates(ctx, &apiclient.Request{Method: http.MethodGet, Path: f.path, ID: rpc.NewRequestID()}, issueTimeout); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, issueLimit)
+	ctx, cancel := context.WithTimeout(ctx, issueTimeout)
 	defer cancel()
 	// The first URL is that of the candidate that has just answered, so a list with only one entry
 	// contains nothing new.
@@ -114,7 +114,7 @@ func (f *fetcher) learnCandidates(ctx context.Context) error {
 func (f *fetcher) checkCredential(ctx context.Context, c *personCredential) (wire.Freshness, error) {
 	var got wire.PersonCertificateCheck
 	r := apiclient.Request{Method: http.MethodGet, Path: f.path + "?serial=" + c.formatSerial(), Out: &got, ID: rpc.NewRequestID()}
-	if err := f.askCandidates(ctx, &r, checkLimit); err != nil {
+	if err := f.askCandidates(ctx, &r, checkTimeout); err != nil {
 		return "", err
 	}
 	return got.Status, f.folder.writeFiles(c, got.Roots)

@@ -19,7 +19,7 @@ import (
 type heldCount struct {
 	valid, revoked int
 	assumed        bool // there may be more certificates, whose records were lost in a recovery
-	ends           *time.Time
+	lastExpiry     *time.Time
 }
 
 func countHeld(p wire.PersonGrant) (n heldCount) {
@@ -33,16 +33,16 @@ func countHeld(p wire.PersonGrant) (n heldCount) {
 			n.valid++
 		}
 
-		if n.ends == nil || c.NotAfter.After(*n.ends) {
-			n.ends = &c.NotAfter
+		if n.lastExpiry == nil || c.NotAfter.After(*n.lastExpiry) {
+			n.lastExpiry = &c.NotAfter
 		}
 	}
 	return n
 }
 
-// listDoubts returns human-readable caveats about a person's grant: why it is refused, how many revoked
+// listCaveats returns human-readable caveats about a person's grant: why it is refused, how many revoked
 // certificates have not expired, and whether a recovery may have lost records of certificates.
-func (n heldCount) listDoubts(p wire.PersonGrant) (texts []string) {
+func (n heldCount) listCaveats(p wire.PersonGrant) (texts []string) {
 	if p.Problem != "" {
 		texts = append(texts, p.Problem)
 	}
@@ -70,8 +70,8 @@ func listPersonRows(people []wire.PersonGrant) (rows []grantRow) {
 			node:    grants.ToAdmin + p.Person,
 			grant:   p.Grant,
 			status:  status,
-			ends:    n.ends,
-			problem: strings.Join(n.listDoubts(p), "; "),
+			ends:    n.lastExpiry,
+			problem: strings.Join(n.listCaveats(p), "; "),
 		})
 	}
 	return rows
@@ -82,9 +82,9 @@ func ListGrantItems(held []wire.PersonGrant) []output.Item {
 	var lines []output.Item
 	for _, p := range held {
 		n := countHeld(p)
-		texts := append([]string{fmt.Sprintf("%d valid certificate(s)", n.valid)}, n.listDoubts(p)...)
-		if n.ends != nil {
-			texts = append(texts, "the last one expires at "+output.FormatTime(*n.ends))
+		texts := append([]string{fmt.Sprintf("%d valid certificate(s)", n.valid)}, n.listCaveats(p)...)
+		if n.lastExpiry != nil {
+			texts = append(texts, "the last one expires at "+output.FormatTime(*n.lastExpiry))
 		}
 		lines = append(lines, output.Item{Key: p.Grant, Value: strings.Join(texts, "; ")})
 	}

@@ -11,9 +11,9 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// mostAwaited is the maximum number of services that "grants status" lists as holding up one CA
+// maxListedServices is the maximum number of services that "grants status" lists as holding up one CA
 // rotation.
-const mostAwaited = 20
+const maxListedServices = 20
 
 // printAuthorities prints the renewal mode of each service CA, and any rotations in progress. The
 // renewal modes are shown only on a terminal.
@@ -37,10 +37,10 @@ func printRotation(a *core.App, r grants.Rotation) {
 	r.Awaited = nil
 	a.PrintWarning("Since %s, %s.", output.FormatTime(r.Since), r.DescribeWait())
 
-	for _, service := range awaited[:min(len(awaited), mostAwaited)] {
+	for _, service := range awaited[:min(len(awaited), maxListedServices)] {
 		a.PrintWarning("  awaited: %s", service.String())
 	}
-	if more := len(awaited) - mostAwaited; more > 0 {
+	if more := len(awaited) - maxListedServices; more > 0 {
 		a.PrintWarning("  awaited: %d more, which --json lists", more)
 	}
 

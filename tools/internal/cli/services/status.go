@@ -35,7 +35,7 @@ func newGrantsStatusCommand(a *core.App) *cobra.Command {
 			}
 
 			err := printGrantsStatus(a, t, got)
-			if wrong := wrongGrants(got); err == nil && wrong > 0 {
+			if wrong := countNodesWithProblems(got); err == nil && wrong > 0 {
 				text := fmt.Sprintf("%d node(s) do not have what they should have.", wrong)
 				if wrong == 1 && a.IsInteractive() {
 					text = "1 node does not have what it should have."
@@ -175,9 +175,9 @@ func describeUnit(r wire.GrantReload) (status, problem string) {
 	return "reload", "not reloaded" + since
 }
 
-// wrongGrants counts the nodes that have a problem with their grants: an error, a grant that is
+// countNodesWithProblems counts the nodes that have a problem with their grants: an error, a grant that is
 // withheld or not ok, or a pending automatic reload or restart.
-func wrongGrants(s wire.GrantsStatus) (wrong int) {
+func countNodesWithProblems(s wire.GrantsStatus) (wrong int) {
 	for _, n := range s.Nodes {
 		bad := n.Error != "" || n.Held || len(n.Withheld) > 0 ||
 			slices.ContainsFunc(n.Reloads, func(r wire.GrantReload) bool { return !r.Manual })

@@ -94,7 +94,7 @@ func newValueSetCommand(a *core.App, k valueKind) *cobra.Command {
 		cmd.Use = "set NAME [FILE]"
 		cmd.Args = core.ArgsBetween(1, 2)
 	}
-	cmd.ValidArgsFunction = fetchValueNames(a, k)
+	cmd.ValidArgsFunction = completeValueNames(a, k)
 
 	cmd.Flags().BoolVar(&exact, "exact", false, "store the input byte for byte, without changing line endings")
 	s.AddFlags(cmd)
@@ -128,9 +128,9 @@ func fetchValues(ctx context.Context, a *core.App, k valueKind) ([]wire.GrantVal
 	return list, nil
 }
 
-// fetchValueNames returns a shell completion function that offers the names of the stored secrets or
+// completeValueNames returns a shell completion function that offers the names of the stored secrets or
 // files for the first argument. Later arguments are completed as local paths.
-func fetchValueNames(a *core.App, k valueKind) cobra.CompletionFunc {
+func completeValueNames(a *core.App, k valueKind) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 		if len(args) > 0 {
 			return nil, cobra.ShellCompDirectiveDefault
@@ -200,7 +200,7 @@ func newValueRemoveCommand(a *core.App, k valueKind) *cobra.Command {
 		},
 	})
 
-	cmd.ValidArgsFunction = fetchValueNames(a, k)
+	cmd.ValidArgsFunction = completeValueNames(a, k)
 	s.AddFlags(cmd)
 	addPlanFlags(cmd, t)
 	return cmd
@@ -230,6 +230,6 @@ func newFileShowCommand(a *core.App) *cobra.Command {
 		},
 	}
 
-	cmd.ValidArgsFunction = fetchValueNames(a, fileValue)
+	cmd.ValidArgsFunction = completeValueNames(a, fileValue)
 	return cmd
 }

@@ -58,7 +58,7 @@ func NewCommandCommand(a *core.App) *cobra.Command {
 			report := CommandReport{Command: strings.Join(args, " "), Results: []commandResult{}, Offline: selected.offline, Unconfirmed: selected.unconfirmed}
 			var work []sshTask
 			for _, n := range selected.nodes {
-				work = append(work, sshTask{node: n, to: string(n.Name), command: report.Command, way: a.FetchSSHRoute})
+				work = append(work, sshTask{node: n, to: string(n.Name), command: report.Command, fetchRoute: a.FetchSSHRoute})
 			}
 
 			failed := 0

@@ -100,7 +100,7 @@ func planCopies(a *core.App, file *copyFile, nodes []wire.Node, second bool) (wo
 		if second {
 			to = n.SIP.String()
 		}
-		work = append(work, sshTask{node: n, to: to, command: file.buildCommand(), stdin: file.newReader(), way: a.FetchSSHRoute})
+		work = append(work, sshTask{node: n, to: to, command: file.buildCommand(), stdin: file.newReader(), fetchRoute: a.FetchSSHRoute})
 	}
 	return work
 }

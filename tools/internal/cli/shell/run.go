@@ -32,9 +32,9 @@ type sshTask struct {
 	command string // command line for the remote account's shell
 	stdin   io.Reader
 
-	// way asks noded for the ssh settings with which to reach a node. If it is nil, ssh uses its own
+	// fetchRoute asks noded for the ssh settings with which to reach a node. If it is nil, ssh uses its own
 	// configuration.
-	way func(ctx context.Context, to string) (rpc.SSHWay, error)
+	fetchRoute func(ctx context.Context, to string) (rpc.SSHWay, error)
 }
 
 // sshResult is the result of a remote task. code is the exit code of the command, or 255 if
@@ -98,8 +98,8 @@ func buildSSHArgs(ctx context.Context, w sshTask) (args []string, refusal error)
 		"-o", fmt.Sprintf("ServerAliveInterval=%d", int(sshAlive.Seconds())), "-o", "LogLevel=ERROR", "-T",
 	}
 
-	if w.way != nil {
-		way, err := w.way(ctx, w.to)
+	if w.fetchRoute != nil {
+		way, err := w.fetchRoute(ctx, w.to)
 		if err == nil {
 			return append(append(append([]string{"-F", "none"}, core.BuildRouteOptions(way)...), args...), "--", string(way.Name)), nil
 		}
@@ -121,7 +121,7 @@ func runSSH(ctx context.Context, ssh string, w sshTask) sshResult {
 	}
 
 	var out core.LimitedBuffer
-	begins := newAnswer()
+	begins := newLoginProof()
 	args, refusal := buildSSHArgs(ctx, w)
 	cmd := exec.CommandContext(ctx, ssh, append(args, begins.buildCommand()+"\n"+w.command)...)
 	cmd.Stdin = w.stdin
@@ -184,7 +184,7 @@ var errNotRun = errors.New("the login worked, but the command did not run: " +
 // program that merely echoes the command, or runs a different one, does not print the marker.
 type loginProof struct{ first, second string }
 
-func newAnswer() loginProof { return loginProof{rand.Text(), rand.Text()} }
+func newLoginProof() loginProof { return loginProof{rand.Text(), rand.Text()} }
 
 func (a loginProof) buildCommand() string { return "echo " + a.first + `""` + a.second }
 

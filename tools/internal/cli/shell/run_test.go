@@ -20,7 +20,7 @@ func TestSSHReadsNoConfiguration(t *testing.T) {
 	way := rpc.SSHWay{
 		Name: "node2.lab.test", Address: netip.MustParseAddr("192.0.2.2"), Port: 2022, User: "root", KnownHosts: "/k", Identities: []string{"/id"}, Bind: "192.0.2.1",
 	}
-	args, _ := buildSSHArgs(t.Context(), sshTask{to: "node2", way: func(_ context.Context, to string) (rpc.SSHWay, error) {
+	args, _ := buildSSHArgs(t.Context(), sshTask{to: "node2", fetchRoute: func(_ context.Context, to string) (rpc.SSHWay, error) {
 		if to != "node2" {
 			t.Errorf("the way to %s", to)
 		}
@@ -63,7 +63,7 @@ func TestSSHUsesRecordedPortWithoutReach(t *testing.T) {
 		return rpc.SSHWay{}, cluster.Errorf(cluster.CodeForbidden, "no reach")
 	}
 	for port, want := range map[uint16]bool{2222: true, 22: false} {
-		task := sshTask{to: "node2", way: forbidden}
+		task := sshTask{to: "node2", fetchRoute: forbidden}
 		task.node.Ports.SSH = port
 		args, _ := buildSSHArgs(t.Context(), task)
 		if got := strings.Join(args, "|"); strings.Contains(got, "|Port=2222|") != want || strings.Contains(got, "Port=22|") || strings.Contains(got, "-F") {

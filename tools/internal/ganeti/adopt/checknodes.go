@@ -22,7 +22,7 @@ func (s *survey) listProblems() (problems []Problem) {
 	for _, n := range s.nodes {
 		problems = append(problems, s.checkNode(n)...)
 	}
-	return slices.Concat(problems, s.checkPersonKey(), s.checkAdmin(), s.checkCluster(), s.checkWayBack(), s.ownLogins)
+	return slices.Concat(problems, s.checkPersonKey(), s.checkAdmin(), s.checkCluster(), s.checkReleasable(), s.failedLogins)
 }
 
 // problemList collects the problems of one node, or of the cluster.

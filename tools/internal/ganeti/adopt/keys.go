@@ -13,16 +13,16 @@ import (
 // Rolekey's SSH keys are enabled, and ends once Ganeti's keys have been removed from authorized_keys on
 // all nodes.
 
-func (s *survey) listSilentNodes() []node {
+func (s *survey) listNodesNotOffering() []node {
 	return s.selectNodes(func(n node) bool { return !n.facts.OffersOwnKey && !s.hasTakenOver() })
 }
 
 func (s *survey) describeOffer() string {
-	return describeIf(len(s.listSilentNodes()) > 0, "Let ssh offer Ganeti's keys beside Rolekey's, until they are retired")
+	return describeIf(len(s.listNodesNotOffering()) > 0, "Let ssh offer Ganeti's keys beside Rolekey's, until they are retired")
 }
 
 func (r *run) offerOwnKeys(ctx context.Context) error {
-	if err := visitNodes(r.listSilentNodes(), func(n node) error { return n.machine.OfferOwnKey(ctx, true) }); err != nil {
+	if err := visitNodes(r.listNodesNotOffering(), func(n node) error { return n.machine.OfferOwnKey(ctx, true) }); err != nil {
 		return err
 	}
 	for i := range r.nodes {

@@ -14,16 +14,16 @@ import (
 	"rolekey/tools/internal/ganeti/status"
 )
 
-// requestLimit is the timeout for requests to Rolekey's master. It allows for an election or for the
+// requestTimeout is the timeout for requests to Rolekey's master. It allows for an election or for the
 // start of a new cluster.
-const requestLimit = time.Minute
+const requestTimeout = time.Minute
 
 // DialedMaster implements Master with a new connection for each call, because the master may move.
 type DialedMaster struct{ SSH host.SSHOptions }
 
 // ReadState implements Master.
 func (m DialedMaster) ReadState(ctx context.Context, cfg ganeti.Config) (State, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestLimit)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 
 	c := rolesync.Dial(cfg, m.SSH, rolesync.AsRoot)
@@ -43,7 +43,7 @@ func (m DialedMaster) ReadState(ctx context.Context, cfg ganeti.Config) (State, 
 
 // StoreAdoption implements Master.
 func (m DialedMaster) StoreAdoption(ctx context.Context, cfg ganeti.Config, mode cluster.GanetiMode) error {
-	ctx, cancel := context.WithTimeout(ctx, requestLimit)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	c := rolesync.Dial(cfg, m.SSH, rolesync.AsRoot)
 	defer c.Close()

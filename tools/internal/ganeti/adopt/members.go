@@ -15,13 +15,13 @@ const sshLeaseOption = "--ssh-lease=30d"
 
 func (s *survey) chooseName() cluster.Name { return cmp.Or(s.state.Info.Name, s.want.Name, s.cfg.Name) }
 
-func (s *survey) describeFounding() string {
+func (s *survey) describeCreation() string {
 	return describeIf(!s.hasCluster(), "Create the cluster %s on %s, with a recovery key and without a pool of candidates to fill", s.chooseName(), s.self)
 }
 
-// foundCluster creates the Rolekey cluster by running "rolekey cluster init" on this machine. This also
+// createCluster creates the Rolekey cluster by running "rolekey cluster init" on this machine. This also
 // completes an init that was interrupted, because the arguments are the same each time.
-func (r *run) foundCluster(ctx context.Context) error {
+func (r *run) createCluster(ctx context.Context) error {
 	args := []string{"cluster", "init", string(r.chooseName()), "--node-name", string(r.Self), "--candidate-pool-size=1", "--ssh-reach=none"}
 	args = appendAddresses(args, r.findNode(r.Self).Node)
 	if r.Mode == cluster.GanetiFull {

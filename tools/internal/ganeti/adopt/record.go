@@ -63,10 +63,10 @@ func (r *run) storeNodeRecords(ctx context.Context) error {
 	})
 }
 
-// checkWayBack returns the problems that would keep "rolekey ganeti release" from handing key
+// checkReleasable returns the problems that would keep "rolekey ganeti release" from handing key
 // management back to Ganeti. If the site's own tools manage the keys, it checks nothing, because
 // takeSurvey has tested the logins with those keys instead.
-func (s *survey) checkWayBack() []Problem {
+func (s *survey) checkReleasable() []Problem {
 	const renew = "/usr/sbin/gnt-cluster renew-crypto --new-ssh-keys"
 	if !s.beginsTakeover() || !s.cfg.ModifySSHSetup {
 		return nil

@@ -20,7 +20,7 @@ type step struct {
 // these two steps, neither Ganeti nor Rolekey would give keys to a node that Ganeti promotes.
 func listSteps(mode cluster.GanetiMode) []step {
 	var (
-		found    = step{describe: (*survey).describeFounding, take: (*run).foundCluster}
+		found    = step{describe: (*survey).describeCreation, take: (*run).createCluster}
 		join     = step{describe: (*survey).describeJoins, take: (*run).joinNodes}
 		settings = step{describe: (*survey).describeSettings, take: (*run).changeSettings}
 		record   = step{describe: (*survey).describeRecord, take: (*run).storeRecord}

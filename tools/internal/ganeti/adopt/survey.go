@@ -32,10 +32,10 @@ type survey struct {
 	keys     ganeti.KeySet
 	state    State // state of the Rolekey cluster; zero if this machine is not in one
 	stateErr error
-	// ownLogins lists the SSH logins between nodes that fail without Rolekey's keys. They are tested
+	// failedLogins lists the SSH logins between nodes that fail without Rolekey's keys. They are tested
 	// with Ganeti's keys if a people-only adoption is about to disable Rolekey's keys, and with the
 	// site's keys if undoing a full adoption would depend on those.
-	ownLogins []Problem
+	failedLogins []Problem
 }
 
 // node is one of Ganeti's nodes together with the results of inspecting it.
@@ -68,10 +68,10 @@ func (a *Adopter) takeSurvey(ctx context.Context) (*survey, error) {
 	}
 
 	if s.want.Mode == cluster.GanetiPeopleOnly && s.hasCluster() && s.state.Info.Rolekey.SSHReach != cluster.ReachNone && !s.isFull() {
-		s.ownLogins = s.tryLogins(ctx, ganeti.GanetiKeys, s.listProvers())
+		s.failedLogins = s.tryLogins(ctx, ganeti.GanetiKeys, s.listProvers())
 	}
 	if s.beginsTakeover() && !cfg.ModifySSHSetup && len(s.indexFacts()) == len(s.nodes) {
-		s.ownLogins = s.tryLogins(ctx, ganeti.SiteKeys, s.listProvers())
+		s.failedLogins = s.tryLogins(ctx, ganeti.SiteKeys, s.listProvers())
 	}
 	return s, ctx.Err()
 }

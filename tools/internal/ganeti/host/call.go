@@ -47,7 +47,7 @@ const (
 	restoreRetired    method = "restore-retired"
 )
 
-func (m method) limitTime() time.Duration {
+func (m method) chooseTimeout() time.Duration {
 	if m == runRolekey || m == proveLogins || m == setModifySSHSetup {
 		return longCall
 	}
@@ -97,7 +97,7 @@ func ServeCall(ctx context.Context, m ganeti.Machine, in io.Reader, out io.Write
 		return errors.New("standard input has no valid call; only \"rolekey ganeti\" on another node runs this command")
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, q.Method.limitTime())
+	ctx, cancel := context.WithTimeout(ctx, q.Method.chooseTimeout())
 	defer cancel()
 	a, err := dispatchCall(ctx, m, q)
 	if err != nil {

@@ -73,7 +73,7 @@ func writeOthersFile(path string, data []byte, mode os.FileMode, check checkFunc
 }
 
 func replaceFile(path string, data []byte, opts atomicfile.Options, check checkFunc) error {
-	if err := makeFolder(filepath.Dir(path), 0o755); err != nil {
+	if err := makeDir(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
 	opts.Check = func() error {
@@ -86,13 +86,13 @@ func replaceFile(path string, data []byte, opts atomicfile.Options, check checkF
 	return atomicfile.Write(path, data, opts)
 }
 
-// makeFolder creates the directory dir with exactly the given mode, regardless of the umask. Missing
+// makeDir creates the directory dir with exactly the given mode, regardless of the umask. Missing
 // parents are created with mode 0755.
-func makeFolder(dir string, mode os.FileMode) error {
+func makeDir(dir string, mode os.FileMode) error {
 	if atomicfile.Exists(dir) {
 		return nil
 	}
-	if err := makeFolder(filepath.Dir(dir), 0o755); err != nil {
+	if err := makeDir(filepath.Dir(dir), 0o755); err != nil {
 		return err
 	}
 	if err := os.Mkdir(dir, mode); err != nil && !errors.Is(err, fs.ErrExist) {

@@ -55,7 +55,7 @@ func (l *Local) setFlag(ctx context.Context, lock *os.File, value bool) error {
 	}
 
 	return runSteps(
-		func() error { return makeFolder(l.inState(""), 0o755) },
+		func() error { return makeDir(l.inState(""), 0o755) },
 		func() error {
 			return l.keepTimer(ctx, func() error { return l.runFlagScript(ctx, lock, strconv.FormatBool(value)) })
 		},

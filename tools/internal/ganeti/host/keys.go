@@ -67,7 +67,7 @@ func (l *Local) EnsureKeys(ctx context.Context, keyType string, bits int) (keys 
 	}
 
 	err = l.changeFiles(ctx, func() (err error) {
-		if err = makeFolder(l.inRootSSH(""), 0o700); err != nil {
+		if err = makeDir(l.inRootSSH(""), 0o700); err != nil {
 			return err
 		}
 		if keys.Root, err = ensureKeyPair(ctx, l.inRootSSH("id_"+keyType), keyType, bits); err != nil {

@@ -58,7 +58,7 @@ func (r *Remote) call(ctx context.Context, q request) (answer, error) {
 		return answer{}, err
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, q.Method.limitTime()+2*endPatience)
+	ctx, cancel := context.WithTimeout(ctx, q.Method.chooseTimeout()+2*killDelay)
 	defer cancel()
 
 	result, err := r.runSSH(ctx, r.opts, input)
@@ -100,7 +100,7 @@ func decodeAnswer(node cluster.Name, r ganeti.Result) (a answer, err error) {
 
 	switch {
 	case !found || !whole:
-		return answer{}, explainSilence(node, r)
+		return answer{}, explainMissingAnswer(node, r)
 	case json.Unmarshal([]byte(line), &a) != nil:
 		return answer{}, fmt.Errorf("%s %w: its answer is not valid; install version %s there", node, ganeti.ErrNoRolekey, buildinfo.Version())
 	case a.Unsupported:
@@ -111,7 +111,7 @@ func decodeAnswer(node cluster.Name, r ganeti.Result) (a answer, err error) {
 	return a, nil
 }
 
-func explainSilence(node cluster.Name, r ganeti.Result) error {
+func explainMissingAnswer(node cluster.Name, r ganeti.Result) error {
 	switch r.Code {
 	case exitSSHFailed:
 		return fmt.Errorf("%s %w: %s", node, ganeti.ErrUnreachable, describeFailure(r))

@@ -19,11 +19,11 @@ import (
 
 // Timeouts and output size limits for running programs and for calls to other machines.
 const (
-	shortCall   = 2 * time.Minute
-	longCall    = 10 * time.Minute // timeout for calls that may wait for jobs
-	endPatience = 10 * time.Second // grace period between SIGTERM and SIGKILL
-	maxOutput   = 16 << 20
-	maxMessage  = 600
+	shortCall  = 2 * time.Minute
+	longCall   = 10 * time.Minute // timeout for calls that may wait for jobs
+	killDelay  = 10 * time.Second // grace period between SIGTERM and SIGKILL
+	maxOutput  = 16 << 20
+	maxMessage = 600
 )
 
 const hostKeyRefused = "Host key verification failed"
@@ -33,7 +33,7 @@ func newCommand(ctx context.Context, program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Env = os.Environ()
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-	cmd.WaitDelay = endPatience
+	cmd.WaitDelay = killDelay
 	return cmd
 }
 

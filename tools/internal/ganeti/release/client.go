@@ -15,10 +15,10 @@ import (
 )
 
 const (
-	// readLimit is the timeout for one read request. It is short because "rolekey ganeti release" can
+	// readTimeout is the timeout for one read request. It is short because "rolekey ganeti release" can
 	// continue without an answer from Rolekey's master.
-	readLimit   = 15 * time.Second
-	changeLimit = 5 * time.Minute
+	readTimeout   = 15 * time.Second
+	changeTimeout = 5 * time.Minute
 )
 
 // Client implements Cluster with the remote API.
@@ -33,7 +33,7 @@ var errNoMajority = cluster.Errorf(cluster.CodeNoQuorum, "Rolekey has no majorit
 // the error, but still tries to fill out from this node's masterd. An answer that no majority has
 // confirmed also yields an error. known reports whether out was filled.
 func (c Client) read(ctx context.Context, path string, out any) (known bool, err error) {
-	limited, cancel := context.WithTimeout(ctx, readLimit)
+	limited, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 
 	err = c.Master.Get(limited, path, out)
@@ -43,10 +43,10 @@ func (c Client) read(ctx context.Context, path string, out any) (known bool, err
 	case err == nil:
 		return true, nil
 	case errors.Is(err, context.DeadlineExceeded):
-		err = cluster.Errorf(cluster.CodeNoQuorum, "no master of Rolekey has answered within %s", readLimit)
+		err = cluster.Errorf(cluster.CodeNoQuorum, "no master of Rolekey has answered within %s", readTimeout)
 	}
 
-	limited, cancel = context.WithTimeout(ctx, readLimit)
+	limited, cancel = context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	return c.Here.Get(limited, path, out) == nil, err
 }
@@ -55,7 +55,7 @@ func (c Client) read(ctx context.Context, path string, out any) (known bool, err
 // Unlike read, it accepts an answer that no majority has confirmed, so it is meant for lists that are
 // only shown to the user.
 func (c Client) readLatest(ctx context.Context, path string, out any) error {
-	limited, cancel := context.WithTimeout(ctx, readLimit)
+	limited, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	if c.Here.Get(limited, path, out) == nil {
 		return nil
@@ -109,7 +109,7 @@ func (c Client) listGrants(ctx context.Context) (names []string, err error) {
 // StopSSH implements Cluster. The master refuses --ssh-reach=none while the adoption's mode is "full",
 // so StopSSH first changes the mode to "people only".
 func (c Client) StopSSH(ctx context.Context, record wire.Ganeti) ([]cluster.Name, error) {
-	ctx, cancel := context.WithTimeout(ctx, changeLimit)
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 
 	if record.Mode == cluster.GanetiFull {
@@ -144,7 +144,7 @@ func (c Client) runJob(ctx context.Context, path string, request any) ([]cluster
 
 // EndAdoption implements Cluster.
 func (c Client) EndAdoption(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, changeLimit)
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	if err := c.Master.Call(ctx, http.MethodDelete, "/2/ganeti", nil, nil); err != nil {
 		return fmt.Errorf("delete the record of the adoption: %w", err)

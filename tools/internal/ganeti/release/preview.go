@@ -65,15 +65,15 @@ func (r *run) printLosses(ctx context.Context) {
 		r.Print("People who lose their access: %s", cmp.Or(strings.Join(people, ", "), "none"))
 		r.Print("Grants whose files are deleted: %s", cmp.Or(strings.Join(grants, ", "), "none"))
 	}
-	if names := r.listNodesWithoutOwnKey(); len(names) > 0 {
+	if names := r.listNodesWithoutEmergencyKey(); len(names) > 0 {
 		r.Print("Warning: no SSH key but Ganeti's will log in as root on %s. Put one of your own into authorized_keys first.", strings.Join(names, ", "))
 	}
 }
 
-// listNodesWithoutOwnKey returns the nodes on which the administrator has no emergency key, meaning an
+// listNodesWithoutEmergencyKey returns the nodes on which the administrator has no emergency key, meaning an
 // unrestricted key for root that belongs to neither Ganeti nor Rolekey. "noded leave" does not warn
 // about these nodes, because it mistakes Ganeti's keys for the administrator's.
-func (s *survey) listNodesWithoutOwnKey() (names []string) {
+func (s *survey) listNodesWithoutEmergencyKey() (names []string) {
 	known := ganeti.CollectKeys(s.cfg, s.facts)
 	for _, n := range s.listReached() {
 		if len(known.ListEmergencyKeys(s.facts[n.Name])) == 0 {

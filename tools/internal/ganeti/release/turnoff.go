@@ -26,7 +26,7 @@ func (r *run) turnOff(ctx context.Context) error {
 			return nil
 		}
 	case r.Leave:
-		r.noteStrangers(ctx)
+		r.reportNonGanetiMembers(ctx)
 	case !r.endAdoption(ctx):
 		return ctx.Err()
 	}
@@ -206,15 +206,15 @@ func leaveCluster(ctx context.Context, m ganeti.Machine) error {
 	return err
 }
 
-// noteStrangers adds to r.open each Rolekey node that is not a Ganeti node. The command reaches
+// reportNonGanetiMembers adds to r.open each Rolekey node that is not a Ganeti node. The command reaches
 // machines through Ganeti's ssh, so it cannot make these nodes leave the cluster.
-func (r *run) noteStrangers(ctx context.Context) {
-	for _, name := range r.listStrangers(ctx) {
+func (r *run) reportNonGanetiMembers(ctx context.Context) {
+	for _, name := range r.listNonGanetiMembers(ctx) {
 		r.addOpen(name, "run there: noded leave --yes-do-it", "is a member of Rolekey's cluster but no node of Ganeti, so it has not left")
 	}
 }
 
-func (r *run) listStrangers(ctx context.Context) (names []cluster.Name) {
+func (r *run) listNonGanetiMembers(ctx context.Context) (names []cluster.Name) {
 	members, err := r.rolekey.ListMembers(ctx)
 	if err != nil {
 		r.Print("Rolekey's members cannot be listed. On any that is no node of Ganeti, run: noded leave --yes-do-it")

@@ -198,7 +198,7 @@ func (end *JobEnd) explainHidden(job int64) {
 func (c *Conn) readFindings(ctx context.Context, job int64) (finding.List, error) {
 	// Use a new timeout, because the caller's may be as short as headStart and may already have
 	// expired.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lostLimit)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shortCallLimit)
 	defer cancel()
 	var j wire.Job
 	err := c.GetOnce(ctx, fmt.Sprintf("/2/jobs/%d", job), &j)

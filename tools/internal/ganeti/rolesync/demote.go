@@ -10,16 +10,16 @@ import (
 	"rolekey/cluster"
 )
 
-// retakeRoles makes a new plan and retries the demotions that were refused, which earlier lists. If
+// retryDemotions makes a new plan and retries the demotions that were refused, which earlier lists. If
 // they would still fail for lack of a majority, it returns earlier without trying.
-func (r *run) retakeRoles(ctx context.Context, earlier []Issue) (refused []Issue, err error) {
+func (r *run) retryDemotions(ctx context.Context, earlier []Issue) (refused []Issue, err error) {
 	if err := r.replan(ctx); err != nil {
 		return nil, err
 	}
 	if !r.plan.KeepsMaster && len(r.predictRefusals()) == len(earlier) {
 		return earlier, nil
 	}
-	return r.takeRoles(ctx, false)
+	return r.runDemotions(ctx, false)
 }
 
 // predictRefusals checks whether all planned demotions are bound to fail because too few voters are
@@ -47,10 +47,10 @@ func (r *run) predictRefusals() (refused []Issue) {
 	return refused
 }
 
-// takeRoles performs the planned demotions, and returns an issue for each one that is refused. If
+// runDemotions performs the planned demotions, and returns an issue for each one that is refused. If
 // Rolekey's master is to be demoted, it first transfers leadership to another node. If isRepeated is
 // set, it does not submit the jobs when all of them are expected to fail.
-func (r *run) takeRoles(ctx context.Context, isRepeated bool) (refused []Issue, err error) {
+func (r *run) runDemotions(ctx context.Context, isRepeated bool) (refused []Issue, err error) {
 	if r.plan.KeepsMaster && len(r.Promoted) > 0 {
 		// Plan again, since a node that was just promoted may be the best choice for the new master.
 		if err := r.replan(ctx); err != nil {

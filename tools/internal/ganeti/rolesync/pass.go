@@ -14,9 +14,9 @@ const (
 	// the lock may itself be waiting for the Ganeti job that runs the hook.
 	hookLockLimit = 3 * time.Second
 	lockLimit     = 2 * time.Minute
-	// lostLimit is a shorter timeout than callLimit. It limits the wait for Rolekey's master when this
+	// shortCallLimit is a shorter timeout than callLimit. It limits the wait for Rolekey's master when this
 	// node has had no contact with a master for a while, and also some individual reads.
-	lostLimit = 10 * time.Second
+	shortCallLimit = 10 * time.Second
 )
 
 // ErrBusy is returned if Pass.Run times out while waiting for Machine.Lock.
@@ -120,7 +120,7 @@ func (p Pass) copyRoles(ctx context.Context, cfg ganeti.Config, opts Options) (R
 
 	plan := MakePlan(cfg, v)
 	mustReport := p.Target.mayHaveLostRole(cfg) || p.Target.hasChanged(cfg, plan, p.Unreported.listJobs())
-	switch settled := p.isSettled(plan, v) && !mustReport; {
+	switch settled := p.isUpToDate(plan, v) && !mustReport; {
 	case plan.Ignored != "" && confirmed:
 		return Result{Ignored: plan.Ignored}, nil
 	case settled && !confirmed && (!p.Hook || p.MayDemote):
@@ -130,7 +130,7 @@ func (p Pass) copyRoles(ctx context.Context, cfg ganeti.Config, opts Options) (R
 	case settled && !p.Hook:
 		return Result{Open: plan.Blocked}, nil
 	case !confirmed:
-		opts.ReachLimit = lostLimit
+		opts.ReachLimit = shortCallLimit
 	}
 
 	r, err := p.callMaster(ctx, cfg, opts)
@@ -145,7 +145,7 @@ func (p Pass) copyRoles(ctx context.Context, cfg ganeti.Config, opts Options) (R
 // shows no difference from Ganeti but no majority confirms its state. That masterd may be cut off from
 // a working cluster, and may have missed the promotion of a node that Ganeti has since demoted.
 func (p Pass) checkWithMaster(ctx context.Context, cfg ganeti.Config, opts Options) (Result, error) {
-	opts.ReachLimit = lostLimit
+	opts.ReachLimit = shortCallLimit
 	r, err := p.callMaster(ctx, cfg, opts)
 	if isUnreached(err) && !r.Stored && ctx.Err() == nil {
 		err = errNoMajority
@@ -154,14 +154,14 @@ func (p Pass) checkWithMaster(ctx context.Context, cfg ganeti.Config, opts Optio
 }
 
 func (p Pass) observeHere(ctx context.Context) (View, bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, lostLimit)
+	ctx, cancel := context.WithTimeout(ctx, shortCallLimit)
 	defer cancel()
 	return p.Machine.ObserveHere(ctx)
 }
 
-// isSettled reports whether there is nothing to do, so that the master need not be called. In a hook,
+// isUpToDate reports whether there is nothing to do, so that the master need not be called. In a hook,
 // outstanding promotions are ignored, because the periodic sync retries failed promotions.
-func (p Pass) isSettled(plan Plan, v View) bool {
+func (p Pass) isUpToDate(plan Plan, v View) bool {
 	promotes := len(plan.Promote)+len(plan.PromoteLast) > 0
 	return plan.Ignored == "" && !plan.Store && !plan.TakesRoles() && len(v.ActiveJobs) == 0 && (p.Hook || !promotes)
 }

@@ -260,7 +260,7 @@ func TestWithoutAMajority(t *testing.T) {
 		}
 		w.setCandidates(1, 2)
 		began = w.Now()
-		if _, err := w.runPass(true); cluster.CodeOf(err) != cluster.CodeNoQuorum || w.Now()-began > lostLimit {
+		if _, err := w.runPass(true); cluster.CodeOf(err) != cluster.CodeNoQuorum || w.Now()-began > shortCallLimit {
 			t.Errorf("the hook, after %s: %v", w.Now()-began, err)
 		}
 		w.Heal()

@@ -66,12 +66,12 @@ func (r *run) finishPromotions(ctx context.Context, limit time.Duration) {
 	r.pending = nil
 }
 
-// promoteSilent tries to promote nodes that did not answer the master's last call. If skip is set, it
+// promoteUnresponsive tries to promote nodes that did not answer the master's last call. If skip is set, it
 // only adds an issue for each node to r.Open.
-func (r *run) promoteSilent(ctx context.Context, nodes []cluster.Name, skip bool) {
+func (r *run) promoteUnresponsive(ctx context.Context, nodes []cluster.Name, skip bool) {
 	if !skip {
 		r.submitPromotions(ctx, nodes)
-		r.finishPromotions(ctx, silentLimit)
+		r.finishPromotions(ctx, unresponsiveLimit)
 		return
 	}
 	for _, node := range nodes {

@@ -50,7 +50,7 @@ func (r *run) reportTarget(ctx context.Context) {
 	}
 
 	var list remaining.List
-	err := callWithin(ctx, lostLimit, func(ctx context.Context) (err error) {
+	err := callWithin(ctx, shortCallLimit, func(ctx context.Context) (err error) {
 		list, err = r.cluster.ListRemaining(ctx)
 		return err
 	})

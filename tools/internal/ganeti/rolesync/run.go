@@ -37,12 +37,12 @@ type JobEnd struct {
 // Timeouts for requests to Rolekey's master. When the sync runs as a hook, they also determine how long
 // Ganeti's command is blocked.
 const (
-	callLimit      = 20 * time.Second
-	headStart      = 3 * time.Second  // how long to wait for promotions before starting demotions
-	promotionLimit = 30 * time.Second // total wait for all promotions
-	silentLimit    = 10 * time.Second // total wait for the promotions of unresponsive nodes
-	moveLimit      = 20 * time.Second
-	demotionLimit  = 60 * time.Second // total wait for all demotions
+	callLimit         = 20 * time.Second
+	headStart         = 3 * time.Second  // how long to wait for promotions before starting demotions
+	promotionLimit    = 30 * time.Second // total wait for all promotions
+	unresponsiveLimit = 10 * time.Second // total wait for the promotions of unresponsive nodes
+	moveLimit         = 20 * time.Second
+	demotionLimit     = 60 * time.Second // total wait for all demotions
 )
 
 // Options changes what Run does.
@@ -166,13 +166,13 @@ func (r *run) changeRoles(ctx context.Context, opts Options) error {
 	r.awaitPromotions(ctx, headStart)
 
 	isRepeated := opts.SkipSilent && !r.Stored && len(r.Promoted) == 0 && !r.hasTargetChanged()
-	refused, err := r.takeRoles(ctx, isRepeated)
+	refused, err := r.runDemotions(ctx, isRepeated)
 	if err != nil {
 		return err
 	}
 	r.finishPromotions(ctx, promotionLimit)
 	if len(refused) > 0 {
-		if refused, err = r.retakeRoles(ctx, refused); err != nil {
+		if refused, err = r.retryDemotions(ctx, refused); err != nil {
 			return err
 		}
 	}
@@ -180,7 +180,7 @@ func (r *run) changeRoles(ctx context.Context, opts Options) error {
 	if err := r.awaitOtherJobs(ctx); err != nil {
 		return err
 	}
-	r.promoteSilent(ctx, silent, opts.SkipSilent && !r.Stored)
+	r.promoteUnresponsive(ctx, silent, opts.SkipSilent && !r.Stored)
 	return ctx.Err()
 }
 

@@ -14,9 +14,9 @@ import (
 // This file builds tasks. A task is a line of output that tells the administrator what to do in Rolekey
 // after a change in Ganeti.
 
-// needsRoot reports whether the finding f should be shown to the administrator as a task. Warnings and
+// needsAttention reports whether the finding f should be shown to the administrator as a task. Warnings and
 // errors are shown, except where the cases below decide otherwise.
-func (r *run) needsRoot(f finding.Finding) bool {
+func (r *run) needsAttention(f finding.Finding) bool {
 	switch f.Code {
 	case "reload-by-hand": // shown even if it is only a notice
 		return true
@@ -45,7 +45,7 @@ func (r *run) selectTasks(list finding.List, late []cluster.Name) (tasks finding
 	isUnnamed := func(node string) bool { return !slices.Contains(late, cluster.Name(node)) }
 	for _, f := range list {
 		isNamed := f.Code == "remaining-unreachable" && len(late) > 0 && !slices.ContainsFunc(f.ListNames(finding.KindNode), isUnnamed)
-		if !isNamed && r.needsRoot(f) {
+		if !isNamed && r.needsAttention(f) {
 			tasks = append(tasks, f)
 		}
 	}

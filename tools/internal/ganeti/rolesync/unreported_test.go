@@ -118,7 +118,7 @@ func TestWarningsArePassedOnUnlessListed(t *testing.T) {
 		{"roots-rotating", "online", false},
 	} {
 		f := finding.Finding{Code: c.code, Severity: finding.Warning, Subjects: finding.AboutNode(c.node, "")}
-		if got := r.needsRoot(f); got != c.want {
+		if got := r.needsAttention(f); got != c.want {
 			t.Errorf("%s on %s: got %t, want %t", c.code, c.node, got, c.want)
 		}
 	}

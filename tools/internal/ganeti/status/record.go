@@ -31,7 +31,7 @@ func (u Upkeep) Dismiss(ctx context.Context, fingerprints []string) error {
 		}
 	}
 
-	if err := u.spreadRecord(ctx, r.Survey, fingerprints); err != nil {
+	if err := u.distributeRecord(ctx, r.Survey, fingerprints); err != nil {
 		return err
 	}
 
@@ -66,9 +66,9 @@ func (s Survey) planRecord(dismissed []string) ganeti.Record {
 	return next
 }
 
-// spreadRecord writes the current takeover record (see planRecord) to the nodes that do not have it,
+// distributeRecord writes the current takeover record (see planRecord) to the nodes that do not have it,
 // such as new nodes. It does nothing unless the adoption's mode is "full".
-func (u Upkeep) spreadRecord(ctx context.Context, s Survey, dismissed []string) error {
+func (u Upkeep) distributeRecord(ctx context.Context, s Survey, dismissed []string) error {
 	record := s.planRecord(dismissed)
 	lacking := slices.DeleteFunc(slices.Sorted(maps.Keys(s.Facts)), func(n cluster.Name) bool {
 		return !s.Facts[n].KeepsRecord || s.Facts[n].Record.Changed.Equal(record.Changed)

@@ -62,7 +62,7 @@ type Report struct {
 func (src Source) Check(ctx context.Context) (r Report, err error) {
 	for attempt := 1; ; attempt++ {
 		last := r.Survey
-		if r, err = src.checkOnce(ctx, last.Failures); err != nil || r.IsOlder() || !slices.ContainsFunc(r.Findings, mayPass) {
+		if r, err = src.checkOnce(ctx, last.Failures); err != nil || r.IsOlder() || !slices.ContainsFunc(r.Findings, mayBeTransient) {
 			return r, err
 		}
 
@@ -80,9 +80,9 @@ func (src Source) Check(ctx context.Context) (r Report, err error) {
 	}
 }
 
-// mayPass reports whether f is an error that may be transient, because a role change in progress can
+// mayBeTransient reports whether f is an error that may be transient, because a role change in progress can
 // cause it.
-func mayPass(f finding.Finding) bool {
+func mayBeTransient(f finding.Finding) bool {
 	code := wire.GanetiCode(f.Code)
 	return f.Severity == finding.Error && (code == wire.GanetiCertsStale || code == wire.GanetiRoleDiffers)
 }

@@ -94,7 +94,7 @@ func (u Upkeep) Run(ctx context.Context) (setUp []cluster.Name, open []rolesync.
 		err = u.Store(ctx, r.ListRecords())
 	}
 	if err == nil {
-		err = u.spreadRecord(ctx, r.Survey, nil)
+		err = u.distributeRecord(ctx, r.Survey, nil)
 	}
 	if err == nil {
 		err = atomicfile.Write(u.locateStamp(), []byte(makeStamp(r.Config, r.View)), atomicfile.Derived(0o600))
