@@ -6,9 +6,9 @@ import (
 	"rolekey/internal/newer"
 )
 
-// ReadFormat is like ReadJSON, for a document with a "format" version field. If that version is greater
-// than known, the error says that a newer release wrote the file, instead of complaining about unknown
-// fields.
+// ReadFormat is like ReadJSON, for a document with a "format" version field. The integer argument is
+// the highest version that the caller supports. For a higher version, the error says that a newer
+// release wrote the file, instead of complaining about unknown fields.
 func ReadFormat(path string, known int, into any) (ok bool, err error) {
 	text, err := ReadSmall(path)
 	if err != nil {
