@@ -163,8 +163,9 @@ func (l *Log) Reopen() {
 	l.poke()
 }
 
-// Start runs the log in the background until stop is called. It logs the daemon's start and stop, with
-// software as the daemon's version. Call stop after everything that writes to the log has finished.
+// Start runs the log in the background, and returns a function that stops the log. Call that function
+// after all writers have finished. The daemon's start and stop are logged as events, with the string
+// argument as the daemon's version.
 func (l *Log) Start(ctx context.Context, software string) (stop func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	ended := make(chan error, 1)

@@ -20,8 +20,8 @@ const (
 )
 
 // Tail returns the newest n lines of the log at path (at most MaxTail), in chronological order. It
-// omits unreadable lines and lines older than since. more reports whether the file may have older
-// matching lines that were not returned. Rotated files are not read.
+// omits unreadable lines, and lines from before the given time. The boolean result is true if the file
+// may have further, older lines that match. Rotated files are not read.
 func Tail(path string, n int, since time.Time) (lines []json.RawMessage, more bool, err error) {
 	text, whole, err := readEnd(path)
 	if err != nil {
