@@ -41,8 +41,9 @@ var ownSourceVersion = sync.OnceValue(func() string {
 	return formatVersion(sourceVersion, findCommitTime(archiveTime, settings))
 })
 
-// findCommitTime returns the commit time from archived, which "git archive" fills in, or else from Go's
-// build settings. It returns the zero time if neither has it.
+// findCommitTime returns the time of the source tree's commit. It prefers the first argument, a
+// timestamp that "git archive" fills in, and falls back to Go's build settings. If both lack a time,
+// the result is zero.
 func findCommitTime(archived string, settings []debug.BuildSetting) time.Time {
 	if seconds, err := strconv.ParseInt(strings.TrimSpace(archived), 10, 64); err == nil {
 		return time.Unix(seconds, 0)
