@@ -32,9 +32,10 @@ func FormatFetch(account, node string) string {
 // whether the node uses a shared account instead.
 const SharedAccountNote = "with a shared account, use ssh ACCOUNT@NODE sudo cat"
 
-// FormatCertUpdate returns a shell command that replaces the CA certificate in file, and keeps the
-// person's certificate that precedes it. fetch is a command that prints the new CA certificate. If
-// fetch fails, the file is left unchanged.
+// FormatCertUpdate returns a shell command that updates a person's certificate file. The file holds the
+// person's certificate followed by the CA certificate, and only the CA certificate is replaced. The
+// second argument is a command that prints the new CA certificate. If that command fails, the file is
+// left unchanged.
 func FormatCertUpdate(file, fetch string) string {
 	return fmt.Sprintf("openssl x509 -in %[1]s >%[2]s && %[3]s | openssl x509 >>%[2]s && mv %[2]s %[1]s", quoteWord(file), quoteWord(file+".new"), fetch)
 }
