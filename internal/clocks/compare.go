@@ -23,8 +23,8 @@ type Comparison struct {
 	// allowing for measurement error.
 	Differ bool
 	// Wrong lists the clocks that are outvoted. A clock is considered right if it agrees with a
-	// majority of all clocks. It is wrong if the right clocks that differ from it form a majority.
-	// Wrong is empty if there are only two clocks, or no majority.
+	// majority of all clocks. A clock is outvoted if more than half of all clocks are right and differ
+	// from it. The list is empty if there are only two clocks, or if no majority agrees.
 	Wrong []Reading
 	// Common is the median of the clocks that agree with a majority. It is zero if there are no such
 	// clocks.
@@ -60,9 +60,9 @@ func Compare(readings []Reading, limit time.Duration) Comparison {
 	return c
 }
 
-// countDiffering returns, for each element of readings, how many elements of others differ from it by
-// more than limit (see DiffersFrom). It uses binary search instead of comparing every pair, because a
-// cluster can have thousands of nodes.
+// countDiffering compares each reading in the first list with all readings in the second, and counts
+// how many differ from it by more than the limit (see DiffersFrom). The function uses binary search
+// instead of testing every pair, because a cluster can have thousands of nodes.
 func countDiffering(readings, others []Reading, limit time.Duration) []int {
 	var earliest, latest []time.Duration
 	for _, o := range others {
@@ -108,8 +108,8 @@ func (c Comparison) DescribeWrong(r Reading, now time.Time) string {
 		FormatOffset(r.Offset-c.Common.Offset), FormatTime(now.Add(r.Offset)), FormatTime(now.Add(c.Common.Offset)))
 }
 
-// DescribeTimes lists the time that each clock shows when the local clock shows now. If there are more
-// than maxDescribed clocks, it lists only the earliest, the median and the latest.
+// DescribeTimes lists the time that each clock shows, given the time on the local clock. If there are
+// more than maxDescribed clocks, it lists only the earliest, the median and the latest.
 func (c Comparison) DescribeTimes(now time.Time) string {
 	shown := c.Readings
 	if n := len(shown); n > maxDescribed {

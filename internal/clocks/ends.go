@@ -23,8 +23,8 @@ func (m Margin) StateEnd(expiry time.Time) time.Time {
 	return expiry.Add(m.Allowance)
 }
 
-// HasPassed reports whether, at the time now, expiry has passed even on a clock that is slow by
-// m.Allowance plus m.Lag. A zero expiry never passes.
+// HasPassed reports whether the given expiry time has passed, even on a clock that is behind the
+// current time by m.Allowance plus m.Lag. A zero expiry never passes.
 func (m Margin) HasPassed(expiry, now time.Time) bool {
 	return !expiry.IsZero() && !now.Before(expiry.Add(m.Allowance).Add(m.Lag))
 }
@@ -41,9 +41,9 @@ type Margins struct {
 	behind map[cluster.NodeID]Margin
 }
 
-// MakeMargins computes the cluster's margins by comparing the master's clock with others, the recent
-// readings of the other nodes. Unless a majority of clocks agree with the master's, it marks every
-// expiry as uncertain, because expiry times are computed from the master's clock.
+// MakeMargins computes the safety margins for expiry times from recent readings of the other nodes'
+// clocks. Expiry times are based on the master's clock, so they are reliable only if a majority of all
+// clocks agree with that clock. Otherwise MakeMargins marks every expiry as uncertain.
 func MakeMargins(others []Reading, allowance time.Duration) Margins {
 	m := Margins{Common: Margin{Allowance: allowance}, behind: map[cluster.NodeID]Margin{}}
 	var own Reading

@@ -46,10 +46,10 @@ func ListFindings(readings []Reading, allowance time.Duration, now time.Time) (l
 	return list
 }
 
-// ReportLapse returns a finding that node's clock may be far ahead. It is for a node that cannot read
-// any other clock, and whose own certificate appears to have expired too long ago for a renewal. A
-// wrong clock would explain both, since the node would also reject all other nodes' certificates as
-// expired.
+// ReportLapse returns a finding that the given node's clock may be far ahead. It is used when two
+// symptoms occur together. The node's own certificate appears to have expired too long ago for a
+// renewal, and the node cannot read any other clock. A wrong clock explains the second symptom too,
+// because the node would reject all other nodes' certificates as expired.
 func ReportLapse(node cluster.Name, now, expiry time.Time) finding.Finding {
 	return finding.Finding{
 		Code:     CodeDiffer,

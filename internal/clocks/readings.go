@@ -17,9 +17,9 @@ type Reading struct {
 	Error  time.Duration // the true offset is at most this far from Offset
 }
 
-// MakeReading computes a clock reading from a call in which node reported its time. arrived is the
-// local time at which the answer came, and took is the duration of the call. The node read its clock at
-// an unknown moment during the call, so the error is half of took.
+// MakeReading computes a clock reading from a call to a node. It takes the time that the node reported,
+// the local time at which the answer arrived, and the duration of the call. The node read its clock at
+// an unknown moment during the call, so the measurement error is half of that duration.
 func MakeReading(node cluster.Name, reported, arrived time.Time, took time.Duration) Reading {
 	offset := reported.Round(0).Sub(arrived.Round(0).Add(-took / 2))
 	return Reading{Node: node, Offset: min(max(offset, -maxOffset), maxOffset), Error: took / 2}
