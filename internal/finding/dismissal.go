@@ -5,11 +5,13 @@ import (
 	"strings"
 )
 
-// A dismissal is a remedy whose command permanently hides entries from the list of remaining access.
-// The command must therefore cover exactly the entries that are displayed above it: a single finding
-// lists only its own entry IDs, and a group lists the IDs of all its members. A finding with a
-// dismissal is displayed with all its details. If it has too many details for that, or some were
-// dropped, the dismissal is not offered.
+// A dismissal is a remedy whose command permanently hides entries from the list of revoked access that
+// may still work. The user must see everything that the command will hide. The command for a single
+// finding therefore lists only that finding's entry IDs, and the command for a group lists the IDs of
+// all members.
+//
+// For the same reason, a finding with a dismissal is displayed with all its details. The dismissal is
+// left out if there are too many details to display, or if some details were dropped.
 
 // DismissCommand is the command that removes entries from the list of remaining access. It takes the
 // entries' IDs as arguments.
@@ -28,9 +30,9 @@ func (r Remedy) listDismissed() []string {
 	return strings.Fields(strings.TrimPrefix(r.Command, DismissCommand))
 }
 
-// findDismissalCondition returns the Condition of the remedy that dismisses the whole finding, or "" if
-// there is no such remedy. A remedy that dismisses a session is ignored, because it covers only part of
-// the finding.
+// findDismissalCondition looks for a remedy that runs DismissCommand for the whole finding. It returns
+// that remedy's Condition, or "" if there is no such remedy. A command that dismisses a login session
+// is ignored, because it covers only part of the finding.
 func (f Finding) findDismissalCondition() string {
 	for _, r := range f.Remedies {
 		if r.isDismissal() && !strings.HasPrefix(r.Command, DismissCommand+" session-") {

@@ -80,8 +80,9 @@ func isSameStep(a, b Remedy) bool {
 	return isSameButForNode(a, b) || (a.isDismissal() && b.isDismissal() && a.Condition == b.Condition)
 }
 
-// mergeRemedies combines the remedies of a group's members. It keeps the first MaxNamed distinct lists
-// of remedies, and includes each kept remedy for every node that needs it.
+// mergeRemedies combines the remedies of findings that are grouped together. Each finding has a list of
+// remedies, and the first MaxNamed distinct lists are kept. A remedy from those lists is repeated for
+// every node that needs it.
 //
 // The lists are interleaved: all first steps, then all second steps, and so on. This preserves the
 // order of the steps, and keeps remedies with the same condition together.

@@ -2,9 +2,10 @@ package finding
 
 import "slices"
 
-// OmitRepeatedRemedies returns a copy of l for display. If a finding has several remedies and the
-// previous finding has all of them too, they are replaced by "see the commands above". This is common,
-// for example among the findings about one unresponsive node.
+// OmitRepeatedRemedies returns a copy of l for display. Consecutive findings often have the same
+// remedies, for example if they concern one unresponsive node. If a finding has several remedies and
+// shares all of them with the previous finding, the repeated remedies are replaced by "see the commands
+// above".
 func (l List) OmitRepeatedRemedies() List {
 	shown := slices.Clone(l)
 	for i := 1; i < len(l); i++ {

@@ -53,9 +53,9 @@ func nameSubjects(kind Kind, names []string) string {
 	return plural + " " + strings.Join(names, ", ")
 }
 
-// ListDetails returns one line for each distinct detail of f's subjects. A line begins with the
-// subjects that it applies to, unless it applies to all subjects of that kind. If there are too many
-// details (see CountHiddenDetails), a final line counts the rest.
+// ListDetails returns one line for each distinct Detail text of f's subjects. If a detail applies to
+// only some subjects of a kind, such as some of the nodes, the line begins with their names. If there
+// are too many details (see CountHiddenDetails), a final line counts the rest.
 func (f Finding) ListDetails() (lines []string) {
 	details, names := f.indexDetails()
 	more := f.CountHiddenDetails()
@@ -86,8 +86,9 @@ func (f Finding) countDetails() int {
 	return len(details)
 }
 
-// indexDetails groups f's subjects by their detail. details lists each distinct detail as a Subject
-// with an empty Name, and names maps each of these to the names of the subjects that share it.
+// indexDetails groups f's subjects by their Detail text. The first result lists each distinct detail,
+// as a Subject with an empty Name. The second result maps each detail to the names of the subjects that
+// have it.
 func (f Finding) indexDetails() (details []Subject, names map[Subject][]string) {
 	names = map[Subject][]string{}
 	for _, s := range f.Subjects {
