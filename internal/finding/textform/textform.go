@@ -56,8 +56,9 @@ const (
 	UnexpectedStatus = "unexpected answer with status %d"
 )
 
-// ackPrefixes maps fault codes to the prefix of their text in a map acknowledgement. None of these
-// faults keeps the node from enforcing the map. The text of a fault that does must begin with "apply".
+// ackPrefixes gives, by fault code, the prefix of the fault's text when a node acknowledges a map. A
+// node with one of these faults still enforces the map. If a fault prevents enforcement, its text must
+// begin with "apply" instead.
 var ackPrefixes = map[fault.Code]string{
 	fault.MapUnsaved: "current: ", fault.ChainUnsaved: "chain: ", fault.RosterUnsaved: "roster: ",
 	fault.NotDerived: "derive: ", fault.SSHDRefuses: NodeSSHDPrefix,
@@ -169,8 +170,9 @@ func IsUnitDue(problem string) bool { return problem == UnitDue }
 
 // The following formats are used in the logs and results of jobs.
 
-// FormatJobLine formats finding f, which text describes, as a line of a job's log. The line is marked
-// as a notice or a warning; commands keep warnings on the screen and print them even to a pipe.
+// FormatJobLine formats finding f as a line of a job's log, with the given text as the description. The
+// line is marked as a notice or a warning. Commands keep warnings on the screen, and print them even to
+// a pipe.
 //
 // If f mentions people, their names come first. That lets MentionsPerson recognize the line in every
 // release, even if the line is truncated or the job stores no findings.
@@ -483,8 +485,8 @@ func MakeVerifySummary(line string) finding.Finding {
 // not support the requested path.
 func IsUnknownPath(message string) bool { return message == "Not Found" }
 
-// IsUnknownCommand reports whether said, the output of a rolekey program, means that its release does
-// not have the given subcommand.
+// IsUnknownCommand takes the output of a rolekey program, and reports whether the output says that the
+// program lacks the given subcommand.
 func IsUnknownCommand(said, command string) bool {
 	return strings.Contains(said, `unknown command "`+command+`"`)
 }
@@ -493,8 +495,8 @@ func IsUnknownCommand(said, command string) bool {
 // adopt it.
 const obstacleSeparator = "; remedy: "
 
-// FormatObstacle joins the description of a problem that prevents adopting a Ganeti node and its remedy
-// into one line. remedy may be empty.
+// FormatObstacle joins the description of a problem and its remedy into one line. It is for problems
+// that keep Rolekey from adopting a Ganeti node. The remedy may be empty.
 func FormatObstacle(text, remedy string) string {
 	return strings.TrimSuffix(text+obstacleSeparator+remedy, obstacleSeparator)
 }
