@@ -15,8 +15,8 @@ type Catalog struct {
 	to    map[string][]int // for each selector, the indexes of the items that use it
 }
 
-// NewCatalog builds the catalog of all grants in c. The function item converts a grant into an Item, on
-// which it must have called Sealed.
+// NewCatalog builds the catalog of all grants in c. The callback converts a grant into an Item, and
+// must call Item.Sealed before returning it.
 func NewCatalog(c *Config, item func(*Grant) *Item) *Catalog {
 	out := &Catalog{items: make([]*Item, len(c.Grants)), to: map[string][]int{}}
 	for i := range c.Grants {
@@ -41,9 +41,12 @@ type Selection struct {
 // Selection.
 type Selections map[string]*Selection
 
-// For returns the grants that a node receives. facts holds one or more descriptions of that node, such
-// as its current and its confirmed one, and a selector applies only if all of them match it. An offline
-// node receives nothing. The result is cached in known.
+// For returns the grants that a node receives, and caches the result in the given Selections. An
+// offline node receives nothing.
+//
+// The caller may pass several Facts for the same node, such as its current properties and those that
+// the administrator has confirmed. A grant's selector then applies only if it matches all of these
+// Facts.
 func (c *Catalog) For(known Selections, facts ...*Facts) *Selection {
 	var to []string // selectors that match the node and that some grant uses
 	for _, s := range facts[0].Selectors {
@@ -88,8 +91,9 @@ func sumOf(items []*Item) cluster.Digest {
 	return cluster.Digest(sum.Sum(nil))
 }
 
-// Lost returns the certificate grants in s that are missing from next, or that do not provide a
-// certificate there. A nil next is treated as empty.
+// Lost returns the grants that provide a certificate in s, but not in the given later selection. Such a
+// grant is either missing there or has changed its kind. A nil argument is treated as an empty
+// selection.
 func (s *Selection) Lost(next *Selection) (out []*Item) {
 	var has []*Item
 	if next != nil {

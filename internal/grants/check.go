@@ -232,7 +232,7 @@ func (c *Certificate) checkForNodes(at keyPath) error {
 	return c.checkSubject(at, TemplateName, TemplateShortName)
 }
 
-// lastsAtLeast reports whether the lifetime is between least and MaxLifetime.
+// lastsAtLeast reports whether the certificate's lifetime is between the given minimum and MaxLifetime.
 func (c *Certificate) lastsAtLeast(least time.Duration) bool {
 	return c.Seconds >= int64(least/time.Second) && c.Seconds <= int64(MaxLifetime/time.Second)
 }

@@ -53,8 +53,8 @@ func (g *Grant) checkPersonKeys(at keyPath) error {
 	return nil
 }
 
-// checkForPeople validates the certificate settings of a grant for people, including that the subject
-// is valid for each name in people.
+// checkForPeople validates the certificate settings of a grant for people. It also checks that each
+// given person's name yields a valid certificate subject.
 func (c *Certificate) checkForPeople(at keyPath, people []string) error {
 	switch {
 	case !slices.Equal(c.Use, []string{UseClient}):

@@ -8,8 +8,9 @@ import (
 )
 
 // ResolveCheck converts the HOST:PORT value of a grant's "check" key into an address. HOST is
-// localhost, an IP address, or {name}, which becomes the node's address own. It makes no DNS lookup, so
-// that name resolution cannot direct noded to another machine.
+// localhost, an IP address, or {name}. The second argument is the node's own address, which replaces
+// {name}. ResolveCheck makes no DNS lookup, so that name resolution cannot direct noded to another
+// machine.
 func ResolveCheck(check string, own netip.Addr) (netip.AddrPort, error) {
 	text := check
 	host := netip.Addr{}

@@ -49,8 +49,8 @@ func FactsOf(name cluster.Name, addresses []netip.Addr, flags cluster.Flags, tag
 	return Facts{Name: name, Addresses: addresses, Selectors: to}
 }
 
-// Selects reports whether the node gets a grant with the selectors to: it must be online and match at
-// least one of them.
+// Selects reports whether the node gets a grant that has the given selectors. The node must be online
+// and match at least one selector.
 func (f *Facts) Selects(to []string) bool {
 	return f.has(online) && slices.ContainsFunc(to, f.has)
 }
@@ -70,14 +70,15 @@ func (f *Facts) Equal(o *Facts) bool {
 	return f.Name == o.Name && slices.Equal(f.Addresses, o.Addresses) && slices.Equal(f.Selectors, o.Selectors)
 }
 
-// Changed returns the facts of a node that the administrator has confirmed, after a change to the node.
-// f holds the facts that were confirmed before. from and to are the node's actual facts before and
-// after the change, and byRoot tells whether root on the master made it.
+// Changed returns a node's confirmed facts after a change to the node. Confirmed facts are the name,
+// addresses and selectors that the administrator has approved, and f holds their previous values. The
+// first two arguments are the node's actual facts before and after the change. byRoot is true if root
+// on the master made the change.
 //
-// A change by root confirms only what it changes, so a tag that somebody added earlier over the remote
-// API stays unconfirmed. A change by anybody else can only remove selectors, and certificates keep
-// their previous names. If somebody else added the node, f is returned unchanged, because root must
-// confirm such a node as a whole.
+// A change by root confirms only the values that it modifies. For example, a tag that somebody added
+// earlier over the remote API stays unconfirmed. A change by anybody else can only remove selectors,
+// and certificates keep their previous names. If somebody other than root added the node, f is returned
+// unchanged, because root must confirm such a node as a whole.
 func (f Facts) Changed(from, to *Facts, byRoot bool) Facts {
 	if !f.has(ToAll) {
 		return f
@@ -100,9 +101,9 @@ func (f Facts) Changed(from, to *Facts, byRoot bool) Facts {
 	return next
 }
 
-// confirmed returns the values in now that have the administrator's approval after a change. These are
-// the values that were already confirmed (sure) and, if root made the change, the values that it added
-// (not old).
+// confirmed filters a node's values after a change, and returns those that have the administrator's
+// approval. A value v is kept if it was already approved, as reported by sure(v). If root made the
+// change, the newly added values are kept too; for them, old(v) is false.
 func confirmed[T any](now []T, sure, old func(T) bool, byRoot bool) []T {
 	return slices.DeleteFunc(slices.Clone(now), func(v T) bool { return !sure(v) && (!byRoot || old(v)) })
 }

@@ -7,8 +7,8 @@ import (
 	"rolekey/cluster"
 )
 
-// hint returns a "did you mean" suggestion with the word in right that is closest to wrong. If none is
-// similar, it lists all of the valid words.
+// hint takes a misspelled word and the valid words, and returns a "did you mean" suggestion with the
+// closest valid word. If no word is similar, the result lists all valid words.
 func hint(wrong string, right ...string) string {
 	if best := nearest(wrong, right...); best != "" {
 		return "did you mean " + best + "?"
@@ -20,8 +20,8 @@ func hint(wrong string, right ...string) string {
 // "admin:NAME".
 var personWords = []string{"admin", "admins", "administrator", "person", "people", "user"}
 
-// likelySelector returns a hint for the invalid selector wrong: the selector that was probably meant,
-// or else a list of the valid forms.
+// likelySelector returns a hint for an invalid selector. The hint gives the selector that was probably
+// meant, or else lists the valid forms.
 func likelySelector(wrong string) string {
 	kind, name, found := strings.Cut(wrong, ":")
 	if !found {
@@ -53,7 +53,8 @@ func likelySelector(wrong string) string {
 	return "want " + strings.Join([]string{ToAll, ToCandidates, ToRegular, ToTag + "…", ToNode + "…", ToAdmin + "…"}, ", ")
 }
 
-// nearest returns the word in right that is most similar to wrong, or "" if none is similar enough.
+// nearest takes a misspelled word and the valid words. It returns the most similar valid word, or "" if
+// none is similar enough.
 func nearest(wrong string, right ...string) (best string) {
 	if len(wrong) > MaxNameLength {
 		return ""

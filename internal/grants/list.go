@@ -83,8 +83,8 @@ func (l *List) Digest() cluster.Digest {
 	return l.digestWith(sumOf(l.Items))
 }
 
-// digestWith computes the digest of l from its node fields and from items, the combined digest of its
-// items.
+// digestWith computes the digest of l, given the combined digest of l.Items. The result also covers the
+// node's ID, incarnation, name and addresses.
 func (l *List) digestWith(items cluster.Digest) cluster.Digest {
 	head := List{Node: l.Node, Incarnation: l.Incarnation, Name: l.Name, Addresses: l.Addresses}
 	text, _ := json.Marshal(&head) // cannot fail for these types

@@ -28,8 +28,8 @@ func (e edit) isNarrowing() bool {
 	return e.was.Authority() != e.is.Authority() || (e.was.AlsoTrust != "" && !e.is.Trusts(e.was.AlsoTrust))
 }
 
-// PlanMove works out how replacing the grants configuration before with after affects the trust between
-// services. It considers only grants that are in use, as reported by isHeld.
+// PlanMove compares an old and a new grants configuration, and works out how the change affects the
+// trust between services. It considers only grants that are in use, as reported by isHeld.
 func PlanMove(before, after *Config, isHeld func(*Grant) bool) (m Move) {
 	var edits []edit
 	for i := range before.Grants {
@@ -58,9 +58,9 @@ func PlanMove(before, after *Config, isHeld func(*Grant) bool) (m Move) {
 	return m
 }
 
-// selectList determines how the change affects connections in which the service of grant from presents
-// its certificate to the service of grant to. It returns the list in m for that outcome, or nil if such
-// connections are not affected.
+// selectList determines how a change affects connections between the services of two grants. In these
+// connections, the first grant's service presents its certificate to the second grant's service. The
+// result points to the list in m for that outcome, or is nil if the connections are not affected.
 func (m *Move) selectList(from, to edit) *[]string {
 	was, is := from.was.Authority(), from.is.Authority()
 	switch {
@@ -76,9 +76,9 @@ func (m *Move) selectList(from, to edit) *[]string {
 	return &m.Prepared
 }
 
-// mayPresentTo reports whether a service of g could present its certificate to a service of o, judging
-// by their server and client uses. A server grant also matches itself, in order to represent its
-// clients outside the cluster.
+// mayPresentTo reports whether a service of grant g could present its certificate to a service of grant
+// o. The answer depends on whether the certificates are for TLS servers or clients. If g and o are the
+// same server grant, the result is true; o then represents the server's clients outside the cluster.
 func (g *Grant) mayPresentTo(o *Grant) bool {
 	if g.Certificate == nil || o.Certificate == nil {
 		return g.Certificate != nil

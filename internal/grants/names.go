@@ -70,7 +70,8 @@ func CheckUnit(name string) error {
 	return nil
 }
 
-// findDisallowed returns the first character of s that is not in allowed, or "" if there is none.
+// findDisallowed returns the first character of s that is outside the given set of allowed characters,
+// or "" if there is none.
 func findDisallowed(s, allowed string) string {
 	for _, r := range s {
 		if !strings.ContainsRune(allowed, r) {

@@ -9,8 +9,8 @@ import (
 	"rolekey/cluster"
 )
 
-// Qualify expands the node names in c's "node:" selectors to full names, which it looks up with find.
-// Names that match no node are left unchanged, and are returned in sorted order.
+// Qualify expands the node names in c's "node:" selectors to full names, using the given lookup
+// function. Names that match no node are left unchanged, and are returned in sorted order.
 func (c *Config) Qualify(find func(ref string) (cluster.Name, bool)) (unknown []string) {
 	for i := range c.Grants {
 		g := &c.Grants[i]
@@ -110,9 +110,9 @@ func (i *Item) formatNodeValues(l *List) string {
 	return ""
 }
 
-// HasSameContent reports whether item i of list l yields files with the same content as item former of
-// formerList, assuming that the CAs have not changed. It ignores the group, the unit and the check
-// address.
+// HasSameContent reports whether item i yields files with the same content as an earlier item, assuming
+// that the CAs have not changed. l is the list that contains i, and formerList contains the earlier
+// item. The Unix group, the systemd unit and the check address are ignored.
 func (i *Item) HasSameContent(l *List, former *Item, formerList *List) bool {
 	reduce := func(i Item) cluster.Digest {
 		i.Group = ""

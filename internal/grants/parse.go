@@ -32,8 +32,8 @@ func Parse(path, text string) (*Config, error) {
 	return nil, addLine(path, doc, err)
 }
 
-// Locate prefixes err with path. If err is an error of this package about a key of the grants file, it
-// also adds the line number of that key in text.
+// Locate takes the path and the content of a grants file, and prefixes err with the path. If err comes
+// from this package and concerns a key in the file, Locate also adds the key's line number.
 func Locate(path, text string, err error) error {
 	doc, unreadable := strictoml.Parse(path, text)
 	if unreadable != nil {
@@ -88,8 +88,8 @@ func read(doc *strictoml.Document) (*Config, error) {
 	return c, nil
 }
 
-// add stores the table or value that doc has at key in f. It rejects unknown keys and values of the
-// wrong type.
+// add looks up the given key in doc, and stores the key's table or value in f. It rejects unknown keys
+// and values of the wrong type.
 func (f *file) add(doc *strictoml.Document, key []string) error {
 	table := key[0]
 	if table != keyAuthority && table != keyGrant {

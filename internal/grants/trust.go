@@ -32,14 +32,14 @@ type Revocations struct {
 	Serials []Serial  `json:"serials"` // serial numbers of the revoked certificates, sorted
 }
 
-// Backdate is how long before their creation certificates and revocation lists become valid. It allows
-// for machines whose clocks are behind: a server whose revocation list is not yet valid refuses every
-// client.
+// Backdate is the amount by which certificates and revocation lists are backdated: their validity
+// starts this long before their creation. The margin allows for machines whose clocks are behind. A
+// server refuses every client while the server's revocation list is not yet valid.
 const Backdate = time.Hour
 
-// IsDatedAhead reports whether made, the creation time of a certificate or revocation list, is so far
-// in the future that it must be reissued. It is then either not yet valid, or leaves less than half of
-// Backdate as a margin for slow clocks.
+// IsDatedAhead reports whether a certificate or revocation list must be reissued because its creation
+// time, the first argument, lies too far in the future. Such a certificate or list is either not yet
+// valid, or leaves less than half of Backdate as a margin for slow clocks.
 func IsDatedAhead(made, now time.Time) bool { return made.Sub(now) > Backdate/2 }
 
 var errSerial = errors.New("serial number: want 32 lower-case hex digits")
