@@ -56,8 +56,8 @@ var supportedTypes = []string{
 	ssh.KeyAlgoSKED25519, ssh.KeyAlgoSKECDSA256, "ssh-dss",
 }
 
-// otherFormats lists the formats that people supply by mistake instead of an SSH key. mark identifies
-// the format, and cause is the explanation for the user.
+// otherFormats lists the formats that people supply by mistake instead of an SSH key. Each entry has a
+// substring that identifies the format, and an explanation for the user.
 var otherFormats = []struct{ mark, cause string }{
 	{"BEGIN PGP", "it is an OpenPGP key; gpg --export-ssh-key NAME prints its SSH key, if it has one"},
 	{"BEGIN PUBLIC KEY", "it is in OpenSSL's format; ssh-keygen -i -m PKCS8 -f FILE converts RSA and ECDSA keys"},
@@ -138,8 +138,8 @@ func explainLine(text string) error {
 	return fmt.Errorf("%w; want a line such as: ssh-ed25519 AAAA... alice@laptop", ErrNoKey)
 }
 
-// explainKey returns an error that tells the user why the line text was rejected, although it contains
-// at least the start of a key of type name.
+// explainKey returns an error that tells the user why an input line was rejected. It is for lines that
+// contain at least the start of a key. The second argument is the type of that key.
 func explainKey(text, name string) error {
 	if err := checkType(name); err != nil {
 		return err
@@ -163,8 +163,8 @@ func isWholeKey(word string) bool {
 // key. Even a 16384-bit RSA key has fewer than 2800.
 const maxFolded = 4096
 
-// isFolded reports whether lines begins with a valid key that has been broken up by line breaks or
-// spaces, as happens in email.
+// isFolded reports whether the given lines begin with a valid key that has been broken up by line
+// breaks or spaces, as happens in email.
 func isFolded(lines []line) bool {
 	joined := ""
 	parts := 0
