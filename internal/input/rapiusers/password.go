@@ -36,8 +36,8 @@ func HashPassword(password []byte) (cluster.Secret, error) {
 	return computeHash("", password)
 }
 
-// checkPassword checks that password is between least and maxPassword bytes long, and contains only
-// characters that HTTP clients can send.
+// checkPassword checks that a password's length in bytes is between the given minimum and maxPassword.
+// The password must also contain only characters that HTTP clients can send.
 func checkPassword(least int, password []byte) error {
 	switch {
 	case len(password) > maxPassword:
@@ -81,8 +81,7 @@ func computeHash(scheme string, text []byte) (cluster.Secret, error) {
 	return cluster.NewSecret(append([]byte(scheme), h...)), nil
 }
 
-// CheckHash returns an error unless the stored hash kept is a bcrypt hash with a cost of at most
-// maxCost.
+// CheckHash checks that a stored password hash is a bcrypt hash with a cost of at most maxCost.
 func CheckHash(kept cluster.Secret) error {
 	h := bytes.TrimPrefix(kept.Reveal(), []byte(ha1Scheme))
 	cost, err := bcrypt.Cost(h)

@@ -29,8 +29,9 @@ func (l Line) HashPassword() (cluster.Secret, error) {
 // password [options]". The password is plain text, or has a case-insensitive {cleartext} or {HA1}
 // prefix. The options are "read" and "write", separated by commas and optional spaces.
 //
-// An unusable line is reported in problems, and a short password in warnings. These messages give the
-// line number but never quote the line, because in a malformed line any word could be the password.
+// Besides the users, ReadLines returns a warning for each short password, and a problem for each
+// unusable line. These messages give the line number but never quote the line, because in a malformed
+// line any word could be the password.
 func ReadLines(text []byte) (users []Line, warnings, problems []string) {
 	seen := map[string]int{}
 	for n, line := range usertext.Lines(text) {
