@@ -64,8 +64,8 @@ func containsText(file []byte, mark string) bool {
 	return bytes.Contains(text, []byte(mark))
 }
 
-// Open decrypts sealed, an age-encrypted file in binary or armored form, with one of ids. The file must
-// not exceed maxSealed bytes.
+// Open decrypts an age-encrypted file with one of the given identities (private keys). The file may be
+// binary or armored, and must not exceed maxSealed bytes.
 func Open(sealed []byte, ids ...age.Identity) ([]byte, error) {
 	if len(sealed) > maxSealed {
 		return nil, fmt.Errorf("it is larger than %d bytes", maxSealed)

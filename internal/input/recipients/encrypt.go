@@ -20,12 +20,12 @@ import (
 // pgpMessage is the type of an armored OpenPGP message.
 const pgpMessage = "PGP MESSAGE"
 
-// Encrypt encrypts plain into one armored file that each recipient in to can decrypt. The file is an
-// OpenPGP message if all recipients have OpenPGP keys, and otherwise an age file as written by
-// [NewWriter].
+// Encrypt encrypts a secret into one armored file that each of the given recipients can decrypt. The
+// file is an OpenPGP message if all recipients have OpenPGP keys, and otherwise an age file as written
+// by [NewWriter].
 //
-// Encrypt does not check whether a key has expired. If an OpenPGP key has several subkeys, it uses the
-// one that expires last; call [Recipient.At] first to select by date.
+// Encrypt does not check whether a key has expired. If an OpenPGP key has several subkeys, Encrypt uses
+// the subkey that expires last; call [Recipient.At] first to select by date.
 func Encrypt(to []Recipient, plain cluster.Secret) ([]byte, error) {
 	seal := encryptAge
 	if len(to) > 0 && !slices.ContainsFunc(to, func(r Recipient) bool { return r.Kind != OpenPGP }) {
@@ -50,12 +50,12 @@ func encryptAge(to []Recipient, plain []byte) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// NewWriter returns a writer that encrypts its input to all recipients in to, and writes a single age
+// NewWriter returns a writer that encrypts its input to all given recipients, and writes a single age
 // file to w.
 //
-// age does not support OpenPGP keys, so those recipients share an age key that is generated for this
-// file. Its private key is stored in the file's header, encrypted to their OpenPGP keys; see
-// [FindSealedKey].
+// The age format does not support OpenPGP keys. Recipients with such keys therefore share an age key
+// pair that is generated for this file. The private age key is encrypted to their OpenPGP keys, and
+// stored in the file's header; see [FindSealedKey].
 func NewWriter(w io.Writer, to []Recipient) (io.WriteCloser, error) {
 	if len(to) == 0 {
 		return nil, errors.New("no recipient")
@@ -131,8 +131,8 @@ func encryptPGP(to []Recipient, plain []byte) ([]byte, error) {
 		return nil, err
 	}
 
-	// A zero EncryptionTime disables the library's date checks. Config must not be nil, because version
-	// 2 of the encrypted data packet needs it.
+	// A zero EncryptionTime disables the library's date checks. The library needs a non-nil Config if
+	// it writes version 2 of OpenPGP's encrypted data packet.
 	w, err := openpgp.EncryptWithParams(wrapped, keys, nil, &openpgp.EncryptParams{EncryptionTime: new(time.Time), Config: new(packet.Config)})
 	if err != nil {
 		return nil, err

@@ -39,12 +39,12 @@ var otherIdentities = []struct{ mark, cause string }{
 	{"BEGIN ENCRYPTED PRIVATE KEY", "this is an encrypted key in the format PKCS #8: ssh-keygen -p -f FILE rewrites it in OpenSSH's format"},
 }
 
-// Identities parses the private keys in file, for decrypting age files. file holds either age
-// identities, which may have been typed in from a printout, or an SSH private key. Either kind may be
-// protected by a passphrase.
+// Identities parses a file of private keys, for use in decrypting age files. The file holds either an
+// SSH private key or age identities. The age identities may have been typed in from a printout. Either
+// kind of file may be protected by a passphrase.
 //
-// passphrase is called only when needed, and may be nil if there is no way to prompt the user. Errors
-// never quote the file's content.
+// The callback supplies the passphrase, and is called only when needed. It may be nil if there is no
+// way to prompt the user. Errors never quote the file's content.
 func Identities(file []byte, passphrase func() ([]byte, error)) ([]age.Identity, error) {
 	ids, err := guard(func() ([]age.Identity, error) { return readIdentities(file, passphrase) })
 	if err != nil {
@@ -161,8 +161,8 @@ func parseSSHIdentities(text []byte, passphrase func() ([]byte, error)) ([]age.I
 	case err == nil:
 		return []age.Identity{id}, nil
 	case strings.Contains(err.Error(), "unsupported SSH identity"), strings.Contains(err.Error(), "unhandled key type"):
-		// Replace the libraries' messages. The first of them mentions a Go type, which would not help
-		// the user.
+		// Replace the libraries' messages about an unsupported key type. The "unsupported SSH identity"
+		// message mentions a Go type, which would not help the user.
 		return nil, errSSHType
 	}
 	return nil, err

@@ -17,7 +17,8 @@ import (
 	"rolekey/internal/input/usertext"
 )
 
-// MaxKeys is the maximum number of keys in one input text, and in one file that lists its recipients.
+// MaxKeys is the maximum number of keys in one input text. It also limits how many recipient keys a
+// user can specify for a backup or for the recovery key.
 const MaxKeys = 16
 
 var (
@@ -52,11 +53,11 @@ func Accept(text string, now time.Time) (Recipient, error) {
 	return list[0], nil
 }
 
-// AcceptAll parses and validates user-supplied public keys, which may be of mixed kinds and in any of
-// their usual file formats. It returns them in their stored form, without duplicates.
+// AcceptAll parses and validates user-supplied public keys, and returns the keys in their stored form,
+// without duplicates. The keys may be of mixed kinds, and in any of their usual file formats.
 //
-// If any key is unusable, the whole input is rejected. A key is unusable if it has expired, or if a
-// trial encryption to it, or to a subkey that will be used, fails.
+// The whole input is rejected if any key has expired or fails a trial encryption. For an OpenPGP key,
+// the trial covers every subkey that will be used.
 func AcceptAll(text []byte, now time.Time) ([]Recipient, error) {
 	if len(text) > MaxText {
 		return nil, fmt.Errorf("it is larger than %d bytes", MaxText)
@@ -237,8 +238,8 @@ func joinFolded(text string) (Recipient, bool) {
 	return r, err == nil
 }
 
-// parseLoneWord parses word, the normalized content of line, as an age or "openpgp:" key. It returns an
-// error if the line contains a second key.
+// parseLoneWord parses an input line as an age or "openpgp:" key. The arguments are the original line
+// and its normalized content. It returns an error if the line contains a second key.
 func parseLoneWord(line, word string) (Recipient, error) {
 	if len(keyStart().FindAllString(word, 2)) > 1 || otherStart().MatchString(line) {
 		return Recipient{}, errSeveralInLine

@@ -27,7 +27,7 @@ func (s subkey) outlasts(other subkey) bool {
 // prefers them: the newest subkey first, the primary key last.
 func listSubkeys(e *openpgp.Entity) (list []subkey) {
 	// The library cannot list the usable subkeys; it only returns the one that it would choose. So test
-	// each subkey on a copy of the entity that has no other.
+	// each subkey separately, on a copy of e from which all other subkeys are removed.
 	offer := func(subkeys []openpgp.Subkey) {
 		one := *e
 		one.Subkeys = subkeys
@@ -92,8 +92,9 @@ func chooseSubkey(list []subkey, now time.Time) subkey {
 	return findLongest(list)
 }
 
-// dropUnneeded returns the subkeys that chooseSubkey could pick at now or later. It drops expired
-// subkeys, and subkeys whose remaining validity is covered by a more preferred one.
+// dropUnneeded returns the subkeys that chooseSubkey could pick at the given time or later. It drops
+// expired subkeys. It also drops a subkey if a more preferred one is already valid and lasts at least
+// as long.
 func dropUnneeded(list []subkey, now time.Time) (needed []subkey) {
 	for _, s := range list {
 		replaces := func(preferred subkey) bool { return preferred.hasBegun(now) && !s.outlasts(preferred) }
