@@ -15,9 +15,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// A bastion is a node from which people are allowed to log in (--from node:NAME). They can no longer
-// log in from it once it is removed, nor from an address that it gives up. Changing its name or its
-// role does not affect their access.
+// A bastion is a node from which people are allowed to log in (--from node:NAME). Removing the bastion
+// ends that permission. If the bastion gives up an address, logins from that address stop working. A
+// change of the bastion's name or role does not affect anybody's access.
 
 // planRemoval plans the removal of a node. Unless op.Force is set, it refuses to remove the last node
 // from which an administrator can log in to the master.
@@ -48,8 +48,8 @@ func refuseLastBastion(p roles.Plan) error {
 	return e
 }
 
-// warnOfLostAddresses warns about each person who can no longer log in from one of node n's current
-// addresses once they are replaced by addrs.
+// warnOfLostAddresses warns about the effect of replacing node n's addresses with addrs. It reports
+// each person who would lose the permission to log in from one of the old addresses.
 func warnOfLostAddresses(r *engine.Run, n *state.Node, addrs []netip.Addr) {
 	s := r.State()
 	moved := *n

@@ -21,8 +21,10 @@ import (
 )
 
 // runDestroyStep runs after a demotion has been committed. It asks the node to destroy its candidate
-// keys, and waits until raft no longer counts its vote. If the keys are not destroyed, the job reports
-// this and continues: the node may be down or hostile, and the new map has already revoked its role.
+// keys, and waits until raft stops counting the node's vote.
+//
+// The node may be down or hostile, and so may keep its keys. The job then reports the failure and
+// continues, because the new map has already revoked the node's role.
 func runDestroyStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error {
 	warning := destroyKeys(ctx, r, left)
 	err := awaitVoteLoss(ctx, r, left.Node.Name)

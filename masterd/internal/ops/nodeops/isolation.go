@@ -54,9 +54,10 @@ func completeIsolation(ctx context.Context, r *engine.Run, n *state.Node) {
 	logScopedAccess(r, n, r.State().ListScopedAccess(n))
 }
 
-// endIsolation handles a node that has been made master capable again after being in a scope. Once the
-// people with a scope have no access left on the node, it promotes the node if the candidate pool has
-// room.
+// endIsolation runs when an isolated node is made master capable again. Isolation had barred the node
+// from becoming a candidate, so that people whose access is limited to certain nodes could be root
+// there. Once those people have lost all access to the node, endIsolation promotes it if the candidate
+// pool has room.
 func endIsolation(ctx context.Context, r *engine.Run, n *state.Node) {
 	err := confirmIsolation(ctx, r, n, confirmMap)
 	n = r.State().Node(n.UUID)
@@ -87,9 +88,9 @@ func warnOfEnding(r *engine.Run, n *state.Node, why error) {
 	})
 }
 
-// reportIsolation reports the access of scoped people to a node, after a request that sets
-// master_capable but runs no isolation step. This is the case if the request repeats an earlier one or
-// came over the remote API.
+// reportIsolation reports who has access to a node through a scope, which limits a person to certain
+// nodes. It is for requests that set master_capable without running runIsolationStep. Such a request
+// either repeats an earlier one or came over the remote API.
 func reportIsolation(r *engine.Run, p roles.Plan) {
 	switch n := r.State().Node(p.Node); {
 	case n == nil || n.Flags.MasterCapable != p.NewFlags.MasterCapable:
@@ -172,8 +173,9 @@ func logTaggedAccess(r *engine.Run, s *state.State, id cluster.NodeID, tags []st
 	}))
 }
 
-// logScopedAccess logs the people in list who have root access to node n. It warns about people whose
-// scope selects n but gives them no access there.
+// logScopedAccess logs which of the given people have root access to node n. Each of them has a scope
+// that selects n by name or tag. If n is nevertheless excluded from a person's access, logScopedAccess
+// reports a warning instead.
 func logScopedAccess(r *engine.Run, n *state.Node, list []state.ScopedAccess) {
 	verb := "gives"
 	if r.DryRun {

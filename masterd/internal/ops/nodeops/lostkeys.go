@@ -9,9 +9,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// MatchLostKeys returns a predicate that selects the remaining-access entries for keys that were
-// revoked on node n because n left their owners' scopes. It returns nil if n is nil or there are no
-// such keys.
+// MatchLostKeys returns a filter for the list of remaining access. When node n drops out of the set of
+// nodes that a person may access, that person's keys are revoked on n. The filter selects the entries
+// about such keys. It is nil if n is nil or there are no such keys.
 func MatchLostKeys(s *state.State, n *state.Node) func(remaining.Entry) bool {
 	if n == nil {
 		return nil
@@ -31,8 +31,9 @@ func MatchLostKeys(s *state.State, n *state.Node) func(remaining.Entry) bool {
 	}
 }
 
-// previewLostKeys adds to a dry run's preview the access that would remain for keys that are revoked on
-// node n because n leaves a scope. next is the state that the change would produce.
+// previewLostKeys extends the preview of a dry run. If the change takes node n out of a person's scope,
+// that person's keys are revoked on n. previewLostKeys adds the ways in which those keys might still
+// work. The argument next is the state that the change would produce.
 func previewLostKeys(ctx context.Context, r *engine.Run, next *state.State, n *state.Node) {
 	matches := MatchLostKeys(next, n)
 	if matches == nil {

@@ -72,8 +72,10 @@ func modifyNode(ctx context.Context, r *engine.Run, op ops.NodeModifyRequest) (j
 
 // planEndOfMaintenance plans a request for the role "regular". Ganeti's clients send this request to
 // end a node's maintenance, and expect the node to be promoted if the candidate pool has room. This is
-// the one exception to the rule that master_candidate=false leaves a node regular. If the exception
-// does not apply, the plan passed as regular is returned unchanged.
+// the only case in which a request with master_candidate=false promotes a node.
+//
+// The last argument is the plan without a promotion. That plan is returned unchanged if the node is not
+// to be promoted.
 func planEndOfMaintenance(
 	ctx context.Context, r *engine.Run, s *state.State, req roles.Modify, regular roles.Plan,
 ) roles.Plan {

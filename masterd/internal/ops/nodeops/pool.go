@@ -19,8 +19,8 @@ func runPoolStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) er
 }
 
 // FillPool promotes nodes until the pool of master candidates has its configured size, as far as
-// possible. left is the node that has just left the pool, or zero if there is none. That node is not
-// promoted.
+// possible. If a node has just left the pool, the caller passes its ID to keep it from being promoted
+// again. Otherwise the caller passes the zero ID.
 func FillPool(ctx context.Context, r *engine.Run, left cluster.NodeID) error {
 	promote := func(id cluster.NodeID) error { return promoteNode(ctx, r, id) }
 	if promoted := chooseForPool(r, r.State(), promote, left); len(promoted) > 0 {
@@ -35,9 +35,9 @@ func FillPool(ctx context.Context, r *engine.Run, left cluster.NodeID) error {
 	return nil
 }
 
-// PreviewPool reports, for a dry run, the nodes that FillPool would promote in state s. It treats the
-// other nodes that the same command demotes as having left the pool too, because their dry runs do not
-// change the state.
+// PreviewPool reports, for a dry run, the nodes that FillPool would promote in state s. One command may
+// demote several nodes, but a dry run does not record those demotions in the state. PreviewPool
+// therefore treats all of those nodes as having left the pool.
 func PreviewPool(ctx context.Context, r *engine.Run, s *state.State, left cluster.NodeID) {
 	check := func(id cluster.NodeID) error {
 		if err := r.Master.Answers(ctx, id); err != nil {
@@ -50,9 +50,11 @@ func PreviewPool(ctx context.Context, r *engine.Run, s *state.State, left cluste
 	}
 }
 
-// chooseForPool calls try on eligible nodes until enough have succeeded to fill the candidate pool, and
-// returns their names. The nodes in leaving do not count towards the pool. It tries no node if the job
-// came over the remote API and that API is not allowed to promote nodes.
+// chooseForPool picks nodes to fill the candidate pool, and returns their names. It passes eligible
+// nodes to the given callback until enough calls have succeeded. The final arguments are nodes that are
+// leaving the pool, and so do not count towards its size.
+//
+// If the job came over the remote API, nodes are picked only if that API is allowed to promote.
 func chooseForPool(
 	r *engine.Run, s *state.State, try func(cluster.NodeID) error, leaving ...cluster.NodeID,
 ) (chosen []cluster.Name) {

@@ -158,9 +158,11 @@ func createKeys(ctx context.Context, r *engine.Run, id cluster.NodeID) (*state.C
 	return &state.CandidateKeys{Client: []cluster.Digest{cluster.DigestOf(der)}, Signing: keys.Signing, SSH: nodekeys.ListEntryKeys(s, keys.SSH)}, der, nil
 }
 
-// installKeys tells a promoted node to use its candidate certificate, and sends it the candidates'
-// shared SSH key, if there is one. That key is sent only after the promotion has been committed: it is
-// replaced when a node loses the role, but would not be replaced after a failed promotion.
+// installKeys tells a promoted node to use its candidate certificate. If the candidates share an SSH
+// key, installKeys also sends that key to the node.
+//
+// The shared key is sent only after the promotion has been committed. A demotion replaces that key, but
+// a failed promotion does not, so sending it earlier could leave a regular node with a valid key.
 func installKeys(ctx context.Context, r *engine.Run, node *state.Node, cert []byte) error {
 	s := r.State()
 	if n := s.Node(node.UUID); n == nil || n.Keys == nil || !slices.Contains(n.Keys.Client, cluster.DigestOf(cert)) {
@@ -176,9 +178,9 @@ func installKeys(ctx context.Context, r *engine.Run, node *state.Node, cert []by
 	return nil
 }
 
-// checkNotRevoked returns an error if the administrator has revoked the role of node id in a job that
-// was submitted after this one but has overtaken it in the queue. Promoting the node would undo that
-// revocation.
+// checkNotRevoked keeps the current job from undoing a revocation by promoting node id. A job that
+// revokes a role can run ahead of jobs that were submitted earlier. checkNotRevoked returns an error if
+// such a later job, submitted by the administrator, has already revoked the node's role.
 func checkNotRevoked(r *engine.Run, id cluster.NodeID) error {
 	s := r.State()
 	for later := r.Job.ID + 1; later < s.NextJob; later++ {

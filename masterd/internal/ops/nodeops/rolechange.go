@@ -183,7 +183,8 @@ func endUnchanged(ctx context.Context, r *engine.Run, id cluster.NodeID, results
 	if skipsRotation {
 		return json.Marshal(results)
 	}
-	// The node lost its role earlier, but other nodes still accept a shared SSH key that it knows.
+	// The node lost its role earlier, but still knows a shared SSH key of the candidates. Replace that
+	// key, because the other nodes still accept it.
 	left := &engine.Checkpoint{Op: r.Index, Results: results}
 	rotateops.RetireSharedKeys(left, known)
 	return r.Commit(ctx, left, engine.UpdateOnly)

@@ -13,7 +13,9 @@ import (
 )
 
 // checkScopedAccess returns an error if node id must not be promoted because a person with a scope may
-// still be root on it. A node that has left a scope must send a new report that shows no such access.
+// still be root there. A scope limits a person's access to certain nodes. If the node used to be one of
+// them, it must send a new report to show that the access is gone.
+//
 // createKeys calls this function, so the check applies to every promotion.
 func checkScopedAccess(ctx context.Context, r *engine.Run, id cluster.NodeID) error {
 	n := r.State().Node(id)
