@@ -29,9 +29,9 @@ import (
 // StepRenewAuthorities is the job step that renews the service CAs.
 const StepRenewAuthorities roles.StepKind = "renew-authorities"
 
-// phaseTimeout is how long a job keeps waiting in one phase of a CA rotation while no further service
-// confirms the phase. The job uses the timeout grantops.ServicesFailed instead if no service is making
-// progress, or if another job is waiting.
+// phaseTimeout is how long a job waits for the next service to confirm the current phase of a CA
+// rotation. The job uses the timeout grantops.ServicesFailed instead if no service is making progress,
+// or if another job is waiting.
 const phaseTimeout = 30 * time.Second
 
 // maxWaiting is the maximum number of unfinished CA rotations that a job's result describes
@@ -76,15 +76,18 @@ func checkRotation(op ops.RenewRequest, s *state.State) error {
 	return nil
 }
 
-// asksForAll reports whether op requests everything that renew-crypto --all does. Such a request is not
-// treated as a confirmation on behalf of services, because its author has not considered any particular
-// service.
+// asksForAll reports whether op requests everything that renew-crypto --all does.
+//
+// Some services cannot confirm that they have loaded new certificates. A request to renew the service
+// CAs normally counts as the administrator's confirmation for them. A request for everything does not,
+// because its author has not considered any particular service.
 func asksForAll(op ops.RenewRequest) bool {
 	return op.ClusterCertificate && op.SigningKeys && op.GossipKey && op.SSHKeys && op.Authorities
 }
 
-// noteRotation stores op's options for the service CAs in n. A --step request asks for no new root
-// certificate. It records each CA's current stage, so that it can advance the CA from that stage only.
+// noteRotation copies the options that concern service CAs from op into n. A --step request only
+// advances existing rotations, and asks for no new root certificate. For such a request, noteRotation
+// records each CA's current stage, so that the job advances the CA from that stage only.
 func (n *renewal) noteRotation(s *state.State, op ops.RenewRequest) {
 	n.Rotation = rotationOrder{Authority: op.Authority, Now: op.Now, Vouched: op.Authorities && !asksForAll(op)}
 	if !op.Authorities || op.Step {
@@ -100,9 +103,10 @@ func (n *renewal) noteRotation(s *state.State, op ops.RenewRequest) {
 	}
 }
 
-// listOldAuthorities returns the service CAs covered by the renewal that have not received a new root
-// certificate since it began. With --now, it returns every covered CA that still has an old root
-// certificate, because a demotion may have started a gradual rotation in the meantime.
+// listOldAuthorities returns the service CAs that the renewal has yet to renew. Normally, a CA counts
+// as renewed if it has received a new root certificate since the renewal began. With --now, the CA's
+// old root certificates must also be gone. The reason is that a demotion may meanwhile have started a
+// gradual rotation, which keeps the old certificates for a while.
 func (n *renewal) listOldAuthorities(s *state.State) (names []string) {
 	isOld := func(root state.GrantRoot) bool { return slices.Contains(n.Services, cluster.DigestOf(root.Cert)) }
 	for _, a := range rotation.ListAuthorities(s) {
@@ -160,8 +164,9 @@ func (o *rotationOrder) selectRotations(all []grants.Rotation) []grants.Rotation
 	return slices.DeleteFunc(all, func(r grants.Rotation) bool { return !o.coversAuthority(r.Authority) })
 }
 
-// requestRoots starts a rotation of each service CA in names. If the administrator's command serves as
-// the confirmation for services that cannot give one, it first lists those services in a warning.
+// requestRoots starts a rotation of each named service CA. Some services cannot confirm that they have
+// loaded new certificates. If order.Vouched is set, the administrator's command counts as their
+// confirmation, and requestRoots first lists those services in a warning.
 func requestRoots(ctx context.Context, r *engine.Run, d *rotator.Driver, names []string, order *rotationOrder) error {
 	if order.Vouched && warnOfVouched(r, d.Survey(ctx), names) {
 		if err := r.FlushLog(ctx); err != nil {
@@ -247,8 +252,8 @@ func driveRotations(ctx context.Context, r *engine.Run, d *rotator.Driver, order
 		}
 
 		waiting := order.selectRotations(p.Rotations)
-		// Each service that confirms the phase resets the timeout, because three restarts in sequence
-		// already take longer than phaseTimeout.
+		// Reset the timeout whenever another service confirms the phase. A service is restarted on one
+		// node at a time, and as few as three restarts can take longer than phaseTimeout.
 		if n := countAwaited(waiting); err == nil && n < fewest {
 			moved = time.Now()
 			fewest = n

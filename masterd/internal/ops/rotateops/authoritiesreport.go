@@ -69,9 +69,9 @@ func warnOfCutOff(r *engine.Run, in rotation.Input, names []string) {
 	}
 }
 
-// warnOfVouched warns about services that cannot confirm that they have loaded new files, and for which
-// the administrator's command is accepted as confirmation. It reports whether there are any such
-// services.
+// warnOfVouched warns about the services that cannot confirm having loaded new files. The warning says
+// that the administrator's command is accepted as their confirmation. The result is true if there are
+// any such services.
 func warnOfVouched(r *engine.Run, in rotation.Input, names []string) bool {
 	var list []grants.Awaited
 	for _, name := range names {
@@ -171,9 +171,9 @@ func dryRunStep(r *engine.Run, in rotation.Input, order *rotationOrder) {
 	}
 }
 
-// describeWaiting returns the finding for a CA rotation that a renewal leaves unfinished. It suggests
-// w.Command only if the rotation needs a manual step by the administrator. For other rotations, that
-// command would force the next phase and cut services off.
+// describeWaiting returns the finding for a CA rotation that is still unfinished when a renewal job
+// ends. The finding suggests w.Command only if the rotation needs a manual step by the administrator.
+// For other rotations, that command would force the next phase and break the services' connections.
 func describeWaiting(w grants.Rotation) finding.Finding {
 	text := "the renewal is not finished, and needs a step by root"
 	remedy := finding.RunInCluster(w.Command)

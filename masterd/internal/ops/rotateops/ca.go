@@ -167,9 +167,11 @@ func awaitTrust(ctx context.Context, r *engine.Run) {
 	g.reportPhase("trust in the next authority", len(nodes)-len(g.missed), nodes)
 }
 
-// finishCAChange completes an earlier rotation of the cluster CA. It returns an error if some nodes
-// still need the previous CA. The exception is a renewal of exposed keys, which may proceed with a
-// third CA: after a restore, it would otherwise wait for nodes that no longer exist.
+// finishCAChange completes an earlier rotation of the cluster CA. It normally returns an error if some
+// nodes still need the previous CA.
+//
+// A renewal of keys that may have leaked is allowed to proceed anyway, by adding a third CA. Otherwise,
+// in a cluster that was restored from a backup, the renewal could wait for nodes that no longer exist.
 func finishCAChange(ctx context.Context, r *engine.Run, order *renewal) error {
 	g := &certRotation{Run: r, uncancelable: true}
 	if err := g.runPasses(ctx); err != nil {

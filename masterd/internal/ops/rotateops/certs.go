@@ -39,9 +39,9 @@ type certRotation struct {
 	missed       map[cluster.NodeID]error
 
 	postdated bool // if true, also replace certificates that are not valid yet
-	// issued holds the digests of the certificates that this run has issued, so that it does not
-	// replace them again. Their dates would make them look old if the renewal's start time came from a
-	// clock that was ahead.
+	// issued holds the digests of the certificates that this certRotation has issued, to keep them from
+	// being replaced again. Comparing dates is not enough: if the renewal's start time came from a
+	// clock that was ahead, even new certificates look old.
 	issued map[cluster.Digest]bool
 }
 
@@ -269,9 +269,10 @@ func (g *certRotation) installCerts(ctx context.Context) map[cluster.NodeID][]rp
 	return used
 }
 
-// awaitRoster waits until all reachable nodes use the newest roster, including nodes whose certificates
-// are not being renewed. A node that fails is added to g.missed only if it has certificates to install,
-// so other unreachable nodes do not hold up the renewal.
+// awaitRoster waits until all reachable nodes use the newest roster, even the nodes whose certificates
+// are not being renewed. If a node does not confirm the roster and has certificates to install, the
+// node is added to g.missed. Failures of other nodes are ignored, so that they do not hold up the
+// renewal.
 func (g *certRotation) awaitRoster(ctx context.Context, s *state.State) {
 	every := &certRotation{Run: g.Run, missed: map[cluster.NodeID]error{}}
 	every.callNodes(ctx, s.SortedNodes(), func(ctx context.Context, n *state.Node) error {

@@ -17,10 +17,12 @@ import (
 // cluster CA stays trusted for that long. A node that returns later must be added again.
 const RenewLimit = 30 * 24 * time.Hour
 
-// renewAhead is how far in the future a certificate's issue time may plausibly lie. Some tolerance is
-// needed because the masters' clocks differ, and because certificate times are whole seconds: a
-// certificate issued in the second in which a renewal starts is dated to the next second. mustReplace
-// attributes an issue time to a wrong clock if it is more than twice this far ahead.
+// renewAhead is how far in the future a certificate's issue time may plausibly lie. If an issue time is
+// more than twice this far ahead, mustReplace assumes that the issuer's clock was wrong.
+//
+// The tolerance has two reasons. First, the clocks of successive masters differ. Second, certificate
+// times are whole seconds, so a renewal may date its first certificates to the next second to make them
+// count as new.
 const renewAhead = 5 * time.Second
 
 // findRenewalStart returns the start time to record for a new renewal, which replaces every certificate
@@ -43,20 +45,22 @@ func findRenewalStart(s *state.State, now time.Time) time.Time {
 	return since
 }
 
-// mustReplace reports whether a renewal that started at since must replace a certificate with the given
-// issue time. This is the case if the certificate predates the renewal, or is dated so far ahead that
-// its issuer's clock was wrong.
+// mustReplace reports whether a renewal must replace a certificate. The arguments are the certificate's
+// issue time, the renewal's start time and the current time. The result is true if the certificate
+// predates the renewal, or is dated so far ahead that its issuer's clock was wrong.
 func mustReplace(issued, since, now time.Time) bool {
 	return issued.Before(computeCutoff(since)) || issued.After(now.Add(2*renewAhead))
 }
 
-// computeCutoff returns the earliest issue time at which a certificate is considered newer than since.
-// This is the next whole second, because certificate times have no fractions.
+// computeCutoff takes the start time of a renewal, and returns the earliest issue time at which a
+// certificate counts as new. The result is the next whole second, because certificate times have no
+// fractions.
 func computeCutoff(since time.Time) time.Time { return since.Truncate(time.Second).Add(time.Second) }
 
-// chooseIssueTime returns the issue time for the certificates of a renewal that started at since. It is
-// now, or slightly later if the certificates would otherwise not be considered new. If since came from
-// a clock that was far ahead, the result is now regardless.
+// chooseIssueTime returns the issue time for a renewal's certificates, given the renewal's start time
+// and the current time. The result is normally the current time. It is slightly later if the
+// certificates would otherwise appear to predate the renewal. No such adjustment is made if the start
+// time came from a clock that was far ahead.
 func chooseIssueTime(since, now time.Time) time.Time {
 	if cutoff := computeCutoff(since); now.Before(cutoff) && !mustReplace(cutoff, since, now) {
 		return cutoff
@@ -64,9 +68,12 @@ func chooseIssueTime(since, now time.Time) time.Time {
 	return now
 }
 
-// chooseRenewBefore returns the RenewBefore time for node n after a renewal has failed to replace its
-// certificates of the given kinds. It is the later of since and their issue times, so they are replaced
-// even if since came from a clock that was behind. If since is zero, so is the result.
+// chooseRenewBefore returns the RenewBefore time for node n, after a renewal has failed to replace the
+// node's certificates of the given kinds.
+//
+// The result is normally the last argument, the renewal's start time. If that time came from a clock
+// that was behind, the certificates may appear to be newer. Their latest issue time is then returned,
+// so that they are still replaced. A zero start time gives a zero result.
 func chooseRenewBefore(n *state.Node, kinds []string, since time.Time) time.Time {
 	if since.IsZero() {
 		return since

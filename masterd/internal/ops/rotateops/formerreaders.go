@@ -26,13 +26,13 @@ const (
 	readsState = asCandidate | asRootNode | asPerson
 )
 
-// formerReaders maps each person or node whose access was revoked during a renewal to the ways in which
-// it could read new keys until then.
+// formerReaders has an entry for each person or node whose access was revoked during a renewal. The
+// value says how that person or node could have read the new keys before the revocation.
 type formerReaders map[remaining.Holder]keyAccess
 
-// findFormerReaders returns the people and nodes that could read a renewal's keys and whose access was
-// revoked at or after since. Revocation times are stored in whole seconds, so the result may include a
-// revocation from just before since.
+// findFormerReaders returns the people and nodes that could read a renewal's keys until their access
+// was revoked. The argument since is the earliest revocation time to consider. Revocation times are
+// stored in whole seconds, so a slightly earlier revocation may be included too.
 func findFormerReaders(s *state.State, job *state.Job, since, now time.Time) formerReaders {
 	w := formerReaders{}
 	record := s.ListRevocations()
@@ -98,9 +98,11 @@ func judgeKey(s *state.State, places state.NodePlaces, k *state.RevokedKey) keyA
 	return asCandidate
 }
 
-// listNewLimits returns the login restrictions, such as --from, that were imposed on people after
-// since, in the form of revoked keys. A restriction is recorded with a map version but no time, so its
-// version is compared with the last stored map from before since.
+// listNewLimits returns the login restrictions, such as --from, that were imposed on people after the
+// given time. Each restriction is represented as a revoked key.
+//
+// A restriction is recorded with a map version but no time. It counts as new if that version is newer
+// than the last stored map from before the given time.
 func listNewLimits(s *state.State, record *state.Revocations, since time.Time) (list []state.RevokedKey) {
 	if len(record.Narrowed) == 0 {
 		return nil
@@ -124,9 +126,9 @@ func findMapBefore(s *state.State, at time.Time) cluster.Version {
 	return cluster.Version{}
 }
 
-// listSetOffline returns the nodes that were set offline or re-added after since, by jobs newer than
-// job. It has to search the jobs, because a regular node has no credential that would appear in the
-// revocation records.
+// listSetOffline returns the nodes that were set offline or re-added after the given time. It finds
+// them by searching the jobs that are newer than the given job. The revocation records are not
+// sufficient, because a regular node has no credential that would appear in them.
 func listSetOffline(s *state.State, job *state.Job, since time.Time) (nodes []*state.Node) {
 	for _, j := range s.Jobs {
 		if j.ID <= job.ID || !j.HasCommitted() || (!j.End.IsZero() && j.End.Before(since)) {

@@ -97,9 +97,9 @@ func awaitGossipKeys(ctx context.Context, r *engine.Run, phase string) (followed
 	return awaitNodes(ctx, r, "gossip key: "+phase, func(s rpc.NodeState) bool { return slices.Equal(s.GossipKeys, want) })
 }
 
-// awaitNodes polls the online nodes, for at most gossipPhaseTimeout, until has returns true for the state of
-// each reachable node. It adds the outcome to the job's progress. followed is true for each node that
-// met the condition.
+// awaitNodes polls the online nodes until the state of each reachable node satisfies the given
+// predicate, for at most gossipPhaseTimeout. It adds the outcome to the job's progress. The returned
+// map is true for each node that satisfied the predicate.
 func awaitNodes(ctx context.Context, r *engine.Run, phase string, has func(rpc.NodeState) bool) (followed map[cluster.NodeID]bool, err error) {
 	bounded, cancel := context.WithTimeout(ctx, gossipPhaseTimeout)
 	defer cancel()
@@ -121,8 +121,8 @@ func awaitNodes(ctx context.Context, r *engine.Run, phase string, has func(rpc.N
 	return followed, nil
 }
 
-// awaitNode polls a node until has returns true for its state. It returns "" on success, and otherwise
-// the reason for giving up.
+// awaitNode polls a node until the node's state satisfies the given predicate. It returns "" on
+// success, and otherwise the reason for giving up.
 func awaitNode(ctx context.Context, r *engine.Run, node cluster.NodeID, has func(rpc.NodeState) bool) (why string) {
 	err := task.Retry(ctx, engine.FollowBackoff, func() (bool, error) {
 		asking, cancel := context.WithTimeout(ctx, gossipQueryTimeout)

@@ -22,8 +22,9 @@ const (
 	countsCandidates = "master candidates"
 )
 
-// logRenewed logs how many of the nodes that the renewal covers satisfy isRenewed. what describes the
-// renewed key or certificate, and counted is the plural noun for the nodes.
+// logRenewed logs a line of the form "Renewed <what> on 3 of 5 <counted>". The two string arguments
+// describe the renewed key or certificate, and give the plural noun for the nodes. Only nodes that the
+// renewal covers are counted, and isRenewed decides which of them were renewed.
 func (n *renewal) logRenewed(r *engine.Run, what, counted string, nodes []*state.Node, isRenewed func(*state.Node) bool) {
 	done, all := 0, 0
 	for _, node := range nodes {
@@ -45,9 +46,10 @@ func (n *renewal) logRenewed(r *engine.Run, what, counted string, nodes []*state
 	}
 }
 
-// logRenewedAuthorities logs the service CAs whose rotation has finished. If the renewal requested no
-// new root certificates, it considers only the rotations in found, which were already in progress.
-// waiting lists the unfinished rotations.
+// logRenewedAuthorities logs the service CAs whose rotation has finished. The first list holds the
+// rotations that were already in progress before this renewal. The second holds the rotations that are
+// still unfinished. If the renewal requested no new root certificates, only CAs in the first list can
+// be logged.
 func (n *renewal) logRenewedAuthorities(r *engine.Run, found, waiting []grants.Rotation) {
 	has := func(list []grants.Rotation, name string) bool {
 		return slices.ContainsFunc(list, func(w grants.Rotation) bool { return w.Authority == name })

@@ -32,9 +32,11 @@ type exposure struct {
 	readers keyAccess
 }
 
-// exposures lists, for each step of a renewal, who can read the new keys. It omits nodes where revoking
-// the node replaces the keys anyway: a demotion rotates the service CAs, and a removal rotates the
-// gossip key. A node that is merely demoted is allowed to know the gossip key.
+// exposures lists, for each step of a renewal, which kinds of people and nodes can read the new keys.
+//
+// The table omits a kind of node if revoking its access replaces the keys anyway: a demotion rotates
+// the service CAs, and a removal rotates the gossip key. A node that is merely demoted is allowed to
+// know the gossip key.
 var exposures = map[roles.StepKind]exposure{
 	stepRenewCA:          {"--new-cluster-certificate", readsState | asScopedPerson},
 	stepRenewCerts:       {"--new-node-certificates", asRootNode | asPerson | asScopedPerson},
@@ -68,9 +70,9 @@ func dropKnownCA(ctx context.Context, r *engine.Run) error {
 	return r.AwaitRaft(ctx, engine.RaftLimit, rotator.CheckReplicas)
 }
 
-// listKnownShared returns the shared SSH keys that a renewal must replace because somebody whose access
-// was revoked during the job may know them. A demotion normally replaces these keys itself, but it may
-// have failed or used --no-rotate.
+// listKnownShared returns the candidates' shared SSH keys if the renewal must replace them again. That
+// is necessary if somebody who may know the keys has lost access during the job. A demotion normally
+// replaces these keys itself, but the demotion may have failed to do so, or may have used --no-rotate.
 func listKnownShared(r *engine.Run, left *checkpoint) []cluster.SSHKey {
 	if left.Renew == nil || len(r.State().Shared) == 0 || !isStateKnown(r) {
 		return nil
@@ -78,13 +80,16 @@ func listKnownShared(r *engine.Run, left *checkpoint) []cluster.SSHKey {
 	return roles.SharedSSHKeys(r.State())
 }
 
-// warnOfKnownKeys runs when a renewal is resumed. It reports the people and nodes whose access was
-// revoked in the meantime and who may know new keys that the renewal keeps.
+// warnOfKnownKeys runs when an interrupted renewal is resumed. People or nodes may have lost their
+// access during the interruption, after having had the chance to read the renewal's new keys. If the
+// renewal keeps those keys, warnOfKnownKeys reports who may know them.
 //
-// Whether to renew again is left to the administrator: every change of the cluster CA affects the
-// clients of the remote API, and no change can start while an offline node needs the previous CA. The
-// automatic renewals that follow a removal report nothing, because they give no guarantee about anybody
-// but the removed node.
+// Whether to renew again is left to the administrator, for two reasons. Every change of the cluster CA
+// affects the clients of the remote API. Also, the CA cannot be changed while an offline node needs the
+// previous CA.
+//
+// Nothing is reported for the automatic renewal after a node's removal, because that renewal is only
+// meant to lock out the removed node.
 func warnOfKnownKeys(r *engine.Run, stored *engine.Checkpoint) error {
 	left, err := readCheckpoint(stored)
 	if err != nil || left.Renew == nil {
@@ -112,8 +117,8 @@ func warnOfKnownKeys(r *engine.Run, stored *engine.Checkpoint) error {
 	return nil
 }
 
-// listBegunParts returns the steps of an interrupted renewal that may already have created keys that
-// the renewal will keep.
+// listBegunParts returns the steps of an interrupted renewal that may already have created new keys. A
+// step is included only if its keys will be kept when the renewal resumes.
 func (left *checkpoint) listBegunParts(s *state.State, now time.Time) (parts []roles.StepKind) {
 	for _, step := range left.Steps {
 		if findPart(step.Kind) == nil || !left.Renew.mayHaveKeys(s, step.Kind, now) {
@@ -150,10 +155,12 @@ func (n *renewal) mayHaveKeys(s *state.State, part roles.StepKind, now time.Time
 	return true
 }
 
-// findFirstKeyTime returns a lower bound for the creation time of the keys that the renewal keeps. A
-// new cluster CA is created first, so its issue time is used if there is one. Otherwise the result is
-// the job's start time. The start time is also used if the CA is dated exactly at computeCutoff,
-// because that date may have been rounded up.
+// findFirstKeyTime returns a lower bound for the creation time of the keys that a resumed renewal
+// keeps. By default, the result is the job's start time.
+//
+// If the renewal has created a cluster CA, the CA's issue time is used instead, because the CA is
+// created before all other keys. An issue time that equals the result of computeCutoff is not used,
+// because it may have been rounded up.
 func findFirstKeyTime(s *state.State, j *state.Job, left *checkpoint) time.Time {
 	cert, err := pki.ParseCertDER(s.CA.Cert)
 	if err == nil && left.Steps[0].Kind == stepRenewCA && pki.IssuedAt(cert).After(computeCutoff(left.Renew.Since)) {

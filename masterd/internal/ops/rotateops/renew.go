@@ -25,10 +25,10 @@ const (
 
 // renewPart describes one kind of key or certificate that a renewal can replace.
 //
-// The function do replaces it in phases, with one commit each: create the new keys, accept both old and
-// new keys, switch to the new keys, and drop the old ones. It resumes any work that a previous master
-// left unfinished. If the job is canceled, do restores the old keys and returns ErrCanceled, unless the
-// new keys are already in use, in which case it runs to completion.
+// The function in renewPart.do replaces the keys in phases, with one commit each: create the new keys,
+// accept both old and new keys, switch to the new keys, and drop the old ones. The function resumes any
+// work that a previous master left unfinished. If the job is canceled before the new keys are in use,
+// the function restores the old keys and returns ErrCanceled. After that point, it runs to completion.
 type renewPart struct {
 	kind  roles.StepKind
 	what  string

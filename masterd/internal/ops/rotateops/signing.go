@@ -107,8 +107,8 @@ func listOldSigners(r *engine.Run, left *checkpoint) (nodes []*state.Node) {
 	return nodes
 }
 
-// prepareSigning asks the candidates that have an old signing key to create a new one. It returns the
-// new public keys in fresh, and the errors of the other candidates in missed.
+// prepareSigning asks each candidate that has an old signing key to create a new one. It returns the
+// new public keys, and an error for each candidate that failed.
 func prepareSigning(ctx context.Context, r *engine.Run, left *checkpoint) (fresh map[cluster.NodeID]candmap.SigningKey, missed map[cluster.NodeID]error) {
 	ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
 	defer cancel()
@@ -153,8 +153,9 @@ func describeMissed(r *engine.Run, missed map[cluster.NodeID]error) (list []stri
 	return list
 }
 
-// commitSigning commits a single map that lists the new signing keys in fresh. It also marks the
-// candidates in missed for a later renewal, unless marked indicates that this has already been done.
+// commitSigning commits a single map that lists the given new signing keys. It also marks the
+// candidates that failed to create a key, so that their keys are renewed later. The last argument is
+// true if those candidates are already marked.
 func commitSigning(ctx context.Context, r *engine.Run, fresh map[cluster.NodeID]candmap.SigningKey, missed map[cluster.NodeID]error, marked bool) error {
 	s := r.State()
 	var body state.NodesCerts

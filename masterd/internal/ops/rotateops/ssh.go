@@ -168,8 +168,7 @@ func (g *SSHRotation) askKey(ctx context.Context, s *state.State, n *state.Node)
 	return keys.SSH[0], nil
 }
 
-// listAvoided returns the SSH keys that node n must not keep, namely the keys being retired that n may
-// hold.
+// listAvoided returns the SSH keys that node n must give up because they are being retired.
 func (g *SSHRotation) listAvoided(n *state.Node) []cluster.SSHKey {
 	if g.left.Renew == nil {
 		return g.old
@@ -177,9 +176,9 @@ func (g *SSHRotation) listAvoided(n *state.Node) []cluster.SSHKey {
 	return slices.DeleteFunc(slices.Clone(n.Keys.SSH), func(k cluster.SSHKey) bool { return !roles.HasSSHKey(g.old, k) })
 }
 
-// dropCopies discards each new SSH key that already belongs to another node or to a person, and records
-// its node in g.missed. A map must not list such a duplicate, and the node that submitted it must not
-// delay the rotation for the others.
+// dropCopies discards each new SSH key that already belongs to another node or to a person, because a
+// map must not list a key for two owners. The node that submitted the duplicate is recorded in
+// g.missed, so that the rotation can continue for the other nodes.
 func (g *SSHRotation) dropCopies(s *state.State) {
 	if g.shared != nil {
 		return
@@ -256,8 +255,8 @@ func (g *SSHRotation) retireKeys(ctx context.Context) error {
 	return nil
 }
 
-// commitKeys sets each candidate's SSH keys to the result of want, in a single new map. It commits
-// nothing if no keys change.
+// commitKeys calls the given function to choose each candidate's SSH keys, and commits all changes in a
+// single new map. It commits nothing if all keys stay the same.
 func (g *SSHRotation) commitKeys(ctx context.Context, want func(*state.State, *state.Node) []cluster.SSHKey) (engine.Spread, error) {
 	s := g.State()
 	var body state.SSHKeysChange

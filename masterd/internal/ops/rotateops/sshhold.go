@@ -11,15 +11,17 @@ import (
 	"rolekey/rpc"
 )
 
-// Timing of the overlap during which both the old and the new SSH keys are accepted, so that a login
-// that started with an old key does not fail. The overlap ends after two checks. First, no candidate
-// may have an ssh process that has not connected yet and may have read its configuration before the new
-// key was added. Then every login that was in progress on any node must have succeeded or failed.
+// Timing of the overlap during which both the old and the new SSH keys are accepted. The overlap lets a
+// login succeed even if it started with an old key.
+//
+// The master first waits until the ssh processes on the candidates have connected, if they may have
+// read their configuration before the new key was added. It then waits until every login in progress on
+// any node has succeeded or failed.
 //
 // The overlap lasts at least OverlapFloor, because nodes cannot detect every such login. It lasts at
-// most OverlapHold, even if a node cannot perform the checks. Meanwhile, the map is resent every
-// OverlapPause to nodes that have not acknowledged it. There is no overlap for a demoted node's key,
-// which is removed immediately.
+// most OverlapHold, even if a node cannot check its logins. Meanwhile, the map is resent every
+// OverlapPause to nodes that have not acknowledged it. A demoted node's key is removed immediately,
+// without an overlap.
 const (
 	OverlapFloor = 300 * time.Millisecond
 	OverlapHold  = 5 * time.Second
@@ -75,8 +77,8 @@ func (g *SSHRotation) holdOldKeys(ctx context.Context, spread engine.Spread) (er
 	}
 }
 
-// limitHold returns a context that ends after OverlapHold, or when the renewal is
-// canceled. stop ends the goroutine behind it and waits for it.
+// limitHold returns a context that ends after OverlapHold, or when the renewal is canceled. A goroutine
+// watches for the cancellation. The returned function stops that goroutine and waits for it to exit.
 func (g *SSHRotation) limitHold(ctx context.Context) (limit context.Context, stop func()) {
 	limit, cancel := slack.WithTimeout(ctx, OverlapHold)
 
@@ -97,9 +99,9 @@ func (g *SSHRotation) limitHold(ctx context.Context) (limit context.Context, sto
 	return limit, func() { cancel(); <-done }
 }
 
-// listUnsettled asks the nodes to wait until no SSH login in progress needs the old keys, and returns
-// the nodes that could not confirm this. They check their outgoing ssh processes if clients is true,
-// and otherwise their incoming logins.
+// listUnsettled asks the nodes to wait for the SSH logins in progress that may need the old keys. It
+// returns the nodes that did not confirm the end of that wait. If the last argument is true, the nodes
+// check their outgoing ssh processes. Otherwise they check their incoming logins.
 func (g *SSHRotation) listUnsettled(ctx context.Context, at cluster.Version, nodes []cluster.NodeID, clients bool) (left []cluster.NodeID) {
 	end, _ := ctx.Deadline()
 	req := rpc.SSHSettleRequest{Version: at, Clients: clients, WaitMS: time.Until(end).Milliseconds()}

@@ -23,9 +23,11 @@ func (g *SSHRotation) listKept(n *state.Node) []cluster.SSHKey {
 	return slices.DeleteFunc(slices.Clone(n.Keys.SSH), func(k cluster.SSHKey) bool { return !roles.HasSSHKey(g.old, k) })
 }
 
-// rollBack undoes a canceled renewal by restoring the old SSH keys and the cluster parameters. If the
-// map does not list the new keys yet, it first commits a map that does. This makes the nodes discard
-// them, because a node destroys a key when one map has listed it and a later map does not.
+// rollBack undoes a canceled renewal by restoring the old SSH keys and the cluster parameters.
+//
+// The nodes must also discard their new keys. A node destroys a key when the key disappears from the
+// map. If the new keys are not in the map yet, rollBack therefore adds them first and then removes them
+// again.
 func (g *SSHRotation) rollBack(ctx context.Context) error {
 	_, err := g.commitKeys(ctx, g.selectBoth)
 	if err != nil && !isRefused(err) {

@@ -19,8 +19,8 @@ func isSharing(r *engine.Run) bool {
 }
 
 // AddSharedKeyStep adds a job step that replaces the candidates' shared SSH key after a demotion. The
-// step runs first, before any step that waits for the demoted node. That node knows the key, and until
-// it is replaced, the key gives access to the other nodes from any candidate's address.
+// demoted node knows the old key, and the other nodes still accept that key from any candidate's
+// address. The new step therefore runs first, before any step that waits for the demoted node.
 func AddSharedKeyStep(r *engine.Run, left *engine.Checkpoint) {
 	switch {
 	case !isSharing(r):
@@ -72,8 +72,9 @@ func planSSHKeys(ctx context.Context, r *engine.Run, _ ops.NoRequest) (json.RawM
 	return r.Commit(ctx, r.NewCheckpoint(stepSSHKeys), engine.UpdateOnly)
 }
 
-// FollowSettings adds a job step that replaces the candidates' SSH keys, if changing the cluster
-// parameters from s.Params to after makes that necessary.
+// FollowSettings adds a job step that replaces the candidates' SSH keys, if a change of the cluster
+// parameters requires new keys. s.Params holds the old parameters, and the last argument holds the new
+// ones.
 func FollowSettings(left *engine.Checkpoint, s *state.State, after state.Params) {
 	before, next := s.Params.SSH(), after.SSH()
 	switch {
