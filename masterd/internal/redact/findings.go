@@ -12,9 +12,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// HideInFindings returns a copy of list in which each finding about a person is reduced to its Code,
-// Severity and Advisory fields. A finding is about a person if it lists one explicitly. As a fallback,
-// its text is also searched for people, as in HideInLine.
+// HideInFindings returns a redacted copy of the findings. Each finding about a person is reduced to its
+// Code, Severity and Advisory fields. Such a finding normally lists the person explicitly. As a
+// fallback, each finding's text is also searched for people, as in HideInLine.
 func (f Filter) HideInFindings(list finding.List) finding.List {
 	f = f.addPeople(list)
 	shown := slices.Clone(list)
@@ -26,10 +26,12 @@ func (f Filter) HideInFindings(list finding.List) finding.List {
 	return shown
 }
 
-// hideInJobFindings returns the job's findings, redacted so that they reveal no more than the other
-// fields of the redacted job. Those fields already show which nodes have unresolved (non-advisory)
-// findings, so these node names are kept. For a job that changes a person's access, only unresolved
-// findings and findings about remaining access are returned.
+// hideInJobFindings returns the findings of job j without information about people. The result reveals
+// no more than the rest of the redacted job. Unresolved (non-advisory) findings keep their node names,
+// because the job's other fields show those names anyway.
+//
+// For a job that changes a person's access, only unresolved findings and findings about remaining
+// access are returned.
 func (f Filter) hideInJobFindings(j *state.Job) finding.List {
 	var shown, hidden finding.List
 	isAccess := map[finding.Code]bool{}
