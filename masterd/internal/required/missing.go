@@ -15,9 +15,9 @@ import (
 	"rolekey/rpc"
 )
 
-// Missing provides fallbacks for methods that the leader, verify and jobs need, for use with
-// implementations from other Go modules that lack them. Methods that would call a node fail. Methods
-// that return lists use only the replicated state.
+// Missing provides fallback methods for the packages leader, verify and jobs. A fallback is used when a
+// type from another Go module lacks a method that those packages need. Fallbacks for calls to a node
+// return an error. Fallbacks that return lists use only the replicated state.
 type Missing struct {
 	// State and Now are needed only by the methods that compute their results from the cluster state.
 	State func() *state.State
@@ -57,8 +57,8 @@ func (Missing) KillLeftovers(context.Context, cluster.NodeID, rpc.KillLeftoversR
 	return rpc.KillLeftoversReply{}, ErrMissing
 }
 
-// HasLostConnection returns false. An unreachable node is then detected when the master sends its next
-// beacon.
+// HasLostConnection always returns false. With this fallback, the master notices an unreachable node
+// when it next sends that node a beacon.
 func (Missing) HasLostConnection(cluster.NodeID, time.Duration) bool { return false }
 
 // Clock returns [ErrMissing].

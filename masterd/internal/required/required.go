@@ -55,8 +55,9 @@ type ByVerify interface {
 	IsUnlocking(node cluster.NodeID) bool
 }
 
-// OverruledFetcher queries a node about its overruled map: a candidate map that the node held, and that
-// a cluster recovery replaced without knowing about it.
+// OverruledFetcher queries a node about its overruled map. When a cluster is recovered from old data, a
+// node may hold a candidate map that is missing from that data. The recovery replaces, or overrules,
+// that map.
 type OverruledFetcher interface {
 	FetchOverruledClaim(ctx context.Context, node cluster.NodeID) (rpc.OverruledClaim, error)
 	FetchOverruledProof(ctx context.Context, node cluster.NodeID) (rpc.OverruledProof, error)
