@@ -42,16 +42,16 @@ func hasSubject(list [][]byte, subject []byte) bool {
 // keyIDDigits is the length of the key ID at the end of a root certificate's subject.
 const keyIDDigits = 8
 
-// shareAuthority reports whether the certificate subjects root and subject differ only in their
-// trailing key ID, which means that they belong to the same CA. This identifies retired root
-// certificates, which the state does not store.
+// shareAuthority reports whether two certificate subjects belong to the same CA, that is, whether they
+// differ at most in their trailing key ID. The comparison can recognize a CA's retired root
+// certificates, although the state does not store them.
 func shareAuthority(root, subject []byte) bool {
 	return len(subject) == len(root) && len(root) > keyIDDigits && bytes.HasPrefix(subject, root[:len(root)-keyIDDigits])
 }
 
-// compareRequested compares the root certificates that the service advertises in its TLS request for a
-// client certificate with the current ones of the given CA. It returns PresentsUnknown if the service
-// advertises no current or previous root certificate of that CA.
+// compareRequested checks whether the service trusts exactly the current root certificates of the given
+// CA. A TLS server advertises the roots that it trusts when it requests a client certificate. If none
+// of the advertised roots is a current or previous root of that CA, the result is PresentsUnknown.
 func (s Service) compareRequested(g *state.Grants, authority string) Presented {
 	a := g.Authority(authority)
 	requested := s.findRoots().Requested
@@ -166,9 +166,9 @@ func (s Service) IsLoading() bool {
 		slices.ContainsFunc(s.Report.Units, func(u rpc.UnitReport) bool { return u.Unit == s.Item.Unit() && !u.Manual })
 }
 
-// isCheckInDoubt reports whether the grant's TLS check was inconclusive, so that the port may be
-// serving other files even if the unit was started with the newest ones. It returns false for a port
-// that answers without TLS.
+// isCheckInDoubt reports whether a TLS handshake with the grant's check address was inconclusive. In
+// that case, the port may be serving other files even if the unit was started with the newest ones. A
+// port that answers without TLS does not count as inconclusive.
 func (s Service) isCheckInDoubt() bool {
 	files := s.findFiles()
 	answersWithoutTLS := files.Unchecked != "" && !files.Unanswered
@@ -193,9 +193,11 @@ func (s Service) JudgeEvidence(g *state.Grants) grants.Evidence {
 	return grants.EvidenceConfirmed
 }
 
-// ListProvable returns the parts of the grant for which there should be evidence, after their next
-// change, that the service has loaded them. A port that answers the TLS check provides evidence even if
-// the unit is stopped, because its handshake can still hold up a CA rotation.
+// ListProvable predicts for which parts of the grant, such as the certificate, Rolekey will be able to
+// verify that the service has loaded the next change.
+//
+// If the grant's check address answers a TLS handshake, the handshake counts as evidence even while the
+// unit is stopped. The reason is that its result can still hold up a CA rotation.
 func (s Service) ListProvable(g *state.Grants) []grants.Part {
 	unit := FindService(s.Report, s.Item.Unit())
 	namesNoRoot := func(authority string) bool { return s.compareRequested(g, authority) == PresentsUnknown }
@@ -210,9 +212,9 @@ func (s Service) ListProvable(g *state.Grants) []grants.Part {
 	return ListParts(s.Item)
 }
 
-// IsRefuted reports whether the last TLS handshake with the running process showed that it uses
-// outdated files. was is the result for the previous report. It is carried over while the node or the
-// port does not answer, until the unit stops or is confirmed to have loaded its files.
+// IsRefuted reports whether the last TLS handshake showed that the running service uses outdated files.
+// The last argument is the result for the node's previous report. That result is kept while the node or
+// the port does not answer. It is cleared once the unit stops or is confirmed to have loaded its files.
 func (s Service) IsRefuted(g *state.Grants, was bool) bool {
 	if s.JudgePresented() != PresentsUnknown {
 		return s.JudgePresented() == PresentsEarlier || s.JudgeRequested(g, s.Item.ListAuthorities()...) == PresentsEarlier

@@ -64,9 +64,10 @@ func (s Service) JudgePresented() Presented {
 	return PresentsCurrent
 }
 
-// FindUnopened returns the node's report on a changed part of the grant that the service is not known
-// to have loaded since its reload. It returns the zero value if there is no such report, which does not
-// prove that the part was loaded.
+// FindUnopened looks up one part of the grant, such as the certificate, in the node's list of unopened
+// parts. A part is on that list if it has changed and the service is not known to have loaded it since
+// the reload. For an unlisted part, the result is the zero value. A zero result is no proof that the
+// part was loaded.
 func (s Service) FindUnopened(part grants.Part) rpc.UnopenedPart {
 	for _, p := range FindService(s.Report, s.Item.Reload).Unopened {
 		if p.Grant == s.Item.Name && p.Part == part && (part != grants.PartCertificate || s.JudgePresented() != PresentsCurrent) {
@@ -76,8 +77,8 @@ func (s Service) FindUnopened(part grants.Part) rpc.UnopenedPart {
 	return rpc.UnopenedPart{}
 }
 
-// NameUnopened returns the names of the grant's files that the node reports in state want and that the
-// service is not confirmed to have loaded. It returns "" if there are none.
+// NameUnopened returns the names of the grant's files for which the node reports the given state. It
+// leaves out files that the service is confirmed to have loaded. It returns "" if no files remain.
 func (s Service) NameUnopened(g *state.Grants, want rpc.UnopenedState) string {
 	all := []grants.Part{grants.PartRoots, grants.PartCertificate, grants.PartCRL, grants.PartValue}
 	return NameParts(slices.DeleteFunc(all, func(part grants.Part) bool { return s.FindUnopened(part).State != want || s.IsConfirmed(g, part) }))
@@ -212,8 +213,9 @@ func AdviseLog(node cluster.Name, unit string) finding.Remedy {
 		WithCondition("to look for errors, which may also be in the program's own log")
 }
 
-// FindLeftBehind returns the CA whose rotation most recently advanced without waiting for the service
-// of grant i on node n, and the time at which it did. authority is empty if there is none.
+// FindLeftBehind finds the last time that a CA rotation advanced without waiting for the service of
+// grant i on node n. It returns the CA's name and that time. The name is empty if no such event is
+// recorded.
 func FindLeftBehind(g *state.Grants, n *state.Node, i *grants.Item) (authority string, at time.Time) {
 	for _, a := range g.Authorities {
 		for _, l := range a.LeftBehind {
@@ -229,8 +231,8 @@ func FindLeftBehind(g *state.Grants, n *state.Node, i *grants.Item) (authority s
 // be ahead, or the node may have written its files a moment late.
 const clockSlack = 10 * time.Second
 
-// isBehindSince reports whether the unit has still not loaded a change to its files that was made
-// before at.
+// isBehindSince reports whether the unit's files changed before the given time, and the unit has still
+// not loaded that change.
 func (s Service) isBehindSince(g *state.Grants, at time.Time) bool {
 	at = at.Add(clockSlack)
 	for _, part := range []grants.Part{grants.PartRoots, grants.PartCertificate} {
@@ -241,9 +243,9 @@ func (s Service) isBehindSince(g *state.Grants, at time.Time) bool {
 	return slices.ContainsFunc(s.Report.Units, func(u rpc.UnitReport) bool { return u.Unit == s.Item.Unit() && !u.Manual && u.Since.Before(at) })
 }
 
-// CheckDates returns an error if grant i's revocation lists or its certificate, which expires at ends,
-// are not valid according to the master's clock. The master checks this because a node with a wrong
-// clock or an older release would not report it.
+// CheckDates returns an error if grant i's certificate or revocation lists are not valid according to
+// the master's clock. The argument ends is the certificate's expiry time. The master makes this check
+// because a node with a wrong clock or an older release would not report the problem.
 func CheckDates(g *state.Grants, i *grants.Item, ends, now time.Time) error {
 	for _, name := range i.ListAuthorities() {
 		if a := g.Authority(name); a != nil && a.Updated.Sub(now) > grants.Backdate {

@@ -35,8 +35,9 @@ type Files struct {
 func CompareFiles(s *state.State, n *state.Node, report *rpc.GrantsReport, now time.Time) (out []Files) {
 	list := s.GrantsOf(n.UUID)
 	entry := s.Roster().Node(n.UUID)
-	// If one grant has a problem, the node does not report the current list of grants as applied. In
-	// that case, ignore the list's digest and rely on each grant's own Outdated flag.
+	// report.List normally shows whether the node has applied its current grants. A problem with a
+	// single grant keeps the node from updating that digest, however. In that case, rely on each
+	// grant's own Outdated flag.
 	hasProblem := slices.ContainsFunc(report.Grants, func(g rpc.GrantReport) bool { return g.Problem != "" })
 	follows := entry != nil && (report.List == entry.Grants || hasProblem)
 	trusts := report.Trust == s.Roster().Settings().Grants
@@ -49,8 +50,9 @@ func CompareFiles(s *state.State, n *state.Node, report *rpc.GrantsReport, now t
 			left = slices.Delete(left, i, i+1)
 		}
 
-		// Compare the value too. A node whose files are frozen after a recovery uses a different list
-		// of grants, and does not notice that they are outdated.
+		// Also compare the digest of the secret or file. After a cluster recovery, a node may be
+		// keeping its files unchanged. Such a node uses a different list of grants, and so does not
+		// notice that its files are outdated.
 		g.Outdated = g.Outdated || (!g.Value.IsZero() && g.Value != item.Value)
 		isCurrent := follows && !g.Outdated && g.Problem == "" && n.HeldGrants.IsZero()
 		if err := CheckDates(s.Grants, item, g.Ends, now); err != nil && isCurrent {
@@ -68,8 +70,9 @@ func CompareFiles(s *state.State, n *state.Node, report *rpc.GrantsReport, now t
 	return out
 }
 
-// judgeFiles derives the status of a grant's files from the node's report g. follows is true if the
-// node has applied the current grants. trusts is true if it has the current revocation lists.
+// judgeFiles derives the status of a grant's files from the node's report g. The two booleans say
+// whether the node has applied the current grants, and whether the node has the current revocation
+// lists.
 func judgeFiles(item *grants.Item, g rpc.GrantReport, follows, trusts bool) Files {
 	f := Files{GrantReport: g, Item: item, Status: FilesOK}
 	switch {

@@ -21,12 +21,12 @@ const urgentRequestTTL = 2 * time.Minute
 // Queue is the master's in-memory record of the requests to restart one unit. Safety does not depend on
 // it, so a new master starts with an empty Queue.
 type Queue struct {
-	// paidUntil is the state of the rate limit. Each restart turn that a node gets moves its time
-	// forward by turnInterval.
+	// paidUntil implements the rate limit for restarts. Whenever a node gets permission to restart the
+	// unit, the node's entry moves forward by turnInterval.
 	paidUntil map[cluster.NodeID]time.Time
 
 	holder cluster.NodeID // the node whose restart turn the urgent requests are waiting for
-	first  time.Time      // time of the first urgent request that is waiting for holder
+	first  time.Time      // when the first of the waiting urgent requests arrived
 	last   time.Time
 }
 

@@ -21,7 +21,7 @@ type Status struct {
 	State   rpc.ServiceState
 	Due     bool  // the unit needs a reload or restart to load its new files
 	Pending bool  // the reload or restart is outstanding and has not failed
-	Restart bool  // a restart is needed; false if a reload is needed as well
+	Restart bool  // true if the unit needs only a restart, and no reload
 	Since   int64 // when the reload or restart became necessary, in Unix milliseconds
 }
 
@@ -60,9 +60,9 @@ func (s Status) isDown() bool {
 // isUnknown reports whether it is unknown if the unit is running.
 func (s Status) isUnknown() bool { return s.State != rpc.ServiceActive && !s.isDown() }
 
-// isUsing reports whether the node that holds restart turn t may still be performing that restart,
-// judging by its status s. A restart that became necessary later is not covered by t, and needs a new
-// turn.
+// isUsing reports whether a node with status s may still be performing the restart that t permits. The
+// permission t covers a single restart. If another restart has become necessary since, the node needs a
+// new permission.
 func (s Status) isUsing(t state.RestartTurn) bool {
 	if s.State == rpc.ServiceActive {
 		return s.Due && (s.Since == t.Due || t.Due == 0)

@@ -8,10 +8,11 @@ import (
 	"rolekey/masterd/state"
 )
 
-// mayLackRevocation reports whether the service may not have loaded the latest certificate revocation,
-// because the revocation is newer than both the unit's start and the certificate that the service
-// presents. A TLS handshake does not reveal the revocation list, but a program loads that list together
-// with its certificate.
+// mayLackRevocation reports whether the service may be using an outdated certificate revocation list.
+//
+// Two things show that the service has loaded the latest revocation: the unit started after the
+// revocation, or the service presents a certificate that was issued after it. A TLS handshake does not
+// reveal the list itself, but a program loads the list together with its certificate.
 func (s Service) mayLackRevocation(g *state.Grants) bool {
 	if s.Item.Unit() == "" || s.HasStartedWith(grants.PartCRL) {
 		return false

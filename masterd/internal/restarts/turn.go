@@ -37,9 +37,9 @@ type Request struct {
 	Node   cluster.NodeID
 	Urgent bool // true if the certificate that the node's service has loaded is about to expire
 
-	// Contested is set if an urgent request has been waiting for at least TurnLimit for the node that
-	// holds the restart turn. That node then gets no further turn, so that it cannot reset its timeout
-	// indefinitely.
+	// Contested is set if one node holds the permission to restart the unit, and has kept an urgent
+	// request waiting for at least TurnLimit. The holder is then refused a new permission, so that it
+	// cannot reset its timeout indefinitely.
 	Contested bool
 }
 
@@ -113,7 +113,7 @@ func (s Situation) Decide(r Request) rpc.RestartTurnReply {
 	return rpc.RestartTurnReply{Granted: true}
 }
 
-// listObstaclesOf returns the other nodes that block a restart of the unit on node.
+// listObstaclesOf returns the other nodes that keep the given node from restarting the unit.
 func (s Situation) listObstaclesOf(node cluster.NodeID) []cluster.NodeID {
 	ignored := s.listIgnored(node)
 	return slices.DeleteFunc(s.listObstacles(), func(id cluster.NodeID) bool { return id == node || slices.Contains(ignored, id) })
@@ -128,7 +128,8 @@ func (s Situation) DescribeBlock(node cluster.NodeID) string {
 	return s.describeObstacles(s.listObstaclesOf(node))
 }
 
-// IsBlocked reports whether the unit's state on other nodes prevents node from restarting it.
+// IsBlocked reports whether the given node must wait with its restart because of the unit's state on
+// other nodes.
 func (s Situation) IsBlocked(node cluster.NodeID) bool {
 	return slices.ContainsFunc(s.listObstacles(), func(id cluster.NodeID) bool { return id != node })
 }
@@ -138,10 +139,11 @@ func (s Situation) PlanTurn(node cluster.NodeID) state.RestartTurnChange {
 	return state.RestartTurnChange{Unit: s.Unit, Node: node, Due: s.Seen[node].Since, After: s.findTurn().Number}
 }
 
-// listObstacles returns the nodes that block restarts of the unit elsewhere, because the unit is down
-// or in an unknown state on them, or has not finished its restart. Offline nodes that would otherwise
-// run the unit are included: they have lost their files, so the service is already missing those
-// instances.
+// listObstacles returns the nodes that keep other nodes from restarting the unit. A node is listed if
+// its instance of the unit is down, is in an unknown state, or has not finished restarting.
+//
+// An offline node is listed if it would run the unit when online. Such a node has lost the files of its
+// grants, so the service is already missing that instance.
 func (s Situation) listObstacles() (nodes []cluster.NodeID) {
 	turn := s.findTurn()
 	for _, n := range s.State.SortedNodes() {
