@@ -50,9 +50,9 @@ func isOld(r *state.GrantRoot, now time.Time) bool {
 	return err == nil && !now.Before(pki.RenewAt(cert.NotAfter.Add(-grants.LifetimeCA), cert.NotAfter, pki.DigestOf(cert)))
 }
 
-// isExpiring reports whether the issuing root certificate is so close to its expiry that the rotation
-// must stop waiting for the services. If the next root was created late, the services still get half of
-// the time that was left at its creation.
+// isExpiring reports whether the issuing root certificate expires so soon that the rotation must stop
+// waiting for the services. The deadline is normally expiryMargin before the expiry. If the next root
+// certificate was created late, the deadline is halfway between that creation and the expiry.
 func (c *caRotation) isExpiring() bool {
 	_, ends, ok := readValidity(&c.Roots[0])
 	margin := expiryMargin

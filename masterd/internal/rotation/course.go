@@ -19,7 +19,7 @@ type caRotation struct {
 	newest              cluster.Digest   // digest of the root certificate that services must switch to
 	wantsRoot           bool             // true if even the newest root certificate must be replaced
 	open                []service        // services that have not confirmed the phase, except those below
-	givenUp             []service        // lagging services on demoted nodes whose waiting time has run out
+	givenUp             []service        // services on demoted nodes that did not confirm in time
 	unconfirmedServices []grants.Awaited // services that are stopped or give no evidence of what they loaded
 }
 
@@ -87,9 +87,10 @@ func (c *caRotation) hasOpen(kinds ...progress) bool {
 	return slices.ContainsFunc(c.open, func(s service) bool { return slices.Contains(kinds, s.progress) })
 }
 
-// needsStep reports whether the current phase needs the administrator's --step command to end. The drop
-// phase does not, because the step that removed the old root certificate also serves as the
-// confirmation for services that cannot give one.
+// needsStep reports whether the current phase ends only on the administrator's --step command.
+//
+// The last phase, PhaseDrop, never needs that command. It begins with the step that removes the old
+// root certificate. If a service is unable to confirm the phase, that step counts as its confirmation.
 func (c *caRotation) needsStep() bool {
 	config := &c.in.State.Grants.Config
 	switch {
@@ -120,8 +121,8 @@ func (c *caRotation) isReady() bool {
 }
 
 // isFormerUnused reports whether the CA's previous root certificates can be dropped without
-// confirmation, because nothing that they issued is still valid. A manually renewed CA keeps waiting
-// for the administrator until those root certificates have themselves expired.
+// confirmation. They can once they have expired. If the CA is renewed automatically, it is enough that
+// all certificates issued by those roots have expired.
 func (c *caRotation) isFormerUnused() bool {
 	return c.haveFormerRootsEnded() ||
 		(c.haveFormerCertificatesEnded() && c.in.State.Grants.Config.ResolveRenewMode(c.Name) == grants.RenewAutomatic)
@@ -163,9 +164,11 @@ func (c *caRotation) listDelaying() (nodes []cluster.NodeID) {
 	return nodes
 }
 
-// listUnsettled returns the nodes to query again, because their services' progress may have changed. A
-// demoted node whose waiting time has run out is queried only while the phase waits for the
-// administrator anyway. This keeps the next step from wrongly reporting that node as skipped.
+// listUnsettled returns the nodes to query again, because their services' progress may have changed.
+//
+// A rotation waits only a limited time for a demoted node. After that time, the node is queried only if
+// the phase has to wait for the administrator anyway. The node may still catch up, and the next step
+// should then not report it as skipped.
 func (c *caRotation) listUnsettled() (nodes []cluster.NodeID) {
 	for _, s := range c.givenUp {
 		if c.needsStep() && !c.in.Answers[s.node.UUID].Silent {
@@ -178,8 +181,8 @@ func (c *caRotation) listUnsettled() (nodes []cluster.NodeID) {
 			nodes = append(nodes, s.node.UUID)
 		}
 		if s.blocked && c.hasLostRole(s.node) {
-			// Also query the unit's other nodes. awaitsLastTurn uses their reports to decide whether
-			// the restart is blocked, because it does not trust the demoted node.
+			// Also query the other nodes that run the unit. The demoted node is not trusted, so
+			// awaitsLastTurn uses the other nodes' reports to decide whether the restart is blocked.
 			nodes = append(nodes, c.describeUnit(s.Unit).ListNodes()...)
 		}
 	}

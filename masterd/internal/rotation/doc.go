@@ -56,8 +56,8 @@ type Input struct {
 	// WaitedEarlier holds, by CA name, a snapshot of Waited from the start of that CA's current phase.
 	WaitedEarlier map[string]map[cluster.NodeID]time.Duration
 
-	// Newest holds the root certificates and revocations that the nodes have, as fetched from one of
-	// them after a cluster recovery. It is nil until then.
+	// Newest is used after the cluster was recovered from old data. It holds the root certificates and
+	// revocations that the nodes have. It is nil until the master has fetched this data from a node.
 	Newest *grants.Trust
 
 	// Overheard is set while raft may still replicate its log to a former candidate, which would then
@@ -85,8 +85,8 @@ type Order struct {
 	// Now makes the CAs in Steps advance even if some services have not confirmed the phase.
 	Now bool
 
-	// Loading is true for each CA that must stay in its phase although the services have confirmed it,
-	// because they may still be reading their files.
+	// Loading is true for a CA whose services have confirmed the current phase, but may still be
+	// reading their files. Such a CA must stay in that phase.
 	Loading map[string]bool
 }
 
@@ -107,8 +107,8 @@ type Change struct {
 	Fresh       []string // CAs for which the step needs a newly created root certificate
 	Shared      bool     // true if the step applies to all CAs together
 
-	// Skipped lists the services that have not confirmed the current phase, and without which the step
-	// proceeds.
+	// Skipped lists the services that have not confirmed the current phase. The step proceeds without
+	// waiting for them.
 	Skipped []grants.Awaited
 
 	// Unconfirmed lists the services that are stopped, or for which there is no evidence of which files

@@ -8,9 +8,10 @@ import (
 	"rolekey/masterd/internal/restarts"
 )
 
-// A CA rotation waits only a limited time for a demoted node, but does not give up on the node while
-// the master itself is blocking the restart of its service. When that time has run out, the node is
-// allowed one restart in each phase (its "last turn"), and gets a fixed time to complete it.
+// A CA rotation waits only a limited time for the services on a demoted node. However, the master
+// itself may be blocking the restart of such a service, because the service is down on other nodes. In
+// that case, the rotation does not give up when the time runs out. The node is instead allowed one
+// restart in each phase (its "last turn"), and gets a fixed time to complete that restart.
 
 // TurnPatience is the extra time that a CA rotation gives a demoted node, in each phase, to complete a
 // restart that the master had blocked.
@@ -49,9 +50,9 @@ func (c *caRotation) describeUnit(unit string) restarts.Situation {
 	return s
 }
 
-// ListLastTurns returns the blocked restarts that overdue demoted nodes may now perform anyway (see
-// LastTurn). A node qualifies only once it has the current phase's files, and only while its waiting
-// time is running (see Plan.Delaying).
+// ListLastTurns returns the blocked restarts that demoted nodes may perform anyway (see LastTurn). A
+// node qualifies once the rotation has waited LostPatience for it. The node must also have the current
+// phase's files, and must be holding up the rotation (see Plan.Delaying).
 func ListLastTurns(in Input) (turns []LastTurn) {
 	for _, c := range listCARotations(&in) {
 		for _, s := range c.open {

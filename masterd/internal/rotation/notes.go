@@ -13,10 +13,12 @@ func WantsRoot(a *state.GrantAuthority, now time.Time) bool {
 	return a.Known || (a.Rotation != nil && a.Rotation.Requested) || isOld(a.NewestRoot(), now)
 }
 
-// FollowNotes returns an updated copy of notes, the rotations that the master keeps in memory because
-// the replicated state does not record them. These are all rotations below state.LevelServices, and
-// rotations that are due to a root certificate's age. A new master reconstructs them from s, and
-// assumes the worst where s lacks information.
+// FollowNotes returns a copy of the given notes that is up to date with s. A note is the master's
+// in-memory record of a CA rotation that the replicated state does not store.
+//
+// Below feature level state.LevelServices, every rotation needs a note. From that level on, notes are
+// for rotations that a root certificate's age has made necessary. A new master reconstructs the notes
+// from s, and assumes the worst where s lacks information.
 func FollowNotes(notes map[string]state.GrantRotation, s *state.State, now time.Time) map[string]state.GrantRotation {
 	next := map[string]state.GrantRotation{}
 	for _, a := range ListAuthorities(s) {
@@ -46,8 +48,8 @@ func reconstructRotation(s *state.State, a *state.GrantAuthority, now time.Time)
 	return addLosses(note, s, a)
 }
 
-// addLosses returns note extended by the former candidates that know the key of one of CA a's trusted
-// root certificates.
+// addLosses adds former candidates to the given record of CA a's rotation, and returns the result. A
+// former candidate is added if it knows the key of a root certificate that is still trusted.
 func addLosses(note state.GrantRotation, s *state.State, a *state.GrantAuthority) state.GrantRotation {
 	made := listCreationTimes(a)
 	lost := slices.DeleteFunc(s.ListLostRoles(), func(l state.LostRole) bool {

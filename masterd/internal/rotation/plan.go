@@ -112,8 +112,9 @@ func selectFront(courses []*caRotation) []*caRotation {
 	return selectCARotations(courses, func(c *caRotation) bool { return c.phase == grants.PhaseIssue })
 }
 
-// shareWaits explains the delay of rotations that are ready but must advance together with others. It
-// adds to each the services and remedies of the rotations that hold it up.
+// shareWaits is used when all CAs must advance together, so that a rotation may be ready but held up by
+// others. To explain the delay, shareWaits copies the awaited services and the remedies of the blocking
+// rotations into each ready rotation.
 func shareWaits(rotations []grants.Rotation, courses []*caRotation) {
 	blockers := selectCARotations(selectFront(courses), func(c *caRotation) bool { return !c.isReady() })
 	for i, c := range courses {

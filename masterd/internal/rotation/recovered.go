@@ -10,11 +10,13 @@ import (
 	"rolekey/rpc"
 )
 
-// planRecovered makes the plan after a recovery has restored CA data that is older than what the nodes
-// have. Publishing the restored root certificates and revocation lists would make revoked certificates
-// valid again. The master therefore first adopts the nodes' data, and then rotates as usual. If it
-// lacks the CA keys for that, the roots must be replaced outright. This cuts off all services, so the
-// administrator decides when to do it.
+// planRecovered makes the plan for a cluster that was recovered from old data, so that the nodes have
+// newer CA data than the master. Publishing the master's root certificates and revocation lists would
+// make revoked certificates valid again. The master therefore first adopts the nodes' data, and then
+// rotates the CAs as usual.
+//
+// If the master lacks the CA keys for the nodes' data, the root certificates must be replaced outright.
+// That breaks the connections of all services, so the administrator chooses the time.
 func planRecovered(in *Input) Plan {
 	g := in.State.Grants
 	p := Plan{Ask: ListHolders(in.State)}
@@ -73,8 +75,9 @@ func describeRecovered(in *Input, a *state.GrantAuthority) grants.Rotation {
 	return r
 }
 
-// isUnused reports whether a node's report shows that it has no valid certificate for grant. A report
-// that merely omits this grant is not sufficient.
+// isUnused reports whether r shows that a node lacks a valid certificate for the named grant. The
+// report must list the certificate as missing or expired, or show that the node has no grants at all. A
+// report that merely omits this grant is not sufficient.
 func isUnused(r *rpc.GrantsReport, grant string, now time.Time) bool {
 	if r.List.IsZero() && len(r.Grants) == 0 {
 		return true

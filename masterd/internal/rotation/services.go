@@ -34,7 +34,7 @@ type service struct {
 	item     *grants.Item // the service's grant; nil if the node's grants are unknown
 	progress progress
 	remedy   string           // command that stops the service from holding up the phase; may be empty
-	restart  finding.Remedy   // remedy in structured form, if it is a command to run on the node
+	restart  finding.Remedy   // structured form of service.remedy, if that command runs on the node
 	repairs  []finding.Remedy // what the administrator must do if the service has failed
 	blocked  bool             // true if the restart waits because the unit is down or unknown elsewhere
 }
@@ -180,9 +180,9 @@ func (c *caRotation) isPublished(s service, root cluster.Digest) bool {
 	})
 }
 
-// judgeEvidence updates the progress of service s, once its reload or restart has finished, from the
-// evidence that it really uses the current phase's files. The certificate and the trusted roots are
-// checked separately, because presenting a new certificate does not prove that the service trusts the
+// judgeEvidence updates the progress of service s after its reload or restart has finished. It looks
+// for evidence that the service really uses the current phase's files. The certificate and the trusted
+// roots are checked separately, because a service may present a new certificate without trusting the
 // new roots.
 func (c *caRotation) judgeEvidence(s service, r *rpc.GrantsReport) service {
 	seen := restarts.Service{Node: s.node, Item: s.item, Report: r}
@@ -276,8 +276,8 @@ func quoteNode(text string) string {
 	return safetext.Shorten(safetext.Line(strings.ReplaceAll(safetext.Shorten(text, limit), "\n", "; ")), limit)
 }
 
-// ListCutOff returns the services that would lose their connections for longer than a reload takes if
-// the given CA's root certificates were replaced without a transition.
+// ListCutOff predicts the effect of replacing the given CA's root certificates without a transition. It
+// returns the services whose connections would be interrupted for longer than a reload.
 func ListCutOff(in Input, authority string) (list []grants.Awaited) {
 	c := &caRotation{in: &in, phase: grants.PhaseTrust, wantsRoot: true, GrantAuthority: &state.GrantAuthority{}}
 	for _, s := range listServices(in.State, authority) {
