@@ -21,9 +21,9 @@ const (
 	refreshTimeout    = 3 * time.Second // timeout for querying all nodes while a command is waiting
 )
 
-// askNodes queries the nodes about their services' files, and stores and returns the answers. A node
-// that has confirmed a phase need not be queried again for it, because its stored report identifies the
-// root certificates that it has.
+// askNodes queries the nodes about their services' files, and stores and returns the answers. A stored
+// answer identifies the node's root certificates. Once a node has confirmed a rotation phase, it
+// therefore need not be queried again during that phase.
 func (d *Driver) askNodes(ctx context.Context, nodes []cluster.NodeID) map[cluster.NodeID]rotation.Answer {
 	answers := map[cluster.NodeID]rotation.Answer{}
 	var mu sync.Mutex
@@ -62,8 +62,9 @@ func (d *Driver) askNode(ctx context.Context, id cluster.NodeID) rotation.Answer
 	return rotation.Answer{Report: &report}
 }
 
-// makeRequest returns the query about node id's services. After a recovery from older data, the query
-// also asks for the node's root certificates and revocations, until some node has supplied them.
+// makeRequest returns the query about node id's services. If the cluster was recovered from old data,
+// the nodes may have newer root certificates and revocations than the master. The query then also asks
+// for that data, until some node has supplied it.
 func (d *Driver) makeRequest(id cluster.NodeID) (r rpc.GrantsSettleRequest) {
 	s := d.c.State()
 	r.Check = s.GrantsOf(id).HasCheck()

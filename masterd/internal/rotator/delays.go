@@ -17,7 +17,7 @@ type delays struct {
 type delay struct {
 	lost  time.Time // when the node was demoted
 	sum   time.Duration
-	since time.Time // start of the current wait, which is not yet in sum; zero if not waiting
+	since time.Time // start of the current wait (not yet added to delay.sum); zero if not waiting
 }
 
 func (d delay) sumUntil(now time.Time) time.Duration {
@@ -61,8 +61,8 @@ func listLastLosses(in *rotation.Input) map[cluster.NodeID]time.Time {
 	return last
 }
 
-// charge starts or continues the wait timers of the nodes in delaying, and pauses the timers of all
-// other nodes.
+// charge starts or continues the wait timers of the given nodes, which are delaying a rotation. It
+// pauses the timers of all other nodes.
 func (d *delays) charge(delaying []cluster.NodeID, now time.Time) {
 	for id, was := range d.nodes {
 		next := delay{lost: was.lost, sum: was.sumUntil(now)}

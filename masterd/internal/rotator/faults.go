@@ -19,8 +19,9 @@ type seenFault struct {
 	isShown bool
 }
 
-// followFaults returns the faults in found, which come from a node's latest answer, with the time at
-// which each was first seen. Faults that are already in before keep their time.
+// followFaults takes a node's previously recorded faults and the faults in its latest answer. It
+// returns the latest faults, each with the time at which it was first seen. A fault that was already
+// recorded keeps its time.
 func followFaults(before []seenFault, found []restarts.Fault) (list []seenFault) {
 	for _, f := range found {
 		seen := seenFault{Fault: f, since: time.Now()}

@@ -11,9 +11,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// loadTime is how long a rotation phase is extended after its last confirmation if units are reloaded
-// on nodes that run release 0.3.0. Such nodes do not report whether a service has opened its files, and
-// programs such as nginx read them only after systemctl has returned.
+// loadTime is an extra delay after the last service has confirmed a rotation phase. It applies if units
+// are reloaded on nodes that run release 0.3.0. Such nodes do not report whether a service has opened
+// its files, and programs such as nginx read their files only after systemctl has returned.
 const loadTime = time.Second
 
 // loading tracks, by CA name, the rotation phases that the services have confirmed but that are
@@ -53,9 +53,9 @@ func (l loading) makeOrder() rotation.Order {
 	return order
 }
 
-// shortenPause shortens pause so that the caller wakes up when a CA's loadTime runs out. If that time
-// has already run out, the result is at most shortPause, because the last plan may not have taken it
-// into account.
+// shortenPause limits the given sleep duration, so that the caller wakes up when the delay loadTime
+// ends for a CA. If a CA's delay has already ended, the result is at most shortPause, because the last
+// plan may have been made before the delay ended.
 func (l loading) shortenPause(pause time.Duration) time.Duration {
 	for _, c := range l {
 		if left := loadTime - time.Since(c.since); left > 0 {

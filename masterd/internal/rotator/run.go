@@ -33,7 +33,7 @@ type background struct {
 	log    *zap.Logger
 
 	head     cluster.Version
-	changed  time.Time // when head became the newest map
+	changed  time.Time // when the version of the newest map last changed
 	nextAsk  time.Time
 	deferred time.Time // when a step began to wait for jobs; zero if no step is waiting
 	loading  loading
@@ -131,10 +131,12 @@ func (b *background) tryStep(ctx context.Context, p rotation.Plan) time.Duration
 	return 0
 }
 
-// yieldsToJobs reports whether a rotation step must wait for the active jobs. A job waits for the
-// services to load every change that is made while it runs, so a step would delay the job and could
-// change its exit code. A step waits at most maxJobWait, except for a job that has committed the
-// revocation of a role.
+// yieldsToJobs reports whether a rotation step must wait for the active jobs. A job waits until the
+// services have loaded every change that was made during the job. A rotation step would therefore delay
+// the job, and could change the job's exit code.
+//
+// A step normally waits at most maxJobWait. That limit does not apply while an active job has committed
+// the revocation of a node's role.
 func (b *background) yieldsToJobs() bool {
 	if b.deferred.IsZero() {
 		b.deferred = time.Now()

@@ -116,8 +116,9 @@ func (d *Driver) NoteServices(id cluster.NodeID, r *rpc.GrantsReport) {
 	next := old.judgeServices(s, n, r)
 	next.reported = filesVersion{r.List, r.Trust}
 
-	// If the node has made progress, restart the grace period of the faults that are not shown yet.
-	// During a series of changes, even a healthy node may be behind in every answer.
+	// A fault that may be transient is shown only after a grace period. If the node has made progress,
+	// restart that period for the faults that are still hidden. During a series of changes, even a
+	// healthy node may be behind in every answer.
 	before := old.faults
 	if next.reported != old.reported && r.Problem == "" {
 		before = selectShown(before)
@@ -175,8 +176,8 @@ func (o observation) judgeServices(s *state.State, n *state.Node, r *rpc.GrantsR
 	return next
 }
 
-// storeObservation stores next as the latest observation of node id, and schedules the next query to
-// that node.
+// storeObservation replaces the old observation of node id with the new one, and schedules the next
+// query to that node.
 func (d *Driver) storeObservation(id cluster.NodeID, old, next observation) {
 	hasSameEvidence := slices.EqualFunc(next.services, old.services, func(a, b restarts.Observed) bool { return a.Evidence == b.Evidence })
 	if next.files != old.files || !hasSameEvidence || !slices.Equal(next.faults, old.faults) {

@@ -110,8 +110,8 @@ func (d *Driver) Replace(ctx context.Context, authority string, commit Commit) e
 	})
 }
 
-// beginRecord returns the record of CA a's current rotation. If there is none, it returns order as the
-// record of a rotation that starts now.
+// beginRecord returns the record of CA a's current rotation. If the CA is not being rotated,
+// beginRecord returns its last argument, with the start time set to the current time.
 func beginRecord(in *rotation.Input, a *state.GrantAuthority, order state.GrantRotation) state.GrantRotation {
 	if record, ok := in.FindRotation(a); ok {
 		return record
@@ -120,8 +120,8 @@ func beginRecord(in *rotation.Input, a *state.GrantAuthority, order state.GrantR
 	return order
 }
 
-// carryOut commits the rotation step change. record describes the rotation of the affected CA, and is
-// ignored if the step applies to all CAs.
+// carryOut commits the given rotation step. The state.GrantRotation argument describes the rotation of
+// the affected CA, and is ignored if the step applies to all CAs.
 func (d *Driver) carryOut(ctx context.Context, in *rotation.Input, change rotation.Change, record state.GrantRotation, commit Commit) error {
 	first := in.State.Grants.Authority(change.Authorities[0])
 	if change.Step == state.AuthoritiesFinish && first.Rotation == nil {
@@ -174,10 +174,12 @@ func makeCommand(in *rotation.Input, change rotation.Change) (state.AuthoritiesC
 	return command, nil
 }
 
-// clearRequests clears the in-memory renewal request of each CA that has received a new root
-// certificate since the state before. If a candidate was demoted in the meantime, it requests another
-// renewal instead, because that node may have learned the new key. This race is possible because a step
-// for all CAs is not tied to the stage for which it was planned.
+// clearRequests compares the current state with the given earlier state. For each CA that has received
+// a new root certificate in between, it clears the in-memory request for a renewal.
+//
+// If a candidate was also demoted in between, that node may have learned the new key, so another
+// renewal is requested instead. This race is possible because a step for all CAs can be committed even
+// if the CAs have changed since the step was planned.
 func (d *Driver) clearRequests(before *state.State) {
 	in := d.observe()
 	for name, note := range in.Notes {
