@@ -56,7 +56,7 @@ func describeFormerOwner(k state.RevokedKey) owner {
 func (o ownerIndex) addOwner(key string, one owner) { o[key] = append(o[key], one) }
 
 // findOwner returns the owner of the key with the given fingerprint. If several nodes share the key, it
-// picks the node that has the address from.
+// picks the node that has the given source address.
 func (o ownerIndex) findOwner(key string, from netip.Addr) (owner, bool) {
 	for _, one := range o[key] {
 		if len(o[key]) == 1 || slices.Contains(one.addresses, from) {

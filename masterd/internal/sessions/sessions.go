@@ -55,8 +55,8 @@ func List(s *state.State, answers map[cluster.NodeID]Answer) wire.Sessions {
 	return out
 }
 
-// markLost marks a session in list as revoked if its key was revoked on node n because n left the scope
-// of the key's owner.
+// markLost marks sessions as revoked if their key was revoked specifically on node n. A key is revoked
+// in this way when n drops out of the set of nodes that the key's owner may access.
 func markLost(s *state.State, n *state.Node, list []wire.Session) []wire.Session {
 	if len(list) == 0 {
 		return nil
@@ -132,9 +132,9 @@ func limitTime(t time.Time) time.Time {
 	return t
 }
 
-// namePossible returns the sorted names of the owners of keys, the fingerprints that a connection may
-// have used. A key without a known owner is listed by its fingerprint. The result is empty if keys is
-// implausibly long or contains a malformed fingerprint.
+// namePossible takes the fingerprints of the keys that a connection may have used, and returns the
+// sorted names of the keys' owners. A key without a known owner is listed by its fingerprint. The
+// result is empty if there are implausibly many fingerprints, or if one is malformed.
 func (o ownerIndex) namePossible(keys []string, from netip.Addr) []string {
 	names := []string{}
 	for _, key := range keys {
