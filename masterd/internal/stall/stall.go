@@ -22,9 +22,11 @@ const summary = "changes have stopped, including removals, because no majority o
 // Report describes why the cluster has stopped committing changes, and how to repair it. It is
 // immutable.
 type Report struct {
-	Master   cluster.Name     // the current master; empty if there is none
-	Voters   string           // a line that describes each voter, for authenticated callers only
-	Remedies []finding.Remedy // safest first; they need no commit and contain no text from nodes
+	Master cluster.Name // the current master; empty if there is none
+	Voters string       // a line that describes each voter, for authenticated callers only
+	// Remedies lists the ways to repair the cluster, safest first. They work without a raft commit, and
+	// contain no text supplied by a node.
+	Remedies []finding.Remedy
 }
 
 // Error wraps the error for a request that was refused because the cluster cannot commit changes. Its
