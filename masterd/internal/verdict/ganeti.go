@@ -12,7 +12,8 @@ import (
 )
 
 // listGanetiFindings returns findings about differences between Rolekey and the Ganeti cluster. It
-// omits demotions that are already reported as remaining access.
+// omits a difference in a node's role if h.Remaining already reports that the node's demotion was
+// ignored.
 func listGanetiFindings(h *health.Assessment) (list finding.List) {
 	if h.State.Ganeti == nil || !h.Leads {
 		return nil

@@ -58,9 +58,11 @@ func summarizeFindings(h *health.Assessment, list finding.List, doubts string) (
 	return level, "All is well. Every node follows the newest map."
 }
 
-// describeDoubts returns the caveats for the status headline, or "" if there are none. They give the
-// numbers of unconfirmed and stopped services. They also mention if a check for revoked access gave no
-// result, unless that is only due to a permanent property of the installation.
+// describeDoubts returns the caveats for the status headline, or "" if there are none. The caveats
+// count the services that are stopped, and those not confirmed to use their current files.
+//
+// Another caveat is added if some checks for revoked access gave no result. It is left out if all those
+// checks are prevented by a permanent part of the site's setup, such as LDAP.
 func describeDoubts(h *health.Assessment, c grants.ServiceCounts) string {
 	var clauses []string
 	add := func(count int, e grants.Evidence) {

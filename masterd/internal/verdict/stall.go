@@ -7,9 +7,9 @@ import (
 	"rolekey/masterd/internal/health"
 )
 
-// addStall prepends stall, the finding that the cluster cannot commit changes, to list. It removes
-// cluster commands from the other findings' remedies, since they could not be committed. Findings that
-// suggest that the master's own state is wrong keep all their remedies.
+// addStall prepends to the list a finding that says that the cluster cannot commit changes. Cluster
+// commands cannot take effect in that situation, so they are removed from the other findings' remedies.
+// A finding keeps all its remedies if it suggests that the master's own state is wrong.
 func addStall(list finding.List, stall finding.Finding) finding.List {
 	out := finding.List{stall}
 	for _, f := range list {

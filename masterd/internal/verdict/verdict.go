@@ -73,8 +73,8 @@ func Judge(h *health.Assessment) (whole, public Verdict) {
 	return whole, public
 }
 
-// groupFindings merges the findings that have the same cause. It first marks findings that need no
-// attention as Advisory, which is the meaning of that flag outside jobs.
+// groupFindings merges the findings that have the same cause. It first sets each finding's Advisory
+// flag from the severity. Outside jobs, that flag means that a finding needs no attention.
 func groupFindings(list finding.List) finding.List {
 	for i, f := range list {
 		list[i].Advisory = f.Severity.Rank() <= finding.Busy.Rank()

@@ -115,8 +115,9 @@ func isWatched(f finding.Finding, h *health.Assessment) bool {
 }
 
 // hasWatchedRemedy reports whether f is about unaccepted SSH host keys or about the custom certificate
-// of the remote API. It recognizes these findings by their remedies from package health, because verify
-// reports them under codes that other problems share and that cannot change.
+// of the remote API. The finding's code does not show this: verify uses the same codes for other
+// problems, and released codes cannot change. The function therefore compares f's remedies with those
+// that package health gives for the two problems.
 func hasWatchedRemedy(f finding.Finding) bool {
 	watched := health.AdviseRAPICertificate()
 	for _, name := range f.ListNames(finding.KindNode) {
@@ -127,7 +128,8 @@ func hasWatchedRemedy(f finding.Finding) bool {
 }
 
 // areClocksKnown reports whether the master has a clock reading for every node that finding f may
-// concern. It may not, because nodes that run release 0.4.0 report their time only during a verify job.
+// concern. Readings can be missing because nodes that run release 0.4.0 report their time only during a
+// verify job.
 func areClocksKnown(f finding.Finding, h *health.Assessment) bool {
 	names := f.ListNames(finding.KindNode)
 	isAboutAll := len(names) == 0 || f.Omitted > 0
