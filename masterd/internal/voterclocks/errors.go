@@ -54,8 +54,8 @@ func SetOutcome(err error, outcome string) error {
 	return err
 }
 
-// NameWaitingJob uses SetOutcome to add to err that the request's job is already queued, and will
-// continue once the clocks agree.
+// NameWaitingJob adds a note to err, using SetOutcome. The note says that the given job is already
+// queued, and will continue once the clocks agree.
 func NameWaitingJob(err error, job int64) error {
 	return SetOutcome(err, fmt.Sprintf("job %d is committed, and what it has not done yet follows when the clocks agree", job))
 }

@@ -1,8 +1,10 @@
-// Package voterclocks reads the voters' clocks, and determines which nodes' clocks are close enough to
-// a majority of them for the voters to sign those nodes' maps.
+// Package voterclocks reads and compares the voters' clocks. A master can get its maps signed only if
+// its clock is close to the clocks of a majority of the voters. The package determines which nodes meet
+// that condition.
 //
 // The readings are used to explain failures, to reject requests that cannot succeed, and to choose a
-// new master. They never replace a signature, so a node cannot gain time by lying about its clock.
+// new master. A reading never replaces a signature, so a node cannot extend its access by lying about
+// its clock.
 package voterclocks
 
 import (
@@ -45,8 +47,9 @@ type Survey struct {
 	now       time.Time
 }
 
-// ReadClocks reads the clocks of the voters that must sign the transition from the current map, held,
-// to next. The two maps may be the same. It returns as soon as enough voters agree with master's clock.
+// ReadClocks reads the clocks of the voters that must sign a change of the map. The last two arguments
+// are the current map and the next map, which may be the same. ReadClocks returns as soon as enough
+// voters agree with the given master's clock.
 func (r Reader) ReadClocks(ctx context.Context, master cluster.NodeID, held, next *candmap.Map) Survey {
 	s := Survey{
 		state:     r.State,
@@ -117,15 +120,16 @@ func (s Survey) hasReading(id cluster.NodeID) bool {
 	return ok
 }
 
-// listUnread returns the voters, and the additional nodes in also, for which there is no clock reading.
+// listUnread returns the nodes that have no clock reading. It considers all voters, and any further
+// nodes passed as arguments.
 func (s Survey) listUnread(also ...cluster.NodeID) []cluster.NodeID {
 	ids := append(slices.Concat(s.groups...), also...)
 	slices.SortFunc(ids, state.CompareID)
 	return slices.DeleteFunc(slices.Compact(ids), s.hasReading)
 }
 
-// hasMajorities reports whether holds returns true for more than half of the voters in each of
-// s.groups.
+// hasMajorities reports whether, in each of s.groups, more than half of the voters satisfy the given
+// predicate.
 func (s Survey) hasMajorities(holds func(cluster.NodeID) bool) bool {
 	for _, group := range s.groups {
 		if others := slices.DeleteFunc(slices.Clone(group), holds); 2*len(others) >= len(group) {
@@ -150,8 +154,8 @@ func (s Survey) isSupported(master cluster.NodeID) bool {
 	})
 }
 
-// IsRefused reports whether the voters would refuse to sign for master: a majority has answered, but no
-// majority agrees with master's clock.
+// IsRefused reports whether the voters would refuse to sign for the given master. That is the case if a
+// majority has answered, but too few voters agree with that master's clock.
 func (s Survey) IsRefused(master cluster.NodeID) bool {
 	return s.hasReading(master) && s.hasMajorities(s.hasReading) && !s.isSupported(master)
 }
@@ -167,8 +171,9 @@ func (s Survey) FindSuccessor() (cluster.NodeID, bool) {
 	return cluster.NodeID{}, false
 }
 
-// IsBlocked reports whether the clocks differ so much that neither master nor any other voter can work
-// as the master.
+// IsBlocked reports whether the clocks differ too much for the cluster to have a working master. That
+// is the case if the voters would refuse to sign for the given master, and no other voter could take
+// over.
 func (s Survey) IsBlocked(master cluster.NodeID) bool {
 	if !s.IsRefused(master) {
 		return false
