@@ -27,7 +27,9 @@ import (
 
 // Spread reports which nodes a change has reached after its map was published.
 type Spread struct {
-	Done, All   int // Done nodes have acknowledged the change, out of All that are not offline
+	// Done is the number of nodes that have acknowledged the change. All is the number of nodes that
+	// are not offline.
+	Done, All   int
 	Unreachable []state.Unreachable
 	Unsaved     []string // warnings about nodes that acknowledged the change but cannot store it
 	Problems    []string // problems on nodes that acknowledged the change, as "node: text"
@@ -82,8 +84,8 @@ type Cluster interface {
 	CertInstall(ctx context.Context, node cluster.NodeID, r rpc.CertInstallRequest) (rpc.CertInstallReply, error)
 	// Repair asks a node to correct its own files.
 	Repair(ctx context.Context, node cluster.NodeID) (rpc.RepairReply, error)
-	// Verify checks the cluster, passes each line of its report to tell, and returns what
-	// it found.
+	// Verify checks the cluster and returns the findings. It also passes each line of the report to the
+	// given callback.
 	Verify(ctx context.Context, op json.RawMessage, tell func(line string)) (verify.Report, error)
 	// Hooks runs the administrator's hook scripts on the nodes.
 	Hooks(ctx context.Context, c hooks.Call) hooks.Report

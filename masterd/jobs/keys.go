@@ -28,9 +28,9 @@ type keyNodes struct {
 	nodekeys.Prover
 }
 
-// KeyRequest returns the request that tells node n to create or keep its candidate keys as specified by
-// s, including the SSH key that the map lists. If cert is not nil, the node also installs that
-// certificate.
+// KeyRequest returns a request that tells node n to create or keep its candidate keys. The state s
+// determines which keys the node should have, including the SSH key that the map lists. If cert is not
+// nil, the node also installs that certificate.
 func KeyRequest(s *state.State, n *state.Node, cert []byte) rpc.KeyCreateRequest {
 	return nodekeys.KeyRequest(s, n, cert)
 }
