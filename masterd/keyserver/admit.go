@@ -16,10 +16,13 @@ import (
 	"rolekey/rpc"
 )
 
-// Admit handles the two calls with which a machine joins the cluster. The first call has no certificate
-// request. Its reply contains the chain of maps from the one that the join token pins to the newest,
-// which proves to the caller that this server is a candidate of the cluster. The second call adds the
-// node and returns its certificates.
+// Admit handles the two calls with which a machine joins the cluster.
+//
+// The first call has no certificate request, and identifies a map by the hash in the join token. The
+// reply contains the chain of maps from that map to the newest. The chain proves to the caller that
+// this server is a candidate of the cluster.
+//
+// The second call adds the node and returns its certificates.
 func (s *Server) Admit(ctx context.Context, call Call, req rpc.AdmitRequest) (rpc.AdmitReply, error) {
 	if len(req.Request) == 0 || bytes.Equal(req.Request, []byte("null")) {
 		return s.introduce(req.Pin)

@@ -92,9 +92,10 @@ func (s *Server) firstContact(ctx context.Context, call Call) error {
 	return err
 }
 
-// firstKey returns the hash of the identity key with which node n was admitted, given pin, the hash of
-// the key that n is calling with. The two differ if the key was renewed before n's first contact; pin
-// is then in the roster but in no admission record.
+// firstKey returns the hash of the identity key with which node n was admitted. The result normally
+// equals the argument pin, the hash of the key that n is calling with. The hashes differ if the key was
+// renewed before n first called as a member. The renewed key is then in the roster, but in no admission
+// record.
 func firstKey(st *state.State, n *state.Node, pin cluster.Digest) cluster.Digest {
 	if _, ok := st.Admissions.Binding(n.UUID, pin); ok || !slices.Contains(n.Identity, pin) {
 		return pin
@@ -135,9 +136,9 @@ func (s *Server) renew(ctx context.Context, call Call, req rpc.CertificateReques
 		return nil, err
 	}
 
-	// Keep the key in use pinned next to the new key, and drop any others. The key in use is normally
-	// the newest pinned one. If the caller has authenticated with an older key, however, it has never
-	// used the newest.
+	// Keep two keys pinned: the new key, and the key that the node currently uses. The node normally
+	// uses the newest of its pinned keys. If it has authenticated this call with an older key, however,
+	// the node never switched to the newest one.
 	used := pins[len(pins)-1]
 	if slices.Contains(pins, call.Pin) {
 		used = call.Pin
@@ -185,8 +186,9 @@ func (s *Server) mayRenew(call Call, n *state.Node, kind pki.Kind, pins []cluste
 	}
 
 	now := s.now()
-	// Ignore a RenewBefore time in the future, because every new certificate would also predate it and
-	// could be renewed again. The master's renewal job clears such a time.
+	// A certificate issued before n.RenewBefore may be renewed at once. Ignore that time if it lies in
+	// the future, because the node could then renew every new certificate again. The master's renewal
+	// job clears such a time.
 	if id.Issued().Before(n.RenewBefore) && !n.RenewBefore.After(now) {
 		return nil // this certificate was missed by a cluster-wide renewal
 	}

@@ -107,7 +107,7 @@ func (s *Server) commitIssue(ctx context.Context, call Call, n *state.Node, o *o
 // order is a request for service certificates that has been validated against the node's grants.
 type order struct {
 	list              *grants.List
-	listed            cluster.Digest // digest of list
+	listed            cluster.Digest // digest of the node's list of grants
 	lines             []orderLine
 	digest            cluster.Digest // digest of the requested grant names and public keys
 	shortest, longest time.Duration  // shortest and longest lifetime of the requested certificates
@@ -182,8 +182,9 @@ func (o *order) add(l orderLine) {
 	o.lines = append(o.lines, l)
 }
 
-// revocable reports whether a node's newest certificates, given the lifetime life, expire no later than
-// the state's record of their issuance. Without that record they could not be revoked.
+// revocable reports whether a node's newest certificates can be revoked throughout the given lifetime.
+// Revoking them requires the state's record of their issuance, so that record must last at least as
+// long as the certificates.
 func revocable(i *state.Issued, life time.Duration) bool {
 	return slices.ContainsFunc(i.Live, func(s state.IssuedSpan) bool { return s.To == i.Number && !i.Time.Add(life).After(s.Until) })
 }
@@ -202,9 +203,9 @@ func (o *order) matchesLastIssue(n *state.Node) bool {
 	return i != nil && i.Incarnation == n.Incarnation && i.Request == o.digest && i.List == o.listed
 }
 
-// hasUsableDate reports whether issuance i can be reused for a repeated request with the same keys. It
-// cannot once half of the shortest certificate lifetime has passed, or if the clock was wrong or jumped
-// during the issuance.
+// hasUsableDate reports whether the certificates recorded in i can be reused for a repeated request
+// with the same keys. They can be reused until half of the shortest certificate lifetime has passed.
+// The result is false if the clock was wrong or jumped when they were issued.
 func (o *order) hasUsableDate(i *state.Issued, now time.Time) bool {
 	return revocable(i, o.longest) && now.Sub(i.Time) < o.shortest/2 && !grants.IsDatedAhead(i.Time, now)
 }

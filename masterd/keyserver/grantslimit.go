@@ -7,19 +7,22 @@ import (
 	"rolekey/masterd/state"
 )
 
-// These constants limit how often a node can get service certificates, in case it is hostile. Each
-// issuance costs a commit. In addition, when the node loses a grant, all its unexpired issuances enter
-// the revocation list, which every node stores.
+// These constants limit how often a node can get service certificates, in case the node is hostile.
+// Each issuance costs a commit. In addition, when the node loses a grant, all its unexpired issuances
+// enter the revocation list, which every node stores.
 //
-// A node that renews each certificate separately, after two thirds of its lifetime, has at most two
-// valid issuances per grant. It is allowed spareIssues more in case it loses certificates, for example
-// in a crash or on a full disk. Beyond that, it gets one issuance per 1/issuesInLife of the certificate
-// lifetime: every 14 seconds for a lifetime of an hour, and every 3 hours for 30 days. A node with five
+// A node renews a certificate after two thirds of the certificate's lifetime. Even if it renews each
+// certificate separately, it thus has at most two valid issuances per grant. spareIssues further
+// issuances are allowed, because a node may lose certificates, for example in a crash or on a full
+// disk.
+//
+// Beyond that, the node must wait between issuances, for the certificate lifetime divided by
+// issuesInLife. That is 14 seconds for a lifetime of an hour, and 3 hours for 30 days. A node with five
 // grants thus adds at most about 2,000 entries, or 80 KB, to the revocation list.
 //
-// The limit is computed from the replicated state, so a change of master does not reset it. It does not
-// apply to the first certificates after the node's grants have changed, because the administrator
-// caused that change.
+// The limit is computed from the replicated state, so it survives a change of master. The first
+// certificates after a change of the node's grants are exempt, because the administrator caused that
+// change.
 const (
 	spareIssues  = 64
 	issuesInLife = 256
