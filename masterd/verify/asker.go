@@ -38,8 +38,8 @@ type (
 	rotationLister = rotation.Lister
 )
 
-// completedAsker turns a partial Asker into a fullAsker. Each embedded interface holds the original
-// Asker if it implements that interface, and a substitute otherwise.
+// completedAsker turns a partial Asker into a fullAsker. Each embedded interface is served by the
+// original Asker where possible. If the Asker lacks the interface's methods, a substitute is used.
 type completedAsker struct {
 	Asker
 	ClockReader
@@ -56,8 +56,8 @@ type completedAsker struct {
 	rotationLister
 }
 
-// completeAsker returns ask as a fullAsker, filling in a substitute for any optional methods that ask
-// lacks. It also returns the topics, such as "clocks", that cannot be checked as a result.
+// completeAsker converts an Asker into a fullAsker, filling in a substitute for any missing optional
+// methods. It also returns the topics, such as "clocks", that cannot be checked without those methods.
 func completeAsker(ask Asker, view View, now func() time.Time) (fullAsker, []string) {
 	if full, ok := ask.(fullAsker); ok {
 		return full, nil

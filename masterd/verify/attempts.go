@@ -48,9 +48,12 @@ func (c *check) startAttempts(ctx context.Context) *attempts {
 	return a
 }
 
-// planSSH plans the test connections to sshd and stores them in a. turn is the run counter, which
-// varies the choice of nodes. Unless the FailingLogins option is set, nodes make only logins that must
-// succeed from their network addresses; keys that must be refused are tested over loopback.
+// planSSH plans the test connections to sshd, and adds them to the given attempts. The argument turn
+// counts the runs of verify, and varies the choice of nodes.
+//
+// By default, nodes try a login over the network only if it is expected to succeed, and test
+// unauthorized keys over loopback. The FailingLogins option adds network logins that are expected to
+// fail.
 func (c *check) planSSH(a *attempts, turn int) {
 	a.offers = c.planOwnOffers(turn)
 	switch {
@@ -67,12 +70,15 @@ func (c *check) planSSH(a *attempts, turn int) {
 	}
 }
 
-// chooseLoginProbes selects the probes in which a regular node also tries an SSH login that must fail.
-// It picks a rotating sample, plus one probe for each target that no candidate logs in to; with
-// AllPairs it picks every probe. Targets whose sshd would block the source are excluded.
+// chooseLoginProbes adds an unauthorized SSH login to some probes. In a probe, a regular node tests
+// that a target node refuses its calls.
 //
-// A sample is enough, because each candidate offers an unknown key before it logs in. The extra logins
-// matter only for an sshd that treats other clients differently, or that no candidate tests.
+// The function picks a rotating sample of the probes, or all of them with the AllPairs option. If no
+// candidate logs in to a target, it also picks one probe for that target. A target is excluded if a
+// failed login would make its sshd block the source node.
+//
+// A sample is enough, because each candidate already offers an unknown key before logging in. The extra
+// logins matter only if an sshd treats other clients differently, or if no candidate tests that sshd.
 func (c *check) chooseLoginProbes(a *attempts, turn int) {
 	tried := map[*state.Node]bool{}
 	for _, l := range a.logins {

@@ -35,9 +35,10 @@ func mayBeDueToClock(err error) bool {
 	return isMapStale(err) || cluster.CodeOf(err) == cluster.CodeNoCertificate
 }
 
-// askClocks compares the clocks of the nodes and stores the findings in c. Most readings came with the
-// nodes' states. If a node's error in failed suggests that it refused that request because of its
-// clock, askClocks first reads the clock with a separate call.
+// askClocks compares the clocks of the nodes and stores the findings in c. Most nodes have already
+// reported their time when they were queried for their state. The map argument holds the errors of
+// those queries. If an error suggests a wrong clock, askClocks first reads that node's clock with a
+// separate call.
 func (c *check) askClocks(ctx context.Context, failed map[cluster.NodeID]error) {
 	ctx, cancel := context.WithTimeout(ctx, c.scaleTimeout())
 	defer cancel()
@@ -54,8 +55,9 @@ func (c *check) askClocks(ctx context.Context, failed map[cluster.NodeID]error) 
 	})
 
 	if _, ok := c.readings[c.s.Master]; !ok {
-		// Fall back to a zero offset for the master. A reading from the master's noded is preferred,
-		// because c.clock ignores a jump of the wall clock until the jump is confirmed.
+		// The master's own noded has not reported its time, so assume that the master's wall clock
+		// equals c.clock. This is only a fallback, because c.clock does not follow a jump of the wall
+		// clock immediately.
 		c.readings[c.s.Master] = clocks.Reading{Node: c.s.NameOf(c.s.Master)}
 	}
 
@@ -111,8 +113,9 @@ func (c *check) describeDivergence(n *state.Node) string {
 	return text
 }
 
-// isClockAhead reports whether n's clock is far enough ahead to make its map stale, and checkClocks
-// reports a clock error. In that case the stale map needs no finding of its own.
+// isClockAhead reports whether a wrong clock explains why n's map is stale, so that the stale map needs
+// no finding of its own. The node's clock must be far enough ahead, and the findings about clocks must
+// include an error.
 func (c *check) isClockAhead(n *state.Node) bool {
 	return c.readings[n.UUID].ExplainsStaleMap(c.s.FeatureLevel, c.held.Lease()) && c.clockFindings.FindWorst() == finding.Error
 }

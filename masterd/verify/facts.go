@@ -121,7 +121,8 @@ func (c *check) awaitFacts(ctx context.Context) map[cluster.NodeID]rpc.NodeFacts
 // mismatch may be temporary, since noded repairs these files itself.
 func hasDerivedProblem(f rpc.NodeFacts) bool { return len(f.Derived) > 0 }
 
-// isGossipComplete reports whether all nodes in found can reach each other by gossip.
+// isGossipComplete reports whether the nodes that sent the given reports can all reach each other by
+// gossip.
 func (c *check) isGossipComplete(found map[cluster.NodeID]rpc.NodeFacts) bool {
 	at := make(map[cluster.NodeID]int, len(found))
 	for id := range found {
@@ -263,8 +264,8 @@ func (c *check) compareFile(name string, found map[cluster.NodeID]rpc.NodeFacts)
 	}
 }
 
-// compareFileOn compares the named file across nodes, and reports missing or differing copies. It
-// includes only the nodes for whose release runs returns true.
+// compareFileOn compares the named file across nodes, and reports missing or differing copies. A node
+// is included only if its release satisfies the given predicate.
 func (c *check) compareFileOn(name string, found map[cluster.NodeID]rpc.NodeFacts, runs func(software string) bool) {
 	var missing []string
 	holders := map[cluster.Digest][]string{}

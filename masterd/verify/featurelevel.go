@@ -13,8 +13,9 @@ import (
 	"rolekey/rpc"
 )
 
-// askVersions queries the release of each online node's noded, and stores the replies in c.versions. It
-// skips nodes that have already timed out according to failed.
+// askVersions queries the release of each online node's noded, and stores the replies in c.versions.
+// The map argument holds the errors of an earlier query. Nodes that timed out in that query are
+// skipped.
 func (c *check) askVersions(ctx context.Context, failed map[cluster.NodeID]error) {
 	c.versions = map[cluster.NodeID]rpc.VersionReply{}
 	ctx, cancel := context.WithTimeout(ctx, c.scaleTimeout())
@@ -55,9 +56,9 @@ func (c *check) reportOutdated(n *state.Node) bool {
 	return true
 }
 
-// reportHolds reports the nodes whose hold-feature-level file keeps the cluster from raising its
-// feature level. This is a warning if the hold currently keeps features disabled, and a notice
-// otherwise.
+// reportHolds reports the nodes that have a hold-feature-level file. Such a file keeps the cluster from
+// raising its feature level. The report is a warning if this release supports a higher level than the
+// cluster uses, and a notice otherwise.
 func (c *check) reportHolds() {
 	var holders, silent []string
 	for _, n := range c.s.SortedNodes() {

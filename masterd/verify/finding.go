@@ -88,11 +88,12 @@ func (r Report) Line(severity, code, kind, name, text string) string {
 // RemedyMark is the prefix of a remedy line, which follows the line of its finding in the report.
 const RemedyMark = textform.VerifyRemedyPrefix
 
-// addFinding adds a finding to the report and returns it. The finding starts out with text as its cause
-// and with the default remedies for code. It is not written until the next finding or line is added, so
-// the caller can still change both.
+// addFinding adds a finding to the report, and returns the finding. Initially, the given text serves as
+// its cause, and it has the default remedies for the given code. The caller can still change the cause
+// and the remedies, because the finding is written only when the next finding or line is added.
 //
-// Once an object has maxFindings findings of one severity, further ones are counted but not stored.
+// Once a node or other object has maxFindings findings of one severity, further ones are counted but
+// not stored.
 func (c *check) addFinding(severity, code, kind, name, text string) *Finding {
 	c.writePending()
 
@@ -127,9 +128,9 @@ func (f *Finding) setCause(text, detail string) *Finding {
 	return f
 }
 
-// setCondition sets the stored finding's code to c, the condition under which the master's health
-// monitoring tracks the same fault. The cluster status then shows the fault once, and only while it
-// lasts. The printed row keeps its Ganeti-style error code.
+// setCondition links f to a fault that the master's health monitoring also tracks, as condition c. The
+// job stores f with c as its code. The cluster status then shows the fault once, and only while the
+// fault lasts. The printed row keeps its Ganeti-style error code.
 func (f *Finding) setCondition(c health.Condition) *Finding { return f.setCode(finding.Code(c)) }
 
 func (f *Finding) setCode(code finding.Code) *Finding {
@@ -141,8 +142,8 @@ func (f *Finding) setCode(code finding.Code) *Finding {
 // message as the detail.
 func (f *Finding) groupUnder(text string) *Finding { return f.setCause(text, f.Text) }
 
-// joinCause groups f with cause, another finding that explains it, by copying the text, code, severity
-// and remedies of cause into f's stored form. f's printed row is unchanged.
+// joinCause groups f with the given finding, which explains f. The job will store f with that finding's
+// text, code, severity and remedies. The row that is printed for f is unchanged.
 func (f *Finding) joinCause(cause *Finding) {
 	f.setCause(cause.typed.Text, "")
 	f.typed.Code = cause.typed.Code
@@ -150,8 +151,9 @@ func (f *Finding) joinCause(cause *Finding) {
 	f.typed.Remedies = cause.typed.Remedies
 }
 
-// adoptFinding replaces f's stored form with shared, a finding that other commands also display, so
-// that all show the same code, text and remedies. f keeps its severity and its Advisory flag.
+// adoptFinding makes the job store the given finding in place of f, but with f's severity and Advisory
+// flag. It is for problems that other commands also display, so that all commands show the same code,
+// text and remedies.
 func (f *Finding) adoptFinding(shared finding.Finding) {
 	shared.Severity, shared.Advisory = f.typed.Severity, f.typed.Advisory
 	f.typed = &shared

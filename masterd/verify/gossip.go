@@ -62,8 +62,9 @@ func (c *check) checkGossip(found map[cluster.NodeID]rpc.NodeFacts) {
 // cannot reach by gossip. Earlier releases list all the peers that they can reach instead.
 func (c *check) listsUnreached() bool { return c.s.FeatureLevel >= state.LevelLeaders }
 
-// findUnreached returns the sorted indexes of the peers that the node which sent f cannot reach by
-// gossip. at maps each peer of interest to its index.
+// findUnreached reads from a node's report f which peers the node cannot reach by gossip. The map
+// argument assigns an index to each peer of interest. The result holds the sorted indexes of the
+// unreachable peers.
 func (c *check) findUnreached(f rpc.NodeFacts, at map[cluster.NodeID]int) (lost []int) {
 	if c.listsUnreached() {
 		for _, id := range f.Unreached {

@@ -160,8 +160,9 @@ func (c *check) reportUnconfirmed() {
 	}
 }
 
-// reportWithheldScopes warns about nodes that were changed over the remote API so that they match a
-// person's scope, but that stay outside the scope until the administrator confirms the change.
+// reportWithheldScopes warns about nodes on which a person's access is awaiting confirmation. A
+// person's scope selects nodes by tag or name. If a change over the remote API makes a node match, the
+// person gets access only after the administrator confirms the change.
 func (c *check) reportWithheldScopes() {
 	for _, n := range c.s.SortedNodes() {
 		if selectors := c.s.ListWithheldSelectors(n); len(selectors) > 0 {

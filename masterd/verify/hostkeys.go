@@ -96,9 +96,9 @@ const (
 		`systemctl restart rolekey-noded`
 )
 
-// runWithSSHDUnit returns a remedy that runs command on n. If the node has reported whether its systemd
-// unit is called ssh or sshd, the restartSSHD snippet in command, which tries both names, is replaced
-// by a restart of that unit.
+// runWithSSHDUnit returns a remedy that runs the given command on n. The command may contain the
+// snippet restartSSHD, which tries both usual names of sshd's systemd unit, ssh and sshd. If the node
+// has reported the right name, the snippet is replaced by a restart of that unit.
 func (c *check) runWithSSHDUnit(n *state.Node, command string) finding.Remedy {
 	if unit := c.answers[n.UUID].SSHDUnit; unit == "ssh" || unit == "sshd" {
 		command = strings.ReplaceAll(command, restartSSHD, "systemctl restart "+unit)
@@ -124,8 +124,8 @@ func (c *check) setSharedKeysRemedy(f *Finding, n *state.Node, keys []cluster.SS
 		WithCondition("to replace the shared keys (SSH clients outside the cluster may then warn of a changed key)"))
 }
 
-// findClonedKey returns one of keys that the roster lists as a host key of a node other than n,
-// together with that node. The node is nil if there is no such key.
+// findClonedKey checks whether the roster lists any of the given keys as a host key of a node other
+// than n. It returns the first such key and that other node. The node is nil if there is no such key.
 func (c *check) findClonedKey(n *state.Node, keys []cluster.SSHKey) (cluster.SSHKey, *state.Node) {
 	for _, o := range c.s.SortedNodes() {
 		for _, k := range keys {

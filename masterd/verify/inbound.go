@@ -16,9 +16,9 @@ const (
 	maxInbound   = 32 // limit on probing nodes; more parallel handshakes could time out on a healthy master
 )
 
-// inboundProbe is a test of whether a node can connect to the master's masterd. It needs a separate
-// test because the master dials out for map delivery and raft, so both keep working even if its own
-// ports are blocked.
+// inboundProbe tests whether a node can connect to the master's masterd. Blocked ports on the master
+// need a test of their own. They do not affect raft or the distribution of maps, because the master
+// opens those connections itself.
 type inboundProbe struct {
 	from, to *state.Node
 	reply    rpc.ProbeReply

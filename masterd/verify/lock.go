@@ -17,8 +17,9 @@ import (
 	"rolekey/rpc"
 )
 
-// Locker is an optional extension of Asker. It queries a candidate for how the keys that encrypt its
-// data are locked. The candidate answers once those keys match the replicated state.
+// Locker is an optional extension of Asker. A candidate encrypts its data on disk, and Lock asks the
+// candidate how the encryption keys are protected. The candidate answers once those keys match the
+// replicated state.
 type Locker interface {
 	Lock(ctx context.Context, node cluster.NodeID, r rpc.LockRequest) (rpc.LockReply, error)
 }

@@ -12,8 +12,9 @@ type cause struct {
 	text     string
 }
 
-// recordCause records that finding f makes SSH logins fail with the fault code o. to and from are the
-// target node and the source candidate of the affected logins; a zero ID matches any node.
+// recordCause records that the problem in finding f makes SSH logins fail with the fault code o. The
+// two node IDs are the target and the source candidate of the affected logins. A zero ID matches any
+// node.
 func (c *check) recordCause(f *Finding, o fault.Code, to, from cluster.NodeID) {
 	c.causes = append(c.causes, cause{to: to, from: from, obstacle: o, text: f.Text})
 }

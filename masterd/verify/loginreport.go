@@ -156,8 +156,8 @@ func (c *check) reportFailedLogins(to *state.Node, failed []*login) {
 		setCause(c.describeFailure(failed[0])).setRemedies(RepairNone, remedies...)
 }
 
-// hasFailedOnTarget reports whether the login reached the target but was too slow or ran no command
-// there. Such a failure is caused neither by the candidate's key nor by a firewall.
+// hasFailedOnTarget reports whether the login reached the target node, but then was too slow or could
+// not run its command. Such a failure rules out the candidate's key and a firewall as causes.
 func (l *login) hasFailedOnTarget() bool {
 	return l.obstacle == fault.NoCommand || l.obstacle == fault.TooSlow
 }
@@ -187,8 +187,8 @@ func (c *check) reportKnownCause(failed []*login) bool {
 	return true
 }
 
-// reportOtherAddresses warns if logins fail at a secondary address of the target node, unless all
-// logins at its first address have failed, too.
+// reportOtherAddresses warns if a login failed at a secondary address of the target node. The warning
+// is left out if all logins at the node's first address failed too.
 func (c *check) reportOtherAddresses(to *state.Node, all []*login) {
 	for _, l := range all {
 		if l.address > 0 && l.err == nil && l.problem != "" && !c.noLogin[to.UUID] {

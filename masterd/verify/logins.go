@@ -27,7 +27,7 @@ type login struct {
 	from, to   *state.Node
 	address    int        // index into to.Addresses
 	problem    string     // why the login failed; empty on success
-	obstacle   fault.Code // machine-readable classification of problem
+	obstacle   fault.Code // machine-readable reason why the login failed
 	err        error      // set if the source node could not make the attempt
 	skipped    bool       // not tried, because the source or target failed to answer earlier
 	unknownKey rpc.LoginOutcome
@@ -40,9 +40,11 @@ var runCount atomic.Uint32
 
 func init() { runCount.Store(rand.Uint32() >> 1) }
 
-// planLogins plans one test login to each address of each node, or with AllPairs one from every
-// candidate. The source candidate rotates with the run counter turn, so after as many runs as there are
-// candidates, every candidate has tried every node.
+// planLogins plans one test login to each address of each node. With the AllPairs option, it plans one
+// such login from every candidate.
+//
+// The argument counts the runs of verify, and rotates the choice of the source candidate. With N
+// candidates, every candidate has thus tried every node after N runs.
 func (c *check) planLogins(turn int) (all []*login) {
 	sources, nodes := c.listSources(), c.listAnswering()
 	rounds := min(1, len(sources))
@@ -63,10 +65,11 @@ func (c *check) planLogins(turn int) (all []*login) {
 	return all
 }
 
-// planFurtherLogins plans follow-up logins based on the results in made. If no login to a node has
-// succeeded, other candidates try it, which shows whether the node or the first candidate is at fault.
-// Otherwise the node's untested forced commands are tried. Nodes whose sshd does not answer are
-// skipped.
+// planFurtherLogins plans follow-up logins from the results of the given logins.
+//
+// If every login to a node has failed, other candidates try that node. Their results show whether the
+// node or the first candidate is at fault. If a login has succeeded, the follow-up logins cover any
+// untested ForceCommand settings of the node's sshd. Nodes whose sshd does not answer are skipped.
 func (c *check) planFurtherLogins(made []*login) (next []*login) {
 	if c.forbidsReach() {
 		return nil
@@ -104,9 +107,9 @@ func (c *check) planFurtherLogins(made []*login) (next []*login) {
 	return next
 }
 
-// planForcedLogins plans one login for each ForceCommand setting of the target's sshd that the logins
-// in made have not exercised. Only a login shows whether a forced command goes on to run the command
-// that the client requested.
+// planForcedLogins plans one login for each ForceCommand setting of the target's sshd. It skips
+// settings that the given earlier logins have already tested. Only a login shows whether a forced
+// command goes on to run the command that the client requested.
 func (c *check) planForcedLogins(to *state.Node, sources []*state.Node, made []*login) (next []*login) {
 	met := map[string]bool{"": true}
 	for _, l := range made {
@@ -183,8 +186,8 @@ func (c *check) makeLoginAttempts(ctx context.Context, all []*login) []attempt {
 	return list
 }
 
-// hasFamily reports whether a node has an IPv4 address, or an IPv6 address if four is
-// false.
+// hasFamily reports whether node n has an address of one IP family. The boolean argument is true for
+// IPv4 and false for IPv6.
 func hasFamily(n *state.Node, four bool) bool {
 	for _, a := range n.Addresses {
 		if a.Is4() == four {
@@ -202,11 +205,10 @@ func (c *check) listAnswering() []*state.Node {
 }
 
 // listSources returns the responsive candidates that make the test logins. If the map authorizes only
-// the master's SSH key, that is just the master; if it authorizes all keys or none, it is every
-// candidate.
+// the master's SSH key, only the master makes them. Otherwise every candidate does.
 //
-// Candidates on an older release offer an unknown key in every login, so they are included only if the
-// FailingLogins option is set.
+// On an older release, every test login also offers an unknown key, which sshd must refuse. Candidates
+// with such a release are therefore included only if the FailingLogins option is set.
 func (c *check) listSources() []*state.Node {
 	var list []*state.Node
 	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
@@ -247,8 +249,8 @@ func (c *check) tryLogin(ctx context.Context, l *login) verdict {
 	return verdict{}
 }
 
-// isTimeout reports whether the login, which lasted for took, failed because the target did not answer.
-// A refusal is not a timeout, however late it arrives.
+// isTimeout reports whether the login failed because the target did not answer. The argument is the
+// duration of the attempt. A refusal is not a timeout, however late it arrives.
 func (l *login) isTimeout(took time.Duration) bool {
 	return l.problem != "" && took >= unansweredAfter && (l.obstacle == fault.Unreachable || l.obstacle == fault.TooSlow)
 }

@@ -167,9 +167,9 @@ func (c *check) checkClientCertificate(n *state.Node, a rpc.NodeState) {
 	}
 }
 
-// reportForeignCertificate reports that n uses the certificate of the candidate owner, and can
-// therefore impersonate owner until the map lists a new certificate. candidate tells whether n is a
-// candidate itself.
+// reportForeignCertificate reports that node n uses the certificate of another node, a candidate. Until
+// the map lists a new certificate, n can impersonate that candidate. The last argument is true if n is
+// a candidate itself.
 func (c *check) reportForeignCertificate(n *state.Node, owner *candmap.Candidate, candidate bool) {
 	var f *Finding
 	if candidate {

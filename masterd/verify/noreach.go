@@ -13,8 +13,8 @@ func (c *check) forbidsReach() bool {
 }
 
 // reportForbiddenLogins evaluates the candidates' test logins in a cluster that forbids SSH between
-// nodes, so each successful login is an error. A login that sshd neither accepted nor refused only gets
-// a notice, because such a site need not let nodes reach each other's sshd.
+// nodes. Each successful login is an error. A login that got no decision from sshd causes only a
+// notice, because such a site may well block SSH connections between its nodes.
 func (c *check) reportForbiddenLogins(all []*login) {
 	undecided := 0
 	for _, l := range all {

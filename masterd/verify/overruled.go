@@ -12,23 +12,25 @@ import (
 	"rolekey/rpc"
 )
 
-// OverruledAsker is an optional extension of Nodes. It fetches a node's overruled map: a map that the
-// node held, and that a recovery from older data replaced without knowing it.
+// OverruledAsker is an optional extension of Nodes that fetches a node's overruled map. When a cluster
+// is recovered from old data, a node may hold a map that is missing from that data. The recovery
+// replaces, or overrules, that map.
 type OverruledAsker interface {
 	FetchOverruledClaim(ctx context.Context, node cluster.NodeID) (rpc.OverruledClaim, error)
 	FetchOverruledProof(ctx context.Context, node cluster.NodeID) (rpc.OverruledProof, error)
 }
 
-// Limits for querying nodes about overruled maps, which a cluster recovery replaced without knowing
-// them.
+// Limits for querying the nodes after the cluster was recovered from old data. The queries ask for maps
+// that were missing from that data.
 const (
 	claimsAtOnce = 64
 	proofTimeout = 20 * time.Second
 	maxRefusal   = 300 // maximum length, in bytes, of the reason for rejecting a proof
 )
 
-// FetchClaims asks each of nodes which of its maps, if any, a cluster recovery replaced without knowing
-// it. It returns the unverified answers of the nodes that are in the current epoch.
+// FetchClaims is used after the cluster was recovered from old data. It asks each given node whether
+// the node held a map that was missing from that data. The answers are not verified. Each recovery
+// starts a new epoch, and only answers for the current epoch are returned.
 func FetchClaims(ctx context.Context, ask OverruledAsker, s *state.State, nodes []*state.Node) map[cluster.NodeID]rpc.OverruledClaim {
 	claims := map[cluster.NodeID]rpc.OverruledClaim{}
 	for _, r := range task.Collect(nodes, claimsAtOnce, func(n *state.Node) (rpc.OverruledClaim, error) {
@@ -43,20 +45,21 @@ func FetchClaims(ctx context.Context, ask OverruledAsker, s *state.State, nodes 
 	return claims
 }
 
-// FetchProof fetches the signed documents with which node proves that it held a map that a recovery
-// replaced. It gives up after proofTimeout.
+// FetchProof fetches the signed documents that back a node's claim to have held a certain map before a
+// cluster recovery (see FetchClaims). It gives up after proofTimeout.
 func FetchProof(ctx context.Context, ask OverruledAsker, node cluster.NodeID) (rpc.OverruledProof, error) {
 	ctx, cancel := context.WithTimeout(ctx, proofTimeout)
 	defer cancel()
 	return ask.FetchOverruledProof(ctx, node)
 }
 
-// ExamineClaim verifies n's claim that it held a map which a recovery did not know. It returns the
-// access that was revoked in that map and that the recovery has restored. If the node's proof is
-// invalid, found holds a single entry for the unproven claim.
+// ExamineClaim verifies a claim of node n after the cluster was recovered from old data. The node
+// claims to have held a map that was missing from that data. The recovery may have undone that map's
+// revocations, and ExamineClaim returns the access that has come back as a result. If the node's proof
+// is invalid, the list instead has a single entry for the unproven claim.
 //
-// proven is true if both the map and its roster were verified. err is set if the proof could not be
-// fetched.
+// The boolean result is true if both the map and its roster were verified. An error means that the
+// proof could not be fetched.
 func ExamineClaim(
 	ctx context.Context, ask OverruledAsker, s *state.State, n *state.Node, claim rpc.OverruledClaim,
 ) (found []state.Returned, proven bool, err error) {

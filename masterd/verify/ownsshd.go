@@ -19,10 +19,11 @@ type ownOffer struct {
 	result rpc.OwnSSHDResult
 }
 
-// planOwnOffers plans the test in which each node offers unauthorized keys to its own sshd. Among the
-// candidates that must not have SSH access, it picks one per node, so that one connection is enough.
-// The choice rotates with the run counter turn. With AllPairs it picks all of them, up to
-// rpc.MaxProbeTargets.
+// planOwnOffers plans the test in which each node offers unauthorized keys to its own sshd.
+//
+// The map may deny SSH access to some candidates. Each node tests just one of those candidates, so that
+// one connection is enough. The argument counts the runs of verify, and rotates the choice. With the
+// AllPairs option, each node tests all those candidates, up to rpc.MaxProbeTargets.
 func (c *check) planOwnOffers(turn int) (all []*ownOffer) {
 	var barred []cluster.NodeID
 	for _, e := range c.held.Candidates {
@@ -50,8 +51,8 @@ func (c *check) planOwnOffers(turn int) (all []*ownOffer) {
 	return all
 }
 
-// makeOwnOffers asks the nodes to test their own sshd, and stores the results in all. No concurrency
-// limit is needed, because each node connects only to itself.
+// makeOwnOffers asks the nodes to test their own sshd, and stores each result in the corresponding
+// ownOffer. No concurrency limit is needed, because each node connects only to itself.
 func (c *check) makeOwnOffers(ctx context.Context, all []*ownOffer) {
 	ctx, cancel := context.WithTimeout(ctx, singleProbeTimeout+c.scaleTimeout())
 	defer cancel()

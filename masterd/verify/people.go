@@ -38,9 +38,9 @@ func (c *check) checkPeople(keys *strayKeys) {
 	c.reportUnknownLines(keys)
 }
 
-// checkMasterLogin reports a cluster that has administrators, none of whom can log in to the master.
-// This is an error if some administrator has SSH keys and no scope, and so should be able to. Otherwise
-// it is a notice, because the site may log in with keys that it manages itself.
+// checkMasterLogin adds a finding if the cluster has administrators, but none of them can log in to the
+// master. The finding is an error if some administrator has SSH keys that are meant for all nodes.
+// Otherwise it is a notice, because the site may use keys that Rolekey does not manage.
 func (c *check) checkMasterLogin() {
 	if len(c.s.Admins) == 0 || !c.s.Params.SSHSetup || losses.CanAnybodyLogIn(c.s, c.readExpiryClock()) {
 		return
@@ -145,8 +145,9 @@ func (c *check) checkAccessExpiry(p *state.Admin) {
 	c.reportNotice("administrator "+p.Name+": "+text+cleanup, p.Name)
 }
 
-// listLastKeyKinds returns the kinds of access ("SSH access", "a recipient key") that p has, and that
-// no administrator will have once p's access expires.
+// listLastKeyKinds returns the kinds of access for which administrator p is the last holder, so that
+// nobody will have them once p's access expires. The possible values are "SSH access" and "a recipient
+// key".
 func (c *check) listLastKeyKinds(p *state.Admin) (kinds []string) {
 	others := func(has func(a state.Admin) bool) bool {
 		return slices.ContainsFunc(c.s.Admins, func(a state.Admin) bool { return has(a) && !a.Expired(p.Until) && !a.Expired(c.readExpiryClock()) })

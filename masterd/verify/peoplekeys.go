@@ -145,8 +145,8 @@ func (c *check) reportStrayLines(lines []strayLine) {
 	}
 }
 
-// reportLines adds one finding that lists the locations of lines. There must be at least one line, and
-// all must contain the same administrator's key.
+// reportLines adds one finding that lists the locations of the given authorized_keys lines. There must
+// be at least one line, and all lines must contain the same administrator's key.
 func (c *check) reportLines(severity, text string, lines []strayLine) *Finding {
 	var places []string
 	for _, l := range lines {

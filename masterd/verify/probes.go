@@ -136,7 +136,8 @@ func (c *check) planProbes() []*peerProbe {
 			if c.held.Candidate(from.UUID) != nil || !from.Joined || c.answers[from.UUID].Version != c.held.At() {
 				continue
 			}
-			// The offset from i is between 1 and others, so a node never probes itself.
+			// The target is 1 to len(nodes)-1 positions after the source, so a node never probes
+			// itself.
 			others := len(nodes) - 1
 			all = append(all, &peerProbe{from: from, to: nodes[(i+1+(shift+k)%others)%len(nodes)]})
 		}
@@ -178,8 +179,9 @@ func isAnswered(r rpc.ProbeReply) bool {
 
 const untestedCause = "some unauthorized attempts could not be made"
 
-// reportProbe reports the result of probe p. old tracks the source nodes that were already reported as
-// too old to make probes. refuses tells whether the target refused all of the master's own test calls.
+// reportProbe reports the result of probe p. The map argument tracks the source nodes that were already
+// reported as running a release too old for probes. The last argument is true if the target refused all
+// of the master's own test calls.
 func (c *check) reportProbe(p *peerProbe, old map[cluster.NodeID]bool, refuses bool) {
 	warn := func(code, text string) {
 		c.addFinding("WARNING", code, "node", string(p.from.Name), text).groupUnder(untestedCause)
@@ -259,7 +261,8 @@ func (c *check) reportProbeLogins(p *peerProbe, about string, warn func(code, te
 				setCause(anyKeyCause, "according to "+string(p.from.Name)).setRemedies(RepairNone, c.adviseOnAnyKey(p.to)...)
 		}
 	default:
-		if !c.noLogin[p.to.UUID] { // already reported if the candidates cannot log in there either
+		// If the candidates' logins to this target failed too, the problem is already reported.
+		if !c.noLogin[p.to.UUID] {
 			c.addFinding("WARNING", CodeNodeSSH, "node", string(p.from.Name), about+joinLines(r.Error)).
 				setCause(untestedCause, "a login to "+string(p.to.Name)+": "+cutToReason(r.Error)).
 				setRemedies(RepairNone, c.adviseOnLogin(p.to, r.ClassifyError())...)
@@ -267,9 +270,9 @@ func (c *check) reportProbeLogins(p *peerProbe, about string, warn func(code, te
 	}
 }
 
-// reportPeerClaim reports p.from's claim that p.to did not properly refuse an unauthorized attempt. The
-// source may be lying, so the finding attributes the claim to it. refuses tells whether p.to refused
-// the master's own test calls.
+// reportPeerClaim reports that, according to node p.from, node p.to did not properly refuse an
+// unauthorized attempt. p.from may be lying, so the finding names it as the source of the claim. The
+// last argument is true if p.to refused the master's own test calls.
 func (c *check) reportPeerClaim(p *peerProbe, code, what string, refuses bool) *Finding {
 	own := "the master's own attempts there were not refused either"
 	if refuses {
@@ -297,8 +300,9 @@ type masterProbes struct {
 	refused  int // number of calls that were correctly refused
 }
 
-// probeFromMaster checks that every responsive node refuses three simulated attacks: a call with a
-// certificate such as a thief of the CA key could issue, a forged map, and a replayed old map.
+// probeFromMaster checks that every responsive node refuses three simulated attacks: a forged map, a
+// replayed old map, and a call with an unlisted certificate. That certificate is signed by the cluster
+// CA, as if a thief had stolen the CA key.
 func (c *check) probeFromMaster(ctx context.Context) (all masterProbes) {
 	ctx, cancel := context.WithTimeout(ctx, c.scaleTimeout())
 	defer cancel()
@@ -348,8 +352,9 @@ func (c *check) offerMap(ctx context.Context, n *state.Node, what string, env ca
 	return checkRejection(what, err, want...)
 }
 
-// checkRejection checks that a test call was refused with one of the codes in want. It returns nil if
-// so, and a single failure otherwise. what describes the certificate or map that was offered.
+// checkRejection checks that a test call was refused with one of the given error codes. It returns nil
+// if so, and a single failure otherwise. The first argument describes the certificate or map that the
+// call offered.
 func checkRejection(what string, err error, want ...cluster.Code) []probeFailure {
 	switch code := cluster.CodeOf(err); {
 	case err == nil:
@@ -363,10 +368,10 @@ func checkRejection(what string, err error, want ...cluster.Code) []probeFailure
 	}
 }
 
-// forgeMap returns a successor of held with forged signatures, which nodes must refuse. The signatures
+// forgeMap returns a forged successor of the given map, to test that nodes refuse it. The signatures
 // carry the voters' key IDs, but are made with a throwaway key. Real keys must not be used, because
-// somebody could collect their signatures. The map changes no rights, so a broken node that accepts it
-// gives nobody new access.
+// somebody could collect the resulting valid signatures. The forged map changes no rights, so nobody
+// gains access if a broken node accepts it.
 func forgeMap(held *candmap.Verified, now time.Time) (candmap.Envelope, error) {
 	m := *held.Map
 	m.Version++

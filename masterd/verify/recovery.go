@@ -75,11 +75,13 @@ func (c *check) fetchClaims(ctx context.Context) map[cluster.NodeID]rpc.Overrule
 	return FetchClaims(ctx, c.ask, c.s, c.listAnswering())
 }
 
-// examineClaims returns the revoked access that a recovery restored, by comparing the state with the
-// newer maps that nodes claim to have held. It is used if the state has no record of the recovery, in
-// which case the administrator cannot confirm individual entries. Entries that do not concern people or
-// API users are therefore reported only until the administrator tells the node to trust the current
-// map.
+// examineClaims returns the revoked access that came back when the cluster was recovered from old data.
+// It compares the state with the newer maps that nodes claim to have held.
+//
+// The function is used if the state has no record of the recovery. Without that record, the
+// administrator cannot accept individual entries of the result. Instead, a node's entries are dropped
+// once the administrator tells that node to trust the current map. Entries about people and API users
+// are reported even then.
 func (c *check) examineClaims(ctx context.Context, claims map[cluster.NodeID]rpc.OverruledClaim) (all []state.Returned) {
 	examined := map[cluster.Digest]bool{}
 	told := map[string]bool{}

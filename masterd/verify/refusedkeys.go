@@ -61,9 +61,10 @@ func describeBlockFault(p fault.Fault) string {
 	return "sshd may not accept the keys that the cluster authorizes"
 }
 
-// reportRefusedPeople reports administrators whose keys n's sshd refuses: as an error if all of a
-// person's keys are refused, and as a warning otherwise. known holds the earlier findings about that
-// sshd, indexed by problem text, so that a refusal can be grouped with its cause.
+// reportRefusedPeople reports administrators whose keys are refused by the sshd on node n. The finding
+// is an error if all of a person's keys are refused, and a warning otherwise. The map argument holds
+// the earlier findings about that sshd, indexed by problem text, so that a refusal can be grouped with
+// its cause.
 func (c *check) reportRefusedPeople(n *state.Node, a rpc.NodeState, known map[string]*Finding) {
 	for _, p := range c.held.ListPeopleOn(n.UUID) {
 		var prints, reasons []string

@@ -63,8 +63,8 @@ func (c *check) reportRemaining() {
 	c.forEachAnswer(c.reportDenials)
 }
 
-// reportGap adds a notice that part of the search for remaining access gave no result. f supplies the
-// reasons and remedies.
+// reportGap adds a notice that some checks could not determine whether revoked credentials still work.
+// The finding f supplies the reasons and remedies.
 func (c *check) reportGap(f finding.Finding) {
 	f.Code = textform.CodeVerifyNotice
 	c.notices = append(c.notices, f)
@@ -127,8 +127,8 @@ func (c *check) reportDenials(n *state.Node, a rpc.NodeState) {
 	}
 }
 
-// isKeyListed reports whether the list of remaining access already says that n may not have enforced
-// the revocation of key, so that the key may still be in Rolekey's lines of authorized_keys.
+// isKeyListed reports whether c.remaining already warns that node n may not have enforced the
+// revocation of the given key. Such a key may still be in Rolekey's lines of authorized_keys.
 func (c *check) isKeyListed(n *state.Node, key cluster.SSHKey) bool {
 	return slices.ContainsFunc(c.remaining, func(e remaining.Entry) bool {
 		return e.Node == n.Name && e.Reason == remaining.NotEnforced && e.Credential == remaining.SSHKey && slices.Contains(e.Keys, sshkeys.Fingerprint(key))

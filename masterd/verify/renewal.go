@@ -10,8 +10,9 @@ import (
 	"rolekey/pki"
 )
 
-// checkExpiry reports a certificate whose expiry time, ends, is near or past, and returns the finding.
-// It returns nil if the certificate remains valid for at least certWarning.
+// checkExpiry reports a certificate that has expired or expires soon, and returns the finding. The last
+// argument is the expiry time. The result is nil if the certificate remains valid for at least
+// certWarning.
 func (c *check) checkExpiry(code, kind, name, what string, ends time.Time) *Finding {
 	left := ends.Sub(c.readExpiryClock())
 	severity := "WARNING"

@@ -123,8 +123,8 @@ func (s *scheduler) startAttempts() {
 	}
 }
 
-// resumeQueue retries the attempts that are queued at p. The queue may hold thousands of attempts, so
-// it stops as soon as p has no free slot.
+// resumeQueue retries the attempts that are queued at p. It stops as soon as p has no free slot, to
+// avoid scanning a queue that may hold thousands of attempts.
 func (s *scheduler) resumeQueue(p *endpoint) {
 	for p.freeSlots > 0 && len(p.queue) > 0 {
 		i := p.queue[0]

@@ -31,9 +31,9 @@ func listScopes(m *candmap.Map) []scopeSet {
 	return scopes
 }
 
-// describeKeyOwner identifies the owner of k, a key that a node authorizes although it must not. The
-// owner is either an administrator whose scope excludes the node, or a former administrator. owner and
-// note are fragments for the message, and people holds the owner's name if it is known.
+// describeKeyOwner identifies the owner of key k, which a node wrongly authorizes. The owner is either
+// a former administrator, or an administrator who may access only other nodes. The first two results
+// are fragments for the message. The third holds the owner's name, if known.
 func describeKeyOwner(m *candmap.Map, k cluster.SSHKey) (owner, note string, people []string) {
 	for _, p := range m.ScopedPeople {
 		if slices.ContainsFunc(p.SSH, k.Equal) {
@@ -98,9 +98,9 @@ func (c *check) reportSharedKeys(k *strayKeys) {
 	}
 }
 
-// findWaysOut finds the locations of one key pair that let a person escape from a scope. from holds the
-// private key files on nodes inside a scope, and to holds the files that authorize the key on nodes
-// outside that same scope.
+// findWaysOut checks whether one SSH key pair lets a person escape from their scope, the set of nodes
+// that they may access. The first result holds the private key files on nodes inside a scope. The
+// second holds the files that authorize the key on nodes outside that same scope.
 func findWaysOut(scopes []scopeSet, private, public []keyPlace) (from, to map[keyPlace]bool) {
 	from, to = map[keyPlace]bool{}, map[keyPlace]bool{}
 	for _, scope := range scopes {

@@ -142,8 +142,8 @@ func adviseRepair(f *Finding, n *state.Node) {
 }
 
 // adviseOnAuthorityFiles sets the remedies for a finding about files that come from a service CA. It
-// normally advises a repair, but a repair cannot provide these files while the CAs are suspended after
-// a recovery.
+// normally advises a repair. After the cluster was recovered from old data, however, the CAs may have
+// stopped issuing. A repair cannot provide the files then, so the advice is to fix the CA first.
 func (c *check) adviseOnAuthorityFiles(f *Finding, n *state.Node) {
 	if c.s.Grants == nil || c.s.Grants.Held.IsZero() {
 		adviseRepair(f, n)

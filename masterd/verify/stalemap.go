@@ -15,9 +15,10 @@ import (
 // just started is stale until it receives a beacon.
 func isMapStale(err error) bool { return cluster.CodeOf(err) == cluster.CodeMapStale }
 
-// diagnoseStaleMap reports a node that refused the state request because its map is stale. To find the
-// cause, it sends the node the newest map again. A node that refuses this map also refuses the beacons
-// that keep it fresh, so the usual remedy of redistributing the map would not help.
+// diagnoseStaleMap reports a node that refused a query because the node's map is stale. To find the
+// cause, the function sends the newest map again. If the node refuses that map, the node also refuses
+// the beacons that renew the map's lease. The usual remedy, redistributing the map, would not help in
+// that case.
 func (c *check) diagnoseStaleMap(ctx context.Context, n *state.Node) {
 	_, err := c.ask.PutMap(ctx, n.UUID, rpc.MapDelivery{Maps: []candmap.Envelope{c.held.Envelope}})
 	switch cluster.CodeOf(err) {

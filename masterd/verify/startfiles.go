@@ -72,8 +72,10 @@ func (c *check) findIntactCandidate(n *state.Node) (intact *state.Node) {
 }
 
 // setRekeyRemedy sets the remedy for a candidate n that needs new keys. Rekeying discards n's copy of
-// the state, so it is advised only if another candidate is intact. It can normally run as an automatic
-// repair, but not if n is the master, which would lose its role, or if autolock is on.
+// the state, so it is advised only if another candidate is intact.
+//
+// Rekeying is normally offered as an automatic repair. It is left to the administrator if autolock is
+// on. The same applies if n is the master, because n would lose that role.
 func (c *check) setRekeyRemedy(f *Finding, n *state.Node) {
 	intact := c.findIntactCandidate(n)
 	switch {

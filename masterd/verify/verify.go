@@ -5,8 +5,9 @@
 // and error codes. Run may be called concurrently.
 //
 // A node's facts are its report about its files and environment. An attempt, or probe, is a test login
-// or test call that must either succeed or be refused. An overruled map is a map that a node held, and
-// that a recovery from older data replaced without knowing it.
+// or test call. Some attempts must succeed, and others must be refused. When a cluster is recovered
+// from old data, a node may hold a map that is missing from that data. The recovery replaces that map,
+// which is then called overruled.
 package verify
 
 import (
@@ -48,8 +49,8 @@ type ClockReader interface {
 // hook scripts and reports the state of the voters.
 type Asker interface {
 	Nodes
-	// Hooks runs the hook scripts on the nodes. It waits only briefly for nodes that away reports as
-	// unresponsive.
+	// Hooks runs the hook scripts on the nodes. The callback reports whether a node is unresponsive,
+	// and Hooks waits only briefly for such nodes.
 	Hooks(ctx context.Context, away func(cluster.NodeID) bool) hooks.Report
 	Voting(ctx context.Context) roles.View
 }
@@ -101,7 +102,7 @@ type check struct {
 	idle      hooks.Idle // nodes known to have no hook scripts for verify
 
 	nodes   []*state.Node // cached result of listOnline
-	nodesOf *state.State  // the state from which nodes was computed
+	nodesOf *state.State  // the state for which the result of listOnline was cached
 }
 
 // reported holds the findings and notices that a run has produced so far.
@@ -121,7 +122,7 @@ type faults struct {
 	silent          map[cluster.NodeID]*Finding // nodes whose noded does not answer
 	noLogin         map[cluster.NodeID]bool     // nodes to which no candidate could log in
 	silentSSHD      nodeSet                     // nodes whose sshd timed out on a candidate's login
-	rejectedByPeers map[cluster.NodeID]bool     // nodes whose masterd cannot make calls that other nodes accept
+	rejectedByPeers map[cluster.NodeID]bool     // nodes whose masterd cannot get its calls accepted by other nodes
 	keyless         map[cluster.NodeID]bool     // candidates that have no SSH key to log in with
 	acceptsAnyKey   map[cluster.NodeID]bool     // nodes whose sshd accepted an unauthorized key
 	outdated        map[cluster.NodeID]bool     // nodes whose release is too old for the cluster's state
@@ -137,9 +138,9 @@ const (
 	settlePause = 200 * time.Millisecond
 )
 
-// Run verifies the cluster and returns the findings. It also calls tell with each line of the report.
-// op holds the job's options as JSON. If ask does not implement one of this package's optional
-// interfaces, a warning lists what could not be checked.
+// Run verifies the cluster and returns the findings. It also passes each line of the report to the
+// callback in its last argument. op holds the job's options as JSON. If the Asker lacks any of this
+// package's optional interfaces, a warning lists what could not be checked.
 func Run(ctx context.Context, ask Asker, view View, op json.RawMessage, now func() time.Time, tell func(line string)) (Report, error) {
 	full, missing := completeAsker(ask, view, now)
 	c := &check{ask: full, view: view, clock: now, out: tell, id: rpc.NewRequestID(), reported: reported{counts: map[string]int{}}}
@@ -263,8 +264,9 @@ func (c *check) awaitPublished(ctx context.Context) {
 // refreshState loads the newest state and map.
 func (c *check) refreshState() { c.s, c.held = c.view() }
 
-// writeNotes writes the "Other Notes" section: the number of offline and drained nodes, valid join
-// tokens, holds on the feature level, and settings that weaken security.
+// writeNotes writes the "Other Notes" section of the report. The section covers the number of offline
+// and drained nodes, valid join tokens, nodes that keep the feature level from rising, and settings
+// that weaken security.
 func (c *check) writeNotes() {
 	c.writeSection("Other Notes")
 
