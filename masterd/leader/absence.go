@@ -9,17 +9,18 @@ import (
 	"rolekey/masterd/state"
 )
 
-// After an outage, a node refuses any map that changes the voters or their signing keys, until half of
-// the online nodes have answered that node; see candmap.Doubt. The node would then refuse all later
-// maps too, including the maps that set the unresponsive nodes offline. So in this situation the master
-// does not start such a change on its own initiative.
+// After an outage, a node needs answers from half of the online nodes; see candmap.Doubt. Until it has
+// these answers, the node refuses any map that changes the voters or their signing keys. Such a refused
+// map also blocks all later maps, including those that set the unresponsive nodes offline. So while the
+// local noded lacks these answers, the master starts no such change on its own initiative.
 
 var errTooFewAnswers = cluster.Errorf(cluster.CodeMapUnconfirmed,
 	"the voters and their keys stay as they are, because fewer than half of the nodes have answered since an outage").
 	WithHint("start the silent nodes, or set those without a vote offline")
 
 // checkOwnNoded returns errTooFewAnswers if the local noded reports that it would refuse a change of
-// the voters or their signing keys, because too few nodes have answered it since an outage.
+// the voters or their signing keys. noded refuses such changes after an outage, until enough other
+// nodes have confirmed its map.
 func (l *Leader) checkOwnNoded(ctx context.Context) error {
 	if c := l.Contact(l.cfg.Self); c.At.IsZero() || c.Ack.TooFewAnswers {
 		ctx, cancel := slack.WithTimeout(ctx, pushTimeout)

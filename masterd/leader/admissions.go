@@ -28,9 +28,10 @@ func addsNewNode(body any) bool {
 	return ok && a.Incarnation == 1
 }
 
-// deliverAdmission delivers map version v, which only adds a node, or a newer map to all nodes. If
-// another call has already done so, it returns the zero Outcome. before is the roster that the nodes
-// held before the change.
+// deliverAdmission sends all nodes a map whose only change is a new node. v is the version of that map;
+// if there is a newer map, the newer one is sent instead. If another call has already sent version v or
+// later, deliverAdmission returns the zero Outcome. The argument before is the roster that the nodes
+// held prior to the change.
 func (l *Leader) deliverAdmission(ctx context.Context, v cluster.Version, before *candmap.Roster) Outcome {
 	a := &l.admissions
 	// This wait needs no cancellation, because the delivery that holds the lock has a timeout.
@@ -41,8 +42,8 @@ func (l *Leader) deliverAdmission(ctx context.Context, v cluster.Version, before
 		return Outcome{}
 	}
 
-	// Sign any newer committed maps and deliver the newest instead, because the state holds the roster
-	// documents only for the newest map.
+	// More maps may have been committed in the meantime. Sign them and send only the newest, because
+	// the replicated state has the roster (the list of nodes) only for the newest map.
 	for try := 0; try < maxCatchUps && l.hasUnpublished(); try++ {
 		if _, err := l.signMaps(ctx, l.cfg.Raft.State().Head().Version); err != nil {
 			break

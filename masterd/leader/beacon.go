@@ -54,12 +54,12 @@ func (l *Leader) sendBeacon(ctx context.Context, limit time.Duration) error {
 }
 
 // makeBeacon returns a beacon in which a majority of the voters attests that the published map is
-// current. Their signatures also confirm this node's clock. If the wall clock has jumped, makeBeacon
-// tries the time with and without the jump, so the voters decide which is right.
+// current. By signing, the voters also confirm that this node's clock is right. If the wall clock has
+// jumped, makeBeacon tries the time with and without the jump, so the voters decide which is right.
 //
-// The error signer.ErrClockOnly means that the clock was confirmed but no beacon was signed. That
-// happens if the voters have evicted the master listed in the map, or have signed a newer map that is
-// not published yet.
+// The error signer.ErrClockOnly means that the voters accepted the time but did not sign the beacon.
+// That happens if the voters have evicted the master listed in the map, or have signed a newer map that
+// is not published yet.
 func (l *Leader) makeBeacon(ctx context.Context, limit time.Duration) (env candmap.Envelope, err error) {
 	times := l.listTimesToConfirm()
 	began := time.Now()
@@ -72,10 +72,11 @@ func (l *Leader) makeBeacon(ctx context.Context, limit time.Duration) (env candm
 	return env, err
 }
 
-// listTimesToConfirm returns the times to propose to the voters, in order. After a jump of the wall
-// clock there are two: normally first the time without the jump, then the wall clock's time. If the
-// jump is so small that a voter may accept both, the wall clock comes first. Otherwise the master would
-// never adopt a small correction of its clock.
+// listTimesToConfirm returns the possible values of the current time, in the order in which the voters
+// are asked to accept them. After a jump of the wall clock there are two: normally first the time
+// without the jump, then the wall clock's time. If the jump is so small that a voter may accept both,
+// the wall clock comes first. Without this exception, the master would never adopt a small correction
+// of its clock.
 func (l *Leader) listTimesToConfirm() []time.Time {
 	times := l.clock.listTimes()
 	small := 2 * clocks.FindMaxAge(l.cfg.Raft.State().FeatureLevel, l.getPublishedMap().Lease())

@@ -66,9 +66,9 @@ func (e keyConfirmation) matchesNode(n *state.Node) bool {
 	return e.cert == cluster.DigestOf(n.Certs.Candidate) && slices.EqualFunc(e.entry, n.Keys.SSH, cluster.SSHKey.Equal)
 }
 
-// isRecent reports whether the confirmation still applies to candidate n and is recent enough to skip
-// another check. missing is true if the candidate lacks an SSH key, in which case it is checked more
-// often.
+// isRecent reports whether e, the result of the last key check, still applies to candidate n and is
+// recent enough to skip another check. The argument missing is true if the candidate lacks an SSH key.
+// Such a candidate is checked more often.
 func (e keyConfirmation) isRecent(n *state.Node, missing bool, now time.Time) bool {
 	round := ensureRound
 	if missing {
@@ -83,13 +83,13 @@ func (e keyConfirmation) hasUnlistedKeys(n *state.Node) bool {
 	return e.matchesNode(n) && len(roles.WithoutSSHKeys(e.ssh, n.Keys.SSH)) > 0
 }
 
-// ensureKeys checks that each reachable candidate has its keys, and installs its certificate if that is
-// missing. A certificate can be missing because a master died during the promotion, or because the
-// candidate's disk lost its latest writes.
+// ensureKeys checks that each reachable candidate has its keys, and installs the candidate's
+// certificate if necessary. A certificate can be missing because a master died while it was promoting
+// the node to candidate, or because the candidate's disk lost its latest writes.
 //
-// If a candidate has lost its keys, ensureKeys queues a job that gives it new ones, unless autolock is
-// on. An SSH key that all candidates share is restored immediately, without a job. Nothing changes on a
-// candidate that has everything.
+// If a candidate has lost its keys, ensureKeys queues a job that gives the candidate new keys, unless
+// autolock is on. An SSH key that all candidates share is restored immediately, without a job. Nothing
+// changes on a candidate that has everything.
 func (l *Leader) ensureKeys(ctx context.Context) {
 	st := l.cfg.Raft.State()
 	for _, n := range st.Candidates() {
@@ -120,9 +120,10 @@ func (l *Leader) ensureKeys(ctx context.Context) {
 	}
 }
 
-// mayInstallCert reports whether ensureKeys may install cert on node. The certificate must be the
-// candidate's newest, and the published map must list it. A node whose map does not list it as a
-// candidate would assume that the certificate belongs to a revoked role, and destroy its keys.
+// mayInstallCert reports whether ensureKeys may install the certificate cert on the given node. The
+// certificate must be the candidate's newest, and the published map must list it. Otherwise the node
+// could get the certificate before its map shows the promotion to candidate. The node would then assume
+// that its role was revoked, and destroy its keys.
 //
 // The result is also false while a renewal job may be running, because that job installs the
 // certificate itself once all nodes have the map.
@@ -141,9 +142,10 @@ func (l *Leader) askKeys(ctx context.Context, st *state.State, n *state.Node) (r
 	return nodekeys.AskKeys(ctx, l.cfg.Nodes, st, n, nodekeys.KeyRequest(st, n, n.Certs.Candidate))
 }
 
-// ensureSSHKeys queues the job that replaces the candidates' SSH keys, if some keys do not match the
-// cluster's SSH settings or a node does not hold the keys that the map lists. That happens if the node
-// was unreachable when the keys were replaced, if it has lost them, or after a recovery.
+// ensureSSHKeys queues the job that replaces the candidates' SSH keys, if necessary. The job is needed
+// if some keys do not match the cluster's SSH settings, or if a node lacks the keys that the map lists.
+// For example, a node may have lost its keys, or have been unreachable during the last replacement. A
+// recovery of the cluster can also cause such a mismatch.
 func (l *Leader) ensureSSHKeys(ctx context.Context) {
 	st := l.cfg.Raft.State()
 	if len(slices.Collect(st.ActiveJobs())) > 0 {

@@ -157,13 +157,14 @@ func (l *Leader) queueRenewal(ctx context.Context, replaceCA bool) error {
 	return queueJob(ctx, l, rpc.NewRequestID(), ops.ClusterRenewDue, ops.NoRequest{})
 }
 
-// Other nodes reject a candidate whose certificate has expired, until the master has renewed it. If
-// that candidate is the only voter, no other node can be master and do so. This can happen after years
-// without power, or in a recovery after such a time. The master then renews its own certificate. The
-// only RPC needed for that is the delivery of the map, which nodes accept from any caller.
+// Other nodes reject a candidate whose certificate has expired, until the master has renewed the
+// certificate. If that candidate is the only voter, no other node can become master and perform the
+// renewal. This can happen after years without power, or when a cluster is recovered after years. The
+// master then renews its own certificate. This renewal needs only one kind of RPC, which sends the new
+// map to the nodes. Nodes accept a map from any caller.
 
-// OwnCert gives the leader access to this node's candidate certificate, so that it can renew the
-// certificate after it has expired.
+// OwnCert gives the leader access to this node's candidate certificate, so that the leader can replace
+// an expired certificate.
 type OwnCert interface {
 	// Used returns the certificate in use, in DER.
 	Used() []byte
@@ -219,7 +220,8 @@ func (l *Leader) replaceOwnCert(ctx context.Context) error {
 }
 
 // issueOwnCert issues a candidate certificate for this node from csr, and publishes a map that lists
-// both it and the certificate in use. The regular renewal job removes the old certificate later.
+// both the new certificate and the old one that is still in use. The regular renewal job removes the
+// old certificate later.
 func (l *Leader) issueOwnCert(ctx context.Context, csr pki.CSR) ([]byte, error) {
 	st := l.cfg.Raft.State()
 	ca, err := pki.ParseCA(st.CA.Cert, st.CA.Key)

@@ -29,8 +29,9 @@ type clock struct {
 
 func newClock(wall func() time.Time) *clock { return &clock{wall: wall} }
 
-// maxClockDrift is how far the wall clock may deviate from the time that the voters confirmed, plus the time
-// elapsed since, before readTime stops using it. So readTime adopts slow corrections, but not jumps.
+// maxClockDrift is the largest deviation from the expected time at which readTime still uses the wall
+// clock. The expected time is the last time that the voters accepted, plus the time elapsed since. So
+// readTime adopts slow corrections of the wall clock, but not jumps.
 const maxClockDrift = candmap.MaxSkew / 2
 
 // readTime returns the wall clock's time. If the wall clock has jumped since the voters last confirmed
@@ -71,13 +72,13 @@ func (c *clock) checkConfirmed(limit time.Duration) error {
 	return nil
 }
 
-// confirmClock asks the voters whether their clocks agree with now, and records the time as confirmed
-// if they do. It needs a majority of the voters in the published map, of the voters in the committed
-// state, and of each group in also.
+// confirmClock asks the voters whether their clocks agree with the argument now. If so, it records that
+// time as confirmed. A majority must agree in each of these groups: the voters in the published map,
+// the voters in the committed state, and any groups passed as further arguments.
 //
-// The request is a beacon for the newest committed map, and the signatures are discarded. A beacon for
-// the published map would not do: voters refuse it if they have signed a newer map, or have evicted the
-// master that it lists.
+// To ask, confirmClock has the voters sign a beacon for the newest committed map, and discards the
+// signatures. A beacon for the published map could be refused whatever its time: the voters may have
+// signed a newer map, or evicted the master listed in the published map.
 func (l *Leader) confirmClock(ctx context.Context, limit time.Duration, now time.Time, also ...[]cluster.NodeID) error {
 	st := l.cfg.Raft.State()
 	began := time.Now()

@@ -35,9 +35,9 @@ func (c *nodeClocks) noteTime(node cluster.NodeID, reported time.Time, took time
 	c.nodes[node] = reportedTime{reported, time.Now(), took}
 }
 
-// findReading returns how far n's clock differs from now, based on the time that n last reported. It
-// assumes that the clock has not been set since. age is how old that report is. ok is false if the node
-// has reported no time.
+// findReading returns how far n's clock differs from the argument now, based on the time that n last
+// reported. It assumes that the clock has not been set since. The result age is how old that report is.
+// ok is false if the node has reported no time.
 func (c *nodeClocks) findReading(n *state.Node, now time.Time) (r clocks.Reading, age time.Duration, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -49,14 +49,16 @@ func (c *nodeClocks) findReading(n *state.Node, now time.Time) (r clocks.Reading
 	return clocks.MakeReading(n.Name, last.time, now.Add(-age), last.took), age, true
 }
 
-// checkOldDate refuses a change if its timestamp, date, appears to be far in the past. That is the case
-// if date precedes both the newest map and the validity of this node's certificate, and at least half
-// of the other nodes that answer report a later date. Unresponsive nodes are ignored, so that a cluster
-// whose clocks were ahead can return to the right date.
+// checkOldDate refuses a change whose timestamp (the argument date) appears to be far in the past. Two
+// conditions must hold for that. First, the timestamp precedes both the newest map and the validity of
+// this node's certificate. Second, at least half of the other nodes that answer report a later date.
+// Unresponsive nodes are ignored, so that a cluster whose clocks were ahead can return to the right
+// date.
 //
-// The check protects nodes of releases before clocks.Level, which cap all expiry times according to the
-// date of the newest map. Masters of those releases cannot reach any node while their date precedes the
-// certificates, but a master of this release can.
+// The check protects nodes that run a release older than feature level clocks.Level. These nodes cap
+// all expiry times according to the date of the newest map, so a backdated map would make them refuse
+// all SSH keys. A master of such a release cannot reach any node while its clock shows a date before
+// the certificates are valid. A master of this release can, and therefore needs the check.
 func (l *Leader) checkOldDate(ctx context.Context, st *state.State, date time.Time) error {
 	if st.FeatureLevel >= clocks.Level || !st.Founded() || st.HeadMap().Issued.Sub(date) <= maxDateSkew {
 		return nil

@@ -26,8 +26,9 @@ import (
 type contactTable struct {
 	mu    sync.Mutex // guards nodes and until
 	nodes map[cluster.NodeID]Contact
-	// until is when the lease granted by the newest beacon expires. It also applies to nodes that do
-	// not answer this master, since they may have received that beacon from other nodes.
+	// until is the time at which the lease granted by the newest beacon expires. This expiry also
+	// applies to nodes that do not answer this master, since they may have received that beacon from
+	// other nodes.
 	until time.Time
 
 	clocks nodeClocks
@@ -64,7 +65,7 @@ type Contact struct {
 
 	// The following times are stored as the node reported them, without any check.
 	leaseUntil time.Time // Ack.LeaseUntil before it was capped; used to detect a map dated in the future
-	freshAt    time.Time // the node's time in the last answer in which its lease was still valid
+	freshAt    time.Time // time on the node's clock when the node last reported a valid lease
 }
 
 // An answer is slow if it takes longer than slowAnswer. After givenUpAsSlow slow answers, publications
@@ -78,9 +79,10 @@ const (
 // does not wait for it.
 func (c Contact) isGivenUp() bool { return c.Failures >= givenUpAfter || c.slow >= givenUpAsSlow }
 
-// isAwaited reports whether the publication of a map should wait for the node's answer. It is false for
-// a node that keeps failing or answering slowly, unless the node's port was closed at the last failure.
-// Waiting is cheap in that case: either the call fails immediately again, or noded is back.
+// isAwaited reports whether the master should wait for the node's answer when it publishes a map. The
+// master stops waiting for a node that keeps failing or answering slowly. The exception is a failing
+// node whose port was closed at the last attempt. Waiting for such a node is cheap: either the call
+// fails immediately again, or noded is back.
 func (c Contact) isAwaited() bool {
 	failsQuickly := c.refused && c.slow < givenUpAsSlow
 	return !c.isGivenUp() || failsQuickly
@@ -89,25 +91,25 @@ func (c Contact) isAwaited() bool {
 // enforcesMap reports whether the node enforces the whole map that it holds.
 func (c Contact) enforcesMap() bool { return c.Ack.EnforcesMap() }
 
-// enforcesVersion reports whether the node fully enforces map version at or a newer one.
+// enforcesVersion reports whether the node fully enforces the given map version or a newer one.
 func (c Contact) enforcesVersion(at cluster.Version) bool {
 	return !at.Newer(c.Ack.Version) && c.enforcesMap()
 }
 
-// enforcesKeys reports whether the node's noded and sshd enforce map version at or a newer one, even if
-// its masterd has not applied that map yet.
+// enforcesKeys reports whether the node's noded and sshd enforce the given map version or a newer one,
+// even if its masterd has not applied that map yet.
 func (c Contact) enforcesKeys(at cluster.Version) bool {
 	return !at.Newer(c.Ack.Version) && (c.enforcesMap() || c.Ack.OnlyMasterdLags)
 }
 
-// lagsOnlyInMasterd reports whether the node has stored map version at or a newer one, and its masterd
-// is the only part of the node that has not applied it.
+// lagsOnlyInMasterd reports whether the node has stored the given map version or a newer one, and its
+// masterd is the only part of the node that has not applied the map.
 func (c Contact) lagsOnlyInMasterd(at cluster.Version) bool {
 	return c.Ack.OnlyMasterdLags && c.Ack.Durable && !at.Newer(c.Ack.Version)
 }
 
-// isBehind reports whether the node's map is older than version at, or the node lacks roster documents
-// or does not fully enforce its map.
+// isBehind reports whether the node's map is older than the given version, or the node lacks roster
+// documents or does not fully enforce its map.
 func (c Contact) isBehind(at cluster.Version) bool {
 	return at.Newer(c.Ack.Version) || len(c.Ack.Missing) > 0 || !c.enforcesMap()
 }
@@ -185,8 +187,9 @@ func sanitizeText(text string) string {
 	return safetext.Shorten(strings.ReplaceAll(text, "\n", "; "), maxNodeText)
 }
 
-// explainLag returns the reason, as reported by the node, why it does not enforce map version at. code
-// is the error code if the node refused the map. Both results are empty if the node does not answer.
+// explainLag returns the reason that the node gave for not enforcing the given map version. If the node
+// refused the map, the result code is the error code of the refusal. Both results are empty if the node
+// does not answer.
 func (c Contact) explainLag(at cluster.Version) (code, text string) {
 	unreachable := c.Failures > 0 && (c.code == cluster.CodeUnavailable || c.code == "")
 	notHeardYet := c.At.IsZero() && c.Failures == 0
@@ -245,9 +248,9 @@ func (r *contactTable) resetFailures(id cluster.NodeID) {
 	r.nodes[id] = c
 }
 
-// noteUnknownVoters records that a node is reachable, but could not verify a beacon because its map
-// lists other voters. It resets the node's contact so that the reconciler sends it the newest map
-// immediately, even if earlier deliveries had failed.
+// noteUnknownVoters records that a node is reachable, but could not verify a beacon because the node's
+// map lists a different set of voters. It resets the node's Contact so that the reconciler sends the
+// node the newest map immediately, even if earlier deliveries had failed.
 func (r *contactTable) noteUnknownVoters(id cluster.NodeID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

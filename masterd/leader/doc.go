@@ -8,7 +8,7 @@
 //
 //  1. Commit (commit.go). One raft entry holds the command and the exact map that it produces.
 //  2. Sign (publish.go, signatures.go). The new map needs the signatures of a majority of the voters
-//     in the published map, and of a majority of the voters that it lists itself.
+//     in the published map, and of a majority of the voters in the new map.
 //  3. Deliver (push.go). All nodes get the map in parallel. Each answer updates the node's [Contact].
 //  4. Report (outcome.go, expiry.go). The [Outcome] lists the nodes that enforce the map. For the
 //     other nodes, the leader computes until when they may trust an older map.
@@ -31,8 +31,8 @@
 //   - A node is treated as enforcing a map only if it has confirmed that. An unresponsive or slow
 //     node cannot block a change: deliveries have timeouts, and the node is reported instead.
 //   - A Leader stops leading if it loses contact with a majority of the voters. If they answer
-//     raft's heartbeats but cannot store entries, it stays in place and its jobs wait (jobs.go):
-//     no other voter could commit either, and its beacons keep the nodes' maps fresh.
+//     raft's heartbeats but cannot store entries, the Leader stays and its jobs wait (jobs.go).
+//     No other voter could commit either, and the Leader's beacons keep the nodes' maps fresh.
 //
 // # Terms
 //

@@ -34,8 +34,8 @@ func (r *contactTable) findLeaseExpiry(
 		return now.Add(lease), now.Add(lease).Add(sshLease)
 	}
 
-	// Start with the time of the node's last answer. It is the result if the node's lease had already
-	// expired by then, or had never begun.
+	// Start with the time of the node's last answer. That time is returned as the expiry if the node's
+	// lease had already expired by then, or had never begun.
 	rpcUntil = c.At
 	for _, t := range []time.Time{c.Ack.LeaseUntil, r.until} {
 		if t.After(rpcUntil) {
@@ -48,17 +48,18 @@ func (r *contactTable) findLeaseExpiry(
 	}
 
 	sshUntil = c.Ack.SSHUntil
-	// The SSH expiry that the node reported is not an upper bound, because the node keeps extending it
-	// while its lease is valid. After a restart the node does so even if the lease has expired, because
-	// it computes the expiry from the last time at which the cluster confirmed its map.
+	// The node's SSH keys may expire later than the node reported, because the node keeps extending
+	// their expiry while its lease is valid. A restart can extend the expiry even after the lease has
+	// expired: the node then recomputes the expiry from the last time at which the cluster confirmed
+	// the node's map.
 	if !sshUntil.IsZero() {
 		sshUntil = times.PickLater(sshUntil, rpcUntil.Add(sshLease))
 	}
 	return rpcUntil, sshUntil
 }
 
-// describeUnreachable returns the latest times at which the unreachable node n stops trusting its old
-// map for RPC calls, and its sshd stops accepting the keys of that map.
+// describeUnreachable returns two upper bounds for the unreachable node n: until when the node trusts
+// its old map for RPC calls, and until when sshd on the node accepts the keys in that map.
 func (r *contactTable) describeUnreachable(n *state.Node, p state.Params, now time.Time) state.Unreachable {
 	lease := time.Duration(p.LeaseSeconds) * time.Second
 	sshLease := time.Duration(p.SSHLeaseSeconds) * time.Second
@@ -70,8 +71,9 @@ func (r *contactTable) describeUnreachable(n *state.Node, p state.Params, now ti
 	}
 	if r.getContact(n.UUID).Ack.SSHCommand {
 		u.SSHUntil = u.RPCUntil
-		// The cluster has stopped using the mode in which sshd asks noded. Since its last answer, the
-		// node may have switched to key files, whose keys stay valid for sshLease longer.
+		// At the node's last answer, sshd asked noded for the authorized keys at each login. If the
+		// cluster does not use that mode any more, the node may since have switched to key files. Keys
+		// in those files outlast the map's lease by sshLease.
 		if p.SSH().Authorize != cluster.AuthorizeCommand {
 			u.SSHUntil = stampTime(rpcUntil.Add(sshLease))
 		}
@@ -84,7 +86,8 @@ func (r *contactTable) describeUnreachable(n *state.Node, p state.Params, now ti
 }
 
 // readLeaseRecords returns the state's revocation records, from which callers read when leases were
-// shortened. If no node has missed the map, they are not needed and the result is empty.
+// shortened. Callers need the records only for nodes that have not confirmed the map, so the result is
+// empty if o lists no such node.
 func readLeaseRecords(st *state.State, o Outcome) *state.Revocations {
 	if len(o.missed) == 0 {
 		return new(state.Revocations)
@@ -92,9 +95,9 @@ func readLeaseRecords(st *state.State, o Outcome) *state.Revocations {
 	return new(st.ListRevocations())
 }
 
-// extendSSHExpiry postpones u.SSHUntil to the latest expiry in longer, which lists the expiries under
-// earlier, longer leases. A node that has missed the shortening of a lease still applies the longer
-// lease after a restart.
+// extendSSHExpiry postpones u.SSHUntil to the latest expiry in the given list. The list holds the
+// expiries that result from earlier, longer leases. A node that has missed the shortening of a lease
+// still applies the longer lease after a restart.
 func extendSSHExpiry(u *state.Unreachable, longer []state.Expiry) {
 	for _, e := range longer {
 		if u.SSHUntil != nil {
@@ -104,7 +107,8 @@ func extendSSHExpiry(u *state.Unreachable, longer []state.Expiry) {
 }
 
 // listPeopleExpiry returns, by node name, the latest time at which the administrators' SSH keys expire
-// on each node that missed the map in o. It omits nodes on which only masterd is behind.
+// on a node. It covers the nodes that, according to o, have not confirmed the new map. It omits nodes
+// on which only masterd is behind.
 func (l *Leader) listPeopleExpiry(o Outcome) map[string]time.Time {
 	st := l.cfg.Raft.State()
 	out := map[string]time.Time{}

@@ -14,7 +14,7 @@ import (
 const handoverPause = 50 * time.Millisecond
 
 // HandOver transfers leadership to the given candidate, first making it a voter if it is not one. It
-// reports each step by calling did with a progress message.
+// reports each step by passing a progress message to the callback did.
 func (l *Leader) HandOver(ctx context.Context, to *state.Node, did func(format string, args ...any)) error {
 	select {
 	case l.moving <- struct{}{}:
@@ -36,7 +36,7 @@ func (l *Leader) HandOver(ctx context.Context, to *state.Node, did func(format s
 }
 
 // giveVote makes the given candidate a voter, by carrying out the steps that roles.NextHandover
-// returns. It reports each step by calling did.
+// returns. It reports each step through the callback did.
 func (l *Leader) giveVote(ctx context.Context, to *state.Node, did func(format string, args ...any)) error {
 	return task.Until(ctx, handoverPause, func() (bool, error) {
 		if l.hasUnpublished() {

@@ -32,8 +32,8 @@ func (l *Leader) AssessHealth(st *state.State) *health.Assessment {
 	return health.Assess(f)
 }
 
-// AssessNodes is a cheaper AssessHealth that leaves out remaining access, CA rotations and services.
-// None of these affects the health of an individual node.
+// AssessNodes is a cheaper form of AssessHealth. It does not examine CA rotations, services, or which
+// revoked credentials may still work. None of these affects the health of an individual node.
 func (l *Leader) AssessNodes(st *state.State) *health.Assessment {
 	return health.Assess(l.collectHealthFacts(st))
 }
@@ -80,19 +80,20 @@ func (l *Leader) describeContacts(st *state.State) (_ map[cluster.NodeID]health.
 }
 
 // isUnableToStore reports whether a candidate fails to store the raft log although its masterd answers.
-// answering is how long it has been answering. Unless the candidate has refused a log entry, it is
-// allowed storingWithin to catch up, since it may just have been unreachable.
+// The argument answering is how long that masterd has been reachable. A refused log entry counts as a
+// failure at once. A candidate that is merely behind gets the time storingWithin to catch up, since it
+// may just have been unreachable.
 func (l *Leader) isUnableToStore(id cluster.NodeID, answering time.Duration) bool {
 	server := l.findServerID(id)
 	return l.cfg.Raft.HasRefusedEntry(server) || (answering > storingWithin && l.cfg.Raft.Stuck(server))
 }
 
-// recallClock returns how far n's last reported wall clock differs from l.now, which ignores jumps that
-// the voters have not confirmed.
+// recallClock returns how far n's last reported wall clock time differs from l.now. l.now ignores clock
+// jumps until the voters have accepted the new time.
 //
-// The reported time is used for this node too. All readings then come from the same beacon, so no node
-// appears wrong if all clocks jump together. If the beacons have stopped, this node's clock may be the
-// cause, so it is read directly.
+// Even for the master's own node, recallClock uses the reported time. All readings then normally come
+// from the replies to the same beacon, so no node appears wrong if all clocks jump together. However,
+// if the beacons have stopped, the master's clock may be the cause, so that clock is read directly.
 func (l *Leader) recallClock(st *state.State, n *state.Node) clocks.Reading {
 	r, age, _ := l.push.contacts.clocks.findReading(n, l.now())
 	if head := st.HeadMap(); n.UUID == l.cfg.Self && head != nil && age > head.Lease()/2 {
@@ -117,8 +118,9 @@ func (v verifier) RefusesLog(node cluster.NodeID) bool {
 	return v.l.cfg.Raft.RefusesLog(v.l.findServerID(node))
 }
 
-// State implements verify.Nodes. It also records the time and the readiness data in the node's reply,
-// so that the cluster's status shows the same as verify without waiting for the next beacon.
+// State implements verify.Nodes. It also records what the node reports about its clock and its
+// readiness for an emergency. The cluster's status then agrees with "gnt-cluster verify" without
+// waiting for the next beacon.
 func (v verifier) State(ctx context.Context, node cluster.NodeID) (rpc.NodeState, error) {
 	defer v.l.push.probeIfLate(ctx, node)()
 	began := time.Now()

@@ -53,8 +53,8 @@ type watched struct {
 	enforced cluster.Version
 
 	answering   bool      // the node's masterd answers raft
-	heard       bool      // its masterd has answered at least once since the node became a candidate
-	raftChanged time.Time // when answering last changed; zero if the node is not a candidate
+	heard       bool      // masterd has answered at least once since the node became a candidate
+	raftChanged time.Time // when the field answering last changed; zero if the node is not a candidate
 	locked      time.Time // when the node's masterd was last seen to be locked
 
 	reason             recheckReason
@@ -82,9 +82,10 @@ func (l *Leader) watchNodes(ctx context.Context) error {
 	}
 }
 
-// choosePause returns the delay until the next round of watchNodes. The delay is normally shortened to
-// end at the process's shared wake-up tick. That is not done while a node needs a recheck, because an
-// early round could find the recheck not yet due and postpone it by a whole round.
+// choosePause returns the delay until the next round of watchNodes. Normally it shortens the delay with
+// wake.Align, so that the loops of this process wake up together. While a node needs to be checked
+// again, it returns the full delay. An early round could find that check not yet due, and postpone the
+// check by a whole round.
 func (w *nodeWatch) choosePause() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -183,9 +184,10 @@ func (l *Leader) findRecheckReason(n *state.Node, c *Contact, masterd health.Mas
 	return noRecheck
 }
 
-// isUnlocking reports whether the candidate may have been unlocked within the last unlockGrace. A
-// recent change in whether its masterd answers raft also counts, because the master never sees the
-// locked state of a candidate that unlocks itself or was unlocked before this term began.
+// isUnlocking reports whether the candidate may have been unlocked within the last unlockGrace. The
+// master does not see every unlock: a candidate may unlock itself, or may have been unlocked before
+// this term began. So the result is also true if the candidate's masterd has recently started or
+// stopped answering raft.
 func (w watched) isUnlocking(now time.Time) bool {
 	return now.Sub(w.locked) < unlockGrace || now.Sub(w.raftChanged) < unlockGrace
 }

@@ -35,8 +35,9 @@ func (v verifier) HooksExcept(ctx context.Context, idle *hooks.Idle, away func(c
 	return hooks.Run(ctx, v.Nodes, st, hooks.Call{Op: hooks.Verify(st), Phase: rpc.HooksPost, Idle: idle}, away)
 }
 
-// runFailoverHooks runs the post hooks for a change of master from old to this node. If this node dies
-// while they run, they are not repeated, since that causes another change of master.
+// runFailoverHooks runs the post hooks after this node has taken over as master. The argument old is
+// the previous master. If this node dies while the hooks run, they are not repeated, since its death
+// causes another change of master.
 func (l *Leader) runFailoverHooks(ctx context.Context, old cluster.NodeID) {
 	st := l.cfg.Raft.State()
 	report := hooks.Run(ctx, l.cfg.Nodes, st, hooks.Call{Op: hooks.Failover(st, st.NameOf(old)), Phase: rpc.HooksPost}, nil)

@@ -18,10 +18,10 @@ const (
 	maxIsolating   = 16               // maximum number of nodes contacted concurrently
 )
 
-// ensureIsolation completes the pending steps of node isolation, which bars a node from a candidate's
-// powers before people with a scope get access to it. A step stays pending if its job could not get the
-// node's confirmation. Offline nodes that answer are included, so that setting a node online does not
-// in itself give anybody access.
+// ensureIsolation completes the pending steps of node isolation. Isolation bars a node from a master
+// candidate's powers. It is required before the node admits administrators whose access is limited to
+// selected nodes. A step stays pending if its job could not get the node's confirmation. Offline nodes
+// that answer are included, so that setting a node online does not in itself give anybody access.
 func (l *Leader) ensureIsolation(ctx context.Context) {
 	st := l.cfg.Raft.State()
 	for range st.ActiveJobs() {
@@ -43,9 +43,9 @@ func (l *Leader) ensureIsolation(ctx context.Context) {
 	}
 }
 
-// followsHead reports whether n is ready for the next step of its isolation: it must be reachable and
-// have acknowledged the newest map of st. If the isolation is being lifted, n must also fully enforce
-// that map.
+// followsHead reports whether n is ready for the next step of isolation, the procedure that bars a node
+// from a master candidate's powers. The node must be reachable and have acknowledged the newest map of
+// st. If the isolation is being lifted, n must also fully enforce that map.
 func (l *Leader) followsHead(st *state.State, n *state.Node) bool {
 	c := l.push.contacts.getContact(n.UUID)
 	return n.Joined && c.Failures == 0 && c.Ack.Version == st.Head().Version && (n.Isolation != state.IsolationEnding || c.enforcesMap())

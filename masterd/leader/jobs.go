@@ -15,8 +15,9 @@ import (
 const resumePause = 250 * time.Millisecond
 
 // runJobs runs the job queue until the term ends. If a job's commit fails for lack of a raft majority,
-// it waits until commits work again and then resumes the jobs as a new master would. It does not step
-// down in that case, because that would stop the beacons, and no other voter could commit either.
+// runJobs waits until commits work again and then resumes the jobs as a new master would. This master
+// stays in place meanwhile: stepping down would stop the beacons, and no other voter could commit
+// either.
 func (l *Leader) runJobs(ctx context.Context) error {
 	for {
 		err := l.work(ctx)
@@ -29,10 +30,12 @@ func (l *Leader) runJobs(ctx context.Context) error {
 			return err
 		}
 
-		// Commits work again. If the voters still do not confirm the clock, the fault may lie with this
-		// master, so end the term.
+		// Commits work again. If the voters still do not accept this master's time, the fault may lie
+		// with this master, so end the term.
 		if l.checkClock(ctx) != nil {
-			_, _ = l.makeFirstBeacon(ctx) // its retries give a recovered voter time to apply the raft log
+			// Call makeFirstBeacon for its retries, which give a voter that has just come back time to
+			// apply the raft log.
+			_, _ = l.makeFirstBeacon(ctx)
 			if err := l.checkClock(ctx); err != nil {
 				return err
 			}

@@ -32,7 +32,7 @@ type Config struct {
 	Self    cluster.NodeID
 	Keeper  *candmap.Keeper // this node's store of verified maps
 	Nodes   Nodes
-	Access  AccessFetcher             // if nil, only root's key lines are requested, as from release 0.2.0
+	Access  AccessFetcher             // if nil, nodes are asked only for root's key lines, as if they ran release 0.2.0
 	Own     OwnCert                   // if nil, the leader does not renew its own expired certificate
 	Evicted func(cluster.NodeID) bool // reports whether root on this node has evicted a node; may be nil
 	Now     func() time.Time
@@ -57,7 +57,8 @@ type Leader struct {
 	rotator  *rotator.Driver             // rotates the service CAs
 	work     func(context.Context) error // runs the jobs
 
-	// Run sets term and former before it closes ready. They do not change afterwards.
+	// Run sets the fields term and previousMaster before it closes the channel ready. They do not
+	// change afterwards.
 	term           context.Context // canceled when the term ends
 	previousMaster cluster.NodeID  // the previous master, if that was another node
 	ready          chan struct{}   // closed once a published map lists this node as the master
@@ -151,8 +152,9 @@ func (l *Leader) Run(ctx context.Context) error {
 	defer watcher.Wait()
 	defer end(errClosing)
 
-	// Wait for the background deliveries while watchClocks is still running. It cancels those that wait
-	// for signatures which the voters refuse because of the clock.
+	// Wait for the maps that are being published in the background, while watchClocks is still running.
+	// A publication may be stuck because the voters reject this master's time and refuse to sign.
+	// watchClocks cancels such a publication.
 	defer l.push.drainDeliveries()
 
 	err := l.runTerm(ctx)
@@ -266,8 +268,8 @@ func (l *Leader) beginTerm(ctx context.Context) error {
 }
 
 // completeHead publishes the newest map that an earlier master committed. If the master listed in that
-// map has been evicted, the map is signed but not delivered, since the next map, which lists this node
-// as the master, follows immediately.
+// map has been evicted, the map is signed but not sent to the nodes. They get the next map instead,
+// which follows immediately and lists this node as the master.
 func (l *Leader) completeHead(ctx context.Context, st *state.State) error {
 	if !l.isEvicted(st.Master) {
 		return l.publishBriefly(ctx, st.Head().Version)

@@ -18,8 +18,9 @@ const (
 	// levelPause is how long the master waits before it asks again whether all nodes are
 	// upgraded.
 	levelPause = 5 * time.Second
-	// heldPause, multiplied by the number of nodes, replaces levelPause if that is longer and a node
-	// holds the feature level back. Such a hold may last for weeks.
+	// heldPause slows the polling while a node deliberately keeps the feature level from rising, which
+	// may last for weeks. The interval is then heldPause times the number of nodes, but at least
+	// levelPause.
 	heldPause = 20 * time.Millisecond
 	// levelHolds is the feature level of the first release whose noded reads the file
 	// hold-feature-level.
@@ -72,9 +73,11 @@ func (l *Leader) raiseLevel(ctx context.Context, level int) {
 }
 
 // findAllowedLevel returns the highest feature level that all nodes allow, and the name of a node that
-// prevents a higher one. The level is 0 if a node has put a hold on the level, did not answer, or was
-// not asked. An offline node's answer matters only if it has such a hold; that node must be upgraded
-// before it comes back.
+// prevents a higher one. The level is 0 if a node blocks any increase with the file hold-feature-level,
+// did not answer, or was not asked.
+//
+// For an offline node, only such a block matters. Its supported level is ignored, so an offline node
+// with an older release must be upgraded before it comes back.
 func findAllowedLevel(st *state.State, answers []levelAnswer) (level int, holder string) {
 	level = cluster.FeatureLevel
 	asked := map[cluster.NodeID]bool{}
@@ -98,13 +101,14 @@ func findAllowedLevel(st *state.State, answers []levelAnswer) (level int, holder
 	return level, holder
 }
 
-// askLevels queries daemons for their feature levels in parallel. It skips the daemons whose answer
-// could neither raise the cluster's level nor change whether their node is recorded as holding it back.
+// askLevels queries daemons for their feature levels in parallel. It queries a daemon only if the
+// answer could raise the cluster's level, or could change the record of which nodes block an increase.
 func (l *Leader) askLevels(ctx context.Context, st *state.State) (answers []levelAnswer) {
 	mayRise := st.FeatureLevel < cluster.FeatureLevel
 	for _, n := range st.SortedNodes() {
-		// The node's acknowledgement may be as old as the last beacon. So if it disagrees with the
-		// state about holding the level back, ask the node instead of relying on it.
+		// The node's last acknowledgement and the replicated state may disagree on whether the node
+		// blocks a higher feature level. Ask the node in that case, because the acknowledgement may be
+		// as old as the last beacon.
 		if c := l.push.contacts.getContact(n.UUID); mayRise || (!c.At.IsZero() && c.Ack.HoldsLevel != n.HoldsLevel()) {
 			answers = append(answers, levelAnswer{node: n, daemon: rpc.Noded})
 		}
@@ -124,9 +128,9 @@ func (l *Leader) askLevels(ctx context.Context, st *state.State) (answers []leve
 	})
 }
 
-// askLevel asks a daemon for the highest feature level that it supports, and whether its node holds the
-// level back. knows is 0 if the daemon does not answer, and 1 for a masterd of the first release, which
-// does not implement the call.
+// askLevel asks a daemon for the highest feature level that it supports, and whether its node blocks an
+// increase of the cluster's level. The returned level is 0 if the daemon does not answer. It is 1 for a
+// masterd of the first release, which does not implement the call.
 func (l *Leader) askLevel(ctx context.Context, to rpc.Target) (knows int, holds bool) {
 	v, err := l.cfg.Nodes.VersionAt(ctx, to)
 	switch {

@@ -23,10 +23,12 @@ type lockWatch struct {
 	queued  time.Time     // when an autolock job was last queued
 }
 
-// ensureLocks does the periodic work for autolock. It removes the recipient keys of administrators
-// whose access has expired, after which the candidates lock their data with new keys. It also queues
-// the job that completes --autolock=yes, once a candidate that was unreachable during that command has
-// locked its data.
+// ensureLocks does the periodic work for autolock, which keeps the candidates' data locked on disk. It
+// removes the recipient keys of administrators whose access has expired. The candidates then lock their
+// data with new keys.
+//
+// A candidate may have been unreachable when --autolock=yes was given. Once such a candidate has locked
+// its data, ensureLocks queues the job that completes the command.
 func (l *Leader) ensureLocks(ctx context.Context) {
 	st := l.cfg.Raft.State()
 	now := l.now()
@@ -72,7 +74,8 @@ func (l *Leader) removeRecipient(ctx context.Context, st *state.State, a state.A
 }
 
 // hasLateLock reports whether a candidate in st.Lock.Exposed has locked its data by now. The cluster's
-// current keys may have been readable on the disk of such a candidate, so they must then be renewed.
+// current keys may have been readable on the disk of such a candidate, so the keys must be renewed once
+// that disk is locked.
 func (l *Leader) hasLateLock(ctx context.Context, st *state.State) bool {
 	ctx, cancel := context.WithTimeout(ctx, ensureTimeout)
 	defer cancel()

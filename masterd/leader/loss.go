@@ -16,12 +16,12 @@ import (
 	"rolekey/masterd/state"
 )
 
-// holdVoters blocks other changes of the voters until release is called. It must be called before
-// committing a command that revokes a node's role. Otherwise a change planned before that command could
-// give a vote to a node that the others refuse afterwards.
+// holdVoters blocks other changes of the voters until the returned function is called. Call holdVoters
+// before committing a command that revokes a node's role. Otherwise a change that was planned earlier
+// could give a vote to that node, which the other nodes then refuse.
 //
-// It fails if raft's voters differ from those in p, with which the plan verified that a majority
-// remains.
+// When the revocation was planned, the voters in p were used to verify that a majority remains.
+// holdVoters therefore fails if raft's current voters differ from those in p.
 func (l *Leader) holdVoters(ctx context.Context, p *state.Premise) (release func(), err error) {
 	select {
 	case l.moving <- struct{}{}:
@@ -41,8 +41,9 @@ func (l *Leader) holdVoters(ctx context.Context, p *state.Premise) (release func
 	return release, nil
 }
 
-// collectDemotionHints covers the nodes that Ganeti has demoted but Rolekey has not. For each one whose
-// demotion would currently be refused, it returns the hint on what the demotion is waiting for.
+// collectDemotionHints covers the nodes that Ganeti has demoted but Rolekey has not. If Rolekey would
+// currently refuse to demote such a node, the result maps the node to the hint from that refusal. The
+// hint explains what the demotion is waiting for.
 func (l *Leader) collectDemotionHints(st *state.State) map[cluster.NodeID]string {
 	hints := map[cluster.NodeID]string{}
 	for _, n := range access.ListUncopiedDemotions(st) {
@@ -57,10 +58,10 @@ func (l *Leader) collectDemotionHints(st *state.State) map[cluster.NodeID]string
 // After this time, moveVote starts no further step.
 const voteMoveLimit = time.Second
 
-// prepareLoss tries to move the vote of a node that is about to lose its role to a candidate without a
-// vote. It returns the command body, adjusted to the new voters if the vote has moved. Without the
-// move, the cluster would go from three voters to one and back to three, and in between the failure of
-// one machine could stop it. The caller must hold l.moving.
+// prepareLoss is called when a node is about to lose its candidate role. It tries to move the node's
+// vote to a non-voting candidate. It returns the command body, adjusted to the new voters if the vote
+// has moved. Without the move, the cluster would go from three voters to one and back to three, and in
+// between the failure of one machine could stop the cluster. The caller must hold l.moving.
 func (l *Leader) prepareLoss(kind string, body any) any {
 	premise := *state.FindPremise(body)
 	spare, ok := l.findSpare(premise.Node)

@@ -17,18 +17,18 @@ import (
 )
 
 // replaceMisdated commits the newest map again with the correct time, if a wrong clock dated that map
-// or a beacon in the future. The voters do not sign a future-dated map until its time has come, and
-// after a future-dated beacon the nodes ignore all earlier timestamps. The new map solves both
-// problems.
+// or a beacon in the future. The new map solves two problems. The voters refuse to sign a future-dated
+// map until its time has come. And after a future-dated beacon, the nodes ignore all earlier
+// timestamps.
 func (l *Leader) replaceMisdated(ctx context.Context) { l.replaceIfAhead(ctx, l.findHarmlessLead()) }
 
 // minCorrection is how far a new map's time must go back for the nodes to treat it as the correction of
 // a wrong clock.
 const minCorrection = 2 * candmap.MaxSkew
 
-// findHarmlessLead returns how far the time of a map or beacon may be ahead of this master's clock
-// merely because the previous master's clock ran ahead. A time within this tolerance is corrected only
-// if it blocks a voter or a node.
+// findHarmlessLead returns the tolerance for maps and beacons that are dated ahead of this master's
+// clock. A lead up to this size may merely mean that the previous master's clock ran ahead. Such a
+// timestamp is corrected only if it blocks a voter or a node.
 func (l *Leader) findHarmlessLead() time.Duration {
 	st := l.cfg.Raft.State()
 	return clocks.FindAllowance(st.FeatureLevel, st.HeadMap().Lease()) + candmap.MaxSkew
@@ -40,9 +40,9 @@ func (l *Leader) replaceIfAhead(ctx context.Context, limit time.Duration) {
 	}
 }
 
-// isMisdated reports whether the newest committed map is dated more than limit after any of the clock
-// readings. If that map is already published, the latest timestamp received since, such as that of a
-// beacon, is checked too.
+// isMisdated reports whether the newest committed map is dated in the future: ahead of any of the clock
+// readings by more than the given limit. If that map is already published, the latest timestamp
+// received since, such as that of a beacon, is checked too.
 func (l *Leader) isMisdated(limit time.Duration, readings ...time.Time) bool {
 	newest := l.cfg.Raft.State().HeadMap().Issued
 	if !l.hasUnpublished() {
@@ -59,9 +59,9 @@ type mapReplacement struct {
 }
 
 // replaceForNodes commits the newest map again with the correct time, if a node's lease shows that the
-// node received a future-dated map or beacon before this term began. So that a node cannot keep the
-// master busy, it can trigger another replacement only if the previous one solved its problem and a
-// lease period has passed.
+// node received a future-dated map or beacon before this term began. A node must not be able to keep
+// the master busy in this way. So the same node can trigger another replacement only if the previous
+// replacement corrected its lease, and a lease period has passed.
 func (l *Leader) replaceForNodes(ctx context.Context) {
 	held := l.getPublishedMap()
 	now := l.now()

@@ -13,11 +13,12 @@ import (
 	"rolekey/rpc"
 )
 
-// Outcome is the result of one publication. Each node that was not marked offline is in exactly one
-// of effective and missed, and acks has the answers of exactly the nodes in effective. The zero
-// Outcome means that nothing was published, or that the caller did not wait for the result.
+// Outcome is the result of sending one map to the nodes. Each node that was not marked offline is in
+// exactly one of the two lists, effective and missed. The field acks holds the answers of exactly the
+// nodes in the first list. The zero Outcome means that nothing was published, or that the caller did
+// not wait for the result.
 //
-// An Outcome is not updated: a missed node may confirm the map later, which only its [Contact] shows.
+// An Outcome is not updated: if a node confirms the map later, only the node's [Contact] shows that.
 type Outcome struct {
 	effective []cluster.NodeID // nodes that enforce this map or a newer one
 	missed    []cluster.NodeID // nodes that had not confirmed the map when the master stopped waiting
@@ -39,7 +40,7 @@ func (o *Outcome) addAnswer(a answer) {
 	}
 }
 
-// noteMissed adds to o.missed each of nodes that has not confirmed the map.
+// noteMissed adds to o.missed each of the given nodes that has not confirmed the map.
 func (o *Outcome) noteMissed(nodes []cluster.NodeID) {
 	for _, n := range nodes {
 		if _, ok := o.acks[n]; !ok {

@@ -17,12 +17,13 @@ import (
 	"rolekey/rpc"
 )
 
-// overruled holds the overruled map that each node has reported. An overruled map is one that a
-// recovery of the cluster replaced without knowing about it.
+// overruled holds the overruled map that each node has reported. A cluster may be recovered from data
+// that lacks the latest maps. The recovery then replaces these maps without taking them into account,
+// and they are called overruled.
 type overruled map[cluster.NodeID]*rpc.Overruled
 
-// recallOverruled returns the overruled maps, which a recovery replaced without knowing about them,
-// that the nodes reported in their last acknowledgements.
+// recallOverruled returns the overruled maps that the nodes reported in their last acknowledgements. A
+// map is overruled if it was unknown to a recovery of the cluster and was replaced by that recovery.
 func (l *Leader) recallOverruled(st *state.State) overruled {
 	all := overruled{}
 	if st.Head().Version.Epoch == 1 {
@@ -59,10 +60,10 @@ func (l *Leader) listOverruled(st *state.State) overruled {
 	return all
 }
 
-// blocksPromotion reports whether node id must not be promoted automatically after a recovery, so that
-// an administrator has to decide. That is the case if the node held a map that the recovery overruled,
-// or if any such map did not list it as a candidate. A node that fabricates such a map can only prevent
-// promotions, including its own.
+// blocksPromotion reports whether, after a recovery of the cluster, the promotion of node id must be
+// left to an administrator. o holds the maps that nodes have reported as unknown to the recovery. The
+// result is true if node id reported such a map, or is missing from the candidates of any such map. By
+// fabricating a map, a node can only prevent promotions, including its own.
 func (o overruled) blocksPromotion(id cluster.NodeID) bool {
 	if o[id] != nil {
 		return true
@@ -80,8 +81,9 @@ func (o overruled) blocksPromotion(id cluster.NodeID) bool {
 	return false
 }
 
-// describeOverruled returns warnings for a job's log, one for each distinct map that the nodes in acks
-// report as overruled by a recovery. Each warning lists the nodes that held the map.
+// describeOverruled returns warnings for a job's log. In acks, a node may report that its previous map
+// was unknown to a recovery of the cluster, and was replaced. There is one warning for each distinct
+// map, with the nodes that held the map.
 func describeOverruled(st *state.State, acks map[cluster.NodeID]rpc.MapAck) []string {
 	names := map[cluster.Digest][]string{}
 	what := map[cluster.Digest]*rpc.Overruled{}
@@ -106,15 +108,15 @@ func describeOverruled(st *state.State, acks map[cluster.NodeID]rpc.MapAck) []st
 	return notes
 }
 
-// overruledCollector asks each node, once after a recovery, which map it held before. If that map was
-// newer than the recovered data, the collector suspends the access that the map had revoked and the
-// recovery brought back.
+// overruledCollector asks each node once which map it held before the cluster was recovered. If that
+// map is newer than the recovered data, the recovery may have undone revocations. The collector
+// suspends the access that came back in this way.
 type overruledCollector struct {
 	*Leader
 	failures map[cluster.NodeID]int // failed attempts to fetch each node's map; failing nodes are asked last
 }
 
-// collectOverruled asks the nodes after a recovery which maps they held before it, until all have
+// collectOverruled asks the nodes which maps they held before the cluster was recovered, until all have
 // answered. It runs separately from the reconciler, so that a slow node cannot delay the reconciler.
 func (l *Leader) collectOverruled(ctx context.Context) error {
 	h := overruledCollector{l, map[cluster.NodeID]int{}}
@@ -177,8 +179,9 @@ func (l *Leader) followsEpoch(st *state.State, id cluster.NodeID) bool {
 	return c.Ack.Version.Epoch == st.Head().Version.Epoch && c.Failures == 0
 }
 
-// examineClaim fetches the map that n claims to have held before the recovery, and commits which
-// revoked access the recovery has brought back according to that map. It reports whether it succeeded.
+// examineClaim fetches the map that n claims to have held before the cluster was recovered. That map
+// shows which revocations the recovery has undone. examineClaim commits these findings, and reports
+// whether it succeeded.
 func (h overruledCollector) examineClaim(ctx context.Context, n *state.Node, claim rpc.OverruledClaim) bool {
 	found, proven, err := verify.ExamineClaim(ctx, h.calls, h.cfg.Raft.State(), n, claim)
 	if err != nil {
@@ -212,8 +215,8 @@ func (h overruledCollector) commitReport(ctx context.Context, r state.OverruledR
 	return err == nil
 }
 
-// auditReturned writes an audit event for each item of revoked access that a recovery has brought back,
-// if the item is recorded in the state after but not in the state before.
+// auditReturned logs revoked access that a recovery of the cluster has brought back. It compares the
+// two given states, and writes an audit event for each such item that only the newer state records.
 func (l *Leader) auditReturned(before, after *state.State, meta state.Meta) {
 	describe := func(s *state.State, r *state.Returned) [2]string {
 		return [2]string{string(r.Kind.Holder()) + " " + s.NameHolder(r), s.DescribeReturned(r)}

@@ -16,27 +16,30 @@ import (
 	"rolekey/rpc"
 )
 
-// Below feature level 7, the replicated state keeps no record of a recovery. In such a cluster, each
-// new master asks the nodes once for the maps that the recovery overruled (replaced without knowing
-// about them), and keeps these maps in memory.
+// Below feature level 7, the replicated state keeps no record of a recovery. The nodes may still have
+// maps that were unknown to the recovery; these are called overruled maps. In such a cluster, each new
+// master asks the nodes once for these maps, and keeps the maps in memory.
 
-// unrecordedTimeout is how long a request for the list of remaining access waits for the nodes to send
-// the maps that a recovery overruled.
+// unrecordedTimeout is the timeout for fetching the maps that the nodes held before a recovery of the
+// cluster. It applies while a client is waiting for the list of remaining access.
 const unrecordedTimeout = time.Second
 
 // unrecorded holds what this master has learned from the nodes about a recovery of which the replicated
 // state keeps no record.
 type unrecorded struct {
-	mu     sync.Mutex
-	epoch  uint64                              // the map epoch that the other fields describe
-	began  time.Time                           // time of the recovery that began the epoch; zero if there is none
-	heard  map[cluster.NodeID]cluster.Digest   // hash of each answering node's overruled map; zero if it has none
-	proven map[cluster.Digest]*state.Overruled // the verified overruled maps, by hash
+	mu    sync.Mutex
+	epoch uint64    // the map epoch that the other fields describe
+	began time.Time // time of the recovery that began the epoch; zero if there is none
+	// heard has an entry for each node that has answered. If the node's previous map was unknown to the
+	// recovery, the value is the hash of that map. Otherwise it is zero.
+	heard map[cluster.NodeID]cluster.Digest
+	// proven holds, by hash, the verified copies of the maps that were unknown to the recovery.
+	proven map[cluster.Digest]*state.Overruled
 }
 
 // listUnheard returns the nodes that were members at the time of the last recovery and have not yet
-// told this master which map they held. It returns nil if there was no recovery, or if the state has a
-// record of it.
+// told this master which map they held before. It returns nil if there was no recovery, or if the state
+// has a record of the recovery.
 func (u *unrecorded) listUnheard(st *state.State) []*state.Node {
 	epoch := st.Head().Version.Epoch
 	if epoch == 1 || st.HasRecoveryRecord() {
@@ -61,8 +64,9 @@ func (u *unrecorded) listUnheard(st *state.State) []*state.Node {
 	})
 }
 
-// lacksProof reports whether the overruled map in a node's claim still has to be fetched, because this
-// master has no verified copy of the map and its roster.
+// lacksProof reports whether this master still has to fetch the map that a node claims to have held
+// before a recovery. That is the case until the master has verified copies of both the map and its
+// roster.
 func (u *unrecorded) lacksProof(claim rpc.OverruledClaim) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -118,8 +122,9 @@ func (l *Leader) queryUnrecordedBriefly(ctx context.Context) {
 	l.queryUnrecorded(ctx)
 }
 
-// anyRelease wraps an OverruledAsker so that it also works with nodes of older releases, which do not
-// keep the map that a recovery overruled. Such a node is treated as having no overruled map.
+// anyRelease wraps an OverruledAsker so that it also works with nodes of older releases. Such a node
+// does not keep its previous map after a recovery of the cluster, and is treated as having no map to
+// report.
 type anyRelease struct {
 	verify.OverruledAsker
 	epoch uint64
@@ -134,8 +139,9 @@ func (a anyRelease) FetchOverruledClaim(ctx context.Context, node cluster.NodeID
 	return claim, err
 }
 
-// describeRecovery returns the overruled maps collected so far and the nodes that have not answered, as
-// input for computing the list of remaining access.
+// describeRecovery returns input for computing the list of remaining access after a recovery of the
+// cluster. The nodes are asked for maps that were unknown to the recovery. The result holds the maps
+// collected so far, and the nodes that have not answered.
 func (u *unrecorded) describeRecovery(in access.Input) (out access.Unrecorded) {
 	unheard := u.listUnheard(in.State)
 	u.mu.Lock()

@@ -21,9 +21,9 @@ const promotionPause = time.Minute
 // one node at a time, once the node holds the newest map and as long as the candidate pool has room. By
 // then the node has destroyed its old keys, so it gets new ones.
 //
-// The decision is left to an administrator if the node holds a map that the recovery did not know
-// about, or if such a map on any node does not list it as a candidate. The same applies if autolock is
-// on, because the node's disk may have been stolen.
+// Some nodes may report maps that were unknown to the recovery. The promotion of a node is left to an
+// administrator if the node holds such a map, or is missing from the candidates of any such map. The
+// same applies if autolock is on, because the node's disk may have been stolen.
 func (l *Leader) promoteAgain(ctx context.Context) {
 	st := l.cfg.Raft.State()
 	knew := l.listOverruled(st)
@@ -45,7 +45,8 @@ func (l *Leader) promoteAgain(ctx context.Context) {
 
 		l.promotionQueued[n.UUID] = l.now()
 		if l.hasScopedAccess(st, n) {
-			// A person with a scope may still be root on the node, so the promotion would be refused.
+			// An administrator who is limited to selected nodes may still be root on this node, so the
+			// promotion would be refused.
 			continue
 		}
 
@@ -59,12 +60,13 @@ func (l *Leader) promoteAgain(ctx context.Context) {
 	}
 }
 
-// selectWanted filters former, the candidates from before a recovery, down to those that should be
+// selectWanted takes the nodes that were candidates before a recovery, and returns those that should be
 // promoted again. Normally it keeps them all if the candidate pool has room.
 //
 // If the roles are copied from Ganeti, it keeps the nodes that are candidates in Ganeti and were not
-// demoted in Rolekey. Ganeti's roles are ignored until a sync has stored them again after the recovery,
-// because that sync needs the SSH key of Ganeti's master, which lost the key together with its role.
+// demoted in Rolekey. However, Ganeti's roles are ignored until "rolekey ganeti sync" has stored them
+// again after the recovery. The promotions cannot wait for that sync: the sync needs the SSH key of
+// Ganeti's master, and that node lost the key together with its candidate role.
 func selectWanted(st *state.State, former []*state.Node) []*state.Node {
 	return slices.DeleteFunc(former, func(n *state.Node) bool {
 		if st.Ganeti != nil {

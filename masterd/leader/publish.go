@@ -79,8 +79,8 @@ func (l *Leader) checkClock(ctx context.Context) error {
 // map to all nodes. It returns when every node that answers holds the map. If ctx is done earlier, it
 // returns and the publication continues in the background.
 //
-// request is the request ID that the deliveries carry. admission is true if the map only adds a new
-// node, and before is the roster before that change.
+// The argument request is the request ID to send with the map. The flag admission is true if the map
+// only adds a new node. The argument before is the roster as it was prior to that change.
 func (l *Leader) publishMap(
 	ctx context.Context, v cluster.Version, request string, admission bool, before *candmap.Roster,
 ) (Outcome, error) {
@@ -127,10 +127,11 @@ func (l *Leader) publishMap(
 	}
 }
 
-// announceIfMissed requests an immediate beacon if a node that may be running has missed the map. It
-// must be called after the first delivery of each map. Other nodes may be able to notify the missed
-// node by gossip, but gossip carries only beacons, and they dropped their previous beacon when they got
-// the new map.
+// announceIfMissed requests an immediate beacon if a node has not confirmed a new map and may be
+// running. It must be called after the first attempt to send each map to the nodes.
+//
+// The other nodes may be able to notify that node by gossip, but gossip carries only beacons. The other
+// nodes need a new beacon for this, because they dropped the previous one when they got the new map.
 func (l *Leader) announceIfMissed(o Outcome) {
 	if slices.ContainsFunc(o.missed, l.mayBeServing) {
 		l.requestBeacon()
@@ -144,11 +145,11 @@ func (l *Leader) mayBeServing(id cluster.NodeID) bool {
 	return n == nil || n.Joined || n.Incarnation > 1 || !l.push.contacts.getContact(id).At.IsZero()
 }
 
-// signMaps collects the signatures for all committed maps up to v, and returns a delivery of the
-// newest. If a map was misdated and a later map replaces it, signMaps skips it and signs the later one.
+// signMaps collects the signatures for all committed maps up to v, and returns the newest map ready for
+// sending. It skips a map that was dated in the future and has been replaced by a later map.
 //
-// Signatures are collected for one map at a time. Deliveries happen outside this lock and may overlap,
-// so that a slow node does not delay the next map.
+// The lock l.publishing ensures that signatures are collected for one map at a time. The maps are sent
+// outside this lock, possibly several at once, so that a slow node does not delay the next map.
 func (l *Leader) signMaps(ctx context.Context, v cluster.Version) (delivery, error) {
 	select {
 	case l.publishing <- struct{}{}:
@@ -176,8 +177,8 @@ func (l *Leader) signMaps(ctx context.Context, v cluster.Version) (delivery, err
 	return l.buildDelivery(before), nil
 }
 
-// buildDelivery returns a delivery of the published map. It includes the roster documents that are new
-// compared with the roster before.
+// buildDelivery prepares the published map for sending to the nodes. Its argument is the previous
+// roster. The result includes the documents of the current roster that the previous roster lacks.
 func (l *Leader) buildDelivery(before *candmap.Roster) delivery {
 	held := l.getPublishedMap()
 	d := delivery{env: held.Envelope, at: held.At()}
@@ -189,9 +190,9 @@ func (l *Leader) buildDelivery(before *candmap.Roster) delivery {
 	return d
 }
 
-// listMoved returns the nodes whose addresses differ between the rosters before and after. before may
-// be nil. A node that was added again is left out, because it starts to answer only after this map is
-// published.
+// listMoved returns the nodes whose addresses differ between two rosters. The older roster may be nil.
+// A node that was added again is left out, because it starts to answer only after the map with the
+// newer roster is published.
 func listMoved(before, after *candmap.Roster) (moved []cluster.NodeID) {
 	if before == nil {
 		return nil
@@ -206,8 +207,9 @@ func listMoved(before, after *candmap.Roster) (moved []cluster.NodeID) {
 	return moved
 }
 
-// findNextMap returns the oldest committed map that still has to be published. It skips misdated maps
-// that a later map replaces, and returns them in replaced. ok is false if there is nothing to publish.
+// findNextMap returns the oldest committed map that still has to be published. A map that was dated in
+// the future may have been replaced by a later map. Such maps are skipped, and returned as the second
+// result. ok is false if there is nothing to publish.
 func (l *Leader) findNextMap() (e state.ChainEntry, replaced []state.ChainEntry, ok bool) {
 	st := l.cfg.Raft.State()
 	for _, e := range st.After(l.getPublishedMap().At()) {
@@ -220,9 +222,9 @@ func (l *Leader) findNextMap() (e state.ChainEntry, replaced []state.ChainEntry,
 }
 
 // signMap collects signatures for the committed map e, retrying until it has enough, and puts the
-// signed map into this node's map store. replaced lists the misdated maps that e replaces. Their voters
-// must sign too, because some nodes may hold one of those maps. If e itself is replaced in the
-// meantime, signMap returns nil without storing it.
+// signed map into this node's map store. The argument replaced lists the future-dated maps that e
+// supersedes. The voters of these maps must sign too, because some nodes may hold one of those maps. If
+// e itself is replaced in the meantime, signMap returns nil without storing e.
 func (l *Leader) signMap(ctx context.Context, e state.ChainEntry, replaced []state.ChainEntry) error {
 	m, err := candmap.DecodeMap(e.Payload)
 	if err != nil {

@@ -36,20 +36,21 @@ const (
 	rostersAtOnce     = 32
 )
 
-// pusher delivers maps and beacons to all nodes in parallel, and records their answers in contacts. It
-// is safe for concurrent use, and deliveries to the same node may overlap.
+// pusher delivers maps and beacons to all nodes in parallel, and records their answers in the field
+// contacts. It is safe for concurrent use, and deliveries to the same node may overlap.
 //
-// A delivery can outlast the call that started it, but not Leader.Run: startBackground adds it to
-// pending, and drainDeliveries sets closed and then waits for pending.
+// A delivery can continue in the background after its caller has returned, but ends before Leader.Run
+// returns. To ensure that, startBackground counts each delivery in the WaitGroup pending.
+// drainDeliveries sets the field closed and then waits for that WaitGroup.
 type pusher struct {
 	call     Nodes
 	contacts *contactTable
 	now      func() time.Time
 	log      *zap.Logger
-	// chain returns the maps that a node which holds version from needs in order to verify the newest
-	// map.
+	// chain returns the maps that a node needs in order to verify the newest map. The argument is the
+	// version of the node's current map.
 	chain func(from cluster.Version) []candmap.Envelope
-	// docs returns the documents of the newest roster whose digests are listed in missing.
+	// docs looks up the given digests in the newest roster, and returns the matching documents.
 	docs func(missing []cluster.Digest) [][]byte
 	size func() int // returns the number of nodes; if nil, the cluster is assumed to be small
 
@@ -157,9 +158,9 @@ func (d delivery) isTooLarge(docs [][]byte) bool {
 }
 
 // deliverToAll delivers the map to every node. It waits until the online nodes have answered or failed,
-// except for those that have repeatedly failed or been slow before. If tell is not nil, it is called
-// after each answer with the number of online nodes that fully enforce the map, and the number of all
-// online nodes.
+// except for those that have repeatedly failed or been slow before. If the callback tell is not nil, it
+// is called after each answer with the number of online nodes that fully enforce the map, and the
+// number of all online nodes.
 func (p *pusher) deliverToAll(ctx context.Context, d delivery, tell func(done, all int)) Outcome {
 	o := Outcome{acks: map[cluster.NodeID]rpc.MapAck{}}
 	answers := make(chan answer, len(d.nodes)+len(d.offline))
@@ -284,10 +285,10 @@ func (p *pusher) deliverWithin(parent context.Context, node cluster.NodeID, what
 		ack, err = calls.putNewestMap(parent, what)
 	}
 
-	// If the node cannot verify the map, send the chain of maps that leads to it. Start after the map
-	// that the node last acknowledged, because the whole chain may be too long for one delivery. If
-	// that fails, start from the beginning: a node whose disk was restored has lost the acknowledged
-	// map.
+	// If the node cannot verify the map, send the chain of maps that leads up to that map. Start after
+	// the map that the node last acknowledged, because the whole chain may be too long for one message.
+	// If the node still cannot verify the map, send the chain from its beginning: a node whose disk was
+	// restored has lost the acknowledged map.
 	acknowledged := p.contacts.getContact(node).Ack.Version
 	beginning := cluster.Version{}
 	for _, from := range slices.Compact([]cluster.Version{acknowledged, beginning}) {

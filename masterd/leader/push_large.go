@@ -36,13 +36,13 @@ type deltaCache struct {
 }
 
 type deltaKey struct {
-	payload *byte // identifies the new map by its payload's address, which copies of an envelope share
+	payload *byte // address of the new map's payload; the same in all copies of the signed map
 	held    cluster.Digest
 }
 
-// findDelta returns the delta from the map with hash held, which a node has acknowledged, to the map
-// env. If held is unknown, the delta starts from the map before the newest, which the node most likely
-// has. findDelta returns nil if no delta is available.
+// findDelta returns the delta from a node's current map to the map env. The argument held is the hash
+// of the map that the node has acknowledged. If the master cannot find a map with that hash, it assumes
+// that the node has the second newest map. findDelta returns nil if no delta is available.
 func (c *deltaCache) findDelta(env candmap.Envelope, held cluster.Digest) *rpc.MapDelta {
 	if c.level() < state.LevelScopes { // releases below this feature level refuse deltas
 		return nil

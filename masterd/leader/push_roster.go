@@ -9,8 +9,8 @@ import (
 	"rolekey/rpc"
 )
 
-// rosterChange holds the hash of the newest roster, and a message with the diff that leads to it from
-// the previous roster.
+// rosterChange holds the hash of the newest roster, and a message with the diff between the previous
+// roster and the newest.
 type rosterChange struct {
 	to   cluster.Digest
 	what rpc.MapDelivery
@@ -25,9 +25,9 @@ func (p *pusher) noteRosterChange(to cluster.Digest, change []byte) {
 }
 
 // deliverMissingDocs sends a node the roster documents listed in ack.Missing, and returns the node's
-// latest acknowledgement. Each map is delivered with only the documents that are new with it, so a node
-// that has missed a map lacks some. Without them the node does not know new keys, and refuses nodes
-// that have just renewed theirs.
+// latest acknowledgement. Each map is sent with only the roster documents that have changed, so a node
+// that has skipped a map lacks some documents. Such a node does not know the other nodes' new keys, and
+// refuses nodes that have just renewed their keys.
 func (p *pusher) deliverMissingDocs(parent context.Context, node cluster.NodeID, ack rpc.MapAck) (rpc.MapAck, error) {
 	if len(ack.Missing) == 0 || p.docs == nil {
 		return ack, nil

@@ -30,9 +30,10 @@ func (l *Leader) runReconciler(ctx context.Context) error {
 	}
 }
 
-// chooseReconcilePause returns the delay until the reconciler's next round. The delay is normally
-// shortened to end at the process's shared wake-up tick. That is not done while a node is failing,
-// because an early round could find the node's retry not yet due and postpone it by a whole round.
+// chooseReconcilePause returns the delay until the reconciler's next round. Normally it shortens the
+// delay with wake.Align, so that the loops of this process wake up together. While calls to a node are
+// failing, it returns the full delay. An early round could find the node's retry not yet due, and
+// postpone the retry by a whole round.
 func (l *Leader) chooseReconcilePause() time.Duration {
 	for id := range l.cfg.Raft.State().Nodes {
 		if l.push.contacts.getContact(id).Failures > 0 {
@@ -68,9 +69,9 @@ func (l *Leader) publishHead(ctx context.Context) {
 }
 
 // updateLagging delivers the newest map to the nodes that hold an older one, lack roster documents, or
-// do not fully enforce it. Nodes that are offline or keep failing are tried in the background. They
-// must be tried, because a node that comes back without its roster may not know the address of any
-// other node.
+// do not fully enforce their map. Nodes that are offline or keep failing are tried in the background.
+// The master must keep trying, because such a node may come back without its roster (the list of
+// nodes). The node then may not know the address of any node to ask for the map.
 func (l *Leader) updateLagging(ctx context.Context) {
 	st := l.cfg.Raft.State()
 	held := l.getPublishedMap()
@@ -154,7 +155,7 @@ type reconcilerState struct {
 	archived         time.Time                         // when archiveJobs last checked for old jobs
 	promotionQueued  map[cluster.NodeID]time.Time      // when promoteAgain last tried to promote each node
 	isolationAsked   map[cluster.NodeID]time.Time      // when ensureIsolation last tried each node
-	overruledAudited map[cluster.NodeID]cluster.Digest // hash of the overruled map last audited for each node
+	overruledAudited map[cluster.NodeID]cluster.Digest // by node, hash of the pre-recovery map last logged for audit
 	replacedFor      map[cluster.NodeID]mapReplacement // nodes for which a future-dated map was replaced
 }
 

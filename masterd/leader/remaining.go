@@ -14,8 +14,8 @@ import (
 	"rolekey/rpc"
 )
 
-// AccessFetcher fetches a node's access report, which lists the means of access to its root account
-// that the map does not control.
+// AccessFetcher fetches a node's access report. The report lists the ways into the node's root account
+// that are outside the control of the map.
 type AccessFetcher interface {
 	FetchAccess(ctx context.Context, node cluster.NodeID) (rpc.AccessReport, error)
 }
@@ -47,16 +47,16 @@ type accessWatch struct {
 	// current state each time it queries nodes.
 	listSightings access.SightingsFunc
 
-	derived     state.Revocations // cached revocations of derivedFrom, a state that does not store them itself
+	derived     state.Revocations // cached result of derivedFrom.ListRevocations, for older feature levels
 	derivedFrom *state.State
 	commitLock  chan struct{} // lock that serializes storeConfirmations
 }
 
 // accessAnswers holds the answers about remaining access from one incarnation (installation) of a node.
 //
-// Requests are numbered because they may overlap. The fields stored and ended never exceed number. If
-// ended is greater than stored, a request has failed since report was fetched, so report may be
-// outdated.
+// Requests are numbered because they may overlap. The counters "stored" and "ended" never exceed the
+// counter "number". If "ended" is greater than "stored", a request has failed since the stored report
+// was fetched, so that report may be outdated.
 type accessAnswers struct {
 	incarnation uint64
 	report      *access.Report
@@ -66,8 +66,12 @@ type accessAnswers struct {
 	services    access.Services
 	features    int
 
-	keyFiles      *rpc.RootKeysReply // root's unmanaged key lines, if newer than report; see access.Node.KeyFiles
-	keyFilesAfter int                // the value of the field number when keyFiles was requested
+	// keyFiles holds the lines in root's authorized keys that Rolekey did not write, if they are more
+	// recent than the stored report; see access.Node.KeyFiles.
+	keyFiles *rpc.RootKeysReply
+	// keyFilesAfter is the number of the last request that had been started when keyFiles was
+	// requested.
+	keyFilesAfter int
 
 	number int             // number of the last request that was started
 	stored int             // number of the request that returned the stored report
@@ -115,9 +119,10 @@ func (w *accessWatch) updateAnswers(n *state.Node, change func(*accessAnswers)) 
 	return a
 }
 
-// followIncarnation resets the stored answers of n if the node has been added again since they were
-// received. The old answers move to an ID derived for the node's previous machine. forgetRemoved drops
-// them later, unless that machine was replaced by other hardware. The caller must hold w.mu.
+// followIncarnation resets the stored answers of n if the node has been added again since it gave these
+// answers. The old answers move to an ID derived for the node's previous machine. forgetRemoved keeps
+// the old answers if other hardware has replaced that machine, and otherwise drops them later. The
+// caller must hold w.mu.
 func (w *accessWatch) followIncarnation(n *state.Node) {
 	if a, ok := w.nodes[n.UUID]; ok && a.incarnation < n.Incarnation {
 		a.busy = 0 // requests in progress will not update the moved entry, so do not count them
@@ -227,8 +232,8 @@ func (l *Leader) RefreshRemaining(ctx context.Context) remaining.List {
 }
 
 // refreshRemaining queries the nodes and returns the updated list of remaining access. It requests a
-// new report from every node if the list depends on the reports. isProof is true if a revoking command
-// is waiting for the result.
+// new report from every node if the list depends on the reports. isProof is true if a command has
+// revoked access and is waiting for the result.
 func (l *Leader) refreshRemaining(ctx context.Context, in access.Input, isProof bool) remaining.List {
 	l.askAboutAccess(ctx, in, accessquery.Query{Again: in.NeedsReports(), IsProof: isProof})
 	l.queryUnrecordedBriefly(ctx)

@@ -31,10 +31,11 @@ const (
 	// long because on some machines the check never gives one.
 	maxRetryPause = time.Hour
 
-	// Nodes from which no answer is outstanding are polled only if a client has read the results within
-	// readerTimeout. The interval is listInterval for readers of the list of remaining access, and
-	// reportInterval for readers of the reports. In a large cluster it is at least pollPerNode times
-	// the number of nodes.
+	// Once a node has answered all of the master's questions, it is polled only for the sake of
+	// clients. This polling stops when no client has read the results for readerTimeout. The interval
+	// is listInterval if clients read the list of remaining access, and reportInterval if they read the
+	// nodes' reports. In a large cluster the interval is at least pollPerNode times the number of
+	// nodes.
 	readerTimeout  = 5 * time.Minute
 	listInterval   = 40 * time.Second
 	reportInterval = 10 * time.Second
@@ -102,8 +103,9 @@ func (l *Leader) isAccessDue(st *state.State) bool {
 		return true
 	}
 
-	// Run more often than listInterval. A command may have queried a node between two polls, so that
-	// node's listInterval can expire long before the next poll would otherwise run.
+	// Each node is due listInterval after its last query. Commands also query nodes between two polls,
+	// so the nodes become due at different times. Look for due nodes more often than listInterval, or
+	// some would be polled much too late.
 	isListRead := now.Sub(l.access.listRead).Abs() < readerTimeout
 	if isListRead && now.Sub(l.access.polled).Abs() >= max(reportInterval, computeMinPollInterval(len(st.Nodes))) {
 		return true
@@ -117,9 +119,9 @@ func (l *Leader) isAccessDue(st *state.State) bool {
 	return false
 }
 
-// pollAccess queries the nodes that are due about remaining access, and commits what they confirm. It
-// returns true if no further query is due within maxAccessPause. Unresponsive nodes are skipped; the
-// reconciler notices when they are back.
+// pollAccess asks the nodes which revoked credentials may still work, and commits the revocations that
+// they confirm. It asks only the nodes whose next query is due. It returns true if no further query is
+// due within maxAccessPause. Unresponsive nodes are skipped; the reconciler notices when they are back.
 func (l *Leader) pollAccess(ctx context.Context) (settled bool) {
 	// Do not poll while a revocation job runs, since the job queries the nodes itself. A node that was
 	// also polled would test the revoked keys against its sshd twice.

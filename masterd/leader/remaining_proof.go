@@ -18,9 +18,10 @@ import (
 // master asks such a node twice when it verifies a revocation.
 const levelGuessesProofs = 10
 
-// beginProof adds keys, the fingerprints of the revoked keys that a job is checking, to all requests
-// for access reports until end is called. Requests from other callers must include the keys too,
-// because their reports may replace the job's reports before the job reads them.
+// beginProof registers the fingerprints of the revoked keys that a job is checking. Until the returned
+// function is called, every request for a node's access report includes these keys. That must also
+// apply to requests from outside the job, because a later report may replace the job's report before
+// the job has read it.
 func (w *accessWatch) beginProof(keys []string) (end func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -33,8 +34,8 @@ func (w *accessWatch) beginProof(keys []string) (end func()) {
 	}
 }
 
-// addProofKeys returns the key fingerprints currently registered with beginProof, followed by those in
-// keys that are not among them.
+// addProofKeys returns the key fingerprints currently registered with beginProof, followed by any of
+// the given fingerprints that are not registered.
 func (w *accessWatch) addProofKeys(keys []string) (all []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -54,8 +55,9 @@ func (w worker) SurveyPeople(ctx context.Context, people []string) remaining.Lis
 	return w.l.refreshRemaining(ctx, in, true)
 }
 
-// SurveyNodes implements access.Prover. It skips nodes whose last delivery failed, because the job has
-// just tried to reach them with its map. Offline nodes get only givenUpTimeout to answer.
+// SurveyNodes implements access.Prover. The calling job has just tried to send its map to all nodes, so
+// SurveyNodes skips the nodes for which the last attempt failed. Offline nodes get only givenUpTimeout
+// to answer.
 func (w worker) SurveyNodes(ctx context.Context, except []cluster.NodeID) {
 	l := w.l
 	in := w.l.observeAccess()
@@ -85,8 +87,8 @@ func (w worker) SurveyNodes(ctx context.Context, except []cluster.NodeID) {
 	var all task.Fanout
 	all.Go(func() { l.askNodes(briefly, in, offline) })
 	for _, id := range except {
-		// Refresh root's default SSH keys of the excluded node, because root on that node may have
-		// created a key since the last routine poll.
+		// This node is not asked for an access report, but fetch its default SSH keys for root again.
+		// Root on the node may have created a key since the last routine poll.
 		if in.Nodes[id].Answers {
 			all.Go(func() { _ = l.askRootKeys(briefly, id) })
 		}

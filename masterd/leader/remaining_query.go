@@ -38,8 +38,9 @@ const (
 	accessPerNode = 5 * time.Millisecond
 )
 
-// askAboutAccess queries the nodes from which package access still needs answers. If query.Again is
-// set, it also requests a new access report from every node, using query.
+// askAboutAccess queries each node for which access.ListQuestions has open questions about revoked
+// access. If query.Again is set, it also requests a new access report from every node, with the options
+// in the argument query.
 func (l *Leader) askAboutAccess(ctx context.Context, in access.Input, query accessquery.Query) {
 	questions := access.ListQuestions(in)
 	for id := range in.State.Nodes {
@@ -112,8 +113,8 @@ func (l *Leader) askNode(ctx context.Context, st *state.State, n *state.Node, q 
 	all.Wait()
 }
 
-// contactNode reports whether n is reachable, by delivering the newest map to it. It skips the delivery
-// and returns true if n has confirmed that map, has not failed since, and its masterd is not locked. A
+// contactNode reports whether n is reachable, by sending n the newest map. It returns true without
+// sending if n has confirmed that map, the last call to n succeeded, and masterd on n is not locked. A
 // node that is probably down gets a short timeout.
 func (l *Leader) contactNode(ctx context.Context, n *state.Node) bool {
 	c := l.push.contacts.getContact(n.UUID)
@@ -135,8 +136,8 @@ func (l *Leader) contactNode(ctx context.Context, n *state.Node) bool {
 }
 
 // awaitReport requests an access report from n, and waits until the request finishes or ctx is done. A
-// report that arrives later is still stored. Like every report, it applies only to the map that the
-// node had confirmed before the request; see access.NewReport.
+// report that arrives later is still stored. Every report applies only to the map that the node had
+// confirmed before the request; see access.NewReport.
 func (l *Leader) awaitReport(ctx context.Context, n *state.Node, number int, search accessquery.Query) {
 	if ctx.Err() != nil {
 		return
@@ -202,8 +203,9 @@ func (l *Leader) askReport(ctx context.Context, n *state.Node, number int, searc
 	l.access.storeReport(n, before, report, number)
 }
 
-// storeReport stores report, the reply to request number, unless n's stored report comes from a later
-// request. The remaining access seen in the previous report is carried over in report.Earlier.
+// storeReport stores an access report from node n. The argument number is the sequence number of the
+// request. If a report from a later request is already stored, storeReport does nothing. The remaining
+// access seen in the previous report is carried over in report.Earlier.
 func (w *accessWatch) storeReport(n *state.Node, heard access.Node, report *access.Report, number int) {
 	w.updateAnswers(n, func(a *accessAnswers) {
 		if number <= a.stored {
@@ -280,9 +282,10 @@ func (l *Leader) askServices(ctx context.Context, st *state.State, n *state.Node
 	}
 }
 
-// askErased asks the former candidate n whether it has deleted its candidate keys, and records that if
-// it has. An answer that claims an unpublished map version is ignored, because it would also be taken
-// as the confirmation for later demotions.
+// askErased asks the former candidate n whether it has deleted its candidate keys, and records a
+// positive answer together with the node's map version. It ignores an answer whose map version has not
+// been published yet. Otherwise that answer would also count as proof of deletion after future
+// demotions.
 func (l *Leader) askErased(ctx context.Context, n *state.Node) {
 	s, err := l.cfg.Nodes.State(ctx, n.UUID)
 	if err != nil {
@@ -347,8 +350,9 @@ func (w worker) RefreshScopedAccess(ctx context.Context, n *state.Node) (remaini
 	return list, nil
 }
 
-// hasScopedAccess reports whether n has left the scope of an administrator who, according to the last
-// access reports, may still have root access to it.
+// hasScopedAccess reports whether an administrator may still be root on n although n was taken out of
+// that person's scope (the set of nodes that the person may access). It judges by the nodes' last
+// access reports.
 func (l *Leader) hasScopedAccess(st *state.State, n *state.Node) bool {
 	return access.HasLeftScope(st, n) && len(access.ListScopedAccess(l.observeAccess(), n)) > 0
 }

@@ -18,9 +18,9 @@ import (
 const (
 	unitsAtOnce = 128
 	unitTimeout = 3 * time.Second // timeout for the query to one node
-	// A restart may be refused on the basis of cached unit states up to this age, so that the retries
-	// of waiting nodes do not multiply the queries. In a large cluster the age is unitAgePerNode for
-	// each node.
+	// unitAge is how long a cached unit state may be used to refuse a restart. The cache keeps the
+	// retries of waiting nodes from multiplying the queries. In a large cluster, the limit is
+	// unitAgePerNode times the number of nodes.
 	unitAge        = 250 * time.Millisecond
 	unitAgePerNode = 20 * time.Millisecond
 )
@@ -36,7 +36,7 @@ type restartQueue struct {
 	deciding chan struct{} // lock that guards the other fields
 	restarts.Queue
 	seen  map[cluster.NodeID]restarts.Status
-	asked map[cluster.NodeID]time.Time // when each node's entry in seen was fetched
+	asked map[cluster.NodeID]time.Time // when each node's unit state was last fetched
 }
 
 func (r *restartQueues) findQueue(st *state.State, unit string) *restartQueue {
@@ -91,9 +91,9 @@ func (l *Leader) GiveRestartTurn(ctx context.Context, node cluster.NodeID, req r
 	return reply, nil
 }
 
-// decideRestart decides whether to grant the restart request r. To refuse it, it uses recently cached
-// unit states and queries as few nodes as possible. It grants the request only after a new query of all
-// nodes concerned.
+// decideRestart decides whether to grant the restart request r. A refusal may be based on recently
+// cached unit states, so that as few nodes as possible are queried. The request is granted only after a
+// new query of all nodes concerned.
 func (l *Leader) decideRestart(ctx context.Context, q *restartQueue, s restarts.Situation, r restarts.Request) (rpc.RestartTurnReply, error) {
 	if err := l.askUnit(ctx, q, s.Unit, q.selectOutdated(s.ListHolder(), l.now())); err != nil {
 		return rpc.RestartTurnReply{}, err
@@ -115,8 +115,8 @@ func (l *Leader) decideRestart(ctx context.Context, q *restartQueue, s restarts.
 	return s.Decide(r), nil
 }
 
-// selectOutdated returns those of nodes whose cached unit state is too old to be used, even for
-// refusing a restart.
+// selectOutdated returns those of the given nodes whose cached unit state is too old to be used, even
+// for refusing a restart.
 func (q *restartQueue) selectOutdated(nodes []cluster.NodeID, now time.Time) (outdated []cluster.NodeID) {
 	limit := max(unitAge, time.Duration(len(nodes))*unitAgePerNode)
 	for _, id := range nodes {

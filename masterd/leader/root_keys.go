@@ -35,9 +35,10 @@ const missingKeysTimeout = 2 * time.Second
 // newly reported SSH keys.
 const rootKeysStoreDelay = 5 * time.Second
 
-// rootKeyWatch holds the default SSH keys of each node's root account, whose possession the node has
-// proved to this master. The keys are collected and committed in advance, because by the time a node
-// loses its role it may be dead, hostile or removed.
+// rootKeyWatch holds the default SSH keys of each node's root account, such as ~/.ssh/id_ed25519. It
+// has only the keys for which the node has proved to this master that it holds the private key. The
+// keys are collected and committed in advance, because by the time a node loses its role it may be
+// dead, hostile or removed.
 type rootKeyWatch struct {
 	changed chan struct{} // signaled when a map is committed
 
@@ -47,8 +48,9 @@ type rootKeyWatch struct {
 	problems map[cluster.NodeID]string // why a key was missing from a node's last reply; kept only in memory
 	requests map[cluster.NodeID]rootKeyRequest
 
-	// incarnations records, for each node, its incarnation when its entry in keys was last updated or
-	// checked. It is used to notice that a node has been added again.
+	// incarnations is used to notice that a node has been added to the cluster again, which increases
+	// the node's incarnation counter. It holds each node's counter as of the last update or check of
+	// the node's stored keys.
 	incarnations map[cluster.NodeID]uint64
 }
 
@@ -56,12 +58,12 @@ type rootKeyWatch struct {
 type rootKeyRequest struct {
 	rootKeyTrigger
 	began   time.Time
-	pause   time.Duration // delay until the next request; 0 if the node's release does not support it
+	pause   time.Duration // delay until the next request; 0 if the node's release lacks this call
 	running bool
 }
 
-// rootKeyTrigger holds the properties of a node whose change makes the master ask it for root's SSH
-// keys again immediately.
+// rootKeyTrigger holds the properties of a node that the master watches. If one of them changes, the
+// master immediately asks the node for root's SSH keys again.
 type rootKeyTrigger struct {
 	instance  cluster.UUID // identifies the running instance of the node's noded
 	candidate bool
@@ -100,9 +102,9 @@ func (w *rootKeyWatch) copyKeys(st *state.State) map[cluster.NodeID]access.RootK
 	return all
 }
 
-// followReplacements handles nodes whose hardware was replaced. It moves their entries in w.keys to the
-// IDs under which st records the old machines, so that the new machines do not inherit the keys. The
-// caller must hold w.mu.
+// followReplacements handles nodes whose hardware was replaced. The state st records each old machine
+// under an ID of its own. followReplacements moves the node's entry in w.keys to that ID, so that the
+// new machine does not inherit the keys. The caller must hold w.mu.
 func (w *rootKeyWatch) followReplacements(st *state.State) {
 	for id := range w.incarnations {
 		w.followReplacement(st, id)
@@ -139,9 +141,9 @@ func (w *rootKeyWatch) hasUnstored(st *state.State) bool {
 	return access.SelectUnstored(st, w.keys) != nil
 }
 
-// findRootKeyTrigger returns n's current noded instance and role. ok is true if n can be asked for root's
-// keys: it is reachable, and has a fresh map by which it accepts this node as its master. The caller
-// must hold l.rootKeys.mu.
+// findRootKeyTrigger returns n's current noded instance and role. ok is true if n can be asked for
+// root's keys. For that, n must be reachable, and have a fresh map that lists the local node as master.
+// The caller must hold l.rootKeys.mu.
 func (l *Leader) findRootKeyTrigger(n *state.Node) (o rootKeyTrigger, ok bool) {
 	c := l.push.contacts.getContact(n.UUID)
 	return rootKeyTrigger{c.Ack.Instance.ID, n.Flags.MasterCandidate}, c.Failures == 0 && c.Ack.Fresh && !l.rootKeys.first.Newer(c.Ack.Version)
@@ -253,9 +255,10 @@ func (l *Leader) askRootKeysAt(ctx context.Context, id cluster.NodeID, to rpc.Ta
 	return nil
 }
 
-// addReply adds the keys proved in reply to the known keys of node id. It returns true if the node's
-// previous reply was complete, or if there was none. The signatures are verified without holding w.mu,
-// so that a hostile node cannot block readers of the list of remaining access.
+// addReply verifies the signatures by which node id proves that it holds root's SSH keys, and adds
+// these keys to the node's known keys. It returns true if this is the node's first reply, or if the
+// previous reply covered all keys. The signatures are verified without holding w.mu, so that a hostile
+// node cannot block readers of the list of remaining access.
 func (w *rootKeyWatch) addReply(st *state.State, id cluster.NodeID, reply rpc.MachineKeysReply) (wasComplete bool) {
 	for {
 		w.mu.Lock()

@@ -49,15 +49,16 @@ func (l *Leader) commitRotation(ctx context.Context, planned rotation.Change, co
 	return nil
 }
 
-// isReachable reports whether node is still reachable although a call to it has failed with err. That
-// is the case if its last delivery succeeded and err does not indicate a closed port.
+// isReachable reports whether a node is still reachable although a call to it has failed with err. That
+// is the case if the node acknowledged the last map or beacon, and err does not indicate a closed port.
 func (l *Leader) isReachable(node cluster.NodeID, err error) bool {
 	c := l.push.contacts.getContact(node)
 	return c.Failures == 0 && !c.At.IsZero() && callerror.ClassifyError(err) != health.NothingListens
 }
 
-// NoteServices records a report about node's services that a command has fetched, so that the cluster's
-// status shows the same as the command. r must include the results of the services' checks.
+// NoteServices records r, a report about the services on a node. It is called when a command has
+// fetched the report, so that the cluster's status agrees with the command's output. r must include the
+// results of the services' checks.
 func (l *Leader) NoteServices(node cluster.NodeID, r *rpc.GrantsReport) {
 	l.rotator.NoteServices(node, r)
 }

@@ -39,8 +39,9 @@ func listAuthorities(maps []*candmap.Map) (list []candmap.Authority) {
 	return list
 }
 
-// hasQuorum reports whether env has signatures from a majority of the voters of each of the
-// authorities. It only compares key IDs, so the caller must have verified the voters' signatures.
+// hasQuorum reports whether env has enough signatures. Each element of authorities lists the voters of
+// one map, and a majority of each list must have signed. hasQuorum only compares key IDs, so the caller
+// must have verified the voters' signatures.
 func hasQuorum(env candmap.Envelope, authorities []candmap.Authority) bool {
 	for _, a := range authorities {
 		signers := slices.DeleteFunc(slices.Clone(a.Voters), func(k candmap.SigningKey) bool { return !hasSignatureOf(env, k) })
@@ -56,16 +57,17 @@ func hasSignatureOf(env candmap.Envelope, k candmap.SigningKey) bool {
 	return slices.ContainsFunc(env.Signatures, func(s candmap.Signature) bool { return s.KeyID == id })
 }
 
-// isVoterSignature reports whether sig is a valid signature of env's payload by a voter of one of the
-// authorities. Other signatures must not be added to an envelope, which has room for only a few.
+// isVoterSignature reports whether sig is a valid signature of env's payload by a voter in any of the
+// given sets of voters. Other signatures must not be added to an envelope, which has room for only a
+// few signatures.
 func isVoterSignature(env candmap.Envelope, sig candmap.Signature, authorities []candmap.Authority) bool {
 	env.Signatures = []candmap.Signature{sig}
 	return slices.ContainsFunc(authorities, func(a candmap.Authority) bool { return env.Signers(a.Voters) > 0 })
 }
 
-// collectSignatures asks voters in parallel to sign env's payload. It returns the signed envelope as
-// soon as a majority of the voters of each of the authorities has signed. It ignores signatures that do
-// not verify.
+// collectSignatures asks the given voters in parallel to sign env's payload. Each element of
+// authorities lists the voters of one map. collectSignatures returns the signed envelope as soon as a
+// majority of each list has signed. It ignores signatures that do not verify.
 func collectSignatures(
 	ctx context.Context, sign signFunc, voters []cluster.NodeID,
 	authorities []candmap.Authority, env candmap.Envelope, req rpc.SignRequest,

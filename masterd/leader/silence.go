@@ -32,10 +32,12 @@ const (
 // expired on some nodes.
 func (l *Leader) wasSilent() bool { return l.now().Sub(l.cfg.Keeper.Lease().Last()) > longSilence }
 
-// restoreTrust prepares the nodes for the committed map next, if that map changes the signing keys
-// after a long outage. It sends them the published map and a new beacon for it, without which they may
-// refuse next. It sends nothing if too many voters have already signed next, and therefore refuse that
-// beacon.
+// restoreTrust prepares the nodes for the next committed map, if that map changes the signing keys
+// after a long outage. The nodes may refuse such a change until they get a new beacon for the published
+// map. So restoreTrust sends the published map and such a beacon.
+//
+// A voter that has already signed the next map refuses to sign this beacon. If too many voters refuse,
+// restoreTrust sends nothing.
 func (l *Leader) restoreTrust(ctx context.Context, next state.ChainEntry) error {
 	if !l.wasSilent() {
 		return nil
@@ -61,9 +63,9 @@ func (l *Leader) restoreTrust(ctx context.Context, next state.ChainEntry) error 
 	return nil
 }
 
-// awaitBeacon is like makeBeacon, but retries for up to beaconRetryTimeout while the voters confirm the
-// clock without signing. A voter that has just started may do that, because it does not know yet how
-// much of its log is committed.
+// awaitBeacon is like makeBeacon, but retries for up to beaconRetryTimeout while the voters accept the
+// beacon's time but refuse to sign. A voter that has just started may do that, because it does not know
+// yet how much of its log is committed.
 func (l *Leader) awaitBeacon(ctx context.Context) (candmap.Envelope, error) {
 	for began := time.Now(); ; {
 		l.cfg.Raft.Kick()
@@ -87,10 +89,10 @@ func (l *Leader) endSilence(ctx context.Context, beacon candmap.Envelope) {
 	}
 }
 
-// keepSigned puts env, a signed map from this node's own raft log, into the local map store. It
-// bypasses the long-range rule, by which the store refuses new signing keys after a long outage.
-// Without the map there would be no master, and so no map hash for the administrator to confirm on the
-// nodes.
+// keepSigned puts env, a signed map from this node's own raft log, into the local map store. After a
+// long outage, the store normally refuses a map with new signing keys, until the administrator confirms
+// the map's hash with "noded trust". keepSigned bypasses this rule. Without the map there would be no
+// master, and the administrator needs the master to look up that hash.
 func (l *Leader) keepSigned(ctx context.Context, env candmap.Envelope) error {
 	docs := l.cfg.Raft.State().Roster().DocList()
 	_, err := l.cfg.Keeper.Deliver(ctx, []candmap.Envelope{env}, docs)

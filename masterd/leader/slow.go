@@ -15,9 +15,9 @@ import (
 	"rolekey/rpc"
 )
 
-// If a delivery to a node times out, but the node answers a health probe in the meantime, it is
-// considered slow rather than down. The probe needs no disk access on the node. The publication of a
-// map does not wait any longer for a slow node, but a command waits for it before it finishes.
+// Sending a map to a node may time out although the node answers a health probe, which needs no disk
+// access. Such a node is considered slow rather than down. The publication of a map does not wait
+// beyond the timeout for a slow node. A command, however, waits for slow nodes before finishing.
 
 const (
 	// slowLimit is how long a command waits for slow nodes, at most, before it finishes.
@@ -64,8 +64,8 @@ func (c Contact) markIfSlow(err error) error {
 	return err
 }
 
-// isSlow reports whether slowness is the only known reason why the node has not confirmed map version
-// at.
+// isSlow reports whether slowness is the only known reason why the node has not confirmed the given map
+// version.
 func (c Contact) isSlow(at cluster.Version) bool {
 	if c.Failures > 0 {
 		return c.silence == health.Slow
@@ -73,7 +73,8 @@ func (c Contact) isSlow(at cluster.Version) bool {
 	return c.slow > 0 && at.Newer(c.Ack.Version)
 }
 
-// findSlow returns the names of the slow nodes among those that have missed the map.
+// findSlow returns the names of the nodes in o.missed that have not confirmed the published map merely
+// because they are slow.
 func (l *Leader) findSlow(o Outcome) (names []string) {
 	for _, id := range o.missed {
 		if l.Contact(id).isSlow(l.getPublishedMap().At()) {
@@ -94,7 +95,8 @@ func (l *Leader) isWorthWaiting(node cluster.NodeID) bool {
 }
 
 // awaitSlowNode repeatedly delivers the newest map to a slow node. It returns when the node has
-// confirmed the map or shows a problem other than slowness, and at the latest slowLimit after since.
+// confirmed the map or shows a problem other than slowness. It gives up after slowLimit, counted from
+// the argument since.
 func (l *Leader) awaitSlowNode(ctx context.Context, node cluster.NodeID, since time.Time) {
 	ctx, cancel := context.WithDeadline(ctx, since.Add(slowLimit))
 	defer cancel()

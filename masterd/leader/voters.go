@@ -83,9 +83,9 @@ func (l *Leader) findServerID(id cluster.NodeID) raft.ServerID {
 	return consensus.ServerID(id, 0)
 }
 
-// probeVoters is like viewVoters, but contacts the voters and the nodes in also to see whether they
-// work. A node that was reachable at the last beacon may have died since, or its disk may be full. The
-// nodes are contacted lazily, at the first call of the view's Reachable or Trouble.
+// probeVoters is like viewVoters, but contacts the voters and any additional given nodes to see whether
+// they work. A node that was reachable at the last beacon may have died since, or its disk may be full.
+// The nodes are contacted lazily, at the first call of the view's Reachable or Trouble.
 func (l *Leader) probeVoters(ctx context.Context, also ...cluster.NodeID) roles.View {
 	v := l.viewVoters()
 	answers := sync.OnceValue(func() map[cluster.NodeID]error {
@@ -153,8 +153,8 @@ func (l *Leader) pingCandidates(ctx context.Context, ids []cluster.NodeID) map[c
 }
 
 // hasUnpublished reports whether a committed map is not signed yet. Raft's voters should not be changed
-// in that case: the voters that the map removes must sign it too, and they can do so only while they
-// receive the raft log.
+// in that case. A map that removes voters needs their signatures too, and a voter can sign only while
+// it receives the raft log.
 func (l *Leader) hasUnpublished() bool {
 	return l.cfg.Raft.State().Head().Version.Newer(l.getPublishedMap().At())
 }

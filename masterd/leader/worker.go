@@ -49,7 +49,8 @@ func (w worker) Change(ctx context.Context, kind string, body any, actor, reques
 	return w.summarizeOutcome(o), err
 }
 
-// deliverNewest signs the committed maps that lack signatures, and passes the newest map to deliver.
+// deliverNewest signs the committed maps that lack signatures, and passes the newest map to the given
+// callback for sending.
 func (w worker) deliverNewest(ctx context.Context, deliver func(delivery) Outcome) (Outcome, error) {
 	published := w.l.getPublishedMap().At()
 	d, err := w.l.signMaps(ctx, w.State().Head().Version)
@@ -108,8 +109,8 @@ func (w worker) Redistribute(ctx context.Context) (engine.Spread, error) {
 }
 
 // Dismiss implements engine.Master by delivering the newest map to a removed node. The roster does not
-// list that node any more, so its address and key come from gone, its entry in the state before the
-// removal.
+// list that node any more, so its address and key come from the argument gone, which is the node's
+// entry in the state before the removal.
 func (w worker) Dismiss(ctx context.Context, gone *state.Node) error {
 	if gone.Flags.Offline {
 		return nil
