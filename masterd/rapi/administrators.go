@@ -107,9 +107,10 @@ func (a *api) changeAccess(r *http.Request) (any, error) {
 	return a.submitAccess(r, req)
 }
 
-// checkAccessLevel refuses a request that sets a scope or security key options while the cluster's
-// feature level is too low for them. Otherwise a master of an earlier release, which does not support
-// them, could end up running the job.
+// checkAccessLevel refuses a request that needs a higher feature level than the cluster has. That
+// concerns two features: limiting a person to selected nodes (a scope), and options for security keys.
+// Without the check, the job could end up running on a master of an earlier release that lacks these
+// features.
 func (a *api) checkAccessLevel(req *wire.AdministratorAccess) error {
 	s, err := a.b.State()
 	if err != nil || s.FeatureLevel >= state.LevelScopes {

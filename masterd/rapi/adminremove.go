@@ -48,8 +48,8 @@ func (a *api) removeAdministrator(r *http.Request) (any, error) {
 	return a.describeRemoval(r, before, after, job, req.Name), nil
 }
 
-// awaitRemoval waits until job has removed the named person, and returns the resulting state. It fails
-// if the job ends without removing the person, or if the cluster cannot make progress.
+// awaitRemoval waits until the given job has removed the named person, and returns the resulting state.
+// It fails if the job ends without removing the person, or if the cluster cannot make progress.
 func (a *api) awaitRemoval(ctx context.Context, job int64, name string) (*state.State, error) {
 	look := time.NewTicker(quorumCheckInterval)
 	defer look.Stop()
@@ -77,8 +77,8 @@ func (a *api) awaitRemoval(ctx context.Context, job int64, name string) (*state.
 	}
 }
 
-// judgeRemoval reports whether the wait for job is over, because the named person has been removed or
-// the job has ended. err is non-nil if the job ended without removing the person.
+// judgeRemoval reports whether the caller can stop waiting for the given job, because the named person
+// has been removed or the job has ended. err is non-nil if the job ended without removing the person.
 func judgeRemoval(s *state.State, job int64, name string) (done bool, err error) {
 	j := s.Jobs[job]
 	why := "it was canceled or archived"

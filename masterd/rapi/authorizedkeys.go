@@ -18,8 +18,9 @@ import (
 )
 
 // exportAuthorizedKeys returns, in authorized_keys format, the administrators' SSH keys that give
-// access to the node in the URL path, or to all nodes if the path has none. Only the master serves it,
-// because only the master knows which people the nodes have blocked with "noded deny".
+// access to the node in the URL path. If the path contains no node, it returns the keys that give
+// access to all nodes. Only the master serves this request, because only the master knows which people
+// the nodes have blocked with "noded deny".
 func (a *api) exportAuthorizedKeys(r *http.Request) (any, error) {
 	if err := a.checkLeadership(r); err != nil {
 		return nil, err
@@ -58,8 +59,8 @@ func (a *api) exportAuthorizedKeys(r *http.Request) (any, error) {
 	return e.out, nil
 }
 
-// indexDenials maps the name of each person who is blocked with "noded deny" on any of nodes to one
-// node that blocks the person.
+// indexDenials finds the people whom any of the given nodes has blocked with "noded deny". It maps each
+// person's name to one of the nodes that block the person.
 func indexDenials(h *health.Assessment, nodes []*state.Node) (map[string]cluster.Name, error) {
 	index := map[string]cluster.Name{}
 	for _, n := range nodes {
@@ -69,7 +70,8 @@ func indexDenials(h *health.Assessment, nodes []*state.Node) (map[string]cluster
 		}
 
 		for name := range strings.SplitSeq(names, ", ") {
-			if candmap.CheckPersonName(name) != nil { // an invalid name means that the list was truncated
+			if candmap.CheckPersonName(name) != nil {
+				// An invalid name means that the node's list of blocked people was truncated.
 				return nil, cluster.Errorf(cluster.CodeConflict, "The master does not know all people whom %s denies", n.Name).
 					WithHint("on %s, noded deny lists them", n.Name)
 			}

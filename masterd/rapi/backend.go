@@ -17,7 +17,8 @@ import (
 // methods may be called concurrently.
 type Backend interface {
 	// State returns the replicated state. It fails if this node cannot confirm that its state is
-	// current. The error code is unavailable if that may resolve in a moment, and no_quorum otherwise.
+	// current. The error code is "unavailable" if the problem may go away in a moment, and "no_quorum"
+	// otherwise.
 	State() (*state.State, error)
 	// Watch returns a channel that closes at the next change of State.
 	Watch() <-chan struct{}
@@ -104,6 +105,6 @@ type NodeStatus struct {
 	Problem    string    // why the last call failed
 	LeaseUntil time.Time // when the node's trust in its map expires; zero if unknown
 	SSHUntil   time.Time
-	EndUnknown string         // the clock problem, if any, because of which LeaseUntil and SSHUntil are zero
+	EndUnknown string         // describes the clock problem, if one makes LeaseUntil and SSHUntil unknown (zero)
 	Resources  *rpc.Resources // the node's memory, disk space and CPUs; nil if unknown
 }

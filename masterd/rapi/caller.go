@@ -39,9 +39,9 @@ var (
 	errForbidden    = &statusError{http.StatusForbidden, "Forbidden"}
 )
 
-// authorizeRequest identifies the caller, stores it in the returned request's context, and checks that
-// it has the needed permission. This check can come before all others, because it is no secret which
-// permission a path needs.
+// authorizeRequest identifies the caller, stores the identity in the returned request's context, and
+// checks that the caller has the needed permission. This check can come before all others, because it
+// is no secret which permission a path needs.
 func authorizeRequest(r *http.Request, identify func(*http.Request) (Caller, error), needed cluster.Permission) (*http.Request, error) {
 	c, err := identify(r)
 	if err != nil {

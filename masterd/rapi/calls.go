@@ -10,9 +10,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// The functions in this file each carry out one ops.Call, a write that needs no job, by calling the
-// matching method of the Backend. runCall has already checked the request against the state that it
-// passes to them.
+// An ops.Call is a write that needs no job. Each function in this file carries out one such call
+// through the matching method of the Backend. runCall has already checked the request, and passes in
+// the state that it used for the check.
 
 func (a *api) commitDrain(r *http.Request, _ *state.State, q wire.Queue) (any, error) {
 	return nil, a.explainLostLeadership(a.b.DrainQueue(r.Context(), q.Drained, nameActor(r), requestID(r)))

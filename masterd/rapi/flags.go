@@ -41,8 +41,8 @@ var (
 var integer = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\s*[+-]?[0-9]+(_[0-9]+)*\s*$`) })
 
 // yes lists the words that turn a flag on, in addition to nonzero integers, because release 0.1.0
-// accepted them. That release also treated "no" and "false" as on, so these two words are refused, as
-// they are by Ganeti.
+// accepted these words. That release even treated "no" and "false" as turning a flag on. These two
+// words are therefore refused, as in Ganeti.
 var yes = []string{"true", "yes", "on"}
 
 // isOn reads the value of a flag; ok is false if the value is not valid.

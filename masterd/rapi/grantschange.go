@@ -132,8 +132,8 @@ func (a *api) changeGrants(r *http.Request, s *state.State, c directops.GrantsCh
 	}
 
 	// Query the nodes about their services only after the commit, so that an unresponsive node cannot
-	// delay a revocation. The job reports unresponsive nodes. A dry run has no job, so they are
-	// reported here instead.
+	// delay a revocation. The job reports unresponsive nodes. A dry run has no job, so in a dry run
+	// these nodes are reported here instead.
 	var background task.Fanout
 	background.Go(func() {
 		e.Unconfirmed, e.UnconfirmedUnchanged = c.DescribeUnconfirmed(r.Context(), a.findUnitsAsker(), s, e.Next, observed)

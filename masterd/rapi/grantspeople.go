@@ -17,8 +17,8 @@ import (
 )
 
 // findEntitlement returns the caller's entitlement to a certificate under the grant in the URL path.
-// The caller must be identified by a TLS client certificate. The local socket is refused, because root
-// can choose which person's name it reports.
+// The caller must be identified by a TLS client certificate. The local socket is refused, because a
+// caller on that socket is root and can claim to be any person.
 func (a *api) findEntitlement(r *http.Request) (*state.State, state.Entitlement, error) {
 	if getCaller(r).Local || r.TLS == nil || len(r.TLS.PeerCertificates) == 0 {
 		return nil, state.Entitlement{}, cluster.Errorf(cluster.CodeForbidden, "only an administrator's own certificate fetches a grant for people").
@@ -76,8 +76,9 @@ func decodeCSR(r *http.Request) (pki.CSR, error) {
 	return pki.ParseCSR(body.CSR)
 }
 
-// checkPersonCertificate tells the caller whether their certificate with the serial number in the query
-// is current, due for renewal, or invalid. It commits nothing, so any candidate can serve it.
+// checkPersonCertificate reports whether one of the caller's certificates is current, due for renewal,
+// or invalid. The URL query specifies the serial number. The check commits nothing, so any candidate
+// can serve the request.
 func (a *api) checkPersonCertificate(r *http.Request) (any, error) {
 	s, e, err := a.findEntitlement(r)
 	if err != nil {

@@ -69,7 +69,7 @@ func (a *api) describePeopleFor(r *http.Request, s *state.State) []wire.PersonGr
 	return describePeople(s, a.now())
 }
 
-// addPersonGrants adds each grant in held to the entry of its owner in list.
+// addPersonGrants appends each of the given grants to its owner's entry in the list of people.
 func addPersonGrants(list []wire.Person, held []wire.PersonGrant) {
 	for _, p := range held {
 		if i := slices.IndexFunc(list, func(d wire.Person) bool { return d.Name == p.Person }); i >= 0 {
@@ -78,10 +78,10 @@ func addPersonGrants(list []wire.Person, held []wire.PersonGrant) {
 	}
 }
 
-// followRevokedPeople checks whether a change that was committed without a job has revoked people's
-// certificates. before is the state before that change. If it has, followRevokedPeople submits the job
-// that waits for the nodes to apply the revocation, and returns its ID with warnings. Otherwise it
-// returns nil.
+// followRevokedPeople is called after a change was committed without a job. The argument before is the
+// state prior to that change. If the change has revoked people's certificates, followRevokedPeople
+// submits a job that waits for the nodes to apply the revocation, and returns the job's ID together
+// with warnings. Otherwise it returns nil.
 func (a *api) followRevokedPeople(r *http.Request, before *state.State) *wire.PeopleRevoked {
 	after, err := a.b.State()
 	if err != nil {

@@ -53,8 +53,8 @@ const (
 // publicFile builds the contents of one of a service CA's public files, such as ca.pem.
 type publicFile func(*state.State, *state.GrantAuthority) (prepared, error)
 
-// servePublicFile returns a handler that serves the file built by do for the service CA in the URL
-// path. It requires no login.
+// servePublicFile returns a handler that serves a public file of the service CA in the URL path. The
+// given callback builds the file. The handler requires no login.
 func (a *api) servePublicFile(mediaType string, do publicFile) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Content-Type-Options", "nosniff")

@@ -173,9 +173,9 @@ func addUnit(g wire.GrantState, s *state.State, service restarts.Service) wire.G
 	return g
 }
 
-// describeLeftBehind returns text to append to the error of a node that sent no grants report. The text
-// lists the node's grants that a CA rotation has cut off by continuing without the node, and is empty
-// if there are none.
+// describeLeftBehind returns text to append to the error of a node that sent no grants report. A CA
+// rotation may have continued without waiting for the node, and so cut off some of the node's grants.
+// The text lists these grants, and is empty if there are none.
 func describeLeftBehind(s *state.State, n *state.Node) (text string) {
 	for _, i := range s.GrantsOf(n.UUID).Items {
 		if authority, at := restarts.FindLeftBehind(s.Grants, n, i); authority != "" {

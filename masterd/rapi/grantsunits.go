@@ -14,8 +14,8 @@ import (
 // UnitsReporter is an optional interface of a Backend. It asks a node for the state of systemd units,
 // including units that the node's grants do not mention.
 type UnitsReporter interface {
-	// ReportUnits returns the state of units on node. units has the format of
-	// rpc.GrantsSettleRequest.Units.
+	// ReportUnits returns the state of systemd units on the given node. The argument units has the
+	// format of rpc.GrantsSettleRequest.Units.
 	ReportUnits(ctx context.Context, node cluster.NodeID, units string) (rpc.GrantsReport, error)
 }
 

@@ -146,8 +146,8 @@ func (a *api) commitCommand(r *http.Request, c ops.Command) error {
 // against the state s, and returns the response.
 type callBody[R any] func(r *http.Request, s *state.State, req R) (any, error)
 
-// runCall checks req, the caller and the cluster's state as call requires, and then runs do to carry
-// out the request.
+// runCall carries out a write that needs no job. It checks req, the caller and the cluster's state
+// against the requirements of the given ops.Call, and then passes req to the callback.
 func runCall[R any](a *api, r *http.Request, call *ops.Call[R], req R, do callBody[R]) (any, error) {
 	if err := call.CheckInput(req); err != nil {
 		return nil, err
@@ -183,9 +183,10 @@ func decodeCall[R any](a *api, r *http.Request, call *ops.Call[R], do callBody[R
 	return runCall(a, r, call, req, do)
 }
 
-// explainLostLeadership handles the case that this node stopped being the master during a change. It
-// replaces the not_master error with one that says that the change may still take effect, since a
-// majority may already have it in its raft log. Other errors are returned unchanged.
+// explainLostLeadership handles the case that this node stopped being the master during a change. A
+// majority of the voters may already have the change in their raft logs. So the not_master error is
+// replaced with an error saying that the change may still take effect. Other errors are returned
+// unchanged.
 func (a *api) explainLostLeadership(err error) error {
 	if !errors.Is(err, &cluster.Error{Code: cluster.CodeNotMaster}) {
 		return err

@@ -143,7 +143,7 @@ func (a *api) awaitJobChange(r *http.Request) (any, error) {
 	defer limit.Stop()
 	defer look.Stop()
 
-	var seen *state.Job // the last version of the job in which nothing was new to the caller
+	var seen *state.Job // the job as of the last check, which found no news for the caller
 	for {
 		changed := a.b.Watch() // call Watch before State, so that no change in between is missed
 		s, err := a.b.State()
@@ -178,9 +178,9 @@ func (a *api) awaitJobChange(r *http.Request) (any, error) {
 	}
 }
 
-// findJobChanges returns the requested fields of j and its new log entries, or nil if the caller has
-// seen all of them according to req. For a finished job it never returns nil, so that nobody keeps
-// waiting for it.
+// findJobChanges returns the requested fields of j and its new log entries. It returns nil if req shows
+// that the caller already has all this information. A finished job always yields a result, so that
+// nobody keeps waiting for that job.
 func findJobChanges(j *state.Job, req wire.WaitRequest) (any, error) {
 	info, err := jobFields(j, req.Fields)
 	if err != nil {
@@ -202,7 +202,7 @@ func findJobChanges(j *state.Job, req wire.WaitRequest) (any, error) {
 	return wire.WaitReply{JobInfo: info, LogEntries: lines}, nil
 }
 
-// jobFields returns the JSON values of the named fields of j, in the order of fields.
+// jobFields returns the JSON values of the named fields of j, in the order in which they are named.
 func jobFields(j *state.Job, fields []string) ([]json.RawMessage, error) {
 	all, err := json.Marshal(jobObject(j))
 	if err != nil {
@@ -224,8 +224,8 @@ func jobFields(j *state.Job, fields []string) ([]json.RawMessage, error) {
 	return out, nil
 }
 
-// sameInfo reports whether info, the current values of a job's fields, equals known, the values that
-// the caller saw last. Whitespace in the caller's JSON is ignored.
+// sameInfo reports whether the current values of a job's fields (the first argument) equal the values
+// that the caller saw last (the second). Whitespace in the caller's JSON is ignored.
 func sameInfo(info, known []json.RawMessage) bool {
 	if known == nil || len(info) != len(known) {
 		return false

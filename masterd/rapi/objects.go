@@ -240,9 +240,9 @@ func admissionObject(r pki.Record) wire.Admission {
 	}
 }
 
-// predictVoters returns the number of candidates that the cluster will have once the node has joined,
-// together with the current voters. The node becomes a candidate if it is master capable and the
-// candidate pool has room.
+// predictVoters returns the number of candidates that the cluster will have once the given node has
+// joined. It also returns the current voters. The node becomes a candidate if it is master capable and
+// the candidate pool has room.
 func predictVoters(s *state.State, joining wire.Admit) wire.VoterOutlook {
 	n := len(s.Candidates())
 	capable := joining.MasterCapable

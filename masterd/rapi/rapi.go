@@ -91,9 +91,9 @@ var unsupportedPaths = []string{
 	"/2/os", "/2/filters", "/2/filters/{rest:.*}", "/2/nodes/{node}/{what:powercycle|evacuate|migrate|storage}", "/2/nodes/{node}/storage/{rest:.*}",
 }
 
-// features is the response to GET /2/features. Besides Rolekey's own features, it lists the feature
-// names that Ganeti's client checks before it sends certain requests, although Rolekey does not serve
-// those requests.
+// features is the response to GET /2/features. Besides Rolekey's own features, it lists some of
+// Ganeti's, because Ganeti's client checks for them before sending certain requests. Rolekey does not
+// serve those requests, though.
 var features = []string{
 	"node-migrate-reqv1", "instance-create-reqv1", "instance-reinstall-reqv1", "node-evac-res1",
 	"rolekey-admissions", "rolekey-node-remove", "rolekey-node-rename", "rolekey-node-state", "rolekey-map", "rolekey-verify",
@@ -112,8 +112,8 @@ func refuseMethod(r *http.Request) (any, error) {
 // handler handles one API request and returns the value to encode as the response, which may be nil.
 type handler func(r *http.Request) (any, error)
 
-// decodeBody decodes the request's JSON body into the value that into points to. Unknown fields and
-// trailing data are errors.
+// decodeBody decodes the request's JSON body and stores the result through the given pointer. Unknown
+// fields and trailing data are errors.
 func decodeBody(r *http.Request, into any) error {
 	text, err := io.ReadAll(r.Body)
 	var tooLarge *http.MaxBytesError

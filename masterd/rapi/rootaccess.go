@@ -58,9 +58,9 @@ func explainOldMap(h *health.Assessment, n *state.Node) string {
 	return ""
 }
 
-// listRootPeople returns an entry for each administrator with SSH keys whose scope selects n, or who
-// has no scope. The entry's Root field tells whether the newest map actually gives that person access
-// to n.
+// listRootPeople returns an entry for each administrator with SSH keys who is configured for access to
+// n: either the person's node selectors match n, or the person has access to all nodes. The entry's
+// Root field tells whether the newest map actually gives that person access to n.
 func listRootPeople(s *state.State, n *state.Node, now time.Time) []wire.RootEntry {
 	list := []wire.RootEntry{}
 	admitted := s.HeadMap().ListPeopleOn(n.UUID)

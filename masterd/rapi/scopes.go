@@ -27,8 +27,9 @@ func (a *api) getScope(r *http.Request) (any, error) {
 	return ops.DescribePresentScope(s, p, a.now()), nil
 }
 
-// describeMapScopes summarizes the scopes in m: which nodes are in a scope, and how many people and
-// nodes each scope has. It returns nil if m has neither a node in a scope nor a person with one.
+// describeMapScopes summarizes the scopes in m. A scope is a set of nodes to which an administrator's
+// access is limited. The summary lists the nodes that belong to any scope, and how many people and
+// nodes each scope has. It is nil if m does not use scopes at all.
 func describeMapScopes(s *state.State, m *candmap.Map) *wire.MapScopes {
 	if len(m.ScopeNodes)+len(m.ScopedPeople) == 0 {
 		return nil

@@ -20,16 +20,16 @@ func (a *api) findStall() *stall.Report {
 	return nil
 }
 
-// checkJobCanRun returns an error if the cluster cannot run jobs, so that there is no point in waiting
-// for job any longer.
+// checkJobCanRun returns an error if the cluster cannot run jobs. The caller should then stop waiting
+// for the given job.
 func (a *api) checkJobCanRun(r *http.Request, job int64) error {
 	if report := a.findStall(); report != nil {
 		return report.RefuseWait(job)
 	}
 
-	// Keep waiting during a short election, but not during a long one. The error from checkLeadership is a
-	// DetailedError once there has been no master for a long time, even if elections are still going
-	// on.
+	// Keep waiting during a short election, but not during a long one. The type of the error tells them
+	// apart: checkLeadership returns a DetailedError once there has been no master for a long time,
+	// even if elections are still going on.
 	err := a.checkLeadership(r)
 	isElectionOverdue := cluster.CodeOf(err) == cluster.CodeUnavailable && errors.As(err, new(*redact.DetailedError))
 	if isElectionOverdue || errors.Is(err, &cluster.Error{Code: cluster.CodeNoQuorum}) {

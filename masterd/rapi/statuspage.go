@@ -45,8 +45,8 @@ func (a *api) statusPage(g *gate) http.Handler {
 }
 
 // pageRootAccess is the path from which the status page fetches who has root access to a node. It lies
-// under the page's own path, because only there do browsers send the page's credentials without being
-// challenged.
+// under the page's own path, because browsers automatically resend the page's login credentials only
+// for such paths.
 const pageRootAccess = ui.Prefix + "root-access"
 
 // serveRootAccess responds to the status page's query for who has root access to a node.

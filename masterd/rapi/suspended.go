@@ -43,8 +43,9 @@ func describeReturned(s *state.State, r *state.Returned) wire.ReturnedAccess {
 	return out
 }
 
-// confirmSuspended confirms that the holder named in the request may keep the revoked access that a
-// recovery brought back. It returns the confirmed entries.
+// confirmSuspended handles access that was revoked, but came back when the cluster was recovered from
+// older data. It lets the person or other owner named in the request keep that access, and returns the
+// items of access that it has confirmed.
 func (a *api) confirmSuspended(r *http.Request) (any, error) {
 	var body wire.SuspendedConfirm
 	if err := decodeBody(r, &body); err != nil {
@@ -71,8 +72,8 @@ func (a *api) confirmSuspended(r *http.Request) (any, error) {
 	return confirmed, a.commitCommand(r, ops.SuspendedConfirm.MakeCommand(c))
 }
 
-// listSuspendedKinds returns which kinds of the named person's access are suspended because a recovery
-// brought them back after their revocation.
+// listSuspendedKinds returns which kinds of the named person's access are suspended. Suspended access
+// had been revoked, but came back when the cluster was recovered from older data.
 func listSuspendedKinds(s *state.State, name string) (kinds []string) {
 	for _, r := range s.ListSuspended(state.HolderPerson, name) {
 		kinds = append(kinds, string(r.Kind))

@@ -83,9 +83,9 @@ func (a *api) applyTeam(r *http.Request) (any, error) {
 	return plan, err
 }
 
-// countPeopleJobs counts the active jobs that concern administrators. waiting is the number that have
-// yet to commit a change of administrators, and lists is the number that replace the whole list of
-// them.
+// countPeopleJobs counts the active jobs that concern administrators. The first result counts the jobs
+// that have yet to commit a change of administrators. The second counts the jobs that replace the whole
+// list of administrators.
 func countPeopleJobs(s *state.State) (waiting, lists int) {
 	for j := range s.ActiveJobs() {
 		if !j.HasCommitted() && j.HasOp(func(op opcode.Request) bool { return opcode.ChangesPeople(op.ID) && !op.DryRun }) {

@@ -19,8 +19,7 @@ func HashPassword(password []byte) (cluster.Secret, error) { return rapiusers.Ha
 // hash (RFC 7616) of the password is known.
 func HashHA1(ha1 string) (cluster.Secret, error) { return rapiusers.HashHA1(ha1) }
 
-// CheckHash returns an error unless kept is a password hash in a format that this package can verify
-// passwords against.
+// CheckHash checks that its argument is a password hash in a format that this package supports.
 func CheckHash(kept cluster.Secret) error { return rapiusers.CheckHash(kept) }
 
 // ParseUsers is ReadUsers without the warnings.
