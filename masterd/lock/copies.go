@@ -22,8 +22,8 @@ import (
 // key. The copies are named after people, whose names never begin with a dot.
 const indexName = ".index"
 
-// index describes a directory of encrypted copies of a lock key: which lock key they contain, and to
-// which key of which person each copy is encrypted.
+// index describes a directory of encrypted copies of a lock key. It identifies the lock key and, for
+// each person, the public key to which that person's copy is encrypted.
 type index struct {
 	Lock       string                    `json:"lock"` // ID of the lock key
 	Generation uint64                    `json:"generation"`
@@ -146,8 +146,8 @@ func isName(name string) bool {
 	return name != "" && !strings.HasPrefix(name, ".") && !strings.ContainsAny(name, "/\x00")
 }
 
-// copies returns the directory, and its index, that holds the encrypted copies of the key with which
-// the keyring on disk is locked.
+// copies finds the encrypted copies of the key that currently locks the keyring on disk. It returns the
+// directory with these copies, and the index of that directory.
 func (l *Lock) copies() (dir string, ix index, err error) {
 	id, locked, err := seal.LockID(l.cfg.Paths.Keyring())
 	if err != nil && !errors.Is(err, seal.ErrKeyringMissing) {

@@ -135,7 +135,8 @@ func (e *Enrollment) logChange(before, now rpc.TPMState) {
 }
 
 // repairCredential returns what the TPM credential contains. If the credential does not hold the lock
-// keys in g, and g.mend permits replacing it, these keys are sealed into it first.
+// keys in g, repairCredential first seals these keys into the credential, provided that g.reseal allows
+// it.
 func (e *Enrollment) repairCredential(ctx context.Context, g goal, last credentialState) credentialState {
 	if !g.hasLock() {
 		return credentialState{}
@@ -181,8 +182,8 @@ func (e *Enrollment) sealKeys(ctx context.Context, g goal) credentialState {
 	return e.interpretAnswer(credentialState{keys: g.listKeys()}, tpm.Seal(ctx, e.cfg.Paths, text))
 }
 
-// interpretAnswer converts the result of a call to the TPM helper into a reading. r holds the keys that
-// were sealed or unsealed, and err is the call's error.
+// interpretAnswer converts the result of a call to the TPM helper into a credentialState. r holds the
+// keys that were sealed or unsealed, and err is the call's error.
 func (e *Enrollment) interpretAnswer(r credentialState, err error) credentialState {
 	r.at = time.Now()
 	r.enrolled = true

@@ -56,15 +56,15 @@ type goal struct {
 	reseal    resealPolicy
 }
 
-// resealPolicy specifies when masterd reseals the TPM credential without an administrator's command. A
-// credential that breaks while masterd is running and the lock key is unchanged is only reported,
-// because that means that somebody else has changed the machine.
+// resealPolicy specifies when masterd reseals the TPM credential without an administrator's command. If
+// the credential breaks while masterd is running and the lock key is unchanged, somebody else must have
+// changed the machine. masterd then only reports the problem.
 type resealPolicy int
 
 const (
 	resealNever    resealPolicy = iota
 	resealOutdated              // after startup: reseal a credential that decrypts but holds the wrong keys
-	resealAny                   // after a change of the lock key: reseal even one that does not decrypt
+	resealAny                   // after a lock key change: reseal even a credential that does not decrypt
 )
 
 func (g goal) listKeys() []seal.LockKey {
@@ -97,14 +97,15 @@ func (r credentialState) meets(g goal) bool {
 }
 
 // NewEnrollment returns the Enrollment for the machine whose files are in cfg.Paths. The caller must
-// start Run. While the node is locked, unsealed is called after each attempt to get the lock key from
-// the TPM, with fits set if the right key was obtained.
+// start Run. While the node is locked, the callback unsealed is called after each attempt to get the
+// lock key from the TPM. The callback's argument is true if the right key was obtained.
 func NewEnrollment(cfg Config, unsealed func(fits bool)) *Enrollment {
 	return &Enrollment{cfg: cfg.withDefaults(), unsealed: unsealed, sealTimeout: sealTimeout, due: make(chan struct{}, 1)}
 }
 
-// track records that the keyring on disk is locked with the key with this id, and requests a check of
-// the TPM credential if that is a change. key is the key itself, or zero if the node does not have it.
+// track records the ID of the key that locks the keyring on disk. The argument key is the lock key
+// itself, or zero if the node does not have the key. If these values differ from the recorded ones,
+// track requests a check of the TPM credential.
 func (e *Enrollment) track(ctx seal.Context, id seal.KeyID, key seal.LockKey) {
 	if e == nil {
 		return
@@ -206,9 +207,9 @@ func (e *Enrollment) seizeTurn(g goal) (release func()) {
 	}
 }
 
-// useTurn acquires e.turn, calls f with the current goal and the last reading, and stores the reading
-// that f returns. If a change of the lock key interrupts it, it stores nothing and returns
-// errInterrupted.
+// useTurn calls f while holding e.turn, the mutex that serializes TPM calls. f gets the desired and the
+// last known state of the TPM credential, and useTurn stores the state that f returns. If a change of
+// the lock key interrupts f, useTurn stores nothing and returns errInterrupted.
 func (e *Enrollment) useTurn(ctx context.Context, f func(context.Context, goal, credentialState) credentialState) error {
 	e.turn.Lock()
 	defer e.turn.Unlock()

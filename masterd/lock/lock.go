@@ -107,9 +107,9 @@ func (l *Lock) Open(ctx seal.Context) (*seal.Keyring, error) {
 	}
 
 	l.key = fits
-	// Sync the directory before track lets the TPM credential drop the previous lock key. masterd may
-	// have exited in the middle of a key change, and until the sync a power cut could bring back the
-	// previous keyring, which needs that key.
+	// Sync the directory first, because Enrollment.track lets the TPM credential drop the previous lock
+	// key. masterd may have exited in the middle of a key change. Until the sync, a power cut could
+	// then bring back the previous keyring, which needs the previous key.
 	if fits.IsZero() || atomicfile.SyncDir(l.cfg.Paths.MasterdDir()) == nil {
 		l.cfg.Enrollment.track(ctx, id, fits)
 	}
@@ -117,7 +117,7 @@ func (l *Lock) Open(ctx seal.Context) (*seal.Keyring, error) {
 }
 
 // warnOfCredential logs a warning, once, if the service manager has passed in a lock key. It is called
-// when no available key opens the keyring, so that key must be outdated.
+// when no available key opens the keyring, so the service manager's key must be outdated.
 func (l *Lock) warnOfCredential() {
 	if l.warnedOldCredential || l.cfg.Credential == "" || atomicfile.Missing(l.cfg.Credential) {
 		return

@@ -64,9 +64,9 @@ func (r credentialState) explainMismatch() string {
 	return "the credential holds an earlier lock key"
 }
 
-// checkLoadedCredential checks the credential that the service manager passes to masterd if an administrator's
-// own unit file loads one. It returns TPMStale if that credential lacks the current lock key, and the
-// zero state otherwise.
+// checkLoadedCredential checks the credential that the service manager passes to masterd. There is such
+// a credential only if the administrator has configured it in a unit file. checkLoadedCredential
+// returns TPMStale if that credential lacks the current lock key, and the zero state otherwise.
 func (e *Enrollment) checkLoadedCredential(g goal) rpc.TPMState {
 	if e.cfg.Credential == "" || atomicfile.Missing(e.cfg.Credential) || (credentialState{keys: readKeys(g.ctx, e.cfg.Credential)}).holds(g.id) {
 		return rpc.TPMState{}

@@ -38,9 +38,9 @@ type Op struct {
 	Summary string          // human-readable summary, such as NODE_REMOVE(node4.example)
 }
 
-// New builds an operation named id, whose body merges the JSON fields of all objects. If several
-// objects have a field of the same name, the last one wins. about is the subject of the operation, as
-// for [Summary].
+// New builds an operation named id, whose body merges the JSON fields of all the given objects. If
+// several objects have a field of the same name, the last one wins. The argument about is the subject
+// of the operation, as for [Summary].
 func New(id, about string, objects ...any) (Op, error) {
 	members := map[string]json.RawMessage{}
 	for _, o := range append(objects, map[string]string{"OP_ID": id}) {
@@ -60,8 +60,9 @@ func New(id, about string, objects ...any) (Op, error) {
 	return Op{Body: body, Summary: Summary(id, about)}, nil
 }
 
-// Summary returns a human-readable label for the operation id and its subject, about, such as
-// NODE_REMOVE(node4.example). about is empty for an operation on the whole cluster.
+// Summary returns a human-readable label for an operation and its subject, such as
+// NODE_REMOVE(node4.example). The argument about is the subject, and is empty for an operation on the
+// whole cluster.
 func Summary(id, about string) string {
 	id = strings.TrimPrefix(id, "OP_")
 	if about == "" {

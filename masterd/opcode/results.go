@@ -16,9 +16,9 @@ const (
 // The result of an operation is a list of (kind, value) pairs. The following kinds give further
 // information, beyond which values the operation has changed.
 const (
-	// ResultIncomplete has as its value a node on which part of the operation was not done, and which
-	// the job does not list as unreachable. A renewal also uses it for people who may know its keys;
-	// see IncompletePerson. It makes commands exit with status 3.
+	// ResultIncomplete has as its value a node on which part of the operation was not done. Nodes that
+	// the job lists as unreachable are left out. A key renewal also uses this kind for people who may
+	// know the new keys; see IncompletePerson. This result makes commands exit with status 3.
 	ResultIncomplete = "incomplete"
 	// ResultNotLocked has as its value a candidate that has not applied a change of autolock to its
 	// disk. It makes commands exit with status 3.
@@ -60,8 +60,9 @@ const (
 // Deprecated: Use the subjects of the job's findings.
 const IncompletePerson = "person "
 
-// LostFilesMark is the prefix of the line in a job's log which warns that a node will destroy the files
-// of grants that were unknown to a recovery. The node's name follows it.
+// LostFilesMark is the prefix of a warning in a job's log, and is followed by a node's name. The
+// warning concerns grants that were unknown to a recovery of the cluster: the node will destroy the
+// files of these grants.
 //
 // Deprecated: Use the codes of the job's findings.
 const LostFilesMark = " - WARNING: With this change, node "

@@ -109,13 +109,15 @@ func (r Request) asksToRevoke() bool {
 		// Removing a node's tag can revoke access, because grants and scopes select nodes by tag.
 		return r.NodeRef() != ""
 	}
-	// Taking a node out of its scopes revokes access only if the request is both forced and local,
-	// since both are required for a node that has been in a scope.
+	// Making a node master capable locks out the administrators who are limited to selected nodes. If
+	// the node was ever selected for such a person, only a forced, local request can make this change.
+	// So only such a request counts as a revocation.
 	return r.TakesRole() || (r.EndsScopes() && r.Force && !r.RAPI)
 }
 
-// EndsScopes reports whether the operation makes a node master capable. That removes the node from all
-// scopes, so administrators who are limited to certain nodes lose access to it.
+// EndsScopes reports whether the operation makes a node master capable. Such a node cannot be part of a
+// scope, the set of nodes to which an administrator is limited. So administrators with a scope lose
+// access to the node.
 func (r Request) EndsScopes() bool { return r.ID == NodeSetParams && is(r.Capable, true) }
 
 func (r Request) narrowsPerson() bool {
@@ -169,9 +171,9 @@ func (r Request) NodeRef() string {
 	return r.Node
 }
 
-// MayUndo reports whether the operation r could give a node back what the operation revocation takes
-// from it. A rename always could, because later operations could then refer to the node by another
-// name.
+// MayUndo reports whether the operation r could undo the effect of the given revocation on a node. The
+// result is always true if r renames a node, because later operations could then refer to the node by
+// another name.
 func (r Request) MayUndo(revocation Request) bool {
 	switch r.ID {
 	case NodeRename:

@@ -13,7 +13,9 @@ type Subject struct {
 	LosesNodes bool   `json:"loses_nodes,omitempty"` // the person's remaining keys give access to fewer nodes
 	Narrowed   bool   `json:"narrowed,omitempty"`    // the person's remaining keys get further restrictions
 	Revokes    bool   `json:"revokes,omitempty"`     // the person loses access of any kind
-	Open       bool   `json:"open,omitempty"`        // keys revoked earlier have left access that the Closing options remove
+	// Open is true if an earlier revocation of the person's keys has left key lines or processes
+	// behind, and the options in Closing remove them.
+	Open bool `json:"open,omitempty"`
 }
 
 // ListRemovedPeople returns the people whom the operation removes.

@@ -23,10 +23,10 @@ var ErrRestored = errors.New("this disk is a restored or cloned copy: " +
 	"remove the node and add it again, or without a master follow the advice of gnt-cluster status")
 
 // CheckCopy detects whether this node's disk is a restored or cloned copy, which could vote or sign a
-// second time. at is the raft position on the disk, and signed is the newest map that the disk records
-// as signed. If another candidate, or a map held by the local noded, shows something newer from this
-// node, the error is ErrRestored. Otherwise CheckCopy returns the raft term that a majority of the
-// voters has reached.
+// second time. The argument at is the raft position on the disk. The argument signed is the newest map
+// that the disk records as signed. If another candidate, or a map held by the local noded, shows
+// something newer from this node, the error is ErrRestored. Otherwise CheckCopy returns the raft term
+// that a majority of the voters has reached.
 //
 // A signature can be verified, so it is accepted as evidence from any candidate. A raft position is
 // only a claim, so it is accepted from voters alone: this node already trusts them with the log, and
@@ -59,9 +59,10 @@ func (p *Peers) CheckCopy(ctx context.Context, at consensus.Position, signed clu
 	return term, nil
 }
 
-// sawMore reports whether seen, the raft position that voter has seen from this node, is newer than at,
-// the position on this node's disk. A claimed term that is too far ahead to result from real elections
-// is written to the audit log and ignored.
+// sawMore reports whether a voter has seen a newer raft position from this node than this node's disk
+// holds. The argument seen is the voter's claim, and the argument at is the position on disk. If the
+// claimed term is too far ahead to result from real elections, the claim is written to the audit log
+// and ignored.
 func (p *Peers) sawMore(voter cluster.NodeID, seen rpc.Seen, at consensus.Position, term uint64) bool {
 	if own := max(at.Term, term); seen.Term > own && seen.Term-own > consensus.MaxTermJump {
 		p.auditTerm(voter, seen.Term)

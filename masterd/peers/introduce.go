@@ -23,10 +23,10 @@ const (
 	introduceQueue   = 16
 )
 
-// introducer sends this candidate's map to nodes that refuse its calls because they do not recognise
-// it. Normally the master delivers maps. But a voter that was down while certificates were renewed
-// recognises nobody when it comes back, and if its vote is needed for an election, there is no master
-// to update it.
+// introducer sends this candidate's map to nodes that do not recognise this candidate and therefore
+// refuse its calls. Normally the master delivers maps. But a voter that was down while certificates
+// were renewed recognises nobody when it comes back. If an election needs that voter, there is no
+// master to send it the map.
 //
 // No authorization is needed: anybody may deliver a map, because maps are signed, and the receiver is
 // authenticated by its pinned key. The introducer delivers to one node at a time.
@@ -42,8 +42,9 @@ func newIntroducer(c *rpc.Client, k *candmap.Keeper, evicts func(cluster.NodeID)
 	return &introducer{client: c, keeper: k, evicts: evicts, log: log, queue: make(chan cluster.NodeID, introduceQueue)}
 }
 
-// refused queues node to be sent this candidate's map, if err, the result of a call to the node's
-// masterd, shows that it does not recognise this candidate. It never blocks.
+// refused examines err, the result of a call to a node's masterd. If err shows that the node does not
+// recognise this candidate, the node is queued to be sent this candidate's map. The method never
+// blocks.
 func (i *introducer) refused(node cluster.NodeID, err error) {
 	switch cluster.CodeOf(err) {
 	case cluster.CodeNoCertificate, cluster.CodeNotInMap, cluster.CodeNotMaster:
@@ -75,9 +76,9 @@ func (i *introducer) run(ctx context.Context) error {
 	}
 }
 
-// introduce sends node the parts of this candidate's map and roster that it lacks. A node with the same
-// map may still lack the roster, which lists the CAs. Nothing is sent to a node with a newer map, since
-// its refusal of this candidate is justified.
+// introduce sends a node the parts of this candidate's map and roster that the node lacks. A node with
+// the same map may still lack the roster, which lists the CAs. Nothing is sent to a node with a newer
+// map, since its refusal of this candidate is justified.
 func (i *introducer) introduce(ctx context.Context, node cluster.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, introduceTimeout)
 	defer cancel()

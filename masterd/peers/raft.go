@@ -97,10 +97,11 @@ func (p *Peers) mayDepose(id raft.ServerID) bool { return p.votes(p.candidate(id
 
 // votes reports whether c is a voter, in the map or in raft, and has not been evicted.
 //
-// Both are checked because they do not change at the same time. When a voter is removed, the map
-// changes first. Until raft catches up, that voter still takes part in elections and may hold the
-// newest committed entry. When a voter is added, raft changes first. If it becomes the leader, a node
-// that has missed the raft change accepts it because the map lists it as the master.
+// The map and raft are both checked because they do not change at the same time. When a voter is
+// removed, the map changes first. Until raft catches up, that voter still takes part in elections and
+// may hold the newest committed entry. When a voter is added, raft changes first. The new voter may
+// then become the leader. A node that has missed the raft change still accepts this leader, because the
+// map lists the leader as the master.
 func (p *Peers) votes(c *candmap.Candidate) bool {
 	if c == nil || p.evicts(c.UUID) {
 		return false
@@ -112,18 +113,18 @@ func (p *Peers) votes(c *candmap.Candidate) bool {
 	return n != nil && n.Votes(consensus.ServerID(c.UUID, c.Incarnation))
 }
 
-// confirmed records that follower id has acknowledged the log entry at term and index. A follower only
-// answers requests, so without this record there would be nothing by which to detect a restored copy of
-// it.
+// confirmed records that follower id has acknowledged the log entry with the given term and index. The
+// record is used to detect that the follower's disk was restored from an older copy. Acknowledgements
+// are the only evidence for that, because a follower sends no requests of its own.
 func (p *Peers) confirmed(id raft.ServerID, term, index uint64) {
 	if c := p.candidate(id); c != nil {
 		p.seen.note(candidacyOf(c), rpc.Seen{Term: term, Index: index})
 	}
 }
 
-// rules returns the restrictions on which servers raft may elect and accept as its leader. They are
-// derived from the map's FailoverBy, which specifies who may move the master role and is empty until
-// all nodes support these rules.
+// rules returns the restrictions on which servers raft may elect and accept as its leader. The
+// restrictions are derived from the map's field FailoverBy, which specifies who may move the master
+// role. That field is empty until all nodes support the restrictions.
 func (p *Peers) rules() consensus.Rules {
 	by := p.Keeper.View().Map.FailoverBy
 	return consensus.Rules{Majority: by != "", Master: by == cluster.FailoverByMaster}
@@ -180,7 +181,7 @@ func (p *Peers) candidate(id raft.ServerID) *candmap.Candidate {
 }
 
 // stance asks raft server id for its term and its view of who the leader is. A server of an older
-// release does not report whether it is the leader, so it is assumed to be.
+// release does not report whether it is the leader, so stance treats such a server as a leader.
 func (p *Peers) stance(ctx context.Context, id raft.ServerID) (consensus.Stance, error) {
 	node, _, err := consensus.ParseServerID(id)
 	if err != nil {

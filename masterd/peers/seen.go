@@ -27,9 +27,10 @@ type proof struct {
 	by      candmap.Signature
 }
 
-// candidacy identifies one period during which a node is a candidate. A node destroys its raft state when it
-// is demoted, and creates new keys when it is promoted again. So what was seen from it in one period,
-// even in a message that arrives late, must not make it look like a restored copy in the next.
+// candidacy identifies one period during which a node is a candidate. A node destroys its raft state
+// when it is demoted, and creates new keys when it is promoted again. The empty raft state must not be
+// mistaken for a disk restored from an older copy. So a raft position or signature counts only for the
+// period in which the node sent it, even if the message arrives late.
 type candidacy struct {
 	node        cluster.NodeID
 	incarnation uint64

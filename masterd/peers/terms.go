@@ -36,8 +36,9 @@ func (p *Peers) termRefused(from raft.ServerID, term uint64) {
 }
 
 // judgeTerms handles raft terms that were refused for being too far ahead, until ctx is done. Either
-// the sender is lying, or this node was away for a very long time, in which case the other voters are
-// in that term too. So it asks them, and lets raft accept the term that a majority has reached.
+// the sender is lying, or this node was away for a very long time. In the second case, the other voters
+// have reached that term too. So judgeTerms queries the voters, and lets raft accept the term that a
+// majority has reached.
 func (p *Peers) judgeTerms(ctx context.Context) error {
 	for {
 		select {

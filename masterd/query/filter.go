@@ -53,8 +53,8 @@ type Filter struct {
 	re *regexp.Regexp // the compiled Value, if Op is OpMatch
 }
 
-// Any returns a filter that accepts a row if one of the filters in list does. It ignores nil filters,
-// and returns nil if list has no others.
+// Any returns a filter that accepts a row if at least one of the given filters does. It ignores nil
+// filters, and returns nil if no filter is left.
 func Any(list ...*Filter) *Filter { return join(OpOr, list) }
 
 // All returns a filter that accepts a row if all filters in list do. It ignores nil filters.

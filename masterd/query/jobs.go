@@ -50,8 +50,8 @@ func optionalText(text *string) Cell {
 	return Cell{Value: *text}
 }
 
-// jobTime returns the definition of a job's timestamp field. moment returns the timestamp, or nil if it
-// is not set yet.
+// jobTime returns the definition of a job's timestamp field. The function moment returns a job's
+// timestamp, or nil if the timestamp is not set yet.
 func jobTime(name, title, doc string, moment func(job) *wire.Time) Field[job] {
 	return Field[job]{
 		Name:  name,

@@ -122,8 +122,8 @@ func isTime(s string) bool {
 	return err == nil
 }
 
-// Match reports whether the filter accepts a row. row returns the values of its fields. A
-// condition on a missing value is false.
+// Match reports whether the filter accepts a row. The callback returns the row's value for a given
+// field. A condition on a missing value is false.
 func (f *Filter) Match(row func(field string) Cell) bool {
 	if f == nil {
 		return true
@@ -210,8 +210,8 @@ func (f *Filter) same(c Cell) bool {
 	return ok && order == 0
 }
 
-// compare compares have, a row's value, with want, a filter's value, and returns -1, 0 or +1. ok is
-// false if the two cannot be compared.
+// compare compares a row's value (the first argument) with a filter's value (the second), and returns
+// -1, 0 or +1. ok is false if the two cannot be compared.
 func compare(have, want any) (order int, ok bool) {
 	if t, isTime := have.(time.Time); isTime {
 		return compareTime(t, want)

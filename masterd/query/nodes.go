@@ -106,8 +106,8 @@ var ganetiNodeFields = []Field[node]{
 	unsupportedField[node]("sptotal", "SpTotal", KindNumber, "Spindles"),
 }
 
-// nodeName returns the cell with a node's full name. Filters also treat the name's leading labels as
-// equal to it, so "node1" matches node1.example.org.
+// nodeName returns the cell with a node's full name. Filters also treat the leading DNS labels as equal
+// to the full name, so "node1" matches node1.example.org.
 func nodeName(n node) Cell {
 	c := Cell{Value: string(n.Name), Name: true}
 	for i, r := range string(n.Name) {
@@ -181,7 +181,8 @@ func measured(name, title, doc string, value func(node) *int) Field[node] {
 	}}
 }
 
-// space is like measured, but for an amount of memory or disk space in MiB.
+// space returns the definition of a field for an amount of memory or disk space in MiB, as reported by
+// the node's kernel.
 func space(name, title, doc string, value func(node) *int) Field[node] {
 	f := measured(name, title, doc, value)
 	f.MiB = true

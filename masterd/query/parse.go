@@ -103,8 +103,8 @@ func (p *parser) or() (*Filter, error) { return p.chain("or", OpOr, p.and) }
 
 func (p *parser) and() (*Filter, error) { return p.chain("and", OpAnd, p.unit) }
 
-// chain parses one or more operands that are separated by keyword, and combines them with op. part
-// parses one operand.
+// chain parses one or more operands that are separated by the given keyword, and combines them with op.
+// The callback part parses one operand.
 func (p *parser) chain(keyword string, op Op, part func() (*Filter, error)) (*Filter, error) {
 	var list []*Filter
 	for {
