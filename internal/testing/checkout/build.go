@@ -108,9 +108,10 @@ func (a *Artifact) buildIn(root string) (string, error) {
 		return dir, nil
 	}
 
-	// Remove the old stamp and packages. A package's file name contains its version, so a new build
-	// would not overwrite it. Programs are not removed but replaced in place, because a running test
-	// cluster may start them at any time.
+	// Remove the old packages, and the stamp file that identifies the sources of the last build. A
+	// package's file name contains its version, so a new build would not overwrite the old package.
+	// Programs are not removed but replaced in place, because a running test cluster may start them at
+	// any time.
 	for _, outdated := range []string{stamp, filepath.Join(dir, "packages")} {
 		if err := os.RemoveAll(outdated); err != nil {
 			return "", err

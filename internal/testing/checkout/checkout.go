@@ -45,9 +45,9 @@ func MustFindRoot(t testing.TB) string {
 
 // DisableTestCache prevents `go test` from caching the result of the running test binary. Go does not
 // track the files that child processes read, so it would reuse the result even after those files
-// change. Call it from a test, or from TestMain before flag.Parse.
+// change. Call DisableTestCache from a test, or from TestMain before flag.Parse.
 //
-// It works by suppressing the log of the files that the tests opened, without which Go caches no
+// It works by suppressing the log of the files that the tests opened. Without that log, Go caches no
 // result.
 func DisableTestCache() {
 	const option = "-test.testlogfile="
@@ -61,8 +61,8 @@ func DisableTestCache() {
 	}
 }
 
-// acquireLock takes an exclusive lock on the file .cache/NAME.lock under root, blocking while another
-// process holds it. Closing the returned file releases the lock.
+// acquireLock takes an exclusive lock on the file .cache/NAME.lock under the given directory, blocking
+// while another process holds the lock. Closing the returned file releases the lock.
 func acquireLock(root, name string) (*os.File, error) {
 	dir := filepath.Join(root, ".cache")
 	if err := os.MkdirAll(dir, 0o755); err != nil {

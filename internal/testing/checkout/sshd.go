@@ -61,8 +61,9 @@ var installers = []string{
 	"apk add openssh",
 }
 
-// FormatSSHNotice returns a notice that SSH was not tested because FindSSHD failed with cause, and how
-// to install sshd. The demo and the tests print it at their start and at their end.
+// FormatSSHNotice returns a notice that SSH was not tested, with instructions for installing sshd. The
+// argument is the error from FindSSHD. The demo and the tests print the notice both when they start and
+// when they finish.
 func FormatSSHNotice(cause error) string {
 	install := installers[0]
 	for _, command := range installers {
@@ -74,9 +75,9 @@ func FormatSSHNotice(cause error) string {
 	return fmt.Sprintf("SSH was not tried: %v. To install sshd, run as root:\n    %s\n", cause, install)
 }
 
-// UseDownloadedSSHD returns the path of the sshd that FindSSHD has downloaded into the source tree at
-// root, or an error if there is none. It also appends the directory of the other downloaded OpenSSH
-// programs to $PATH.
+// UseDownloadedSSHD returns the path of the sshd that FindSSHD has downloaded into the given source
+// tree, or an error if no sshd was downloaded. It also appends the directory of the other downloaded
+// OpenSSH programs to $PATH.
 func UseDownloadedSSHD(root string) (string, error) {
 	dir := filepath.Join(root, ".cache", "openssh")
 	path := filepath.Join(dir, "bin", "sshd")

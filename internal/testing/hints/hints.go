@@ -86,8 +86,8 @@ func or(text string, ok bool) string {
 
 var verb = regexp.MustCompile(`%(\.\d+)?[a-z]`)
 
-// Check finds the command lines in text that invoke program, and returns an error message for each
-// invalid one.
+// Check searches a text for command lines that invoke the given program, and returns an error message
+// for each invalid one.
 func Check(program *cobra.Command, text string) (wrong []string) {
 	if cmd, rest, err := program.Find(strings.Fields(text)[min(1, len(strings.Fields(text))):]); err == nil && len(rest) == 0 && cmd.CommandPath() == text {
 		return nil // text is just a command's name, not an invocation
@@ -133,13 +133,13 @@ func check(program *cobra.Command, line string) error {
 	return cmd.ValidateArgs(args)
 }
 
-// word matches a plain lowercase word, which is taken to be prose that follows a command line, although
-// some commands accept such words as arguments.
+// word matches a plain lowercase word. Such a word is taken to mean that the command line has ended and
+// ordinary prose follows, even though some commands accept such words as arguments.
 var word = regexp.MustCompile(`^[a-z]+$`)
 
-// split checks that the flags in words exist for cmd, and returns the positional arguments. prose is
-// true if the arguments should not be validated, because the command line runs on into ordinary text or
-// has --help.
+// split checks that cmd has all the flags among the given words, and returns the positional arguments.
+// The result prose is true if the arguments should not be validated, because the command line runs on
+// into ordinary text or has --help.
 func split(cmd *cobra.Command, words []string) (args []string, prose bool, err error) {
 	for i := 0; i < len(words); i++ {
 		w := words[i]

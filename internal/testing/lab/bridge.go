@@ -69,8 +69,8 @@ func setUpBridge() (ip string, err error) {
 	return ip, nil
 }
 
-// routeCutter implements network partitions for IsolationNetns. It gives each node of a pair a route
-// that sends packets for the other node to a device that drops them silently.
+// routeCutter implements network partitions for IsolationNetns. To separate two nodes, it adds a route
+// on each. The route sends the packets for the other node to a device that drops all packets silently.
 type routeCutter struct{ ip string }
 
 func (c routeCutter) apply(s *spawner, verb string, pairs [][2]*node) error {

@@ -137,8 +137,9 @@ func (c *Cluster) dial(ctx context.Context) (*net.UnixConn, error) {
 }
 
 // Sweep cleans up the cluster in dir after its supervisor process was killed. It removes the runtime
-// files, and kills each recorded daemon whose command line contains its node's root directory, along
-// with its descendants. It returns ErrNotRunning if dir has no readable cluster.json.
+// files, and kills the daemons listed in cluster.json along with their descendants. A daemon is killed
+// only if its command line contains the root directory of its node. Sweep returns ErrNotRunning if dir
+// has no readable cluster.json.
 func Sweep(dir string) error {
 	st, err := ReadState(dir)
 	if err != nil {

@@ -26,18 +26,18 @@ const MaxNodes = 250
 type Config struct {
 	Nodes int
 
-	// Dir is the cluster's directory. No cluster may be running in it, and the files of an earlier
-	// cluster are replaced. If Dir is empty, Up uses a temporary directory that is removed with the
-	// cluster.
+	// Dir is the cluster's directory. It must not be in use by a running cluster. The files of an
+	// earlier cluster are replaced. If Dir is empty, Up uses a temporary directory that is removed with
+	// the cluster.
 	Dir string
 
 	// Isolation is IsolationLoopback (the default) or IsolationNetns. With IsolationNetns, Up returns
 	// ErrNeedsRoot unless it runs as root.
 	Isolation string
 
-	// Bin is the directory that contains noded, masterd and the commands. If it is empty, Up builds
-	// them from the source tree: with longer timeouts in a test (see package slack), and otherwise as
-	// they are shipped.
+	// Bin is the directory that contains noded, masterd and the commands. If Bin is empty, Up builds
+	// these programs from the source tree. In a test, they are built with longer timeouts (see package
+	// slack). Otherwise they are built as they are shipped.
 	Bin string
 
 	// Ports are the ports of the daemons. The default is cluster.DefaultPorts, except that sshd uses
@@ -78,9 +78,9 @@ type Cluster struct {
 	temp     bool
 	progress io.Writer
 
-	// lifeline is the standard input of the holder, the cluster's supervisor process. Closing it stops
-	// a cluster that is not detached. Only Up sets lifeline and gone; they are nil in a Cluster
-	// returned by Open.
+	// lifeline is the standard input of the holder, the cluster's supervisor process. Closing this pipe
+	// stops a cluster that is not detached. Only Up sets the fields lifeline and gone; they are nil in
+	// a Cluster returned by Open.
 	lifeline io.Closer
 	gone     <-chan struct{} // closed when the cluster's supervisor process has exited
 }
@@ -262,7 +262,8 @@ func (c *Cluster) Shutdown(ctx context.Context) error {
 }
 
 // awaitGone waits for the cluster's supervisor process to exit. If another process started the
-// supervisor, awaitGone polls the lock on the cluster's directory, which the supervisor releases last.
+// supervisor, awaitGone polls the lock on the cluster's directory. Releasing that lock is the
+// supervisor's last step.
 func (c *Cluster) awaitGone(ctx context.Context) error {
 	if c.gone != nil {
 		select {

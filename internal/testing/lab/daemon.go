@@ -91,8 +91,8 @@ func (h *holder) daemonCommand(n *node, name string) command {
 	return command{path: path, argv: []string{path, "--root", n.Root}, env: h.nodeEnv(n, os.Environ()), dir: n.Root}
 }
 
-// watch updates cluster.json with the pid of the new daemon p, and again when p exits. Until then it
-// reads the daemon's sd_notify messages from ready, if that is not nil.
+// watch updates cluster.json with the pid of the new daemon p, and again when p exits. While p runs,
+// watch reads the daemon's sd_notify messages from the given socket. The socket may be nil.
 func (h *holder) watch(p *process, ready *notifySocket) {
 	h.publish()
 	h.group.Go(func() {

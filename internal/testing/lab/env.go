@@ -21,8 +21,8 @@ const (
 	helperEnv = "ROLEKEY_LAB_HELPER"
 )
 
-// getenv returns the value of the variable name in env. If name appears more than once, the last value
-// wins.
+// getenv returns the value of the named variable in env. If the variable appears more than once, the
+// last value wins.
 func getenv(env []string, name string) string {
 	value := ""
 	for _, e := range env {
@@ -33,9 +33,9 @@ func getenv(env []string, name string) string {
 	return value
 }
 
-// without returns a copy of env without the variables in names. It also drops the variables that the
-// cluster's processes must not inherit, such as the user's SSH agent, another node's ROLEKEY_ROOT, and
-// another service manager's NOTIFY_SOCKET.
+// without returns a copy of env from which the named variables are removed. It also drops the variables
+// that the cluster's processes must not inherit, such as the user's SSH agent, another node's
+// ROLEKEY_ROOT, and another service manager's NOTIFY_SOCKET.
 func without(env []string, names ...string) []string {
 	var out []string
 	for _, e := range env {
@@ -95,8 +95,9 @@ func (l labNet) addresses(i int) []string {
 }
 
 // chooseNet chooses the addresses and ports of a cluster. A cluster in its own network namespace gets a
-// fixed prefix. A cluster on the host's loopback interface gets a random unused prefix in 127.0.0.0/8,
-// and different ports if another program listens on the usual ones on all addresses.
+// fixed prefix. A cluster on the host's loopback interface gets a random unused prefix in 127.0.0.0/8.
+// If another program occupies one of the usual ports on all addresses, such a cluster also gets a
+// different port.
 func chooseNet(s spec) (labNet, error) {
 	l := labNet{prefix: "127.77.0", ports: s.Ports}
 	if s.Machines {

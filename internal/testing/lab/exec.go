@@ -82,7 +82,7 @@ type Process struct {
 	stop   func() bool
 	ctx    context.Context
 	copies sync.WaitGroup
-	pipes  []*os.File // read ends of the output pipes, drained by the goroutines in copies
+	pipes  []*os.File // read ends of the output pipes; the WaitGroup copies tracks their readers
 
 	once sync.Once
 	code int

@@ -139,8 +139,8 @@ func (c *Cluster) findMaster(ctx context.Context, ask Node) Node {
 	return ask
 }
 
-// step runs a command on node n and returns its standard output. A non-zero exit code is an error.
-// Errors do not include input, the command's standard input, because it may be a join token.
+// step runs a command on node n and returns its standard output. A non-zero exit code is an error. The
+// argument input is the command's standard input. It may be a join token, so errors never include it.
 func (c *Cluster) step(ctx context.Context, n Node, input string, argv ...string) (string, error) {
 	r, err := c.Run(ctx, Cmd{Node: n.Name, Args: argv, Stdin: strings.NewReader(input)})
 	if err != nil {

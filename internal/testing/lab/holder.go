@@ -176,8 +176,8 @@ func (h *holder) prepareIsolation() (err error) {
 	return h.user.preparePrivsep()
 }
 
-// prepareMachines prepares a cluster for IsolationNetns. It creates the bridge, and reads the host's PAM
-// configuration and accounts, from which those of the nodes are derived.
+// prepareMachines prepares a cluster for IsolationNetns. It creates the bridge, and reads the host's
+// PAM configuration and accounts. The nodes get their PAM configuration and accounts from this data.
 func (h *holder) prepareMachines() (err error) {
 	if h.ip, err = setUpBridge(); err != nil {
 		return err

@@ -16,11 +16,11 @@ import (
 )
 
 // AwaitIdle waits until no daemon has pending background work. After that, "gnt-cluster verify" reports
-// no problems on a healthy cluster. If the timeout limit expires first, the error lists what is pending
+// no problems on a healthy cluster. If the given timeout expires first, the error lists what is pending
 // and why.
 //
-// Nodes whose noded is stopped are not queried. Unless they are set offline, however, the other nodes
-// still have pending work for them.
+// Nodes whose noded is stopped are not queried. However, the other nodes still have pending work for
+// such a node, unless the node is set offline.
 func (c *Cluster) AwaitIdle(ctx context.Context, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

@@ -119,8 +119,8 @@ func (m *machine) awaitSetup(name string) error {
 	return nil
 }
 
-// forkLoop moves a locked thread into the node's namespaces, reports the result on entered, and then
-// runs the functions from m.forks on that thread until the process exits.
+// forkLoop moves a locked thread into the node's namespaces, reports the result on the given channel,
+// and then runs the functions from m.forks on that thread until the process exits.
 func (m *machine) forkLoop(entered chan<- error) {
 	runtime.LockOSThread()
 	err := m.enter()

@@ -155,8 +155,8 @@ func hostsFile(nodes []Node) string {
 }
 
 // findPAM reports whether sshd can use PAM on this host. That requires a pam.d/sshd file, from the host
-// or from the unpacked sshd package, and all the files that it includes. If the file comes from the
-// package, text is its content; otherwise text is empty.
+// or from the unpacked sshd package. All files that pam.d/sshd includes must exist too. If pam.d/sshd
+// comes from the package, findPAM also returns its content. Otherwise the returned text is empty.
 func findPAM(t *sshTools) (text string, ok bool) {
 	const dir = "/etc/pam.d"
 	b, err := os.ReadFile(filepath.Join(dir, "sshd"))

@@ -83,8 +83,9 @@ func (s *machineSpec) kept() []string {
 	return slices.DeleteFunc(list, holdsReplaced)
 }
 
-// sshdFolders returns the paths that an sshd needs if it was unpacked instead of installed: the program
-// itself and the directories that may be the top of its package. It returns nil for the system's sshd.
+// sshdFolders returns the paths that an sshd needs if it was unpacked instead of installed. These are
+// the program itself, and the two directories into which its package may have been unpacked.
+// sshdFolders returns nil for the system's sshd.
 func sshdFolders(t *sshTools) []string {
 	if t.SSHD == systemSSHD {
 		return nil
@@ -175,15 +176,15 @@ func (p place) makeMountPoint() error {
 	return f.Close()
 }
 
-// overlay mounts a writable overlay on each directory in overlaid. The node's changes are stored in a
-// tmpfs that is mounted at base.
+// overlay mounts a writable overlay on each directory in the list overlaid. The node's changes are
+// stored in a tmpfs that is mounted at the given base directory.
 func overlay(base string) error {
 	if err := unix.Mount("tmpfs", base, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=0755"); err != nil {
 		return fmt.Errorf("mount memory for the node's changes: %w", err)
 	}
 
-	// Change into base so that the mount options can use short relative paths. Paths in mount options
-	// cannot be quoted.
+	// Change into the base directory so that the mount options can use short relative paths. Paths in
+	// mount options cannot be quoted.
 	if err := os.Chdir(base); err != nil {
 		return fmt.Errorf("enter the node's layer: %w", err)
 	}

@@ -82,8 +82,8 @@ func (h *holder) makeMachineTree(n Node) error {
 	return h.writeMachineConfigs(n)
 }
 
-// own sets the owner and mode of path, regardless of the umask. masterd selects the owner: 'u' for
-// masterd's user and group, 'g' for root with masterd's group, and 0 for root.
+// own sets the owner and mode of path, regardless of the umask. The argument masterd selects the owner:
+// 'u' for masterd's user and group, 'g' for root with masterd's group, and 0 for root.
 func (h *holder) own(path string, masterd byte, mode os.FileMode) error {
 	uid, gid := 0, 0
 	switch masterd {

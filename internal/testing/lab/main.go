@@ -16,8 +16,9 @@ type Helper func(args []string) int
 var mainCalled bool
 
 // Main must be the first call in main or TestMain of every program that uses Up. This package
-// re-executes the program to run the cluster's supervisor, a node's init process, or one of helpers. In
-// such a process, Main does that work and exits. Otherwise it returns immediately. helpers may be nil.
+// re-executes the program to run the cluster's supervisor, a node's init process, or one of the given
+// Helper functions. In such a process, Main does that work and exits. Otherwise it returns immediately.
+// The map of helpers may be nil.
 func Main(helpers map[string]Helper) {
 	mainCalled = true
 	checkout.DisableTestCache()

@@ -50,7 +50,7 @@ func setUpNamespaces(dir string, u *labUser) (cutter, error) {
 	}
 
 	// Move the rule for the "local" routing table from priority 0 to prefLocal. Partition rules must
-	// come before it to have an effect on local addresses.
+	// come before that rule to have an effect on local addresses.
 	err = runIP(ip, "link set lo up", fmt.Sprintf("rule add pref %d lookup local", prefLocal), "rule del pref 0")
 	if err != nil {
 		return nil, kindf(kindNoNamespaces, "set up the network namespace: %v", err)
@@ -67,9 +67,10 @@ func setUpNamespaces(dir string, u *labUser) (cutter, error) {
 	return c, nil
 }
 
-// routeToDropDevice creates a device that drops packets without an error for the sender, and makes it the default
-// route of dropTable. A blackhole rule is only the fallback for kernels without such a device, because
-// it makes connect(2) fail immediately with EINVAL, unlike a real partition.
+// routeToDropDevice creates a device that drops packets without an error for the sender, and makes that
+// device the default route of dropTable. On kernels without such a device, the cluster uses a blackhole
+// routing rule instead. That is only a fallback: unlike a real partition, the rule makes connect(2)
+// fail immediately with EINVAL.
 func routeToDropDevice(ip string) error {
 	if err := createDropDevice(ip); err != nil {
 		return err
@@ -116,8 +117,8 @@ func findIP() (string, error) {
 	return "", kindf(kindNoNamespaces, "the program ip (package iproute2) is missing")
 }
 
-// runIP runs commands of ip(8) in one batch. It uses os/exec, so it may run only before
-// the spawner starts to reap children.
+// runIP runs commands of ip(8) in one batch. Call it only before this process starts its spawner. The
+// spawner reaps all child processes, so os/exec could not wait for ip afterwards.
 func runIP(ip string, lines ...string) error {
 	cmd := exec.Command(ip, "-batch", "-")
 	cmd.Stdin = strings.NewReader(strings.Join(lines, "\n") + "\n")
@@ -127,8 +128,8 @@ func runIP(ip string, lines ...string) error {
 	return nil
 }
 
-// cutter creates and removes network partitions between pairs of nodes. The verb of apply is "add" or
-// "del".
+// cutter creates and removes network partitions between pairs of nodes. The argument verb is "add" to
+// create partitions, and "del" to remove them.
 type cutter interface {
 	apply(s *spawner, verb string, pairs [][2]*node) error
 }
@@ -149,8 +150,8 @@ func (c *ruleCutter) apply(s *spawner, verb string, pairs [][2]*node) error {
 	return ipBatch(s, c.ip, nil, b.String())
 }
 
-// ipBatch runs lines as a batch of ip(8) commands in the namespaces of the given machine. If the
-// machine is nil, it uses the namespaces of this process.
+// ipBatch runs the given lines as a batch of ip(8) commands in the namespaces of the given machine. If
+// the machine is nil, ipBatch uses the namespaces of this process.
 func ipBatch(s *spawner, ip string, in *machine, lines string) error {
 	if lines == "" {
 		return nil

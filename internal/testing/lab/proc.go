@@ -80,7 +80,7 @@ func collect(children map[int][]procStat, pid int, out []procID) []procID {
 	return out
 }
 
-// mentions reports whether the command line of pid contains text.
+// mentions reports whether the command line of process pid contains the given text.
 func mentions(pid int, text string) bool {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 	return err == nil && strings.Contains(string(b), text)

@@ -101,9 +101,10 @@ func (s *spawner) start(c command) (*process, error) {
 
 	forks, pdeathsig := s.forks, syscall.SIGKILL
 	if c.in != nil {
-		// Set no parent-death signal for a process on a node. The node's init process has one, and its
-		// exit kills everything in the pid namespace. With the signal set, Go would kill the child at
-		// once: the parent has no pid in that namespace, so it appears to have exited.
+		// Set no parent-death signal for a process on a node. The node's init process has such a
+		// signal, and the exit of init kills everything in the pid namespace. With the signal set, Go
+		// would kill the child at once: the parent has no pid in that namespace, so the parent appears
+		// to have exited.
 		forks, pdeathsig = c.in.forks, 0
 	}
 

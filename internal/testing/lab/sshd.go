@@ -161,8 +161,8 @@ func sshdConfig(n Node, path string, strict bool) string {
 
 // chooseKeyExchange returns an sshd_config line that selects a cheap key exchange in tests, and ""
 // otherwise. With OpenSSH 9's default, a login takes several times as much CPU time, and many
-// concurrent logins take seconds. The benchmarks keep the default, as do the tests on whole Debian
-// systems, except those with Ganeti.
+// concurrent logins take seconds. The benchmarks keep the default. So do the tests on whole Debian
+// systems, unless they involve Ganeti.
 func chooseKeyExchange() string {
 	if testing.Testing() {
 		return "KexAlgorithms ecdh-sha2-nistp256\n"

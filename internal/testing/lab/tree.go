@@ -130,7 +130,7 @@ func encodeTOML(v any) (string, error) {
 const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 // nodePath returns the PATH for commands on node n: the node's SSH wrapper scripts, then Rolekey's
-// programs in bin, then rest.
+// programs in the directory bin, then the directories in the argument rest.
 func nodePath(n Node, bin, rest string) string {
 	return filepath.Join(n.Root, "bin") + ":" + bin + ":" + rest
 }
@@ -165,7 +165,8 @@ func checkDir(dir string) error {
 }
 
 // strictModesRefuse returns the reason why sshd's StrictModes would reject an authorized_keys file
-// under dir, or "" if there is none. Like sshd, it checks every directory from dir up to home or /.
+// under dir, or "" if sshd would accept the file. Like sshd, strictModesRefuse checks every directory
+// from dir up to the given home directory or /.
 func strictModesRefuse(dir, home string, uid int) string {
 	for p := dir; ; p = filepath.Dir(p) {
 		st, err := os.Stat(p)

@@ -68,15 +68,15 @@ func passwdLine(b []byte, uid string) []string {
 	return nil
 }
 
-// mountPrivateFiles mounts edited copies of the account files in /etc, which only the processes of this
-// cluster see. In these copies:
+// mountPrivateFiles mounts edited copies of the account files in /etc. Only the processes of this
+// cluster see them. In these copies:
 //   - The user's home is the cluster's directory. sshd's StrictModes checks all directories from
 //     authorized_keys up to the home directory, and would reject one that others can write to, such
 //     as /tmp. The change also keeps ssh and login shells from reading the user's real files.
 //   - The account for sshd's privilege separation exists.
 //   - If the user is root, the account is not locked.
-//   - For any other user, the group tty does not exist, because a process in a single-user namespace
-//     cannot change a terminal's group to it.
+//   - For any other user, the group tty does not exist. In a user namespace that maps only one user,
+//     a process cannot assign a terminal to that group.
 func (u *labUser) mountPrivateFiles(dir string) error {
 	// Make all mounts private, so that the following mounts do not propagate to the host's namespace.
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
@@ -99,8 +99,8 @@ func (u *labUser) mountPrivateFiles(dir string) error {
 
 // writeAccountsForSSHD writes an edited passwd file for a cluster without namespaces, which cannot use
 // mountPrivateFiles. It returns the nss_wrapper environment variables that make a downloaded sshd read
-// that file; see tools/install/fetch-sshd.sh. An installed sshd ignores them, but its account already
-// exists on the host.
+// that file; see tools/install/fetch-sshd.sh. An installed sshd ignores these variables. That is
+// harmless, because the account that it needs already exists on the host.
 func (u *labUser) writeAccountsForSSHD(dir string) (env []string, err error) {
 	passwd, err := os.ReadFile("/etc/passwd")
 	if err != nil {
@@ -113,8 +113,9 @@ func (u *labUser) writeAccountsForSSHD(dir string) (env []string, err error) {
 	return []string{"NSS_WRAPPER_PASSWD=" + own, "NSS_WRAPPER_GROUP=/etc/group"}, nil
 }
 
-// editPasswd returns a copy of the given passwd file, with u's home directory set to home and u's shell
-// set to /bin/sh. It adds entries for u and for sshd's privilege separation if they are missing.
+// editPasswd returns a copy of the given passwd file, with u's home directory set to the argument home
+// and u's shell set to /bin/sh. It adds entries for u and for sshd's privilege separation if they are
+// missing.
 func (u *labUser) editPasswd(in []byte, home string) []byte {
 	var out [][]string
 	used := map[string]bool{}

@@ -109,9 +109,9 @@ func toWire(err error) *labError {
 	return out
 }
 
-// viaDir opens the directory of path and returns a short equivalent of path under /proc/self/fd. A
-// socket address may have only 107 bytes, but the cluster's directory alone can have 120. The caller
-// must close dir after using the short path.
+// viaDir shortens a socket path. It opens the socket's directory, and returns an equivalent path under
+// /proc/self/fd. A socket address may have only 107 bytes, but the cluster's directory alone can have
+// 120. The caller must close dir after using the short path.
 func viaDir(path string) (short string, dir *os.File, err error) {
 	dir, err = os.OpenFile(filepath.Dir(path), syscall.O_DIRECTORY, 0)
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 // bufferSize is the maximum number of unread bytes that are buffered in each direction of a connection.
 const bufferSize = 4 << 20
 
-// segment is a chunk of stream data in transit, which becomes readable at the time ready. A segment
-// that has err instead of data terminates the stream with that error.
+// segment is a chunk of stream data in transit. The field ready is the time at which the data becomes
+// readable. A segment that has err instead of data terminates the stream with that error.
 type segment struct {
 	data  []byte
 	err   error
@@ -27,13 +27,15 @@ type half struct {
 	sender, receiver *Host
 	from, to         netip.Addr
 
-	mu            sync.Mutex
-	changed       chan struct{} // closed and replaced whenever the other fields guarded by mu change
-	queue         []segment
-	size          int
-	writeErr      error // if not nil, the error that all further writes return
-	readErr       error // if not nil, the error that all further reads return
-	gone          error // write error after the reader has closed; withheld while the return link is blocked
+	mu       sync.Mutex
+	changed  chan struct{} // closed and replaced whenever the other fields guarded by mu change
+	queue    []segment
+	size     int
+	writeErr error // if not nil, the error that all further writes return
+	readErr  error // if not nil, the error that all further reads return
+	// gone is the error that writes return after the reader has closed its end. Writes do not see it
+	// while the link from the reader back to the writer is blocked.
+	gone          error
 	readDeadline  time.Time
 	writeDeadline time.Time
 }
@@ -56,8 +58,8 @@ func (h *half) set(edit func()) {
 	h.wake()
 }
 
-// wait releases h.mu and blocks until h or the network's links change, or until the earliest non-zero
-// time in times. It locks h.mu again before it returns.
+// wait releases h.mu and blocks until h or the network's links change, or until the earliest of the
+// given times. Zero times are ignored. wait locks h.mu again before it returns.
 func (h *half) wait(l *links, times ...time.Time) {
 	changed := h.changed
 	h.mu.Unlock()

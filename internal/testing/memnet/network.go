@@ -68,7 +68,7 @@ func (n *Network) lookup(addr netip.Addr) *Host {
 }
 
 // links is an immutable snapshot of the network's conditions: latency, bandwidth, packet loss and
-// partitions. changed is closed when a newer snapshot replaces this one.
+// partitions. The channel in the field changed is closed when a newer snapshot replaces this one.
 type links struct {
 	latency time.Duration
 	rate    int   // bytes per second that each host can send; 0 means unlimited
@@ -86,8 +86,8 @@ func (l *links) blocks(from, to netip.Addr) bool {
 	return l.blocked[[2]netip.Addr{from, to}] || l.group[from] != l.group[to]
 }
 
-// change applies edit to a copy of the network's link conditions, installs the copy, and wakes all
-// goroutines that are waiting for a change.
+// change applies the given function to a copy of the network's link conditions, installs the copy, and
+// wakes all goroutines that are waiting for a change.
 func (n *Network) change(edit func(*links)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -81,8 +81,8 @@ func (l *loss) repeated() (n int) {
 	return n
 }
 
-// stream accounts for sending size bytes over a TCP connection, and returns the time at which all of
-// them will have arrived. It does not block.
+// stream simulates sending the given number of bytes over a TCP connection, and returns the time at
+// which all of them will have arrived. It does not block.
 func (l *links) stream(from, to *Host, size int) time.Time {
 	if from == to {
 		return time.Now()
@@ -111,8 +111,8 @@ func (l *links) stream(from, to *Host, size int) time.Time {
 	return left.Add(l.oneWay(from.addr, to.addr) + late)
 }
 
-// datagram accounts for sending one UDP packet of size bytes, and returns its arrival time or reports
-// that it is lost.
+// datagram simulates sending one UDP packet of the given size in bytes. It returns the arrival time, or
+// reports that the packet is lost.
 func (l *links) datagram(from, to *Host, size int) (arrives time.Time, lost bool) {
 	if from == to {
 		return time.Now(), false
@@ -138,8 +138,8 @@ func backoff(first time.Duration, n int) time.Duration {
 	return first * time.Duration(1<<n-1)
 }
 
-// send adds outgoing packets to the traffic counters of from, and returns the time at which the last of
-// them leaves the host under the rate limit.
+// send adds outgoing packets to the traffic counters of the sending host, and returns the time at which
+// the last packet leaves the host under the rate limit.
 func (l *links) send(from *Host, packets, bytes int) time.Time {
 	w := &from.wire
 	w.mu.Lock()

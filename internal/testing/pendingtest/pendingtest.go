@@ -24,8 +24,8 @@ type status struct {
 }
 
 // CheckIdle returns nil if no daemon on the given nodes has pending work, and otherwise an error that
-// describes the work. run must run Command on a node and return its output. Machines that belong to no
-// cluster are ignored.
+// describes the work. The callback must execute Command on a node and return the command's output.
+// Machines that belong to no cluster are ignored.
 //
 // The nodes are queried one at a time, so work could move to a node that has already answered. To
 // detect that, CheckIdle requires all nodes to hold the same map, and queries the master again at the
@@ -61,7 +61,8 @@ func CheckIdle[N any](nodes []N, run func(N) (string, error)) error {
 }
 
 // readIdle fetches the status of a node. It returns an error if the node has pending work, or is a
-// cluster member with a different map than other. other may be nil.
+// cluster member whose map differs from another node's. The last argument is that other node's status,
+// and may be nil.
 func readIdle[N any](node N, run func(N) (string, error), other *status) (*status, error) {
 	out, err := run(node)
 	if err != nil {

@@ -14,9 +14,10 @@ import (
 	"testing"
 )
 
-// CheckFile fails the test unless a JSON document with every field of Current can be decoded into
-// Released without unknown fields. Released is the file's structure in earlier releases, which the test
-// must declare itself and never change.
+// CheckFile checks that earlier releases can read a JSON file of type Current. It builds a document
+// with every field of Current, decodes the document into the type Released, and fails the test if a
+// field is rejected. Released is the file's structure in earlier releases. The test must declare that
+// type itself, and never change it.
 func CheckFile[Current, Released any](t testing.TB) {
 	t.Helper()
 	if err := decodeExample[Current, Released](); err != nil {

@@ -92,8 +92,8 @@ func Require(t testing.TB, s Suite) {
 	}
 }
 
-// KeepInCI is for the cases of a large table-driven test. Unless keep is true, it skips the case in
-// every suite but Systems, which CI does not run.
+// KeepInCI selects which cases of a large table-driven test run in CI. If its argument keep is false,
+// the case runs only in the Systems suite, which CI does not run.
 func KeepInCI(t testing.TB, keep bool) {
 	t.Helper()
 	if !keep {
@@ -136,8 +136,8 @@ func ReportMissing(t testing.TB, format string, args ...any) {
 	t.Skipf("%s\n%s", fmt.Sprintf(format, args...), MissingAdvice)
 }
 
-// ChoosePart assigns a test to a shard when a package's tests are split into parts shards. The result
-// depends only on the test's name, so adding a test does not move any other.
+// ChoosePart assigns a test to a shard when a package's tests are split into the given number of
+// shards. The result depends only on the test's name, so adding a test does not move any other.
 func ChoosePart(test string, parts int) int {
 	return int(crc32.ChecksumIEEE([]byte(test)) % uint32(parts))
 }

@@ -260,8 +260,9 @@ func (s *Systemd) RestartUnit(ctx context.Context, name string) error {
 	})
 }
 
-// runJob calls begin to start a simulated systemd job on the named unit, and waits until the completion
-// time that begin returns. If ctx is done first, runJob returns but the job continues.
+// runJob simulates a systemd job on the named unit. The given callback starts the job and returns its
+// completion time, and runJob waits until that time. If ctx is done first, runJob returns but the job
+// continues.
 func (s *Systemd) runJob(ctx context.Context, name string, begin func(*service, unitctl.Status) (end time.Time, err error)) error {
 	unlock := s.lock()
 	end, err := time.Time{}, errors.Join(context.Cause(ctx), s.checkAnswers())
