@@ -3,8 +3,8 @@ package lists
 
 import "slices"
 
-// AppendNew appends each of the values that list does not already contain. It searches linearly, so it
-// is meant for short lists.
+// AppendNew appends the given values to the list, skipping any that are already in the list. It
+// searches linearly, so it is meant for short lists.
 func AppendNew[T comparable](list []T, values ...T) []T {
 	for _, v := range values {
 		if !slices.Contains(list, v) {

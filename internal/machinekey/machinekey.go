@@ -49,9 +49,10 @@ func ListDefaultFiles() []string {
 	return []string{"id_rsa", "id_ecdsa", "id_dsa", "id_ed25519", PostQuantumFile}
 }
 
-// FormatClaim returns the message that a node of the cluster id signs to prove that it holds a key. The
-// signature cannot be abused for an SSH login: the data signed for a login begins with the length of a
-// session ID, and the first four bytes of this message would be far too large a length.
+// FormatClaim returns the message that a node signs to prove that it holds a key. id is the UUID of the
+// node's cluster. The signature cannot be abused for an SSH login: the data signed for a login begins
+// with the length of a session ID, and the first four bytes of this message would be far too large a
+// length.
 func FormatClaim(id cluster.UUID, node cluster.NodeID) []byte {
 	return fmt.Appendf(nil, "rolekey machine key of a member 1\x00%s\x00%s", id, node)
 }
@@ -70,11 +71,10 @@ func ReadFile(path string) ([]byte, error) {
 	return atomicfile.ReadPlain(target, maxFile)
 }
 
-// Sign signs claim with the private key in text, the content of a key file. It returns the public key
-// and the signature in SSH wire format; public is nil if no key can be extracted from text.
-//
-// If text is empty or the key has a passphrase, Sign returns neither a signature nor an error. An error
-// does not imply that ssh cannot use the key.
+// Sign signs a claim with a private key. The argument text is the content of the key file. Sign returns
+// the public key, and the signature in SSH wire format. The public key is nil if it cannot be extracted
+// from the file. If the file is empty or the key has a passphrase, Sign returns neither a signature nor
+// an error. An error does not imply that ssh cannot use the key.
 func Sign(text, claim []byte) (public ssh.PublicKey, signature []byte, err error) {
 	public, hasPassphrase := sshparse.InspectPrivateKey(text)
 	if hasPassphrase || len(bytes.TrimSpace(text)) == 0 {
@@ -95,7 +95,8 @@ func Sign(text, claim []byte) (public ssh.PublicKey, signature []byte, err error
 	return public, ssh.Marshal(signed), nil
 }
 
-// Verify reports whether signature, in SSH wire format, is a valid signature of claim by key.
+// Verify reports whether the signature is valid for the given claim and key. The signature is in SSH
+// wire format.
 func Verify(key cluster.SSHKey, claim, signature []byte) bool {
 	var signed ssh.Signature
 	public, err := ssh.ParsePublicKey(key.Blob)

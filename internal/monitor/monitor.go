@@ -109,9 +109,9 @@ func DefaultAddr(addrs []netip.Addr, port uint16) netip.AddrPort {
 	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), port)
 }
 
-// ParseAddr parses text, the value of the configuration key metrics_address. An empty string yields the
-// zero address, which disables monitoring. A nil text selects the default: DefaultAddr or, if remote
-// clients are configured, an address that they can reach.
+// ParseAddr parses the value of the configuration key metrics_address. An empty string yields the zero
+// address, which disables monitoring. A nil pointer selects the default. That is normally DefaultAddr,
+// but if remote clients are configured, it is an address that these clients can reach.
 func ParseAddr(text *string, addrs []netip.Addr, port uint16, clients ...netip.Prefix) (netip.AddrPort, error) {
 	switch {
 	case text == nil && len(clients) > 0:

@@ -27,9 +27,9 @@ func Errorf(format string, args ...any) error {
 // data's format.
 func Is(err error) bool { return cluster.CodeOf(err) == cluster.CodeUnsupportedFormat }
 
-// CheckFormat returns an error if text is a JSON object whose "format" field is greater than known, the
-// newest supported format version. Call it before strict decoding, because a newer format may have
-// entirely different fields.
+// CheckFormat returns an error if the given text is a JSON object whose "format" field is too high. The
+// argument known is the newest supported format version. Call CheckFormat before strict decoding,
+// because a newer format may have entirely different fields.
 func CheckFormat(text []byte, known int) error {
 	var head struct {
 		Format int `json:"format"`

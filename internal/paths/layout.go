@@ -127,9 +127,9 @@ func (l Layout) BackupNote() string { return l.In("/var/lib/rolekey/masterd/last
 // the node loses that role. The order allows for a crash after any removal.
 //
 // The private keys come first, because they may be compromised. The certificate is kept almost to the
-// end: from it the node detects that it has lost the role, and removes the remaining files before it
-// generates new keys. The keyring comes last, because the files that it encrypts cannot be read without
-// it.
+// end. After a crash, the leftover certificate shows the node that it has lost the role, so the node
+// removes the remaining files before generating new keys. The keyring comes last, because it is needed
+// to read the encrypted files.
 func (l Layout) CandidateFiles() []string {
 	return []string{
 		l.SigningKey(), l.NextSigningKey(), l.CandidateKey(), l.NextCandidateKey(),

@@ -19,7 +19,7 @@ import (
 // long the directory's own path is.
 type dirRef struct{ fd int }
 
-// sub returns a path to the file name in the directory that is short enough for sockaddr_un.
+// sub returns a path to the named file in directory d. The path is short enough for sockaddr_un.
 func (d dirRef) sub(name string) string {
 	return "/proc/self/fd/" + strconv.Itoa(d.fd) + "/" + name
 }
@@ -55,7 +55,7 @@ func dialIn(ctx context.Context, dir dirRef, name string) (net.Conn, error) {
 	return conn, withoutAddr(err)
 }
 
-// withoutAddr removes the /proc path from an error, because it means nothing to users.
+// withoutAddr removes the /proc path from an error, because that path means nothing to users.
 func withoutAddr(err error) error {
 	var op *net.OpError
 	if errors.As(err, &op) {
@@ -136,8 +136,8 @@ func flock(fd int) (err error) {
 	return err
 }
 
-// bind creates the listening socket under a temporary name and then renames it to name. Clients
-// therefore never see the socket with the wrong mode, or before it is listening.
+// bind creates the listening socket under a temporary name and then gives the socket its final name.
+// Clients therefore never see the socket with the wrong mode, or before it is listening.
 func bind(dir dirRef, name string, mode os.FileMode) (net.Listener, error) {
 	if err := checkStale(dir, name); err != nil {
 		return nil, err
@@ -163,7 +163,8 @@ func bind(dir dirRef, name string, mode os.FileMode) (net.Listener, error) {
 	return l, nil
 }
 
-// checkStale returns an error unless name is free or the socket of a dead process.
+// checkStale returns nil if the named file does not exist, or is a socket left by a dead process.
+// Otherwise it returns an error.
 func checkStale(dir dirRef, name string) error {
 	var st unix.Stat_t
 	err := unix.Fstatat(dir.fd, name, &st, unix.AT_SYMLINK_NOFOLLOW)
@@ -201,8 +202,8 @@ type unixListener struct {
 // Addr returns the path that the caller of ListenUnix gave.
 func (l *unixListener) Addr() net.Addr { return &net.UnixAddr{Name: l.path, Net: "unix"} }
 
-// Close removes the socket while it still holds the lock. It does not remove the lock
-// file, because then two processes could hold locks on different files.
+// Close removes the socket before releasing the lock. It does not remove the lock file, because then
+// two processes could hold locks on different files.
 func (l *unixListener) Close() error {
 	l.once.Do(func() {
 		l.err = errors.Join(l.dir.unlink(filepath.Base(l.path)), l.Listener.Close(), l.dir.close(), releaseLock(l.lock))

@@ -18,8 +18,8 @@ func openDir(path string) (dirRef, error) {
 	return dirRef{fd}, nil
 }
 
-// PeerUID returns the uid of the process at the other end of a Unix connection, which the
-// kernel recorded when that process connected or listened.
+// PeerUID returns the uid of the process at the other end of a Unix connection. The kernel recorded
+// this uid when that process connected or listened.
 func PeerUID(conn net.Conn) (uint32, error) {
 	sc, ok := conn.(syscall.Conn)
 	if !ok {
@@ -41,9 +41,10 @@ func PeerUID(conn net.Conn) (uint32, error) {
 		return 0, fmt.Errorf("read peer credentials: %w", err)
 	}
 
-	// Check the address family, because for other kinds of socket SO_PEERCRED succeeds with the uid of
-	// nobody. Testing for a pid of 0 would not work: the pid is also 0 for a peer outside this pid
-	// namespace, such as a host process when the daemon runs in a container.
+	// Check the address family, because SO_PEERCRED also succeeds for sockets other than Unix sockets,
+	// with a uid that identifies no peer. Such sockets report a pid of 0, but that is no reliable sign:
+	// the pid is also 0 for a peer outside this pid namespace, such as a host process when the daemon
+	// runs in a container.
 	if family != unix.AF_UNIX {
 		return 0, errors.New("read peer credentials: not a Unix socket")
 	}

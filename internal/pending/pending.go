@@ -54,7 +54,7 @@ const (
 	Voters        Kind = "voters"         // add or remove voters
 	CandidateKeys Kind = "candidate-keys" // confirm or replace the keys of candidates
 	FeatureLevel  Kind = "feature-level"  // raise the feature level, or record that a node holds it back
-	Isolation     Kind = "isolation"      // get a node's confirmation as it becomes or stops being eligible for scopes
+	Isolation     Kind = "isolation"      // get a node to confirm a step in barring it from being a candidate, or in lifting the bar
 	Recovery      Kind = "recovery"       // query or promote a node after a cluster recovery
 	Access        Kind = "access"         // ask a node which revoked credentials may still work
 	Rotation      Kind = "rotation"       // rotate the key of a service CA
@@ -99,8 +99,8 @@ type Progress[T comparable] struct {
 	err   error
 }
 
-// Finish records the outcome of an attempt to process input; err is nil on success. The caller must
-// have read input before it began the attempt.
+// Finish records the outcome of an attempt to process the given input; err is nil on success. The
+// caller must have read that input before beginning the attempt.
 func (p *Progress[T]) Finish(input T, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -14,8 +14,8 @@ import (
 )
 
 // NotePath is the URL path on masterd's Unix socket for recording a completed backup. The backup
-// command receives a BackupNote along with the backup, and POSTs it back once it has stored the file. A
-// backup that was never written is therefore not recorded.
+// command receives a BackupNote along with the backup, and POSTs the note back after storing the backup
+// file. A backup that was never written is therefore not recorded.
 const NotePath = "/local/v1/backup-note"
 
 // MaxNote is the maximum size in bytes of a stored BackupNote, chosen so that the note fits into a
@@ -66,8 +66,8 @@ type BackupNote struct {
 	Version cluster.Version `json:"version,omitzero"` // version of the newest candidate map in the backup
 	Index   uint64          `json:"index,omitempty"`  // raft log index of the backed-up state
 
-	// Keys identifies the key material in the backup. It is the concatenation of one digest for each
-	// CA, each secret and the recovery key, each truncated to KeyIDSize bytes.
+	// Keys identifies the key material in the backup. Each CA, each secret and the recovery key
+	// contribute one digest. The digests are truncated to KeyIDSize bytes and concatenated.
 	Keys []byte `json:"keys,omitempty"`
 }
 

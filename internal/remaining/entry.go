@@ -40,7 +40,9 @@ var (
 	UnlockKey    = Holder{Cluster, "unlock-key"}     // the spare key for autolock, meant to be kept in a safe
 	Forgotten    = Holder{Cluster, "history"}        // revocation records dropped from the state for lack of space
 	Recovery     = Holder{Cluster, "recovery"}       // revocations that a recovery may have undone
-	Restore      = Holder{Cluster, "restore"}        // revocations possibly undone by a restore whose map no node confirmed
+	// Restore stands for revocations that a restore from a backup may have undone. It is used if no
+	// node confirmed that the restore started from the newest map.
+	Restore = Holder{Cluster, "restore"}
 )
 
 // restoreText describes an entry whose holder is Restore. Such an entry needs its own wording, because
@@ -107,11 +109,12 @@ const (
 	// A test by noded shows that sshd would accept the revoked key, although noded found the key in no file.
 	// Reload sshd if its configuration has changed, or remove the key from its AuthorizedKeysCommand.
 	SSHDAccepts Reason = "sshd-accepts"
-	// An account other than root has the revoked key in its authorized keys, or has an open connection that
-	// was made with that key. Rolekey does not change other accounts, so remove the key and close the
-	// connection yourself, or dismiss the entry. Rolekey assumes that the account can become root if it has
-	// UID 0, appears in sudoers, or is in the group sudo, wheel, admin, docker, lxd, incus-admin, libvirt or
-	// disk, and if its rights cannot be read in full, as with a directory service or doas.
+	// An account other than root has the revoked key in its authorized keys, or has an open connection
+	// that was made with that key. Rolekey does not change other accounts, so remove the key and close
+	// the connection yourself, or dismiss the entry. Rolekey assumes that the account can become root
+	// if it has UID 0, appears in sudoers, or is in the group sudo, wheel, admin, docker, lxd,
+	// incus-admin, libvirt or disk. Rolekey also assumes this if the account's rights cannot be read in
+	// full, as with a directory service or doas.
 	OtherAccount Reason = "other-account"
 	// A connection or leftover session began before the revocation, and noded does not know which key it used.
 	// The session may therefore be a colleague's or your own. Find it with "gnt-cluster sessions", and either
@@ -120,26 +123,26 @@ const (
 	// An SSH session opened with the revoked key has left processes running, such as tmux. Stop them with
 	// "gnt-cluster admin remove NAME --kill-processes", or dismiss the entry if they may stay.
 	LeftRunning Reason = "left-running"
-	// The data on a present or former master candidate can still be decrypted with a key that you removed: a
-	// person's recipient key, or the cluster's own unlock key. Start the node and run "gnt-cluster unlock", so
-	// that the node can remove that key's access to its data.
+	// The data on a present or former master candidate can still be decrypted with a key that you
+	// removed: a person's recipient key, or the cluster's own unlock key. Start the node and run
+	// "gnt-cluster unlock", so that this key stops working for the node's data.
 	OldLock Reason = "old-lock"
-	// A machine that was removed from the cluster receives no more revocations, so it accepts the keys in its
-	// last candidate map until they expire. Run "noded leave --yes --delete-admin-keys" there, unless the
-	// machine has joined again. Then dismiss the entry, because the master cannot see that you ran the
-	// command. An entry without a date is about access that neither expires nor ends with that command, such
-	// as a hand-written line: close it first. A node's former machine also counts as removed if the node was
-	// added again with other addresses.
+	// A machine that was removed from the cluster receives no more revocations, so it accepts the keys
+	// in its last candidate map until they expire. Run "noded leave --yes --delete-admin-keys" there,
+	// unless the machine has joined again. Then dismiss the entry, because the master cannot see that
+	// you ran the command. If the entry has no date, the access is permanent and survives that command,
+	// as with a hand-written line. End such access before you dismiss the entry. A node's former
+	// machine also counts as removed if the node was added again with other addresses.
 	RemovedMachine Reason = "removed-machine"
 	// A second machine runs noded with this node's identity. That machine receives revocations late and never
 	// confirms them to the master. This entry does not make a revoking command exit with status 3. Dismiss it,
 	// or see docs/nodes.rst#clear-a-cloned-machine.
 	CopiedMachine Reason = "copied-machine"
 	// A machine that was removed or is no longer a master candidate has an SSH key of its own, such as
-	// /root/.ssh/id_ed25519, that opens root's account on this node, or an account that can become root.
-	// Rolekey did not authorize the key, and does not revoke it.
-	// Delete the line and end the connections, or dismiss the entry if the machine may
-	// keep this access. The entry changes no exit status.
+	// /root/.ssh/id_ed25519. That key opens root's account on this node, or an account that can become
+	// root. Rolekey did not authorize the key, and does not revoke it. Delete the key's line in
+	// authorized_keys and end the connections, or dismiss the entry if the machine may keep this
+	// access. The entry changes no exit status.
 	MachineKey Reason = "machine-key"
 	// A revocation does not restart services. A service that needs a restart to load new files ("restart" in
 	// its grant) may therefore still use an old certificate revocation list. If its configuration is good, run
@@ -154,10 +157,12 @@ const (
 	// you dismiss the entry, "gnt-cluster verify" fails and the Prometheus alert RolekeyRotationOverdue fires
 	// once the rotation has waited for a day.
 	KnownRoot Reason = "known-root"
-	// A former master candidate knows a secret that grants distribute. Former candidates include those that
-	// lost their role during "gnt-cluster recover". Set a new value with "gnt-cluster secret set NAME", or
-	// dismiss the entry. After that command, the entry stays while a running unit on an online node has a due,
-	// failed or blocked reload or restart for the secret. Rolekey does not recognize a return to an earlier value.
+	// A former master candidate knows a secret that grants distribute. Former candidates include those
+	// that lost their role during "gnt-cluster recover". Set a new value with "gnt-cluster secret set
+	// NAME", or dismiss the entry. After that command, the entry stays while a running unit on an
+	// online node still needs a reload or restart for the secret. That includes reloads and restarts
+	// that have failed or are blocked. Rolekey does not notice if you set the secret to an earlier
+	// value again.
 	KnownSecret Reason = "known-secret"
 	// A former master candidate knows the SSH key that the candidates share, because that key was not replaced,
 	// for example with --no-rotate. Run "gnt-cluster renew-crypto --new-ssh-keys", or dismiss the entry.
@@ -166,14 +171,15 @@ const (
 	// (crl.pem) accept the certificate until it expires or its CA's key is replaced. Wait, or dismiss the
 	// entry if all your programs read the revocation list.
 	OnlyExpires Reason = "can-only-expire"
-	// The cluster was recovered from a state that predates the revocation. This reason also appears if, after
-	// a recovery, a node keeps the files of a grant that does not apply to it any more. The node keeps them
-	// because they may be the only copy of a secret. After a restore whose map no node confirmed, review the
-	// people and nodes, and dismiss the entry. See docs/backup.rst#access-that-a-recovery-gives-back.
+	// The cluster was recovered from a state that predates the revocation. This reason also appears if,
+	// after a recovery, a node keeps the files of a grant that does not apply to the node any more. The
+	// node keeps them because they may be the only copy of a secret. If you restored a backup and no
+	// node confirmed the restored map, review the people and nodes, and dismiss the entry. See
+	// docs/backup.rst#access-that-a-recovery-gives-back.
 	Recovered Reason = "recovery"
-	// A node is no master candidate in Ganeti, but keeps that role in Rolekey. Either the voters have no majority
-	// without it, or Ganeti's master has an older configuration than Rolekey has seen. For the latter, see
-	// docs/ganeti.rst#an-older-configuration.
+	// A node is not a master candidate in Ganeti, but keeps that role in Rolekey. Either the voters
+	// would have no majority without this node, or Ganeti's master has an older configuration than
+	// Rolekey has seen. For the latter, see docs/ganeti.rst#an-older-configuration.
 	DemotionIgnored Reason = "demotion-ignored"
 )
 
@@ -231,8 +237,8 @@ type Entry struct {
 	People []string       `json:"-"` // people other than Holder whom the entry mentions
 
 	// Causes lists the IDs of the sessions, key sources, accounts or machines that give rise to the
-	// entry. The administrator can dismiss a cause by its ID, which applies to all current and future
-	// entries.
+	// entry. The administrator can dismiss a cause by its ID, which hides the cause without ending the
+	// access. The dismissal applies to all current and future entries.
 	Causes []string `json:"-"`
 
 	// CauseDetails holds a description of each cause if the entry has several. It includes the causes

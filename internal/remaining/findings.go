@@ -8,9 +8,9 @@ import (
 	"rolekey/internal/finding"
 )
 
-// KindHolder is the kind of a finding's subject that identifies a node, or the cluster, as the owner of
-// a revoked credential. In contrast, subjects of finding.KindNode are the nodes on which the credential
-// may still work.
+// KindHolder marks a subject of a finding as the owner of a revoked credential. The owner is a node or
+// the cluster. In contrast, subjects of finding.KindNode are the nodes on which the credential may
+// still work.
 const KindHolder finding.Kind = "holder"
 
 var credentialNames = map[Credential]string{
@@ -56,8 +56,8 @@ func (e Entry) AsFinding() finding.Finding {
 		f.Text = "the cluster's SSH keys may still work" + reasonPhrases[e.Reason]
 	}
 	if e.Reason == RemovedMachine && e.IsLasting() {
-		// Use a different text, so that this finding is not grouped with the ones that do expire and
-		// their group can still show an expiry date.
+		// Use a different text, so that this finding is not grouped with findings about access that
+		// expires. The group of those findings can then still show an expiry date.
 		f.Text += ", and does not expire"
 	}
 	if e.Reason == OtherAccount {

@@ -9,20 +9,20 @@ import (
 )
 
 // LevelMachines is the lowest feature level at which the cluster state stores each machine's RootKeys.
-// From this level on, the state also records which incarnation of a node had a key revoked or knows a
-// secret.
+// From this level on, records of a node's revoked keys and known secrets also identify the node's
+// incarnation (installation).
 const LevelMachines = 10
 
-// LevelReplaced is the lowest feature level at which the cluster state records a node's previous
-// machine as removed when other hardware replaces it.
+// LevelReplaced is the lowest feature level at which the cluster state tracks hardware replacements.
+// When a node moves to other hardware, the state then records the previous machine as removed.
 const LevelReplaced = 12
 
 // MaxRootKeys is the maximum number of SSH keys recorded in the RootKeys of one machine.
 const MaxRootKeys = 32
 
-// RootKeys records the SSH keys in root's default key files, such as ~/.ssh/id_ed25519, that a machine
-// has proved it holds. Rolekey did not issue these keys, but authorized_keys on other nodes may accept
-// them.
+// RootKeys records the SSH keys in root's default key files on one machine, such as ~/.ssh/id_ed25519.
+// The machine has proved that it holds each of these keys. Rolekey did not issue these keys, but
+// authorized_keys on other nodes may accept them.
 //
 // A key stays recorded even if a later report omits it, because the machine may have kept a copy, and
 // may be hostile by the time it loses its role.
@@ -43,8 +43,8 @@ func ShortenToID(text string) string {
 func IdentifyMachine(node cluster.NodeID) string { return "machine-" + ShortenToID(node.String()) }
 
 // DeriveMachineID returns a synthetic node ID for a machine that has been replaced by other hardware.
-// The ID is derived from the node and the incarnation that ran on the machine. The cluster state stores
-// the result, so the hashed text must not change.
+// The ID is derived from the node's ID and the incarnation (installation number) that the node had on
+// the old machine. The cluster state stores the result, so the hashed text must not change.
 func DeriveMachineID(node cluster.NodeID, incarnation uint64) cluster.NodeID {
 	sum := cluster.DigestOf(fmt.Appendf(nil, "replaced machine %s %d", node, incarnation))
 	return cluster.NodeID(sum[:len(node)])

@@ -22,15 +22,16 @@ const (
 
 const notChecked = "not checked: "
 
-// DescribeUnchecked returns the finding that a check, described by what, produced no result on the
-// given nodes. Each node's Detail specifies the directory, account or listener that was not checked.
+// DescribeUnchecked returns the finding that a check produced no result on the given nodes. The first
+// argument describes the check. Each node's Detail specifies the directory, account or listener that
+// was not checked.
 func DescribeUnchecked(what string, nodes []finding.Subject) finding.Finding {
 	return finding.Finding{Code: CodeNotChecked, Severity: finding.OK, Advisory: true, Subjects: nodes, Text: notChecked + what}
 }
 
-// FormatSummary returns a one-line summary of the remaining access in found, followed by whatever list
-// reports as not checked. It returns plain "none" only if nothing was found and nothing was left
-// unchecked.
+// FormatSummary returns a one-line summary of remaining access. The line begins with the items in the
+// argument found, and ends with what the given findings report as not checked. FormatSummary returns
+// plain "none" only if nothing was found and nothing was left unchecked.
 func FormatSummary(found []string, list finding.List) string {
 	switch unchecked := FormatUnchecked(list); {
 	case unchecked == "" && len(found) == 0:

@@ -10,8 +10,8 @@ import (
 // records.
 const LevelReplacedSecrets = 12
 
-// SecretUse records the nodes on which a systemd unit was given a value of a secret that has since been
-// replaced.
+// SecretUse describes a secret whose value has been replaced. It records the nodes on which a systemd
+// unit had received the old value.
 type SecretUse struct {
 	Secret   string           `json:"secret"`
 	Unit     string           `json:"unit"`

@@ -7,12 +7,13 @@ const LevelSightings = 11
 // MaxSightings is the maximum number of [Sighting] records that are kept for one machine.
 const MaxSightings = 64
 
-// Sighting is remaining access that a node has reported and that no new candidate map can revoke, such
-// as an authorized_keys line that Rolekey did not write. The master keeps a sighting until the same
-// check runs again on that node and finds nothing.
+// Sighting records a node's report that a revoked credential may still work. It covers only access that
+// a new candidate map cannot end, such as an authorized_keys line that Rolekey did not write. The
+// master keeps a sighting until the same check runs again on that node and finds nothing.
 type Sighting struct {
 	// Key is the fingerprint of the SSH key concerned. It is empty if Reason is OtherSource or Unknown.
-	// In a sighting, Unknown means a connection to another account whose key was not identified.
+	// Here, Unknown means that an account other than root has a connection, and the key of that
+	// connection was not identified.
 	Key        string     `json:"key,omitempty"`
 	Reason     Reason     `json:"reason"`
 	Credential Credential `json:"credential"`

@@ -28,8 +28,8 @@ func Text(s string) string { return escape(s, "\n\t") }
 // Line is like Text, but also escapes line breaks and tabs, so the result is a single line.
 func Line(s string) string { return escape(s, "") }
 
-// Block escapes s as Text does, and prefixes every line after the first with mark, unless the line
-// already begins with it. The prefix keeps those lines from being mistaken for the program's own
+// Block escapes s as Text does, and prefixes every line after the first with the given mark, unless the
+// line already has that prefix. The prefix keeps those lines from being mistaken for the program's own
 // output.
 func Block(s, mark string) string {
 	lines := strings.Split(strings.TrimRight(Text(s), "\n"), "\n")
@@ -150,8 +150,9 @@ func Plain(w io.Writer) io.Writer {
 	return w
 }
 
-// Lost returns the first write error of w if w is a *Writer, and otherwise nil. Programs that do not
-// check each print call use it so that output lost to a full disk is not reported as success.
+// Lost returns the first write error of w if w is a *Writer, and otherwise nil. A program can call Lost
+// once instead of checking each print call. It then does not report success if its output was lost, for
+// example to a full disk.
 func Lost(w io.Writer) error {
 	if safe, ok := w.(*Writer); ok && safe.lost != nil {
 		return fmt.Errorf("print: %w", safe.lost)

@@ -5,8 +5,8 @@ import (
 	"unicode/utf8"
 )
 
-// CutText truncates s to at most limit bytes, at a character boundary, and appends mark, which does not
-// count toward the limit. If s already fits, it is returned unchanged.
+// CutText truncates s to at most limit bytes, at a character boundary, and appends the given mark. The
+// mark does not count toward the limit. If s already fits, it is returned unchanged.
 func CutText(s string, limit int, mark string) string {
 	if len(s) <= limit {
 		return s

@@ -46,8 +46,8 @@ func WatchdogInterval() time.Duration {
 	return time.Duration(usec) * time.Microsecond / 2
 }
 
-// RunWatchdog calls Watchdog periodically until ctx is done, skipping the call whenever alive returns
-// false. It returns nil immediately if the service manager has not enabled the watchdog.
+// RunWatchdog calls Watchdog periodically until ctx is done, skipping the call whenever the callback
+// alive returns false. It returns nil immediately if the service manager has not enabled the watchdog.
 func RunWatchdog(ctx context.Context, alive func() bool) error {
 	every := WatchdogInterval()
 	if every <= 0 {

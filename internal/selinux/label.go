@@ -9,13 +9,14 @@ import (
 )
 
 // LabelNew gives a newly created file or directory the SELinux label that the policy specifies for it.
-// By default it inherits the label of its parent directory, which is wrong for ~/.ssh, for example.
+// By default a new file inherits the label of its parent directory, which is wrong for ~/.ssh, for
+// example.
 //
 // LabelNew does nothing if the parent's own label differs from the policy. In that case an
 // administrator has used chcon(1), and the inherited label is the one that works.
 //
-// Errors are ignored, because they must not prevent a change of keys. If the resulting label is wrong,
-// FindProblems reports it.
+// Errors are ignored, because they must not prevent the caller from updating key files. If the
+// resulting label is wrong, FindProblems reports it.
 func LabelNew(path string) {
 	if Enabled() {
 		labelAs(path, path)
@@ -35,8 +36,8 @@ func LabelReplacement(temp, path string) {
 	}
 }
 
-// labelAs gives file the SELinux label that the policy specifies for path, unless the label of path's
-// parent directory itself differs from the policy.
+// labelAs relabels the given file with the SELinux label that the policy specifies for the argument
+// path. It does nothing if the parent directory of that path has a label that differs from the policy.
 func labelAs(file, path string) {
 	info, err := os.Lstat(file)
 	if err != nil {
@@ -55,9 +56,9 @@ func labelAs(file, path string) {
 	}
 }
 
-// compareLabel returns the SELinux label that the policy specifies for path. differs is true if file
-// currently has a different type, and false if it has the same type or either label cannot be
-// determined.
+// compareLabel returns the SELinux label that the policy specifies for the argument path. It also
+// reports whether the given file currently has a different SELinux type. That second result is false if
+// either label cannot be determined.
 func compareLabel(file, path, kind string) (want label, differs bool) {
 	have, err := readLabel(file)
 	if err != nil {

@@ -26,8 +26,8 @@ type Problem struct {
 // noded's socket and the files for sshd and ssh are labeled correctly. keyFiles lists the files to
 // which noded writes SSH keys.
 //
-// FindProblems changes nothing. It reports no problems if SELinux is disabled, or if at has a root
-// directory other than /, for which the policy has no rules.
+// FindProblems changes nothing. It reports no problems if SELinux is disabled, or if the given Layout
+// is relocated to a root other than /. The policy has no rules for relocated paths.
 func FindProblems(ctx context.Context, at paths.Layout, keyFiles []string) ([]Problem, error) {
 	if !Enabled() || at.In("/") != "/" {
 		return nil, nil

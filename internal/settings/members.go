@@ -125,9 +125,9 @@ func Copy[To, From any](to *To, from *From) {
 	}
 }
 
-// ListChanged returns the settings that patch changes. A patch is a struct in which every non-zero
-// field requests a change. A field that matches no declared setting is treated as a setting that needs
-// the highest feature level and that only root on the master may change.
+// ListChanged returns the settings that the given patch changes. A patch is a struct in which every
+// non-zero field requests a change. A field that matches no declared setting gets the strictest rules:
+// the change needs the highest feature level, and only root on the master may make it.
 func ListChanged[T any](patch *T) (changed []*Setting) {
 	v := reflect.ValueOf(patch).Elem()
 	for _, m := range listMembers(v.Type()) {

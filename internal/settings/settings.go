@@ -36,13 +36,14 @@ type Setting struct {
 	Level    int // feature level required to change the setting
 	LogLevel int // feature level at which replicas can read a change, if lower than Level
 
-	// WordLevels maps each value in Words that requires a higher feature level than Level to that
-	// level.
+	// WordLevels maps a value in Words to the feature level that the value requires. It lists only the
+	// values that require more than Level.
 	WordLevels map[string]int
 	RAPI       Access
 
-	// Lax is the most permissive value of a Word or Switch setting. A recovery reports it if the
-	// setting reverts to this value, just as it reports a duration that becomes longer.
+	// Lax is the most permissive value of a Word or Switch setting. Recovering the cluster from older
+	// data can undo changes of settings. The recovery reports a setting that reverts to this value,
+	// just as it reports a duration that becomes longer.
 	Lax string
 
 	// Strict is the most restrictive value of a setting that has more than two possible values.
@@ -80,7 +81,7 @@ const (
 	InInit                     // rpc.InitRequest
 	InMap                      // candmap.Map, once the cluster has reached Setting.Level
 	InRoster                   // candmap.Settings
-	InMarks                    // the roster's access hashes, from which a recovery learns the value of a Switch
+	InMarks                    // hashes in the roster; a cluster recovery reads a Switch's value from them
 )
 
 // Access says which changes a caller of the remote API may make.
@@ -113,7 +114,7 @@ func FromDuration(d time.Duration) Value { return Value{Number: int64(d / time.S
 // FromWord converts a string to the Value of a setting of kind Word.
 func FromWord[T ~string](word T) Value { return Value{Word: string(word)} }
 
-// FromBool converts on to the Value of a setting of kind Switch: Yes or No.
+// FromBool converts a bool to the Value of a setting of kind Switch: Yes or No.
 func FromBool(on bool) Value {
 	if on {
 		return Value{Word: Yes}

@@ -245,9 +245,10 @@ var (
 		Max:     FromDuration(366 * day),
 		Level:   4,
 	})
-	// With "no", the remote API cannot raise the number of candidates, a candidate that is removed through the
-	// API is not replaced, and nodes that join with a token created through the API cannot become candidates.
-	// Join tokens that were created earlier stay valid; "gnt-node tokens list" shows them.
+	// With "no", the remote API cannot raise the number of candidates. A candidate that is removed
+	// through the API is not replaced. Nodes that join with a token created through the API cannot
+	// become candidates. Join tokens that were created earlier stay valid; "gnt-node tokens list" shows
+	// them.
 	RAPIMayPromote = declare(Setting{
 		Flag:     "rapi-may-promote",
 		Member:   "rapi_may_promote",
@@ -290,7 +291,7 @@ var (
 	})
 	// After a reboot, a candidate then waits for "gnt-cluster unlock"; a restart of the daemons needs no
 	// unlocking. See docs/unlock.rst#turn-on-autolock.
-	Autolock = declare(Setting{ // changed by a dedicated job, which needs a proof of unlocking and renews keys
+	Autolock = declare(Setting{ // changed by its own job, which renews keys once the user proves able to unlock
 		Flag:    "autolock",
 		Member:  "autolock",
 		In:      InRoster,

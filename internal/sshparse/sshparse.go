@@ -22,8 +22,8 @@ type keyFormat struct {
 }
 
 // keyFormats lists the wire formats of the known key types. It includes the types that x/crypto/ssh
-// supports, because that library cannot parse their certificates if a key of an unsupported type signed
-// them.
+// supports. A certificate for such a key may be signed by a key of an unsupported type, and the library
+// cannot parse that certificate.
 var keyFormats = []keyFormat{
 	{"ssh-dss", "ssh-dss-cert-v01@openssh.com", 4, true},
 	{ssh.KeyAlgoMLDSA44Ed25519, ssh.CertAlgoMLDSA44Ed25519, 1, true},
@@ -140,8 +140,8 @@ func ParseLine(line string) (key ssh.PublicKey, comment string, options []string
 }
 
 // InspectPrivateKey returns the public key in a private key file and reports whether the file is
-// protected by a passphrase, without decrypting anything. public is nil unless the file is in OpenSSH's
-// own format.
+// protected by a passphrase, without decrypting anything. The returned key is nil unless the file is in
+// OpenSSH's own format.
 func InspectPrivateKey(text []byte) (public ssh.PublicKey, hasPassphrase bool) {
 	block, _ := pem.Decode(text)
 	if block == nil {

@@ -1,6 +1,6 @@
-// Package startfiles checks that the files that a daemon needs for its next start still match what the
-// daemon holds in memory, and can rewrite them from memory. A daemon reads these files only once, so a
-// lost file would otherwise go unnoticed until a restart.
+// Package startfiles checks the files that a daemon needs for its next start. It compares the files
+// with what the daemon holds in memory, and can rewrite them from memory. A daemon reads these files
+// only once, so a lost file would otherwise go unnoticed until a restart.
 package startfiles
 
 import (
@@ -34,7 +34,7 @@ const (
 	Keyring      Kind = "keyring"       // the keyring, on which all of masterd's state depends; masterd can rewrite it
 	State        Kind = "state"         // the cluster state, which only another candidate or a backup can replace
 	Forbidden    Kind = "forbidden"     // a State file that masterd has no permission to read or write
-	Folder       Kind = "folder"        // masterd's whole directory, which is created only when its systemd unit starts
+	Folder       Kind = "folder"        // masterd's whole directory; only starting masterd's systemd unit creates it
 	Unopened     Kind = "unopened"      // a key or keyring that masterd cannot rewrite, because it is not in memory
 )
 
@@ -134,7 +134,7 @@ func FindFaults(ctx context.Context, files []File) (faults []Fault) {
 }
 
 // RewriteFaulty rewrites each file that fails its comparison, provided that the daemon has the content
-// in memory. It calls note with the result of each rewrite.
+// in memory. It passes the result of each rewrite to the given callback.
 func RewriteFaulty(ctx context.Context, files []File, note func(done string, err error)) {
 	for _, f := range findFailures(ctx, files) {
 		if f.Rewrite != nil && ctx.Err() == nil {
@@ -143,8 +143,9 @@ func RewriteFaulty(ctx context.Context, files []File, note func(done string, err
 	}
 }
 
-// RequireEqual is a helper for File.Compare functions. It returns err, the error from reading the file,
-// if that is not nil. Otherwise it returns ErrDiffers if equal is false.
+// RequireEqual is a helper for File.Compare functions. err is the error from reading the file, and is
+// returned if it is not nil. Otherwise RequireEqual returns nil if the argument equal is true, and
+// ErrDiffers if it is false.
 func RequireEqual(equal bool, err error) error {
 	if err == nil && !equal {
 		return ErrDiffers

@@ -11,9 +11,9 @@ import (
 // Runbook is the section of the manual with the full procedure for a cluster that has no master left.
 const Runbook = "docs/runbooks.rst#if-no-master-is-left"
 
-// Refuse returns the error that refuses a recovery from this node's reverted disk, because another
-// candidate may have a better copy of the cluster state. It returns nil if FindPreferred finds no such
-// candidate.
+// Refuse is for a node whose disk was reverted to an older state. It returns an error that refuses a
+// recovery on this node, because another candidate may have a better copy of the cluster state. It
+// returns nil if FindPreferred finds no such candidate.
 func (r Report) Refuse() error {
 	p := r.FindPreferred()
 	if p == nil {
@@ -88,9 +88,9 @@ func (r Report) listUncompared() (names []string) {
 }
 
 // ListDoubts returns warnings about candidates whose copy of the cluster state may be better than this
-// node's, although the reported log positions do not show it. Each warning explains how to compare the
-// copies. It does not recommend a node, so that two candidates never refer the administrator to each
-// other.
+// node's, although the reported log positions do not show a better copy. Each warning explains how to
+// compare the copies. The warnings do not recommend a node, so that two candidates never refer the
+// administrator to each other.
 func (r Report) ListDoubts() (doubts []string) {
 	if names := r.listUncompared(); len(names) > 0 {
 		doubts = append(doubts, strings.Join(names, ", ")+" could not be compared: if such a candidate is neither lost nor distrusted, "+

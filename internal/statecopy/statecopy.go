@@ -22,10 +22,10 @@ type End struct {
 	Index uint64          `json:"index,omitempty"` // index of the last log entry
 }
 
-// IsNewerThan reports whether e has a newer map than other, or the same map and a higher log index. The
-// index alone proves nothing, because the log keeps growing after a disk is reverted to an old
-// snapshot. If the maps have the same version but different hashes, the logs have forked and neither is
-// newer.
+// IsNewerThan reports whether e has a newer map than the other log, or the same map and a higher log
+// index. The index alone proves nothing, because the log keeps growing after a disk is reverted to an
+// old snapshot. If the maps have the same version but different hashes, the logs have forked and
+// neither is newer.
 func (e End) IsNewerThan(other End) bool {
 	if e.Map != other.Map {
 		return e.Map.Newer(other.Map)
@@ -82,7 +82,7 @@ type Report struct {
 // FindPreferred returns the candidate on which a recovery should run instead of this node, or nil if
 // there is none. It picks the candidate with the newest copy of the state, if that is newer than this
 // node's. Otherwise it picks a candidate that could run a recovery but has not reported its log
-// position, so that its End is nil.
+// position. The field End of such a Peer is nil.
 func (r Report) FindPreferred() *Peer {
 	var newest, untold *Peer
 	best := r.Own

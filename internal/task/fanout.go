@@ -12,10 +12,11 @@ import (
 // their slots until they time out.
 const Unlimited = math.MaxInt
 
-// ForEach calls do concurrently for each item, and returns when all calls have finished. The calls
-// start in the order of items, and at most limit of them run at once; a limit below 1 is treated as 1.
-// No item is skipped, so do itself must return early if its context is done. A panic in do is re-raised
-// in the caller, as with [Fanout].
+// ForEach calls the given function concurrently for each item, and returns when all calls have
+// finished. The calls start in the order of the items. The argument limit is the maximum number of
+// calls that run at once; a limit below 1 is treated as 1. No item is skipped, so the function itself
+// must return early if its context is done. A panic in the function is re-raised in the caller, as with
+// [Fanout].
 func ForEach[T any](items []T, limit int, do func(i int, item T)) {
 	slots := make(chan struct{}, max(1, min(limit, len(items))))
 	var all Fanout
@@ -51,10 +52,10 @@ func Collect[T, R any](items []T, limit int, do func(T) (R, error)) []Result[T, 
 	})
 }
 
-// Stream calls do concurrently for all items, and yields the results as they arrive. It is meant for
-// callers that need only the first results, such as those of a majority. When the caller stops
-// iterating, the outstanding calls are canceled but not waited for. A panic in do therefore cannot be
-// re-raised in the caller, and becomes the item's error, as with [Contain].
+// Stream calls the given function concurrently for all items, and yields the results as they arrive. It
+// is meant for callers that need only the first results, such as those of a majority. When the caller
+// stops iterating, the outstanding calls are canceled but not waited for. A panic in the function
+// therefore cannot be re-raised in the caller, and becomes the item's error, as with [Contain].
 func Stream[T, R any](ctx context.Context, items []T, do func(context.Context, T) (R, error)) iter.Seq[Result[T, R]] {
 	return func(yield func(Result[T, R]) bool) {
 		ctx, cancel := context.WithCancel(ctx)

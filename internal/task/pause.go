@@ -17,8 +17,8 @@ func Pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// Until polls done, first immediately and then at intervals of pause, until done returns true or an
-// error, or ctx is canceled.
+// Until calls the given function repeatedly, until the function returns true or an error, or ctx is
+// canceled. The first call is immediate, and the argument pause is the interval between calls.
 func Until(ctx context.Context, pause time.Duration, done func() (bool, error)) error {
 	tick := time.NewTicker(pause)
 	defer tick.Stop()

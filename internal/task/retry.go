@@ -23,8 +23,9 @@ func Jitter(d time.Duration) time.Duration {
 	return d/2 + rand.N(d)
 }
 
-// Retry calls try until it returns true or an error, waiting between attempts as b specifies. The first
-// attempt is immediate. If ctx is done during a wait, Retry returns context.Cause(ctx).
+// Retry calls the given function until that function returns true or an error, waiting between attempts
+// as b specifies. The first attempt is immediate. If ctx is done during a wait, Retry returns
+// context.Cause(ctx).
 func Retry(ctx context.Context, b Backoff, try func() (done bool, err error)) error {
 	for pause := b.Next(0); ; pause = b.Next(pause) {
 		if done, err := try(); done || err != nil {

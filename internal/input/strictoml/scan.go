@@ -37,7 +37,7 @@ func countDepth(token string) int {
 	return 0
 }
 
-// findLine returns the number of the line that contains the byte offset at, counting from 1. A line
+// findLine returns the number of the line that contains the given byte offset, counting from 1. A line
 // break belongs to the line that it terminates.
 func findLine(text string, at int) int {
 	return strings.Count(text[:max(0, min(at, len(text)))], "\n") + 1
@@ -70,9 +70,8 @@ func findStatement(text string, n int) statement {
 	return statement{text[start:], findLine(text, start), true}
 }
 
-// findMissingComma detects two strings with no comma between them, the second of which is the first
-// string on line n. It returns the line on which the earlier string ends, or 0 if there is no such
-// pair.
+// findMissingComma checks whether the first string on line n follows another string without a comma in
+// between. If so, it returns the line on which the earlier string ends. Otherwise it returns 0.
 func (s statement) findMissingComma(n int) int {
 	line := s.line
 	previous := 0

@@ -54,8 +54,8 @@ func (l nodeList) findNode(entry string) *Node {
 	return found[0]
 }
 
-// intersectScopes narrows the scope of m (the nodes on which m may log in) to the nodes that the
-// selectors in wanted also match. It returns the selectors of the narrowed scope.
+// intersectScopes returns selectors for the nodes that both the cluster and the team file let
+// administrator m log in to. The argument wanted holds the team file's node selectors.
 func (l nodeList) intersectScopes(m Member, wanted []string) (on []string) {
 	if len(wanted) == 0 || slices.Contains(wanted, allNodes) {
 		return m.On
@@ -87,8 +87,8 @@ func (l nodeList) intersectScopes(m Member, wanted []string) (on []string) {
 	return on
 }
 
-// resolveSelectors drops the selectors that specify neither an existing node nor a valid tag, and
-// returns the rest with node names written in full.
+// resolveSelectors returns only the selectors that specify an existing node or a valid tag. In the
+// result, node names are written in full.
 func (l nodeList) resolveSelectors(selectors []string) (valid []string) {
 	for _, entry := range selectors {
 		if n := l.findNode(entry); n != nil {
@@ -107,9 +107,9 @@ func (n *Node) isSelectedBy(selectors []string) bool {
 		slices.ContainsFunc(n.Tags, func(tag string) bool { return slices.Contains(selectors, tagPrefix+tag) }))
 }
 
-// intersectSources intersects two "from" lists, which limit the source addresses of a person's logins:
-// present is the cluster's list and wanted is the team file's. ok is false if present allows some
-// addresses but the intersection allows none.
+// intersectSources intersects two "from" lists, which limit the source addresses of a person's logins.
+// The first argument is the cluster's list, and the second is the team file's. ok is false if the
+// cluster's list allows some addresses but the intersection is empty.
 func (l nodeList) intersectSources(present, wanted []string) (from []string, ok bool) {
 	allowed := l.listNetworks(wanted...)
 	if len(wanted) == 0 || slices.Contains(wanted, anywhere) || slices.ContainsFunc(allowed, func(p netip.Prefix) bool { return p.Bits() == 0 }) {
@@ -166,8 +166,8 @@ func parseNetwork(text string) (netip.Prefix, bool) {
 	return p.Masked(), err == nil
 }
 
-// intersectNetworks returns the parts of networks that lie within allowed. A network that lies entirely
-// within one allowed network is returned unchanged.
+// intersectNetworks returns the parts of the given networks that lie within the allowed networks. A
+// network that lies entirely within one allowed network is returned unchanged.
 func intersectNetworks(networks, allowed []netip.Prefix) (common []netip.Prefix) {
 	for _, p := range networks {
 		if slices.ContainsFunc(allowed, func(a netip.Prefix) bool { return a.Overlaps(p) && a.Bits() <= p.Bits() }) {

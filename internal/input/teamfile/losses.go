@@ -27,9 +27,9 @@ type Loss struct {
 	// IsListed is true if the team file lists the person, possibly under a new name.
 	IsListed bool
 
-	// MovesTo is the team file's "from" list (the allowed source addresses) if that list does not
-	// overlap the person's current one. In that case After keeps the current list, because a Person
-	// cannot express that no address is allowed.
+	// MovesTo is set if the source addresses from which the team file allows logins do not overlap the
+	// person's current ones. It then holds the team file's "from" list. The field After keeps the
+	// current list in that case, because an empty list in a Person would allow every address.
 	MovesTo []string
 }
 
@@ -51,8 +51,8 @@ func (f *File) ListLosses(members []Member, nodes []Node) (losses []Loss) {
 }
 
 // findTable returns the team file's entry for m, or nil if there is none. If no entry has m's name, it
-// looks for a rename: an entry that shares an SSH key or the recipient key with m, under a name that is
-// not in members.
+// looks for a rename: an entry that shares an SSH key or the recipient key with m, under a name that no
+// current administrator has.
 func (f *File) findTable(m Member, members []Member) *Person {
 	i := slices.IndexFunc(f.People, func(p Person) bool { return p.Name == m.Name })
 	if i < 0 {
@@ -67,8 +67,8 @@ func (f *File) findTable(m Member, members []Member) *Person {
 	return &f.People[i]
 }
 
-// compareTables compares the current access of m with want, the person's entry in the team file. It
-// returns the resulting Loss, and true if m loses any access.
+// compareTables compares the current access of m with the person's entry in the team file. It returns
+// the resulting Loss, and true if m loses any access.
 func compareTables(m Member, want Person, nodes nodeList) (Loss, bool) {
 	after := m.Person
 	l := Loss{Before: m.Person, After: &after, IsListed: true}
@@ -98,8 +98,8 @@ func compareTables(m Member, want Person, nodes nodeList) (Loss, bool) {
 	return l, true
 }
 
-// intersectKeys returns the keys that appear in both present and wanted. If the options of a key differ
-// between the lists, the stricter value is used.
+// intersectKeys returns the keys that appear in both lists. If the options of a key differ between the
+// lists, the stricter value is used.
 func intersectKeys(present, wanted []Key) (keys []Key) {
 	for _, k := range present {
 		if i := slices.IndexFunc(wanted, func(w Key) bool { return w.Equal(k.SSHKey) }); i >= 0 {
@@ -122,8 +122,8 @@ func isSameRecipient(a, b string) bool {
 	return errA == nil && errB == nil && keyA.Fingerprint == keyB.Fingerprint
 }
 
-// ApplyLosses returns the entries of members with their access reduced as losses specifies. People who
-// lose all access are omitted.
+// ApplyLosses returns an entry for each of the given administrators, with the access reduced by the
+// given losses. People who lose all access are omitted.
 func ApplyLosses(members []Member, losses []Loss) (people []Person) {
 	for _, m := range members {
 		if i := slices.IndexFunc(losses, func(l Loss) bool { return l.Before.Name == m.Name }); i < 0 {

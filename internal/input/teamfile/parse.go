@@ -165,7 +165,8 @@ func (f *File) checkKey(key toml.Key) error {
 	return fmt.Errorf("unknown key %.80q: a person has %s", key.String(), strings.Join(Fields, ", "))
 }
 
-// errorAt prefixes err with the file's path and with the line number and TOML key of the position at.
+// errorAt prefixes err with the file's path and with the line number and TOML key of the given
+// position.
 func (f *File) errorAt(at Place, err error) error {
 	return fmt.Errorf("%s: %s: %w", f.nameLine(f.findLine(at)), safetext.Line(at.String()), err)
 }
@@ -214,8 +215,8 @@ func (f *File) nameLine(line int) string {
 	return fmt.Sprintf("%s:%d", f.path, line)
 }
 
-// findLine returns the line number of the position at. If the person's table does not contain that
-// field, it returns the line number of the table.
+// findLine returns the line number of the given position. If the position refers to a field that the
+// person's table lacks, findLine returns the line number of the table.
 func (f *File) findLine(at Place) int {
 	if line := f.doc.FindItemLine(at.Item, at.listKey()...); line > 0 {
 		return line

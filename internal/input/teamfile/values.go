@@ -65,7 +65,7 @@ func readValue[T any](f *File, at Place, parse func(any) (T, error)) (v T, err e
 	return v, nil
 }
 
-// readList returns the list of strings at the position at, or nil if the person's table does not
+// readList returns the list of strings at the given position, or nil if the person's table does not
 // contain that field.
 func (f *File) readList(at Place) ([]string, error) {
 	raw := f.doc.Value(at.listKey()...)
@@ -88,7 +88,8 @@ func (f *File) readList(at Place) ([]string, error) {
 }
 
 // readLimit reads a person's "on" or "from" list. It rejects an empty list, which could mean either no
-// restriction or no access. For that error message, unlimited describes what omitting the field allows.
+// restriction or no access. The argument unlimited is a phrase for that error message, and describes
+// the access that results from omitting the field.
 func (f *File) readLimit(at Place, unlimited string) ([]string, error) {
 	list, err := f.readList(at)
 	if list != nil && len(list) == 0 {
@@ -126,7 +127,7 @@ func (f *File) readKeys(name string) (keys []Key, err error) {
 func parseKey(text string) (Key, error) {
 	k, err := pubkeys.ParseOne([]byte(text))
 	if inner, ok := errors.AsType[*pubkeys.LineError](err); ok {
-		err = inner.Err // drop the line number, which is relative to text, not to the file
+		err = inner.Err // drop the line number, which counts lines within the key, not within the file
 	}
 	if err != nil {
 		return Key{}, err

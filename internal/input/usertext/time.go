@@ -29,8 +29,8 @@ var (
 
 // ParseTime parses a time in any format that Rolekey prints or writes: RFC 3339, TimeLayout, and the
 // formats of sshd and of Ganeti's job logs. The seconds, the time of day and the UTC offset are
-// optional. A time without an offset is interpreted in the time zone local, or rejected if local is
-// nil.
+// optional. A time without an offset is interpreted in the given location. If the location is nil, such
+// a time is rejected.
 func ParseTime(text string, local *time.Location) (time.Time, error) {
 	text = strings.Join(strings.Fields(text), " ")
 	if t, ok := parseFirst(zonedLayouts(), text, time.UTC); ok {
@@ -71,8 +71,8 @@ func parseFirst(layouts []string, text string, zone *time.Location) (time.Time, 
 	return time.Time{}, false
 }
 
-// hasAllDigits reports whether text begins with as many digits as layout. Package time accepts
-// an hour of one digit, which is ambiguous in the forms without separators.
+// hasAllDigits reports whether the text and the layout begin with the same number of digits. Package
+// time accepts an hour of one digit, which is ambiguous in the forms without separators.
 func hasAllDigits(layout, text string) bool {
 	count := func(s string) int { return len(s) - len(strings.TrimLeft(s, "0123456789")) }
 	return count(text) == count(layout)

@@ -8,9 +8,9 @@ import (
 	"rolekey/internal/settings"
 )
 
-// RunEach runs test as a subtest for each setting in settings.ListIn(p), with a valid value other than
-// the default. It skips the settings that are valid only in pairs: the cluster address and its device,
-// and the SSH key type and size.
+// RunEach runs the given function as a subtest for each setting in settings.ListIn(p), with a valid
+// value other than the default. It skips the settings that are valid only in pairs: the cluster address
+// and its device, and the SSH key type and size.
 func RunEach(t *testing.T, p settings.Place, test func(*testing.T, *settings.Setting, settings.Value)) {
 	t.Helper()
 	for _, s := range settings.ListIn(p) {
@@ -44,7 +44,7 @@ func Make[T any](t *testing.T, s *settings.Setting, v settings.Value) (doc T) {
 	return doc
 }
 
-// Want fails the test unless the setting s has the value want in the struct doc.
+// Want fails the test unless the setting s has the expected value in the struct doc.
 func Want[T any](t *testing.T, s *settings.Setting, doc *T, want settings.Value) {
 	t.Helper()
 	if got, ok := settings.Read(s, doc); !ok {
