@@ -47,14 +47,14 @@ func (w Wait) Until(t testing.TB, what string, check func() error) time.Duration
 	return took
 }
 
-// UntilTrue is like Until, but waits until holds returns true.
+// UntilTrue is like Until, but waits until the given function returns true.
 func (w Wait) UntilTrue(t testing.TB, what string, holds func() bool) time.Duration {
 	t.Helper()
 	return w.Until(t, what, Check(holds))
 }
 
-// Check adapts a boolean condition for Until and Poll. The returned function returns nil if holds
-// returns true, and an error otherwise.
+// Check adapts a boolean condition for Until and Poll. The returned function returns nil if the
+// condition is true, and an error otherwise.
 func Check(holds func() bool) func() error {
 	return func() error {
 		if holds() {
@@ -64,9 +64,9 @@ func Check(holds func() bool) func() error {
 	}
 }
 
-// Poll waits until check returns nil, w.Limit has passed or ctx is done. It returns how long that took,
-// and the result of the last check. If ctx became done while the last check was failing, the error of
-// the previous check is included, too.
+// Poll waits until the given function returns nil, w.Limit has passed or ctx is done. It returns how
+// long the wait took, and the result of the last check. If ctx became done while the last check was
+// failing, the error of the previous check is included, too.
 func (w Wait) Poll(ctx context.Context, check func() error) (time.Duration, error) {
 	start := time.Now()
 	var previous error
