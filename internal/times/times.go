@@ -45,8 +45,8 @@ func PickLaterOptionalExpiry(a, b *time.Time) *time.Time {
 	return b
 }
 
-// HaveExpiredTogether reports whether the expiry times a and b are equal and have been reached at now.
-// A nil time means "never expires".
+// HaveExpiredTogether reports whether the expiry times a and b are equal and have been reached at the
+// given current time. A nil time means "never expires".
 func HaveExpiredTogether(a, b *time.Time, now time.Time) bool {
 	return a != nil && b != nil && a.Equal(*b) && !a.After(now)
 }
