@@ -28,9 +28,9 @@ func Unseal(ctx context.Context, at paths.Layout) ([]byte, error) {
 	return callHelper(ctx, at, request{Op: opUnseal})
 }
 
-// Seal asks the TPM helper to replace the existing credential file with one that contains keys, one
-// lock key per line. After an error, the file may hold either the old keys or the new ones, but the
-// failed call never overwrites what a later call has written.
+// Seal asks the TPM helper to replace the existing credential file with one that contains the given
+// lock keys, one per line. After an error, the file may hold either the old keys or the new ones, but
+// the failed call never overwrites what a later call has written.
 func Seal(ctx context.Context, at paths.Layout, keys []byte) error {
 	_, err := callHelper(ctx, at, request{Op: opSeal, Keys: keys})
 	return err

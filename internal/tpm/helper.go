@@ -140,9 +140,9 @@ func (h Helper) execute(ctx context.Context, conn net.Conn, q request) ([]byte, 
 		if q.Op == opSeal && !h.isEnrolled() {
 			return errors.New("the enrollment has ended")
 		}
-		// Check that the client is still connected by writing a space, which its JSON decoder ignores.
-		// A client that has given up may since have stored newer keys through another helper process,
-		// and those must not be overwritten.
+		// Check that the client is still connected by writing a space, which the client's JSON decoder
+		// ignores. A client that has given up may since have stored newer keys through another helper
+		// process, and those keys must not be overwritten.
 		_, err := conn.Write([]byte(" "))
 		return err
 	})
@@ -168,8 +168,9 @@ func (h Helper) encryptAndVerify(ctx context.Context, keys []byte) ([]byte, erro
 	return credential, nil
 }
 
-// replaceCredential atomically writes the credential file, provided that check returns nil. It locks
-// the directory, so no other helper process can write the file between the check and the write.
+// replaceCredential atomically writes the credential file, provided that the given check returns nil.
+// It locks the directory, so no other helper process can write the file between the check and the
+// write.
 func (h Helper) replaceCredential(ctx context.Context, credential []byte, check func() error) error {
 	path := CredentialPath(h.Paths)
 	dir, err := os.Open(filepath.Dir(path))

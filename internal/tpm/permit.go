@@ -9,19 +9,20 @@ import (
 	"rolekey/internal/paths"
 )
 
-// permitLife is how long the file created by Permit stays valid, in case the command that created it is
-// killed before it can remove the file.
+// permitLife is how long the file created by Permit stays valid. The limit matters if the command that
+// called Permit is killed before removing the file.
 const permitLife = 5 * time.Minute
 
 // permitPath returns the path of the file whose presence allows an enrollment. Only root can create
 // this file.
 func permitPath(at paths.Layout) string { return at.In("/run/rolekey-tpm.permit") }
 
-// Permit allows masterd to enroll this machine for unlocking with the TPM, until revoke is called or
-// permitLife has passed. Permit needs root privileges, so masterd cannot enroll a machine on its own.
+// Permit allows masterd to enroll this machine for unlocking with the TPM, until the returned function
+// is called or permitLife has passed. Permit needs root privileges, so masterd cannot enroll a machine
+// on its own.
 func Permit(at paths.Layout) (revoke func(), err error) {
 	dir := filepath.Dir(CredentialPath(at))
-	// Create the credential's directory here, because the sandboxed helper cannot. If this fails, the
+	// Create the credential's directory here, because the sandboxed helper cannot. If Mkdir fails, the
 	// helper reports the missing directory later.
 	created := os.Mkdir(dir, 0o700) == nil
 

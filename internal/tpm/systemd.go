@@ -55,7 +55,7 @@ func (s SystemdCreds) Decrypt(ctx context.Context, credential []byte) ([]byte, e
 
 // explainFailure returns the error for a failed run of systemd-creds. It checks whether the machine
 // lacks a suitable systemd, a TPM device or a library, because systemd-creds rarely reports these
-// causes. If nothing is missing, it returns err with the prefix what.
+// causes. If nothing is missing, explainFailure returns err with the given text as a prefix.
 func (s SystemdCreds) explainFailure(ctx context.Context, what string, err error) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("the TPM does not answer: %w", context.Cause(ctx))
