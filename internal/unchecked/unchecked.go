@@ -2,8 +2,8 @@
 //
 // When a node checks whether revoked credentials still give access, each check has three possible
 // results: yes, no and unknown. The result is unknown after an error or a timeout, or if the node could
-// only guess. The node reports each unknown result as a [Check], and the master then does not claim
-// that no access remains.
+// only guess. The node reports each unknown result as a [Check]. The master then cannot confirm that
+// all revoked access is gone.
 package unchecked
 
 // Kind identifies which check was inconclusive. The master treats a check as inconclusive even if it
@@ -15,7 +15,7 @@ const (
 	// Directory means that some accounts come from a directory service, such as LDAP, and cannot be
 	// listed.
 	Directory Kind = "directory"
-	// Home means that an account's key file could not be read, and may exist.
+	// Home means that an account's key file may exist, but could not be read.
 	Home Kind = "home"
 	// SSHD means that probing an sshd listener was inconclusive: it failed to answer twice, refused a
 	// valid key, or could not be probed at all.
@@ -23,8 +23,8 @@ const (
 	// Processes means that the processes left behind by SSH sessions could not all be listed.
 	Processes Kind = "processes"
 	// Connection means that an SSH connection is open to an account that can become root, and there is
-	// no record of how it authenticated. If Check.Subject is empty, the connections to such accounts
-	// could not be listed at all.
+	// no record of how the client authenticated. If Check.Subject is empty, the connections to such
+	// accounts could not be listed at all.
 	Connection Kind = "connection"
 )
 
@@ -40,7 +40,8 @@ const (
 	// AllowUsers.
 	RefusesProbe Property = "refuses-probe"
 	// CertAuthority means that the key files of an account were read in full, but contain a
-	// cert-authority line. It is used for accounts that cannot become root.
+	// cert-authority line. Such a line admits certificates from a CA, so the files do not show which
+	// keys can log in. This value is used for accounts that cannot become root.
 	CertAuthority Property = "cert-authority"
 	// NoSystemd means that the machine does not run systemd.
 	NoSystemd Property = "no-systemd"
