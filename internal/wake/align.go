@@ -15,8 +15,8 @@ const tick = time.Second
 // unchanged.
 var origin atomic.Pointer[time.Time]
 
-// StartTicks enables Align for the whole process. Only a daemon's main function calls it, because tests
-// run several daemons in one process, and those must not depend on each other.
+// StartTicks enables Align for the whole process. Only a daemon's main function calls StartTicks. Tests
+// run several daemons in one process, and the timers of these daemons must stay independent.
 func StartTicks() { origin.Store(new(time.Now())) }
 
 // ShiftTicks moves the common ticks so that one falls on the current time. Call it right after a
@@ -28,9 +28,10 @@ func ShiftTicks() {
 	}
 }
 
-// Align shortens the delay d, which starts now, by less than a second, so that it ends at one of the
-// process's common ticks. Delays of less than a second are returned unchanged. Use Align for the
-// maximum interval between two checks, not for a delay that must last at least d.
+// Align shortens the delay d by less than a second. Measured from the time of the call, the shortened
+// delay ends at one of the wake-up times that the process's loops share. Delays of less than a second
+// are returned unchanged. Use Align for the maximum interval between two checks, not for a delay that
+// must last at least d.
 func Align(d time.Duration) time.Duration {
 	first := origin.Load()
 	if first == nil || d < tick {
