@@ -77,7 +77,7 @@ func Serve(ctx context.Context, cfg Config) error {
 	bound := &connLimiter{peers: map[netip.Prefix]int{}}
 	served := make(chan error, len(cfg.Listeners))
 	for _, l := range cfg.Listeners {
-		// Serve waits for each of these goroutines below, by receiving from served.
+		// Serve waits for each of these goroutines below, by receiving from the channel served.
 		go func() { served <- server.ServeTLS(&listener{l, bound}, "", "") }()
 	}
 
@@ -168,8 +168,9 @@ func (b *connLimiter) give(p netip.Prefix) {
 	}
 }
 
-// Network returns the network that is treated as one peer for the IP:port address addr: the IPv4
-// address itself, or the /64 network of an IPv6 address. It returns the zero Prefix if addr is invalid.
+// Network returns the network of a client whose address has the form IP:port. All clients in that
+// network are treated as one peer. For IPv4 the network is the address itself, and for IPv6 it is the
+// /64 network. Network returns the zero Prefix if addr is invalid.
 func Network(addr string) netip.Prefix {
 	ap, err := netip.ParseAddrPort(addr)
 	if err != nil {
