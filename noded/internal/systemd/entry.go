@@ -50,7 +50,7 @@ const entryFields = "_UID,_PID,_EXE,_TRANSPORT,MESSAGE,SESSION_ID,LEADER"
 var sshdPrograms = []string{"sshd", "sshd-session"}
 
 // parseEntry decodes one line of journalctl's JSON output. ok is true if the entry belongs to the given
-// boot ID and was written by one of programs, running as root.
+// boot ID and was written by one of the given programs, running as root.
 func parseEntry(line []byte, boot string, programs []string) (e entry, ok bool) {
 	if json.Unmarshal(line, &e) != nil {
 		// Decoding also fails if a journal field is binary or has several values.
@@ -64,9 +64,9 @@ func parseEntry(line []byte, boot string, programs []string) (e entry, ok bool) 
 func (e entry) monotonic() time.Duration { return time.Duration(e.Monotonic) * time.Microsecond }
 
 // acceptedMessage matches the message that sshd logs for a successful login, and acceptedKey matches
-// the key description at its end. Both are anchored so that a client cannot fake a match: it chooses
-// user names and certificate IDs, but its text never starts a message, and the ID comes after the
-// fingerprint.
+// the key description at the end of that message. Both patterns are anchored so that a client cannot
+// fake a match. A client can choose user names and certificate IDs. But neither ever starts a message,
+// and the ID comes after the fingerprint.
 var (
 	acceptedMessage = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`^Accepted ([a-z/-]{1,40}) for (\S+) from (\S+) port (\d+) ssh2(?:: (.*))?$`)

@@ -34,9 +34,9 @@ func MeasureSuspension() time.Duration {
 	return max(processes.SinceBoot()-ReadMonotonic(), 0).Round(10 * time.Millisecond)
 }
 
-// FollowLogins follows the journal and calls found for each SSH login logged at or after since,
-// including future ones. It blocks until ctx is done or journalctl exits, and always returns an error.
-// journalctl sleeps while nothing is logged.
+// FollowLogins follows the journal and passes each SSH login to the given callback. It begins at the
+// given time, and includes future logins. It blocks until ctx is done or journalctl exits, and always
+// returns an error. journalctl sleeps while nothing is logged.
 func (h *Host) FollowLogins(ctx context.Context, since time.Time, found func(Login)) error {
 	err := h.readLogins(ctx, found, "--follow", "--lines=all", fmt.Sprintf("--since=@%d", max(since.Unix(), 1)))
 	if err == nil {

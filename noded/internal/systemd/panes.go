@@ -12,8 +12,8 @@ import (
 )
 
 // Since version 3.4, tmux moves each pane out of the login session's systemd scope, into a separate
-// scope under the user's systemd instance. This file attributes such a pane to a login session: the one
-// that contains the parent of one of the pane's processes.
+// scope under the user's systemd instance. This file attributes such a pane to a login session. It
+// looks up the parents of the pane's processes, and picks the session that contains such a parent.
 
 // pane identifies the systemd scope of a tmux pane by the user ID and the UUID in the scope's name.
 type pane struct{ uid, id string }
@@ -29,16 +29,18 @@ type paneOwner struct {
 	began   time.Duration
 }
 
-// paneOwners caches which logind session each tmux pane belongs to. A pane's processes can outlive the
-// tmux server, which is their link to the session.
+// paneOwners caches which logind session each tmux pane belongs to. Only the tmux server links a pane
+// to its session, and the pane's processes can outlive that server.
 type paneOwners struct {
 	mu sync.Mutex
 	of map[pane]paneOwner
 }
 
 // assignPanes determines which SSH session owns each tmux pane of the user uid, and stores the result
-// in h.panes. began maps the IDs of SSH sessions to their start times. assignPanes adds to it the
-// sessions whose own scope is gone but that still own a pane.
+// in h.panes.
+//
+// The argument "began" maps the IDs of SSH sessions to their start times. A session can still own a
+// pane after the session's systemd scope is gone. assignPanes adds such sessions to that map.
 func (h *Host) assignPanes(found scopes, began map[string]time.Duration, uid int) {
 	h.panes.mu.Lock()
 	defer h.panes.mu.Unlock()
@@ -56,8 +58,8 @@ func (h *Host) assignPanes(found scopes, began map[string]time.Duration, uid int
 		}
 	}
 
-	// Drop owners whose start time differs from that of the running session with the same ID: logind
-	// may have reused the ID for another session.
+	// logind may have reused the ID of a pane's session for a new session. So forget a pane's owner if
+	// a running session has the same ID but a different start time.
 	maps.DeleteFunc(owners, func(_ pane, o paneOwner) bool {
 		since, ok := began[o.session]
 		return ok && (since-o.began).Abs() > ScopeDelay
@@ -69,8 +71,9 @@ func (h *Host) assignPanes(found scopes, began map[string]time.Duration, uid int
 	h.panes.of = owners
 }
 
-// findParentSession returns the ID of the logind session that contains the tmux server of the pane at,
-// or "" if there is none. If that server itself runs in another pane, the search continues from there.
+// findParentSession returns the ID of the logind session that contains the tmux server of the given
+// pane, or "" if there is none. If that server itself runs in another pane, the search continues from
+// there.
 func (s scopes) findParentSession(at pane, visited map[pane]bool) string {
 	visited[at] = true
 	isParent := func(parent processes.Process) bool {

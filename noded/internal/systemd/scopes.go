@@ -71,8 +71,8 @@ func (h *Host) groupByScope(look proctable.Look) (scopes, error) {
 	return found, err
 }
 
-// describeEntry returns the full description of the process e. For a bystander (an old process
-// unrelated to sshd) the table has only some fields, so it is read from /proc.
+// describeEntry returns the full description of the process e. The process table has only some fields
+// of a bystander (an old process unrelated to sshd), so a bystander's description is read from /proc.
 func (h *Host) describeEntry(e *proctable.Entry) processes.Process {
 	if e.IsBystander {
 		return h.proc.Describe(e.ID)
@@ -80,9 +80,9 @@ func (h *Host) describeEntry(e *proctable.Entry) processes.Process {
 	return e.Process
 }
 
-// updateFacts returns the facts about the process e. It reuses the cached facts in last if they are
-// recent enough for look, and otherwise reads the cgroup again. last may be nil, or may describe an
-// earlier process with the same PID.
+// updateFacts returns the facts about the process e. It reuses the cached facts if they are as recent
+// as the argument look requires, and otherwise reads the cgroup again. The argument "last" holds the
+// cached facts. It may be nil, or may describe an earlier process with the same PID.
 func (h *Host) updateFacts(e *proctable.Entry, last *processFacts, look proctable.Look, now time.Duration) *processFacts {
 	isSame := last != nil && last.id == e.ID && last.image == e.Image
 	if isSame && look.IsCurrent(last.read, e.IsBystander && last.session == "") {

@@ -26,9 +26,11 @@ type Session struct {
 
 	// Unscoped is true if the processes run outside the systemd scope of any SSH session. Began is then
 	// the start time of the oldest process.
-	Unscoped     bool
-	From         netip.AddrPort // client address in the processes' SSH_CONNECTION; zero if unknown
-	OfOtherUsers bool           // true if no process belongs to root or to the requested user
+	Unscoped bool
+	From     netip.AddrPort // client address in the processes' SSH_CONNECTION; zero if unknown
+	// OfOtherUsers is true if all processes belong to users other than root and the user whose sessions
+	// are being listed.
+	OfOtherUsers bool
 }
 
 const (
@@ -50,8 +52,8 @@ func (h *Host) ListSessions(uid int) ([]Session, error) {
 	return h.ListSessionsWith(proctable.BeginFull(), uid)
 }
 
-// ListSessionsWith is like ListSessions, but look specifies how recent cached process data must be.
-// This lets a caller share one scan of /proc among several checks.
+// ListSessionsWith is like ListSessions, but the argument look specifies how recent cached process data
+// must be. This lets a caller share one scan of /proc among several checks.
 func (h *Host) ListSessionsWith(look proctable.Look, uid int) (list []Session, err error) {
 	found, err := h.groupByScope(look)
 	if err != nil {
@@ -108,11 +110,12 @@ func (h *Host) omitGaneti(members []processes.Process) (others []processes.Proce
 const ScopeDelay = 2 * time.Second
 
 // findStart returns the start time of a logind session on CLOCK_MONOTONIC (0 if unknown), and whether
-// it may be an SSH session. That is assumed unless logind records another service for it, or the
-// machine is shared and nothing is known about the session.
+// it may be an SSH session. mayBeSSH is false in two cases. Either logind records a service other than
+// sshd for the session, or nothing is known about the session and this node shares the machine
+// (h.shared).
 //
-// When logind restarts, it forgets sessions whose connection has closed. Their start time is taken from
-// the scope's unit file instead.
+// When logind restarts, it forgets sessions whose connection has closed. The start time of such a
+// session is taken from the unit file of its systemd scope instead.
 func (h *Host) findStart(id string) (began time.Duration, mayBeSSH bool) {
 	text, _ := os.ReadFile(h.at.In(sessionsDir + id))
 	values := parseValues(string(text))
@@ -174,9 +177,11 @@ func (h *Host) findLeader(ctx context.Context, s Session) (pid int, err error) {
 	return selectLeader(entries, s), err
 }
 
-// selectLeader returns the session leader's PID from the entry whose time is closest to the start of s,
-// or 0 if no entry is within maxEntrySkew of it. Earlier entries are considered too, because journald
-// stamps an entry with the time at which it woke up, which may precede the sending.
+// selectLeader returns the PID of the leader of the session s. It takes the PID from the journal entry
+// that is closest in time to the session's start, and returns 0 if no entry is within maxEntrySkew.
+//
+// Entries from before the session's start qualify too. journald uses its own wake-up time as an entry's
+// timestamp, and may have woken up before the entry was sent.
 func selectLeader(entries []entry, s Session) (pid int) {
 	closest := maxEntrySkew
 	for _, e := range entries {
@@ -187,9 +192,10 @@ func selectLeader(entries []entry, s Session) (pid int) {
 	return pid
 }
 
-// selectOpener picks the login that opened the session s from list, the logins logged under the session
-// leader's PID. It returns false unless exactly one is close to the start of s. A slightly later login
-// qualifies too, because journald may receive it after the session has begun.
+// selectOpener picks the login that opened the session s. The given list holds the logins that were
+// logged under the PID of the session's leader. Exactly one of them must be close to the session's
+// start; otherwise selectOpener returns false. A slightly later login qualifies too, because journald
+// may receive the login's entry after the session has begun.
 func selectOpener(list []Login, s Session) (Login, bool) {
 	list = slices.DeleteFunc(list, func(l Login) bool { return l.Monotonic < s.Began-maxSetup || l.Monotonic > s.Began+maxEntrySkew })
 	if len(list) != 1 {

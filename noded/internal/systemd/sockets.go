@@ -140,8 +140,8 @@ func parseSSHCommands(text string) map[string]string {
 	return commands
 }
 
-// omitVariables removes the words that contain variables from command, because systemctl does not
-// expand them. lacksValue is true if a removed word was part of an option or its value.
+// omitVariables removes from a command line every word that contains a variable, because systemctl does
+// not expand variables. lacksValue is true if a removed word was part of an option or its value.
 func omitVariables(command string) (rest string, lacksValue bool) {
 	var words []string
 	previous := ""

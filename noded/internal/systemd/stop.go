@@ -33,10 +33,12 @@ func (h *Host) KillSessions(ctx context.Context, ids []string) error {
 	return errors.Join(err, h.controlScopes(ctx, whole, "kill", "--signal=SIGKILL"))
 }
 
-// signalOneByOne sends sig to the processes of the sessions ids that cannot be stopped through the
-// session's systemd scope: those in tmux panes, and those that share the scope with Ganeti's processes,
-// which get no signal. It returns the IDs of the sessions whose scope can safely be stopped as a whole,
-// and the number of processes signaled.
+// signalOneByOne sends sig to individual processes of the given sessions, where stopping a session's
+// systemd scope is not an option. That applies to processes in tmux panes, and to processes that share
+// their scope with Ganeti. Ganeti's own processes get no signal.
+//
+// It returns the IDs of the sessions whose scope can safely be stopped as a whole, and the number of
+// processes signaled.
 func (h *Host) signalOneByOne(ctx context.Context, ids []string, sig syscall.Signal) (whole []string, signaled int, err error) {
 	found, err := h.groupByScope(proctable.FindLook(ctx))
 	if err != nil {

@@ -35,9 +35,9 @@ type Host struct {
 	sockets socketCache
 }
 
-// Open returns the Host for the file system tree described by at. It returns nil if systemd does not
-// run there (see sd_booted(3)), or if journalctl or the boot ID is unavailable. The Host runs only
-// programs from that tree.
+// Open returns the Host for the given file system tree. It returns nil if systemd does not run there
+// (see sd_booted(3)), or if journalctl or the boot ID is unavailable. The Host runs only programs from
+// that tree.
 func Open(at paths.Layout) *Host {
 	h := &Host{at: at, proc: processes.System, boot: ReadBootID(), shared: at.Root != ""}
 	if h.boot == "" || FindProgram(h.at, "journalctl") == "" {
@@ -47,8 +47,8 @@ func Open(at paths.Layout) *Host {
 }
 
 // ReadBootID returns the current boot ID in the journal's format, or "" if it cannot be read. It first
-// tries the file as PID 1 sees it, because a container has its own boot ID, which older versions of
-// systemd hide from a unit with ProtectProc.
+// tries the kernel's boot_id file as PID 1 sees that file. The reason is that a container has its own
+// boot ID, and older versions of systemd hide this ID from a unit with ProtectProc.
 func ReadBootID() string {
 	const file = "/proc/sys/kernel/random/boot_id"
 	text, err := os.ReadFile("/proc/1/root" + file)

@@ -39,9 +39,9 @@ var (
 // is returned with this error covers all other processes.
 var ErrHidden = errors.New("cannot examine all processes")
 
-// listUnscoped finds the processes that SSH logins have left running outside their session's scope, and
-// returns one Session for each SSH connection. It skips the PIDs in listed. hidden wraps [ErrHidden] if
-// a process could not be examined.
+// listUnscoped finds the processes that SSH logins have left running outside their session's systemd
+// scope, and returns one Session for each SSH connection. It skips the PIDs in the argument "listed".
+// The error wraps [ErrHidden] if a process could not be examined.
 func (h *Host) listUnscoped(found scopes, listed map[int]bool, uid int) (list []Session, hidden error) {
 	for _, p := range h.listSuspects(found, listed, uid) {
 		user, exists := h.proc.User(p.PID)
@@ -61,9 +61,10 @@ func (h *Host) listUnscoped(found scopes, listed map[int]bool, uid int) (list []
 	return list, hidden
 }
 
-// listSuspects returns the running processes that an SSH login may have left behind: those that are in
-// sshd's unit, or may have SSH_CONNECTION in their own or an ancestor's environment. Among others, it
-// skips the PIDs in listed and Ganeti's processes.
+// listSuspects returns the running processes that an SSH login may have left behind. A process
+// qualifies if it is in sshd's unit, or if it or an ancestor may have SSH_CONNECTION in its
+// environment. Some processes are always skipped, including Ganeti's and those whose PIDs are in the
+// argument "listed".
 func (h *Host) listSuspects(found scopes, listed map[int]bool, uid int) (suspects []processes.Process) {
 	var relatives []processes.Process // the suspect processes and their ancestors
 	isRelative, isSuspect := map[int]bool{}, map[int]bool{}
@@ -119,8 +120,8 @@ func (h *Host) isInContainer(p processes.Process) bool {
 	return err == nil && theirs != own && h.proc.HasOtherRoot(p.PID)
 }
 
-// isServer reports whether p is noded itself or an sshd process. A process that still has such an
-// ancestor is not a leftover of a closed login.
+// isServer reports whether p is noded itself or an sshd process. The descendants of such a process are
+// not treated as left behind by a closed login.
 func isServer(p processes.Process) bool { return p.BelongsToSSHD() || p.PID == os.Getpid() }
 
 // listLineage returns a process and its ancestors, except init.
@@ -143,8 +144,8 @@ func (h *Host) findConnection(found scopes, lineage []processes.Process) (string
 		}
 
 		text, err := proctable.ReadFile(h.proc, p.PID, "environ")
-		// A process without a title has exited or is a kernel thread, so its permission error is
-		// ignored.
+		// Ignore a permission error if the process has an empty command line (title). Such a process
+		// has exited or is a kernel thread.
 		if errors.Is(err, fs.ErrPermission) && h.proc.Title(p.PID) != "" {
 			return "", fmt.Errorf("%w: %w", ErrHidden, err)
 		}
@@ -160,7 +161,7 @@ func (h *Host) findConnection(found scopes, lineage []processes.Process) (string
 }
 
 // describeUnscoped returns an unscoped Session that contains only the process lineage[0]. The session's
-// ID is derived from connection, the value of SSH_CONNECTION. If that has no client address, the ID is
+// ID is derived from the given value of SSH_CONNECTION. If that value has no client address, the ID is
 // derived from the process's oldest ancestor instead.
 func describeUnscoped(connection string, lineage []processes.Process) Session {
 	s := Session{Unscoped: true, Began: lineage[0].Began - MeasureSuspension(), Processes: []processes.Process{lineage[0]}}
@@ -193,9 +194,11 @@ func addUnscoped(list []Session, s Session, isOurs bool) []Session {
 // search is a scan, because the journal has no index of client addresses.
 const maxLookBack = 24 * time.Hour
 
-// findLoginFrom searches the journal for the login from the client address from that preceded began,
-// the start time of a process. Clients reuse their ports, so it first searches only the last minutes
-// before began, and ok is false if the matching logins differ in key or account.
+// findLoginFrom searches the journal for a login from the given client address, made before a process
+// started. The argument "began" is the start time of that process.
+//
+// Clients reuse their ports, so several logins may match. The search therefore first covers only the
+// last minutes before the process started. ok is false if the matching logins differ in key or account.
 func (h *Host) findLoginFrom(ctx context.Context, from netip.AddrPort, began time.Duration) (l Login, ok bool, err error) {
 	if !from.IsValid() {
 		return Login{}, false, nil
