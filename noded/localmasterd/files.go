@@ -43,8 +43,8 @@ func (l *Masterd) DestroyKeys(caller context.Context) (rpc.KeyDestroyReply, erro
 }
 
 // remove erases files from masterd's directory. It follows no symbolic links there, because masterd
-// controls the directory. It also removes the file that holds the unlocked key of a keyring protected
-// by autolock.
+// controls the directory. It also removes the file with the lock key, which decrypts masterd's keyring
+// if autolock is on.
 func (l *Masterd) remove(files ...string) rpc.KeyDestroyReply {
 	var names []string
 	for _, p := range files {

@@ -13,8 +13,8 @@ import (
 	"rolekey/rpc"
 )
 
-// told identifies the view (the verified map) that masterd confirmed last, and the masterd process that
-// confirmed it, by that process's socket file.
+// told records the last view (verified map) that masterd has confirmed, and which masterd process
+// confirmed the view. The process is identified by its socket file.
 type told struct {
 	socket fileID
 	view   *candmap.View
@@ -26,11 +26,11 @@ type fileID struct {
 }
 
 // Tell sends the view v (the verified map) to masterd, and waits until masterd enforces it. It returns
-// nil if masterd is not running: masterd then enforces nothing, and gets the view when it starts.
+// nil if masterd is not running: masterd then enforces nothing, and gets the view at startup.
 //
-// acts is true if v lists this node as a candidate. current reports whether v is still in force. reply
-// builds the message to send; its argument is the last view that this masterd process has confirmed, or
-// nil.
+// The argument "acts" is true if v lists this node as a candidate. The callback "current" reports
+// whether v is still in force. The callback "reply" builds the message to send. It receives the last
+// view that this masterd process has confirmed, or nil.
 func (l *Masterd) Tell(ctx context.Context, v *candmap.View, acts bool, current func() bool, reply func(since *candmap.View) rpc.LocalViewReply) error {
 	if acts {
 		l.MayAct()
@@ -144,17 +144,18 @@ func (l *Masterd) MayAct() {
 	l.acts = true
 }
 
-// markIdle records that masterd has confirmed a view in which this node is not a candidate. It has no
-// effect unless newest reports that this view is still the latest, because MayAct may already have been
-// called for a newer one.
+// markIdle records that masterd has confirmed a view in which this node is not a candidate. It does so
+// only if the callback reports that this view is still the latest, because MayAct may already have been
+// called for a newer view.
 func (l *Masterd) markIdle(newest func() bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.acts = l.acts && !newest()
 }
 
-// Idle reports whether masterd has confirmed a map in which this node is not a candidate, and has not
-// since been given one in which it is. An idle masterd has nothing to enforce.
+// Idle reports whether masterd has nothing to enforce. masterd becomes idle when it confirms a map in
+// which this node is not a candidate. It stays idle until it is given a map that lists this node as a
+// candidate.
 func (l *Masterd) Idle() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -167,8 +168,9 @@ func (l *Masterd) hasConfirmed(t told) bool {
 	return l.told == t
 }
 
-// Untold reports whether v still has to be sent to masterd, because masterd has not confirmed it or has
-// restarted since. It returns false if masterd's socket does not exist.
+// Untold reports whether the view v still has to be sent to masterd. That is the case until masterd
+// confirms v, and again after masterd restarts. Untold returns false if masterd's socket does not
+// exist.
 func (l *Masterd) Untold(v *candmap.View) bool {
 	socket, ok := l.socket()
 	return ok && !l.hasConfirmed(told{socket, v})

@@ -116,12 +116,12 @@ func (l *Masterd) Refound(ctx context.Context, r rpc.RefoundRequest) (rpc.Refoun
 	return postRequest[rpc.RefoundReply](ctx, l, recoveryTimeout, rpc.LocalRefound, r)
 }
 
-// TakeNews returns the maps and beacon that masterd has offered because noded may have lost them in a
-// restart, and clears them. It returns nil if there are none.
+// TakeNews returns and clears the maps and the beacon that masterd has offered to noded, or returns nil
+// if there are none. masterd offers them because noded may have lost them in a restart.
 func (l *Masterd) TakeNews() *rpc.MapPull { return l.news.Swap(nil) }
 
-// TakeRecovery returns the map from a cluster recovery that masterd has offered because noded may not
-// have it, and clears it. It returns nil if there is none.
+// TakeRecovery returns and clears the map that masterd has offered after a cluster recovery, or returns
+// nil if there is none. masterd offers the recovery's map in case noded has not received it.
 func (l *Masterd) TakeRecovery() *rpc.MapDelivery { return l.offered.Swap(nil) }
 
 // Close closes the connections to masterd.

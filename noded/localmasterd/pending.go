@@ -15,8 +15,8 @@ import (
 const statusTimeout = 500 * time.Millisecond
 
 // ListPending returns the work that masterd has not finished yet. That includes confirming v, the map
-// in force. acts is true if v lists this node as a candidate; if it is false, a masterd that is not
-// running has no pending work.
+// in force. The argument "acts" is true if v lists this node as a candidate. A stopped masterd is
+// reported as pending work only on a candidate.
 func (l *Masterd) ListPending(ctx context.Context, v *candmap.View, acts bool) []pending.Work {
 	ctx, cancel := slack.WithTimeout(ctx, statusTimeout)
 	defer cancel()
