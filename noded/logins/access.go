@@ -15,13 +15,13 @@ type Access struct {
 	Foreign []cluster.SSHKey     // keys on lines of authorized_keys that Rolekey did not write
 }
 
-// Lets reports whether sshd accepts the key from that address.
+// Lets reports whether sshd accepts a login with the key k from the given client address.
 func (a Access) Lets(k cluster.SSHKey, from netip.Addr) bool {
 	return slices.ContainsFunc(a.Foreign, k.Equal) || a.admitsKey(k, []netip.Prefix{netip.PrefixFrom(from, from.BitLen())})
 }
 
-// admitsKey reports whether the map allows k to log in from every address in from. An empty from asks
-// whether k may log in from anywhere.
+// admitsKey reports whether the map allows logins with the key k from every address in the given
+// prefixes. An empty list of prefixes means all addresses.
 func (a Access) admitsKey(k cluster.SSHKey, from []netip.Prefix) bool {
 	return slices.ContainsFunc(a.Ours, func(o sshkeys.Authorized) bool {
 		return slices.ContainsFunc(o.Keys, k.Equal) && len(o.From)*len(from) > 0 && !isNarrower(o.From, from)
@@ -30,8 +30,8 @@ func (a Access) admitsKey(k cluster.SSHKey, from []netip.Prefix) bool {
 	})
 }
 
-// Includes reports whether a allows every login of a node or person that b allows. Foreign keys are
-// ignored.
+// Includes reports whether the receiver allows nodes and people all the logins that b allows them. It
+// ignores the field Foreign, the keys that Rolekey did not write to authorized_keys.
 func (a Access) Includes(b Access) bool {
 	all := func(keys []cluster.SSHKey, from []netip.Prefix) bool {
 		return !slices.ContainsFunc(keys, func(k cluster.SSHKey) bool { return !a.admitsKey(k, from) })

@@ -74,8 +74,9 @@ func readBirthTime(f *os.File, otherwise time.Time) time.Time {
 	return time.Unix(st.Btime.Sec, int64(st.Btime.Nsec))
 }
 
-// parseText fills in a from the file's lines, such as "publickey ssh-ed25519 AAAA..." or "password". It
-// reports whether text is non-empty and sshd could have written every line.
+// parseText fills in the receiver from the lines of an auth file, such as "publickey ssh-ed25519
+// AAAA..." or "password". It reports whether the text is non-empty and sshd could have written every
+// line.
 func (a *authFile) parseText(text string) (valid bool) {
 	valid = text != ""
 	a.plain = true

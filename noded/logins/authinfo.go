@@ -15,15 +15,15 @@ import (
 // Identifying a login by its auth file
 //
 // With "ExposeAuthInfo yes", sshd writes the methods and keys of each login to a file that the account
-// owns. The programs that sshd starts in the session get its path in SSH_USER_AUTH. A root user in the
-// session can change both the file and the variable, so how far the file is believed depends on the
-// decision:
+// owns. The programs that sshd starts in the session get the file's path in SSH_USER_AUTH. A root user
+// in the session can change both the file and the variable, so how far the file is believed depends on
+// the decision:
 //
 //   - To end a session, one file that contains a revoked key is enough. A forged file harms only
 //     the session that refers to it.
-//   - To keep a session that comes from a revoked address, the file must be trusted: all programs
-//     of the session refer to the same file, no other session refers to it, and sshd created it
-//     at that login and it has not changed since the programs started. If they refer to no file,
+//   - To keep a session that comes from a revoked address, the file must be trusted. All programs
+//     of the session must refer to this file, and no other session may do so. The file must date
+//     from that login, and be unchanged since the programs started. If no program refers to a file,
 //     all files that may belong to the login must have the same content; see idle.go.
 //
 // If anything is inconsistent or unreadable, the login is judged by its client address.
@@ -42,10 +42,12 @@ const (
 
 // authInfo is what sshd's ExposeAuthInfo files reveal about how a login authenticated.
 type authInfo struct {
-	files   []string         // paths in SSH_USER_AUTH of the login's programs
-	keys    []cluster.SSHKey // keys found in any of those files
-	own     *authFile        // the file, if there is just one and sshd wrote it for this login
-	trusted bool             // true if all the login's programs refer to own, and own.plain is set
+	files []string         // paths in SSH_USER_AUTH of the login's programs
+	keys  []cluster.SSHKey // keys found in any of those files
+	own   *authFile        // the file, if there is just one and sshd wrote it for this login
+	// trusted is true if all the login's programs refer to the file in the field "own", and that file
+	// lists no host-based, GSSAPI or "none" authentication.
+	trusted bool
 
 	// The following fields are used if own is nil. Auth files are then matched to logins by their
 	// creation times; see idle.go.
@@ -61,7 +63,8 @@ func keyText(k cluster.SSHKey) string { return base64.StdEncoding.EncodeToString
 func (s *Sessions) readAuthInfo(logins []*login, list []processes.Process, uid int) {
 	named := map[string]int{}
 	for _, l := range logins {
-		// If own is already set, recallLogins has copied the auth info from the previous snapshot.
+		// If l.auth.own is already set, recallLogins has copied the auth info from the previous
+		// snapshot.
 		if l.auth.own == nil {
 			l.auth = s.authInfoOf(l, list, uid)
 		}
@@ -114,9 +117,9 @@ func (s *Sessions) authInfoOf(l *login, list []processes.Process, uid int) (out 
 	return out
 }
 
-// wasMadeAtLogin reports whether a file's change time, changed, lies within loginWindow after the start
-// of a login (began), and before the start of the session's oldest program (oldest). began and oldest
-// are times since boot.
+// wasMadeAtLogin reports whether a file was last changed while a client was logging in. The change must
+// lie within loginWindow after the login started, and before the session's oldest program started. The
+// arguments began and oldest are these two start times, measured since boot.
 func wasMadeAtLogin(changed time.Time, began, oldest time.Duration) bool {
 	login, session := convertToWallTime(began), convertToWallTime(oldest)
 	return changed.After(login.Add(-clockSlack)) && changed.Before(login.Add(loginWindow)) && changed.Before(session.Add(clockSlack))

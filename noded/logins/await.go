@@ -14,9 +14,10 @@ const pollInterval = 20 * time.Millisecond
 // identifier until sshd has accepted or rejected it.
 type Look func() (map[string]bool, error)
 
-// Await waits up to wait for the SSH logins that are currently in progress, and reports whether all of
-// them were accepted or rejected in time. Calls are serialized. Once a call holds the lock, it calls
-// begin to get the function that lists the logins.
+// Await waits, at most for the given duration, for the SSH logins that are currently in progress, and
+// reports whether all of them were accepted or rejected in time. Calls are serialized. When the earlier
+// calls have finished, Await invokes the callback "begin", which returns a function for listing the
+// logins.
 func (s *Sessions) Await(ctx context.Context, wait time.Duration, begin func() (Look, error)) (bool, error) {
 	select {
 	case s.awaitLock <- struct{}{}:

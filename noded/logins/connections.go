@@ -25,15 +25,18 @@ type login struct {
 	known  knownLogin // what is recorded about the login; zero unless it is identified
 
 	severalMethods bool // true if sshd may have required several authentication methods
-	journaled      bool // true if sshd logs to a journal; a merely suspected key then does not end the login
-	guessed        bool // true if id is based only on file timestamps, and a journal entry is still expected
+	// journaled is true if sshd logs to a journal. The mere suspicion that the login used a revoked key
+	// is then not enough to end the login.
+	journaled bool
+	guessed   bool // true if id is based only on file timestamps, and a journal entry is still expected
 }
 
 // findStartTime returns the start time of the login's oldest sshd process, as time since boot. sshd
 // checks the client's key after that time.
 func (l *login) findStartTime() time.Duration { return l.findOldestProcess().Began }
 
-// findOldestProcess returns the oldest process that serves a login. It lasts as long as the connection.
+// findOldestProcess returns the oldest process that serves a login. That process lasts as long as the
+// connection.
 func (l *login) findOldestProcess() processes.Process {
 	return slices.MinFunc(l.serves, func(a, b processes.Process) int { return cmp.Or(cmp.Compare(a.Began, b.Began), a.PID-b.PID) })
 }
@@ -47,8 +50,8 @@ func (l *login) isServedBy(pid int) bool {
 	return slices.ContainsFunc(l.serves, func(p processes.Process) bool { return p.PID == pid })
 }
 
-// findLogins groups the sshd processes in serve into logins, one for each client connection. It covers
-// every sshd on this machine, whichever port it listens on or has listened on.
+// findLogins groups the given sshd processes into logins, one for each client connection. It covers
+// every sshd on this machine, whichever port that sshd listens on or has listened on.
 func (s *Sessions) findLogins(serve []processes.Process) (found []*login, err error) {
 	if len(serve) == 0 {
 		return nil, nil
@@ -88,9 +91,9 @@ func (s *Sessions) findLogins(serve []processes.Process) (found []*login, err er
 	return found, nil
 }
 
-// findLoginsWithoutTCP returns the logins that did not come over TCP, and the remaining processes of
-// serve. It finds none if several nodes share the machine, because only the local IP address shows
-// which node a login belongs to.
+// findLoginsWithoutTCP searches the given sshd processes for logins that did not come over TCP. It
+// returns these logins and the remaining processes. It finds no logins if several nodes share the
+// machine, because only the local IP address shows which node a login belongs to.
 func (s *Sessions) findLoginsWithoutTCP(serve []processes.Process, hasTCP func(processes.Process) bool) (found []*login, rest []processes.Process) {
 	rest = slices.Clone(serve)
 	for _, p := range serve {
@@ -109,8 +112,9 @@ func (s *Sessions) isForThisNode(c processes.Connection) bool {
 	return len(s.cfg.Local) == 0 || slices.Contains(s.cfg.Local, c.Local.Addr())
 }
 
-// selectIncoming picks the client's connection from links, the sockets of one sshd process, which may
-// also hold forwarded connections. open describes the TCP sockets by their names in /proc.
+// selectIncoming picks the client's connection among the sockets of one sshd process. The process may
+// also hold forwarded connections. The argument links lists the process's sockets by their names in
+// /proc, and the argument open maps such names to TCP sockets.
 //
 // The client's connection is recognized by a local port on which another process listens. If there is
 // no such port, as after a change of sshd's port, selectIncoming returns all connections except those
@@ -183,9 +187,9 @@ func (s *Sessions) listSockets(serve []processes.Process, links map[int][]string
 }
 
 // lookUpLogged is a fast path for listSockets. Instead of listing all sockets, it asks the kernel only
-// for the client connections that the journal has logged for the processes in serve. It returns nil if
-// there are more than a few processes, or if any of them does not hold exactly one of those
-// connections.
+// for the client connections that the journal has logged for the given processes. This works only if
+// there are just a few processes, and each holds exactly one of the logged connections. Otherwise
+// lookUpLogged returns nil.
 func (s *Sessions) lookUpLogged(serve []processes.Process, links map[int][]string) map[string]processes.Connection {
 	const few = 8
 	if len(serve) > few {

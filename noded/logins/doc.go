@@ -2,10 +2,11 @@
 // keys.
 //
 // sshd reads authorized_keys only during authentication, so a session outlives the key that opened it.
-// In this package, a login is a connection to the managed account (normally root) that any sshd on this
-// machine serves, whether or not it has an open channel, and even before sshd has authenticated it. A
-// login is identified once its keys or its authentication method are known. They come from the journal,
-// or from the auth file that sshd writes for each login if ExposeAuthInfo is set. A revocation ends
+// In this package, a login is a connection to the managed account (normally root) through any sshd on
+// this machine. This includes connections without an open channel, and those that sshd has not
+// authenticated yet. A login is identified once its keys or its authentication method are known. This
+// information comes from the journal, or from the auth file that sshd writes for each login if
+// ExposeAuthInfo is set. A revocation ends
 //
 //   - logins made with a revoked key, if the journal (journal.go) or an auth file (authinfo.go)
 //     reveals the key;
@@ -14,9 +15,9 @@
 //   - logins from the addresses of the key's node, unless they are known to have used a
 //     credential that sshd still accepts.
 //
-// Other logins stay open. Report lists them, and shows which are unidentified. For each of those,
-// record.go stores the keys that were revoked while it was open (its "doubts"), so that it can be ended
-// if it later turns out to have used one.
+// Other logins stay open. Report lists them, and shows which are unidentified. For each unidentified
+// login, record.go stores the keys that were revoked while the login was open (its "doubts"). The login
+// is ended if it later turns out to have used one of these keys.
 //
 // # Sweeps
 //
@@ -31,7 +32,7 @@
 //
 // # Crashes
 //
-// A node sweeps before it acknowledges a new map. If those sweeps fail, it saves the pending revocation
-// to a file. It does so before it stores the map, because after a crash it starts with the new map,
-// which does not show who has lost access.
+// A node sweeps before it acknowledges a new map. If those sweeps fail, the node saves the pending
+// revocation to a file before storing the map. After a crash, the node starts with the new map, and
+// that map alone does not show who has lost access.
 package logins

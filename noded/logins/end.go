@@ -21,9 +21,11 @@ import (
 type cause string
 
 const (
-	byKey     cause = "key"      // the login used a revoked key
-	byDoubt   cause = "doubtful" // an auth file that may be the login's has a revoked key, and there is no journal
-	byAddress cause = "address"  // the login comes from the address of a node that lost its authorization
+	byKey cause = "key" // the login used a revoked key
+	// byDoubt means that a revoked key appears in an auth file that may belong to the login. It applies
+	// only if sshd does not log to a journal.
+	byDoubt   cause = "doubtful"
+	byAddress cause = "address" // the login comes from the address of a node that lost its authorization
 )
 
 // verdict is the decision to end a login, with the reason. The zero verdict leaves the login open.
@@ -32,12 +34,12 @@ type verdict struct {
 	key, person string // fingerprint of the revoked key, and the name of its owner
 }
 
-// endRevoked ends the logins in the snapshot v that revoked applies to. If a login stays open although
-// its key is uncertain, the revoked keys are recorded for it, in case it later turns out to have used
-// one.
+// endRevoked applies a revocation to the snapshot v, and ends the affected logins. A login with an
+// uncertain key may stay open. The revoked keys are then recorded for that login, in case it later
+// turns out to have used one of them.
 //
-// It returns the number of logins that need to be checked again: those that it has ended, those that
-// are still exiting, and those whose key sshd may be about to reveal.
+// endRevoked returns the number of logins that need to be checked again: those that it has ended, those
+// that are still exiting, and those whose key sshd may be about to reveal.
 func (s *Sessions) endRevoked(ctx context.Context, revoked revocation, v survey) (found int) {
 	defer s.record.save()
 	defer s.watchUnfinished(v)
@@ -77,9 +79,9 @@ func (s *Sessions) isKeyUncertain(l *login) bool {
 	return l.id.certainty != exact || (s.cfg.Journal != nil && l.logged == nil)
 }
 
-// suspendLogins sends SIGSTOP to the sshd processes of the logins in ending, and returns a fresh
-// process list. Without this, a process that sshd has forked since the snapshot v would survive and
-// keep the connection open, and no journal entry would identify it.
+// suspendLogins sends SIGSTOP to the sshd processes of the logins that are about to be ended, and
+// returns a fresh process list. Without this, a process that sshd has forked since the snapshot v would
+// survive and keep the connection open, and no journal entry would identify that process.
 func (s *Sessions) suspendLogins(v survey, ending map[*login]verdict) []processes.Process {
 	if len(ending) == 0 {
 		return v.list
@@ -100,12 +102,14 @@ func (s *Sessions) suspendLogins(v survey, ending map[*login]verdict) []processe
 
 // revokedKeys are the revoked keys against which one login is checked.
 type revokedKeys struct {
-	all      owners
-	accepted owners // the subset of all that sshd still accepted when the login began
+	all owners
+	// accepted holds only those revoked keys that sshd still accepted when the login began.
+	accepted owners
 }
 
 // listRevokedKeys returns the keys that l must not have used: those revoked by r, and those recorded
-// for l by earlier revocations. A recorded key is left out if now, the current access, allows it again.
+// for l by earlier revocations. A recorded key is left out if it is authorized again. The argument
+// "now" lists the currently authorized keys.
 func (s *Sessions) listRevokedKeys(r revocation, l *login, now Access) revokedKeys {
 	from := l.conn.Remote.Addr()
 	out := revokedKeys{all: s.nameKeys(r.listKeys(from)), accepted: owners{}}
@@ -151,10 +155,12 @@ var (
 	personGrace = grace{5 * time.Second, 500 * time.Millisecond}
 )
 
-// shouldAwaitKey reports whether to postpone the decision about l, because sshd may soon reveal its key
-// in the journal or through the first program that it starts. why is the current reason to end l ("" if
-// none), and now is the time since boot. It returns false for a login that began after sshd started to
-// refuse the revoked keys.
+// shouldAwaitKey reports whether to postpone the decision about the login l, because its key may soon
+// be known. sshd reveals the key in the journal, or through the session's first program. The result is
+// false for a login that began after sshd started to refuse the revoked keys.
+//
+// The argument "why" is the current reason to end l ("" if none), and the argument "now" is the time
+// since boot.
 func (r revocation) shouldAwaitKey(l *login, why cause, now time.Duration) bool {
 	p := nodeGrace
 	isUnaffected := why == "" && (!r.people || l.isIdentified())
@@ -174,10 +180,13 @@ func (r revocation) shouldAwaitKey(l *login, why cause, now time.Duration) bool 
 
 // judgeLogin decides whether l must be ended, and why.
 //
-// A login that used a revoked key is ended, wherever it comes from. Without a journal, so is a login
-// that may have used the key, if it began while sshd accepted that key. A login from a revoked address
-// is ended, too, with two exceptions: it began after sshd started to refuse everything that r revokes,
-// or trusted information shows that sshd still accepts its credentials.
+// A login that used a revoked key is ended, wherever it comes from. If sshd does not log to a journal,
+// it is enough that the login may have used the key, provided that sshd still accepted the key when the
+// login began.
+//
+// A login from a revoked address is ended too, with two exceptions. The login stays open if it began
+// after sshd started to refuse everything that r revokes. It also stays open if trusted information
+// shows that sshd still accepts the login's credentials.
 func (r revocation) judgeLogin(l *login, revoked revokedKeys, now Access) verdict {
 	for _, key := range l.listCertainKeys() {
 		if person, ok := revoked.all[key]; ok {
@@ -202,9 +211,9 @@ func (r revocation) hasAddress(a netip.Addr) bool {
 }
 
 // isStillAccepted reports whether trusted information shows that sshd would accept the login's
-// credentials again under now, the current access. A certificate is treated as accepted, because sshd
-// trusts its CA and no map revokes that. The exception is a certificate for a node's key, which is
-// checked like a plain key.
+// credentials again. The argument "now" lists the currently authorized keys. A certificate is treated
+// as accepted, because sshd trusts the certificate's CA, and no map revokes that trust. The exception
+// is a certificate for a node's key, which is checked like a plain key.
 func (l *login) isStillAccepted(now Access) bool {
 	trusted := l.known.Logged
 	keys := l.known.Keys
@@ -215,8 +224,9 @@ func (l *login) isStillAccepted(now Access) bool {
 		certified = l.auth.own.certified
 	}
 
-	// An idle connection runs no program that refers to an auth file, so use the identity in l.id. That
-	// identity may come from the stored record, in which case the file may be gone.
+	// An idle connection runs no program that refers to an auth file, so use the identity in l.id. The
+	// auth file itself may be gone, because l.id may come from what noded stored about the login
+	// earlier.
 	if !trusted && l.isIdentified() && len(l.auth.files) == 0 {
 		file := cmp.Or(l.auth.assigned, &authFile{})
 		trusted = len(l.id.keys) > 0 || file.plain

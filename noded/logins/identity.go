@@ -13,7 +13,7 @@ type certainty int
 
 const (
 	unidentified certainty = iota // the login may have used any key
-	narrowed                      // the login used no key outside identity.keys
+	narrowed                      // any key that the login used is among identity.keys
 	exact                         // the login used exactly the keys in identity.keys
 )
 
@@ -108,8 +108,8 @@ func listFingerprints(keys []cluster.SSHKey) (list []string) {
 // isIdentified reports whether it is known how the login was authenticated.
 func (l *login) isIdentified() bool { return l.id.certainty == exact && !l.guessed }
 
-// listCertainKeys returns the fingerprints of the keys that l is known to have used, plus those in the
-// auth files that its own programs refer to.
+// listCertainKeys returns the fingerprints of the keys that l is known to have used. They include the
+// keys in any auth file that a program of the login refers to in SSH_USER_AUTH.
 func (l *login) listCertainKeys() []string {
 	keys := listFingerprints(l.auth.keys)
 	if l.logged != nil && l.logged.Key != "" {

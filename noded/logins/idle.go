@@ -21,15 +21,15 @@ const (
 	// file. The kernel measures both in ticks, so the login may appear to be the later one.
 	startSlack = 20 * time.Millisecond
 
-	// usualLogin is the time within which sshd normally writes a login's auth file. If all possible
-	// files were created later, they may be left over from other logins, and the real one may have been
-	// deleted.
+	// usualLogin is the time within which sshd normally writes a login's auth file. Files that were
+	// created later may be left over from other logins. If only such files are found for a login, its
+	// real file may have been deleted.
 	usualLogin = 10 * time.Second
 )
 
-// findPossibleFiles sets auth.possible, the auth files that may belong to a login, for each
-// authenticated login whose own file is unknown. It ignores files created after listed, the time at
-// which the logins were listed.
+// findPossibleFiles determines which auth files may belong to each login, and stores them in
+// auth.possible. It does so only for authenticated logins whose own file is unknown. The last argument
+// is the time at which the logins were listed; files created later are ignored.
 func (s *Sessions) findPossibleFiles(logins []*login, uid int, listed time.Time) {
 	taken := map[fileID]bool{}
 	var idle []*login
@@ -51,8 +51,9 @@ func (s *Sessions) findPossibleFiles(logins []*login, uid int, listed time.Time)
 	assignFiles(idle, candidates)
 }
 
-// selectCandidates returns those of files that sshd may have written for l, oldest first. It skips the
-// files in taken, which belong to other logins, and those created after listed.
+// selectCandidates returns the auth files that sshd may have written for the login l, oldest first. It
+// skips the files of other logins, which are in the argument "taken". It also skips files created after
+// the given time.
 func (l *login) selectCandidates(files []*authFile, taken map[fileID]bool, listed time.Time) []*authFile {
 	began := convertToWallTime(l.findEarliestFileTime())
 	files = slices.DeleteFunc(slices.Clone(files), func(f *authFile) bool {

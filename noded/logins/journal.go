@@ -28,8 +28,9 @@ const (
 	// startup, or the lookup of an overdue entry.
 	backlogWait = 500 * time.Millisecond
 
-	// entrySlack is how much older than its sender a journal entry may appear. journald stamps an entry
-	// with the time at which it woke up, which may be before the entry was sent.
+	// entrySlack is how far a journal entry's timestamp may lie before the start of the process that
+	// sent the entry. journald uses its own wake-up time as the timestamp, and may have woken up before
+	// the entry was sent.
 	entrySlack = time.Second
 
 	// maxReplay limits how far back the journal is read after a downtime of noded. Older logins are not
@@ -44,8 +45,8 @@ const (
 	// so any further entries are forged.
 	maxEntriesPerPID = 8
 
-	// pruneFrom is the lowest threshold, in PIDs, above which loginTable is pruned of exited processes
-	// again.
+	// pruneFrom is the minimum for the threshold that loginTable sets after removing exited processes.
+	// The table removes such processes again when its number of PIDs exceeds the threshold.
 	pruneFrom = 256
 )
 
@@ -68,16 +69,16 @@ func (t *loginTable) noteProgress(until time.Duration) {
 }
 
 // hasPassed reports whether the journal has been read past the point where the entry for l would be. If
-// l has no entry by then, it will not get one: the entry was dropped or vacuumed, or its sshd logs
-// elsewhere.
+// l has no entry by then, it will not get one: the entry was dropped or vacuumed, or the login's sshd
+// logs elsewhere.
 func (t *loginTable) hasPassed(l *login) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.lookedUp[l.name()] || l.findEarliestFileTime()+usualLogin <= t.readUntil+systemd.MeasureSuspension()
 }
 
-// addEntry stores the journal entry e, unless the process that wrote it has exited, that is, e.PID does
-// not exist or belongs to a process that started after e.
+// addEntry stores the journal entry e if the process that wrote the entry still exists. If the process
+// with e.PID is newer than the entry, the PID has been reused, and the entry is ignored.
 func (t *loginTable) addEntry(e systemd.Login) {
 	_, began := t.proc.Stat(e.PID)
 	if began == 0 || isBefore(e, began) {
@@ -103,9 +104,9 @@ func (t *loginTable) pruneEnded() {
 	t.pruneAt = max(pruneFrom, 2*len(t.entries))
 }
 
-// findEntry returns the earliest journal entry that a process of l wrote about its connection, or nil.
-// The earliest is used because a client who is root can forge entries in the name of that process, but
-// only after logging in.
+// findEntry returns the earliest journal entry that a process of l wrote about the login's connection,
+// or nil. Later entries may be forged: once logged in as root, a client can write entries in the name
+// of that process.
 func (t *loginTable) findEntry(l *login) (first *systemd.Login) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -120,8 +121,9 @@ func (t *loginTable) findEntry(l *login) (first *systemd.Login) {
 	return first
 }
 
-// isBefore reports whether the journal entry e predates a process that started at began. It adds the
-// time spent in suspend, which process start times include and journal timestamps do not.
+// isBefore reports whether the journal entry e predates the given start time of a process. Start times
+// include the time for which the machine was suspended, but journal timestamps do not. So isBefore adds
+// that time to the entry's timestamp.
 func isBefore(e systemd.Login, began time.Duration) bool {
 	return e.Monotonic+systemd.MeasureSuspension()+entrySlack < began
 }

@@ -32,9 +32,9 @@ type knownLogin struct {
 	Certified string `json:"certified,omitempty"`
 
 	// Session is the ID of the logind session that the login runs in. The login is considered to have
-	// opened it only if the session began between Earliest and Latest (on CLOCK_MONOTONIC). The ID
-	// alone is not enough: IDs are reused, and the logins of a manually started sshd stay in the
-	// session of the person who started it.
+	// opened the session only if the session began between Earliest and Latest (on CLOCK_MONOTONIC).
+	// The ID alone is not enough, because IDs are reused. Also, if a person starts an sshd by hand, all
+	// logins through that sshd stay in the person's session.
 	Session  string        `json:"session,omitempty"`
 	Earliest time.Duration `json:"earliest_ns,omitempty"`
 	Latest   time.Duration `json:"latest_ns,omitempty"`
@@ -142,8 +142,9 @@ func (r *record) setLogin(name string, k knownLogin) {
 }
 
 // findOpener returns the recorded login that opened the given session, preferring a login whose keys
-// are all known. An unscoped session is matched by client address and port, so several logins can match
-// it; the result then has the keys of all of them.
+// are all known. If the session's processes run outside a session's systemd scope (Unscoped), the
+// session is matched by client address and port. Several logins can then match, and the result has the
+// keys of all these logins.
 func (r *record) findOpener(one systemd.Session) (opener knownLogin, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -77,7 +77,7 @@ type leftovers struct {
 
 // listLeftovers returns the SSH sessions that still have processes although their connection has
 // closed. A session is listed once for each of its keys, and once with an empty key if it may have used
-// an unknown one. If open is true, sessions that are still connected are included.
+// an unknown key. If the argument open is true, sessions that are still connected are included.
 func (s *Sessions) listLeftovers(ctx context.Context, v survey, open bool) (out leftovers) {
 	if s.cfg.NoSystemd {
 		out.unchecked = []unchecked.Check{{Kind: unchecked.Processes, Reason: "systemd does not run", Lasting: unchecked.NoSystemd}}
@@ -113,15 +113,15 @@ func (v survey) isOpen(one systemd.Session) bool {
 	}))
 }
 
-// mayServeOpenLogin reports whether p is an sshd process that serves one of v.logins, or a connection
-// newer than the snapshot v. Being an sshd process is not enough, because those briefly outlive their
-// connection.
+// mayServeOpenLogin reports whether p is an sshd process that serves one of v.logins, or serves a
+// connection newer than the snapshot v. Being an sshd process is not enough, because such a process
+// briefly outlives its connection.
 func (v survey) mayServeOpenLogin(p processes.Process) bool {
 	return p.ServesConnection() && (p.Began >= v.taken || slices.ContainsFunc(v.logins, func(l *login) bool { return l.isServedBy(p.PID) }))
 }
 
-// awaitNoSessions polls the sessions of uid until none matches selected, or until wait has elapsed. It
-// returns the last list, including the sessions that do not match.
+// awaitNoSessions polls the sessions of uid until the given predicate matches none of them, or until
+// the given duration has elapsed. It returns the last list, including the sessions that do not match.
 func (s *Sessions) awaitNoSessions(ctx context.Context, uid int, wait time.Duration, selected func(systemd.Session) bool) ([]systemd.Session, error) {
 	limit, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
@@ -173,8 +173,8 @@ func (s *Sessions) identifySessions(ctx context.Context, v survey, sessions []sy
 			opener, known, err = s.lookUpOpener(ctx, v.sshd, one)
 		}
 
-		// Cache a miss only for a session older than loginWindow. Until then its journal entry may
-		// still arrive.
+		// Cache the fact that no login was found only if the session is older than loginWindow. The
+		// journal entry for a younger session may still arrive.
 		unlogged[id] = !known && (err == nil || s.unlogged[id]) && systemd.ReadMonotonic()-one.Began > loginWindow
 		if !known && one.OfOtherUsers && one.From.IsValid() {
 			// The processes belong to other users, and nothing links them to a login to the managed
@@ -196,7 +196,7 @@ func (s *Sessions) identifySessions(ctx context.Context, v survey, sessions []sy
 	return list, err
 }
 
-// lookUpOpener searches the journal for the login that opened the given session, and adds it to
+// lookUpOpener searches the journal for the login that opened the given session, and adds that login to
 // s.record. ok is false if none is found.
 func (s *Sessions) lookUpOpener(ctx context.Context, d SSHD, one systemd.Session) (k knownLogin, ok bool, err error) {
 	e, ok, err := s.cfg.Logind.FindSessionLogin(ctx, one)
@@ -231,10 +231,10 @@ func describeLeftover(one systemd.Session) rpc.Leftover {
 	return left
 }
 
-// KillLeftovers terminates the processes that sessions opened with req.Keys have left running. It skips
-// Ganeti's processes and those outside a session's systemd scope. The caller must check that the keys
-// are revoked. A dry run also lists the processes of open connections, since it may precede the
-// revocation that closes them.
+// KillLeftovers terminates the processes that closed SSH sessions have left running, if the session was
+// opened with one of req.Keys. It skips Ganeti's processes and those outside a session's systemd scope.
+// The caller must check that the keys are revoked. A dry run also lists the processes of open
+// connections, because the revocation that closes these connections may come after the dry run.
 func (s *Sessions) KillLeftovers(ctx context.Context, req rpc.KillLeftoversRequest) rpc.KillLeftoversReply {
 	ctx = proctable.WithLook(ctx, proctable.BeginFull())
 	out := rpc.KillLeftoversReply{Ended: []rpc.Leftover{}}

@@ -2,13 +2,14 @@ package logins
 
 import "slices"
 
-// matching assigns ExposeAuthInfo files to logins that have no process which refers to their file.
-// Logins and files are represented by indexes.
+// matching assigns ExposeAuthInfo files to logins. It is needed when none of a login's processes refers
+// to the login's file. Logins and files are represented by indexes.
 //
 // Timestamps give each login a set of possible files, and no two logins share a file. For example, if
 // login A can only have file 1, and login B file 1 or 2, then B has file 2. In general this is a
-// maximum matching in a bipartite graph. There may be several, and nothing shows which is the true one.
-// So a file is ruled out for a login only if no maximum matching pairs them.
+// maximum matching in a bipartite graph. There may be several such matchings, and nothing shows which
+// is the true one. So a file remains possible for a login if at least one maximum matching pairs the
+// two.
 type matching struct {
 	candidates [][]int       // for each login, the files that sshd may have written for it
 	wanted     map[int][]int // for each file, the logins that it may belong to
@@ -54,8 +55,8 @@ func (m *matching) isFree(f int) bool {
 }
 
 // findPossible returns the files that are paired with login l in at least one maximum matching. If some
-// maximum matching leaves l without a file, its real file may have been deleted; findPossible then
-// returns all candidates of l, and certain is false.
+// maximum matching leaves l without a file, the login's real file may have been deleted. findPossible
+// then returns all files in m.candidates[l], and false.
 func (m *matching) findPossible(l int) (files []int, certain bool) {
 	available, certain := m.findAvailable(l)
 	if !certain {
@@ -65,8 +66,8 @@ func (m *matching) findPossible(l int) (files []int, certain bool) {
 }
 
 // findAvailable returns the files that can be made free by releasing the file of login l and moving
-// other logins to other files. It returns false if l has no file, or if releasing it would let an
-// unmatched login get one.
+// other logins to other files. It returns false if l has no file, or if releasing that file would let
+// an unmatched login get a file.
 func (m *matching) findAvailable(l int) (map[int]bool, bool) {
 	own, ok := m.file[l]
 	if !ok {

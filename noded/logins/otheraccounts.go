@@ -71,8 +71,9 @@ func (s *Sessions) findLoginsOfOthers(d SSHD, all []processes.Process) map[int][
 			l.serves = []processes.Process{monitor, p}
 		}
 
-		// Any user can imitate sshd's process title. So unless the process is root's, accept it only if
-		// its title shows the account of the user who runs it.
+		// Any user can imitate sshd's process title. So accept the process in only two cases: its owner
+		// is trusted (root or noded's user), or the account in its title is the account that runs the
+		// process.
 		first := l.serves[0]
 		uid, runs := s.proc.User(p.PID)
 		if runs && s.proc.SharesRoot(first) && (s.proc.IsTrusted(first.PID) || hasUserID(first.TitledAccount(), uid)) {

@@ -87,9 +87,9 @@ func (s *Sessions) computeNextPause() time.Duration {
 	return s.choosePause() - time.Since(s.last)
 }
 
-// choosePause returns the interval between sweeps that find no revoked login. The interval is shorter
-// while sshd may have a connection that authenticated with a person's revoked key and may yet become a
-// session. The caller must hold s.mu.
+// choosePause returns the interval between sweeps that find no revoked login. A connection may have
+// authenticated with a person's revoked key, and not have become a session yet. The interval is shorter
+// as long as such a connection may exist. The caller must hold s.mu.
 func (s *Sessions) choosePause() time.Duration {
 	if r := s.pending; r.people && (r.refused == 0 || s.oldest <= r.refused) {
 		return personPause
@@ -97,8 +97,8 @@ func (s *Sessions) choosePause() time.Duration {
 	return sweepPause
 }
 
-// noteOldest records that no SSH connection that may have used a revoked key started before began, a
-// time since boot.
+// noteOldest records a lower bound for the start times of the SSH connections that may have used a
+// revoked key. The argument is a time since boot.
 func (s *Sessions) noteOldest(began time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -13,9 +13,10 @@ import (
 // by the key alone. If sshd does not reveal the key of a session, the session stays open and is
 // reported.
 
-// RevokePeople schedules the termination of people's sessions that old allowed and next does not: those
-// whose key is missing from next, and those from an address that next does not allow for the key. It
-// reports whether this added anything to the pending revocation.
+// RevokePeople schedules the termination of the sessions of people who have lost access. The arguments
+// list the authorized people before and after a change. A session is ended if its key was removed, or
+// if its client address has ceased to be allowed for that key. RevokePeople reports whether it added
+// anything to the pending revocation.
 func (s *Sessions) RevokePeople(old, next []sshkeys.Person) bool {
 	for _, p := range next {
 		s.reinstateKeys(p.Keys)
@@ -45,8 +46,9 @@ func (s *Sessions) rememberOwners(people []sshkeys.Person, revoked []string) {
 	}
 }
 
-// reinstateAddresses relaxes the pending address restrictions for the keys of p, so that sessions from
-// addresses that p may use again are not ended.
+// reinstateAddresses handles a person p who may log in from more addresses again. It relaxes the
+// address restrictions for p's keys in the pending revocation, so that sessions from these addresses
+// stay open.
 func (s *Sessions) reinstateAddresses(p sshkeys.Person) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -97,8 +99,8 @@ func (r *revocation) limit(key string, from []netip.Prefix) {
 	r.Limits[key] = from
 }
 
-// isNarrower reports whether old allows an address that next does not. An empty list allows all
-// addresses.
+// isNarrower reports whether the first list excludes an address that the second list allows. An empty
+// list allows all addresses.
 func isNarrower(next, old []netip.Prefix) bool {
 	if len(next) == 0 || len(old) == 0 {
 		return len(next) > 0

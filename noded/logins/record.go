@@ -49,7 +49,8 @@ func (r *record) findDoubts(connection string) owners {
 	return maps.Clone(r.data.Doubts[connection])
 }
 
-// keepDoubts discards the suspected keys (see addDoubts) of every connection whose name is not in open.
+// keepDoubts forgets which revoked keys a connection may have used (see addDoubts), once the connection
+// has closed. The argument holds the names of the connections that are still open.
 func (r *record) keepDoubts(open map[string]bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -67,8 +68,8 @@ func (r *record) hasDoubts() bool {
 	return len(r.data.Doubts) > 0
 }
 
-// beginAudit makes the auditing of logins start at the time now if this node has never read the
-// journal, so that older logins are not copied to the audit log.
+// beginAudit makes the auditing of logins start at the given time, so that older logins are not copied
+// to the audit log. It does so only when this node reads the journal for the first time.
 func (r *record) beginAudit(now time.Duration) {
 	if !r.found {
 		r.markAudited(now)

@@ -21,9 +21,10 @@ import (
 )
 
 // The record of logins is stored in two files, so that a rollback to an older release loses nothing.
-// Older releases read the main file, and 0.4.0 rejects it if a login has any of the "details" fields
-// Logged, Certified and From. So the main file omits them. The details file, which older releases do
-// not touch, has a complete copy of each login that has details.
+// Older releases read only the main file. Release 0.4.0 rejects that file if a login has any of the
+// fields Logged, Certified and From, called the "details". So the main file omits these fields. The
+// second file, the details file, has a complete copy of each login that has details. Older releases
+// leave that file untouched.
 
 const recordFormat = 1
 
@@ -66,8 +67,9 @@ func (r *record) load() {
 		r.mergeDetails(details.Logins)
 	}
 
-	// Release 0.5.0 writes the details fields into the main file, which 0.4.0 rejects. Move them to the
-	// details file at once, because a rollback may happen before the next login causes a save.
+	// Release 0.5.0 writes the fields Logged, Certified and From into the main file, and release 0.4.0
+	// rejects such a file. Move these fields to the details file at once, because a rollback may happen
+	// before the next login causes a save.
 	r.unsaved = slices.ContainsFunc(slices.Collect(maps.Values(stored.Logins)), knownLogin.hasDetails)
 	r.save()
 }
@@ -87,8 +89,8 @@ func (r *record) readFile(path string) (stored recordFile, found bool) {
 	return stored, found
 }
 
-// mergeDetails completes the logins from the main file with copies, the logins from the details file.
-// Where they conflict, the main file wins, because an older release may have updated it since.
+// mergeDetails completes the logins from the main file with their copies from the details file. If the
+// two files conflict, the main file wins, because an older release may have updated only the main file.
 func (r *record) mergeDetails(copies map[string]knownLogin) {
 	for name, complete := range copies {
 		k, ok := r.data.Logins[name]

@@ -33,8 +33,8 @@ func (s *Sessions) Report(ctx context.Context) rpc.LoginsReport {
 	deadline := time.Now().Add(slack.Add(decisionWait))
 	out := s.makeReport(ctx, deadline)
 	if s.noteUnknown(out) && wake.Pause(ctx, logoutWait, nil) == nil {
-		// A new unidentified item may just be somebody who is logging in or out, so check again after
-		// the delay.
+		// The report has a new connection or session with an unknown key. Somebody may just have been
+		// logging in or out, so check again after the delay.
 		out = s.makeReport(ctx, deadline)
 	}
 	s.mu.Lock()
@@ -63,9 +63,11 @@ func (s *Sessions) noteUnknown(r rpc.LoginsReport) bool {
 	return slices.ContainsFunc(s.unknown, func(name string) bool { return !slices.Contains(earlier, name) })
 }
 
-// countEnded increments the number of connections that were ended because of key, which is a key
-// fingerprint or a node's UUID. It counts conn only once, although a connection may have to be ended
-// twice: a process that sshd forked after the processes were listed can fork another one.
+// countEnded increments the number of connections that were ended because of one revoked key or node.
+// The first argument is the key's fingerprint or the node's UUID.
+//
+// Each connection is counted once, even if it has to be ended twice. That can happen if sshd forks a
+// process after noded has listed the processes, and the new process forks again.
 func (s *Sessions) countEnded(key string, conn processes.Connection) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

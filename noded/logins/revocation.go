@@ -43,9 +43,10 @@ func (r revocation) clone() revocation {
 	return r
 }
 
-// Revoke schedules the termination of the sessions of nodes that are authorized in old but not in next.
-// It also cancels the pending revocation of keys that next authorizes again. It reports whether it
-// added anything to the pending revocation.
+// Revoke schedules the termination of the sessions of nodes that have lost their authorization. The
+// arguments list the authorized nodes before and after a change. Revoke also cancels the pending
+// revocation of keys that are authorized again. It reports whether it added anything to the pending
+// revocation.
 func (s *Sessions) Revoke(old, next []sshkeys.Authorized) bool {
 	for _, a := range next {
 		s.reinstateKeys(a.Keys)
@@ -54,8 +55,9 @@ func (s *Sessions) Revoke(old, next []sshkeys.Authorized) bool {
 	return s.add(findLostAccess(old, next))
 }
 
-// noteFormerNodes records in s.formerNodes the addresses of the nodes that are authorized in old but
-// not in next. It deletes the entries of the nodes that next authorizes.
+// noteFormerNodes records in s.formerNodes the addresses of the nodes that have lost their SSH
+// authorization. It deletes the entries of nodes that are authorized again. The arguments list the
+// authorized nodes before and after a change.
 func (s *Sessions) noteFormerNodes(old, next []sshkeys.Authorized) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -76,8 +78,9 @@ func (s *Sessions) noteFormerNodes(old, next []sshkeys.Authorized) {
 	}
 }
 
-// findFormerNode returns the UUID of the node whose loss of authorization put addr into the pending
-// revocation, or "" if there is none.
+// findFormerNode returns the UUID of the node to which a revoked address belongs. The node must have
+// lost its SSH authorization, and addr must be part of the pending revocation. Otherwise the result is
+// "".
 func (s *Sessions) findFormerNode(addr netip.Addr) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -119,14 +122,15 @@ func (s *Sessions) Expire(list []sshkeys.Authorized, ago time.Duration) {
 	s.Wake()
 }
 
-// findLostAccess returns the node keys and addresses that old authorizes and next does not. It compares
-// keys, not roles: a node that was demoted and promoted again has a new key, so the sessions of its old
-// key are ended. During a key renewal both keys are authorized for a while, so the sessions of the old
-// key stay open.
+// findLostAccess returns the node keys and addresses that lose their authorization in a change. The
+// arguments list the authorized nodes before and after the change. findLostAccess compares keys, not
+// roles: a node that was demoted and promoted again has a new key, so the sessions of its old key are
+// ended. During a key renewal both keys are authorized for a while, so the sessions of the old key stay
+// open.
 //
-// Nodes may share a key. A key is not revoked if a node that remains authorized has it in old or next,
-// because the key does not show whose session it is. The sessions of the node that lost it are
-// recognized by address alone.
+// Nodes may share a key, and such a key does not show which node opened a session. So a key is left out
+// of the result if a node that remains authorized has the key, before or after the change. The sessions
+// of the revoked node are then recognized by address alone.
 func findLostAccess(old, next []sshkeys.Authorized) (r revocation) {
 	after := map[cluster.NodeID]sshkeys.Authorized{}
 	kept := map[string]bool{}

@@ -85,8 +85,8 @@ func indexByPID(logins []*login) map[int]*login {
 }
 
 // recallLogins returns copies of the logins from the previous snapshot that need not be examined again.
-// That is the case if the journal has confirmed a login's key, no revocation affects it, and the same
-// sshd processes still serve it.
+// That is the case if the journal has confirmed a login's key, no revocation affects the login, and the
+// same sshd processes still serve the login.
 func (s *Sessions) recallLogins(list []processes.Process) (recalled []*login) {
 	revoked := s.copyPending()
 	known := indexByPID(s.surveyed)

@@ -59,8 +59,8 @@ type Config struct {
 	Journal   Journal
 	Logind    Logind
 
-	// NoSystemd is true if the node has a machine to itself that does not run systemd, so that the
-	// processes left running by sessions cannot be listed.
+	// NoSystemd is true if the machine does not run systemd. The processes that sessions have left
+	// running then cannot be listed. It is set only if the node has the machine to itself.
 	NoSystemd bool
 
 	settleLimit time.Duration // if nonzero, overrides the constant settleLimit, for tests on busy machines
@@ -78,10 +78,11 @@ type Config struct {
 //  1. Revoke, RevokePeople or Expire adds keys and addresses to s.pending. That resets s.clean and
 //     s.pending.refused, because earlier sweeps prove nothing about the additions.
 //  2. RefusedFor sets s.pending.refused, once sshd accepts none of the revoked keys.
-//  3. s.pending is cleared once refused is set and two consecutive sweeps have found nothing.
+//  3. s.pending is cleared once s.pending.refused is set and two consecutive sweeps have found
+//     nothing.
 //
 // Sweeps run from the first stage on, serialized by s.sweeping. They work on a copy of s.pending, so a
-// new revocation does not wait for a sweep. s.mu may be locked while s.sweeping or s.filing is held,
+// new revocation does not wait for a sweep. s.mu may be locked while s.sweeping or s.saveMu is held,
 // but not the other way round.
 type Sessions struct {
 	cfg       Config
@@ -111,11 +112,12 @@ type Sessions struct {
 	backlogRead func()        // ends the wait for the initial journal query; see awaitBacklog
 
 	identifying sync.Mutex
-	unlogged    map[sessionID]bool // sessions whose login is not in the journal; guarded by identifying
+	// unlogged holds the sessions whose login is not in the journal. It is guarded by s.identifying.
+	unlogged map[sessionID]bool
 
 	saveMu          sync.Mutex
-	savedRevocation revocation // current content of cfg.File; guarded by filing
-	fileUnreadable  bool       // true if cfg.File was unreadable and must be replaced; guarded by filing
+	savedRevocation revocation // current content of cfg.File; guarded by saveMu
+	fileUnreadable  bool       // true if cfg.File was unreadable and must be replaced; guarded by saveMu
 
 	mu            sync.Mutex
 	pending       revocation    // keys and addresses whose logins must be ended
@@ -169,7 +171,7 @@ func newSessions(cfg Config) *Sessions {
 func (s *Sessions) Wake() { wake.Poke(s.wake) }
 
 // Settle repeatedly searches for revoked logins and ends them, until a pass finds none. The node calls
-// it before acknowledging a new map. Only if Settle fails does it save the pending revocation to disk.
+// Settle before acknowledging a new map. Settle saves the pending revocation to disk only on failure.
 // Run makes the remaining passes, in this process or after a restart.
 func (s *Sessions) Settle(ctx context.Context) error {
 	if s.isDone() {
@@ -277,7 +279,8 @@ func (s *Sessions) sweep(ctx context.Context) (found int, err error) {
 
 	found = s.endRevoked(ctx, revoked, v)
 	// Count this sweep toward completing the revocation only if sshd already refused all revoked keys
-	// when it began. Otherwise a new login with such a key may have come after it.
+	// when the sweep began. Otherwise somebody may have logged in with such a key after the sweep
+	// listed the logins.
 	if revoked.refused != 0 && revoked.refused == s.copyPending().refused {
 		s.recordSweep(found)
 	}

@@ -23,9 +23,9 @@ type survey struct {
 	hangups hangups
 }
 
-// takeSurvey lists the current logins and determines how each authenticated. Unless look requests a
-// full scan, it reuses the previous results for logins that are already identified and unchanged. The
-// caller must hold s.sweeping.
+// takeSurvey lists the current logins and determines how each authenticated. Unless the argument look
+// requests a full scan of the processes, takeSurvey reuses the previous results for logins that are
+// already identified and unchanged. The caller must hold s.sweeping.
 func (s *Sessions) takeSurvey(ctx context.Context, look proctable.Look) (v survey, err error) {
 	if v.sshd, err = s.cfg.SSHD(ctx); err != nil {
 		return v, err
@@ -80,8 +80,9 @@ func (s *Sessions) forgetClosed(logins []*login) {
 	s.record.keepDoubts(open)
 }
 
-// findOtherLogins returns the logins to the managed account on other nodes that share this machine.
-// Without them, their auth files in /tmp would appear to be stale files that belong to no login.
+// findOtherLogins returns the logins to the managed account on other nodes that share this machine. If
+// these logins were ignored, their auth files in /tmp would appear to be stale files that belong to no
+// login.
 func (s *Sessions) findOtherLogins(v survey, ours []*login) (others []*login) {
 	if len(s.cfg.Local) == 0 {
 		return nil
@@ -123,8 +124,9 @@ func (s *Sessions) identifyLogins(ctx context.Context, v survey, listed time.Tim
 	}
 }
 
-// findEntries attaches its journal entry to each login in v. It sets guessed on the logins whose entry
-// is still expected, and that neither the record nor an auth file of their own identifies.
+// findEntries attaches the matching journal entry to each login in v. If a login's entry is still
+// expected, it sets the field "guessed". The exceptions are logins that are already stored in s.record,
+// and logins whose own auth file is known.
 func (s *Sessions) findEntries(v survey) {
 	for _, l := range v.logins {
 		l.severalMethods = v.sshd.SeveralMethods
@@ -140,9 +142,9 @@ func (s *Sessions) findEntries(v survey) {
 	}
 }
 
-// recallIdentity returns how l authenticated, preferring the recorded identity to a newly derived one.
-// So the first exact identity survives later changes to the auth files, unless the journal or the
-// session's own file contradicts it.
+// recallIdentity returns how l authenticated. It prefers what noded recorded when it first identified
+// the login, so that later changes to the auth files have no effect. The exception is when the journal
+// or the session's own auth file contradicts the recorded keys.
 func (s *Sessions) recallIdentity(l *login) identity {
 	id := l.deriveIdentity()
 	k, ok := s.record.findLogin(l.name())

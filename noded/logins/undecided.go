@@ -14,9 +14,9 @@ import (
 // Logins in progress
 //
 // On the server, a login is in progress ("undecided") until sshd has authenticated the client. On the
-// client, an ssh process is assumed to have read its configuration as soon as it is visible, and is in
-// progress until it has connected; from then on the server sees it. If the state is unclear, a login is
-// treated as in progress.
+// client, an ssh process is assumed to have read its configuration as soon as the process is visible.
+// Its login is in progress there until ssh has connected. From then on, the server sees the login. If
+// the state is unclear, a login is treated as in progress.
 
 // Undecided returns identifiers for the logins from the given addresses that sshd has neither accepted
 // nor rejected yet. A login's identifier does not change between calls.
@@ -29,8 +29,9 @@ func (s *Sessions) Undecided(ctx context.Context, from []netip.Prefix) (map[stri
 }
 
 // Connecting returns identifiers for the ssh client processes of uid that are not yet connected to any
-// of ports. It omits processes older than loginWindow, which are waiting for another ssh process or for
-// an unresponsive host. It also omits processes in containers, which do not read this machine's files.
+// of the given ports. It omits processes older than loginWindow, because such processes are waiting for
+// another ssh process or for an unresponsive host. It also omits processes in containers, because they
+// do not read this machine's files.
 func (s *Sessions) Connecting(uid int, ports []uint16) (map[string]bool, error) {
 	list, err := s.proc.List("ssh")
 	if err != nil {

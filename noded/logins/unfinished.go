@@ -32,9 +32,10 @@ const (
 // show that sshd has accepted it.
 func (l *login) isUnfinished() bool { return !l.isAuthenticated() && l.logged == nil }
 
-// watchUnfinished keeps the search for revoked logins running for another watchAfter if a login in v
-// may have used a revoked key, and either is still authenticating or lacks a journal entry that is not
-// overdue yet.
+// watchUnfinished keeps the search for revoked logins running for the duration watchAfter, if the key
+// of a suspect login may soon be known. A login in v is suspect if it may have used a revoked key. The
+// key may soon be known in two cases: the login is still authenticating, or its journal entry is
+// missing but not yet overdue.
 func (s *Sessions) watchUnfinished(v survey) {
 	awaitsLookup := func(l *login) bool { return s.awaitsEntry(l) && v.taken-l.findEarliestFileTime() <= entryDelay }
 	if len(s.listUnfinished(v)) > 0 || slices.ContainsFunc(v.logins, awaitsLookup) {
@@ -46,8 +47,9 @@ func (s *Sessions) isWatching() bool {
 	return processes.SinceBoot() < time.Duration(s.watchUntil.Load())
 }
 
-// listUnfinished returns the logins that are still authenticating and that began while sshd accepted
-// keys that have since been revoked. Each item lists those keys in Possible.
+// listUnfinished returns the logins that are still authenticating and may have used a revoked key. Such
+// a login began while sshd still accepted the key. Each item lists the keys in question in its field
+// Possible.
 func (s *Sessions) listUnfinished(v survey) (list []rpc.SSHConnection) {
 	for _, l := range v.logins {
 		if doubts := s.record.findDoubts(l.name()); l.isUnfinished() && len(doubts) > 0 {
@@ -82,8 +84,8 @@ func (s *Sessions) mayBeDecidedSoon(l *login) bool {
 	return (isNew && awaitsMethod) || s.awaitsEntry(l)
 }
 
-// awaitsEntry reports whether l was open during a revocation, and its journal entry, which would show
-// whether it used a revoked key, is still expected.
+// awaitsEntry reports whether the login l was open during a revocation and its journal entry is still
+// expected. The entry would show whether the login used a revoked key.
 func (s *Sessions) awaitsEntry(l *login) bool {
 	return l.guessed && l.isAuthenticated() && len(s.record.findDoubts(l.name())) > 0
 }
