@@ -20,8 +20,8 @@ type Want struct {
 type Act int
 
 // Drop removes the cluster address, and Hold sets or renews it. Keep is for a noded that has just
-// started and cannot tell yet whether this node is still master. It leaves in place the address that
-// the previous process set, which the kernel removes when its lifetime expires.
+// started and cannot tell yet whether this node is still master. Keep leaves the address as the
+// previous noded process set it. The kernel removes the address when the address's lifetime expires.
 const (
 	Drop Act = iota
 	Keep
@@ -67,9 +67,9 @@ type Place struct {
 	Forever bool         // true if the address is permanent, and so was not set by noded
 }
 
-// find searches places for the cluster address m. here is its occurrence on the configured device with
-// a limited lifetime, as noded would set it. elsewhere is any other occurrence. Each is nil if there is
-// none.
+// find searches this machine's addresses for the cluster address m. The first result is an occurrence
+// as noded would set it: on the configured device, and with a limited lifetime. The second result is
+// any other occurrence. Each result is nil if there is no such occurrence.
 func find(places []Place, m cluster.MasterAddress) (here *Place, elsewhere *Place) {
 	for i := range places {
 		p := &places[i]
@@ -84,9 +84,10 @@ func find(places []Place, m cluster.MasterAddress) (here *Place, elsewhere *Plac
 	return here, elsewhere
 }
 
-// prefixFor returns the cluster address m with the prefix length to configure. That is the length in m,
-// unless the device has another address in the same network; then it is /32 or /128. With the network's
-// length, the kernel could treat one address as secondary to the other, and remove both together.
+// prefixFor returns the cluster address m with the prefix length to configure. Normally that is the
+// length in m. If the device has another address in the same network, the length is /32 or /128
+// instead. Otherwise the kernel could treat one of the two addresses as secondary to the other, and
+// remove both together.
 func prefixFor(places []Place, m cluster.MasterAddress) netip.Prefix {
 	network := m.Address.Masked()
 	for _, p := range places {

@@ -20,8 +20,8 @@ type Config struct {
 	Look   func() Want // returns the current input for Decide; required
 	Log    *zap.Logger // nil disables logging
 
-	// Tell is called after noded set or removed the address, but not when the kernel
-	// removed it at the end of its lifetime. It may be nil and must not block.
+	// Tell is called after noded has set or removed the cluster address. It is not called when the
+	// kernel removes an expired address. Tell may be nil and must not block.
 	Tell func(m cluster.MasterAddress, held bool)
 }
 
@@ -213,8 +213,8 @@ func (h *Holder) hold(m cluster.MasterAddress, life time.Duration) (held bool, e
 
 	if h.mine == nil {
 		if err := writeRecord(h.cfg.File, m); err != nil {
-			// Set the address anyway. Without the record, a restarted noded will treat it as somebody
-			// else's until its lifetime expires.
+			// Set the address anyway. Without the file, a restarted noded will assume that somebody
+			// else set the address, until the address expires.
 			h.cfg.Log.Warn("cannot record that this node holds the cluster address", zap.Error(err))
 		}
 		h.mine = &m

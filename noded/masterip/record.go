@@ -17,8 +17,8 @@ import (
 const maxRecord = 4 << 10
 
 // readRecord returns the address that noded has set according to the file at path, or nil if there is
-// no file. If the file is damaged, noded treats every address as somebody else's, and the one that it
-// did set disappears when its lifetime expires.
+// no file. If the file is damaged, noded treats every address as somebody else's. An address that noded
+// did set then stays until the address expires.
 func readRecord(path string) (*cluster.MasterAddress, error) {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
