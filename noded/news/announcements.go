@@ -26,9 +26,10 @@ const (
 	fetchSources    = 4                      // a round asks up to this many candidates, and as many other nodes
 )
 
-// announcements collects gossip about newer maps, which this node may be unable to verify. That happens
-// if it missed a change of the voters; it then still trusts a former voter, and must fetch the maps in
-// between. But anybody with the gossip key can also forge such an announcement.
+// announcements collects gossip about newer maps. This node cannot verify such an announcement if the
+// node has missed a change of the voters. The node then still trusts a former voter, and must fetch the
+// maps that it has missed. But an unverified announcement may also be forged by anybody with the gossip
+// key.
 type announcements struct {
 	news   chan struct{} // signals that an announcement has arrived
 	warned bool          // true if warnOfUnverified has logged; used only by fetchAnnouncedMaps
@@ -37,8 +38,8 @@ type announcements struct {
 	top cluster.Version // newest map version announced since the last popNewest
 }
 
-// noteVersion records that the map version at was announced, and wakes fetchAnnouncedMaps. It does not
-// block.
+// noteVersion records that the given map version was announced, and wakes fetchAnnouncedMaps. It does
+// not block.
 func (r *announcements) noteVersion(at cluster.Version) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -100,8 +101,8 @@ func (f *Feed) fetchAnnouncedMaps(ctx context.Context) error {
 	}
 }
 
-// warnOfUnverified logs a warning that no node has sent the announced map version wanted. It logs once,
-// when pause, the delay between attempts, has reached its maximum.
+// warnOfUnverified logs a warning that no node has sent the announced map version. It logs once, when
+// the delay between attempts (the argument pause) has reached its maximum.
 func (f *Feed) warnOfUnverified(pause time.Duration, wanted cluster.Version) {
 	all := f.computeFetchPause(pause) == pause
 	if all && !f.announcements.warned {
@@ -122,7 +123,8 @@ func (f *Feed) computeFetchPause(last time.Duration) time.Duration {
 	return task.Backoff{First: first, Max: max(first, fetchPauseMax)}.Next(last)
 }
 
-// awaitOtherMap waits up to d for the map in force to differ from held, and reports whether it does.
+// awaitOtherMap waits up to d for another map to replace the given one as the map in force. It reports
+// whether the map was replaced.
 func (f *Feed) awaitOtherMap(ctx context.Context, d time.Duration, held *candmap.Verified) (changed bool, err error) {
 	end := time.Now().Add(d)
 	for {
@@ -138,8 +140,8 @@ func (f *Feed) awaitOtherMap(ctx context.Context, d time.Duration, held *candmap
 	}
 }
 
-// askPeers requests maps from one node after another, until this node has the version wanted or a newer
-// one. A node that lies or does not answer cannot keep the others from being asked.
+// askPeers requests maps from one node after another, until this node has the given map version or a
+// newer one. A node that lies or does not answer cannot keep the others from being asked.
 func (f *Feed) askPeers(ctx context.Context, wanted cluster.Version) {
 	ctx, cancel := context.WithTimeout(ctx, fetchRound)
 	defer cancel()
@@ -164,8 +166,8 @@ func (f *Feed) askPeer(ctx context.Context, node cluster.NodeID) error {
 }
 
 // chooseSources returns the nodes to ask for an announced map: a few random candidates, followed by a
-// few random regular nodes. Candidates come first because they have all earlier maps. The others help
-// if no known candidate answers or has the newest map.
+// few random regular nodes. Candidates come first because they have all earlier maps. The regular nodes
+// help if all known candidates are unresponsive or lack the newest map.
 func (f *Feed) chooseSources() []cluster.NodeID {
 	candidates := f.Sources()
 	rand.Shuffle(len(candidates), func(a, b int) { candidates[a], candidates[b] = candidates[b], candidates[a] })

@@ -16,19 +16,19 @@ import (
 // The master retries its deliveries every few seconds.
 const deliveryTimeout = 15 * time.Second
 
-// awaited is a map that the local administrator has confirmed by its hash, and that Trust is waiting
-// for the master to deliver.
+// awaited describes a map that the method Trust expects the master to send. The local administrator has
+// confirmed this map by its hash.
 //
-// Trust cannot fetch the map itself if all certificates were renewed while this node was offline,
-// because it then cannot authenticate other nodes. The master still knows this node's certificate, and
-// delivers the map. The hash authenticates the map, so any sender is acceptable.
+// If all certificates were renewed while this node was offline, the node cannot authenticate other
+// nodes, so Trust cannot fetch the map. The master still knows this node's certificate, and delivers
+// the map. The hash authenticates the map, so any sender is acceptable.
 type awaited struct {
 	hash cluster.Digest
 	took chan candmap.Ack // receives the acknowledgement when the map is accepted; capacity 1
 }
 
 // expectMap makes Deliver accept the map with the given hash as confirmed by the administrator, until
-// end is called.
+// the returned function is called.
 func (f *Feed) expectMap(hash cluster.Digest) (a *awaited, end func()) {
 	a = &awaited{hash: hash, took: make(chan candmap.Ack, 1)}
 	f.awaited.Store(a)
@@ -49,9 +49,10 @@ func (a *awaited) awaitDelivery(ctx context.Context) (candmap.Ack, bool) {
 	return candmap.Ack{}, false
 }
 
-// takeAwaited reports whether the delivery d contained the map that Trust is waiting for, and that map
-// was accepted. ack and refused are the result of the normal verification of d. If that failed,
-// takeAwaited puts the map in force anyway, since the administrator has confirmed its hash.
+// takeAwaited checks whether the message d contains the map that the method Trust is waiting for. It
+// returns true if that map is present and was accepted. The last two arguments are the result of the
+// normal verification of d. If that verification failed, takeAwaited puts the map in force anyway,
+// since the administrator has confirmed the map's hash.
 func (f *Feed) takeAwaited(ctx context.Context, d *rpc.MapDelivery, ack candmap.Ack, refused error) (candmap.Ack, bool) {
 	a := f.awaited.Load()
 	if a == nil {

@@ -15,15 +15,15 @@ import (
 // pollPause is the minimum delay before other nodes are polled again after an inconclusive poll.
 const pollPause = time.Second
 
-// A node that was out of contact for longer than a lease may have missed the demotion of voters. Their
-// keys can still sign maps and beacons that this node would accept. So it first polls other nodes of
-// its roster for the maps that they hold, and candmap.Poll evaluates the answers.
+// A node that was out of contact for longer than a lease may have missed the demotion of voters. The
+// keys of these former voters can still sign maps and beacons that this node would accept. So the node
+// first asks other nodes in its roster which maps they hold, and candmap.Poll evaluates the answers.
 
 // away holds the state of the polls with which a node confirms maps with other nodes after it has been
 // out of contact (see candmap.Doubt).
 type away struct {
 	pollLock chan struct{} // a lock that serializes polls
-	tried    time.Time     // time of the last inconclusive poll; guarded by turn
+	tried    time.Time     // time of the last inconclusive poll; guarded by pollLock
 	problem  atomic.Pointer[cluster.Error]
 	news     chan struct{} // wakes pullMissing when gossip brings a beacon that needs a poll
 }
@@ -37,9 +37,9 @@ func (f *Feed) Undecided() *cluster.Error {
 	return f.away.problem.Load()
 }
 
-// confirmAfterAbsence polls other nodes if this node has been out of contact (see candmap.Doubt), and adopts
-// the branch of the map history that most of them hold. offered holds the maps of the delivery that
-// caused the call, if any.
+// confirmAfterAbsence polls other nodes if this node has been out of contact (see candmap.Doubt), and
+// adopts the branch of the map history that most of them hold. If the call was caused by maps that
+// another node sent, the argument "offered" holds those maps.
 func (f *Feed) confirmAfterAbsence(ctx context.Context, offered []candmap.Envelope) {
 	before := f.cfg.Keeper.Doubt()
 	if before == candmap.Sure {
@@ -73,7 +73,8 @@ func (f *Feed) confirmAfterAbsence(ctx context.Context, offered []candmap.Envelo
 	f.cfg.Changed()
 }
 
-// askOthers polls other nodes once for the maps that follow held, and applies the majority's result.
+// askOthers polls other nodes once for the maps that follow the map in the given view, and applies the
+// majority's result.
 func (f *Feed) askOthers(ctx context.Context, held *candmap.View, offered []candmap.Envelope) error {
 	answers := f.newPoll(held).askNodes(ctx, offered)
 	for _, maps := range answers.Answers {
@@ -130,8 +131,9 @@ func (f *Feed) deliverMaps(ctx context.Context, maps []candmap.Envelope, docs []
 	return ack, err
 }
 
-// deliverBeacon passes a beacon to the keeper for verification, and reports whether it was new. If this
-// node has been out of contact, it then polls other nodes to confirm its map.
+// deliverBeacon passes a beacon to candmap.Keeper for verification, and reports whether the beacon was
+// new. If this node has been out of contact, deliverBeacon then polls other nodes to confirm this
+// node's map.
 func (f *Feed) deliverBeacon(ctx context.Context, env candmap.Envelope) (news bool, err error) {
 	news, err = f.cfg.Keeper.DeliverBeacon(env)
 	if err == nil && f.cfg.Keeper.Doubt() == candmap.DoubtAll {

@@ -32,10 +32,10 @@ const (
 	chainPages = 64
 )
 
-// keepChain fills the gaps in this node's chain, the stored maps that changed the signing authority
-// (the voters' keys). With a complete chain, this node's map can be verified starting from the map in
-// any backup. It fetches in the background, at startup and whenever the node has skipped a version;
-// nothing waits for it.
+// keepChain fills the gaps in this node's chain. The chain consists of the stored maps that changed the
+// signing authority (the voters' keys). With a complete chain, this node's map can be verified starting
+// from the map in any backup. keepChain fetches the missing maps at startup and whenever the node has
+// skipped a version. It works in the background, and delays nothing else.
 func (f *Feed) keepChain(ctx context.Context) error {
 	var complete cluster.Version // version up to which the chain has no gaps
 	retry := task.Backoff{First: chainPause, Max: time.Hour}
@@ -88,7 +88,8 @@ func (f *Feed) awaitChange(ctx context.Context, limit <-chan time.Time, conditio
 	}
 }
 
-// holdsAllSince reports whether this node has stored every map between the version since and m.
+// holdsAllSince reports whether this node has stored every map between the given version and the map m.
+// It returns false if the two belong to different epochs.
 func (f *Feed) holdsAllSince(since cluster.Version, m *candmap.Map) bool {
 	for m.Epoch == since.Epoch && m.Version > since.Version+1 {
 		env, ok := f.cfg.Keeper.FindMap(m.Previous)
@@ -103,9 +104,8 @@ func (f *Feed) holdsAllSince(since cluster.Version, m *candmap.Map) bool {
 	return m.Epoch == since.Epoch
 }
 
-// fillChain fetches and stores the maps between the versions after and before that changed the signing
-// authority (the voters' keys). It returns true if it succeeded, or if there is no other candidate to
-// ask.
+// fillChain fetches and stores the maps that changed the signing authority (the voters' keys) between
+// the two given versions. It returns true if it succeeded, or if there is no other candidate to ask.
 func (f *Feed) fillChain(ctx context.Context, after, before cluster.Version) bool {
 	sources := f.Sources()
 	for _, from := range sources {
@@ -123,8 +123,8 @@ func (f *Feed) fillChain(ctx context.Context, after, before cluster.Version) boo
 	return len(sources) == 0
 }
 
-// fetchChain requests from one node the maps between the versions after and before that changed the
-// signing authority. It returns at most the newest candmap.MaxChain of them, unverified.
+// fetchChain asks one node for the maps that changed the signing authority (the voters' keys) between
+// the two given versions. It returns at most the newest candmap.MaxChain of these maps, unverified.
 func (f *Feed) fetchChain(ctx context.Context, from cluster.NodeID, after, before cluster.Version) (maps []candmap.Envelope, _ error) {
 	for range chainPages {
 		if err := f.awaitChainTurn(ctx); err != nil {

@@ -43,9 +43,9 @@ func (f *Feed) DeliverBeacon(env candmap.Envelope) (candmap.Ack, error) {
 	return f.cfg.Keeper.Deliver(ctx, nil, nil)
 }
 
-// DeliverFirst starts the lease of a newly installed node, by delivering the map and the beacon from
-// its installation. The map is already on disk, but the time of its verification is not. beacon may be
-// nil.
+// DeliverFirst starts the lease of a newly installed node. It passes the map and the beacon from the
+// node's installation to candmap.Keeper. The map is already on disk, but the disk does not record when
+// the map was verified. The beacon may be nil.
 func (f *Feed) DeliverFirst(ctx context.Context, first candmap.Envelope, beacon *candmap.Envelope) {
 	f.cfg.Keeper.Vouch()
 	_, err := f.cfg.Keeper.Deliver(ctx, []candmap.Envelope{first}, nil)
@@ -73,8 +73,8 @@ func (f *Feed) DeliverRecovered(ctx context.Context, d *rpc.MapDelivery) (candma
 	return ack, nil
 }
 
-// TakeOffered applies the map of a cluster recovery that masterd committed, but that was interrupted
-// before noded got the map.
+// TakeOffered applies the map of an interrupted cluster recovery. masterd had committed the recovery,
+// but noded had not received the new map yet.
 func (f *Feed) TakeOffered(ctx context.Context, d *rpc.MapDelivery) {
 	if _, err := f.cfg.Keeper.Deliver(ctx, d.Maps, d.Docs); err != nil {
 		f.logRefusal(f.cfg.Self, "recovered map", err)

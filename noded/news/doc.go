@@ -9,7 +9,8 @@
 //
 // It does not matter who sends a document, because the keeper (candmap.Keeper, the store of verified
 // maps) verifies each one. A node that was out of contact for longer than a lease also polls other
-// nodes for their maps, because what it receives may have been signed with the keys of former voters.
+// nodes for their maps, because a map that such a node receives may have been signed with the keys of
+// former voters.
 //
 // The package also manages the gossip keys, and the hints: addresses of other nodes that the local
 // administrator has entered.

@@ -34,14 +34,16 @@ type Config struct {
 	// the time.
 	Clocks func() candmap.Clocks
 
-	// Connect returns a client that authenticates other nodes against the map and roster in known.
+	// Connect returns a client that authenticates other nodes against the given map and roster.
 	Connect func(known *candmap.View) (Client, error)
 
 	KeyFile string        // path of the file with the gossip keys
 	Gossip  gossip.Config // addresses, port and network; New fills in the rest
 
 	Changes *wake.Bell // notifies waiters when the map, the roster or their freshness changes
-	Changed func()     // called by the Feed after such a change; must ring Changes
+	// Changed is called by the Feed when the map, the roster or their freshness has changed. It must
+	// call Changes.Ring.
+	Changed func()
 
 	Log *zap.Logger
 }
@@ -64,8 +66,8 @@ type Feed struct {
 	removalLogged atomic.Bool             // true once the removal of this node has been logged
 	awaited       atomic.Pointer[awaited] // map that a call of Trust is waiting for, or nil
 
-	// untrusted is the hash of the last delivered map that was refused for lack of confirmation, which
-	// the local administrator can give with "noded trust".
+	// untrusted is the hash of the last map that this node received but refused for lack of
+	// confirmation. The local administrator can confirm the map with "noded trust".
 	untrusted atomic.Pointer[cluster.Digest]
 }
 

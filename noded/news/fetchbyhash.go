@@ -24,8 +24,8 @@ const (
 )
 
 // mapSearch searches other nodes for the map with a given hash. It finds and authenticates those nodes
-// with the map and roster in known, which may be outdated. So it also asks nodes that are not
-// candidates there: every node serves its maps to the other members.
+// with the map and roster in the field "known". That map may be outdated, so the search is not limited
+// to the map's candidates. Every node serves its maps to the other members.
 type mapSearch struct {
 	hash       cluster.Digest
 	known      *candmap.View
@@ -119,8 +119,8 @@ func (q *mapSearch) askOne(ctx context.Context, n candmap.RosterNode) answer {
 	return a
 }
 
-// searchNode pages through a node's maps after the version since, looking for the wanted hash, and
-// stores the outcome in a.
+// searchNode pages through a node's maps after the given version, looking for the wanted hash, and
+// stores the outcome in the given answer.
 func (q *mapSearch) searchNode(ctx context.Context, node cluster.NodeID, since cluster.Version, a *answer) {
 	for range searchPages {
 		var got rpc.MapPull
@@ -147,9 +147,9 @@ func (q *mapSearch) searchNode(ctx context.Context, node cluster.NodeID, since c
 	}
 }
 
-// lastVersion returns the version of the last of maps, for use as a paging cursor. It returns zero if
-// maps is empty, or if that map is malformed or not signed by its own voters. Passing this check does
-// not make the map trusted.
+// lastVersion returns the version of the last map in the list, for use as a paging cursor. It returns
+// zero if the list is empty, or if the last map is malformed or not signed by its own voters. Passing
+// this check does not make the map trusted.
 func lastVersion(maps []candmap.Envelope) cluster.Version {
 	if len(maps) == 0 {
 		return cluster.Version{}
@@ -189,8 +189,8 @@ func (q *mapSearch) verifyMap(ctx context.Context, node cluster.NodeID, env cand
 	return &foundMap{env: env, docs: docs}, nil
 }
 
-// fetchRoster returns all documents of the roster whose index has the digest want. It fetches from node
-// only those that the known roster lacks.
+// fetchRoster returns all documents of a roster. The given digest identifies the roster's index
+// document. Documents are taken from q.known where possible, and otherwise fetched from the given node.
 func (q *mapSearch) fetchRoster(ctx context.Context, node cluster.NodeID, want cluster.Digest) ([][]byte, error) {
 	var docs [][]byte
 	get := func(d cluster.Digest) error {

@@ -210,9 +210,10 @@ func (f *Feed) askKeys(ctx context.Context) error {
 	return f.KeepGossipKeys(&reply)
 }
 
-// Revoked is called when the view changes from old to next. If a node was removed or the cluster was
-// recovered, it notifies the loop that updates the gossip key, since an outsider may know that key. If
-// next skips a map version, it also schedules a check for a fork.
+// Revoked is called with the previous and the new view (map and roster) after each change. If a node
+// was removed or the cluster was recovered, an outsider may know the gossip key. Revoked then notifies
+// the loop that updates that key. If the new view skips a map version, Revoked also schedules a check
+// for a fork in the map history.
 func (f *Feed) Revoked(old, next *candmap.View) {
 	f.noteSkip(old.Map, next.Map)
 	recovered := old.Map != nil && next.Map != nil && next.Map.Epoch > old.Map.Epoch

@@ -25,9 +25,10 @@ const (
 	keylessPause = 3 * time.Second
 )
 
-// noteUnknownKey handles a gossip message that this node cannot decrypt. It triggers a pull of maps,
-// because this node may have missed all maps that list a new key. It ignores senders whose address is
-// not in the roster, such as removed nodes that still use the old key.
+// noteUnknownKey handles a gossip message that this node cannot decrypt. The gossip key may have been
+// replaced, and this node may have missed all maps that list the new key. So noteUnknownKey triggers a
+// pull of maps. It ignores senders whose address is not in the roster, such as removed nodes that still
+// use the old key.
 func (f *Feed) noteUnknownKey(from netip.Addr) {
 	isSender := func(n candmap.RosterNode) bool { return slices.Contains(n.Addresses, from) }
 	if r := f.cfg.Keeper.View().Roster; r != nil && slices.ContainsFunc(r.Nodes(), isSender) {
@@ -80,8 +81,9 @@ func (f *Feed) awaitKeyFault(ctx context.Context) bool {
 }
 
 // pullFromNext pulls maps from the first node that answers, and returns that node's ID, or zero if none
-// does. It tries the candidates in map order, starting after last (the previous source), and then a few
-// other nodes. It skips last, which might be withholding maps.
+// does. It tries the candidates in map order, starting after the previous source (the argument "last"),
+// and then a few other nodes. It skips the previous source, because that node might be withholding
+// maps.
 func (f *Feed) pullFromNext(ctx context.Context, last cluster.NodeID) (answered cluster.NodeID) {
 	ctx, cancel := context.WithTimeout(ctx, fetchRound)
 	defer cancel()

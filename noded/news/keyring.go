@@ -52,7 +52,8 @@ func digestsOf(keys []cluster.Secret) (out []cluster.Digest) {
 
 func (r *keyring) listDigests() []cluster.Digest { return digestsOf(*r.held.Load()) }
 
-// chooseKeys returns the keys in known whose digests are in wanted, in the order of wanted.
+// chooseKeys returns the keys that have the given digests, in the order of the digests. It looks for
+// the keys in its second argument.
 func chooseKeys(wanted []cluster.Digest, known []cluster.Secret) (keys []cluster.Secret) {
 	for _, d := range wanted {
 		i := slices.Index(digestsOf(known), d)
@@ -63,9 +64,10 @@ func chooseKeys(wanted []cluster.Digest, known []cluster.Secret) (keys []cluster
 	return keys
 }
 
-// selectKeys switches to the gossip keys that the roster lists, and takes them from this node's current
-// keys and from the master's reply. one and all are the single key and the key list in that reply. A
-// master below feature level 3 sends only the single key, which is adopted if the roster lists none.
+// selectKeys switches to the gossip keys that the roster lists. It looks for these keys among this
+// node's current keys and in a reply from the master. The two arguments are the single key and the list
+// of keys in that reply. A master below feature level 3 sends only the single key. That key is adopted
+// if the roster lists no gossip keys.
 func (r *keyring) selectKeys(one []byte, all [][]byte) error {
 	r.changeMu.Lock()
 	defer r.changeMu.Unlock()

@@ -43,8 +43,9 @@ func (f *Feed) correctLearnedTime(ctx context.Context) error {
 	}
 }
 
-// seemsLate reports whether the newest beacon or map seemed older on arrival than skew between the
-// voters' clocks can explain. Its age is measured with this node's estimate of the voters' time.
+// seemsLate reports whether the newest beacon or map seems to have arrived late. That is the case if
+// the message's age on arrival is more than differences between the voters' clocks can explain. The age
+// is measured with this node's estimate of the voters' time.
 func (f *Feed) seemsLate() bool {
 	held := f.cfg.Keeper.View().Map
 	lease := f.cfg.Keeper.Lease()
@@ -57,9 +58,10 @@ func (f *Feed) seemsLate() bool {
 	return heard && arrived.Sub(lease.Last()) > min(held.Lease()/4, clocks.MaxAllowance)
 }
 
-// askVotersForTime asks the voters for their current time, and lowers this node's estimate of it to the
-// earliest time that a majority of them has not passed. Each answer is treated as if given when the
-// request was sent, so delaying an answer cannot lower the estimate further.
+// askVotersForTime asks the voters for their current time, and lowers this node's estimate of the
+// voters' time. It sorts the answers, earliest first, and uses the answer that completes a majority of
+// the voters. Each answer is treated as if given when the request was sent, so delaying an answer
+// cannot lower the estimate further.
 func (f *Feed) askVotersForTime(ctx context.Context) {
 	ctx, cancel := slack.WithTimeout(ctx, timeQueryTimeout)
 	defer cancel()
@@ -92,9 +94,9 @@ func (f *Feed) askVotersForTime(ctx context.Context) {
 	}
 }
 
-// fetchOrigin asks voter for its current time, and returns the latest time on that voter's clock at
-// which this machine can have booted. held is this node's map. fetchOrigin fails unless the voter
-// authenticates with its pinned key and has the same map.
+// fetchOrigin asks a voter for the current time. From the answer, it computes the latest possible boot
+// time of this machine, on the voter's clock. The argument "held" is this node's map. fetchOrigin fails
+// unless the voter authenticates with its pinned key and has the same map.
 func (f *Feed) fetchOrigin(ctx context.Context, voter cluster.NodeID, held *candmap.Verified) (time.Time, error) {
 	sent := f.cfg.Clocks().Boot
 	var h rpc.HealthReply

@@ -22,8 +22,8 @@ const (
 	// node meanwhile.
 	pollTimeout = 1500 * time.Millisecond
 
-	// maxPolledNodes is the maximum number of nodes that one poll asks. A poll grows toward it if nodes do
-	// not answer, or if too few of them have a newer map.
+	// maxPolledNodes is the maximum number of nodes that one poll asks. A poll adds nodes up to this
+	// limit if some do not answer, or if too few have a newer map.
 	maxPolledNodes = 64
 
 	// Once one node has reported a newer map, the poll asks further nodes until pollVotes of them have
@@ -64,8 +64,8 @@ func (f *Feed) newPoll(held *candmap.View) *poll {
 }
 
 // askNodes runs the poll and returns its answers. It queries candmap.PollSize nodes concurrently, and
-// one more for each that fails. If no answer arrives for hedgeDelay, it returns if it has a quorum,
-// and otherwise queries further nodes.
+// one more for each that fails. If no answer arrives for the duration hedgeDelay, askNodes checks
+// whether a quorum has answered. If so, it returns; otherwise it queries further nodes.
 func (p *poll) askNodes(ctx context.Context, offered []candmap.Envelope) *candmap.Poll {
 	var all task.Fanout
 	defer all.Wait()
@@ -149,9 +149,10 @@ func (p *poll) buildResult(offered []candmap.Envelope) *candmap.Poll {
 	return r
 }
 
-// countLost returns how many of p.nodes are former candidates that a cluster recovery replaced. They
-// are left out when the quorum is computed, which could otherwise be unreachable: they may be the
-// majority, and the maps that remove them may come after the change of voters that needs the quorum.
+// countLost returns how many of p.nodes are former candidates that a cluster recovery replaced. These
+// nodes are left out when the poll's quorum is computed. They may be the majority of the roster, so
+// counting them could make the quorum unreachable. Waiting for their removal does not help: before this
+// node accepts the maps that remove them, it may need the quorum to confirm a change of voters.
 func (p *poll) countLost() (lost int) {
 	before := p.findMapBeforeRecovery()
 	if before == nil {
@@ -183,8 +184,9 @@ func (p *poll) findMapBeforeRecovery() *candmap.Map {
 		}
 
 		if m.Epoch < first.Epoch {
-			// Prefer the map directly before the recovery. The chain has only the maps that changed the
-			// authority, and so lacks non-voting candidates that were added later.
+			// Prefer the map directly before the recovery. The stored chain has only the maps that
+			// changed the signing authority (the voters' keys). So m may lack non-voting candidates
+			// that were added later.
 			if last, ok := keeper.FindMap(first.Previous); ok {
 				m, _ = candmap.DecodeMap(last.Payload)
 			}

@@ -59,9 +59,9 @@ func (f *Feed) pullMissing(ctx context.Context) error {
 	}
 }
 
-// chooseIdleTime returns how long the pull loop may sleep when nothing is missing. If this node was out
-// of contact and too few nodes have confirmed its map since, it first polls them again, and returns a
-// shorter time if that does not help.
+// chooseIdleTime returns how long the pull loop may sleep when nothing is missing. After this node was
+// out of contact, other nodes must confirm its map. If too few have done so, chooseIdleTime first polls
+// them again. It returns a shorter time if the map is still unconfirmed.
 func (f *Feed) chooseIdleTime(ctx context.Context) time.Duration {
 	f.confirmAfterAbsence(ctx, nil)
 	if f.cfg.Keeper.Doubt() != candmap.Sure {
@@ -79,8 +79,8 @@ func (f *Feed) pullLimit(answered bool) time.Duration {
 	return maxPullDelay
 }
 
-// lacksData reports whether this node needs to pull: a newer map is known to exist, its map is stale,
-// or its roster is incomplete. It returns false if the node has no map at all.
+// lacksData reports whether this node needs to pull: a newer map is known to exist, this node's map is
+// stale, or this node's roster is incomplete. It returns false if the node has no map at all.
 func (f *Feed) lacksData() bool {
 	_, behind := f.cfg.Keeper.Behind()
 	v := f.cfg.Keeper.View()
@@ -124,11 +124,11 @@ func (f *Feed) pullRound(ctx context.Context) (answered bool) {
 
 // pullFromNormalNodes lets a candidate pull from regular nodes when no other candidate answers. It
 // covers two cases:
-//   - The candidate's roster is incomplete. The master may have died after delivering it only to
+//   - The candidate's roster is incomplete. The master may have died after sending the roster only to
 //     regular nodes. The next election may depend on the roster, because a voter that has missed
-//     a certificate renewal must get it from a candidate.
-//   - This is the only candidate. If it was reverted to a snapshot, only regular nodes have the
-//     newer map.
+//     a certificate renewal must get the roster from a candidate.
+//   - This is the only candidate. If its machine was reverted to a snapshot, only regular nodes
+//     have the newer map.
 func (f *Feed) pullFromNormalNodes(ctx context.Context) {
 	isOnlyCandidate := len(f.Sources()) == 0
 	isEnough := func() bool {
@@ -142,8 +142,9 @@ func (f *Feed) pullFromNormalNodes(ctx context.Context) {
 	askInTurn(ctx, f.chooseNormalNodes(), f.askPeer, func(error) bool { return isEnough() })
 }
 
-// askInTurn calls ask for one node after another, until enough returns true for a result or all calls
-// have returned. If no result arrives within hedgeDelay, it starts the next call concurrently.
+// askInTurn runs the callback "ask" for one node after another. It stops when the callback "enough"
+// accepts a result, or when all calls have returned. If no result arrives within hedgeDelay, askInTurn
+// starts the next call concurrently.
 func askInTurn[T any](ctx context.Context, nodes []cluster.NodeID, ask func(context.Context, cluster.NodeID) T, enough func(T) bool) {
 	answers := make(chan T, len(nodes))
 	var all task.Fanout
@@ -197,8 +198,8 @@ func (f *Feed) pullSince() cluster.Version {
 	return since
 }
 
-// Take applies the maps and the beacon in got, which the node from has sent, and then fetches any
-// missing roster documents from that node.
+// Take applies the maps and the beacon that the given node has sent, and then fetches any missing
+// roster documents from that node.
 func (f *Feed) Take(ctx context.Context, from cluster.NodeID, got *rpc.MapPull) {
 	ack, err := f.deliverMaps(ctx, got.Maps, nil)
 	f.logRefusal(from, "map", err)

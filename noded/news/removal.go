@@ -26,10 +26,10 @@ func (f *Feed) noteRefusal(ctx context.Context, from cluster.NodeID, err error) 
 	return fmt.Errorf("%w: %w", ErrRemoved, err)
 }
 
-// confirmRemoval reports whether the candidate from, which has rejected this node as unknown, really
-// has a roster from which this node was removed. A candidate with an older map may simply not know this
-// node yet, so its version is checked. It may also have caught up since the rejection, so the request
-// is then repeated.
+// confirmRemoval is called when a candidate has rejected this node as unknown. It reports whether this
+// node was really removed from the candidate's roster. A candidate with an older map may simply not
+// know this node yet, so confirmRemoval checks the candidate's map version. The candidate may also have
+// caught up since the rejection, so confirmRemoval then checks that a new request is rejected too.
 func (f *Feed) confirmRemoval(ctx context.Context, from cluster.NodeID) bool {
 	var h rpc.HealthReply
 	if f.callNoded(ctx, from, rpc.MethodHealth, "", &h) != nil || !f.mayBeRemovedAt(h.Version) {
@@ -40,8 +40,8 @@ func (f *Feed) confirmRemoval(ctx context.Context, from cluster.NodeID) bool {
 }
 
 // mayBeRemovedAt reports whether the map with the given version could have removed this node. Any newer
-// map could. So could the map in force, if it does not list this node as a candidate and its roster is
-// still missing, because nobody sends the roster to a removed node.
+// map could. So could the map in force while its roster is missing, because nobody sends the roster to
+// a removed node. The exception is when the map in force lists this node as a candidate.
 func (f *Feed) mayBeRemovedAt(version cluster.Version) bool {
 	v := f.cfg.Keeper.View()
 	return version.Newer(v.At()) || (version == v.At() && !v.Complete() && !f.isCandidate())

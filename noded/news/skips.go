@@ -52,8 +52,9 @@ func (f *Feed) checkSkips(ctx context.Context) error {
 	}
 }
 
-// checkSuccessor looks for the map that directly follows left, locally and then on the candidates, and
-// checks it for a fork. It returns false if no candidate answered, so that a retry is worthwhile.
+// checkSuccessor looks for the direct successor of the given map, locally and then on the candidates.
+// It uses the successor to check whether the map history has forked. It returns false if no candidate
+// answered, so that a retry is worthwhile.
 func (f *Feed) checkSuccessor(ctx context.Context, left *candmap.Verified) (isDone bool) {
 	if f.judgeSuccessor(ctx, left, f.findSuccessor(left.At())) || f.awaitChainTurn(ctx) != nil {
 		return true
@@ -69,8 +70,9 @@ func (f *Feed) checkSuccessor(ctx context.Context, left *candmap.Verified) (isDo
 	return isDone
 }
 
-// judgeSuccessor reports whether answer is a single, validly signed map with the version after left. If
-// that map does not descend from left, the history has forked, and the keeper records that.
+// judgeSuccessor reports whether the answer consists of one validly signed map whose version directly
+// follows that of the argument "left". If the newer map does not descend from the older one, the
+// history has forked, and candmap.Keeper records the fork.
 func (f *Feed) judgeSuccessor(ctx context.Context, left *candmap.Verified, answer []candmap.Envelope) bool {
 	if len(answer) != 1 {
 		return false

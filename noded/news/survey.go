@@ -57,8 +57,8 @@ func (f *Feed) askEach(ctx context.Context, nodes []candmap.RosterNode) []rpc.Re
 	})
 }
 
-// askMap stores the map version of node in a, and fetches the node's map if it is newer than this
-// node's.
+// askMap asks another node for its map version, and stores the version in a.Version. If the other node
+// has a newer map than this node, askMap fetches that map.
 func (f *Feed) askMap(ctx context.Context, node cluster.NodeID, a *rpc.RecoverNode) error {
 	var h rpc.HealthReply
 	if err := f.callNoded(ctx, node, rpc.MethodHealth, "", &h); err != nil {

@@ -46,8 +46,8 @@ func (f *Feed) Trust(ctx context.Context, hash cluster.Digest) (reply rpc.TrustR
 	return reply, err
 }
 
-// mayExist reports whether err, the error of a search for a map, leaves open that the map exists,
-// because nodes could not be reached or authenticated.
+// mayExist reports whether a map may exist although the search for the map failed with err. That is the
+// case if nodes could not be reached or authenticated.
 func mayExist(err error) bool {
 	switch cluster.CodeOf(err) {
 	case cluster.CodeIdentityMismatch, cluster.CodeUnavailable:
@@ -62,9 +62,9 @@ func needsTrust(code cluster.Code) bool {
 	return code == cluster.CodeTrustExpired || code == cluster.CodeMapUnconfirmed
 }
 
-// wasDelivered reports whether hash identifies the last delivered map that this node refused for lack
-// of confirmation. Such a map is worth waiting for even if no node offers it: all nodes may have
-// refused it, and the master repeats the delivery.
+// wasDelivered reports whether the hash identifies the last map that this node received but refused for
+// lack of confirmation. Such a map is worth waiting for even if no node offers it. All nodes may have
+// refused the map, and the master will send it again.
 func (f *Feed) wasDelivered(hash cluster.Digest) bool {
 	last := f.untrusted.Load()
 	return last != nil && *last == hash
@@ -174,9 +174,9 @@ const freshHashHint = "the hash changes with every new map, so first repeat the 
 const rejoinHint = "take this node out and back in: gnt-node remove NAME on the master (not if this " +
 	"machine is a copy of a node that runs), noded leave --yes here, and noded join - with a new join token"
 
-// newMapSearch prepares a search for the map with the given hash. known is used to find and
-// authenticate other nodes; it is the view in force, or what could be read from a damaged disk. A map
-// older than newest is refused.
+// newMapSearch prepares a search for the map with the given hash. The given view is used to find and
+// authenticate other nodes. It holds the map and roster in force, or what could be read from a damaged
+// disk. A map older than the given version is refused.
 func (f *Feed) newMapSearch(hash cluster.Digest, known *candmap.View, newest cluster.Version) (*mapSearch, error) {
 	client, err := f.cfg.Connect(known)
 	if err != nil {
