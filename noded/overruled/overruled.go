@@ -1,7 +1,8 @@
-// Package overruled detects when a cluster recovery has overruled this node's map. A map is overruled
-// if the recovery continued from an older map without knowing of it, and so may have undone its
-// revocations. The package reports that until the local administrator confirms the map in force, and
-// keeps the overruled map as proof for the master.
+// Package overruled detects when a cluster recovery has overruled this node's map. A recovery may
+// continue from an older map than the one that this node holds. The node's map is then called
+// overruled, and the revocations in that map may have been undone. The package reports this problem
+// until the local administrator confirms the map in force. It also keeps the overruled map as proof for
+// the master.
 package overruled
 
 import (
@@ -55,8 +56,9 @@ type Record struct {
 // New returns a Record for this node. It reads cfg.File on first use.
 func New(cfg Config) *Record { return &Record{cfg: cfg} }
 
-// Follow is called when the view changes from old to next. If next comes from a cluster recovery (it
-// has a higher epoch), Follow keeps old, to check later whether the recovery overruled it.
+// Follow is called with the previous and the new view (map and roster) after each change. If the new
+// map has a higher epoch, it comes from a cluster recovery. Follow then keeps the previous view, to
+// check later whether the recovery continued from an older map than this node had.
 func (l *Record) Follow(old, next *candmap.View) {
 	if old.Map != nil && next.Map != nil && next.Map.Epoch > old.Map.Epoch {
 		l.before.Store(old)
@@ -64,8 +66,8 @@ func (l *Record) Follow(old, next *candmap.View) {
 	}
 }
 
-// Get returns a summary of the map that this node held and that a cluster recovery did not know of, or
-// nil if there is none.
+// Get returns a summary of this node's overruled map, or nil if there is none. A map is overruled if a
+// cluster recovery continued from an older map.
 func (l *Record) Get() *rpc.Overruled {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -111,9 +113,10 @@ func (l *Record) Save() {
 	l.cfg.Log.Warn("a recovery did not know the newest map of this node", zap.Stringer("knew", found), zap.Error(err))
 }
 
-// wasOverruled reports whether held is newer than the map from which a cluster recovery continued. The
-// first map of the next epoch identifies that starting point by its hash. If the starting point is
-// stored here, a mere change of master or voters is ignored.
+// wasOverruled reports whether this node's earlier map (the argument "held") is newer than the map from
+// which a cluster recovery continued. The first map of the next epoch identifies that starting point by
+// its hash. If the starting point is stored on this node, the two maps must also differ in more than
+// the master and the voters.
 func (l *Record) wasOverruled(held *candmap.Verified, now *candmap.View) bool {
 	var first *candmap.Map
 	for _, env := range append(l.cfg.Keeper.Chain(), now.Map.Envelope) {
@@ -140,10 +143,10 @@ func (l *Record) wasOverruled(held *candmap.Verified, now *candmap.View) bool {
 	return held.Version >= first.Version
 }
 
-// hasAdminChanges reports whether held differs from the stored map since in more than the master and the
-// voters. Those two are ignored because they change without an administrator, for example when the
-// other candidates are switched on again after a recovery and elect a master. It returns true on any
-// error.
+// hasAdminChanges reports whether the two given maps differ in more than the master and the voters. The
+// first map is read from the store. The master and the voters are ignored because they change without
+// an administrator, for example when the other candidates are switched on again after a recovery and
+// elect a master. hasAdminChanges returns true on any error.
 func (l *Record) hasAdminChanges(since candmap.Link, held *candmap.Verified) bool {
 	env, err := l.cfg.Store.Link(since)
 	if err != nil {

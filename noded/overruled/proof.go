@@ -22,9 +22,9 @@ import (
 // and roster.
 const maxProof = 64 << 20
 
-// proofKeeper holds the map that a recovery has overruled, with its signatures and its roster.
-// candmap.Keeper discards them, but the master needs them to find out which revoked access the recovery
-// has restored.
+// proofKeeper holds this node's earlier map if a cluster recovery continued from an older one. It
+// includes the map's signatures and roster. candmap.Keeper discards this data, but the master needs the
+// data to find out which revoked access the recovery has restored.
 type proofKeeper struct {
 	pending atomic.Pointer[candmap.View] // view held just before a recovery; nil once SaveProof has evaluated it
 
@@ -36,8 +36,8 @@ type proofKeeper struct {
 // Config.File, because earlier releases reject unknown fields there.
 func (l *Record) proofFile() string { return strings.TrimSuffix(l.cfg.File, ".json") + "-proof.json" }
 
-// SaveProof writes the map that a recovery has overruled, if any, to disk. It must be called before the
-// keeper replaces its own copy of that map on disk.
+// SaveProof writes this node's earlier map to disk if a cluster recovery continued from an older one.
+// It must be called before candmap.Keeper replaces its own copy of the node's earlier map on disk.
 func (l *Record) SaveProof() {
 	p := &l.proof
 	p.mu.Lock()
@@ -93,9 +93,10 @@ func (l *Record) loadProof() (proof rpc.OverruledProof, err error) {
 // with its signatures and roster.
 func (l *Record) ServeProof(context.Context, *rpc.Request) (any, error) { return l.loadProof() }
 
-// ServeClaim implements rpc.MethodOverruled. It returns the version and hash of the newest map that a
-// recovery has overruled. It checks Get as well as the stored proof, because earlier releases recorded
-// such a map without a proof.
+// ServeClaim implements rpc.MethodOverruled. It returns the version and hash of the newest overruled
+// map. A map is overruled if a cluster recovery continued from an older map. ServeClaim checks the
+// summary from Get as well as the stored copy of the map, because earlier releases saved only the
+// summary.
 func (l *Record) ServeClaim(context.Context, *rpc.Request) (any, error) {
 	claim := rpc.OverruledClaim{Epoch: l.cfg.Keeper.View().At().Epoch}
 	proof, err := l.loadProof()
