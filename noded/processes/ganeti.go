@@ -12,10 +12,11 @@ import (
 
 // Recognizing Ganeti's processes
 //
-// Ganeti starts its daemons over ssh, so they and the instances (virtual machines) that they start run
-// in the systemd scope of an SSH session. They are services of the machine, whoever opened that
-// session. Instances detach from ganeti-noded and outlive it, so ancestry is not enough: each kind of
-// process is recognized by its PID file, executable or root directory, and never by its name.
+// Ganeti starts its daemons over ssh, and the daemons start instances (virtual machines). So both run
+// in the systemd scope of an SSH session. Nevertheless, they are services of the machine, whoever
+// opened that session. Instances detach from ganeti-noded and outlive it, so ancestry is not enough:
+// each kind of process is recognized by its PID file, executable or root directory, and never by its
+// name.
 
 const (
 	ganetiNoded   = "/usr/sbin/ganeti-noded"
@@ -55,8 +56,9 @@ var ganetiPrograms = sync.OnceValue(func() []programRule {
 	}
 })
 
-// OmitGaneti returns the list without Ganeti's daemons and instances, and without their
-// descendants. It omits nothing unless Ganeti is installed below root, which is "/" except in tests.
+// OmitGaneti returns the list without Ganeti's daemons and instances, and without their descendants. It
+// does so only if Ganeti is installed below the given root directory. That directory is "/" except in
+// tests.
 func (d Dir) OmitGaneti(root string, list []Process) []Process {
 	root = strings.TrimSuffix(root, "/")
 	if _, err := os.Lstat(root + ganetiNoded); err != nil || len(list) == 0 {

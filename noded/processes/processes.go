@@ -50,7 +50,7 @@ type Process struct {
 
 func (p Process) catches(s syscall.Signal) bool { return p.caught&(1<<(s-1)) != 0 }
 
-// List returns the processes whose name (comm) is program, or all processes if program is "".
+// List returns the processes with the given program name (comm), or all processes if that name is "".
 func (d Dir) List(program string) ([]Process, error) {
 	all, err := d.IDs()
 	if err != nil {

@@ -43,8 +43,8 @@ func diagListeners() (list []Listener, err error) {
 	return list, err
 }
 
-// askDiag queries sock_diag for the TCP sockets whose state is in the bit mask states. If remote is not
-// 0, it asks only for those with that remote port.
+// askDiag queries sock_diag for the TCP sockets whose state is in the given bit mask. If a nonzero
+// remote port is given, askDiag asks only for sockets with that port.
 func askDiag(states uint32, remote uint16) (list []socket, err error) {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, unix.NETLINK_SOCK_DIAG)
 	if err != nil {

@@ -63,8 +63,8 @@ func (d Dir) isScript(p Process) bool {
 	return err == nil && !strings.Contains(filepath.Base(exe), "sshd")
 }
 
-// acceptsConnections reports whether p is an sshd listener, or a child that a listener has just forked
-// for a connection and that still looks like it.
+// acceptsConnections reports whether p is an sshd listener. It also returns true for a child that was
+// just forked for a connection, as long as the child still looks like the listener.
 func (p Process) acceptsConnections() bool {
 	return p.BelongsToSSHD() && ((p.catches(syscall.SIGHUP) && p.catches(syscall.SIGCHLD)) || strings.Contains(p.Title, "[listener]"))
 }
@@ -75,9 +75,9 @@ func (p Process) ServesConnection() bool { return p.BelongsToSSHD() && !p.accept
 // ServesChannels reports whether the process serves the sessions and forwardings of a
 // connection, even if there are none. It proves that sshd has authenticated the client.
 func (p Process) ServesChannels() bool {
-	// Rule out a newly forked child of the listener by its title. It resets the inherited signal
-	// handlers one by one, SIGCHLD last, so for a moment it has the same handlers as a process that
-	// serves channels.
+	// Use the process title to rule out a newly forked child of the listener. Such a child resets the
+	// inherited signal handlers one by one, SIGCHLD last, so for a moment it has the same handlers as a
+	// process that serves channels.
 	state, ok := ServedBy(p.Title)
 	if !p.ServesConnection() || state == "[accepted]" || strings.HasPrefix(p.Title, "sshd-auth: ") {
 		return false

@@ -64,8 +64,8 @@ func (d Dir) ServesWithoutTCP(p Process) bool {
 		}
 	}
 
-	// Read the process again. In the meantime it or its parent may have exited, or it may have been a
-	// script that has executed "sshd -T".
+	// Read the process again, because it or its parent may have exited in the meantime. The process may
+	// also be a script that has replaced itself with "sshd -T".
 	now := d.Describe(p.ID)
 	return now.ServesConnection() && now.Parent == p.Parent && (IsSSHD(now.Title) || now.ServesChannels())
 }

@@ -84,8 +84,8 @@ func (d Dir) surveySSHD(list []Process, open []Connection) sshdSurvey {
 
 	for _, p := range list {
 		serves := p.ServesConnection()
-		// The sockets of the child that serves the channels may be unreadable, so treat those of its
-		// parent, sshd's monitor, as authenticated too.
+		// Treat a process as authenticated if it serves SSH channels, or if its child does. The parent
+		// (sshd's monitor) is included because the child's sockets may be unreadable.
 		authenticated := p.ServesChannels() || slices.ContainsFunc(list, func(c Process) bool { return c.Parent == p.PID && c.ServesChannels() })
 		known := slices.ContainsFunc(list, func(m Process) bool { return m.PID == p.Parent && m.ServesConnection() })
 
