@@ -15,7 +15,8 @@ import (
 )
 
 // probeOwnSSHD checks that this machine's sshd refuses unauthorized keys. It offers a newly generated
-// key, and then those keys of the candidates in req.KeysOf that the map does not authorize.
+// key. Then it offers the keys of the candidates in req.KeysOf, except the keys that the map
+// authorizes.
 func (r *Reach) probeOwnSSHD(ctx context.Context, req rpc.OwnSSHDProbe) *rpc.OwnSSHDResult {
 	v := r.cfg.View()
 	if v.Map == nil || v.Roster == nil || v.Roster.Node(r.cfg.Self.Node) == nil {

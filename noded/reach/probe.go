@@ -22,8 +22,8 @@ const probesAtOnce = 8
 const probeTimeout = 5 * time.Second
 
 // ServeLogins handles a request to test SSH logins from this node. It logs in to each target with this
-// node's keys, as root's ssh would. "gnt-cluster verify" uses it to check that a command can run there,
-// or that it cannot if the map forbids such logins.
+// node's keys, as root's ssh would. "gnt-cluster verify" uses the request to check that a command can
+// run on each target. If the map forbids such logins, verify checks instead that they are refused.
 func (r *Reach) ServeLogins(ctx context.Context, q *rpc.Request) (any, error) {
 	var req rpc.SSHProbeRequest
 	if err := q.Decode(&req); err != nil {
@@ -60,9 +60,9 @@ func (r *Reach) ServeLogins(ctx context.Context, q *rpc.Request) (any, error) {
 	return rpc.SSHProbeReply{Results: results}, nil
 }
 
-// ServeForbidden handles a request to attempt RPC calls and SSH logins that other nodes, and this
-// node's own sshd, must refuse, and returns the outcomes. The addresses and keys of the targets come
-// from this node's roster, not from the request.
+// ServeForbidden handles a request to test that forbidden access is refused. It attempts RPC calls and
+// SSH logins to other nodes, and logins to this node's own sshd, and returns the outcomes. The
+// addresses and keys of the targets come from this node's roster, not from the request.
 func (r *Reach) ServeForbidden(ctx context.Context, q *rpc.Request) (any, error) {
 	var req rpc.ProbeRequest
 	if err := q.Decode(&req); err != nil {
@@ -97,9 +97,9 @@ func (r *Reach) ServeForbidden(ctx context.Context, q *rpc.Request) (any, error)
 	return reply, stranger.Close()
 }
 
-// probeMasterd returns the reason why the masterd on node id does not answer, or "" if it does. client
-// must have no connection to it yet, because a firewall may pass established connections while it
-// blocks new ones.
+// probeMasterd returns the reason why the masterd on the given node does not answer, or "" if it does.
+// The client must not be connected to that masterd yet, because a firewall may pass established
+// connections while it blocks new ones.
 func probeMasterd(ctx context.Context, client *rpc.Client, id cluster.NodeID) string {
 	ctx, cancel := slack.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -111,9 +111,9 @@ func probeMasterd(ctx context.Context, client *rpc.Client, id cluster.NodeID) st
 	return sshprobe.OneLine(err)
 }
 
-// probeCall tries to read the state of node id without authorization: once with this node's identity
-// certificate, and once with stranger, a client without a certificate. It returns the result codes, and
-// discards any state that it receives.
+// probeCall tries to read the state of the given node without authorization: once with this node's
+// identity certificate, and once with the given client, which has no certificate. It returns the result
+// codes, and discards any state that it receives.
 func (r *Reach) probeCall(ctx context.Context, stranger *rpc.Client, id cluster.NodeID) rpc.ProbedCall {
 	ctx, cancel := slack.WithTimeout(ctx, probeTimeout)
 	defer cancel()

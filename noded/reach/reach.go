@@ -1,5 +1,5 @@
-// Package reach determines how ssh on this node connects to other nodes. For "gnt-cluster verify", it
-// also tests that they grant this node the access that it should have, and refuse the rest.
+// Package reach determines how ssh on this node connects to other nodes. For "gnt-cluster verify", the
+// package also tests that other nodes give this node exactly the intended access.
 //
 // It takes names, addresses and host keys from the roster alone.
 package reach
@@ -38,7 +38,9 @@ type Config struct {
 type Reach struct {
 	cfg       Config
 	strangers sshprobe.Strangers
-	forbidden sshprobe.Strangers // tracks test logins with this node's own keys, which must be refused
+	// forbidden tracks test logins with this node's own keys, made while the map forbids such logins.
+	// The targets must refuse them.
+	forbidden sshprobe.Strangers
 	plainSSH  sshprobe.Client
 }
 

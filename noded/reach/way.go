@@ -17,7 +17,8 @@ import (
 )
 
 // hostsFile is the name of a private known_hosts file with the host keys of all nodes. It exists for
-// "gnt-cluster ssh", which does not rely on root's known_hosts because others may have changed that.
+// "gnt-cluster ssh". That command does not rely on root's known_hosts, because others may have changed
+// root's file.
 const hostsFile = "ssh_known_hosts"
 
 // Way returns the parameters that ssh needs to log in to a node. ref is the node's name, the first
@@ -100,8 +101,8 @@ func (r *Reach) Problems(ctx context.Context) []string {
 	}
 
 	account, err := r.cfg.SSHD.Account()
-	// Skip the check if the SSH account is not the user that runs noded. No ssh setting helps with such
-	// a shared account, and "gnt-cluster verify" warns about it.
+	// Skip the check if the SSH account is a shared account, that is, a user other than the one that
+	// runs noded. No ssh setting helps in that case, and "gnt-cluster verify" warns about the account.
 	if err != nil || account.UID != os.Geteuid() {
 		return nil
 	}
