@@ -28,9 +28,10 @@ const (
 	maxCopies   = 64
 )
 
-// KeyCopies searches the directories where root usually keeps private keys for copies of the private
-// keys that match the public keys in keys. It skips the directory except, where this node keeps its own
-// key. cut lists the directories that had too many files to be searched completely.
+// KeyCopies searches for copies of the private halves of the given public keys. It looks in the
+// directories where root usually keeps private keys. The argument "except" is the directory of this
+// node's own key, and is skipped. The second result lists the directories that had too many files to be
+// searched completely.
 func KeyCopies(at paths.Layout, home, except string, keys []cluster.SSHKey) (out []rpc.KeyCopy, cut []string) {
 	out = []rpc.KeyCopy{}
 	if len(keys) == 0 {
@@ -121,8 +122,8 @@ func privateKeyIn(path string, buf []byte) (cluster.SSHKey, bool) {
 	return parsePublicHalf(text)
 }
 
-// findKeyIn returns the public key from keys whose private key is in the file at path, or false if
-// there is none. buf is scratch space.
+// findKeyIn reports whether a file contains the private half of one of the given public keys, and
+// returns that public key. buf is scratch space.
 func findKeyIn(path string, buf []byte, keys []cluster.SSHKey) (cluster.SSHKey, bool) {
 	text := readKeyFile(path, buf)
 	defer clear(text)
@@ -144,10 +145,10 @@ func readKeyFile(path string, buf []byte) []byte {
 	return text
 }
 
-// mayHoldKey is a quick filter that returns false if the private key in text certainly matches none of
-// keys. It avoids parsing, which takes milliseconds for RSA, and most machines have an RSA host key.
-// The filter works for OpenSSH's format and PKCS #1, which contain the public value verbatim. Other
-// formats may not contain it, so they always pass.
+// mayHoldKey is a quick filter that returns false if a private key file certainly matches none of the
+// given public keys. It avoids parsing, which takes milliseconds for RSA, and most machines have an RSA
+// host key. The filter works for OpenSSH's format and PKCS #1, which contain the public value verbatim.
+// Other formats may lack that value, so they always pass.
 func mayHoldKey(text []byte, keys []cluster.SSHKey) bool {
 	block, _ := pem.Decode(text)
 	if block == nil {
@@ -169,8 +170,8 @@ func cutPublicValue(k cluster.SSHKey) (value []byte) {
 	return value
 }
 
-// parsePublicHalf returns the public key for the private key in text. For OpenSSH's format, this works
-// even if the private key is encrypted.
+// parsePublicHalf returns the public key for the given content of a private key file. For OpenSSH's
+// format, this works even if the private key is encrypted.
 func parsePublicHalf(text []byte) (cluster.SSHKey, bool) {
 	if signer, err := ssh.ParsePrivateKey(text); err == nil {
 		return cluster.SSHKey{Type: signer.PublicKey().Type(), Blob: signer.PublicKey().Marshal()}, true

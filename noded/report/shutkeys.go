@@ -23,10 +23,10 @@ type keyLine struct {
 	expiresAt time.Time // expiry time; zero if the line never expires
 }
 
-// ShutKeys finds the keys in wanted that sshd refuses although they are in authorized_keys, because
-// each of their lines has expired or does not allow the address of the key's node. texts are the
-// contents of all key files that sshd reads. Keys without any line are left out, because the node's
-// state report covers them.
+// ShutKeys finds those of the given node keys that sshd refuses although they are in authorized_keys. A
+// key is refused if each of its lines has expired or excludes the node's address. The first argument
+// holds the contents of all key files that sshd reads. Keys without any line are left out, because the
+// node's state report covers them.
 func ShutKeys(texts [][]byte, wanted []sshkeys.Authorized, now time.Time) (shut []rpc.ShutKey) {
 	var all []keyLine
 	for _, text := range texts {
@@ -50,8 +50,8 @@ func ShutKeys(texts [][]byte, wanted []sshkeys.Authorized, now time.Time) (shut 
 	return shut
 }
 
-// refusedBy returns the reason why none of lines, the authorized_keys lines of one key, allows a login
-// from the given address. It returns "" if a line allows it.
+// refusedBy takes the authorized_keys lines of one key, and returns the reason why they refuse a login
+// from the given address. It returns "" if any line allows the login.
 func refusedBy(lines []keyLine, from netip.Addr, now time.Time) (why string) {
 	for _, l := range lines {
 		switch {
@@ -88,8 +88,8 @@ func fromMatches(list string, a netip.Addr) bool {
 	return found
 }
 
-// parseKeyLines parses the lines of an authorized_keys file that contain the base64 text of a key in
-// wanted. It skips the other lines without decoding them, since there may be 100,000.
+// parseKeyLines parses the lines of an authorized_keys file that contain the base64 text of one of the
+// given keys. It skips the other lines without decoding them, since there may be 100,000.
 func parseKeyLines(text []byte, wanted []sshkeys.Authorized) (all []keyLine) {
 	var encoded [][]byte
 	for _, a := range wanted {
