@@ -161,8 +161,8 @@ func (k *Keys) sweep(ctx context.Context) bool {
 // retire destroys this node's SSH keys that the map has stopped listing, and reports whether it
 // succeeded.
 func (k *Keys) retire(ctx context.Context, v *candmap.View) bool {
-	// Keys that were never listed are destroyed if they predate this cutoff. Leave it zero if the map
-	// is stale, because a newer map may list them.
+	// A key that no map has listed is destroyed if it predates this cutoff. Leave the cutoff zero if
+	// the map is stale, because a newer map may list the key.
 	var before time.Time
 	if k.cfg.Fresh() {
 		before = k.cfg.Now().Add(-strayAge)
@@ -193,10 +193,10 @@ func (k *Keys) completeFiles() bool {
 	return err == nil
 }
 
-// hasLost reports whether this node was demoted and may still have its candidate keys. A candidate
-// certificate on a node that v does not list as a candidate proves a demotion, because masterd installs
-// one only while the map lists the node. Keys without a certificate prove nothing: they may belong to a
-// promotion in progress.
+// hasLost reports whether this node was demoted and may still have its candidate keys. masterd installs
+// a candidate certificate only while the map lists the node as a candidate. So if the certificate
+// exists and v does not list the node as a candidate, the node was demoted. Keys without a certificate
+// prove nothing: they may belong to a promotion in progress.
 func (k *Keys) hasLost(v *candmap.View) bool {
 	return !k.cfg.Identity.Candidate(v) && (k.lost.Load() || atomicfile.Exists(k.cfg.Certificate))
 }
@@ -219,7 +219,8 @@ func (k *Keys) hasStrays() bool {
 	}
 }
 
-// allBefore reports whether this node has candidate keys, and none of them was changed after limit.
+// allBefore reports whether this node has candidate keys, and all of them have been unchanged since the
+// given time.
 func (k *Keys) allBefore(limit time.Time) bool {
 	found := false
 	for _, h := range k.cfg.SSH.Held() {

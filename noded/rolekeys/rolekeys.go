@@ -207,9 +207,9 @@ func (k *Keys) request(r rpc.LocalKeysRequest) rpc.LocalKeysRequest {
 	return r
 }
 
-// wantsSSH reports whether this node needs an SSH key. That depends on the next map, so the master
-// specifies it in r. Older masters do not; the answer is then whether any candidate in the current map
-// has an SSH key.
+// wantsSSH reports whether this node needs an SSH key. The answer depends on the next map, so the
+// master includes the answer in the request r. Older masters omit it. The node then needs a key if any
+// candidate in the current map has one.
 func (k *Keys) wantsSSH(r rpc.KeyCreateRequest) bool {
 	if r.SSHSetup != nil {
 		return *r.SSHSetup
@@ -218,9 +218,9 @@ func (k *Keys) wantsSSH(r rpc.KeyCreateRequest) bool {
 	return v.Map != nil && slices.ContainsFunc(v.Map.Candidates, func(c candmap.Candidate) bool { return len(c.SSH) > 0 })
 }
 
-// createSSH provides the SSH key that o requests, and adds its public key to the reply keys. If o
-// requests the cluster's shared key and this node lacks it, createSSH instead adds a recipient key, to
-// which the master must encrypt the shared key.
+// createSSH provides the SSH key that o requests, and adds the public key to the reply (the first
+// argument). If o requests the cluster's shared key and this node lacks that key, createSSH instead
+// adds a recipient key, to which the master must encrypt the shared key.
 func (k *Keys) createSSH(keys *rpc.CandidateKeys, o *rpc.SSHKeyOrder, d *rootkey.Draft) error {
 	id := k.cfg.Identity
 	if o == nil {
