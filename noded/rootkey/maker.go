@@ -15,9 +15,9 @@ type Draft struct {
 }
 
 // maker generates keys in the background, one at a time. An RSA key takes seconds, and one of 8192 bits
-// up to a minute. An RPC handler must stay cancelable during that time, because a new map is accepted
-// only when the calls of revoked peers have returned. If a call is canceled, the next one picks up the
-// key.
+// up to a minute. An RPC handler must stay cancelable during that time: if a new map revokes the
+// caller, this node accepts the map only after the handler has returned. If a call is canceled, the
+// next call picks up the key.
 type maker struct {
 	mu      sync.Mutex
 	spec    cluster.SSHKeySpec
@@ -82,8 +82,8 @@ func (m *maker) busy() bool {
 	}
 }
 
-// result returns the outcome of the latest key generation. ok is false if that is still running, was
-// for a different spec, or its key has already been taken.
+// result returns the outcome of the latest key generation. ok is false if the generation is still
+// running or was for a different kind of key. It is also false once the key is in use (see markTaken).
 func (m *maker) result(spec cluster.SSHKeySpec) (d *Draft, ok bool, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

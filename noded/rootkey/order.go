@@ -30,9 +30,9 @@ func (s *Set) Prepare(ctx context.Context, o *rpc.SSHKeyOrder, node cluster.Node
 	return s.made.make(ctx, o.SSHKeySpec, node)
 }
 
-// Order ensures that the set has a key that satisfies the master's request o, and returns its public
-// key. d is the result of Prepare, and listed holds the keys that the map lists for this node.
-// Repeating a request changes nothing.
+// Order ensures that the set has a key that satisfies the master's request o, and returns the public
+// key. d is the result of Prepare, and the argument "listed" holds the keys that the map lists for this
+// node. Repeating a request changes nothing.
 //
 // The request may be for a key that nodes share. If this node does not have it yet, Order returns a
 // recipient key instead. The master then encrypts the shared key to that recipient, and repeats the
@@ -67,8 +67,8 @@ func (s *Set) Order(o rpc.SSHKeyOrder, c sshkeys.SealContext, listed []cluster.S
 
 	err = s.store(text, o.Storage, c.Node)
 	list, lookErr := s.readKeys()
-	// Never hand out the draft again if the key may have been stored, even if only some of its files
-	// were written.
+	// Never hand out the pregenerated key d again if it may have been stored, even if only some of its
+	// files were written.
 	if lookErr != nil || holdsKey(list, *key) {
 		s.made.markTaken(d)
 	}
@@ -112,8 +112,9 @@ func (s *Set) unseal(o rpc.SSHKeyOrder, c sshkeys.SealContext) (cluster.Secret, 
 	return s.recipient.Open(o.Sealed.Sealed, c)
 }
 
-// makeRoom makes room for one more key, since the set holds at most two. If list is full, it destroys a
-// key that the map does not list (one that is not in listed), or else the older key.
+// makeRoom makes room for one more key, since the set holds at most two. If the set is full, makeRoom
+// destroys one key: preferably a key that is missing from the map, or else the older key. The first
+// argument holds the keys in the set, and the second holds this node's keys in the map.
 func (s *Set) makeRoom(list []Key, listed []cluster.SSHKey, node cluster.NodeID) error {
 	if len(list) < 2 {
 		return nil

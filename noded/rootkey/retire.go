@@ -10,9 +10,11 @@ import (
 // inMemoryName is the placeholder for an in-memory key in a list of destroyed files.
 const inMemoryName = "ssh key in memory"
 
-// Retire destroys the keys that the map once listed for this node and that are missing from listed, the
-// map's current keys. A key that the map has never listed may be about to be listed. So it is kept,
-// unless a newer listed key has replaced it or it predates the cutoff before.
+// Retire destroys the keys that the map has stopped listing for this node. The first argument holds the
+// keys that the map currently lists.
+//
+// A key that has never been in the map may be about to be added, so Retire normally keeps it. Such a
+// key is destroyed only if a newer key in the map has replaced it, or if it predates the given time.
 func (s *Set) Retire(listed []cluster.SSHKey, node cluster.NodeID, before time.Time) (removed []string, problems []error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -26,8 +28,8 @@ func (s *Set) Retire(listed []cluster.SSHKey, node cluster.NodeID, before time.T
 		return nil, []error{err}
 	}
 
-	// The first key has been replaced if the second is listed and is newer. The list is sorted by age
-	// only among keys in the same storage (file or memory).
+	// The first key has been replaced if the second key is newer and is in the map. The keys are sorted
+	// by age only among keys in the same storage (file or memory).
 	replaced := len(list) == 2 && list[0].Storage() == list[1].Storage() && slices.ContainsFunc(listed, list[1].Public.Equal)
 	gone := func(k Key) bool {
 		first := string(k.Public.Blob) == string(list[0].Public.Blob)

@@ -142,9 +142,9 @@ func (s *Set) inMemory() []Key {
 	return slices.Clone(s.memory)
 }
 
-// Newest returns the public key of the newest held key that is in listed, or of any held key if none
-// is. present is true if there is any key, if a key file exists but is unusable, or if the directory
-// cannot be read.
+// Newest returns the public half of this node's newest key among the given ones. If the node holds none
+// of them, Newest returns any key that the node does hold. The second result is true if the node has
+// any key, if a key file exists but is unusable, or if the directory cannot be read.
 func (s *Set) Newest(listed []cluster.SSHKey) (key *cluster.SSHKey, present bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -159,7 +159,7 @@ func (s *Set) Newest(listed []cluster.SSHKey) (key *cluster.SSHKey, present bool
 	return key, present
 }
 
-// Signers returns signers for all keys, with the keys in listed first.
+// Signers returns signers for all keys. The signers for the given public keys come first.
 func (s *Set) Signers(listed []cluster.SSHKey) []ssh.Signer {
 	var first, last []ssh.Signer
 	for _, k := range s.refresh() {
@@ -172,9 +172,9 @@ func (s *Set) Signers(listed []cluster.SSHKey) []ssh.Signer {
 	return append(first, last...)
 }
 
-// Identities returns the identity files that ssh needs to use the keys in listed, newest first. For an
-// in-memory key, the file holds only the public key, and agent is the path of the agent's socket. agent
-// is "" if all private keys are in files.
+// Identities returns the identity files that ssh needs to use the given keys, newest first. For an
+// in-memory key, the file holds only the public key, and the second result is the path of the SSH
+// agent's socket. That path is "" if all private keys are in files.
 func (s *Set) Identities(node cluster.NodeID, listed []cluster.SSHKey) (files []string, agent string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
