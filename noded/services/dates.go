@@ -34,9 +34,10 @@ func (p *pair) checkDates(now time.Time) error {
 	return nil
 }
 
-// checkFresh rejects a newly issued certificate that is already due for renewal. Unless urgent is true
-// (a service is waiting for files), it also rejects one that is past half of its lifetime. Otherwise a
-// node whose clock is ahead would renew certificates and reload services over and over.
+// checkFresh rejects a newly issued certificate that is already due for renewal. It also rejects a
+// certificate that is past half of its lifetime, unless a service is waiting for files (the argument
+// urgent). Without these checks, a node whose clock is ahead would renew certificates and reload
+// services over and over.
 func (p *pair) checkFresh(now time.Time, urgent bool) error {
 	issued := p.cert.NotBefore.Add(grants.Backdate)
 	isHalfOver := now.Sub(issued) > p.cert.NotAfter.Sub(now)
@@ -46,9 +47,10 @@ func (p *pair) checkFresh(now time.Time, urgent bool) error {
 	return nil
 }
 
-// markPostdated wraps errDates into err, the error of a certificate request, if a grant in due has an
-// installed certificate that is not valid yet. That makes Run retry after each beacon, since the master
-// replaces such a certificate as soon as the clocks agree.
+// markPostdated takes the error of a certificate request for the given grants. If one of their
+// installed certificates is not valid yet, it adds errDates to the error. errDates makes Run retry
+// after each beacon. That is worthwhile because the master replaces such a certificate as soon as the
+// master's clock and this node's clock agree.
 func (f *Follower) markPostdated(err error, due []*grants.Item) error {
 	now := f.cfg.Now()
 	for _, i := range due {

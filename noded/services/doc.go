@@ -2,19 +2,21 @@
 // renewed certificates, secrets and plain files.
 //
 // The roster contains two hashes: one of this node's list of grants, and one of the trust data that all
-// nodes share (the service CAs' root certificates and revocations). A [Follower] fetches both from the
-// master, checks them against the hashes, and updates the files. Each update pass first removes the
-// grants that the node has lost and replaces the certificate revocation lists (CRLs). Then it adds what
-// is new. If the roster gives the node no grants, the Follower removes all files without contacting the
-// master. If the master is down, the files stay as they are, and work until they expire.
+// nodes share (the service CAs' root certificates and revocations). A [Follower] fetches the list and
+// the trust data from the master, checks them against the hashes, and updates the files. Each update
+// pass first removes the grants that the node has lost and replaces the certificate revocation lists
+// (CRLs). Then it adds what is new. If the roster gives the node no grants, the Follower removes all
+// files without contacting the master. If the master is down, the files stay as they are, and work
+// until they expire.
 //
 // The private keys for new certificates stay in memory until the certificates arrive. If a reply is
 // lost, the Follower repeats the same request, and the master gives the same answer. If noded exits
-// before that, the next request has new keys. So no key is stored outside the grants' directories, at
-// the price of issuing the certificates again after a crash.
+// before the certificates arrive, the next request has new keys. So no key is stored outside the
+// grants' directories, at the price of issuing the certificates again after a crash.
 //
 // A report lists the root certificates on disk, and the systemd units that have not loaded their files.
-// A unit that a grant restarts is not restarted if only a CRL has changed.
+// A grant can ask for its unit to be restarted when the files change, but a new CRL alone causes no
+// restart.
 //
 // All methods of a Follower may be called concurrently.
 package services

@@ -48,13 +48,15 @@ type Config struct {
 	Master Master
 	Note   string      // path of the state file that records the installed grants
 	Want   func() Want // returns what the map in force specifies for this node's grants
-	News   *wake.Bell  // rings when the result of Want may have changed; may lag behind Look
-	Now    func() time.Time
-	Log    *zap.Logger
-	Audit  *audit.Log
+	// News signals that the result of the function Want may have changed. The signal may come later
+	// than the call of Follower.Look for the same change.
+	News  *wake.Bell
+	Now   func() time.Time
+	Log   *zap.Logger
+	Audit *audit.Log
 
-	// Tracker restarts systemd units. If it is nil, units are only reloaded, and those that need a
-	// restart are reported as failed.
+	// Tracker restarts systemd units. If Tracker is nil, units can only be reloaded. A unit that needs
+	// a restart is then reported as failed.
 	Tracker Tracker
 }
 
@@ -64,9 +66,9 @@ type Follower struct {
 	cfg  Config
 	look wake.Bell // rung by Look when the result of cfg.Want may have changed
 
-	// disk keeps the removal of all grants from racing with writes. Lose holds the write lock. Code
-	// that writes a single grant holds the read lock, and checks under it that the map still requires
-	// those files.
+	// disk is a lock that keeps the removal of all grants from racing with writes. The method Lose
+	// holds the write lock. Code that writes a single grant holds the read lock, and checks under that
+	// lock that the map still requires those files.
 	disk sync.RWMutex
 
 	mend    chan chan<- error // repair requests from Mend to Run, each with a channel for the result
@@ -179,16 +181,17 @@ func (f *Follower) Run(ctx context.Context) error {
 	}
 }
 
-// waitForNextUpdate waits between two updates of the grants' files: for the duration d, until the grants in the map
-// differ from was, or until Mend is called. changed is true if the map or a clock change calls for an
-// update with a fresh backoff.
+// waitForNextUpdate waits between two updates of the grants' files. It returns after the duration d,
+// when the grants in the map change, or when Mend is called. The argument "was" describes the grants
+// before the wait. The first result is true if the map or a clock change calls for an update with a
+// fresh backoff.
 //
 // A new master, or a new certificate of this node, ends the wait only if a service lacks something.
 // Otherwise all nodes would request their renewals at once when the master returns.
 //
-// Each beacon also wakes rest. It then returns if the wall clock was set back from latest, its last
-// reading, or if the last update rejected the dates of a certificate, since the master's clock may have
-// been corrected.
+// A beacon ends the wait in two cases. In the first, the wall clock has been set back; the argument
+// latest is the clock's last reading. In the second, the last update rejected the dates of a
+// certificate; the master's clock may have been corrected since then.
 func (f *Follower) waitForNextUpdate(ctx context.Context, was Want, latest time.Time, d time.Duration, look <-chan struct{}) (changed bool, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, d, errRested)
 	defer cancel()
@@ -235,8 +238,8 @@ var (
 )
 
 // whileWanted returns a context that is canceled with errChanged when the map's grants differ from
-// want. It is also canceled when the master changes, because a call to the previous master may hang.
-// The caller must call stop.
+// those in the argument want. The context is also canceled when the master changes, because a call to
+// the previous master may hang. The caller must call the returned function.
 func (f *Follower) whileWanted(ctx context.Context, want Want) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 

@@ -5,9 +5,9 @@ import (
 	"rolekey/internal/grants"
 )
 
-// FindTrust returns this node's copy of the service CAs' root certificates and revocations if it has
-// the given digest, and nil otherwise. A master that continues from an older state needs this copy. The
-// caller must not modify the result.
+// FindTrust returns this node's copy of the service CAs' root certificates and revocations if the copy
+// has the given digest, and nil otherwise. The master needs this copy if the cluster was recovered from
+// an older state. The caller must not modify the result.
 func (f *Follower) FindTrust(digest cluster.Digest) *grants.Trust {
 	f.status.mu.Lock()
 	defer f.status.mu.Unlock()

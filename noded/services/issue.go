@@ -49,8 +49,8 @@ func newPending(list cluster.Digest, due []*grants.Item, now time.Time) (*pendin
 	return p, nil
 }
 
-// covers reports whether the request p can be reused: it was made for the grant list with the digest
-// list, and has a key for each grant in due. p may be nil.
+// covers reports whether the request p can be reused. The request must have been made for the list of
+// grants with the given digest, and must have a key for each of the given grants. p may be nil.
 func (p *pending) covers(list cluster.Digest, due []*grants.Item) bool {
 	if p == nil || p.request.List != list {
 		return false
@@ -63,8 +63,9 @@ func (p *pending) covers(list cluster.Digest, due []*grants.Item) bool {
 	return true
 }
 
-// issue requests certificates for all grants in due with one call to the master, and installs them. A
-// grant keeps its current certificate and key unless the new certificate passes validation.
+// issue requests certificates for all the given grants with one call to the master, and installs the
+// certificates. A grant keeps its current certificate and key unless the new certificate passes
+// validation.
 func (f *Follower) issue(ctx context.Context, want Want, k *known, due []*grants.Item) (err error) {
 	if len(due) == 0 {
 		return nil
@@ -99,8 +100,8 @@ func (f *Follower) issue(ctx context.Context, want Want, k *known, due []*grants
 	return err
 }
 
-// receive validates ders, the certificates that the master has issued for f.pending. It returns the new
-// files for each grant in due whose certificate is valid, and the errors of the others.
+// receive validates the DER certificates that the master has issued for f.pending. It returns the new
+// files for each of the given grants that got a valid certificate, and the errors of the other grants.
 func (f *Follower) receive(k *known, due []*grants.Item, ders [][]byte) (out []change, err error) {
 	p := f.pending
 	if len(ders) != len(p.request.Requests) {
@@ -133,7 +134,7 @@ func (f *Follower) receive(k *known, due []*grants.Item, ders [][]byte) (out []c
 }
 
 // errNotIssued means that the master's reply has no certificate for a grant. The master gives the
-// reason once a request contains no other grant.
+// reason only when that grant is the only one in a request.
 var errNotIssued = errors.New("the master could not issue it")
 
 func (p *pending) accept(k *known, i *grants.Item, der []byte, now time.Time, urgent bool) (map[string][]byte, error) {

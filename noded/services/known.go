@@ -67,8 +67,9 @@ func (k *known) units() (names []string) {
 var errOtherMap = cluster.Errorf(cluster.CodeConflict, "the master's answer is not what this node's map says").
 	WithHint("the next map may be on its way; the node tries again automatically")
 
-// complete computes the digests of k and validates its content. The digests must match want, which
-// comes from the map. want may be nil if they have been checked before.
+// complete computes the digests of k and validates its content. The digests must match those from the
+// map, which are in the argument want. That argument may be nil if the digests have been checked
+// before.
 func (k *known) complete(self Self, want *Want) error {
 	for _, i := range k.List.Items {
 		if i == nil {

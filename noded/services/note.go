@@ -11,9 +11,9 @@ import (
 	"rolekey/internal/atomicfile"
 )
 
-// stateFile is the JSON format of the state file Config.Note. It lets a restarted noded know which grants
-// its files belong to without asking the master. The file contains hashes of secrets, so only root may
-// read it.
+// stateFile is the JSON format of the state file Config.Note. The file tells a restarted noded which
+// grants are installed, so noded need not ask the master. The file contains hashes of secrets, so only
+// root may read it.
 type stateFile struct {
 	Known *known          `json:"known"`
 	Made  map[string]made `json:"made"`

@@ -54,7 +54,7 @@ func (p *pair) serial() (s grants.Serial, ok bool) {
 }
 
 // files returns the contents of a certificate grant's files, by file name: the certificate, the key,
-// and the root certificates and CRLs of a. If pkcs12 is true, it adds a PKCS #12 bundle.
+// and the root certificates and CRLs of the given CA. If pkcs12 is true, it adds a PKCS #12 bundle.
 func (p *pair) files(a *authority, pkcs12 bool) (map[string][]byte, error) {
 	key, err := services.KeyPEM(p.key)
 	if err != nil {

@@ -25,7 +25,8 @@ type held struct {
 	barred error // why the grant cannot be updated (unreadable files, missing group), or nil
 }
 
-// made records the inputs from which a grant's files were generated, to detect when they are outdated.
+// made records the inputs from which a grant's files were generated, to detect when the files are
+// outdated.
 type made struct {
 	Reload    string         `json:"reload,omitempty"`
 	Value     cluster.Digest `json:"value,omitzero"` // digest of the secret or of the file's text
@@ -51,8 +52,8 @@ type cut struct {
 	hasUnreadable bool     // true if some files are unreadable, and so may be outdated
 }
 
-// cut compares the files in disk with the grants in k, and returns the removals and the updates of root
-// certificates and CRLs that are needed.
+// cut compares the given state of the disk with the grants in k, and returns which grants must be
+// removed, and which need new root certificates or CRLs.
 func (k *known) cut(disk map[string]held) (c cut, err error) {
 	for _, name := range slices.Sorted(maps.Keys(disk)) {
 		i := k.List.Item(name)
@@ -89,12 +90,13 @@ func (h *held) ofOtherKind(i *grants.Item) bool {
 }
 
 // revise returns the files of the grant i with current root certificates and CRLs, keeping the
-// certificate and key that are on disk. It also handles a grant that has only trust files, even one
-// that is waiting for its first certificate. It returns nil if there is nothing to base the files on.
+// certificate and key that are on disk. It also handles a grant that has only root certificates and
+// CRLs on disk, for example while waiting for its first certificate. Otherwise it returns nil if the
+// certificate and key are unusable, or if no CA is found for them.
 //
-// While a grant moves to another CA, the old certificate keeps the files of its own CA. If that CA has
-// been deleted, it must not be trusted, so the new CA's files are used even before the certificate is
-// replaced.
+// While a grant moves to another CA, it keeps the old CA's root certificates and CRLs along with the
+// old certificate. But a deleted CA must not be trusted. So if the old CA has been deleted, the new
+// CA's files are used even before the certificate is replaced.
 func (k *known) revise(i *grants.Item, have held) (*change, error) {
 	if have.hasTrustOnly() || (i.Trust != "" && len(have.files) > 0) {
 		return k.makeTrustChange(i)
@@ -134,8 +136,8 @@ type plan struct {
 	reports map[string]rpc.GrantReport // state of each grant before the plan is carried out
 }
 
-// plan compares the files in disk with the grants in k, and returns what must be written or requested.
-// values holds the secrets and file texts that the master has sent, by digest.
+// plan compares the given state of the disk with the grants in k, and returns what must be written or
+// requested. The argument values holds the secrets and file texts that the master has sent, by digest.
 func (k *known) plan(disk map[string]held, values map[cluster.Digest][]byte, now time.Time) *plan {
 	p := newPlan()
 	for _, i := range k.List.Items {
@@ -170,8 +172,8 @@ func (k *known) plan(disk map[string]held, values map[cluster.Digest][]byte, now
 
 func newPlan() *plan { return &plan{right: map[string]made{}, reports: map[string]rpc.GrantReport{}} }
 
-// bar records that the grant described by r cannot be updated, for the reason why. Nothing is requested
-// from the master for that grant.
+// bar records that the grant described by r cannot be updated, because of the given error. Nothing is
+// requested from the master for that grant.
 func (p *plan) bar(r rpc.GrantReport, why error) {
 	r.Problem, r.Cause = problemOf(why)
 	p.reports[r.Name] = r
@@ -315,7 +317,7 @@ func (c *change) differs(have held) bool {
 }
 
 // valuesOf returns the digests of the secrets and file texts that are already installed, so that the
-// master need not send them again. It leaves out the digests listed in but.
+// master need not send them again. It leaves out the digests in its second argument.
 func valuesOf(files map[string]made, but []cluster.Digest) []cluster.Digest {
 	have := []cluster.Digest{}
 	for _, name := range slices.Sorted(maps.Keys(files)) {

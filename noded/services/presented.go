@@ -18,9 +18,10 @@ import (
 // services present.
 const checkTime = time.Second
 
-// addPresented connects to each service whose grant has a "check" address, and adds to r what the
-// service presents in the TLS handshake. It skips services that r shows as still loading. Since r was
-// built before the handshakes, any other unit has finished its reload or restart by then.
+// addPresented connects to each service whose grant has a "check" address, and adds to the report r
+// what the service presents in the TLS handshake. It skips the services that the report shows as still
+// reloading or restarting. The report was built before the handshakes, so all other services have
+// finished loading when they are checked.
 func (f *Follower) addPresented(ctx context.Context, r *rpc.GrantsReport) {
 	f.status.mu.Lock()
 	k := f.status.known

@@ -105,9 +105,9 @@ func lacking(r rpc.GrantsReport) (lacks []string) {
 // Report returns the current state of this node's grants and of the systemd units that use them.
 func (f *Follower) Report() rpc.GrantsReport { return f.buildReport(nil) }
 
-// buildReport implements Report, and also includes the states of the systemd units in further. It
-// queries the units after reading the files. A unit is marked for reload before its files are written,
-// so a unit that is not listed as pending has loaded the root certificates in the report.
+// buildReport implements Report, and also includes the states of the given systemd units. It queries
+// the units after reading the files. A unit is marked for reload before its files are written. So each
+// unit either appears as pending in the report, or has loaded the reported root certificates.
 func (f *Follower) buildReport(further []string) rpc.GrantsReport {
 	s := &f.status
 	s.mu.Lock()

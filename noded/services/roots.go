@@ -51,8 +51,8 @@ type signatures struct {
 
 type signature struct{ cert, root cluster.Digest }
 
-// findIssuer returns the digest of the certificate in roots that signed the PEM certificate in text, or
-// zero if none did. grant is the cache key.
+// findIssuer checks which of the given root certificates signed a PEM certificate. It returns the
+// digest of that root certificate, or zero if there is none. The grant's name is the cache key.
 func (s *signatures) findIssuer(grant string, text []byte, roots []*x509.Certificate) cluster.Digest {
 	certs := parseCertificates(text)
 	if len(certs) == 0 {

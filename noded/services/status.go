@@ -25,7 +25,7 @@ type status struct {
 	busy       bool                       // true while an update of the files is running
 	urgent     bool                       // true if a service lacks usable files
 	renews     time.Time                  // when the next certificate is due for renewal
-	made       map[string]made            // inputs of the installed files, by grant name
+	made       map[string]made            // what each grant's files were generated from, by grant name
 	reports    map[string]rpc.GrantReport // current state of each grant, by name
 	failed     map[string]rpc.GrantReport // failures in the current update; only Problem and Cause are set
 	lastError  string                     // error text of the last update, or ""
@@ -50,8 +50,8 @@ func (s *status) begin() {
 // end records that the update of the grants' files has finished.
 func (s *status) end() { s.change(func() { s.busy = false }) }
 
-// follow records k as the current grants. gone is true if all removals and revocations have been
-// applied; only then are the digests in want recorded as reached.
+// follow records k as the current grants. The last argument is true if all removals and revocations
+// have been applied. Only then does the status take over the digests from the argument want.
 func (s *status) follow(k *known, want Want, gone bool) {
 	s.change(func() {
 		if want.List != s.list {
@@ -105,7 +105,8 @@ func (s *status) recordNoFiles(want Want) {
 	})
 }
 
-// put records m as the inputs of a grant's files. A nil m means that the files have been removed.
+// put records m as the data from which a grant's files were generated. A nil m means that the files
+// have been removed.
 func (s *status) put(grant string, m *made) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -136,8 +137,8 @@ func problemOf(err error) (problem, cause string) {
 	return err.Error(), cause
 }
 
-// setProblem copies Problem and Cause from why into the grant's report, if it has one. The caller must hold
-// s.mu.
+// setProblem copies the fields Problem and Cause from its second argument into the grant's report, if
+// such a report exists. The caller must hold s.mu.
 func (s *status) setProblem(grant string, why rpc.GrantReport) {
 	if r, ok := s.reports[grant]; ok {
 		r.Problem, r.Cause = why.Problem, why.Cause
@@ -174,15 +175,16 @@ func (s *status) ended(err error) (news bool) {
 	return news
 }
 
-// files returns a copy of the recorded inputs of each grant's files, by grant name.
+// files returns, by grant name, a copy of the data from which each grant's files were generated.
 func (s *status) files() map[string]made {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return maps.Clone(s.made)
 }
 
-// follows reports whether the removals and revocations for the digests list and trust have been
-// applied. If full is true, all new files must have been written, too.
+// follows reports whether the removals and revocations have been applied for a list of grants and for
+// the service CAs' data. Both are identified by their digests. If the argument full is true, all new
+// files must have been written, too.
 func (s *status) follows(list, trust cluster.Digest, full bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

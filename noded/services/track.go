@@ -51,8 +51,8 @@ func (r *reloadsOnly) ReportUnits(...string) ([]rpc.UnitReport, []rpc.ServiceRep
 	return r.State(), nil
 }
 
-// trackGrants passes the grants in k to the Tracker. It reports the grants in lost as having no files,
-// since those are about to be removed.
+// trackGrants passes the grants in k to the Tracker. The last argument lists the grants that are about
+// to be removed. They are reported as having no files.
 func (f *Follower) trackGrants(k *known, disk map[string]held, lost []string) {
 	var list []units.Grant
 	for _, i := range k.List.Items {
@@ -64,9 +64,10 @@ func (f *Follower) trackGrants(k *known, disk map[string]held, lost []string) {
 	f.cfg.Tracker.TrackGrants(list...)
 }
 
-// announceChanges records on disk that the files in changes are about to be written, so that a crash
-// cannot lose the reload or restart. The caller must then call finish with the changes that took place,
-// which schedules the reload or restart of their units.
+// announceChanges records on disk that the given changes are about to be written. This ensures that the
+// affected systemd units are reloaded or restarted even after a crash. After writing, the caller must
+// pass the completed changes to the returned function. That function schedules the reloads and
+// restarts.
 func (f *Follower) announceChanges(changes []change) (finish func(done []change) error, err error) {
 	var effects []units.Change
 	reloads := map[string]string{} // unit to reload, by grant name
@@ -116,8 +117,8 @@ func selectUnits(byGrant map[string]string, changes []change) (names []string) {
 // that release 0.2.0 does not write.
 var laterFormats = []string{grants.CRLDERFile, grants.TrustP12File}
 
-// classifyEffect compares c with before, the grant's previous files, and returns which parts change for
-// the service: certificate, root certificates, CRL or value.
+// classifyEffect compares c with the grant's previous files, and returns which parts change for the
+// service: certificate, root certificates, CRL or value.
 func (c *change) classifyEffect(before map[string][]byte) units.Change {
 	e := units.Change{Grant: c.item.Name}
 	for name, data := range c.files {
@@ -150,7 +151,7 @@ func noteContent(e *units.Change, file string) {
 	e.Value = e.Value || part == grants.PartValue
 }
 
-// addsFormatsOnly reports whether c differs from the files in before only by adding files that
+// addsFormatsOnly reports whether c differs from the grant's previous files only by adding files that
 // laterFormats lists.
 func (c *change) addsFormatsOnly(before map[string][]byte) (adds bool) {
 	for name, data := range c.files {

@@ -24,9 +24,10 @@ func (a *authority) encodeFiles() (map[string][]byte, error) {
 	}, nil
 }
 
-// addTrusted returns the CA a, extended with the root certificates and CRLs of the other CAs that the
-// grant i trusts. Without also_trust, it returns a unchanged. While the grant is moving to another CA,
-// a is still the issuer of the old certificate, not the grant's configured CA.
+// addTrusted returns the given CA, extended with the root certificates and CRLs of the other CAs that
+// the grant i trusts. If the grant has no also_trust setting, the CA is returned unchanged. While the
+// grant is moving to another CA, the given CA is the issuer of the old certificate, not the grant's
+// configured CA.
 func (k *known) addTrusted(a *authority, i *grants.Item) *authority {
 	if i.AlsoTrust == "" {
 		return a
@@ -64,7 +65,8 @@ func (k *known) makeTrustChange(i *grants.Item) (*change, error) {
 }
 
 // addTrust plans the initial files of a trust grant, which provides only a CA's root certificates and
-// CRLs. Later updates can revoke certificates, so known.cut handles them.
+// CRLs. Later updates of these files can revoke certificates, so the method known.cut plans such
+// updates.
 func (p *plan) addTrust(k *known, i *grants.Item, have held) {
 	r := rpc.GrantReport{Name: i.Name, Missing: len(have.files) == 0 || have.ofOtherKind(i)}
 	p.reports[i.Name] = r

@@ -17,8 +17,9 @@ import (
 	"rolekey/rpc"
 )
 
-// updateFiles makes one attempt to bring the grants' files in line with want. It returns errChanged if
-// a new map changes the grants, the CA data or the master in the meantime.
+// updateFiles makes one attempt to bring the grants' files in line with the map, as summarized in the
+// argument want. It returns errChanged if a new map changes the grants, the CA data or the master in
+// the meantime.
 func (f *Follower) updateFiles(ctx context.Context, want Want) error {
 	if !want.Known {
 		return nil
@@ -44,8 +45,8 @@ func (f *Follower) updateFiles(ctx context.Context, want Want) error {
 	return err
 }
 
-// applyGrants applies want to the grants' files: removals and revocations first, then additions. A failure
-// of one grant does not keep the others from being updated.
+// applyGrants updates the grants' files as the argument want specifies: removals and revocations first,
+// then additions. A failure of one grant does not keep the others from being updated.
 func (f *Follower) applyGrants(ctx context.Context, want Want) error {
 	k, values, err := f.loadGrants(ctx, want)
 	if err != nil {
@@ -100,9 +101,9 @@ func (f *Follower) complete(ctx context.Context, want Want, k *known, disk map[s
 	return nil
 }
 
-// loadGrants returns the grants and CA data whose digests are in want. It uses the cached copy if that
-// matches. Otherwise it fetches them from the master, and also returns the secrets and file texts in
-// the reply.
+// loadGrants returns the grants and CA data whose digests are in the argument want. It uses the cached
+// copy if the digests match. Otherwise it fetches the data from the master, and also returns the
+// secrets and file texts in the reply.
 func (f *Follower) loadGrants(ctx context.Context, want Want) (*known, map[cluster.Digest][]byte, error) {
 	if f.known.follows(&want) {
 		return f.known, nil, nil
@@ -110,9 +111,9 @@ func (f *Follower) loadGrants(ctx context.Context, want Want) (*known, map[clust
 	return f.fetch(ctx, want, nil)
 }
 
-// fetch requests this node's grants from the master, verifies them against want, and caches them. It
-// also returns the secrets and file texts in the reply, by digest: those that are not installed yet,
-// and those listed in absent.
+// fetch requests this node's grants from the master, verifies them against the digests from the map,
+// and caches them. It also returns the secrets and file texts in the reply, by digest. The reply
+// contains those that are not installed yet, and those whose digests are in the last argument.
 func (f *Follower) fetch(ctx context.Context, want Want, absent []cluster.Digest) (*known, map[cluster.Digest][]byte, error) {
 	if want.Master.IsZero() {
 		return nil, nil, errNoMaster
@@ -168,8 +169,8 @@ func (f *Follower) read(k *known) (map[string]held, error) {
 	return disk, nil
 }
 
-// bar marks the grants in disk whose files cannot be written because their Unix group does not exist on
-// this machine.
+// bar finds the grants whose Unix group does not exist on this machine. The files of such a grant
+// cannot be written, so bar stores the error in the grant's entry in the argument disk.
 func (f *Follower) bar(k *known, disk map[string]held) {
 	for _, i := range k.List.Items {
 		if valueless(i) {
@@ -183,8 +184,8 @@ func (f *Follower) bar(k *known, disk map[string]held) {
 	}
 }
 
-// names returns the sorted names of the grants that have files on disk, or that had files according to
-// made.
+// names returns the sorted names of the grants that have files on disk, or that appear in the given
+// record of installed files.
 func (f *Follower) names(made map[string]made) ([]string, error) {
 	names, err := f.cfg.Files.Names()
 	names = slices.AppendSeq(names, maps.Keys(made))
@@ -262,9 +263,9 @@ func (f *Follower) removeNow(names []string) error {
 	})
 }
 
-// write replaces the files of the grants in changes, and schedules the reload or restart of their
-// units. It records that intent on disk before writing. It calls told for each grant whose files have
-// changed.
+// write applies the given changes to the grants' files, and schedules the reload or restart of the
+// affected units. Before writing the files, it records on disk that these reloads and restarts are due.
+// It invokes the callback for each grant whose files have changed.
 func (f *Follower) write(ctx context.Context, want Want, changes []change, told func(change)) (err error) {
 	if len(changes) == 0 {
 		return nil
@@ -301,8 +302,8 @@ func (f *Follower) write(ctx context.Context, want Want, changes []change, told 
 	return err
 }
 
-// put writes the files of one grant. It returns errChanged instead if the map's grants have changed
-// since want was read.
+// put writes the files of one grant. It returns errChanged instead if the map's grants differ from
+// those in the argument want.
 func (f *Follower) put(want Want, c change) (changed bool, err error) {
 	f.disk.RLock()
 	defer f.disk.RUnlock()
