@@ -79,8 +79,9 @@ func (f *Files) writeView(check bool) error {
 	return err
 }
 
-// renderChanges returns the file contents for f.shown. If the roster is the same as in the view before,
-// as it is for most new maps, it renders only the files that depend on the map.
+// renderChanges returns the file contents for f.shown. The argument is the previous view (map and
+// roster). Most new maps leave the roster unchanged, and renderChanges then renders only the files that
+// depend on the map.
 func (f *Files) renderChanges(before *candmap.View) map[string]string {
 	if f.wrote == nil || f.shown.Map == nil || f.shown.Roster != before.Roster {
 		return Render(f.shown, buildinfo.Version())
@@ -90,8 +91,8 @@ func (f *Files) renderChanges(before *candmap.View) map[string]string {
 	return texts
 }
 
-// Follow updates the ssconf files after each signal on changes, until ctx is done. Once a minute it
-// also repairs files that others have changed.
+// Follow updates the ssconf files after each signal from the given wake.Bell, until ctx is done. Once a
+// minute it also repairs files that others have changed.
 func (f *Files) Follow(ctx context.Context, changes *wake.Bell, log *zap.Logger) error {
 	var due time.Time // the time of the next check of all files
 	var pacer burst.Pacer
