@@ -11,8 +11,9 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// allowAbbreviations makes the command that args select accept abbreviated option names, as Ganeti
-// does. An abbreviation must be unique, or have been unique in an earlier release.
+// allowAbbreviations finds the subcommand that the command line selects, and makes that subcommand
+// accept abbreviated option names, as Ganeti does. An abbreviation must be unique, or have been unique
+// in an earlier release.
 func allowAbbreviations(program *cobra.Command, args []string) {
 	cmd, _, err := program.Find(args)
 	if err != nil || cmd.HasSubCommands() {
@@ -31,7 +32,8 @@ func listOptionNames(f *pflag.FlagSet) (names []string) {
 	return names
 }
 
-// matchPrefix returns the names that start with name, or only name itself if it is one of them.
+// matchPrefix returns the names that start with its second argument. If one name matches exactly, only
+// that name is returned.
 func matchPrefix(names []string, name string) []string {
 	if slices.Contains(names, name) {
 		return []string{name}
@@ -67,9 +69,10 @@ func parseReleasedOptions(path string) (all []releasedOption) {
 	return all
 }
 
-// expandOption returns the full name of the option that the user has typed, possibly abbreviated. An
-// exact match or a unique prefix match in names is used first. Otherwise it returns the option that
-// typed abbreviates in the latest release, or typed itself if there is none.
+// expandOption returns the full name of the option that the user has typed, possibly abbreviated. It
+// first looks for an exact match or a unique prefix match among the given names. Then it tries the
+// abbreviations that the latest release accepts. If nothing matches, the user's text is returned
+// unchanged.
 func expandOption(typed string, names []string, released []releasedOption) string {
 	found := matchPrefix(names, typed)
 	if len(found) == 1 {

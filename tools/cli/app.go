@@ -40,12 +40,13 @@ func Start(program Program, args []string) int {
 	return Run(rpc.WithSessionKey(ctx, sessionkey.FindOwn()), program, args, os.Stdout, os.Stderr)
 }
 
-// Renamed wraps program so that its output passes through names, a function that replaces the command
-// names in a text.
+// Renamed wraps a program so that the program's output passes through the given function. That function
+// replaces the command names in a text.
 func Renamed(program Program, names func(string) string) Program {
 	return func(a *app) *cobra.Command {
 		for _, w := range []io.Writer{a.run.Out, a.run.Err, a.run.Notes} {
-			w.(*safetext.Writer).Edit = names // Run has created all three as *safetext.Writer
+			// The function Run has created all three writers as *safetext.Writer.
+			w.(*safetext.Writer).Edit = names
 		}
 		cmd := program(a)
 		// Disable cobra's completion command, whose scripts would be for the program's original name.
@@ -73,7 +74,8 @@ func Run(ctx context.Context, program Program, args []string, stdout, stderr io.
 	return a.run.FinishRun(ctx, err)
 }
 
-// BuildTree returns the commands of a program, for generating documentation. They cannot be run.
+// BuildTree returns the commands of a program, for generating documentation. The returned commands
+// cannot be run.
 func BuildTree(program Program) *cobra.Command {
 	a := &app{}
 	a.run.OpenOutput(context.Background(), io.Discard, io.Discard)

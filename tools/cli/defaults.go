@@ -14,8 +14,8 @@ import (
 // commands are read-only.
 var defaultsVar = map[string]string{"gnt-node list": "GNT_NODE_LIST"}
 
-// insertDefaults returns args with the command's default arguments, which come from an environment
-// variable, inserted before the arguments that the user gave.
+// insertDefaults inserts the command's default arguments before the user's own, and returns the new
+// command line. The defaults come from an environment variable.
 func insertDefaults(program *cobra.Command, args []string) ([]string, error) {
 	cmd, own, err := program.Find(args)
 	if err != nil {

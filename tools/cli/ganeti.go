@@ -14,20 +14,22 @@ import (
 // that make no difference in Rolekey are accepted, so that scripts keep working. The others are refused
 // with an explanation. All are hidden from --help.
 type ganetiOption struct {
-	// names lists the options, separated by spaces. "name/x" gives an option the short form -x, and a
-	// trailing "=" means that it takes a value.
+	// names is a list of the options, separated by spaces. "name/x" gives an option the short form -x,
+	// and a trailing "=" means that the option takes a value.
 	names string
 
-	// where lists the commands that have the options, separated by commas. Empty means all commands.
+	// The field "where" is a comma-separated list of the commands that have the options. Empty means
+	// all commands.
 	where string
 
-	// instead, if set, causes the options to be refused, and tells the user what to do instead.
+	// If the field "instead" is set, the options are refused. Its text tells the user the alternative.
 	instead string
 
-	// fine, if set, is the one value with which an otherwise refused option is accepted.
+	// acceptedValue, if set, is the one value with which an otherwise refused option is accepted.
 	acceptedValue string
 
-	// as, if set, is the name of the Rolekey option for which this option is an alias.
+	// If the field "as" is set, this option is an alias. The field holds the name of the corresponding
+	// Rolekey option.
 	as string
 }
 

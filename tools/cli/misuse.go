@@ -65,8 +65,8 @@ func explainValue(e *pflag.InvalidValueError) error {
 }
 
 // unknownCommand returns the error for the unknown subcommand args[0]. The error points to existing
-// commands, or explains that only Ganeti has this one. It returns nil for a Ganeti command that is
-// accepted as a no-op.
+// commands, or explains that only Ganeti has this subcommand. unknownCommand returns nil for a Ganeti
+// command that is accepted as a no-op.
 func unknownCommand(c *cobra.Command, args []string) error {
 	path := c.CommandPath() + " " + args[0]
 	instead, known := ganetiCommands[path]

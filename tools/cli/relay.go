@@ -16,8 +16,8 @@ import (
 // RelayCommand is the name of the subcommand of rolekey that calls [Relay].
 const RelayCommand = onmaster.RelayCommand
 
-// Relay runs the remote side of the option --on-master, and returns its exit code. The client starts it
-// on a node over SSH in order to reach the master.
+// Relay runs the remote side of the option --on-master, and returns the exit code. The client starts
+// this remote side on a node over SSH in order to reach the master.
 func Relay(args []string) int {
 	err := runRelay(args)
 	if err != nil {
