@@ -38,8 +38,8 @@ func (t table) String() string {
 	return b.String()
 }
 
-// put returns page with t in place of the text between the markers ".. table NAME" and ".. end of the
-// table".
+// put inserts the table t into the given page, and returns the result. The table replaces the text
+// between the markers ".. table NAME" and ".. end of the table".
 func (t table) put(page []byte, name string) ([]byte, error) {
 	begin, end := []byte(".. table "+name+"\n\n"), []byte("\n.. end of the table\n")
 	before, rest, ok := bytes.Cut(page, begin)
