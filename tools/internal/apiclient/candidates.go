@@ -12,11 +12,11 @@ import (
 )
 
 // discoverCandidates fills c.candidates with the URLs of the master candidates, if the client is remote
-// and has not done so yet. A job continues after its master has died, and the client then needs another
+// and has not done so yet. A job continues even if the master dies, and the client then needs another
 // candidate to poll.
 //
-// Connecting to these addresses is safe: a server's certificate proves that it belongs to this cluster,
-// and a client certificate reveals no secret to a wrong server.
+// Connecting to these addresses is safe: a server's certificate proves that the server belongs to this
+// cluster, and a client certificate reveals no secret to a wrong server.
 func (c *Client) discoverCandidates(ctx context.Context) {
 	here, err := url.Parse(c.base)
 	if !c.remote || c.candidates != nil || err != nil {
@@ -50,7 +50,7 @@ func (c *Client) switchCandidate() {
 }
 
 // FetchCandidates returns the URLs of all master candidates, beginning with the server that the client
-// is using. If that server does not supply the list, the result contains only its own URL.
+// is using. If that server does not supply the list, the result contains only that server's URL.
 func (c *Client) FetchCandidates(ctx context.Context) []string {
 	c.candidates = nil
 	c.discoverCandidates(ctx)

@@ -24,11 +24,12 @@ const maxAnswer = 256 << 20
 //   - [NewRemote]: HTTPS to a master candidate. The field remote is set.
 //   - [NewTunneled]: masterd's socket on the master, through a [Tunnel]. The field tunnel is set.
 //
-// A client that follows the master looks for the new one after an election. A tunneled client
-// always does, and a remote one after [Client.FollowMaster].
+// A client can follow the master, that is, look for the new master after an election. A tunneled client
+// always does so. A remote client does so after a call of [Client.FollowMaster].
 //
-// No lock guards base and candidates. A remote client changes them when it discovers candidates,
-// switches to another one or locates the master, so such calls must not run concurrently.
+// No lock guards the fields base and candidates. A remote client changes these fields when it discovers
+// candidates, switches to another candidate or locates the master, so such calls must not run
+// concurrently.
 type Client struct {
 	// Layout locates the sockets and files of this machine.
 	Layout paths.Layout
@@ -38,11 +39,13 @@ type Client struct {
 	// AsGanetiSync marks all requests with wire.GanetiSyncHeader.
 	AsGanetiSync bool
 
-	http        http.Client
-	base        string                      // scheme and host of the next request
-	follows     bool                        // requests go to the current master
-	answered    atomic.Bool                 // at least one request has succeeded
-	unconfirmed atomic.Pointer[Unconfirmed] // set after a response that no majority of voters confirmed
+	http     http.Client
+	base     string      // scheme and host of the next request
+	follows  bool        // requests go to the current master
+	answered atomic.Bool // at least one request has succeeded
+	// unconfirmed is set after a response that may be outdated, because the server could not confirm
+	// its state with a majority of the voters.
+	unconfirmed atomic.Pointer[Unconfirmed]
 
 	// The following fields are used only by a client created with NewRemote.
 	remote     bool
@@ -184,16 +187,18 @@ type Request struct {
 	// ID is the same in all attempts, so that the master can recognize a repeated request.
 	ID string
 
-	repeated         bool // an earlier attempt may have been executed
-	allowUnconfirmed bool // the node may answer from its local state if it cannot reach a majority
+	repeated bool // an earlier attempt may have been executed
+	// allowUnconfirmed lets the server answer from its local state if a majority of the voters is
+	// unreachable.
+	allowUnconfirmed bool
 }
 
 // submitsJob reports whether the request creates a job. The response is then the job's ID.
 func (r *Request) submitsJob() bool { _, ok := r.Out.(*int64); return ok }
 
 // isExecutedAtMostOnce reports whether the request can be repeated without making a change twice. This
-// holds for a GET, which changes nothing, and for the submission of a job, for which the master returns
-// the existing job.
+// holds for a GET, which changes nothing. It also holds for the submission of a job, because the master
+// answers a repeated submission with the existing job.
 func (r *Request) isExecutedAtMostOnce() bool { return r.submitsJob() || r.Method == http.MethodGet }
 
 // mayRepeat reports whether a request whose answer was lost may be sent again. A PUT is idempotent and

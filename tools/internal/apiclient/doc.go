@@ -8,8 +8,8 @@
 //   - A GET, which changes nothing.
 //   - The submission of a job. All attempts have the same request ID, by which the master finds
 //     the job of an earlier attempt.
-//   - A PUT, which is idempotent. The exception is a client that follows the master, meaning
-//     that it switches to the new master after an election: it does not repeat a PUT.
+//   - A PUT, which is idempotent. However, a client that switches to the new master after an
+//     election does not repeat a PUT.
 //
 // Any other request fails, and the user has to check whether it took effect.
 package apiclient

@@ -51,7 +51,7 @@ func (e *silentError) Unwrap() error { return e.error }
 func IsSilent(err error) bool { return errors.As(err, new(*silentError)) }
 
 // explainSilentDaemons returns the error for a masterd that does not answer, with a hint on how to
-// start it. both means that noded does not answer either.
+// start it. The argument is true if noded does not answer either.
 func explainSilentDaemons(both bool) error {
 	if both {
 		return &silentError{errSilent.WithHint("noded does not answer either: systemctl start rolekey-noded rolekey-masterd")}
@@ -84,8 +84,8 @@ func NoClusterError() error {
 		WithHint(workstationHint + "; on a server, gnt-cluster init NAME creates a cluster, and noded join - joins one")
 }
 
-// clocksError wraps a refusal that is caused by differences between the voters' clocks. It persists
-// until somebody corrects the clocks.
+// clocksError wraps a refusal that is caused by differences between the voters' clocks. The refusal
+// persists until somebody corrects the clocks.
 type clocksError struct{ error }
 
 // Unwrap returns the cause for errors.As.
@@ -138,8 +138,8 @@ func (c *Client) decodeRefusal(ctx context.Context, status int, text []byte) err
 }
 
 // explainNotMaster replaces a "not master" or "no map" error with a message for the user, in Ganeti's
-// wording where there is one. It asks noded for the master's name if err lacks it. Other errors are
-// returned unchanged.
+// wording where there is one. If err lacks the master's name, explainNotMaster asks noded. Other errors
+// are returned unchanged.
 func (c *Client) explainNotMaster(ctx context.Context, err error) error {
 	var e *cluster.Error
 	if !errors.As(err, &e) {
@@ -171,8 +171,8 @@ func (c *Client) explainNotMaster(ctx context.Context, err error) error {
 	return err
 }
 
-// ExplainSilence returns an error that explains why masterd did not answer, given the connection error
-// cause. For example, masterd may not need to run here, because this machine is not a master candidate.
+// ExplainSilence returns an error that explains why masterd did not answer, given the connection error.
+// For example, masterd may not need to run here, because this machine is not a master candidate.
 func (c *Client) ExplainSilence(ctx context.Context, cause error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -188,7 +188,8 @@ func (c *Client) ExplainSilence(ctx context.Context, cause error) error {
 	}
 
 	frozen, isFrozen := errors.AsType[*daemonsocket.FrozenError](cause)
-	// Skip the release check if masterd is frozen: it asks noded, which would wait for masterd, too.
+	// Skip CheckRelease if masterd hangs. CheckRelease queries noded, and noded would wait for masterd
+	// too.
 	if !isFrozen {
 		if err := c.CheckRelease(ctx); err != nil {
 			return err
@@ -202,8 +203,8 @@ func (c *Client) ExplainSilence(ctx context.Context, cause error) error {
 	case err == nil && IsInNoCluster(s):
 		return NoClusterError()
 	case err == nil && s.State == "member" && s.Role != "" && !IsCandidate(s.Role):
-		// This node is not a candidate. An empty role is excluded, since it means that noded is still
-		// starting.
+		// This node is not a candidate. An empty role does not prove that: it only means that noded is
+		// still starting.
 		return NotMasterError(string(s.Master))
 	case isFrozen:
 		return explainFrozen(frozen, s)

@@ -103,8 +103,8 @@ func (c *Client) HasNoMap() bool {
 }
 
 // CheckRelease returns an error if noded reports that this machine's state was written by a newer
-// release of Rolekey. That would explain why masterd refuses requests or does not answer, and no other
-// advice would help the user.
+// release of Rolekey. Such a state would explain why masterd refuses requests or does not answer, and
+// no other advice would help the user.
 func (c *Client) CheckRelease(ctx context.Context) error {
 	if c.mayBeOutsideCluster() {
 		return nil
@@ -118,7 +118,8 @@ func (c *Client) CheckRelease(ctx context.Context) error {
 	return nil
 }
 
-// FailOver transfers the master role to the candidate named to, or to this node if to is empty.
+// FailOver transfers the master role to the candidate with the given name, or to this node if the name
+// is empty.
 func (c *Client) FailOver(ctx context.Context, to string) (r rpc.FailoverReply, err error) {
 	if c.remote {
 		var done wire.FailoverDone

@@ -34,9 +34,9 @@ func (c *Client) locateMaster(ctx context.Context) error {
 }
 
 // followMasterURL checks whether the current server is the master. If the server instead refers to the
-// master's URL, followMasterURL checks that server and switches the client to it. It returns nil if the
-// client ends up at the master. TLS verifies the new server before the user's certificate or a request
-// is sent to it.
+// master's URL, followMasterURL checks the server at that URL and switches the client there. It returns
+// nil if the client ends up at the master. TLS verifies the new server before the user's certificate or
+// a request is sent.
 func (c *Client) followMasterURL(ctx context.Context) error {
 	err := c.probeMaster(ctx)
 	var refused *notActiveMasterError
@@ -55,8 +55,8 @@ func (c *Client) followMasterURL(ctx context.Context) error {
 }
 
 // probeMaster returns nil if the current server is the active master. Otherwise it provokes an error
-// response that contains master_url, by requesting the status of grants. That is the only read that
-// every caller may make and that needs the master.
+// response, because the field master_url of that response locates the master. To do so, it requests the
+// status of grants. No other read both needs the master and is open to every caller.
 func (c *Client) probeMaster(ctx context.Context) error {
 	var info wire.Info
 	err := c.send(ctx, &Request{Method: http.MethodGet, Path: "/2/info", Out: &info, ID: rpc.NewRequestID()})
@@ -66,8 +66,9 @@ func (c *Client) probeMaster(ctx context.Context) error {
 	return c.send(ctx, &Request{Method: http.MethodGet, Path: "/2/grants/status", ID: rpc.NewRequestID()})
 }
 
-// leaveServer switches to the next candidate. If the current server is not in c.candidates because its
-// URL came from master_url, it switches to the first candidate.
+// leaveServer switches to the next candidate. The current server may be missing from c.candidates, if
+// its URL came from the field master_url of an error response. leaveServer then switches to the first
+// candidate.
 func (c *Client) leaveServer() {
 	if len(c.candidates) > 0 && !slices.Contains(c.candidates, c.base) {
 		c.base = c.candidates[0]

@@ -34,8 +34,8 @@ func (e *TunnelError) Error() string { return e.Cause.Error() }
 // Unwrap returns the cause for errors.As.
 func (e *TunnelError) Unwrap() error { return e.Cause }
 
-// NewTunneled returns a client that sends its requests to the current master through t. The parameter
-// here is the client of this machine's daemons, or nil if the command must not use them.
+// NewTunneled returns a client that sends its requests to the current master through t. The last
+// argument is the client of this machine's daemons, or nil if the command must not use them.
 func NewTunneled(at paths.Layout, t Tunnel, here *Client) *Client {
 	c := &Client{Layout: at, base: "http://masterd", tunnel: t, here: here, follows: true}
 	c.http.Transport = c.newSocketTransport()
@@ -122,8 +122,8 @@ func (c *Client) sendToMaster(ctx context.Context, r *Request) error {
 }
 
 // readHere tries a GET request on the local masterd instead of the tunnel, and reports whether that
-// succeeded. It is the fallback for a command that has reached one master but cannot reach its
-// successor. The command can then track its job at least as far as it could without the tunnel.
+// succeeded. It is the fallback for a command that has reached one master but cannot reach the next
+// master. The command can then track its job at least as far as it could without the tunnel.
 func (c *Client) readHere(ctx context.Context, r Request) bool {
 	r.allowUnconfirmed = false
 	answered := c.here != nil && r.Method == http.MethodGet && c.answered.Load() && c.here.send(ctx, &r) == nil
@@ -140,9 +140,9 @@ type notActiveMasterError struct {
 // Unwrap returns the cause for errors.As.
 func (e *notActiveMasterError) Unwrap() error { return e.error }
 
-// classifyRefusal makes the error from a node that is not the master (an notActiveMasterError) retryable, if the
-// request was certainly not executed or the next master can tell whether it was. Other errors are
-// returned unchanged.
+// classifyRefusal decides whether to retry after a refusal by a node that is not the master (a
+// notActiveMasterError). It makes the error retryable if the request was certainly not executed, or if
+// the next master can find out whether the request was executed. Other errors are returned unchanged.
 func classifyRefusal(r *Request, err error) error {
 	var refused *notActiveMasterError
 	if !errors.As(err, &refused) {

@@ -112,8 +112,8 @@ func NewRemote(at paths.Layout, r *Server) (*Client, error) {
 	return c, nil
 }
 
-// explainUnknownCA returns the error for a server whose certificate was not issued by a CA that the
-// user trusts, with a hint on how to fetch the cluster's current CA.
+// explainUnknownCA returns the error for a server certificate from an untrusted CA. The error has a
+// hint on how to fetch the cluster's current CA.
 func (c *Client) explainUnknownCA() error {
 	host, _, _ := net.SplitHostPort(strings.TrimPrefix(c.base, "https://"))
 	file, format := c.server.Cert, caupdate.FormatCertUpdate
@@ -142,7 +142,8 @@ func (r *Server) loadKeyPair() (tls.Certificate, error) {
 }
 
 // loadRoots returns the CA certificates with which to verify the server: those in r.CA, or else the
-// additional certificates in pair. A nil pool means that the system's CAs are used.
+// additional certificates that follow the user's own in the given key pair. A nil pool means that the
+// system's CAs are used.
 func (r *Server) loadRoots(pair tls.Certificate) (*x509.CertPool, error) {
 	pool := x509.NewCertPool()
 	if r.CA != "" {

@@ -22,7 +22,8 @@ var (
 	JobLimit         = 30 * time.Second // applies to polling a job, which the next master continues
 )
 
-// MarkRetryable wraps err so that Retry keeps retrying after it, for at most limit.
+// MarkRetryable wraps err so that Retry treats the error as temporary, and keeps trying for at most the
+// given duration.
 func MarkRetryable(err error, limit time.Duration) error { return &retryableError{err, limit, false} }
 
 // IsRetryable reports whether Retry would try again after an error.
@@ -38,12 +39,13 @@ type retryableError struct {
 // Unwrap returns the cause for errors.As.
 func (e *retryableError) Unwrap() error { return e.error }
 
-// Retry calls try until it returns nil or an error that is not retryable, or until the time limit
-// carried by the latest error has passed. After an attempt that the server may have executed, all later
-// calls get repeated == true, and try must decide whether it is safe to go on.
+// Retry repeats the callback as long as it returns a retryable error. Such an error carries a time
+// limit, and Retry gives up when the limit of the latest error has passed. After an attempt that the
+// server may have executed, all later calls get repeated == true, and the callback must decide whether
+// it is safe to go on.
 //
 // The time limit is measured from the first failure. It restarts at the first attempt that may have
-// been executed, so that try has time to find out the outcome of that attempt.
+// been executed, so that the callback has time to find out the outcome of that attempt.
 func Retry(ctx context.Context, try func(repeated bool) error) error {
 	var start time.Time
 	repeated := false
@@ -71,9 +73,10 @@ func Retry(ctx context.Context, try func(repeated bool) error) error {
 	}
 }
 
-// Call sends in as JSON and decodes the answer into out; both may be nil. It retries as the package
-// comment describes, and treats the request as the submission of a job if out is an *int64.
-// A refusal is a *cluster.Error. If this node is not the master, the error names the master.
+// Call sends the argument "in" as JSON, and decodes the answer into the argument "out". Both may be
+// nil. Call retries as the package comment describes, and treats the request as the submission of a job
+// if "out" is an *int64. A refusal is a *cluster.Error. If this node is not the master, the error names
+// the master.
 func (c *Client) Call(ctx context.Context, verb, path string, in, out any) error {
 	if err := CheckPath(path); err != nil {
 		return err
@@ -137,9 +140,9 @@ func isMasterUnreached(err error) bool {
 }
 
 // PollJob sends a GET request about an existing job. It keeps trying for JobLimit while a master is
-// being elected or a daemon restarts. If own is true, the caller has submitted the job itself, so the
-// job must exist. "Not found" is then retried too, because the candidate that answers may not have
-// received the job yet.
+// being elected or a daemon restarts. If the last argument is true, the caller has submitted the job
+// itself, so the job must exist. "Not found" is then retried too, because the candidate that answers
+// may not have received the job yet.
 func (c *Client) PollJob(ctx context.Context, path string, in, out any, own bool) error {
 	r := Request{Method: http.MethodGet, Path: path, In: in, Out: out, ID: rpc.NewRequestID()}
 	return Retry(ctx, func(bool) error {

@@ -19,9 +19,9 @@ type Unconfirmed struct {
 // confirmed, and nil otherwise.
 func (c *Client) GetUnconfirmed() *Unconfirmed { return c.unconfirmed.Load() }
 
-// recordAge updates c.unconfirmed from the headers h of a successful response. A response marked as
-// unconfirmed sets it. A successful write clears it, because a write proves that the cluster has a
-// majority.
+// recordAge updates c.unconfirmed from the headers h of a successful response. It sets the field if the
+// server could not confirm the response with a majority of the voters. It clears the field after a
+// successful write, because a write proves that the cluster has a majority.
 func (c *Client) recordAge(r *Request, h http.Header) {
 	if seconds, err := strconv.Atoi(h.Get(wire.UnconfirmedHeader)); err == nil {
 		c.unconfirmed.Store(&Unconfirmed{time.Duration(seconds) * time.Second, h[wire.LockedHeader]})
