@@ -73,8 +73,8 @@ func WriteFile(t *testing.T, name, text string) string {
 	return path
 }
 
-// ListUsers returns the text of a file with n users of the remote API, whose names are prefix followed
-// by a number.
+// ListUsers returns the text of a file with n users of the remote API. Each user name is the given
+// prefix followed by a number.
 func ListUsers(prefix string, n int) string {
 	var text strings.Builder
 	for i := range n {
@@ -90,7 +90,7 @@ const (
 	SSHKey  = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIEH/2SR2gnyyhxLz7efkKXqaLrwGWPKHSi2iTCVp51zo"
 )
 
-// MakeWebPEM returns a certificate that is valid until end, and its key.
+// MakeWebPEM returns a certificate that is valid until the given time, and its key.
 func MakeWebPEM(t *testing.T, end time.Time) (cert, key []byte) {
 	t.Helper()
 	k, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -111,9 +111,9 @@ func MakeWebPEM(t *testing.T, end time.Time) (cert, key []byte) {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: text})
 }
 
-// InstallFakeSSH adds a fake ssh to PATH, and returns the path of the file in which it records its
-// arguments. The fake runs commands on this machine, with the target host's name in $HOST. It treats
-// node3 as unreachable.
+// InstallFakeSSH adds a fake ssh to PATH, and returns the path of the file in which the fake records
+// its arguments. The fake runs commands on this machine, with the target host's name in $HOST. It
+// treats node3 as unreachable.
 func InstallFakeSSH(t *testing.T) (seen string) {
 	t.Helper()
 	dir := t.TempDir()
