@@ -86,7 +86,8 @@ const unconfirmedMasterText = "Not confirmed: this node has not heard from the c
 var errNoMaster = &core.ExitError{Code: core.ExitFailed, Text: "This node does not know the current master"}
 
 // readMasterFromDisk is the fallback for when noded does not answer. It reads the master's name from
-// the ssconf file that noded writes for other programs. cause is the error from contacting noded.
+// the ssconf file that noded writes for other programs. The argument cause is the error from contacting
+// noded.
 func readMasterFromDisk(a *core.App, cause error) (string, error) {
 	text, err := os.ReadFile(a.Client.Layout.SSConf("master_node"))
 	switch {

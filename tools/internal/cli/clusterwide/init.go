@@ -182,8 +182,9 @@ func AwaitReady(ctx context.Context, a *core.App) error {
 }
 
 // WarnOfMachine runs the checks of "noded check" on a machine that has just become a node, and prints
-// any problems as a warning. The checks run this late because noded did not know the cluster's settings
-// before. A fatal problem would already have made noded refuse to become a node.
+// any problems as a warning. The checks cannot run earlier, because noded learns the cluster's settings
+// only when the machine becomes a node. A fatal problem would already have made noded refuse to become
+// a node.
 func WarnOfMachine(ctx context.Context, a *core.App) {
 	node := a.Client.NewNodedClient()
 	defer node.Close()

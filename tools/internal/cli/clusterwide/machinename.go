@@ -11,8 +11,8 @@ import (
 // HostsFile is the system's table of host names.
 const HostsFile = "/etc/hosts"
 
-// FindMachineName returns this machine's host name. If the hosts file at the path hosts has a fully
-// qualified form of that name, it returns that form, as hostname -f does.
+// FindMachineName returns this machine's host name. If the hosts file at the given path has a fully
+// qualified form of that name, FindMachineName returns that form, as hostname -f does.
 func FindMachineName(hosts string) (string, error) {
 	host, err := os.Hostname()
 	if err != nil {

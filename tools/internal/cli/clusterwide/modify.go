@@ -84,8 +84,9 @@ func (c *clusterChange) parseFlags(cmd *cobra.Command) error {
 	return nil
 }
 
-// checkSettingsLevel returns an error if a given setting or value needs a higher feature level than the
-// cluster has. It checks only those that a master of release 0.2.0 does not know.
+// checkSettingsLevel returns an error if a setting or value on the command line needs a higher feature
+// level than the cluster has. It checks only the settings and values that were added after release
+// 0.2.0.
 func checkSettingsLevel(ctx context.Context, a *core.App, c *clusterChange, given func(string) bool) error {
 	for _, f := range c.settings {
 		if !given(f.setting.Flag) {
