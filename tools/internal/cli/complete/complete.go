@@ -36,8 +36,8 @@ func AddCompletion(a *core.App, cmd *cobra.Command) {
 }
 
 // completeArguments sets up completion for the positional arguments of cmd, based on the placeholders
-// in cmd.Use. It does nothing if cmd has its own completion, or if the first placeholder is not in
-// sources.
+// in cmd.Use. It does nothing if cmd has its own completion, or if the first placeholder has no entry
+// in the variable sources.
 func completeArguments(a *core.App, cmd *cobra.Command) {
 	words := strings.Fields(cmd.Use)[1:]
 	if cmd.ValidArgsFunction != nil || len(words) == 0 || sources[strings.Trim(words[0], "[.]")] == nil {
@@ -53,8 +53,8 @@ func completeArguments(a *core.App, cmd *cobra.Command) {
 	}
 }
 
-// FromCluster returns a completion function that offers the values that list fetches from the cluster.
-// If the cluster does not answer, there are no completions.
+// FromCluster returns a completion function that offers values from the cluster. The given callback
+// fetches the values. If the cluster does not answer, there are no completions.
 func FromCluster(a *core.App, list func(context.Context, *core.App) []string) cobra.CompletionFunc {
 	return func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 		if a.CreateClient() != nil {

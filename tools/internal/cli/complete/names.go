@@ -114,9 +114,10 @@ func FetchRemainingIDs(ctx context.Context, a *core.App) (ids []string) {
 	return ids
 }
 
-// FetchSuspendedNames returns, as shell completions, the names of the holders that "gnt-cluster
-// suspended" lists. A recovery of the cluster has restored their revoked access, which awaits the
-// administrator's decision whether or not it is suspended.
+// FetchSuspendedNames returns, as shell completions, the names that "gnt-cluster suspended" lists. Each
+// name belongs to a holder of revoked access that came back when the cluster was recovered. The
+// administrator has yet to decide about this access. Access that is exempt from the suspension is
+// included.
 func FetchSuspendedNames(ctx context.Context, a *core.App) (names []string) {
 	var s wire.Suspended
 	_ = a.Client.Get(ctx, "/2/suspended", &s) // on error, offer no completions
