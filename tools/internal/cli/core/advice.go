@@ -19,9 +19,9 @@ func (a *App) AddAdvice(format string, args ...any) {
 	a.advice = append(a.advice, fmt.Sprintf(format, args...))
 }
 
-// printAdvice prints the texts from AddAdvice after a command has failed. If revoking somebody's SSH
-// access may have failed for lack of a master, it also explains how to block that person on each node
-// with "noded deny".
+// printAdvice prints the texts from AddAdvice after a command has failed. A command that revokes a
+// person's SSH access may have failed because there is no master. printAdvice then also explains how to
+// block that person on each node with "noded deny".
 func (a *App) printAdvice(err error) {
 	for _, text := range a.advice {
 		fmt.Fprintln(a.Err, text)
@@ -43,7 +43,7 @@ func (a *App) printAdvice(err error) {
 
 // MayLackMaster reports whether a command may have failed because the cluster has no master. This
 // includes "not master" errors: a node that is not a candidate cannot tell whether there is a master,
-// and just refers to the last one that it knows.
+// and just refers to the last known master.
 func MayLackMaster(err error) bool {
 	code := cluster.CodeOf(err)
 	return slices.Contains([]cluster.Code{cluster.CodeNoQuorum, cluster.CodeNotMaster, cluster.CodeUnavailable, cluster.CodeLocked}, code) ||

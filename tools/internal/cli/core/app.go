@@ -20,16 +20,18 @@ type App struct {
 	In       io.Reader       // nil means standard input
 	Done     <-chan struct{} // closed when the program is interrupted
 	Out, Err io.Writer       // standard output and error, with control characters escaped
-	Notes    io.Writer       // receives progress and hints: Err on a terminal, else the buffer held
-	held     bytes.Buffer
-	Now      func() time.Time
-	Args     []string // the command line, without the program's name
-	Root     string
-	Remote   remoteFlags
-	AsJSON   bool
+	// Notes receives progress messages and hints. On a terminal it is the same as Err. Otherwise it
+	// writes to the buffer in the field "held".
+	Notes  io.Writer
+	held   bytes.Buffer
+	Now    func() time.Time
+	Args   []string // the command line, without the program's name
+	Root   string
+	Remote remoteFlags
+	AsJSON bool
 
-	// IgnoresYes is set if -y was given, but this command's questions are safety checks, which -y does
-	// not answer.
+	// IgnoresYes is set if the user gave -y, but the option has no effect. The command's questions are
+	// then safety checks, and -y does not answer those.
 	IgnoresYes bool
 
 	// Exec replaces the process with another program. If it is nil, syscall.Exec is used.
@@ -39,8 +41,8 @@ type App struct {
 	advice   []string       // printed after an error
 	Deniable []string       // people whose SSH access the command revokes, for printAdvice's hint
 
-	// EndsOwnConnection is set once the command has warned the user that its change will close the SSH
-	// connection that the command itself is using.
+	// EndsOwnConnection is set once the command has warned the user that the requested change will
+	// close the SSH connection that the command itself is using.
 	EndsOwnConnection bool
 }
 
@@ -86,7 +88,7 @@ func (a *App) FinishRun(ctx context.Context, err error) int {
 
 	if err != nil {
 		// Print the buffered progress messages, except with ExitPending: App.End has then printed
-		// everything that matters, and they would distract from it.
+		// everything that matters, and the progress messages would only distract.
 		if FindExitCode(err) != ExitPending {
 			_, _ = a.held.WriteTo(safetext.Raw(a.Err)) // the buffered text is already escaped
 		}

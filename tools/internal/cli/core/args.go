@@ -34,8 +34,8 @@ func ExplainMisuse(cmd *cobra.Command, args []string, fault string) error {
 }
 
 // NameOnly is like ExactArgs(1), for commands that take a name and read a secret from elsewhere. An
-// extra argument may be that secret, so the error does not print it. what names the secret, and instead
-// tells the user how to supply it.
+// extra argument may be that secret, so the error does not print it. The first parameter says what the
+// secret is called, and the second tells the user how to supply the secret.
 func NameOnly(what, instead string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) > 1 {
@@ -59,8 +59,8 @@ func AtLeastOne(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-// BadValue returns the usage error for an invalid value of an option. wrong explains why the value is
-// invalid.
+// BadValue returns the usage error for an invalid value of an option. The given error explains why the
+// value is invalid.
 func BadValue(c *cobra.Command, option, value string, wrong error) error {
 	return UsageErrorf("--%s %q: %v\nSee '%s --help'", option, value, wrong, c.CommandPath())
 }

@@ -40,7 +40,7 @@ func (a *App) End(ctx context.Context, e jobend.Ending) error {
 	return &ExitError{Code: out.ExitCode}
 }
 
-// EndWithError prints what a job had reported before the command failed, and returns cause.
+// EndWithError prints what a job had reported before the command failed, and returns the given error.
 func (a *App) EndWithError(ctx context.Context, e jobend.Ending, cause error) error {
 	// Ignore the result of End, because cause determines the exit code.
 	_ = a.End(ctx, jobend.Ending{Job: e.Job, Findings: e.Findings, View: e.View, DryRun: e.DryRun, Failed: true})

@@ -23,7 +23,7 @@ const (
 	ExitUnknownField = 14
 )
 
-// exitOf maps error codes that scripts must distinguish to exit codes.
+// exitOf assigns separate exit codes to the errors that scripts must be able to distinguish.
 var exitOf = map[cluster.Code]int{
 	cluster.CodeNoQuorum:  ExitNoQuorum,
 	cluster.CodeNoMap:     ExitNoCluster,

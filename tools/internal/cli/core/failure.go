@@ -129,15 +129,17 @@ func shortenCallError(text string, err error) string {
 	return strings.Replace(text, call.Error(), output.EscapeBlock(cause), 1)
 }
 
-// ExtractMessage returns the text of err with the wrapped error coded reduced to its Message. Context
-// that was added by wrapping, such as a file name, is kept.
+// ExtractMessage returns the text of err in a shorter form. The second argument is a cluster.Error that
+// err wraps, and its part of the text is reduced to its field Message. Context that was added by
+// wrapping, such as a file name, is kept.
 func ExtractMessage(err error, coded *cluster.Error) string {
 	return strings.Replace(err.Error(), coded.Error(), coded.Message, 1)
 }
 
-// describeLostConnection rewords the error for a lost connection as "Result not known", if the command
-// has warned that its change would close its own SSH connection to the master. The loss is then
-// expected, and does not mean that the change failed. Other errors are returned unchanged.
+// describeLostConnection rewords the error for a lost connection as "Result not known". It does so only
+// if the user was warned that the change would close the command's SSH connection to the master. The
+// lost connection is then expected, and does not mean that the change failed. Other errors are returned
+// unchanged.
 func (a *App) describeLostConnection(err error) error {
 	isLost := IsUnanswered(err) || cluster.CodeOf(err) == cluster.CodeUnavailable
 	if !a.EndsOwnConnection || a.link == nil || !isLost {

@@ -14,9 +14,9 @@ import (
 // ownNameTimeout is the timeout for asking noded for this machine's node name.
 const ownNameTimeout = time.Second
 
-// DescribeReader returns the context in which the user reads findings, so that suggested commands fit
-// it: the connection options of this run, and this machine's node name. The name is empty if noded does
-// not report it.
+// DescribeReader returns the connection options of this command and this machine's node name. They are
+// used to adapt the commands that findings suggest to the user's situation. The name is empty if noded
+// does not report one.
 func (a *App) DescribeReader(ctx context.Context) finding.Reader {
 	r := finding.Reader{Options: a.listConnectionOptions(), FormatTime: output.FormatTime}
 	if a.Client == nil {

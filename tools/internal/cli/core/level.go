@@ -9,9 +9,9 @@ import (
 	"rolekey/masterd/rapi/wire"
 )
 
-// RequireLevel returns an error if the cluster's feature level is below level. The master would refuse
-// the request too, but a master of an earlier release could not explain why. subject is the beginning
-// of the error message, such as "--on needs".
+// RequireLevel returns an error if the cluster's feature level is below the given level. The master
+// would refuse the request too, but a master of an earlier release could not explain why. The argument
+// subject is the beginning of the error message, such as "--on needs".
 func (a *App) RequireLevel(ctx context.Context, subject string, level int) error {
 	var i wire.Info
 	if err := a.Client.Get(ctx, "/2/info", &i); err != nil || i.Rolekey.FeatureLevel >= level {
@@ -26,7 +26,7 @@ func (a *App) RequireLevel(ctx context.Context, subject string, level int) error
 }
 
 // ExplainUnknownPath replaces an "unknown path" error from the API with one saying that the master's
-// release is too old for command. Other errors are returned unchanged.
+// release is too old for the given command. Other errors are returned unchanged.
 func ExplainUnknownPath(err error, command string) error {
 	if e, ok := errors.AsType[*cluster.Error](err); ok && textform.IsUnknownPath(e.Message) {
 		return cluster.Errorf(cluster.CodeConflict, "The master runs a release without %s", command).WithHint("upgrade rolekey on all nodes")

@@ -36,8 +36,8 @@ func (a *App) FetchNodes(ctx context.Context, refs []string) ([]wire.Node, error
 	return list, nil
 }
 
-// UnknownNode replaces a "not found" error with one saying that the node ref is not known. Other errors
-// are returned unchanged.
+// UnknownNode replaces a "not found" error with one saying that the given node is not known. Other
+// errors are returned unchanged.
 func UnknownNode(err error, ref string) error {
 	if errors.Is(err, &cluster.Error{Code: cluster.CodeNotFound}) {
 		return cluster.Errorf(cluster.CodeNotFound, "Node '%s' not known", ref).WithHint("gnt-node list shows all")
@@ -45,8 +45,8 @@ func UnknownNode(err error, ref string) error {
 	return err
 }
 
-// SuggestNodes adds a hint to err if a job was refused because the node ref is unknown. If exactly one
-// node name is similar, the hint suggests it. SuggestNodes returns err.
+// SuggestNodes adds a hint to err if a job was refused because the given node is unknown. If exactly
+// one node name is similar, the hint suggests that name. SuggestNodes returns err.
 func (a *App) SuggestNodes(ctx context.Context, err error, ref string) error {
 	refusal, ok := errors.AsType[*PrereqError](err)
 	if !ok || refusal.Hint != "" || refusal.Class != ganetiClass[cluster.CodeNotFound] {
@@ -70,6 +70,6 @@ func (a *App) SuggestNodes(ctx context.Context, err error, ref string) error {
 	return err
 }
 
-// BuildNodePath returns the API path of the node ref, followed by rest. ref may be a short name without
-// the domain.
+// BuildNodePath returns the API path of the given node, followed by the second argument. The node may
+// be given by its short name, without the domain.
 func BuildNodePath(ref, rest string) string { return "/2/nodes/" + url.PathEscape(ref) + rest }

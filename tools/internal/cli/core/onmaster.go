@@ -25,7 +25,7 @@ var machineCommands = []string{
 }
 
 // CheckOnMaster returns an error if cmd would be forwarded to the master (--on-master or --via),
-// although it concerns the local machine or would send a private key.
+// although the command concerns the local machine or would send a private key.
 func (a *App) CheckOnMaster(cmd *cobra.Command) error {
 	words := strings.Fields(cmd.CommandPath())
 	aboutMachine := len(words) > 1 && words[0] == "gnt-cluster" && slices.Contains(machineCommands, words[1])
@@ -40,7 +40,7 @@ func (a *App) CheckOnMaster(cmd *cobra.Command) error {
 		return UsageErrorf("%s is about the machine where it runs, so it does not work with --on-master or --via", cmd.CommandPath())
 	case aboutMachine && a.link != nil:
 		// The SSH link comes from "via" in the profile, not from a flag. Fail only if the command
-		// actually tries to use it.
+		// actually tries to use the link.
 		a.Client = apiclient.NewTunneled(a.Client.Layout, refusingTunnel{}, nil)
 	case a.Client.FollowsMaster() && cmd.Flags().Changed("rapi-certificate"):
 		return UsageErrorf("--rapi-certificate would send a private key, so it does not work with --on-master or --via: run the command on the master")
@@ -69,7 +69,7 @@ func (a *App) linkFromNode(at paths.Layout) *apiclient.Client {
 }
 
 // linkVia returns a client that reaches the master over the user's own SSH login, starting from the
-// hosts in via.
+// given hosts (the value of --via).
 func (a *App) linkVia(at paths.Layout, via string) (_ *apiclient.Client, err error) {
 	if a.link, err = onmaster.NewVia(via); err != nil {
 		return nil, UsageErrorf("--via: %v", err)
@@ -77,8 +77,9 @@ func (a *App) linkVia(at paths.Layout, via string) (_ *apiclient.Client, err err
 	return apiclient.NewTunneled(at, a.link, nil), nil
 }
 
-// ListSessionKeys returns the fingerprints of the SSH keys on which this command depends: the key of
-// the session in which it runs on a node, and the key with which it has logged in to the master.
+// ListSessionKeys returns the fingerprints of the SSH keys on which this command depends. If the
+// command runs in an SSH session on a node, that session's key is included. So is the key with which
+// the command has logged in to the master.
 func (a *App) ListSessionKeys(ctx context.Context) (keys []string) {
 	if server, err := a.Remote.SelectServer(); server == nil && err == nil {
 		local := (&http.Request{Header: http.Header{}}).WithContext(ctx)
@@ -91,9 +92,9 @@ func (a *App) ListSessionKeys(ctx context.Context) (keys []string) {
 	return keys
 }
 
-// FetchSSHHosts fetches the data that ssh needs to connect to the nodes. If --via cannot reach the
-// master, it falls back to the roster of the first --via host that answered, and sets isFromRoster.
-// This data may be just what ssh lacks to reach the master.
+// FetchSSHHosts fetches the data that ssh needs to connect to the nodes. With --via, ssh may fail to
+// reach the master precisely because this data is missing. So if the master cannot be reached,
+// FetchSSHHosts uses the roster of the first --via host that answered, and sets isFromRoster.
 func (a *App) FetchSSHHosts(ctx context.Context) (hosts *wire.SSHHosts, isFromRoster bool, err error) {
 	hosts = &wire.SSHHosts{}
 	if err = a.Client.Get(ctx, "/2/ssh-hosts", hosts); err == nil {

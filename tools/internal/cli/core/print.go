@@ -130,8 +130,8 @@ func OrNone(v any) any {
 	return v
 }
 
-// ListNames prints a warning that consists of the label what and the names. It prints nothing if names
-// is empty.
+// ListNames prints a warning that consists of the given label and names. It prints nothing if there are
+// no names.
 func (a *App) ListNames(what string, names []cluster.Name) {
 	if len(names) > 0 {
 		a.PrintWarning("%s %s", what, strings.Join(ToStrings(names), ", "))

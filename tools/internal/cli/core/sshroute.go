@@ -14,7 +14,7 @@ import (
 )
 
 // FetchSSHRoute asks the local noded for the address, keys and other parameters with which ssh can log
-// in to node.
+// in to the given node.
 func (a *App) FetchSSHRoute(ctx context.Context, node string) (rpc.SSHWay, error) {
 	noded := a.Client.NewNodedClient()
 	defer noded.Close()
@@ -35,15 +35,16 @@ func (a *App) FetchSSHRoute(ctx context.Context, node string) (rpc.SSHWay, error
 	return w, err
 }
 
-// explainNoLogin returns the error for a node whose SSH key gives no access to other nodes. It replaces
-// the usual hint to use --on-master, because that option needs such access, too.
+// explainNoLogin returns the error for a node whose SSH key gives no access to other nodes. The usual
+// hint would suggest --on-master. This error has another hint, because that option needs such access,
+// too.
 func explainNoLogin(master string) error {
 	refusal, _ := errors.AsType[*cluster.Error](apiclient.NotMasterError(master))
 	return refusal.WithHint("the cluster's --ssh-reach does not let this node log in to others; the master may, and so may you from your workstation")
 }
 
-// BuildRouteOptions returns the ssh options for connecting to the node that w describes. They pin its
-// address and host keys, so that ssh cannot end up on another machine.
+// BuildRouteOptions returns the ssh options for connecting to the node that w describes. The options
+// pin the node's address and host keys, so that ssh cannot end up on another machine.
 func BuildRouteOptions(w rpc.SSHWay) (argv []string) {
 	option := func(name, value string) string { return name + "=" + value }
 	agent := "none"

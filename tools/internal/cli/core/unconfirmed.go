@@ -29,9 +29,9 @@ func (a *App) checkConfirmed() error {
 	}
 }
 
-// markUnconfirmed adds the JSON field unconfirmed_seconds to v, or to each element if v is a list, when
-// the data came from a node that could not confirm it with a majority. Otherwise it returns v
-// unchanged.
+// markUnconfirmed marks JSON output as possibly outdated if the answering node could not confirm the
+// data with a majority of the voters. It then adds the field unconfirmed_seconds to v, or to each
+// element if v is a list. Confirmed data is returned unchanged.
 func (a *App) markUnconfirmed(v any) (any, error) {
 	stale := a.GetUnconfirmed()
 	if stale == nil {
@@ -54,8 +54,8 @@ func (a *App) markUnconfirmed(v any) (any, error) {
 	return list, nil
 }
 
-// insertMember inserts a field at the beginning of a JSON object. begin consists of the opening brace
-// and that field. A value that is not an object is returned unchanged.
+// insertMember inserts a field at the beginning of a JSON object. The second argument consists of the
+// opening brace and that field. A value that is not an object is returned unchanged.
 func insertMember(object json.RawMessage, begin []byte) json.RawMessage {
 	rest, ok := bytes.CutPrefix(object, []byte("{"))
 	switch {
