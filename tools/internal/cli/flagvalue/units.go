@@ -26,8 +26,8 @@ func (v *Unit) Set(s string) error {
 // Type implements pflag.Value.
 func (*Unit) Type() string { return "h|m|g|t" }
 
-// FormatSize sets the text of c to its value in the unit v. inMiB says that the cell holds a size in
-// MiB; other cells are returned unchanged.
+// FormatSize sets the text of the cell c to the cell's value in the unit v. inMiB says that the cell
+// holds a size in MiB; other cells are returned unchanged.
 func (v Unit) FormatSize(c query.Cell, inMiB bool) query.Cell {
 	n, ok := c.Value.(int)
 	if !ok || !inMiB || v == "" || v == "m" {
