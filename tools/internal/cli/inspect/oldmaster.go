@@ -97,9 +97,9 @@ func (p *oldPage) convertToStatus() wire.Status {
 	return s
 }
 
-// listFindings converts the page's problems to findings. It adds two things that the page's overall
-// status ignores: the warnings of the last successful verify, and that the release may not track
-// remaining access.
+// listFindings converts the problems on an older master's status page to findings. It adds two things
+// that the page's overall status ignores. One is the warnings of the last successful verify. The other
+// is a finding if the master's release does not track remaining access.
 func (p *oldPage) listFindings() finding.List {
 	problems := p.Problems
 	list := finding.List{}

@@ -71,8 +71,8 @@ func fetchStatus(ctx context.Context, a *core.App) (s wire.Status, err error) {
 		err = errNoMajority
 	}
 	// If nodes are stale and the master reports no clock problem, ask the local noded to compare the
-	// clocks. The master may have missed the problem: it gets no clock readings while it sends no
-	// beacons, and none from nodes of release 0.4.0.
+	// clocks. The master may have missed a clock problem, because it gets clock readings only while it
+	// sends beacons. Nodes of release 0.4.0 supply no readings at all.
 	isStaleUnexplained := len(s.Findings.SelectCode("stale")) > 0 && len(clocks.SelectFindings(s.Findings)) == 0
 	if err == nil && isStaleUnexplained {
 		s.Findings = append(a.Client.CompareClocks(ctx), s.Findings...)
@@ -90,8 +90,8 @@ func chooseStatusExit(level finding.Severity) int {
 	return core.ExitFailed
 }
 
-// printStatus prints s as text. It prints the findings one by one instead of grouping them again, so
-// that their number matches the headline even if some of them look alike.
+// printStatus prints s as text. It prints the findings one by one, even if some look alike. Grouping
+// them again would make their number differ from the number in the headline.
 func printStatus(ctx context.Context, a *core.App, s wire.Status) {
 	a.PrintData("%s", s.Headline)
 	for _, f := range s.Findings.OmitRepeatedRemedies() {
@@ -132,8 +132,8 @@ func printStatus(ctx context.Context, a *core.App, s wire.Status) {
 var errNoMajority = cluster.Errorf(cluster.CodeNoQuorum, "a majority of the voters must be up to elect a master").
 	WithHint("start any voter that is down, and unlock any that is locked")
 
-// missingStatus maps the code of a failed status request to the status that is reported instead. It
-// lists the errors that themselves say something about the cluster.
+// missingStatus maps the error code of a failed status request to the status that is reported instead.
+// It contains the errors that reveal something about the cluster, such as a missing quorum.
 var missingStatus = map[cluster.Code]struct {
 	code     finding.Code
 	level    finding.Severity
@@ -198,8 +198,8 @@ func explainMissingStatus(ctx context.Context, a *core.App, err error) (wire.Sta
 var askMaster = finding.RunInCluster("gnt-cluster status --on-master").WithCondition("to ask the master")
 
 // describeOtherNode completes the finding f for a node that is not the master, with commands that get
-// the status from the master. It suggests --on-master only if noded confirms that this node can log in
-// to the master, which that option requires.
+// the status from the master. The option --on-master needs an SSH login from this node to the master.
+// So the option is suggested only if noded confirms that such a login is allowed.
 func describeOtherNode(ctx context.Context, a *core.App, f finding.Finding, own rpc.LocalStatusReply) finding.Finding {
 	f.Subjects = finding.AboutNode(own.Name, "")
 	f.Text = fmt.Sprintf("has the role %s; by its map, the master is %s", own.Role, own.Master)

@@ -47,10 +47,11 @@ type VerifyReport struct {
 	result finding.List // the finding that holds verify's summary line, if any
 }
 
-// addOutcome completes the report after the job j has finished. repaired is true with --repair.
+// addOutcome completes the report after the job j has finished. The last argument is true with
+// --repair.
 //
-// Errors, Warnings and Repaired are copied from the job's log, which also lists problems that a repair
-// has since fixed. The log therefore affects r.OK only if the job has stored no findings.
+// The fields Errors, Warnings and Repaired are copied from the job's log, which also lists problems
+// that a repair has since fixed. The log therefore affects r.OK only if the job has stored no findings.
 func (r *VerifyReport) addOutcome(j *jobrun.State, repaired bool) {
 	found := j.Findings
 	if found == nil {
@@ -136,8 +137,8 @@ func verifyCluster(a *core.App, cmd *cobra.Command, body wire.Verify, quiet bool
 	}
 
 	brief := output.IsTerminal(a.Out) && !quiet && !body.Verbose && !body.ErrorCodes
-	// In brief mode, the log lines are buffered in held. They are printed only after an error, or if
-	// the job stores no findings.
+	// In brief mode, the log lines are collected in this buffer. They are printed only after an error,
+	// or if the job stores no findings.
 	var held strings.Builder
 	var lines io.Writer = &held
 	if !brief {
@@ -181,8 +182,8 @@ func verifyCluster(a *core.App, cmd *cobra.Command, body wire.Verify, quiet bool
 }
 
 // printClocks prints any differences between the nodes' clocks if err means that no master was
-// available to run the job. The clocks may be the cause, and comparing them is the only check that
-// works without a master.
+// available to run the job. The clocks may be the reason why there is no master, and comparing the
+// clocks is the only check that works without a master.
 func printClocks(ctx context.Context, a *core.App, err error) {
 	if _, lacksMaster := missingStatus[cluster.CodeOf(err)]; lacksMaster {
 		a.PrintFindings(ctx, a.Notes, a.Client.CompareClocks(ctx))
@@ -229,9 +230,9 @@ func (r *VerifyReport) formatLine(l wire.LogEntry, quiet bool) string {
 	return jobrun.FormatLogTime(l.Time) + " " + l.Text
 }
 
-// refreshGanetiReport updates the stored comparison between this cluster and the Ganeti cluster that it
-// runs beside, so that verify shows the current state. If that is impossible, verify shows the last
-// report stored by the periodic timer, and says if it is old.
+// refreshGanetiReport updates the stored comparison between this cluster and the Ganeti cluster on the
+// same machines, so that verify shows the current state. If the update is impossible, verify shows the
+// last report stored by the periodic timer, and says if that report is old.
 func refreshGanetiReport(ctx context.Context, a *core.App) {
 	if !canInspectGaneti(ctx, a) {
 		return
@@ -246,8 +247,8 @@ func refreshGanetiReport(ctx context.Context, a *core.App) {
 	}
 }
 
-// canInspectGaneti reports whether the command runs directly on the master of a cluster that runs
-// beside Ganeti, and has network access.
+// canInspectGaneti reports whether three conditions hold: the cluster runs beside Ganeti, the command
+// runs directly on the master, and the command has network access.
 func canInspectGaneti(ctx context.Context, a *core.App) bool {
 	if a.Client.IsRemote() || a.Client.FollowsMaster() {
 		return false
