@@ -48,8 +48,8 @@ func NewOwnFollower(a *core.App, id int64) Follower {
 // progress is a single line, which is updated until the job has finished.
 func NewFollower(s *output.Screen, id int64) Follower { return buildFollower(s, id, s.PrintLine) }
 
-// buildFollower returns a follower that prints to s. printProgress receives every line of progress if
-// s is not a terminal, and otherwise only the last one, when the job has finished.
+// buildFollower returns a follower that prints to s. On a terminal, printProgress receives only the
+// last line of progress, when the job has finished. Elsewhere it receives every line.
 func buildFollower(s *output.Screen, id int64, printProgress func(string)) Follower {
 	return Follower{
 		screen: s,
@@ -117,9 +117,9 @@ func NewPlainFollower(a *core.App, id int64) Follower {
 	return f
 }
 
-// ShortenEnding keeps the final output from repeating the log. If NewPlainFollower has printed log
-// lines on a terminal, they already say how many nodes have the change. ShortenEnding then removes the
-// job's progress lines from e, except those that list offline nodes, and returns true.
+// ShortenEnding keeps the final output from repeating the job's log. If NewPlainFollower has printed
+// log lines on a terminal, those lines already say how many nodes have the change. ShortenEnding then
+// removes the job's progress lines from e, except those that list offline nodes, and returns true.
 func ShortenEnding(a *core.App, e *jobend.Ending) bool {
 	isPrinted := func(line string) bool { return !jobend.IsKeptForEnd(line) }
 	hasPrintedLog := a.IsInteractive() && slices.ContainsFunc(e.Job.Log, isPrinted)

@@ -13,10 +13,10 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// ChangeNode is like RunJob, for a request that may revoke grants from a node. After a recovery of the
-// cluster, a node may hold granted files that the recovered state lacks, and the node deletes them when
-// it loses the grant. On a terminal, ChangeNode asks for confirmation before that happens. Scripts just
-// get the job's warning.
+// ChangeNode is like RunJob, for a request that may revoke grants from a node. A node deletes a grant's
+// files when it loses the grant. If the cluster was recovered from older data, the cluster may have no
+// copy of these files. On a terminal, ChangeNode asks for confirmation before such files are deleted.
+// Scripts just get the job's warning.
 func ChangeNode(ctx context.Context, a *core.App, s Submission, verb, path string, body any, describe Describer) error {
 	_, hasKeyboard := a.OpenInput().(*keyboard.Reader)
 	canAsk := hasKeyboard && a.IsInteractive()
@@ -40,9 +40,9 @@ func confirmLostFiles(ctx context.Context, a *core.App, lost finding.List) error
 	return a.RequireConfirmation("Copy what you need from there first. Continue?")
 }
 
-// findLostFiles sends the request as a dry run, and returns its warnings about granted files that would
-// be deleted although the cluster has no copy. It ignores errors, which must not stop a revocation; the
-// real request reports them.
+// findLostFiles sends the request as a dry run, to find out whether a node would delete granted files
+// of which the cluster has no copy. It returns the dry run's warnings about such files. Errors are
+// ignored, because they must not stop a revocation. The real request reports them.
 func findLostFiles(ctx context.Context, a *core.App, verb, path string, body any) finding.List {
 	var recovery wire.Suspended
 	hasUnknownFiles := a.Client.Get(ctx, "/2/suspended", &recovery) == nil && len(recovery.UnknownFiles) > 0

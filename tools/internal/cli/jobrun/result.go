@@ -7,8 +7,9 @@ import (
 	"rolekey/tools/internal/jobend"
 )
 
-// LastKeys is the part of a command's JSON output that says whether the change removed the last
-// administrator login to the master, or the last recipient key.
+// LastKeys is part of a command's JSON output. It says whether the change has left no administrator who
+// can log in to the master. It also says whether the change has removed the last recipient key (a
+// public key to which backups are encrypted).
 type LastKeys struct {
 	LastLogin     bool `json:"last_login,omitempty"` // no administrator can log in to the master afterwards
 	LastRecipient bool `json:"last_recipient,omitempty"`
@@ -26,13 +27,14 @@ func DecodeLastKeys(job jobend.Job) LastKeys {
 type ClusterChanged struct {
 	Job         int64              `json:"job"`
 	Unreachable []wire.Unreachable `json:"unreachable"`
-	// Incomplete lists the nodes, besides the unreachable ones, on which part of the change is not
-	// done.
+	// Incomplete lists the nodes on which part of the change is not done. Unreachable nodes are listed
+	// separately.
 	Incomplete []string `json:"incomplete,omitempty"`
 }
 
-// ListNotLocked returns the candidates that, according to the job's results, have not yet applied a
-// change of autolock or its keys to their disks.
+// ListNotLocked is for a job that has changed the autolock setting or the keys for unlocking. It
+// returns the candidates that have not yet applied the change to their disks, according to the job's
+// results.
 func ListNotLocked(job jobend.Job) []cluster.Name {
 	names := []cluster.Name{}
 	for _, name := range job.SelectResults(opcode.ResultNotLocked) {

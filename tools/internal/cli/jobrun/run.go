@@ -74,8 +74,8 @@ func FollowJob(ctx context.Context, a *core.App, s Submission, id int64, describ
 	return a.End(ctx, e)
 }
 
-// countNodes returns the size of the cluster, or 0 after an error. An error must not fail the
-// command, because the job may have revoked the caller's own access.
+// countNodes returns the size of the cluster, or 0 after an error. The request may fail simply because
+// the command's job has revoked the user's own access. So an error must not fail the command.
 func countNodes(ctx context.Context, a *core.App) int {
 	ctx, cancel := slack.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -143,8 +143,8 @@ func AwaitJob(ctx context.Context, a *core.App, id int64, f Follower) (State, er
 	}
 }
 
-// explainDetach returns the error for a command that has failed to poll its job. Unless the job does
-// not exist, it also tells the user that the job continues.
+// explainDetach returns the error for a command that has failed to poll its job. It also tells the user
+// that the job continues, except after a "not found" error.
 func explainDetach(a *core.App, id int64, err error) error {
 	if cluster.CodeOf(err) == cluster.CodeNotFound {
 		return fmt.Errorf("wait for job %d: %w", id, err)

@@ -41,8 +41,8 @@ func (s *Submission) AddHooksFlag(cmd *cobra.Command) {
 		"(only for root on the master; recorded in the audit log)")
 }
 
-// ChooseWording picks one of two wordings of a message: the argument would in a dry run, and the
-// argument was otherwise.
+// ChooseWording picks one of two wordings of a message. It returns the second wording in a dry run, and
+// the first otherwise.
 func (s Submission) ChooseWording(was, would string) string {
 	if s.DryRun {
 		return would
