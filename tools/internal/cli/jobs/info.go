@@ -194,7 +194,8 @@ func (r Report) listUnreachable() (lines []string) {
 }
 
 // PrintFindings prints the job's findings in full, without shortening their lists of subjects. It skips
-// the findings about nodes that have not confirmed the change, which ListItems already covers.
+// the findings about nodes that have not confirmed the change, because ListItems already shows those
+// nodes.
 func (r Report) PrintFindings(ctx context.Context, a *core.App, indent string) {
 	list := slices.DeleteFunc(slices.Clone(r.Findings), func(f finding.Finding) bool { return f.Code == jobend.CodeUnconfirmed })
 	if len(list) == 0 {

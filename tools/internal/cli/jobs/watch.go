@@ -72,9 +72,9 @@ func awaitKnown(ctx context.Context, a *core.App, id int64, f jobrun.Follower) (
 	return state, err
 }
 
-// forEachJob calls do for each ID. With several IDs, it prints errors and continues, unless the context
-// is done. The returned error then carries the exit code of the first failure, or ExitPending if no job
-// had a worse outcome.
+// forEachJob calls the given function for each ID. With several IDs, it prints errors and continues,
+// unless the context is done. The returned error then carries the exit code of the first failure. If
+// there is no failure but a change is not yet fully in effect, the code is ExitPending.
 func forEachJob(a *core.App, ids []int64, do func(id int64) error) error {
 	if len(ids) == 1 {
 		return do(ids[0])
