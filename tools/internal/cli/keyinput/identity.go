@@ -19,7 +19,7 @@ import (
 )
 
 // identity is a file with a person's private keys: age identities, or an SSH key. If the file is
-// protected by a passphrase, the user is asked for it once, when the keys are first needed.
+// protected by a passphrase, the user is asked for the passphrase once, when the keys are first needed.
 type identity struct {
 	a    *core.App
 	file string

@@ -40,8 +40,8 @@ func ReadRecipientKeys(option string, values []string, stdin io.Reader, now time
 	return all, nil
 }
 
-// ReadOneRecipient returns the public key that the option value given specifies, as one line of text.
-// It returns an error if the value specifies several keys.
+// ReadOneRecipient returns the public key that the value of a command-line option specifies, as one
+// line of text. It returns an error if the value specifies several keys.
 func ReadOneRecipient(a *core.App, option, given string) (string, error) {
 	keys, err := readRecipientValue(option, given, a.OpenInput(), a.Now())
 	if err != nil {
@@ -71,7 +71,7 @@ func readRecipientValue(option, given string, stdin io.Reader, now time.Time) (k
 	return nil, core.UsageErrorf("%s: %v", strings.TrimSpace("--"+option+" "+in.Path), err)
 }
 
-// NamesStdin reports whether the option value given refers to standard input.
+// NamesStdin reports whether the value of a command-line option refers to standard input.
 func NamesStdin(given string) bool {
 	path, _ := pubkeys.FindFile(given)
 	return path == "-"
@@ -95,8 +95,9 @@ func (keys RecipientKeys) ListNames() []string {
 	return names
 }
 
-// NoteRecoveryReaders prints the keys to which the recovery key at path is encrypted. If there are
-// OpenPGP keys, for which age -d does not work, it also explains how to decrypt the file with gpg.
+// NoteRecoveryReaders prints the keys to which the given recovery key file is encrypted. "age -d" does
+// not work with OpenPGP keys. So if there are such keys, the output also explains how to decrypt the
+// file with gpg.
 func NoteRecoveryReaders(a *core.App, keys RecipientKeys, path string) {
 	pgp := 0
 	for i, name := range keys.ListNames() {
