@@ -24,8 +24,8 @@ import (
 	"rolekey/tools/internal/keyboard"
 )
 
-// LockFlags holds the flags of "gnt-cluster modify" for autolock, which keeps the secrets on the
-// candidates' disks unreadable after a reboot until they are unlocked.
+// LockFlags holds the flags of "gnt-cluster modify" for autolock. Autolock keeps the secrets on the
+// candidates' disks unreadable after a reboot until the candidates are unlocked.
 type LockFlags struct {
 	On              *bool
 	identity, proof string
@@ -39,8 +39,8 @@ func (f *LockFlags) AddFlags(cmd *cobra.Command) {
 	s.StringVar(&f.proof, "proof", "", "with --autolock=yes: the code that you decrypted (- for standard input)")
 }
 
-// CheckFlags returns an error for an invalid combination of flags. others is true if the command also
-// changes settings other than autolock.
+// CheckFlags returns an error for an invalid combination of flags. The argument is true if the command
+// also changes settings other than autolock.
 func (f *LockFlags) CheckFlags(others bool) error {
 	switch {
 	case f.On == nil && (f.identity != "" || f.proof != ""):
@@ -65,8 +65,8 @@ type lockChanged struct {
 // to unlock the candidates.
 func ChangeLock(ctx context.Context, a *core.App, s jobrun.Submission, f LockFlags) error {
 	body := wire.LockSet{On: f.On}
-	// A dry run does not prompt for the proof that the user can unlock, but checks it if --identity or
-	// --proof is given.
+	// A dry run does not prompt the user to prove that they can unlock the candidates. It checks the
+	// proof only if --identity or --proof is given.
 	if *f.On && (!s.DryRun || f.identity != "" || f.proof != "") {
 		var i wire.Info
 		if err := a.Client.Get(ctx, "/2/info", &i); err != nil {
@@ -93,9 +93,9 @@ func putLock(ctx context.Context, a *core.App, s jobrun.Submission, body wire.Lo
 	})
 }
 
-// obtainProofCode returns the code that proves that the user can unlock candidates. The master encrypts this
-// code to the keys that can unlock them. It is taken from --proof, decrypted with --identity, or typed
-// in by the user.
+// obtainProofCode returns a code with which the user proves that they can unlock candidates. The master
+// encrypts the code to each key that can unlock a candidate. The code is taken from --proof, decrypted
+// with --identity, or typed in by the user.
 func obtainProofCode(ctx context.Context, a *core.App, f LockFlags) (string, error) {
 	switch f.proof {
 	case "":
@@ -146,8 +146,8 @@ func ownerOf(m wire.LockMessage) string {
 	return m.Name
 }
 
-// decryptOne finds the message that is encrypted to the private key in file, and returns the code that
-// it contains.
+// decryptOne finds the message that is encrypted to the private key in the given file, and returns the
+// code in that message.
 func decryptOne(a *core.App, messages []wire.LockMessage, file string) (string, error) {
 	key, err := keyinput.ReadIdentity(a, file)
 	if err != nil {

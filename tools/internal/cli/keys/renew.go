@@ -182,9 +182,9 @@ func (f *renewFlags) checkFlags(cmd *cobra.Command) error {
 	return nil
 }
 
-// confirmRenewal asks for confirmation if the renewal replaces a certificate by which clients of the
-// remote API identify the cluster, since those clients must then be updated. The cluster itself keeps
-// running.
+// confirmRenewal asks for confirmation if clients of the remote API will have to be updated. That is
+// the case if the renewal replaces a certificate by which these clients identify the cluster. The
+// cluster itself keeps running.
 func confirmRenewal(a *core.App, f *renewFlags) error {
 	if f.force || f.DryRun {
 		return nil
@@ -206,8 +206,8 @@ type RenewReport struct {
 	Own         bool               `json:"rapi_certificate_installed"`
 	Unreachable []wire.Unreachable `json:"unreachable"`
 
-	// Incomplete lists the nodes, besides the unreachable ones, that still have old keys. It also lists
-	// anyone who may know the new keys but should not.
+	// Incomplete lists the nodes that still have old keys; unreachable nodes are listed separately.
+	// Incomplete also lists anyone who may know the new keys but should not.
 	Incomplete []string       `json:"incomplete,omitempty"`
 	Waiting    []string       `json:"waiting,omitempty"` // unfinished CA rotations
 	Remaining  remaining.List `json:"remaining"`
@@ -264,9 +264,9 @@ func (f *renewFlags) describeSuccess() string {
 	return "All requested certificates and keys have been replaced."
 }
 
-// checkOwnCertificate asks the master in a dry run whether it would accept the certificate own. It
-// skips the check below feature level state.LevelVerbatim, where the master may run a release that
-// installs the certificate even in a dry run.
+// checkOwnCertificate asks the master in a dry run whether it would accept the administrator's
+// certificate for the remote API. It skips the check below feature level state.LevelVerbatim, where the
+// master may run a release that installs the certificate even in a dry run.
 func checkOwnCertificate(ctx context.Context, a *core.App, own *wire.RAPICertificate) error {
 	level, err := a.FetchFeatureLevel(ctx)
 	if err != nil || level < state.LevelVerbatim {

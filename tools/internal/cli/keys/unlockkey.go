@@ -48,8 +48,8 @@ func newUnlockKey(ctx context.Context, a *core.App, dryRun bool) error {
 	var usable wire.LockProof
 	err := a.Client.Get(ctx, "/2/info", &info)
 	if err == nil {
-		// Make this call only to fail before a key is printed: it is refused where replacing the key
-		// would be refused.
+		// The master refuses this request in the cases in which it would refuse to replace the unlock
+		// key. The request only serves to fail early, before a new key is printed.
 		err = a.Client.Call(ctx, "POST", "/2/lock/proof", nil, &usable)
 	}
 	if err != nil {
@@ -80,8 +80,8 @@ func newUnlockKey(ctx context.Context, a *core.App, dryRun bool) error {
 	return err
 }
 
-// warnIfUnused tells the user after an error whether to keep the unlock key that was just printed. The
-// key is certainly unused only if the change was refused. After other errors, the job may still be
+// warnIfUnused tells the user after an error whether to keep the unlock key that was just printed. If
+// the change was refused, the key is certainly unused. After other errors, the job may still be
 // running, or may have failed after committing the change. The printed key may then be the only one
 // that unlocks the cluster.
 func warnIfUnused(a *core.App, err error) {
@@ -92,8 +92,9 @@ func warnIfUnused(a *core.App, err error) {
 	a.PrintWarning("The printed key may be in use. Keep it, and the key before it, until this command has succeeded: run it again.")
 }
 
-// printAndSync writes text, of which no other copy exists, to standard output. If the output is a regular
-// file, it syncs the file, so that success means that the text is on disk.
+// printAndSync writes the given text to standard output. No other copy of the text exists. If the
+// output is a regular file, printAndSync therefore syncs the file, so that success means that the text
+// is on disk.
 func printAndSync(a *core.App, text string) error {
 	if _, err := io.Copy(a.Out, strings.NewReader(text)); err != nil {
 		return err

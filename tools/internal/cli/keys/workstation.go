@@ -48,8 +48,9 @@ func unlockNodes(ctx context.Context, a *core.App, nodes []string, u unlocker) e
 	return visitNodes(a, nodes, "unlocked", func(node string) (string, error) { return unlockNode(ctx, node, name, open) })
 }
 
-// visitNodes calls visit for each node and prints the results. It continues after a failure, and
-// returns an error at the end. done names the action in that error, such as "unlocked".
+// visitNodes calls the given function for each node and prints the results. It continues after a
+// failure, and returns an error at the end. The argument "done" is the word for the action in that
+// error, such as "unlocked".
 func visitNodes(a *core.App, nodes []string, done string, visit func(node string) (said string, err error)) error {
 	failed := 0
 	for _, node := range nodes {
@@ -68,8 +69,8 @@ func visitNodes(a *core.App, nodes []string, done string, visit func(node string
 	return nil
 }
 
-// unlockNode fetches a node's encrypted lock key over SSH, decrypts it with open, and sends the
-// decrypted key back to the node.
+// unlockNode fetches a node's encrypted lock key over SSH, decrypts it with the given function, and
+// sends the decrypted key back to the node.
 func unlockNode(ctx context.Context, node, name string, open func(context.Context, []string) (cluster.Secret, error)) (said string, err error) {
 	text, err := rootShell(ctx, node, "rolekey cluster unlock --sealed "+safetext.QuoteWordAlways(name), nil)
 	if err != nil {
@@ -103,16 +104,17 @@ func lastLine(text string) string {
 	return text[strings.LastIndexByte(text, '\n')+1:]
 }
 
-// isLockKey reports whether text is a well-formed lock key, of whichever node. Without this check, root
-// on a node could send any file that is encrypted to the user, and would get it back decrypted.
+// isLockKey reports whether a decrypted text is a well-formed lock key of any node. The user's
+// workstation decrypts what a node sends, and sends the result back. Without this check, root on a node
+// could send any file that is encrypted to the user, and would get it back decrypted.
 func isLockKey(text cluster.Secret) bool {
 	_, err := seal.ParseLockKey(text.Reveal(), seal.Context{})
 	return err == nil || errors.Is(err, seal.ErrLockForeign)
 }
 
-// rootShell runs command as root on target, which has the form [USER@]NODE, and returns its standard
-// output. It chooses the login account in the same way as --via. ssh may prompt the user on the
-// terminal.
+// rootShell runs a command as root on a node, and returns the command's standard output. The target has
+// the form [USER@]NODE. rootShell chooses the login account in the same way as --via. ssh may prompt
+// the user on the terminal.
 func rootShell(ctx context.Context, target, command string, stdin []byte) (string, error) {
 	user, node, hasUser := strings.Cut(target, "@")
 	accounts := []string{user}
