@@ -120,8 +120,8 @@ type AddReport struct {
 	Token string `json:"token"`
 	wire.Admission
 
-	// Unreachable lists the nodes that have not confirmed that --readd has revoked the node's previous
-	// role.
+	// Unreachable is used with --readd, which revokes the node's previous role. It lists the nodes that
+	// have not confirmed this revocation.
 	Unreachable []wire.Unreachable `json:"unreachable,omitempty"`
 
 	// Remaining lists the access from the node's previous role that may still work.
@@ -132,8 +132,8 @@ func admitNode(ctx context.Context, a *core.App, s jobrun.Submission, req wire.A
 	if err := checkKnown(ctx, a, &req); err != nil {
 		return err
 	}
-	// Check the feature level first, so that this error cannot occur after --readd has revoked the
-	// node's role.
+	// Check the feature level first. Otherwise the command could fail because of --tags after --readd
+	// has already revoked the node's role.
 	if len(req.Tags) > 0 {
 		if err := a.RequireLevel(ctx, "--tags needs", state.LevelScopes); err != nil {
 			return err
@@ -225,7 +225,7 @@ func printAdmission(ctx context.Context, a *core.App, req wire.Admit, e *jobend.
 }
 
 // joinsStreams reports whether standard output and standard error go to the same pipe or file. A script
-// then reads both together, so any warning would corrupt the join token that it expects.
+// then reads both together, so any warning would corrupt the join token that the script expects.
 func joinsStreams(a *core.App) bool {
 	stat := func(w io.Writer) os.FileInfo {
 		file, _ := safetext.Raw(w).(*os.File)
@@ -261,9 +261,9 @@ func checkKnown(ctx context.Context, a *core.App, req *wire.Admit) error {
 	return nil
 }
 
-// adviseOnMember returns the hint for a user who tries to add a node that is already in the cluster. It
-// suggests --readd only if the node is not known to be running, because that option revokes the node's
-// keys.
+// adviseOnMember returns the hint for a user who tries to add a node that is already in the cluster.
+// The option --readd revokes the node's keys, so the hint omits that option if the node is known to be
+// running.
 func adviseOnMember(n wire.Node) string {
 	if n.RoleName == cluster.RoleMaster || (n.Reachable && !n.Offline) {
 		return fmt.Sprintf("it runs; gnt-node info %s shows its state. Another machine needs another name", n.Name)
@@ -292,8 +292,9 @@ func checkStyle(ctx context.Context, a *core.App, name cluster.Name) error {
 	}
 }
 
-// warnOfTwoCandidates explains the consequences if the cluster will have exactly two master candidates after the
-// join. Only one of them votes, because a second voter would add risk but no fault tolerance.
+// warnOfTwoCandidates explains the consequences if the cluster will have exactly two master candidates
+// once the new node has joined. Only one of the two votes, because a second voter would add risk but no
+// fault tolerance.
 func warnOfTwoCandidates(a *core.App, o wire.VoterOutlook, joining cluster.Name) {
 	if o.Candidates != 2 || len(o.Voters) == 0 {
 		return

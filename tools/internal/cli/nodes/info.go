@@ -217,8 +217,9 @@ func clusterAddress(a *rpc.AddressState) string {
 	return "not held"
 }
 
-// describeIsolation describes the state of a node's isolation, the step that the node must complete
-// before an administrator with a limited scope can be root on it.
+// describeIsolation describes the state of a node's isolation. An isolated node is barred from becoming
+// a candidate, and has deleted the data that only candidates may hold. Administrators who are limited
+// to certain nodes can be root only on isolated nodes.
 func describeIsolation(d wire.NodeDetails) string {
 	switch d.Isolation {
 	case "":

@@ -64,8 +64,8 @@ func NewModifyCommand(a *core.App) *cobra.Command {
 	return cmd
 }
 
-// hasOtherSettings reports whether m sets a flag other than MasterCandidate, or changes the node's
-// addresses or SSH port.
+// hasOtherSettings reports whether the request m sets a node flag other than MasterCandidate, or
+// changes the node's addresses or SSH port.
 func hasOtherSettings(m wire.NodeModify) bool {
 	setsState := m.Drained != nil || m.Offline != nil
 	setsCapability := m.MasterCapable != nil || m.VMCapable != nil
@@ -119,10 +119,12 @@ func isDemotionOfMaster(ctx context.Context, a *core.App, node string, m wire.No
 	return err == nil && n.RoleName == cluster.RoleMaster
 }
 
-// confirmMasterCapable asks for confirmation before making a node master capable if it is or was in a
-// scope, meaning that people whose access is limited to certain nodes were root on it. It passes the
-// consent on as m.Force. If fetching the node fails, m.Force stays false, so the master still refuses
-// such a node.
+// confirmMasterCapable asks for confirmation before making a node master capable, if the node is or was
+// in a scope. A scope is the set of nodes on which a restricted administrator is root. Anything that
+// such a person left on the node would gain access to all nodes after a promotion.
+//
+// The user's consent is passed on as m.Force. If fetching the node fails, m.Force stays false, so the
+// master still refuses such a node.
 func confirmMasterCapable(ctx context.Context, a *core.App, s jobrun.Submission, node string, m *wire.NodeModify) error {
 	becomesCapable := m.MasterCapable != nil && *m.MasterCapable
 	mayNeedConsent := becomesCapable && !m.Force && !a.Client.IsRemote()

@@ -14,7 +14,7 @@ import (
 )
 
 // warnOfOwnKey warns the user if the command depends on an SSH session that was opened with the key of
-// node. Revoking that node's role will close the session.
+// the given node. Revoking that node's role will close the session.
 func warnOfOwnKey(ctx context.Context, a *core.App, s jobrun.Submission, node string) {
 	own := a.ListSessionKeys(ctx)
 	if len(own) == 0 {
@@ -34,8 +34,8 @@ func warnOfOwnKey(ctx context.Context, a *core.App, s jobrun.Submission, node st
 
 	from, _, _ := strings.Cut(os.Getenv("SSH_CONNECTION"), " ")
 	for _, c := range holders {
-		// If several candidates share the key, use the session's source address to tell which of them
-		// opened it.
+		// If several candidates share the key, use the session's source address to tell which candidate
+		// opened the session.
 		isOrigin := len(holders) == 1 || c.Address.String() == from
 		if isOrigin && c.Name != m.MasterName && (namesNode(node, c.Name) || node == c.UUID.String()) {
 			s.WarnOfOwnConnection(a)

@@ -54,9 +54,8 @@ func NewRemoveCommand(a *core.App) *cobra.Command {
 	return cmd
 }
 
-// hasLastingAccess reports whether the job lists a revoked credential that the removed machine keeps
-// accepting without an expiry. In that case, the job's finding already tells the user to run "noded
-// leave".
+// hasLastingAccess reports whether, according to the job, the removed machine will accept a revoked
+// credential indefinitely. In that case, the job's finding already tells the user to run "noded leave".
 func hasLastingAccess(job jobend.Job, node string) bool {
 	return slices.ContainsFunc(job.Remaining, func(e remaining.Entry) bool {
 		return e.Reason == remaining.RemovedMachine && e.Until == nil && namesNode(node, e.Node)
@@ -64,7 +63,7 @@ func hasLastingAccess(job jobend.Job, node string) bool {
 }
 
 // describeRemoval sets the result message for the removal of a node. Without a terminal, the message is
-// printed only if the job has a summary of remaining access, or its change is not fully in effect.
+// printed only if the job has a summary of remaining access, or if the removal is not fully in effect.
 func describeRemoval(ctx context.Context, a *core.App, e *jobend.Ending, node string) {
 	e.Result = "Node " + node + " is removed."
 	e.Quiet = len(e.Job.Findings.SelectCode(remaining.CodeSummary)) == 0

@@ -32,24 +32,25 @@ type roleChanged struct {
 	ModifyReport
 	Remaining remaining.List `json:"remaining"`
 
-	// Incomplete lists the nodes, besides the unreachable ones, on which part of the change is not
-	// done.
+	// Incomplete lists the nodes on which part of the change is not done. Unreachable nodes are listed
+	// separately.
 	Incomplete []string `json:"incomplete,omitempty"`
 	jobrun.LastKeys
 }
 
 // decodeNodeChange returns the changes that a job has made to a node. The job's result is a list of
-// name-value pairs. Pairs that only report a node on which the job is incomplete are left out.
+// name-value pairs. Some pairs describe no change, but report that the job is incomplete on some node.
+// These pairs are left out.
 func decodeNodeChange(job jobend.Job, node string) (ModifyReport, error) {
 	changes, err := job.DecodeChanges()
 	changes = slices.DeleteFunc(changes, func(c [2]string) bool { return c[0] == opcode.ResultIncomplete })
 	return ModifyReport{job.ID, node, changes, job.Unreachable}, err
 }
 
-// describeModification reports the result of a successful job of modifyNode. The output is JSON with
-// --json, a sentence such as "Demoted node2" on a terminal, and otherwise Ganeti's list of changed
-// flags, which scripts parse. A terminal also gets that list for a dry run, and for changes that have
-// no sentence.
+// describeModification reports the result of a successful job of modifyNode. With --json, the output is
+// JSON. On a terminal, it is a sentence such as "Demoted node2". Otherwise it is Ganeti's list of
+// changed flags, which scripts parse. A terminal also gets that list for a dry run, and if no single
+// sentence describes the changes.
 func describeModification(
 	ctx context.Context, a *core.App, s jobrun.Submission, e *jobend.Ending, node string, m wire.NodeModify,
 ) error {
@@ -104,8 +105,8 @@ func describeRoleChange(ctx context.Context, a *core.App, e *jobend.Ending, node
 		noteSingleVoter(e, m)
 	}
 
-	// Changing another flag, such as drained, may demote or promote the node as a side effect. The
-	// result message then mentions that other flag, and a promotion is reported in a separate finding.
+	// Changing a flag such as "drained" may demote or promote the node as a side effect. The result
+	// message then mentions that flag, and a promotion is reported in a separate finding.
 	others := slices.DeleteFunc(slices.Clone(changes), func(c [2]string) bool { return c == demoted || c == promoted })
 	isPromoted := slices.Contains(changes, promoted)
 	if isPromoted && len(e.Job.ListFindings().SelectCode(textform.CodePromotion)) == 0 {
@@ -136,9 +137,8 @@ func describeRoleChange(ctx context.Context, a *core.App, e *jobend.Ending, node
 	return true
 }
 
-// setResultWithReceipt sets e.Result to the text done, followed by the job's receipt, which is the
-// finding that says what the nodes have revoked. It removes that finding from e, so that it is not
-// printed twice.
+// setResultWithReceipt sets e.Result to the given text, followed by the job's receipt. The receipt is a
+// finding that says what the nodes have revoked. It is removed from e, so that it is not printed twice.
 func setResultWithReceipt(e *jobend.Ending, done string) {
 	e.Result = done
 	isReceipt := func(f finding.Finding) bool { return f.Code == remaining.CodeReceipt }
@@ -148,8 +148,9 @@ func setResultWithReceipt(e *jobend.Ending, done string) {
 	}
 }
 
-// useTypedName replaces the node's full name with the name that the user typed, in the findings that
-// summarize the node's remaining access or report its promotion. JSON output keeps the full name.
+// useTypedName replaces the node's full name with the name that the user typed. It does so in the
+// findings that summarize the node's remaining access or report the node's promotion. JSON output keeps
+// the full name.
 func useTypedName(a *core.App, e *jobend.Ending, node string) {
 	for i, f := range e.Job.Findings {
 		if a.AsJSON || len(f.Subjects) != 1 {
@@ -176,8 +177,9 @@ func namesNode(ref string, name cluster.Name) bool {
 	return strings.HasPrefix(string(name)+".", strings.ToLower(ref)+".")
 }
 
-// noteSingleVoter adds a line to the result if the master is the only voter. It counts candidates
-// rather than voters, because with three or more candidates the master adds voters in the background.
+// noteSingleVoter adds a line to the result if the master is the only voter. It assumes so if there are
+// fewer than three candidates. The current number of voters could mislead, because with three or more
+// candidates the master adds voters in the background.
 func noteSingleVoter(e *jobend.Ending, m *wire.Map) {
 	if m != nil && len(m.Candidates) < 3 {
 		e.Details = append(e.Details, "Only "+string(m.MasterName)+" votes, so nothing can be changed while it is down. "+

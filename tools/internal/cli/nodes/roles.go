@@ -28,8 +28,8 @@ func NewDemoteCommand(a *core.App) *cobra.Command {
 	})
 }
 
-// newRoleCommand completes cmd as a command that promotes the given nodes if candidate is true, and
-// demotes them otherwise. It runs a separate job for each node.
+// newRoleCommand completes cmd as a command that promotes the given nodes if the argument candidate is
+// true, and demotes them otherwise. The command runs a separate job for each node.
 func newRoleCommand(a *core.App, candidate bool, cmd *cobra.Command) *cobra.Command {
 	m := wire.NodeModify{MasterCandidate: &candidate}
 	var s jobrun.Submission
@@ -54,11 +54,12 @@ func newRoleCommand(a *core.App, candidate bool, cmd *cobra.Command) *cobra.Comm
 	return cmd
 }
 
-// forEachNode calls do for each node in turn. It continues after an error unless ctx is done, so that a
-// refusal for one node does not keep the other nodes from changing their roles.
+// forEachNode calls the given function for each node in turn. It continues after an error unless ctx is
+// done, so that a refusal for one node does not keep the other nodes from changing their roles.
 //
-// With several nodes, it prints each error at once, and the returned error carries only an exit code:
-// that of the first failure, or else ExitPending if a change is not yet fully in effect.
+// With several nodes, it prints each error at once, and the returned error carries only an exit code.
+// That is the code of the first failure. If there is no failure but a change is not yet fully in
+// effect, the code is ExitPending.
 func forEachNode(ctx context.Context, a *core.App, nodes []string, do func(node string) error) error {
 	if len(nodes) == 1 {
 		return do(nodes[0])
