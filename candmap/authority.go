@@ -59,8 +59,8 @@ type basis struct {
 }
 
 // hasEnoughSignatures reports whether the envelope e is signed by a majority of b's voters or by enough
-// of its recovery keys. An envelope that fails this check cannot hold an acceptable map, so it need not
-// be parsed. It reports false if b is nil.
+// of b's recovery keys. The result is false if b is nil. Every acceptable map passes this check, so an
+// envelope that fails need not be parsed.
 func (b *basis) hasEnoughSignatures(e *proof) bool {
 	return b != nil && (b.signedByVoters(e) || b.signedByRecovery(e))
 }

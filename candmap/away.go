@@ -56,13 +56,15 @@ func (k *Keeper) Doubt() Doubt {
 	return Sure
 }
 
-// Vouch makes the node accept maps and beacons for the length of one lease without confirmation from
-// other nodes. Call it when the local administrator or a join token has authenticated the current map.
+// Vouch makes the node accept maps and beacons for the length of one lease, without first asking other
+// nodes which map is valid. Call Vouch when the local administrator or a join token has authenticated
+// the current map.
 func (k *Keeper) Vouch() { k.resumeUpdates(Sure) }
 
-// Resolve applies v, the result of polling other nodes for their maps. It puts the maps of v in force,
-// and relaxes the restriction on new maps and beacons to v.Doubt. It returns an error if the polled
-// nodes disagree. seen is the view whose map was passed to Poll.Weigh.
+// Resolve applies v, the result of polling other nodes for their maps. It puts v.Maps in force. The
+// node, which was out of contact, then accepts new maps and beacons again as far as v.Doubt allows.
+// Resolve returns an error if the polled nodes disagree. The argument seen must contain the map that
+// was passed to Poll.Weigh.
 func (k *Keeper) Resolve(ctx context.Context, seen *View, v Verdict) (Ack, error) {
 	left := v.Doubt()
 	if left == DoubtAll {
@@ -87,9 +89,12 @@ func (k *Keeper) Resolve(ctx context.Context, seen *View, v Verdict) (Ack, error
 const howToConfirm = "the node asks again automatically; if that does not help, " +
 	"compare the hash that gnt-cluster map shows on the master, and run: noded trust HASH"
 
-// resumeUpdates makes the node accept maps and beacons for the length of one lease; left is the
-// restriction that remains. If the newest beacon is for the current map, resumeUpdates also renews the
-// lease from it, which was not allowed under DoubtAll.
+// resumeUpdates makes a node that was out of contact accept maps and beacons again, for the length of
+// one lease. If the argument left is DoubtChanges, the node still refuses changes of the signing
+// authority.
+//
+// Beacons that arrived under DoubtAll did not renew the lease. So resumeUpdates renews the lease from
+// the newest beacon, provided that this beacon is for the current map.
 func (k *Keeper) resumeUpdates(left Doubt) {
 	k.news.Lock()
 	defer k.news.Unlock()
@@ -104,9 +109,10 @@ func (k *Keeper) resumeUpdates(left Doubt) {
 	}
 }
 
-// cutAtDoubt truncates taken, the verified successors of held, before the first map that doubt forbids
-// the node to accept yet. It returns an error if it removed any maps. A map that raises the epoch is
-// never forbidden, because the recovery keys signed it.
+// cutAtDoubt applies the restriction on new maps (a Doubt) of a node that was out of contact. The
+// argument held is the current map, and the argument taken lists its verified successors. cutAtDoubt
+// returns the successors before the first forbidden one, and an error if there is a forbidden one. A
+// map that raises the epoch is always allowed, because the recovery keys signed it.
 func cutAtDoubt(held *Verified, taken []*Verified, doubt Doubt) ([]*Verified, error) {
 	if doubt == Sure {
 		return taken, nil

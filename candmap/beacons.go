@@ -6,10 +6,10 @@ import (
 	"rolekey/cluster"
 )
 
-// DeliverBeacon verifies and records a beacon. The result news reports whether the beacon is newer than
-// all earlier ones and is for the current map or a later one; only then should the caller pass it on to
-// other nodes. A beacon for a later map does not renew the lease of the current map, because it shows
-// that the current map has been replaced.
+// DeliverBeacon verifies and records a beacon. It returns true if the beacon is newer than all earlier
+// beacons, and is for the current map or a later map. Only then should the caller pass the beacon on to
+// other nodes. A beacon for a later map shows that the current map has been replaced, and so does not
+// renew the lease.
 func (k *Keeper) DeliverBeacon(env Envelope) (news bool, err error) {
 	for {
 		view := k.View()
@@ -32,9 +32,9 @@ func (k *Keeper) DeliverBeacon(env Envelope) (news bool, err error) {
 	}
 }
 
-// recordBeacon records the beacon b, which was verified against view, if it is the newest so far; news
-// reports whether it is. ok is false if another map has come into force since the verification. The
-// caller must then verify b again.
+// recordBeacon records b if b is the newest beacon so far, and reports that in its first result. The
+// caller must have verified b against the given view. If another map has come into force since then, ok
+// is false and the caller must verify b again.
 func (k *Keeper) recordBeacon(view *View, b *receivedBeacon) (news, ok bool) {
 	k.news.Lock()
 	defer k.news.Unlock()

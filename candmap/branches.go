@@ -7,8 +7,8 @@ import "slices"
 const PollSize = 10
 
 // PollQuorum returns how many nodes must answer a poll for the answers to be representative of the
-// cluster. others is the number of nodes that could be asked. The quorum is half of others or of
-// PollSize, whichever is smaller, rounded up.
+// cluster. The argument is the number of nodes that could be asked. At most PollSize of them are
+// polled, and the quorum is half of the polled nodes, rounded up.
 func PollQuorum(others int) int { return (min(others, PollSize) + 1) / 2 }
 
 // Poll holds the answers that a node collects after it has been out of contact, when it asks other
@@ -21,8 +21,8 @@ type Poll struct {
 	// asking node's, as Keeper.Since returns them.
 	Answers [][]Envelope
 
-	// Offered holds maps that were delivered to this node outside the poll. They do not count as a
-	// vote, but they may provide the path to a map that the polled nodes hold.
+	// Offered holds maps that were sent to this node outside the poll. They do not count as a vote. But
+	// this node may need them as intermediate maps, to verify the map of a polled node.
 	Offered []Envelope
 }
 
@@ -57,13 +57,14 @@ func (v *Verdict) Doubt() Doubt {
 // reached from this node's map. A minority is ignored, because anybody can forge such a map.
 func (v *Verdict) isContradicted() bool { return 2*v.Strange > v.Answers }
 
-// Weigh decides which branch of the map history this node adopts: the branch held by a majority of the
-// polled nodes that have a newer map than held. Nodes without a newer map do not vote, because either
-// they were out of contact too, or no newer map exists.
+// Weigh decides which branch of the map history this node adopts. The argument is this node's current
+// map. Each polled node with a newer map votes for its own branch, and a branch needs a majority of
+// these votes. The other nodes do not vote, because either they were out of contact too, or no newer
+// map exists.
 //
-// There can be several branches because removed voters can still sign successors of held. They cannot
-// sign a successor of the map that removed them, so their maps and the genuine ones form different
-// branches.
+// There can be several branches because removed voters can still sign successors of this node's map.
+// They cannot sign a successor of the map that removed them, so their maps and the genuine ones form
+// different branches.
 func (p *Poll) Weigh(held *Verified) Verdict {
 	var v Verdict
 	var holders []*branch
@@ -104,9 +105,9 @@ func (p *Poll) Weigh(held *Verified) Verdict {
 	return v
 }
 
-// listBranches returns the branches of the map history that this node could adopt if only signatures
-// mattered. For each answer, and for p.Offered, it finds the newest map that can be verified starting
-// from held. It omits duplicates.
+// listBranches returns the distinct branches of the map history that this node could adopt if only
+// signatures mattered. For each answer, and for p.Offered, it finds the newest map that can be verified
+// starting from the given map.
 func (p *Poll) listBranches(held *Verified) (ways []*branch) {
 	for _, maps := range append(slices.Clip(p.Answers), p.Offered) {
 		head, taken, _ := FollowChain(held, maps)
@@ -125,8 +126,9 @@ type branch struct {
 	maps []Envelope
 }
 
-// branchOf returns the branch of the map history held by a node that answered a poll with maps, or nil
-// if the answer is invalid. An empty answer means that the node has nothing newer than held.
+// branchOf converts one node's answer to a poll, the argument maps, into a branch of the map history.
+// It returns nil if the answer is invalid. An empty answer means that the polled node has no newer map.
+// The branch then ends at this node's current map, the argument held.
 func branchOf(held *Verified, maps []Envelope) *branch {
 	if len(maps) == 0 {
 		return &branch{head: held}

@@ -45,9 +45,9 @@ func (c *chain) add(l Link, env Envelope) {
 	c.unsaved[l.At] = env
 }
 
-// insert adds a map to the chain and writes it to the store immediately. It replaces an existing link
-// of the same version, because a node that skipped maps may have recorded that link without knowing
-// that its map changed the signing authority.
+// insert adds a map to the chain and immediately writes the map to the store. An existing link of the
+// same version is replaced, because its Authority flag may be wrong: a node that skipped versions may
+// not have known that this map changed the signing authority.
 func (c *chain) insert(l Link, env Envelope) error {
 	if err := c.store.SaveLink(l, env); err != nil {
 		return fmt.Errorf("save map %s: %w", l.At, err)
@@ -69,9 +69,9 @@ func (c *chain) insert(l Link, env Envelope) error {
 	return nil
 }
 
-// dropKnownMaps returns maps without those that are already in the chain and older than held. It always
-// keeps the last element. This saves work when a sender pushes its whole chain, because comparing
-// hashes is cheaper than verifying signatures.
+// dropKnownMaps returns the given maps without those that are both in the chain and older than the
+// given version. The last map is always kept. This saves work when a sender pushes its whole chain,
+// because comparing hashes is cheaper than verifying signatures.
 func (c *chain) dropKnownMaps(maps []Envelope, held cluster.Version) []Envelope {
 	if len(maps) < 2 || len(maps) > MaxChain {
 		return maps
@@ -168,7 +168,7 @@ func (c *chain) read(l Link) (Envelope, bool) {
 	return env, err == nil && env.Hash() == l.Hash
 }
 
-// find returns the link for the map version at, and whether the chain has one.
+// find returns the link for the given map version, and whether the chain has one.
 func (c *chain) find(at cluster.Version) (Link, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -189,9 +189,9 @@ func (c *chain) findNewestVersion() cluster.Version {
 	return c.links[len(c.links)-1].At
 }
 
-// basisOf returns the keys that had to sign the map of version at. It takes them from the last earlier
-// map that changed the signing authority, and returns nil if the chain lacks that map. The result is
-// used only to detect forks.
+// basisOf returns the keys that had to sign the map with the given version. The keys come from the last
+// earlier map that changed the signing authority. The result is nil if the chain lacks that earlier
+// map. It is used only to detect forks.
 func (c *chain) basisOf(at cluster.Version) *basis {
 	links := c.copyLinks()
 	for _, l := range slices.Backward(links) {

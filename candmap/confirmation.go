@@ -6,9 +6,9 @@ import (
 	"rolekey/internal/times"
 )
 
-// confirmation records when a map or beacon last arrived that was recent enough to leave the node with
-// a valid lease. The expiry of SSH keys and the TrustPeriod are measured from that moment. It is taken
-// from the node's own clocks, so that voters with a wrong date cannot shorten either period.
+// confirmation records when the node last received a map or beacon that left its lease valid. The
+// expiry of SSH keys and the TrustPeriod are measured from that moment. The moment is read from the
+// node's own clocks, so that voters with a wrong date cannot shorten either period.
 type confirmation struct {
 	// signed is the timestamp that the voters signed. It is zero if the map or beacon arrived before
 	// this process started.
@@ -36,18 +36,19 @@ func (l Lease) withConfirmation(c Clocks) Lease {
 		return l
 	}
 	l.confirmed = confirmation{signed: l.last, wall: l.last, boot: l.arrived}
-	// Use this node's wall clock only if it disagrees with the voters' clocks. Otherwise keep the
-	// signed timestamp, so that only one time has to be saved.
+	// Use this node's wall clock only if it disagrees with the voters' clocks. Otherwise the
+	// confirmation time stays equal to the signed timestamp l.last, and need not be saved separately.
 	if l.Skew(c).Abs() > MaxSkew {
 		l.confirmed.wall = c.Wall.Round(0).Add(l.arrived - c.Boot)
 	}
 	return l
 }
 
-// ConfirmedAt returns when a map or beacon last left the node with a valid lease, according to the
-// node's own wall clock. If that clock was behind the voters' clocks and has since been set forward,
-// the result moves forward too, but not past the timestamp that the voters signed. If the node never
-// had a valid lease, ConfirmedAt returns l.Last().
+// ConfirmedAt returns when the node last received a map or beacon that left its lease valid, according
+// to the node's wall clock. If the node never had a valid lease, ConfirmedAt returns l.Last().
+//
+// The wall clock may have been slow at that moment, and been set forward since. The result then moves
+// forward too, but not past the timestamp that the voters signed.
 func (l Lease) ConfirmedAt(c Clocks) time.Time {
 	f := l.confirmed
 	if f.wall.IsZero() {
@@ -65,8 +66,9 @@ type savedTimes struct{ last, confirmed time.Time }
 type timeStore interface {
 	saveTimes(savedTimes) error
 
-	// loadConfirmed returns the confirmation time that saveTimes stored together with last. ok is false
-	// if no separate time is stored, as when the two were equal.
+	// loadConfirmed returns the Lease.ConfirmedAt that saveTimes stored together with the given value
+	// of Lease.Last. ok is false if no separate confirmation time is stored, for example because the
+	// two times were equal.
 	loadConfirmed(last time.Time) (confirmed time.Time, ok bool)
 }
 
@@ -79,8 +81,8 @@ func (k *Keeper) saveTimes(t savedTimes) error {
 	return k.cfg.Store.SaveLast(t.last)
 }
 
-// restoreLease initializes the lease at startup. last is the newest verified timestamp according to the
-// store, and issued is the issue time of the saved map, or zero.
+// restoreLease initializes the lease at startup. The argument last is the saved timestamp of the newest
+// verified map or beacon. The argument issued is the issue time of the saved map, or zero.
 func (k *Keeper) restoreLease(last, issued time.Time) {
 	l := Restored(times.PickLater(last, issued))
 	l.confirmed = confirmation{wall: l.last, boot: k.cfg.Clocks().Boot}

@@ -13,31 +13,32 @@ import (
 	"rolekey/internal/newer"
 )
 
-// Deliver accepts maps, oldest first, and documents of their roster. Before it returns, it enforces the
-// maps that are valid and newer than the current one, even if later maps of the same call are rejected.
-// The acknowledgement always describes what this node holds, even if there is an error. Delivering the
-// current map again is not an error.
+// Deliver accepts maps, oldest first, and the documents of their roster. Before it returns, it enforces
+// the maps that are valid and newer than the current one, even if later maps of the same call are
+// rejected. The acknowledgement always describes what this node holds, even if there is an error.
+// Delivering the current map again is not an error.
 //
-// Once a map is accepted, ctx limits only the wait for a busy disk. So a sender that disconnects does
-// not leave a revocation half done.
+// Once a map is accepted, cancelling ctx only stops Deliver from waiting for a busy disk. So the map's
+// revocations are completed even if the sender disconnects.
 func (k *Keeper) Deliver(ctx context.Context, maps []Envelope, docs [][]byte) (Ack, error) {
 	return k.deliver(ctx, &delivery{maps, docs, k.Doubt})
 }
 
-// delivery holds the arguments of Deliver. doubt returns the restriction on the maps that the node may
-// accept. It is a function because the restriction may change while the delivery waits for the lock
-// Keeper.turn.
+// delivery holds the arguments of Deliver. The field doubt reports which maps the node must refuse
+// because it was out of contact. That field is a function, because the answer may change while Deliver
+// waits for the lock Keeper.turn.
 type delivery struct {
 	maps  []Envelope
 	docs  [][]byte
 	doubt func() Doubt
 }
 
-// deliver implements Deliver in three stages. First it verifies the maps without a lock, so that a
-// flood of invalid maps cannot delay a valid one. Then, holding the lock k.turn, it puts the newest
-// valid map in force (Effects.Revoke). Finally, holding the lock k.disk, it applies that map
-// (Effects.Apply) and stores it. The locks are separate so that storing one map does not keep the next
-// from coming into force.
+// deliver implements Deliver in three stages:
+//  1. Without a lock, verify the maps, so that a flood of invalid maps cannot delay a valid one.
+//  2. Under the lock k.turn, put the newest valid map in force (Effects.Revoke).
+//  3. Under the lock k.disk, apply that map (Effects.Apply) and store it.
+//
+// The locks are separate so that storing one map does not keep the next from coming into force.
 func (k *Keeper) deliver(ctx context.Context, d *delivery) (Ack, error) {
 	seen := k.View()
 	if seen.Map == nil {
@@ -57,9 +58,10 @@ func (k *Keeper) deliver(ctx context.Context, d *delivery) (Ack, error) {
 	return k.settleAndAcknowledge(ctx), k.classifyRefusal(held, d.maps, err)
 }
 
-// settleAndAcknowledge applies and stores the view in force, and returns the acknowledgement. If a newer map came into
-// force in the meantime, it does the same for that one. Otherwise the acknowledgement would describe an
-// unfinished newer map, and the sender of the older one would believe that this node does not apply maps.
+// settleAndAcknowledge applies and stores the current map and roster, and returns the acknowledgement.
+// If a newer map comes into force in the meantime, that map is applied and stored, too. An
+// acknowledgement always describes the newest map. If it reported unfinished work, the sender would
+// wrongly conclude that this node does not apply maps.
 func (k *Keeper) settleAndAcknowledge(ctx context.Context) Ack {
 	for {
 		k.settle(ctx, false)
@@ -76,9 +78,11 @@ func (k *Keeper) settleAndAcknowledge(ctx context.Context) Ack {
 }
 
 // enforceNewer puts the newest valid map of d in force, and returns the map that was in force before.
-// taken (the accepted maps) and err are the result of verifying d against the view seen. If another
-// delivery has replaced the map since then, d is verified again. The caller must hold the lock k.turn,
-// and enforceNewer releases it.
+// The caller must hold the lock k.turn, which enforceNewer releases.
+//
+// The caller has already verified d. The argument seen is the view used for that verification, and the
+// arguments taken and err are the accepted maps and the error. If the current map has changed since
+// then, d is verified again.
 func (k *Keeper) enforceNewer(
 	ctx context.Context, seen *View, taken []*Verified, err error, d *delivery,
 ) (*Verified, error) {
@@ -109,9 +113,12 @@ func (k *Keeper) DeliverDocs(ctx context.Context, docs [][]byte) ([]cluster.Dige
 	return ack.Missing, err
 }
 
-// follow verifies the maps of d in order, starting from held, and returns those that the node may
-// accept. The check for an expired TrustPeriod takes the issue time of each accepted map into account.
-// So a recent map from the unchanged signing authority restores trust for the maps after it.
+// follow verifies the maps of d in order, starting from the given map, and returns those that the node
+// may accept.
+//
+// A node whose TrustPeriod has expired refuses changes of the signing authority. But the period
+// restarts from the issue time of each accepted map. So after a recent map with the same signing
+// authority, the following maps of d may change that authority.
 func (k *Keeper) follow(held *Verified, d *delivery) ([]*Verified, error) {
 	lease := k.Lease()
 	now := k.cfg.Clocks()
@@ -151,9 +158,9 @@ func (k *Keeper) classifyRefusal(held *Verified, maps []Envelope, err error) err
 	return err
 }
 
-// findPastFork checks whether one of maps is older than held, is signed by the voters, and differs from
-// the map that this node has stored for the same version. It returns a ForkError if so, and nil
-// otherwise.
+// findPastFork looks for a fork among those given maps that are older than the current map, the
+// argument held. It returns a ForkError if such a map is signed by the voters but differs from the
+// stored map of the same version. Otherwise it returns nil.
 func (k *Keeper) findPastFork(held *Verified, maps []Envelope) error {
 	for _, env := range maps {
 		if _, err := Follow(held, env); cluster.CodeOf(err) != cluster.CodeMapOlder {

@@ -116,8 +116,8 @@ func (e Envelope) decodeMap() (*Map, error) {
 	return m, err
 }
 
-// wrongType returns the error for an envelope with the payload type got instead of want. An unknown
-// Rolekey type is assumed to come from a later release, and gets a separate error code.
+// wrongType returns the error for an envelope with an unexpected payload type. An unknown Rolekey type
+// is assumed to come from a later release, and gets a separate error code.
 func wrongType(got, want string) error {
 	if strings.HasPrefix(got, typePrefix) && !IsMapType(got) && got != BeaconType {
 		return newer.Errorf("the format %.64q", got)

@@ -185,9 +185,11 @@ func (s *FileStore) SaveLast(t time.Time) error {
 	return s.writeFile(s.joinPath("last"), []byte(t.UTC().Format(timeLayout)+"\n"), atomicfile.Durable(0o600))
 }
 
-// saveTimes implements timeStore. The file "confirmed" exists only while t.confirmed differs from
-// t.last. It also contains t.last, so that loadConfirmed can detect that an older release has since
-// updated only the file "last".
+// saveTimes implements timeStore. It writes t.last to the file "last". If t.confirmed differs from
+// t.last, it also writes both times to the file "confirmed"; otherwise it removes that file.
+//
+// Older releases update only the file "last". The second copy of t.last lets loadConfirmed detect that
+// "confirmed" is then outdated.
 func (s *FileStore) saveTimes(t savedTimes) error {
 	if t.confirmed.Equal(t.last) {
 		if err := s.SaveLast(t.last); err != nil {
@@ -225,8 +227,8 @@ func (s *FileStore) writeRoster(index cluster.Digest, docs map[cluster.Digest][]
 	defer s.mu.Unlock()
 
 	if atomicfile.Missing(s.joinPath("roster", "index")) {
-		// The documents may have been deleted together with the index file, so check them on disk
-		// again.
+		// The index file is missing, so the roster documents may have been deleted, too. Clear the
+		// cache of documents that are known to be on disk.
 		clear(s.docs)
 	}
 	for d, b := range docs {

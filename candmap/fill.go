@@ -15,9 +15,9 @@ import (
 // Chain returns.
 const maxAnswer = 4 << 20
 
-// Since returns the maps that a node needs to catch up if it holds the version from: the later maps
-// that changed the signing authority, oldest first, and then the current map. If they do not fit into
-// one response, it returns the oldest ones; call it again with the last version received.
+// Since returns the maps that a node needs to catch up from the given version: the later maps that
+// changed the signing authority, oldest first, and then the current map. If the maps do not fit into
+// one response, only the oldest ones are returned. Call Since again with the last version received.
 func (k *Keeper) Since(from cluster.Version) []Envelope {
 	view := k.View()
 	if !view.At().Newer(from) {
@@ -46,8 +46,8 @@ func (k *Keeper) FindMap(hash cluster.Digest) (Envelope, bool) {
 }
 
 // Chain returns the earlier maps that changed the signing authority, oldest first, for another node to
-// pass to Fill. If they do not fit into one response, it returns the newest ones. That is enough,
-// because the TrustPeriod of a node that missed more changes has long expired.
+// pass to Fill. If the maps do not fit into one response, only the newest ones are returned. A node
+// that needs even older maps could not catch up anyway, because its TrustPeriod has long expired.
 func (k *Keeper) Chain() []Envelope {
 	links := k.listAuthorityChanges(cluster.Version{}, k.View().At())
 	slices.Reverse(links)
@@ -56,17 +56,17 @@ func (k *Keeper) Chain() []Envelope {
 	return newest
 }
 
-// listAuthorityChanges returns the links of the maps that changed the signing authority and whose
-// versions lie strictly between after and before.
+// listAuthorityChanges returns the links of the maps that changed the signing authority strictly
+// between the two given versions.
 func (k *Keeper) listAuthorityChanges(after, before cluster.Version) []Link {
 	return slices.DeleteFunc(k.chain.copyLinks(), func(l Link) bool {
 		return !l.Authority || !l.At.Newer(after) || !before.Newer(l.At)
 	})
 }
 
-// read returns the envelopes for links, as many as fit into one response together with the current map.
-// whole is false if the result had to be truncated. A map that cannot be read is skipped; the receiver
-// then fetches it from another node.
+// read returns the envelopes for the given links, as many as fit into one response together with the
+// current map. The second result is false if the list had to be truncated. An unreadable map is
+// skipped, and the receiver has to fetch that map from another node.
 func (k *Keeper) read(links []Link) (envs []Envelope, whole bool) {
 	size := 0
 	for _, l := range links {
@@ -86,10 +86,11 @@ func (k *Keeper) read(links []Link) (envs []Envelope, whole bool) {
 	return envs, true
 }
 
-// Fill adds earlier maps that this node has not seen to its chain, the stored history of maps. envs is
-// ordered oldest first, as another node's Since returns it. Each map must verify against the one before
-// it, and a map that this node already has must verify against the last. Forged maps cannot meet that
-// condition.
+// Fill adds missing earlier maps to this node's chain, the stored history of maps. envs is ordered
+// oldest first, as returned by Since on another node.
+//
+// Each map of envs must be a valid successor of the previous one. The sequence must also lead to a map
+// that this node already has. Forged maps cannot meet this second condition.
 func (k *Keeper) Fill(ctx context.Context, envs []Envelope) error {
 	if len(envs) > MaxChain {
 		return cluster.Errorf(cluster.CodeTooLarge, "fill chain: %d maps at once, the limit is %d", len(envs), MaxChain)
@@ -142,8 +143,9 @@ func (k *Keeper) fillLink(ctx context.Context, l Link, env Envelope) error {
 	return k.chain.insert(l, env)
 }
 
-// verifyOlderMaps verifies each map of envs against the one before it, and the first against its own
-// voters. It returns the verified maps, and stops before the first one that is not older than held.
+// verifyOlderMaps verifies the maps of envs in order, and returns them. The first map is verified
+// against its own voters, and each further map against its predecessor. The result ends before the
+// first map that is at least as new as the current map, the argument held.
 func verifyOlderMaps(held *Verified, envs []Envelope) (walk []*Verified, err error) {
 	for i, env := range envs {
 		var v *Verified
@@ -169,9 +171,10 @@ func verifyOlderMaps(held *Verified, envs []Envelope) (walk []*Verified, err err
 	return walk, nil
 }
 
-// findAnchor returns the map at which a received history that ends with last connects to this node's
-// own chain. That is the oldest stored map that is not older than last. It returns an error unless that
-// map is last itself or verifies as a successor of last.
+// findAnchor returns the map at which a received history of maps connects to this node's own chain. The
+// argument last is the newest received map. The anchor is the oldest stored map with the same or a
+// higher version. It must be either that received map or a valid successor of that map; otherwise
+// findAnchor returns an error.
 func (k *Keeper) findAnchor(held, last *Verified) (*Verified, error) {
 	anchor := held.Envelope
 	for _, l := range k.chain.copyLinks() {
@@ -195,9 +198,10 @@ func (k *Keeper) findAnchor(held, last *Verified) (*Verified, error) {
 // the skipped maps for forks later.
 const maxSkips = 8
 
-// recordSkip records old if the node skips versions in going from old to next, so that checkSkips can
-// later check the skipped maps against it. old is kept in memory because the stored chain may lack it
-// after a power failure. The caller must hold the lock k.turn.
+// recordSkip records the old map if the node skips versions in moving to the next map. checkSkips later
+// checks the skipped maps against the old one, to detect forks. The old map is kept in memory, because
+// a power failure may have destroyed the copy in the stored chain. The caller must hold the lock
+// k.turn.
 func (k *Keeper) recordSkip(old, next *Verified) {
 	if old != nil && next.Epoch == old.Epoch && next.Version > old.Version+1 {
 		k.skippedFrom[k.skips%maxSkips].Store(old)
@@ -205,8 +209,9 @@ func (k *Keeper) recordSkip(old, next *Verified) {
 	}
 }
 
-// checkSkips checks whether env, a map that this node may have skipped, contradicts a map that the node
-// held just before it skipped versions. If so, it saves both as evidence of a fork.
+// checkSkips looks for a fork in the map versions that this node has skipped. It compares the map in
+// env with the last map before each gap, as saved by recordSkip. If two maps contradict each other,
+// both are saved as evidence.
 func (k *Keeper) checkSkips(env Envelope) {
 	for i := range k.skippedFrom {
 		if held := k.skippedFrom[i].Load(); held != nil {

@@ -2,9 +2,9 @@ package candmap
 
 import "rolekey/cluster"
 
-// FollowPayload is like FollowChain, but starts from a map payload without signatures, which the caller
-// must have from a trusted source. It returns the newest map of envs that can be verified from there,
-// or an error if there is no such newer map.
+// FollowPayload is like FollowChain, but starts from a map payload without signatures. That payload
+// must come from a trusted source. FollowPayload returns the newest verifiable successor in envs, or an
+// error if envs contains no valid successor.
 func FollowPayload(trusted []byte, envs []Envelope) (*Verified, error) {
 	m, err := DecodeMap(trusted)
 	if err != nil {

@@ -9,9 +9,10 @@ import (
 	"rolekey/cluster"
 )
 
-// Join installs the first maps of a node that joins a cluster: pinned, whose hash pin comes from the
-// join token, and its successors in chain. The token proves that the pinned map is trusted today, so
-// the age of the map does not matter. Check Ack.Durable before you rely on the map being on disk.
+// Join installs the first maps of a node that joins a cluster. The argument pin is the map hash from
+// the join token, the argument pinned is the map with that hash, and the argument chain holds later
+// maps. The token proves that the pinned map is trusted today, so the age of the map does not matter.
+// Check Ack.Durable before you rely on the map being on disk.
 func (k *Keeper) Join(ctx context.Context, pinned Envelope, pin cluster.Digest, chain []Envelope, docs [][]byte) (Ack, error) {
 	return k.installTrustedMaps(ctx, docs, func() ([]*Verified, error) {
 		if held := k.View().Map; held != nil {
@@ -91,9 +92,9 @@ func (k *Keeper) verifyPinned(env Envelope, pin cluster.Digest) (*Verified, erro
 	return v, k.checkCluster(v)
 }
 
-// installTrustedMaps calls choose while holding the delivery lock k.turn, then enforces and stores the
-// maps that choose returns. It does not verify them. That is the job of choose, which may trust the
-// first map because of its hash.
+// installTrustedMaps enforces and stores the maps that the given callback returns, without verifying
+// them. The callback runs under the lock k.turn and must verify the maps itself. It may accept the
+// first map on the basis of a trusted hash.
 func (k *Keeper) installTrustedMaps(ctx context.Context, docs [][]byte, choose func() ([]*Verified, error)) (Ack, error) {
 	if err := k.NeedsUpgrade(); err != nil && k.View().Map == nil {
 		return k.Ack(), err

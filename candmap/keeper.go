@@ -38,30 +38,31 @@ type Keeper struct {
 	// NeedsUpgrade.
 	unreadable atomic.Pointer[unreadable]
 
-	// turn is the lock that serializes deliveries of maps. It is a channel, not a mutex, so that a
-	// caller can stop waiting, and so that tests in virtual time treat a waiting goroutine as idle.
+	// turn is the lock that lets only one call at a time install maps. It is a channel, not a mutex, so
+	// that a caller can stop waiting, and so that tests in virtual time treat a waiting goroutine as
+	// idle.
 	turn chan struct{}
 
 	// staged holds the documents received so far for a roster that is still incomplete, by hash. It is
-	// guarded by the lock turn.
+	// guarded by the lock Keeper.turn.
 	staged map[cluster.Digest][]byte
 
-	// revoked is the newest view for which Effects.Revoke has returned, or initially the view loaded
-	// from the store. Only this view is passed to Effects.Apply, because Apply completes what Revoke
-	// has begun. Writers hold the lock turn.
+	// revoked is the newest view for which Effects.Revoke has returned. Initially it is the view loaded
+	// from the store. Only this view is passed to Effects.Apply, because Apply must run after Revoke.
+	// Writers hold the lock Keeper.turn.
 	revoked atomic.Pointer[View]
 
-	// disk is the lock held while files are updated to match the view. It is separate from the delivery
-	// lock turn, so that a hanging disk does not delay the next revocation.
+	// disk is the lock held while files are updated to match the view. Maps are put in force under a
+	// separate lock, Keeper.turn, so that a hanging disk does not delay the next revocation.
 	disk      chan struct{}
 	done      done
 	announced *View // the last view passed to OnChange; guarded by the disk lock
 
-	running atomic.Bool   // true while Run is active, so that non-urgent writes can be left to it
+	running atomic.Bool   // true while Run is active and can take over non-urgent writes
 	later   chan struct{} // notifies Run that non-urgent writes are waiting
 
-	// news guards newest, the newest verified beacon. It also keeps the view from being replaced while
-	// a beacon is being recorded. It is never held during I/O.
+	// news is the lock for the field newest, which holds the newest verified beacon. The lock also
+	// keeps the view from being replaced while a beacon is being recorded. It is never held during I/O.
 	news   sync.Mutex
 	newest *receivedBeacon
 
@@ -156,7 +157,8 @@ func (k *Keeper) load() error {
 }
 
 // reverify parses the saved map b and checks it for damage. The map was fully verified before it was
-// saved, so it is enough to check the signatures of its own voters, which damage would break.
+// saved, so only the signatures of the map's own voters are checked. Damage would make these signatures
+// invalid.
 func (k *Keeper) reverify(b []byte) (*Verified, error) {
 	env, err := ParseEnvelope(b)
 	if err != nil {
@@ -252,9 +254,11 @@ func (k *Keeper) releaseLock(turn chan struct{}) { <-turn }
 func (k *Keeper) renewLeaseFrom(t time.Time) { k.setLease(k.lease.Load().Heard(t, k.cfg.Clocks())) }
 
 // LowerOrigin corrects the node's estimate of the voters' time when that estimate has run ahead. It
-// moves Lease.Origin, the estimated time of boot, back towards origin. The caller must compute origin
-// from live answers of a majority of held's voters, not from a beacon, which may have been delayed.
-// LowerOrigin does nothing if held is not the current map.
+// moves Lease.Origin, the estimated time of boot, back towards the given time.
+//
+// The caller must compute that time from live answers of a majority of the given map's voters. A beacon
+// is unsuitable, because it may have been delayed. LowerOrigin has an effect only if the given map is
+// the current one.
 func (k *Keeper) LowerOrigin(held *Verified, origin time.Time) {
 	k.news.Lock()
 	defer k.news.Unlock()

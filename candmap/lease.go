@@ -20,26 +20,27 @@ type Clocks struct {
 // clock plus an offset learned from the signed timestamps. So neither setting the wall clock back nor
 // delaying messages makes a lease longer.
 type Lease struct {
-	// last is the timestamp of the newest verified map or beacon. It may have been restored from before
-	// a restart.
+	// last is the timestamp of the newest verified map or beacon. After a restart, it is initialized
+	// from the saved value.
 	last time.Time
 
 	// heard is true once this process has accepted the timestamp of a map or beacon.
 	heard bool
 
-	// arrived is the boot-clock time at which the timestamp in last was received. It is valid only if
-	// heard is true.
+	// arrived is the boot-clock time at which the newest verified map or beacon was received. It is
+	// valid only if the field heard is true.
 	arrived time.Duration
 
-	// origin is when this machine booted according to the signers' clocks. It is valid only if heard is
-	// true.
+	// origin is when this machine booted according to the signers' clocks. It is valid only if the
+	// field heard is true.
 	origin time.Time
 
 	confirmed confirmation
 }
 
-// Restored returns the lease with which a process starts, given last, the saved value of Lease.Last.
-// The lease is expired until it is renewed, and ignores timestamps before last.
+// Restored returns the lease with which a process starts. The argument is the saved value of
+// Lease.Last. The lease is expired until it is renewed, and ignores timestamps older than the saved
+// one.
 func Restored(last time.Time) Lease { return Lease{last: last.Round(0)} }
 
 // Heard returns the lease renewed by t, the timestamp of a verified map or beacon. A timestamp that is
@@ -67,19 +68,21 @@ func (l Lease) Heard(t time.Time, c Clocks) Lease {
 	return l
 }
 
-// Followed returns the lease after a newer map came into force, in a cluster whose voters'
-// clocks may differ by MaxSkew.
+// Followed returns the lease after a newer map came into force, in a cluster whose voters' clocks may
+// differ by MaxSkew.
 //
-// Deprecated: Rolekey does not use it. A Keeper takes the allowance from the map's lease.
+// Deprecated: Rolekey does not use it. A Keeper derives the permitted clock difference from the length
+// of the map's lease.
 func (l Lease) Followed(issued time.Time, c Clocks) Lease { return l.followMap(issued, MaxSkew, c) }
 
-// followMap returns the lease after a newer map with the timestamp issued has come into force. No voter
-// that signed this map confirms an older one afterwards, so issued is not a replay even if it is
-// earlier than l.last.
+// followMap returns the lease after a newer map has come into force. The argument issued is that map's
+// timestamp. The timestamp is not a replay even if it is earlier than l.last, because a voter that has
+// signed a map never confirms an older map afterwards.
 //
-// The clocks of two masters may differ by up to 2*allowance. If issued is earlier than l.last by more
-// than that, the voters' clocks have been set back. The node's estimate of their time then moves back
-// by the same amount. It moves no further, because the map may have been delayed.
+// The clocks of two masters may differ by up to 2*allowance. If the timestamp is earlier than l.last by
+// more than that, the voters' clocks have been set back. The node's estimate of the voters' time then
+// moves back by the difference between the two timestamps. The estimate moves no further, because the
+// map may have been delayed.
 func (l Lease) followMap(issued time.Time, allowance time.Duration, c Clocks) Lease {
 	back := l.last.Sub(issued)
 	if back > 2*allowance {
@@ -91,9 +94,9 @@ func (l Lease) followMap(issued time.Time, allowance time.Duration, c Clocks) Le
 	return l.Heard(issued, c)
 }
 
-// lowerOrigin returns the lease with its estimated time of boot moved back to origin, after the voters
-// have proved that this machine booted no later than that. The correction is limited, so that the
-// newest map or beacon never appears to have arrived before it was signed.
+// lowerOrigin returns a copy of l in which the estimated time of boot is moved back to the given time.
+// The voters must have proved that this machine had booted by then. The correction is limited, so that
+// the newest map or beacon never appears to have arrived before it was signed.
 func (l Lease) lowerOrigin(origin time.Time) Lease {
 	l.origin = times.PickEarlier(l.origin, times.PickLater(origin.Round(0), l.last.Add(-l.arrived)))
 	return l

@@ -65,9 +65,9 @@ const (
 	LeastLease = MaxSkew
 )
 
-// CheckLeases returns an error if lease or sshLease is outside the range that a cluster should use. A
-// map may contain a lease shorter than LeastLease, but the master then repeatedly loses its leadership
-// if the voters' clocks differ by as much as MaxSkew.
+// CheckLeases returns an error if either duration is outside the range that a cluster should use. The
+// map format also allows leases shorter than LeastLease. But with such a lease, a difference of MaxSkew
+// between the voters' clocks makes the master lose its leadership repeatedly.
 //
 // Deprecated: Rolekey does not use it.
 func CheckLeases(lease, sshLease time.Duration) error {

@@ -53,8 +53,8 @@ type Map struct {
 	// means cluster.DefaultMinRSABits. The fields below also exist only in format 4.
 	MinRSABits int `json:"min_rsa_bits,omitzero"`
 
-	// ScopeNodes lists, sorted by UUID, the nodes that are or have been in a scope. A scope is the set
-	// of nodes to which a ScopedPerson may log in.
+	// ScopeNodes lists the nodes to which a ScopedPerson may log in, or could in the past. The list is
+	// sorted by UUID.
 	ScopeNodes   []cluster.NodeID `json:"scope_nodes,omitempty"`
 	Scopes       []NodeSet        `json:"scopes,omitempty"`
 	ScopedPeople []ScopedPerson   `json:"scoped_people,omitempty"` // sorted by name

@@ -10,8 +10,8 @@ import (
 	"rolekey/cluster"
 )
 
-// MemStore is an in-memory Store. masterd uses it and needs no copy on disk, because it gets the map
-// from the local noded at every start.
+// MemStore is an in-memory Store, used by masterd. That daemon gets the map from the local noded at
+// every start, and so needs no copy on disk.
 type MemStore struct {
 	mu    sync.Mutex
 	links map[Link]Envelope

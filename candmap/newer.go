@@ -27,8 +27,8 @@ func (k *Keeper) NeedsUpgrade() error {
 	return nil
 }
 
-// recordNewerFormat reports whether err was caused by a document in the format of a newer release. If so, it
-// records err, which NeedsUpgrade then returns for as long as the map held is in force.
+// recordNewerFormat reports whether err was caused by a document in the format of a newer release. If
+// so, it records err. NeedsUpgrade then returns err for as long as the given map is in force.
 func (k *Keeper) recordNewerFormat(held *Verified, err error) bool {
 	if !newer.Is(err) {
 		return false
@@ -39,9 +39,9 @@ func (k *Keeper) recordNewerFormat(held *Verified, err error) bool {
 	return true
 }
 
-// recordNewerFormatMaps records that this node needs an upgrade if maps contains a map in the format of a newer
-// release. That map must be signed by the voters or recovery keys of held. Otherwise it is ignored,
-// because anybody may deliver maps.
+// recordNewerFormatMaps records that this node needs an upgrade if one of the received maps has the
+// format of a newer release. Anybody may send maps. So such a map counts only if it is signed by the
+// voters or recovery keys of the current map, the argument held.
 func (k *Keeper) recordNewerFormatMaps(held *Verified, maps []Envelope) {
 	i := slices.IndexFunc(maps, func(e Envelope) bool { return isLaterMapType(e.PayloadType) })
 	if i >= 0 && maps[i].checkShape() == nil && held.own.hasEnoughSignatures(newProof(maps[i])) {

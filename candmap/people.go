@@ -71,9 +71,9 @@ func (m *Map) validatePeople() error {
 // Check returns an error if p is not a valid entry for the map.
 func (p *Person) Check() error { return p.validate(newSeen()) }
 
-// validate checks the person's entry, and adds its SSH keys to keys, the set of keys seen so far. It
-// rejects a key that another person or a node also has: the owners' sessions could not be told apart,
-// and the key would keep working after it was revoked for one owner.
+// validate checks the person's entry, and adds the person's SSH keys to the given set of keys seen so
+// far. It rejects a key that another person or a node also has. The two owners' sessions could not be
+// told apart, and the key would keep working after being revoked for one owner.
 func (p *Person) validate(keys seen) error {
 	if err := CheckPersonName(p.Name); err != nil {
 		return newFormatError("%v", err)

@@ -17,13 +17,13 @@ type Settings struct {
 	CA     [][]byte             `json:"ca,omitempty"`     // DER certificates of the trusted CAs, the issuing CA first
 	Gossip []cluster.Digest     `json:"gossip,omitempty"` // SHA-256 hashes of the gossip keys; nodes send with the first key
 
-	// Access and Lock can be set at feature level 4 or higher. They are read only when the cluster is
-	// recovered.
-	Access []byte `json:"access,omitempty"` // concatenated hashes of MarkSize bytes, for the people and API users with access
+	// Access and Lock can be set at feature level 4 or higher. Only a recovery of the cluster reads
+	// them.
+	Access []byte `json:"access,omitempty"` // hashes of people's and API users' access, concatenated, MarkSize bytes each
 	Lock   *Lock  `json:"lock,omitempty"`   // nil if autolock was never turned on
 
 	// Grants is the hash of the data that nodes receive about the service CAs. It is zero if there are
-	// no service CAs, and below feature level 5.
+	// no service CAs, or if the feature level is below 5.
 	Grants cluster.Digest `json:"grants,omitzero"`
 }
 
@@ -52,6 +52,6 @@ type RosterNode struct {
 	Identity    []cluster.Digest `json:"identity"`  // 1 or 2 SHA-256 hashes of the identity certificate's SubjectPublicKeyInfo
 
 	// Grants is the hash of the list of credentials that the node receives for its services. It is zero
-	// if the node receives none, and below feature level 5.
+	// if the node receives none, or if the feature level is below 5.
 	Grants cluster.Digest `json:"grants,omitzero"`
 }

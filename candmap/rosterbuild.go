@@ -14,8 +14,8 @@ func NewRoster(nodes []RosterNode, settings *Settings) (*Roster, error) {
 	return (*Roster)(nil).Next(nodes, settings)
 }
 
-// Next is like NewRoster, but reuses the encoded buckets of the previous roster r whose nodes are
-// unchanged. If one node has changed, only one bucket is encoded again. r may be nil.
+// Next is like NewRoster, but reuses parts of the previous roster r, which may be nil. A roster is
+// encoded in groups of nodes, called buckets. Only the buckets with a changed node are encoded again.
 func (r *Roster) Next(nodes []RosterNode, settings *Settings) (*Roster, error) {
 	nodes = sortedNodes(nodes)
 	var buckets [RosterBuckets][]RosterNode
@@ -64,8 +64,8 @@ func sortedNodes(nodes []RosterNode) []RosterNode {
 	return sorted
 }
 
-// encodeBucket returns the hash and the document for bucket i with the given nodes. It reuses r's
-// document if that has the same nodes. r may be nil.
+// encodeBucket returns the hash and the document for bucket i with the given nodes. If bucket i of r
+// has the same nodes, the existing document is reused. r may be nil.
 func (r *Roster) encodeBucket(i int, nodes []RosterNode) (cluster.Digest, []byte, error) {
 	if r != nil {
 		if d := r.buckets[i]; slices.EqualFunc(nodes, r.parts[d], sameNode) {
@@ -85,15 +85,16 @@ func sameNode(a, b RosterNode) bool {
 		slices.EqualFunc(a.HostKeys, b.HostKeys, func(a, b cluster.SSHKey) bool { return a.Type == b.Type && bytes.Equal(a.Blob, b.Blob) })
 }
 
-// AssembleRoster decodes the roster whose index has the hash want, and checks the hashes of all its
-// documents. doc looks up a document by hash, and must return nil if it is missing.
+// AssembleRoster decodes the roster whose index has the given hash, and checks the hashes of all the
+// roster's documents. The callback looks up a document by hash, and must return nil for a missing
+// document.
 func AssembleRoster(want cluster.Digest, doc func(cluster.Digest) []byte) (*Roster, error) {
 	return assembleRoster(nil, want, doc)
 }
 
-// NextRoster builds the roster with the hash want. If change is not nil, it first tries to apply that
-// delta to the previous roster, before. Otherwise, or if that fails, it decodes the documents that doc
-// returns.
+// NextRoster builds the roster with the given hash. The argument change, if not nil, is a delta to
+// apply to the previous roster, the argument before. If there is no delta, or the delta cannot be
+// applied, NextRoster decodes the documents that the callback returns.
 func NextRoster(before *Roster, want cluster.Digest, change []byte, doc func(cluster.Digest) []byte) (*Roster, error) {
 	if change != nil {
 		if r, err := before.applyChange(change, want); err == nil {
@@ -103,8 +104,8 @@ func NextRoster(before *Roster, want cluster.Digest, change []byte, doc func(clu
 	return assembleRoster(before, want, doc)
 }
 
-// assembleRoster is like AssembleRoster, but reuses the unchanged buckets of the previous roster,
-// before, which may be nil. If one node has changed, only one bucket is decoded.
+// assembleRoster is like AssembleRoster, but decodes only the buckets (groups of nodes) that have
+// changed. It takes the others from the previous roster, which is the first argument and may be nil.
 func assembleRoster(before *Roster, want cluster.Digest, doc func(cluster.Digest) []byte) (*Roster, error) {
 	index := doc(want)
 	if index == nil {

@@ -18,8 +18,9 @@ const RosterChangeType = "application/vnd.rolekey.roster-change.v1+json"
 // such a document, and request the full buckets instead.
 const rosterChangeType2 = "application/vnd.rolekey.roster-change.v2+json"
 
-// wireChange is the JSON form of a delta between two rosters. It avoids sending a whole bucket, which
-// in a large cluster has dozens of nodes, when usually only one has changed.
+// wireChange is the JSON form of a delta between two rosters. Usually only one node has changed.
+// Without a delta, that node's whole bucket would be sent, and in a large cluster a bucket has dozens
+// of nodes.
 type wireChange struct {
 	Type     string           `json:"type"`
 	From     cluster.Digest   `json:"from"`
@@ -43,8 +44,8 @@ func (p wirePins) applyTo(n RosterNode) RosterNode {
 	return n
 }
 
-// ChangeTo returns a delta document from which a node that has the roster r can build next. It returns
-// nil if r is nil, or if the delta would not be smaller than the documents of next that r lacks.
+// ChangeTo returns a delta document that turns r into the given roster. It returns nil if r is nil, or
+// if the delta would be at least as large as the changed roster documents.
 func (r *Roster) ChangeTo(next *Roster) []byte {
 	if r == nil || r.hash == next.hash || next.settings == nil {
 		return nil
@@ -73,8 +74,8 @@ func (r *Roster) ChangeTo(next *Roster) []byte {
 	return doc
 }
 
-// compare adds to w the differences between old and next, which are the nodes of one bucket before and
-// after the change.
+// compare adds the changes in one bucket to w. The arguments are the bucket's nodes before and after
+// the change.
 func (w *wireChange) compare(old, next []RosterNode) {
 	find := func(in []RosterNode, id cluster.NodeID) int {
 		return slices.IndexFunc(in, func(n RosterNode) bool { return n.UUID == id })

@@ -43,9 +43,9 @@ func newRoster(nodes []RosterNode, ri *RosterIndex, index []byte, docs map[clust
 	return r, nil
 }
 
-// add indexes n by its name and its pinned key hashes, and adds its addresses to taken. It returns an
-// error if any of these is already in use. SSH host keys are not checked, because two machines made
-// from one image may share them.
+// add indexes the node n by name and by its pinned key hashes, and adds n's addresses to the given set.
+// It returns an error if the name, a hash or an address is already in use. SSH host keys are not
+// checked, because two machines made from one image may share them.
 func (r *Roster) add(n *RosterNode, taken map[netip.Addr]struct{}) error {
 	if r.byName[n.Name] != nil {
 		return newFormatError("name %s is listed twice", n.Name)

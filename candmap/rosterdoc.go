@@ -25,7 +25,7 @@ const (
 	maxIndexItems = 64 + RosterBuckets
 
 	// maxBucketItems limits the number of JSON names and values in a bucket. Even the smallest node
-	// entry averages more than 16 bytes for each, so no valid bucket exceeds the limit.
+	// entry averages more than 16 bytes per name or value, so no valid bucket exceeds the limit.
 	maxBucketItems = MaxBucket / 16
 )
 
@@ -132,8 +132,8 @@ func (r *Roster) ByIdentity(pin cluster.Digest) *RosterNode { return r.byIdentit
 // ByServer returns the node whose server public key has the hash pin, or nil. It does not allocate.
 func (r *Roster) ByServer(pin cluster.Digest) *RosterNode { return r.byServer[pin] }
 
-// lacksPinOf reports whether the roster old lists an identity key or server key that r does not. old
-// may be nil.
+// lacksPinOf reports whether an identity key or server key of the old roster is missing from r. The old
+// roster may be nil.
 func (r *Roster) lacksPinOf(old *Roster) bool {
 	if old == nil || old == r {
 		return false
@@ -252,7 +252,8 @@ func ParseRosterIndex(b []byte, want cluster.Digest) (*RosterIndex, error) {
 	return ri, nil
 }
 
-// Missing returns the hashes of the non-empty buckets for which the function have returns false.
+// Missing returns the hashes of the non-empty buckets that the caller lacks. The callback reports
+// whether the caller has the bucket with a given hash.
 func (ri *RosterIndex) Missing(have func(cluster.Digest) bool) []cluster.Digest {
 	var missing []cluster.Digest
 	for _, d := range ri.Buckets {
@@ -291,9 +292,8 @@ func parseBucket(b []byte, want cluster.Digest) ([]RosterNode, error) {
 	return nodes, nil
 }
 
-// parseHashed decodes the roster document b and passes the result to encode. It first checks that b has
-// the hash want, then that it has the type docType, and then that encode reproduces exactly the same
-// bytes.
+// parseHashed checks that the roster document b has the given hash and the type docType. It then
+// decodes b and passes the result to the callback encode, which must reproduce exactly the bytes of b.
 func parseHashed[T any](b []byte, want cluster.Digest, docType string, maxBytes, maxItems int, encode func(*T) ([]byte, error)) error {
 	if len(b) > maxBytes {
 		return cluster.Errorf(cluster.CodeTooLarge, "%d bytes, the limit is %d", len(b), maxBytes)

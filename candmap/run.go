@@ -41,8 +41,8 @@ func (k *Keeper) Run(ctx context.Context) error {
 		k.savePostponed()
 		k.releaseLock(k.disk)
 	default:
-		// The holder of the disk lock is either stuck or will save the remaining data itself, so do not
-		// wait for it.
+		// Do not wait for the disk lock. The goroutine that holds it is either stuck or will save the
+		// remaining data.
 	}
 	return k.saveLast(&saved, time.Nanosecond)
 }
@@ -86,8 +86,8 @@ func (k *Keeper) repair(ctx context.Context) (saved savedTimes) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 
-	// soon is true while the timer is about to fire. Further requests on k.later then do not reset it,
-	// so they cannot postpone the work.
+	// The flag soon is true while the timer is about to fire. Further requests on k.later then leave
+	// the timer alone, so that they cannot postpone the work.
 	soon := true
 	for {
 		select {
@@ -118,10 +118,12 @@ func (k *Keeper) computeThirdOfLease() time.Duration {
 	return maxRetryInterval
 }
 
-// saveLast stores Lease.Last and Lease.ConfirmedAt, and updates *saved, if either differs from *saved
-// by at least the duration every. Saving once per third of a lease is enough, because a beacon that is
-// replayed after a restart still expires one lease after its own timestamp. A time that has moved
-// backwards is saved, too; see Lease.followMap.
+// saveLast stores Lease.Last and Lease.ConfirmedAt, and updates *saved. It does so only if one of the
+// two times differs from *saved by at least the given duration, in either direction. Lease.followMap
+// explains why a time can move backwards.
+//
+// Saving once per third of a lease is enough. After a restart, the node may then accept a replayed
+// beacon, but that beacon still expires one lease after its own timestamp.
 func (k *Keeper) saveLast(saved *savedTimes, every time.Duration) error {
 	l := k.Lease()
 	next := savedTimes{last: l.last, confirmed: l.ConfirmedAt(k.cfg.Clocks())}

@@ -13,15 +13,15 @@ import (
 	"rolekey/internal/finding/textform"
 )
 
-// Unfinished is the entry of Ack.Problems which reports that the node had not finished applying the
-// view when it sent the acknowledgement.
+// Unfinished appears in Ack.Problems if the node sent the acknowledgement before it had finished
+// applying the map and roster.
 //
 // Deprecated: Use the codes in Ack.Faults.
 const Unfinished = textform.NodeUnfinished
 
-// done records the view that was last applied, and the map and roster that were last saved. Any
-// difference from the view in force is work still to be done. So no other state is needed for a retry
-// when a step fails, panics or is superseded by a newer view.
+// done records which view was last applied, and which map and roster were last saved. The Keeper finds
+// outstanding work by comparing these with the view in force. So it needs no other state to retry a
+// step that failed, panicked or was superseded by a newer view.
 type done struct {
 	mu       sync.Mutex
 	applied  *View
@@ -32,8 +32,8 @@ type done struct {
 	problems map[fault.Code]string // error text for each step whose last attempt failed
 }
 
-// enforce replaces the view old with next and calls Effects.Revoke, without touching the disk. It adds
-// taken, the newly accepted maps, to the chain. The caller must hold the lock k.turn.
+// enforce replaces the old view with the next one and calls Effects.Revoke, without touching the disk.
+// It also adds the given, newly accepted maps to the chain. The caller must hold the lock k.turn.
 func (k *Keeper) enforce(ctx context.Context, old, next *View, taken []*Verified) {
 	if next.Map == old.Map && next.Roster == old.Roster {
 		return
@@ -50,8 +50,8 @@ func (k *Keeper) enforce(ctx context.Context, old, next *View, taken []*Verified
 	k.cfg.Effects.Revoke(context.WithoutCancel(ctx), old, next)
 }
 
-// swap makes next the current view and updates the lease. From this moment every access check uses
-// next.
+// swap makes the given view current and updates the lease. From this moment every access check uses
+// that view.
 func (k *Keeper) swap(next *View) {
 	k.news.Lock()
 	defer k.news.Unlock()
@@ -73,10 +73,12 @@ func (k *Keeper) swap(next *View) {
 	k.renewLeaseFrom(k.newest.Time)
 }
 
-// settle applies and stores the view in k.revoked, and repeats that if a newer view replaces it in the
+// settle applies and stores the view in k.revoked, and starts over if k.revoked changes in the
 // meantime. If ctx is done while another call holds the disk lock, settle returns and leaves the work
-// to that call or to Run. Unless all is true, it may also leave it to Run to write data that can be
-// fetched again after a crash.
+// to that call or to Run.
+//
+// Some data can be fetched again after a crash. If the argument all is true, settle writes this data
+// too. Otherwise it may leave these writes to Run.
 func (k *Keeper) settle(ctx context.Context, all bool) {
 	if err := k.acquireLock(ctx, k.disk); err != nil {
 		return
@@ -102,10 +104,11 @@ func (k *Keeper) settle(ctx context.Context, all bool) {
 	}
 }
 
-// savePostponed does the writes that settle may postpone: it retries saving the chain if a change of the
-// signing authority is still unsaved, and it saves the roster. Only a candidate waits for these writes
-// before it acknowledges a map, since lost data can be fetched again. The caller must hold the lock
-// k.disk.
+// savePostponed does the writes that Keeper.settle may postpone. It saves the roster, and also the
+// chain if a change of the signing authority is still unsaved. The caller must hold the lock k.disk.
+//
+// A candidate waits for these writes before it acknowledges a map. Other nodes need not wait, because
+// they can fetch lost data again.
 func (k *Keeper) savePostponed() {
 	if k.chain.hasUnsavedAuthority() {
 		k.recordOutcome(fault.ChainUnsaved, k.chain.save())
@@ -119,8 +122,8 @@ type rosterSyncer interface {
 }
 
 // saveRoster saves the roster of v. On a candidate it also syncs the files. After a power failure, the
-// voters need the roster to find and authenticate each other, and nobody could send it to them before
-// they have elected a master.
+// voters need the roster to find and authenticate each other. Until they have elected a master, no node
+// could send them the roster.
 func (k *Keeper) saveRoster(v *View) {
 	d := &k.done
 	r := v.Roster
@@ -176,8 +179,9 @@ func (k *Keeper) updateDone(change func()) {
 	change()
 }
 
-// recordOutcome records err as the result of the step whose fault code is what, so that Ack can report
-// it. A nil err clears an earlier failure. It returns true if err is nil.
+// recordOutcome records err as the result of one step of applying or saving a map, for Ack to report.
+// The fault code identifies the step. If err is nil, recordOutcome clears any earlier failure of the
+// step and returns true.
 func (k *Keeper) recordOutcome(what fault.Code, err error) bool {
 	k.done.mu.Lock()
 	defer k.done.mu.Unlock()

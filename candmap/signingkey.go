@@ -33,8 +33,9 @@ func PublicHalf(key ed25519.PrivateKey) SigningKey {
 	return SigningKey(public)
 }
 
-// validate refuses keys of a wrong length, points of small order, and a y coordinate that
-// is not reduced modulo 2^255-19, which would give the same key a second key id.
+// validate refuses a key that has the wrong length or is a point of small order. It also refuses a y
+// coordinate that is not reduced modulo 2^255-19, because such an encoding would give the same key a
+// second key ID.
 func (k SigningKey) validate() error {
 	if len(k) != ed25519.PublicKeySize {
 		return newFormatError("signing key of %d bytes, want %d", len(k), ed25519.PublicKeySize)

@@ -6,9 +6,9 @@ import (
 	"rolekey/cluster"
 )
 
-// completeRoster sets next.Roster to the roster that next.Map refers to, if all of its documents are in
-// docs or already in memory. Otherwise it keeps the documents that belong to that roster until the
-// missing ones arrive, and drops the rest. It must not wait for the disk.
+// completeRoster sets next.Roster to the roster that next.Map refers to. It takes the roster's
+// documents from the argument docs and from memory. If some are missing, it keeps the available ones
+// for a later call, and drops documents of other rosters. completeRoster must not wait for the disk.
 func (k *Keeper) completeRoster(next *View, docs [][]byte) {
 	missing := k.assemble(next, docs)
 	k.updateDone(func() { k.done.missing = missing })
@@ -54,8 +54,8 @@ func (k *Keeper) assemble(next *View, docs [][]byte) (missing []cluster.Digest) 
 	return missing
 }
 
-// stageDocs stores in k.staged the available documents of the roster with the hash want, and returns
-// the hashes of the missing ones. find looks up a document by hash.
+// stageDocs collects in k.staged the available documents of the roster with the given hash, and returns
+// the hashes of the missing documents. The callback looks up a document by hash.
 func (k *Keeper) stageDocs(want cluster.Digest, find func(cluster.Digest) []byte) (missing []cluster.Digest) {
 	staged := map[cluster.Digest][]byte{}
 	defer func() { k.staged = staged }()

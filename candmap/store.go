@@ -28,8 +28,8 @@ type Store interface {
 	// SaveLast stores the timestamp of the newest verified map or beacon.
 	SaveLast(time.Time) error
 
-	// SaveRoster stores the roster documents docs and the hash of their index, and removes all other
-	// roster documents. Doc reads one document by hash, and returns nil if it is missing.
+	// SaveRoster stores the given roster documents and the hash of their index, and removes all other
+	// roster documents. Doc reads one document by hash, and returns nil for a missing document.
 	SaveRoster(index cluster.Digest, docs map[cluster.Digest][]byte) error
 	Doc(cluster.Digest) ([]byte, error)
 

@@ -162,9 +162,9 @@ func (c *Candidate) validate(seen seen) error {
 	return validFrom(c.From)
 }
 
-// validateShared checks that an SSH key appears in several candidates' entries only if it is the
-// cluster's shared key, which means that every candidate with SSH keys has it. One node's own key in
-// the entry of another node is a mistake or an attack.
+// validateShared checks the SSH keys that appear in several candidates' entries. Only the cluster's
+// shared key may do so, and that key must be listed for every candidate that has SSH keys. Any other
+// duplicate is a mistake or an attack.
 func (m *Map) validateShared() error {
 	count := map[string]int{}
 	holders := 0

@@ -19,8 +19,11 @@ type Verified struct {
 	Envelope Envelope
 	Hash     cluster.Digest
 
-	own      basis  // the keys that must sign the next map
-	by       *basis // the keys that this map was verified against; may be nil if it was trusted by hash or loaded
+	own basis // the keys that must sign the next map
+
+	// by holds the keys against which this map was verified. It may be nil for a map that was loaded
+	// from the store or accepted because of a trusted hash.
+	by       *basis
 	byClient map[cluster.Digest]*Candidate
 }
 
@@ -99,14 +102,14 @@ func Genesis(env Envelope, pin cluster.Digest) (*Verified, error) {
 	return newVerified(m, env, nil), nil
 }
 
-// Follow verifies the map in env against held, the map in force, and returns the new map if it is
-// strictly newer. If env contains held itself, it returns ErrKnown, which is not a failure. Other
-// errors carry a cluster error code.
+// Follow verifies the map in env against the map in force, the argument held. It returns the new map if
+// that map is strictly newer. If env contains the map in force, Follow returns ErrKnown, which is not a
+// failure. Other errors carry a cluster error code.
 func Follow(held *Verified, env Envelope) (*Verified, error) { return FollowAged(held, env, false) }
 
 // FollowAged is like Follow, for a node that may have been offline for a long time. If trustExpired is
-// true, it rejects every map that changes the signing authority, because the keys listed in held may
-// have been stolen in the meantime.
+// true, it rejects every map that changes the signing authority, because the keys in the node's current
+// map may have been stolen in the meantime.
 func FollowAged(held *Verified, env Envelope, trustExpired bool) (*Verified, error) {
 	if err := env.checkMap(); err != nil {
 		return nil, wrapCode("verify map", err)
@@ -167,9 +170,11 @@ func (v *Verified) follow(m *Map, signed *proof, trustExpired bool) (*Verified, 
 	return next, nil
 }
 
-// FollowChain verifies envs in order, each against the newest map accepted so far, starting with held.
-// It skips envelopes that do not yield a newer map. It returns the newest map reached (held if none is
-// newer), the accepted envelopes, and an error if an envelope after those failed to verify.
+// FollowChain starts from the given map and verifies envs in order, each against the newest map
+// accepted so far. It skips envelopes that do not yield a newer map.
+//
+// It returns the newest map reached, which may be the starting map, and the accepted envelopes. It also
+// returns an error if an envelope after the last accepted one failed to verify.
 func FollowChain(held *Verified, envs []Envelope) (*Verified, []Envelope, error) {
 	vs, err := followChain(held, envs, func(*Verified) bool { return false })
 	taken := make([]Envelope, len(vs))
@@ -179,8 +184,8 @@ func FollowChain(held *Verified, envs []Envelope) (*Verified, []Envelope, error)
 	return held, taken, err
 }
 
-// followChain implements FollowChain, and returns the accepted maps. Before each envelope it calls
-// expired with the newest map reached so far, to learn whether the trust period has expired.
+// followChain implements FollowChain, and returns the accepted maps. The callback reports whether the
+// TrustPeriod has expired. It is called before each envelope, with the newest map reached so far.
 func followChain(held *Verified, envs []Envelope, expired func(*Verified) bool) (taken []*Verified, err error) {
 	if len(envs) > MaxChain {
 		return nil, cluster.Errorf(cluster.CodeTooLarge, "%d maps at once, the limit is %d", len(envs), MaxChain)
@@ -211,8 +216,8 @@ func followChain(held *Verified, envs []Envelope, expired func(*Verified) bool) 
 	return taken, err
 }
 
-// VerifyBeacon verifies and decodes the beacon in env. A majority of the voters of the map held must
-// have signed it, and it must be for that map or a later version.
+// VerifyBeacon verifies and decodes the beacon in env. The beacon must be signed by a majority of the
+// given map's voters, and must be for that map or a later version.
 func VerifyBeacon(held *Verified, env Envelope) (*Beacon, error) {
 	if err := env.check(BeaconType, MaxBeaconPayload); err != nil {
 		return nil, wrapCode("verify beacon", err)

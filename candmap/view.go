@@ -31,15 +31,15 @@ func (v *View) Complete() bool {
 }
 
 // Effects is the interface through which a Keeper applies a new view to this node, after the view has
-// come into force. Calls of the same method never overlap. Apply is called for a view only after Revoke
-// has returned for it, but may still be running when Revoke is called for the next view.
+// come into force. For each view, Revoke returns before Apply is called. Calls of the same method never
+// overlap, but Apply may still be running when Revoke is called for the next view.
 type Effects interface {
-	// Revoke closes the connections of every peer whose RPC access tier differs between old and next,
-	// and waits for those peers' running handlers. It cannot fail. ctx has the values of the delivery's
-	// context, but is never cancelled.
+	// Revoke closes the connections of every peer whose RPC access tier differs between the two views,
+	// and waits for those peers' running handlers. It cannot fail. ctx has the values of the context
+	// that was passed to the Keeper, but is never cancelled.
 	Revoke(ctx context.Context, old, next *View)
 
-	// Apply updates files such as authorized_keys to match the view next. An error is reported in the
+	// Apply updates files such as authorized_keys to match the given view. An error is reported in the
 	// acknowledgement; the view stays in force, and Keeper.Run tries again.
 	Apply(ctx context.Context, next *View) error
 }
@@ -67,14 +67,14 @@ type KeeperConfig struct {
 	Effects Effects       // applies new views to the node; may be nil
 	Log     *zap.Logger   // nil disables logging
 
-	// Assemble builds the roster with the hash want; nil means NextRoster. change is the delta from the
-	// previous roster, or nil. Simulations set Assemble so that thousands of keepers can share one
-	// roster.
+	// Assemble builds the roster with the given hash. The argument change is the delta from the
+	// previous roster, or nil. If Assemble is nil, NextRoster is used. Simulations set Assemble so that
+	// thousands of keepers can share one roster.
 	Assemble func(before *Roster, want cluster.Digest, change []byte, doc func(cluster.Digest) []byte) (*Roster, error)
 
-	// Provides reports whether other nodes fetch maps and rosters from this node. If it returns true or
-	// is nil, everything is saved before a delivery is acknowledged. Otherwise, data that can be
-	// fetched again may be saved shortly after the acknowledgement.
+	// Provides reports whether other nodes fetch maps and rosters from this node. Such a node saves
+	// everything before it acknowledges a map. Any other node may acknowledge first, and shortly
+	// afterwards save the data that it could fetch again. A nil Provides is treated as returning true.
 	Provides func(*View) bool
 
 	// Polls makes the Keeper require confirmation from other nodes after it has been out of contact.

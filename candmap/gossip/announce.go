@@ -57,8 +57,8 @@ func prepare(env candmap.Envelope, m *candmap.Verified) (announcement, error) {
 		return announcement{}, fmt.Errorf("prepare announcement: %w", err)
 	}
 	if b.At() != m.At() {
-		// The beacon is for another map, which may have different voters, so keep as many of the other
-		// signatures as fit.
+		// The beacon is for another map than m, and that map may have different voters. So add back as
+		// many of the beacon's signatures as fit into the message.
 		msg = addSignatures(bare, env.Signatures).Encode()
 	}
 	return announcement{*b, bare.Hash(), msg}, nil
@@ -70,10 +70,12 @@ func isOutdated(env candmap.Envelope, m *candmap.Verified) bool {
 	return err == nil && m != nil && m.At().Newer(b.At())
 }
 
-// Announce spreads a beacon that this node did not learn by gossip, for example from a push by the
-// master. It ignores a beacon that is not newer than the last one. A beacon that lacks enough valid
-// signatures or is too large is rejected, logged and counted. If a newer map has come into force since
-// the caller verified such a beacon, it is dropped silently.
+// Announce spreads a beacon that this node received outside gossip, for example in a push from the
+// master. The beacon is spread only if it is newer than the last announced one.
+//
+// A beacon that is too large or has too few valid signatures is rejected. The rejection is logged and
+// counted, unless the beacon is for an older map than the current one. That happens when the map
+// changes after the caller has verified the beacon.
 func (g *Gossip) Announce(env candmap.Envelope) {
 	m := g.cfg.Holder.View().Map
 	switch a, err := prepare(env, m); {
@@ -86,8 +88,9 @@ func (g *Gossip) Announce(env candmap.Envelope) {
 	}
 }
 
-// offer queues a if it is the newest announcement so far, and reports whether it did. All announcements
-// have the same broadcast name, so a replaces the older one in memberlist's queue.
+// offer queues the given announcement if it is the newest so far, and reports whether it was queued.
+// All announcements have the same broadcast name, so the new one replaces the older one in memberlist's
+// queue.
 func (o *announcer) offer(a announcement) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -41,9 +41,9 @@ type Config struct {
 	BindAddr netip.Addr     // address to listen on; required, but may be 0.0.0.0 or ::
 	Port     uint16         // TCP and UDP port for gossip, as listed in the roster; required
 
-	// AdvertiseAddr is the address at which other nodes reach this one. It must be among
-	// its addresses in the roster, or other nodes refuse it. The default is BindAddr; it
-	// is required if BindAddr is unspecified.
+	// AdvertiseAddr is the address at which other nodes reach this node. They refuse an address that
+	// the roster does not list for this node. AdvertiseAddr defaults to BindAddr, and must be set if
+	// BindAddr is 0.0.0.0 or ::.
 	AdvertiseAddr netip.Addr
 
 	Key    cluster.Secret // initial encryption key of KeySize bytes (see Rekey); required
@@ -54,10 +54,10 @@ type Config struct {
 	// and no other message is processed during a call, so OnNews should return quickly. It may be nil.
 	OnNews func(env candmap.Envelope)
 
-	// OnRumour is called for each announcement of a newer map that cannot be verified, because the
-	// voters of the map in force did not sign it. Either the voters have changed and this node lacks
-	// the maps in between, or somebody with the gossip key has forged the announcement. So the caller
-	// must rate-limit its reaction. Like OnNews, it should return quickly and may be nil.
+	// OnRumour is called for each announcement that refers to a newer map but is not signed by the
+	// voters of the current map. Either the voters have changed and this node lacks the maps in
+	// between, or somebody with the gossip key has forged the announcement. Because forgery is
+	// possible, any reaction must be rate-limited. OnRumour should return quickly, and may be nil.
 	OnRumour func(at cluster.Version)
 
 	// OnUnknownKey is called for each message that none of this node's keys can decrypt. Anybody can

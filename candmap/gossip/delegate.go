@@ -11,8 +11,8 @@ import (
 	"rolekey/cluster"
 )
 
-// delegate implements the callbacks of memberlist. memberlist holds its own lock during
-// some of them, so they must not call it back, block, or do I/O.
+// delegate implements the callbacks of memberlist. Some callbacks run under memberlist's lock, so they
+// must not call into memberlist, block, or do I/O.
 type delegate struct{ *instance }
 
 var (
@@ -54,9 +54,9 @@ func (d delegate) NotifyUpdate(n *memberlist.Node) { d.members.set(n, StateAlive
 // NotifyLeave implements memberlist.EventDelegate.
 func (d delegate) NotifyLeave(n *memberlist.Node) { d.members.set(n, StateGone) }
 
-// NotifyAlive implements memberlist.AliveDelegate. It rejects a member that the roster does not list at
-// its address. Anybody with the gossip key can announce members, and could otherwise fill this node's
-// memory or direct its packets at machines outside the cluster.
+// NotifyAlive implements memberlist.AliveDelegate. It rejects a member whose name and address do not
+// match the roster. Anybody with the gossip key can announce members. Without this check, they could
+// fill this node's memory, or make this node send packets to machines outside the cluster.
 func (d delegate) NotifyAlive(n *memberlist.Node) error {
 	v := d.g.cfg.Holder.View()
 	err := d.admit(n, v.Roster)
@@ -75,9 +75,9 @@ func (d delegate) NotifyAlive(n *memberlist.Node) error {
 // outdated. logWriter recognizes the suffix, and logs the line at debug level instead of as a warning.
 var errRosterBehind = errors.New("a newer roster may list it")
 
-// mayBeListedLater reports whether a roster that this node has not received yet may list the member n:
-// n claims to hold a newer map, or this node lacks the roster of its own map. That happens when n has
-// just joined or changed its address.
+// mayBeListedLater reports whether this node's roster may just be too old to list the member n, as when
+// n has just joined or changed its address. The result is true if n claims to hold a newer map, or if
+// this node still lacks the roster for its current map.
 func mayBeListedLater(n *memberlist.Node, v *candmap.View) bool {
 	id, err := cluster.ParseUUID(n.Name)
 	if err != nil || v.Roster == nil {

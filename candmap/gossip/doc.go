@@ -13,7 +13,7 @@
 //
 // Delivery is not guaranteed. Whoever has the gossip key can send announcements, flood other nodes, and
 // lie about which nodes are alive. So the key authorizes nothing, and Members is for display only. Even
-// with the key, a node is refused unless the roster lists it at its address.
+// with the key, a node is admitted only if its name and address match the roster.
 //
 // candmap/gossip/README.rst specifies the protocol. All methods of Gossip are safe for concurrent use.
 // The package never resolves host names.

@@ -57,9 +57,9 @@ func (g *Gossip) Run(ctx context.Context) error {
 	return group.Wait()
 }
 
-// Rekey changes the gossip keys. The node encrypts with use, and decrypts with use or any key in
-// accept. To rotate keys without losing messages, complete each of these calls on all nodes before
-// starting the next: Rekey(old, next), Rekey(next, old), Rekey(next).
+// Rekey changes the gossip keys. The node encrypts with the first argument, and decrypts with any of
+// the given keys. To rotate keys without losing messages, complete each of these calls on all nodes
+// before starting the next: Rekey(old, next), Rekey(next, old), Rekey(next).
 //
 // The change takes effect soon after the call. Dropping a key restarts memberlist and reopens the
 // sockets, because memberlist's RemoveKey has a data race.
@@ -111,8 +111,8 @@ func (g *Gossip) runMemberlist(ctx context.Context) error {
 // advertised address.
 var errReopen = errors.New("reopen with other keys or another address")
 
-// session runs one instance of memberlist. It calls opened when the sockets are open. It
-// returns nil if ctx ended, and otherwise errReopen or another error.
+// session runs one instance of memberlist, and calls the callback once the sockets are open. It returns
+// nil if ctx ended, and otherwise errReopen or another error.
 func (g *Gossip) session(ctx context.Context, opened func()) error {
 	inst, err := open(g, g.currentKeys())
 	if err != nil {

@@ -166,9 +166,9 @@ func (i *instance) publishVersion() {
 	})
 }
 
-// advertised returns the address that this node advertises to its peers. That is normally
-// Config.AdvertiseAddr. If this node's roster entry lacks that address, peers would refuse it, so the
-// entry's first address is used instead.
+// advertised returns the address that this node advertises to its peers, normally Config.AdvertiseAddr.
+// Peers accept only addresses from this node's roster entry. So if the entry lacks the configured
+// address, the entry's first address is used instead.
 func (g *Gossip) advertised() netip.AddrPort {
 	at := netip.AddrPortFrom(g.cfg.AdvertiseAddr, g.cfg.Port)
 	v := g.cfg.Holder.View()

@@ -37,9 +37,10 @@ func (j joins) due(id cluster.NodeID, now time.Time) bool {
 	return true
 }
 
-// spreadFirst schedules the first attempt to join the node id after a random delay that grows with
-// alive, the number of live members. All members notice a new node at the same moment, and each attempt
-// exchanges the whole member list. The delay means that only a few of them have to try.
+// spreadFirst schedules the first attempt to join the given node, after a random delay. The delay grows
+// with the number of live members, the argument alive. All members notice a new node at the same
+// moment, and each attempt exchanges the whole member list. With the delay, only a few members have to
+// try.
 func (j joins) spreadFirst(id cluster.NodeID, now time.Time, alive int) {
 	if _, known := j[id]; !known {
 		j[id] = attempt{next: now.Add(jitter(min(maxBackoff, time.Duration(alive)*joinShare)) - tickEvery)}
@@ -69,9 +70,11 @@ func (i *instance) joinMissing(now time.Time) (others int) {
 	return others
 }
 
-// missing returns, in random order, the nodes of the roster that are not live gossip members, and
-// clears the backoff state of all other nodes. It adds the number of expected peers to *others. Nodes
-// that are set offline are not expected, because they join by themselves when they return.
+// missing returns, in random order, the expected peers that are not live gossip members. It clears the
+// retry backoff of all other nodes, and adds the number of expected peers to *others.
+//
+// The expected peers are the other nodes of the roster, except those that are set offline. An offline
+// node joins by itself when it returns.
 func (i *instance) missing(roster *candmap.Roster, others *int) []candmap.RosterNode {
 	var missing []candmap.RosterNode
 	for _, node := range roster.Nodes() {

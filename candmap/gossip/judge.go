@@ -27,10 +27,10 @@ func (g *Gossip) receive(msg []byte) {
 	}
 }
 
-// processMessages processes received messages, the newest first, until ctx is done. Signature checks are
-// rate-limited. It waits for the limiter's permit before it picks a message, so that a newer message
-// that arrives during the wait goes first. If a message needs no signature check, the permit is kept
-// for the next one.
+// processMessages processes received messages, the newest first, until ctx is done. Each signature
+// check needs a permit from a rate limiter. The loop obtains the permit before picking a message, so
+// that a message that arrives during the wait goes first. An unused permit is kept for the next
+// message.
 func (g *Gossip) processMessages(ctx context.Context) error {
 	permits := rate.NewLimiter(checksPerSec, checksAtOnce)
 	permit := false
@@ -99,8 +99,8 @@ func (g *Gossip) handleUnverified(env candmap.Envelope, m *candmap.Verified) {
 }
 
 // deliver passes a beacon to the Holder for verification, and spreads the beacon if it is new. The
-// caller has checked that env carries the key IDs of enough voters of m, but the Holder may have
-// replaced that map since.
+// caller has checked that the signatures in env claim to be from a majority of the voters of the map m.
+// The Holder may have a newer map than m by this time.
 func (g *Gossip) deliver(env candmap.Envelope, m *candmap.Verified) {
 	news, err := g.cfg.Holder.DeliverBeacon(env)
 	switch now := g.cfg.Holder.View().Map; {

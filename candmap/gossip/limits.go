@@ -47,9 +47,9 @@ const (
 	timersAtOnce = maxMembers
 )
 
-// retransmits, multiplied by the decimal logarithm of the number of members, is how many times each
-// node sends an announcement. With memberlist's default of 4 and 50 nodes, one announcement in sixty
-// would fail to reach some node until the next push/pull exchange.
+// retransmits determines how often each node sends an announcement: retransmits * log10(members) times.
+// memberlist's default is 4. With that value, in a cluster of 50 nodes, one announcement in sixty would
+// miss some node until the next push/pull exchange.
 const retransmits = 8
 
 // Timing of the periodic work that maintains the gossip membership.
@@ -59,8 +59,9 @@ const (
 	maxBackoff  = 30 * time.Second
 	joinsAtOnce = 3
 
-	// joinShare, times the number of live members, is the period over which their first attempts to
-	// join a missing node are spread. So about eight members try in the first tick.
+	// joinShare spreads out the members' first attempts to join a missing node. The attempts fall
+	// within a period of joinShare times the number of live members, so about eight members try in the
+	// first tick.
 	joinShare = tickEvery / 8
 
 	// metaEvery is the minimum interval between updates of this node's metadata. A random delay of up

@@ -62,9 +62,9 @@ func (m *members) set(n *memberlist.Node, s State) {
 	m.table[id] = Member{Node: id, Addr: addrOf(n), Version: version, State: s}
 }
 
-// reserveEntry reserves an entry in the table for the member id, or returns an error if the table is full. The
-// entry is reserved on admission, because memberlist also stores members that it never reports as
-// alive.
+// reserveEntry reserves an entry in the table for the given member, or returns an error if the table is
+// full. It is called as soon as a member is admitted. Waiting until memberlist reports the member as
+// alive would miss members that memberlist stores but never reports.
 func (m *members) reserveEntry(id cluster.NodeID) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -84,8 +84,8 @@ func (m *members) isAlive(id cluster.NodeID) bool {
 	return m.table[id].State == StateAlive
 }
 
-// list returns the members sorted by UUID. It first removes those that are gone and for
-// which keep returns false.
+// list returns the members sorted by UUID. It first deletes each member in StateGone for which the
+// callback returns false.
 func (m *members) list(keep func(cluster.NodeID) bool) []Member {
 	m.mu.Lock()
 	defer m.mu.Unlock()

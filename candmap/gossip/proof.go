@@ -55,7 +55,7 @@ func trim(env candmap.Envelope, m *candmap.Verified) (candmap.Envelope, error) {
 	return bare, nil
 }
 
-// addSignatures returns env with as many of the signatures in more as fit into MaxMessage bytes. It
+// addSignatures returns env with as many of the given signatures added as fit into MaxMessage bytes. It
 // does not verify them.
 func addSignatures(env candmap.Envelope, more []candmap.Signature) candmap.Envelope {
 	for _, s := range more {

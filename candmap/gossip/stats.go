@@ -16,8 +16,11 @@ type Stats struct {
 	Dropped    uint64 // messages dropped because the receive queue was full
 	TooLarge   uint64 // messages larger than MaxMessage
 
-	Queued  uint64 // announcements given to memberlist to spread
-	Refused uint64 // announcements not queued because they were too large or lacked signatures
+	Queued uint64 // announcements given to memberlist to spread
+
+	// Refused counts the beacons that Announce rejected, for example because they were too large or
+	// lacked signatures. Beacons for an outdated map are not counted.
+	Refused uint64
 
 	Strangers uint64 // members refused because the roster does not list them at their address
 	Streams   uint64 // streams refused because too many were open or their message was invalid

@@ -90,8 +90,8 @@ func (s *stream) Close() error {
 	return s.Conn.Close()
 }
 
-// track registers a connection. It closes the connection if there are too many, or if the
-// transport is shut down.
+// track registers conn as an open stream. If too many streams are open, or the transport is shut down,
+// it closes conn and returns an error.
 func (t *transport) track(conn net.Conn, peer netip.Addr) (*stream, error) {
 	s := &stream{Conn: conn, t: t, peer: peer}
 	if err := t.take(s); err != nil {

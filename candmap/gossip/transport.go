@@ -45,7 +45,7 @@ type transport struct {
 
 var _ memberlist.Transport = (*transport)(nil)
 
-// listen opens the TCP and UDP sockets. at is the address to advertise to other nodes.
+// listen opens the TCP and UDP sockets. The given address is the one to advertise to other nodes.
 func listen(g *Gossip, at netip.AddrPort, ring *memberlist.Keyring) (*transport, error) {
 	bind := netip.AddrPortFrom(g.cfg.BindAddr, g.cfg.Port)
 	streams, err := g.cfg.Network.Listen("tcp", bind)
@@ -76,9 +76,9 @@ func listen(g *Gossip, at netip.AddrPort, ring *memberlist.Keyring) (*transport,
 	return t, nil
 }
 
-// start begins passing received packets and streams to memberlist. Call it only after memberlist has
-// registered this node. If a message about this node arrived earlier, memberlist could drop the node
-// from its own table, and would panic when it next updates the metadata or leaves.
+// start begins passing received packets and streams to memberlist. Call start only after memberlist has
+// registered this node. An earlier message about this node could make memberlist drop the node from the
+// member table. memberlist would then panic at the next metadata update, or when leaving the cluster.
 func (t *transport) start() {
 	t.wg.Go(t.acceptStreams)
 	t.wg.Go(t.readPackets)

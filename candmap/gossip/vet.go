@@ -158,8 +158,9 @@ func isRecord(b []byte) bool {
 }
 
 // minStateSize is a lower bound for the encoded size, in bytes, of one member's state in a push/pull
-// message. It limits how many members a message may claim, because memberlist allocates 140 bytes for
-// each of them, plus the data that they refer to.
+// message. It limits how many members a message may claim to contain. The limit is needed because
+// memberlist allocates 140 bytes for each claimed member, in addition to the member's variable-length
+// data.
 const minStateSize = 64
 
 // vetStreamForm checks the decrypted message of a TCP stream, which may be a request or a response.
