@@ -24,8 +24,8 @@ type AccessReport struct {
 	Search *KeySearch `json:"search,omitempty"`
 }
 
-// ListUnexplainedOffers returns the keys that sshd accepted in a test although no key file line in
-// r.RootKeys contains them. Any line counts as an explanation, because sshd also accepts a key whose
+// ListUnexplainedOffers returns the keys that sshd accepted in a test, but that appear in none of the
+// key file lines in r.RootKeys. The options of a line are ignored: sshd accepts a key even if the key's
 // line only prints a message.
 func (r *AccessReport) ListUnexplainedOffers() (list []KeyOffer) {
 	if r.Search == nil {
@@ -40,8 +40,8 @@ func (r *AccessReport) ListUnexplainedOffers() (list []KeyOffer) {
 }
 
 // MayHavePanes reports whether the session has left a tmux server running, in which other users may
-// have opened panes. It also checks the process names, because a node sets HasPanes only if the panes
-// run in separate systemd scopes.
+// have opened panes. It checks both l.HasPanes and the process names, because a node sets HasPanes only
+// if the panes run in separate systemd scopes.
 func (l Leftover) MayHavePanes() bool {
 	return l.HasPanes || slices.ContainsFunc(l.Processes, func(p LeftoverProcess) bool { return strings.HasPrefix(p.Name, "tmux") })
 }
@@ -56,9 +56,11 @@ const MaxAccountKeys = 500
 // KeySearch is the result of a node's search for SSH keys of people and nodes in places other than
 // root's key files. The node tests keys against its sshd, and searches the other local accounts.
 type KeySearch struct {
-	// Offers holds the results of testing revoked keys against sshd: first the keys of people most
-	// recently revoked on this node, then the keys of former candidates. A refusal of a candidate's key
-	// proves nothing, because such keys are restricted to certain source addresses with from=.
+	// Offers holds the results of testing revoked keys against sshd. The keys of the people who most
+	// recently lost access to this node come first, followed by the keys of former candidates.
+	//
+	// Candidates' keys are restricted to certain source addresses with from=. So sshd may refuse such a
+	// key in the test, and still accept it from another address.
 	Offers []KeyOffer `json:"offers,omitempty"`
 
 	// Accounts lists the keys found for accounts other than root, with revoked keys first.
@@ -84,9 +86,9 @@ type KeyOffer struct {
 	// AcceptedBy identifies an sshd listener that would accept the key. It is empty if none was found.
 	AcceptedBy string `json:"accepted_by,omitempty"`
 
-	// Refused is true if every sshd listener that the node can reach refused the key, and none of them
-	// also refused a valid key. It proves nothing about logins from other addresses, or with a
-	// certificate.
+	// Refused is true if every sshd listener that the node can reach refused the key. It stays false if
+	// a listener also refused a valid key; see Inconclusive. The test does not cover logins from other
+	// addresses, or logins with a certificate.
 	Refused bool `json:"refused,omitempty"`
 
 	// Inconclusive is true if all sshd listeners refused the key, but one of them also refuses a valid
@@ -104,8 +106,9 @@ type AccountKey struct {
 	Line    int    `json:"line,omitempty"`
 	PID     int    `json:"pid,omitempty"` // PID of the sshd process that serves the connection
 
-	// Privilege is a human-readable reason why the account can, or is assumed to be able to, become
-	// root. It is empty if the account's rights were read completely and none of them allows that.
+	// Privilege explains, in human-readable form, why the account is known or assumed to be able to
+	// become root. It is empty if the node read all of the account's rights and found no way to become
+	// root.
 	Privilege string `json:"privilege,omitempty"`
 }
 

@@ -10,18 +10,19 @@ import (
 	"rolekey/internal/slack"
 )
 
-// AdmissionConn is a single connection to a server's address, for a caller that has not joined the
-// cluster yet. Its TLS state provides the server's certificate, and the exporter value (RFC 8446 §7.5)
-// with which the caller binds its proof of the join token to this connection.
+// AdmissionConn is a single connection to a server, for a caller that has not joined the cluster yet.
+// The connection's TLS state provides the server's certificate and the exporter value (RFC 8446 §7.5).
+// The caller uses that value when it proves that it has the join token, so that the proof is valid only
+// on this connection.
 type AdmissionConn struct {
 	state tls.ConnectionState
 	cc    *http.ClientConn
 	addr  netip.AddrPort
 }
 
-// DialAdmission opens a connection to the address to. The function expect verifies the server during
-// the handshake. If expect is nil, any server is accepted, and the caller must check
-// AdmissionConn.State before it sends anything secret or trusts a reply.
+// DialAdmission opens a connection to the given address. The callback verifies the server during the
+// handshake. If the callback is nil, any server is accepted. The caller must then check
+// AdmissionConn.State before sending anything secret or trusting a reply.
 func (c *Client) DialAdmission(ctx context.Context, to netip.AddrPort, expect func(tls.ConnectionState) error) (*AdmissionConn, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.DialTimeout)
 	defer cancel()

@@ -39,8 +39,9 @@ type CertRequest struct {
 	Used cluster.Digest `json:"used"`
 }
 
-// CertInstallRequest tells a node to use certificates that were issued for the keys
-// it prepared. The node does so only when its own map and roster list them.
+// CertInstallRequest tells a node to use new certificates. They are for the keys that the node
+// generated for a CertPrepareRequest. The node installs the certificates only once they are listed in
+// its own map and roster.
 type CertInstallRequest struct {
 	Incarnation  uint64          `json:"incarnation"`
 	Certificates []InstalledCert `json:"certificates"`

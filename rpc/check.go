@@ -42,7 +42,7 @@ type CheckFinding struct {
 	Check    CheckName     `json:"check"`
 	Severity CheckSeverity `json:"severity"`
 	Text     string        `json:"text"`
-	Remedy   string        `json:"remedy,omitempty"` // shell command that fixes the problem, or advice if there is none
+	Remedy   string        `json:"remedy,omitempty"` // how to fix the problem: a shell command if possible, otherwise advice
 }
 
 // CheckOmission is a check that did not run, or not completely.

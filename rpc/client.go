@@ -69,8 +69,9 @@ type ClientConfig struct {
 	// can supply a term.
 	Term func() uint64
 
-	// OnBehind is called when a node refuses a call because its map is too old. It should deliver the
-	// current map, after which the call is retried once. If it is nil, there is no retry.
+	// OnBehind is called when a node refuses a call because that node's map is too old. OnBehind should
+	// send the current map to the node. The refused call is then retried once. If OnBehind is nil,
+	// there is no retry.
 	OnBehind func(ctx context.Context, to Target) error
 
 	// LocalAddr is the source address for connections to servers of the same IP family. If it is zero,
@@ -209,10 +210,10 @@ func (c *Client) findPeer(key peerKey) *peer {
 	return p
 }
 
-// Call calls the method m on the server to, and decodes the reply into resp. arg is the value of the
-// variable in the method's path, or of its query parameter. req may be nil, a []byte or io.Reader for a
-// raw body, or any other value to send as JSON. resp may be nil, a *[]byte or io.Writer for a raw
-// reply, or a pointer to decode JSON into.
+// Call calls the method m on the given server, and decodes the reply into resp. arg is the value of the
+// variable in the method's path, or of the method's query parameter. req may be nil, a []byte or
+// io.Reader for a raw body, or any other value to send as JSON. resp may be nil, a *[]byte or io.Writer
+// for a raw reply, or a pointer to decode JSON into.
 //
 // An error from the node carries an error code and the node's name. If the node cannot be reached, the
 // code is CodeUnavailable. If the connection turns out to be dead, Call retries once; all methods are
@@ -305,9 +306,10 @@ func (c *Client) send(ctx context.Context, to Target, out *outgoing) error {
 	}
 }
 
-// usedOldCertificate reports whether err may be due to the connection l using a client certificate that
-// this node has since replaced. A renewal revokes the old certificate as soon as the new one is in use.
-// The server then refuses the call as unauthorized, or closes the connection.
+// usedOldCertificate reports whether err may be caused by an outdated client certificate on the
+// connection l. When this node renews its certificate, the old one is revoked as soon as the new one is
+// in use. The server then closes connections with the old certificate, or refuses their calls as
+// unauthorized.
 func (c *Client) usedOldCertificate(l *link, err error) bool {
 	var coded *cluster.Error
 	if errors.As(err, &coded) {

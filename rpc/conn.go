@@ -34,13 +34,13 @@ type conn struct {
 	// by registry.mu.
 	counted countKey
 
-	// busy mirrors calls > 0, so that the registry can read it without locking mu. That would invert
-	// the lock order, which is mu before registry.mu.
+	// busy is true while conn.calls > 0. The registry reads this field because it cannot lock conn.mu:
+	// the lock order is conn.mu before registry.mu.
 	busy atomic.Bool
 
-	// peer describes the client's certificate. Until proven is set, the client has not shown that it
-	// holds the private key. peer is written once under mu, during the handshake. Calls begin after the
-	// handshake, so they read it without the lock.
+	// peer describes the client's certificate. The client has shown that it holds the private key only
+	// once conn.proven is true. The handshake writes conn.peer once, under mu. Calls begin after the
+	// handshake, so they read the field without the lock.
 	peer Peer
 
 	// untrustedCA is true if the peer presented a certificate from an untrusted CA. It is written together
@@ -50,7 +50,7 @@ type conn struct {
 	mu        sync.Mutex
 	shown     bool      // whether the handshake has set peer
 	proven    bool      // whether the handshake is complete, which proves that the peer has the key
-	grant     Grant     // the peer's rights according to the last map and roster it was checked against
+	grant     Grant     // the peer's rights, as of the last check against the map and roster
 	revoked   bool      // whether the peer's rights have changed, so that the socket is or will be closed
 	closed    bool      // whether the socket is closed
 	calls     int       // number of calls in flight; no call begins once revoked or closed is set
@@ -65,9 +65,9 @@ func newConn(srv *Server, raw net.Conn) *conn {
 	return &conn{Conn: raw, srv: srv, ip: ip, net: maskAddress(ip), idleSince: time.Now()}
 }
 
-// favourCandidate marks the connection as favoured if the map lists its source address for a candidate.
-// The address then gets its own connection limit, so that other hosts in its network cannot crowd it
-// out. The address gives the peer no access rights.
+// favourCandidate sets c.favoured if the connection comes from a candidate's address, according to the
+// map. That address then gets its own connection limit, which other hosts in the same network cannot
+// use up. The address gives the peer no access rights.
 func (c *conn) favourCandidate(view *candmap.View) {
 	if view == nil || view.Map == nil {
 		return
@@ -200,8 +200,7 @@ func (c *conn) beginCall(q *Request) bool {
 	return true
 }
 
-// endCall unregisters the finished call q, and wakes awaitCalls if q was the last call that it waited
-// for.
+// endCall unregisters the finished call q. It wakes awaitCalls if no calls are left to wait for.
 func (c *conn) endCall(q *Request) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -214,7 +213,7 @@ func (c *conn) endCall(q *Request) {
 }
 
 // exemptCall records that Revoke must not wait for one of the connection's calls. It is used for a call
-// that delivers a map, whose handler runs Revoke and would otherwise wait for itself.
+// that delivers a map. The handler of such a call runs Revoke, and would otherwise wait for itself.
 func (c *conn) exemptCall() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -231,8 +230,8 @@ func (c *conn) signal() {
 
 var errDrain = errors.New("calls that began under the old map are still running")
 
-// awaitCalls waits until the connection has no calls in flight, apart from map deliveries marked by
-// exemptCall. It returns errDrain if limit is closed first.
+// awaitCalls waits until the connection's calls have ended, except those marked by exemptCall. It
+// returns errDrain if the given channel is closed first.
 func (c *conn) awaitCalls(limit <-chan struct{}) error {
 	c.mu.Lock()
 	if c.calls == c.exempt {

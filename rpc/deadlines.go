@@ -18,9 +18,11 @@ const (
 )
 
 // enforceDeadlines enforces the timeouts for calls, slow request bodies, slow readers and idle
-// connections until ctx is done. It sleeps until the earliest possible deadline, but at least for a
-// short minimum interval, so it may act that much too late. It replaces a timer for each call, which
-// would cost more than all other checks of the call, because each timer wakes the runtime's poller.
+// connections until ctx is done. It sleeps until the earliest possible deadline. Each sleep has a short
+// minimum length, so a timeout may be enforced slightly late.
+//
+// One loop is used instead of a timer for each call. Each timer would wake the runtime's poller, and
+// that costs more than all other checks of a call.
 func (s *Server) enforceDeadlines(ctx context.Context) {
 	round := min(max(min(s.limits.Idle, s.limits.Body)/4, shortestRound), longestRound)
 	for {

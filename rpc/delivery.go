@@ -20,8 +20,9 @@ const (
 	maxPull  = 8 << 20                      // bytes of a MapPull reply, whose payloads total 4 MiB before encoding
 )
 
-// pieces is a reader that limits how many bytes the JSON decoder can read, and so hold in memory, for a
-// single map or roster document. left is reset for each of them.
+// pieces is a reader that limits how many bytes the JSON decoder can read for a single map or roster
+// document. This bounds the decoder's memory. The field left counts the remaining bytes, and is reset
+// for each map or document.
 type pieces struct {
 	r    io.Reader
 	left int
@@ -132,8 +133,9 @@ func readMap(dec *json.Decoder, to *[]candmap.Envelope, strict bool) error {
 	return err
 }
 
-// readPieces reads a JSON object from body, and calls member to decode each of its members. broke is
-// non-nil if reading failed or exceeded the size limit; err is the decoding error.
+// readPieces reads a JSON object from body, and calls the callback to decode each member of the object.
+// The first result is non-nil if reading failed or exceeded the size limit. The second result is the
+// decoding error.
 func readPieces(body io.Reader, member func(name string, dec *json.Decoder, in *pieces) error) (broke, err error) {
 	in := &pieces{r: body, left: maxPiece}
 	dec := json.NewDecoder(in)
@@ -168,8 +170,8 @@ func readMembers(dec *json.Decoder, member func(name string) error) error {
 	return expectDelimiter(dec, json.Delim('}'))
 }
 
-// readList reads a JSON array or null, and calls element to decode each item. most is the maximum
-// number of items.
+// readList reads a JSON array or null, and calls the callback to decode each item. The argument most is
+// the maximum number of items.
 func readList(dec *json.Decoder, in *pieces, most int, element func() error) error {
 	first, err := dec.Token()
 	if err != nil || first == nil {

@@ -48,8 +48,8 @@ type DenyReply struct {
 	Findings finding.List `json:"findings,omitempty"`
 }
 
-// StatusReply is the reply to LocalStatus. It adds fields to LocalStatusReply, which cannot hold slices
-// itself because it must remain comparable with ==.
+// StatusReply is the reply to LocalStatus. It extends LocalStatusReply with further fields. A separate
+// type is needed because LocalStatusReply must remain comparable with ==, and so cannot hold slices.
 type StatusReply struct {
 	LocalStatusReply
 	ClusterName cluster.Name `json:"cluster_name,omitempty"` // absent while the node has no roster

@@ -22,8 +22,8 @@ import (
 // closing.
 const keepAlive = 2 * time.Minute
 
-// newTransport returns the HTTP/2 transport of a Client. Its connection pool is not used: each peer
-// value owns its connection, because it must be able to close it.
+// newTransport returns the HTTP/2 transport of a Client. The transport's connection pool is not used,
+// because the client must be able to close the connection to a particular peer.
 func newTransport() *http.Transport {
 	t := &http.Transport{
 		DialTLSContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -92,8 +92,8 @@ func leafOf(cert *tls.Certificate) []byte {
 	return cert.Certificate[0]
 }
 
-// handshake establishes TLS on raw with the client certificate own, which may be nil, and closes raw if
-// that fails. The function check alone verifies the server.
+// handshake establishes TLS on the given socket, and closes the socket on failure. The argument own is
+// the client certificate, or nil. The server is verified only by the callback.
 func (c *Client) handshake(ctx context.Context, raw *meter, own *tls.Certificate, check func(tls.ConnectionState) error) (*tls.Conn, error) {
 	if own == nil {
 		own = &tls.Certificate{}
@@ -174,8 +174,8 @@ func (a attempts) Error() string {
 
 func (a attempts) Unwrap() []error { return a }
 
-// openAt tries to connect to the address to. left is the number of addresses still to be tried,
-// including this one; each gets an equal share of the time that remains in ctx.
+// openAt tries to connect to the given address. The argument left is the number of addresses still to
+// be tried, including this one. Each address gets an equal share of the time that remains in ctx.
 func (p *peer) openAt(ctx context.Context, to netip.AddrPort, left int, own *tls.Certificate) (*link, error) {
 	if end, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
@@ -240,7 +240,7 @@ func (c *Client) identifyServer(cs tls.ConnectionState, daemon Daemon) (Peer, er
 	return Peer{HasCert: true, Digest: id.Digest, Pin: id.Pin, Identity: id}, nil
 }
 
-// checkServer returns an error unless view confirms that server is the daemon and node given by key.
+// checkServer verifies against the view that the server is the daemon key.daemon on the node key.node.
 // noded is identified by its public key in the roster, and masterd by its exact certificate in the map.
 func checkServer(view *candmap.View, key peerKey, server *Peer) error {
 	if view == nil || view.Map == nil {
@@ -265,8 +265,9 @@ func checkServer(view *candmap.View, key peerKey, server *Peer) error {
 	return cluster.Errorf(cluster.CodeIdentityMismatch, "the server's key is not the one in the roster")
 }
 
-// addressesOf returns the addresses at which to try a daemon: first hints, then those in the map or the
-// roster. If view does not list the daemon, it returns an error even if there are hints.
+// addressesOf returns the addresses at which to try a daemon: first the given hints, then the addresses
+// in the map or the roster. A daemon that is missing from the view causes an error, even if there are
+// hints.
 func addressesOf(view *candmap.View, key peerKey, hints []netip.Addr) ([]netip.AddrPort, error) {
 	var ips []netip.Addr
 	var port uint16

@@ -22,7 +22,8 @@
 //   - A stamp is the map version and raft term on a master's request to change a node. It lets the
 //     node refuse requests from a former master.
 //   - A restart turn is the master's permission for one node to restart a service.
-//   - An overruled map is a map that a recovery replaced without knowing of it.
+//   - An overruled map is a map that a cluster recovery discarded. The recovery did not know of
+//     that map, and continued from an older one.
 //
 // Server and Client are safe for concurrent use; routes must be registered before Run. The calls on the
 // daemons' unix sockets (ServeLocal, LocalClient) use the same kind of bodies, but no TLS and no map,

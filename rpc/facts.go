@@ -22,8 +22,8 @@ type FactsRequest struct {
 	Unreached bool `json:"unreached,omitempty"`
 }
 
-// SymbolicLink is the suffix of an entry in NodeFacts.Modes that reports a symbolic link where a
-// regular file is expected. Repairs never follow such a link.
+// SymbolicLink ends an entry of NodeFacts.Modes if the node found a symbolic link in place of a regular
+// file. When the node repairs its files, it never follows such a link.
 //
 // Deprecated: Use the codes and facts of the faults that the node reports.
 const SymbolicLink = textform.NodeSymbolicLink

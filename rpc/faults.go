@@ -7,9 +7,9 @@ import (
 	"rolekey/internal/finding/textform"
 )
 
-// EnforcesMap reports whether the node fully enforces the map that it holds. Enforcement can be
-// partial: a node that cannot write its authorized_keys refuses a revoked peer's RPC calls, but not its
-// SSH logins.
+// EnforcesMap reports whether the node fully enforces its current map. Enforcement can be partial. For
+// example, a node that cannot write authorized_keys refuses RPC calls from a revoked peer, but still
+// accepts that peer's SSH logins.
 func (a MapAck) EnforcesMap() bool { return a.Enforced && !a.Faults.WeakensMap() }
 
 // UnmarshalJSON decodes an acknowledgement and limits the number and size of its faults. Releases up to

@@ -58,8 +58,9 @@ type GrantCSR struct {
 type GrantCertsReply struct {
 	Certificates [][]byte `json:"certificates"`
 
-	// Time is the master's current time. Releases up to 0.4.0 do not send it, and they answer a
-	// repeated request with the same certificates even if those are dated in the future.
+	// Time is the master's current time. Masters of releases up to 0.4.0 omit this field. Such masters
+	// answer a repeated request with the same certificates, even if the certificates are dated in the
+	// future.
 	Time time.Time `json:"time,omitzero"`
 }
 
@@ -119,8 +120,8 @@ type GrantsReport struct {
 	Authorities *grants.Trust `json:"authorities,omitempty"`
 }
 
-// GrantReport describes the state of one grant's files on a node. The node also reports grants that it
-// is not entitled to, if their files still exist.
+// GrantReport describes the state of one grant's files on a node. A grant whose files still exist is
+// reported even if the node is not entitled to the grant.
 type GrantReport struct {
 	Name string `json:"name"`
 
@@ -142,15 +143,15 @@ type GrantReport struct {
 	// Value is the salted hash (grants.Commitment) of the secret or file that the node has.
 	Value cluster.Digest `json:"value,omitzero"`
 
-	// Presented is the serial number of the certificate that the service presents at the address in the
-	// grant's "check" setting. If the node could not get it, Unchecked has the reason. Both are empty
-	// while the unit is loading its files.
+	// Presented is the serial number of the service's certificate. The node reads it by connecting to
+	// the address in the grant's "check" setting. If that check fails, Unchecked has the reason. Both
+	// fields are empty while the service is loading its files.
 	Presented string `json:"presented,omitempty"`
 	Unchecked string `json:"unchecked,omitempty"`
 
 	// Unanswered is set together with Unchecked if the checked port sent nothing, or did not finish the
-	// handshake in time. Unlike a port that does not speak TLS, such a port may still be using an old
-	// certificate. Releases up to 0.4.0 do not send this field.
+	// TLS handshake in time. The service may then still be using an old certificate. The field
+	// distinguishes this case from a port that does not speak TLS. Releases up to 0.4.0 do not send it.
 	Unanswered bool `json:"unanswered,omitempty"`
 }
 
@@ -160,8 +161,9 @@ const (
 	GrantCauseGroup = "group" // the Unix group for the grant's files does not exist on the node
 )
 
-// RootsReport lists the root certificates in the files of one grant. Their presence on disk does not
-// prove that the grant's service uses them; only Requested and ServiceReport.Confirmed prove that.
+// RootsReport lists the root certificates in the files of one grant. A certificate on disk may not have
+// been loaded by the grant's service. Only the field Requested and ServiceReport.Confirmed prove that
+// the service uses a certificate.
 type RootsReport struct {
 	Grant string `json:"grant"`
 
@@ -214,18 +216,20 @@ type ServiceReport struct {
 	// the service uses them.
 	Unopened []UnopenedPart `json:"unopened,omitempty"`
 
-	// Releases up to 0.4.0 do not send the fields below, so their nodes never confirm that a service
+	// Nodes of releases up to 0.4.0 do not send the fields below, and so never confirm that a service
 	// has loaded its files.
 
-	// Confirmed lists, for each grant that reloads or restarts the unit, the parts (certificate, roots
-	// and so on) that the service is known to have loaded, because they have not changed since before
-	// its main process started. That includes parts that the grant does not have. Any other part is
-	// unconfirmed, unless the master finds proof in the TLS handshake with the grant's "check" address.
+	// Confirmed lists the parts of a grant (certificate, roots and so on) that the service is known to
+	// have loaded. It has an entry for each grant that reloads or restarts the unit.
+	//
+	// A part is listed if its last change was before the start of the service's main process. Parts
+	// that the grant does not have are listed, too. For any other part, the master can find proof only
+	// in the TLS handshake with the grant's "check" address.
 	Confirmed map[string][]grants.Part `json:"confirmed,omitempty"`
 
-	// NoProcess is true if the unit is active but has no process. Such a unit is displayed as stopped.
-	// Unlike a stopped unit, it does not block restarts on other nodes, because it may just propagate
-	// its restart to other units.
+	// NoProcess is true if the unit is active but has no process. Such a unit may exist only to pass
+	// its restarts on to other units. It is displayed as stopped but, unlike a stopped unit, does not
+	// block restarts on other nodes.
 	NoProcess bool `json:"no_process,omitempty"`
 
 	// Failure is the reason why the unit is considered failed, although systemd may report it as active
@@ -250,9 +254,9 @@ const (
 	FailureTurn ServiceFailure = "turn"
 )
 
-// UnopenedPart describes a changed part of a grant, such as its certificate, that the service may not
-// have loaded: the unit was reloaded for the change, but has not been restarted since. Release 0.4.0
-// omits a part whose file any process has opened.
+// UnopenedPart describes a changed part of a grant, such as the certificate. The systemd unit was
+// reloaded for the change but has not been restarted since, so the service may not have loaded the
+// part. Release 0.4.0 stops reporting a part once any process has opened the part's file.
 type UnopenedPart struct {
 	Grant string        `json:"grant"`
 	Part  grants.Part   `json:"part"`
@@ -270,8 +274,8 @@ const (
 	// UnopenedLoading means that the reload may still be in progress.
 	UnopenedLoading UnopenedState = "loading"
 
-	// UnopenedUnconfirmed means that the file was opened in time, or that the service is not expected
-	// to open it. A CA rotation does not wait for a file in this state.
+	// UnopenedUnconfirmed means that the file was opened soon enough after the reload, or that the
+	// service is not expected to open the file. A CA rotation does not wait for a file in this state.
 	UnopenedUnconfirmed UnopenedState = "unconfirmed"
 
 	// UnopenedStale means that the service read the file when it started, but not within 20 seconds of
@@ -293,8 +297,9 @@ type RestartTurnReply struct {
 	Granted bool   `json:"granted"`
 	Reason  string `json:"reason,omitempty"`
 
-	// Blocked is true if the unit is down or in an unknown state on another node. If both Granted and
-	// Blocked are false, another node currently holds the permission to restart.
+	// Blocked is true if the restart is refused because the unit is down or in an unknown state on
+	// another node. It is false for other refusals, as when another node holds or urgently needs the
+	// permission to restart, or this node has received that permission too often.
 	Blocked bool `json:"blocked,omitempty"`
 }
 

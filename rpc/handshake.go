@@ -50,8 +50,9 @@ func (c *conn) shakeHands(tc *tls.Conn) {
 	}
 }
 
-// completeHandshake records that the handshake is complete. If the peer has authenticated as a node, it
-// counts the connection against that node's limit, and returns false if the limit is already reached.
+// completeHandshake records that the handshake is complete. If the peer has authenticated as a node,
+// the connection is counted against that node's connection limit. The result is false if the limit is
+// already reached.
 func (c *conn) completeHandshake() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -59,9 +59,10 @@ func compileLazily(pattern string) func(string) bool {
 	return func(value string) bool { return compiled().MatchString(value) }
 }
 
-// general and own map the allowed hook variables to their validators. general has the variables that
-// every hook gets, and own those of specific operations. Scripts get both with the prefix GANETI_. In
-// the post phase, they also get the values of own after the change, with the prefix GANETI_POST_.
+// These two maps hold a validator for each allowed hook variable. The map "general" has the variables
+// that every hook gets, and the map "own" has the operation-specific ones. Scripts get all variables
+// with the prefix GANETI_. In the post phase, scripts also get the new values of the operation-specific
+// variables, with the prefix GANETI_POST_.
 var (
 	general = map[string]func(string) bool{"CLUSTER": formName, "MASTER": formName, "OP_CODE": formCode}
 	own     = map[string]func(string) bool{

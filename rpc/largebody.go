@@ -28,9 +28,9 @@ type turns struct {
 
 func newTurns() *turns { return &turns{turn: make(chan struct{}, 1), here: map[slotKey]bool{}} }
 
-// awaitTurn waits until a large body from the peer key may be read. It fails if that peer already has a
-// call in the queue, or if ctx is done. Call end to let the next peer proceed; it may be called more
-// than once.
+// awaitTurn waits until a large request body from the given peer may be read. It fails if that peer
+// already has a call in the queue, or if ctx is done. The returned function lets the next peer proceed,
+// and may be called more than once.
 func (t *turns) awaitTurn(ctx context.Context, key slotKey) (end func(), err error) {
 	t.mu.Lock()
 	if t.here[key] {

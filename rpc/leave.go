@@ -7,13 +7,13 @@ type LeaveReply struct {
 	// Account is the shared login account for which the keys are authorized. Empty means root.
 	Account string `json:"account,omitempty"`
 
-	// NoOwnKey is true if authorized_keys has no line, apart from those that Rolekey wrote, that is
-	// certain to give access to the account.
+	// NoOwnKey is true if access to the account may depend on the authorized_keys lines that Rolekey
+	// wrote: no other line is certain to give access.
 	NoOwnKey bool `json:"no_own_key,omitempty"`
 
-	// Revoked describes the authorized_keys lines that Rolekey did not write, and whose keys the
-	// cluster once listed but does not authorize for any person on this node. These lines still give
-	// access, but are ignored when NoOwnKey is determined.
+	// Revoked describes authorized_keys lines that contain a revoked key and were not written by
+	// Rolekey. A key counts as revoked if the cluster once listed it, but currently authorizes it for
+	// no person on this node. These lines still give access, but do not affect NoOwnKey.
 	Revoked []string `json:"revoked,omitempty"`
 
 	// Kept lists the administrators' keys that stay in File because the account has no other key (see

@@ -17,8 +17,8 @@ type Limits struct {
 	Drain          time.Duration // how long Revoke waits for calls in flight
 	LargeBody      int64         // maximum body size for callers that are not master candidates
 
-	// LargeCalls limits the concurrent calls that may have a large body or reply. It applies once to
-	// all unauthenticated peers together, and once to all callers of TierMember together.
+	// LargeCalls limits the concurrent calls that may have a large body or reply. All unauthenticated
+	// peers share one quota of this size, and all callers of TierMember share another.
 	LargeCalls int
 
 	// LargeCallsEach limits the concurrent calls with a possibly large body or reply from one member,

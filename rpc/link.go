@@ -88,8 +88,9 @@ func (p *peer) acquire(ctx context.Context) (l *link, reused bool, err error) {
 }
 
 // reserveLink reports whether a call may use the newly opened link l, and if so increments l.calls. It
-// checks the link again, because the map may have changed since the handshake. This node's certificate
-// may also differ from the link's, if an earlier call started the dial.
+// verifies the server again, because the map may have changed since the handshake. It also checks that
+// l uses this node's current certificate, because an earlier call may have started the dial with an
+// older one.
 func (p *peer) reserveLink(l *link) bool {
 	own, err := p.client.certificate()
 	view := p.client.cfg.View()
@@ -135,9 +136,9 @@ func (p *peer) linkOrDial() (*link, *dialing, error) {
 	return nil, p.dial, nil
 }
 
-// followAddresses updates the peer's addresses from view. If an address was removed, it stops using the
-// current connection and abandons any dial in progress. Either may be using the removed address, and
-// calls would then hang until they time out.
+// followAddresses updates the peer's addresses from the view. If an address was removed,
+// followAddresses retires the current connection and abandons any dial in progress. The connection or
+// dial may be using the removed address, and calls would then hang until they time out.
 func (p *peer) followAddresses(view *candmap.View) {
 	if view == p.view {
 		return
@@ -212,10 +213,11 @@ func (p *peer) checkServer(l *link, view *candmap.View) error {
 	return nil
 }
 
-// checkExpiry returns an error if the server's certificate has expired and m must therefore not be
-// called. During the grace period for renewal, a noded is still identified by its pinned key. It may
-// then be sent the calls that bring it up to date, and be asked for documents that a signature or hash
-// authenticates.
+// checkExpiry returns an error if the server's certificate has expired.
+//
+// There is an exception for noded during the grace period for renewal, in which its pinned key still
+// identifies it. The method m is then allowed if it has TierOpen or m.Ended is set. Such methods bring
+// the node up to date, or fetch documents that are authenticated by a signature or hash.
 func (l *link) checkExpiry(daemon Daemon, m *Method, now time.Time) error {
 	id := &l.server.Identity
 	if !id.Ended(now) || (daemon == Noded && !id.Lapsed(now) && (m.Tier == TierOpen || m.Ended)) {

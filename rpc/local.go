@@ -38,8 +38,9 @@ const (
 type LeaveRequest struct {
 	Certain bool `json:"certain,omitempty"`
 
-	// DeleteAdminKeys deletes the administrators' SSH keys even if root has no other authorized key. It
-	// also deletes keys that were kept when the machine left a cluster earlier.
+	// DeleteAdminKeys deletes the administrators' SSH keys. By default they are kept if root has no
+	// other authorized key. The option also deletes keys that were kept when the machine left an
+	// earlier cluster.
 	DeleteAdminKeys bool `json:"delete_admin_keys,omitempty"`
 }
 
@@ -203,8 +204,8 @@ type LocalViewReply struct {
 	// Map is the map in force.
 	Map candmap.Envelope `json:"map"`
 
-	// Chain holds maps that precede Map and that changed the signing authority, oldest first. Unless
-	// Whole is set, it omits those that are not newer than the map that masterd already has.
+	// Chain holds the earlier maps that changed the signing authority, oldest first. If Whole is false,
+	// it contains only maps that are newer than masterd's current map.
 	Chain []candmap.Envelope `json:"chain"`
 
 	// Beacon is the newest beacon that the node has received.
@@ -213,8 +214,8 @@ type LocalViewReply struct {
 	Fresh     bool              `json:"fresh"`
 	LastHeard time.Time         `json:"last_heard"`
 
-	// Term is the raft term in the newest Stamp, that is, of the latest master whose change request
-	// this node has accepted.
+	// Term is the raft term of the most recent master from which this node has accepted a change. See
+	// Stamp.
 	Term    uint64     `json:"term"`
 	Serial  uint64     `json:"serial"`
 	Evicted []Eviction `json:"evicted,omitempty"`
@@ -299,9 +300,9 @@ type LocalKeysReply struct {
 	StartFiles *startfiles.Report `json:"start_files,omitempty"`
 }
 
-// FailoverRequest moves the master role in a working cluster. If it is sent to a voter and To is empty,
-// that voter becomes the master. If it is sent to the master, the master hands the role to the
-// candidate To.
+// FailoverRequest moves the master role in a working cluster. If the field To is empty, the voter that
+// receives the request becomes the master. If the master receives the request, it hands its role to the
+// candidate in the field To.
 type FailoverRequest struct {
 	To string `json:"to,omitempty"` // name or UUID of the new master
 }
@@ -316,8 +317,8 @@ type FailoverReply struct {
 }
 
 // Eviction records that the local administrator has made this node refuse a master candidate,
-// regardless of the map. It applies to one incarnation of that candidate, so it ends if the candidate
-// is re-added.
+// regardless of the map. An eviction ends if the candidate is re-added to the cluster, because that
+// changes the candidate's Incarnation.
 type Eviction struct {
 	Node        cluster.NodeID `json:"node"`
 	Incarnation uint64         `json:"incarnation"`

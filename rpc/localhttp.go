@@ -88,9 +88,9 @@ func refuseLocal(w http.ResponseWriter, r *http.Request, err error) {
 	writeRefusal(w, body.Code.HTTPStatus(), body)
 }
 
-// ServeLocal serves h on the unix socket l. It accepts processes of root, of the daemon's own user and
-// of the user IDs in also, as reported by the kernel. When ctx is done, the contexts of the calls in
-// flight are cancelled. ServeLocal closes l, and returns after the last call has finished.
+// ServeLocal serves h on the unix socket l. It accepts processes that, according to the kernel, run as
+// root, as the daemon's own user or under one of the given user IDs. When ctx is done, the contexts of
+// the calls in flight are cancelled. ServeLocal closes l, and returns after the last call has finished.
 func ServeLocal(ctx context.Context, l net.Listener, h http.Handler, also ...uint32) error {
 	allowed := append([]uint32{0, uint32(os.Geteuid())}, also...)
 	ctx, cancel := context.WithCancel(ctx)

@@ -10,9 +10,10 @@ import (
 	"rolekey/sshkeys"
 )
 
-// SessionKeyHeader is the HTTP header, on the unix sockets, with the SHA256 fingerprint of the key that
-// opened the SSH session in which the calling command runs. The command determines the key itself,
-// because masterd may not inspect other processes. The value is only recorded, and grants no rights.
+// SessionKeyHeader is an HTTP header for calls on the unix sockets. If the calling command runs in an
+// SSH session, the header holds the SHA256 fingerprint of the session's login key. The command
+// determines the key itself, because masterd may not inspect other processes. The value is only
+// recorded, and grants no rights.
 const SessionKeyHeader = "Rolekey-Session-Key"
 
 // OriginHeader is the HTTP header, on masterd's socket, for a command that was forwarded over SSH with
@@ -35,9 +36,9 @@ func AddSessionKey(r *http.Request) {
 	}
 }
 
-// NamePerson wraps the unix socket handler next, and adds two facts to each request's audit.Caller: the
-// person who owns the key in SessionKeyHeader, and the node in OriginHeader. held must return the
-// node's current map, in which both are looked up, or nil.
+// NamePerson wraps a unix socket handler, and adds two names to each request's audit.Caller: the owner
+// of the key in SessionKeyHeader, and the node in OriginHeader. Both names are looked up in this node's
+// current map. The callback returns that map, or nil if there is none.
 func NamePerson(next http.Handler, held func() *candmap.Verified) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if fingerprint, origin := r.Header.Get(SessionKeyHeader), r.Header.Get(OriginHeader); fingerprint+origin != "" {

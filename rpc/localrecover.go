@@ -25,10 +25,10 @@ const (
 	LocalRefound = "/local/v1/refound" // masterd, POST RefoundRequest -> RefoundReply
 )
 
-// RestoreRequest restores a cluster from a backup, with this machine as its first node. The machine
-// must not be in a cluster. It becomes either a new node, or the next incarnation of a node in the
-// backup. As with RecoverRequest, a first call returns the map to sign, and a second call brings the
-// signatures.
+// RestoreRequest restores a cluster from a backup, with this machine as the first node. The machine
+// must not be in a cluster. It either becomes a new node, or replaces a node from the backup with the
+// next Incarnation. As with RecoverRequest, a first call returns the map to sign, and a second call
+// supplies the signatures.
 type RestoreRequest struct {
 	Cluster     cluster.UUID   `json:"cluster"`
 	Node        cluster.NodeID `json:"node"`
@@ -103,8 +103,8 @@ type BackupReply struct {
 	Note *readiness.BackupNote `json:"note,omitempty"`
 }
 
-// BackupReaders lists in Names the administrators who can decrypt a backup. Left explains why the
-// others cannot.
+// BackupReaders describes who can decrypt a backup. The field Names lists the administrators who can.
+// The field Left explains why the other administrators cannot.
 type BackupReaders struct {
 	Names []string `json:"names"`
 	Left  []string `json:"left"`
@@ -188,8 +188,8 @@ type Revived struct {
 	// to unlock the candidates.
 	Unlocks bool `json:"unlocks,omitempty"`
 
-	// Lost lists, by name, the access that people and API users lose, because it may have been
-	// revoked after the state was stored.
+	// Lost lists the access that the recovery takes from people and API users, by name. The recovery
+	// starts from a stored state, and this access may have been revoked after that state was stored.
 	Lost map[string][]string `json:"lost,omitempty"`
 
 	// Scopes holds warnings about people whose access is limited to some nodes, and about the nodes on
@@ -209,8 +209,9 @@ type Revived struct {
 	// Settings lists all security-related settings, with the values that they have after the recovery.
 	Settings []string `json:"settings,omitempty"`
 
-	// Suspends is true if the master will suspend restored access when a node returns with a newer map
-	// that had revoked that access.
+	// Suspends is true if the master will suspend access that the recovery turns out to have restored
+	// wrongly. The master learns of such access when a node comes back with a map that had revoked the
+	// access.
 	Suspends bool `json:"suspends,omitempty"`
 
 	// Copies compares this node's stored state with that of the other candidates. It is set only when a

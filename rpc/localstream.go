@@ -49,8 +49,8 @@ func HandleLocalStream[T any](m *http.ServeMux, verb, path string, h func(ctx co
 	})
 }
 
-// Stream makes a call that HandleLocalStream serves. It decodes the reply's metadata into about, and
-// copies the reply's body to the writer to.
+// Stream makes a call that HandleLocalStream serves. It decodes the reply's metadata into the argument
+// about, and copies the reply's body to the given writer.
 func (c *LocalClient) Stream(ctx context.Context, verb, path string, req, about any, to io.Writer) error {
 	text, err := json.Marshal(req)
 	if err != nil {

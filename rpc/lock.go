@@ -1,8 +1,8 @@
 package rpc
 
-// LockRequest asks a candidate to confirm that its keyring has the autolock setting of the replicated
-// state. The candidate replies once it has applied at least the given Generation of that setting, or
-// returns the reason why it has not.
+// LockRequest asks a candidate to confirm that its keyring matches the cluster's autolock setting. The
+// candidate replies once it has applied at least the given Generation of that setting. Otherwise it
+// returns an error with the reason.
 type LockRequest struct {
 	Generation uint64 `json:"generation"`
 	On         bool   `json:"on"`
@@ -23,8 +23,9 @@ type TPMState struct {
 	Problem string    `json:"problem,omitempty"`
 }
 
-// TPMStatus is the result of a trial decryption of the credential in which a candidate stores its lock
-// key, sealed by the TPM.
+// TPMStatus is the result of testing whether a candidate can unlock its keyring with the TPM. The
+// keyring's lock key is stored in a TPM-sealed credential, and the test tries to decrypt that
+// credential.
 type TPMStatus string
 
 // The values of TPMStatus.

@@ -22,8 +22,8 @@ type LoginsReport struct {
 	Unknown []Leftover `json:"unknown,omitempty"`
 
 	// Unfinished lists logins that are still in progress because sshd requires several authentication
-	// methods, and that may have passed one of them with a revoked key. The Possible field of each
-	// entry lists those keys.
+	// methods. Each of these logins may already have passed one method with a revoked key. The field
+	// Possible of each entry lists those keys.
 	Unfinished []SSHConnection `json:"unfinished,omitempty"`
 
 	// Ended counts the SSH connections that noded has terminated since it started, by the fingerprint

@@ -6,8 +6,8 @@ import (
 	"rolekey/rpc/internal/delta"
 )
 
-// MapDelta is a map that is described by its difference from one that the receiver has. The
-// signatures are those of the whole map, so a wrong delta yields a map that is refused.
+// MapDelta encodes a new map as its difference from a map that the receiver already has. The signatures
+// cover the complete new map, so the receiver refuses the result of a wrong delta.
 type MapDelta struct {
 	// Base is the hash of the payload to which the difference applies.
 	Base cluster.Digest `json:"base"`
@@ -26,9 +26,11 @@ func MakeMapDelta(base, next candmap.Envelope) *MapDelta {
 // map.
 var errNoBase = cluster.Errorf(cluster.CodeNotFound, "this node cannot use the delta of a map")
 
-// ExpandDelta reconstructs the whole map from d.Delta, if that is set, and appends it to d.Maps.
-// findMap looks up the base map by hash. A caller below TierMember must not send a delta: it may not
-// read maps, but could guess one byte by byte from the replies.
+// ExpandDelta reconstructs the whole map from d.Delta and appends the map to d.Maps. It does nothing if
+// d.Delta is nil. findMap looks up the base map by hash.
+//
+// A delta from a caller below TierMember is refused. Such a caller may not read maps, but could use the
+// replies to its deltas to guess a map byte by byte.
 func (d *MapDelivery) ExpandDelta(caller Tier, findMap func(cluster.Digest) (candmap.Envelope, bool)) error {
 	if d.Delta == nil {
 		return nil

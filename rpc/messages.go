@@ -22,12 +22,12 @@ type VersionReply struct {
 	Daemon   string `json:"daemon"`
 
 	// HoldsLevel is true while the node has the file hold-feature-level, which keeps the cluster from
-	// raising its feature level. Masters of earlier releases ignore this field, so the node may then
-	// also report a lower Features value than it supports.
+	// raising its feature level. Masters of earlier releases ignore this field. To hold those masters
+	// back too, the node may report a lower level in Features than it supports.
 	HoldsLevel bool `json:"holds_level,omitempty"`
 
-	// Knows is the highest feature level that noded really supports, for when HoldsLevel has lowered
-	// Features. If Knows is 0, Features is accurate.
+	// Knows is the highest feature level that noded really supports. It is needed because the field
+	// Features may be lower while HoldsLevel is true. A value of 0 means that Features is accurate.
 	Knows int `json:"knows,omitempty"`
 
 	// NeedsUpgrade is true if noded has received a map or a roster in the format of a newer release.
@@ -140,8 +140,8 @@ type MapAck struct {
 	// keys. It is sent only to candidates.
 	MasterdLocked bool `json:"masterd_locked,omitempty"`
 
-	// Overruled describes a map that the node held, and that a cluster recovery replaced without
-	// knowing of it. It is nil if there is no such map.
+	// Overruled describes a former map of the node that a cluster recovery discarded. The recovery did
+	// not know of that map, and continued from an older one. The field is nil if there is no such map.
 	Overruled *Overruled `json:"overruled,omitempty"`
 
 	// PeopleUntil is when sshd stops accepting people's keys unless the node receives another map or
@@ -325,8 +325,9 @@ type SSHProbeResult struct {
 	// is reported as LoginAdmitted.
 	Stranger LoginOutcome `json:"stranger,omitempty"`
 
-	// Forbidden is sshd's response to the probing node's own keys when the map has ssh_reach=none,
-	// under which sshd should refuse them. In that case the node opens no session.
+	// Forbidden is set if the cluster forbids SSH between nodes (ssh_reach=none). It is sshd's response
+	// to the probing node's own keys, and should be a refusal. Under this setting, the probing node
+	// opens no session.
 	Forbidden LoginOutcome `json:"forbidden,omitempty"`
 
 	// Fault is the machine-readable code for Error. Read it with ClassifyError, which also handles
@@ -571,13 +572,14 @@ type SignReply struct {
 	// signing key. The map that replaces a key must be signed by both the old and the new key.
 	Also []candmap.Signature `json:"also,omitempty"`
 
-	// ClockOnly is true if the voter confirms the beacon's time but does not sign it. That happens when
-	// the map's master has been evicted by the administrator of the voter's machine.
+	// ClockOnly is true if the voter refuses to sign the beacon, although the beacon's time agrees with
+	// the voter's clock. That happens when the voter's local administrator has evicted the map's
+	// master.
 	ClockOnly bool `json:"clock_only,omitempty"`
 }
 
 // Seen is the newest raft position and map version that a daemon has observed from a peer. If the
-// peer's own state is older than this, its disk was restored from an old copy.
+// peer's own state is older than these values, the peer's disk was restored from an old copy.
 type Seen struct {
 	Term    uint64          `json:"term"`
 	Index   uint64          `json:"index"`

@@ -40,9 +40,9 @@ type Method struct {
 	Query    string // the query parameter that carries the argument when Path has no variable
 	Tier     Tier
 	Stale    bool          // whether the method is served even after the map's lease has expired
-	Ended    bool          // whether a member may call or serve it with an expired certificate, in order to renew
+	Ended    bool          // whether the caller or server may be a member with an expired, renewable certificate
 	Mutating bool          // whether the call changes the node; it then needs a Stamp and must use Effect
-	Delivers bool          // whether the call may install a map, which can revoke its own connection
+	Delivers bool          // whether the call may install a map, and so revoke the caller's connection
 	MaxBody  int64         // maximum size of the request body, in bytes
 	MaxReply int64         // maximum size of the reply that a client accepts, in bytes
 	Timeout  time.Duration // timeout for the whole call
@@ -312,10 +312,11 @@ func (m *Method) variable() string {
 	return name
 }
 
-// isExpensive reports whether concurrent calls of m by a peer of the given tier must be limited,
-// because they may use much memory or take long to send their body. For an unauthenticated peer that
-// applies to any call with a body, because a connection with a call in flight cannot be closed to make
-// room for another.
+// isExpensive reports whether the server must limit concurrent calls of m from a peer of the given
+// tier. Calls with a possibly large body or reply are limited, because they may use much memory.
+//
+// For an unauthenticated peer, every call with a body is limited. The peer could send the body slowly,
+// and the server cannot close a connection to make room while a call is in flight.
 func (m *Method) isExpensive(tier Tier) bool {
 	return m.MaxBody > smallBody || m.MaxReply > smallBody || (tier == TierOpen && m.MaxBody > 0)
 }

@@ -9,9 +9,9 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// Overruled describes a map that was discarded by a recovery or a restore, which did not know of it and
-// continued from an older map. The changes in the discarded map have been undone, so an administrator
-// must review them.
+// Overruled describes a map that was discarded when the cluster was recovered or restored. The recovery
+// did not know of this map, and continued from an older one. The changes in the discarded map have been
+// undone, so an administrator must review them.
 type Overruled struct {
 	Version cluster.Version `json:"version"`
 	Hash    cluster.Digest  `json:"hash"`
@@ -19,8 +19,8 @@ type Overruled struct {
 	// Candidates lists the master candidates in the map that the recovery discarded.
 	Candidates []NodeRef `json:"candidates"`
 
-	// Unlisted holds the current nodes that the discarded map did not list. Either that map had removed
-	// them, or they were added later.
+	// Unlisted holds the current nodes that are missing from the map that the recovery discarded. Each
+	// of them either had been removed from the cluster in that map, or was added later.
 	Unlisted []NodeRef `json:"unlisted"`
 }
 
@@ -55,9 +55,9 @@ func formatNodeRefs(nodes []NodeRef) string {
 	return safetext.JoinNames(names, maxListedNodes)
 }
 
-// OverruledClaim identifies a map that a node held, and that a recovery replaced without knowing of it.
-// Unlike Overruled, the node keeps reporting it after the local administrator has confirmed the current
-// map with "noded trust".
+// OverruledClaim is a node's report that a cluster recovery discarded the node's map. The recovery did
+// not know of that map, and continued from an older one. After the local administrator has confirmed
+// the current map with "noded trust", the node stops reporting Overruled, but still reports this claim.
 type OverruledClaim struct {
 	// Epoch is the epoch of the map in force on the node.
 	Epoch   uint64          `json:"epoch"`
@@ -76,8 +76,8 @@ type OverruledProof struct {
 	Docs [][]byte `json:"docs"`
 }
 
-// The methods of noded with which the master learns of maps that a recovery discarded without knowing
-// of them.
+// A cluster recovery that continues from an older map discards the newer maps that some nodes hold. The
+// master calls these methods of noded to learn of the discarded maps.
 var (
 	MethodOverruled      = Method{Name: "overruled", Verb: http.MethodGet, Path: "/v1/overruled", Tier: TierMaster, Timeout: quickCall}
 	MethodOverruledProof = Method{

@@ -43,8 +43,9 @@ type OwnSSHDResult struct {
 	// Stranger is sshd's answer to a newly generated key, which it must refuse.
 	Stranger LoginOutcome `json:"stranger"`
 
-	// Accepted lists the tested candidates that have a key which sshd would accept. The test connects
-	// from a loopback address, so sshd may still accept other candidates from their own addresses.
+	// Accepted lists the candidates for which sshd accepted a key in the test. The test connects from a
+	// loopback address. So a candidate that is not listed may still be able to log in from its own
+	// address.
 	Accepted []cluster.NodeID `json:"accepted,omitempty"`
 	Error    string           `json:"error,omitempty"` // why some keys could not be tested
 }

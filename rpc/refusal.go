@@ -41,8 +41,8 @@ type refusalBody struct {
 }
 
 // refusalOf converts a handler's error into the body of an error reply. An error without a code is
-// reported as an internal error. Its text may help an attacker, so it is included only if trusted is
-// true.
+// reported as an internal error. The text of such an error may help an attacker, and is included only
+// if the argument trusted is true.
 func refusalOf(err error, trusted bool) refusalBody {
 	var stamp *StampError
 	var coded *cluster.Error

@@ -42,10 +42,9 @@ func newRegistry(l *Limits) *registry {
 	return r
 }
 
-// admitConnection registers a newly accepted connection, and returns false if there is no room for it.
-// To make room, it closes the oldest unauthenticated connection that has no call in flight. An honest
-// peer is unlikely to be the oldest, because it authenticates or starts a call before many others can
-// connect.
+// admitConnection registers a newly accepted connection, and returns false if there is no room. To make
+// room, it closes the oldest unauthenticated connection that has no call in flight. This rarely affects
+// an honest peer, because such a peer authenticates or starts a call before many others can connect.
 func (r *registry) admitConnection(c *conn) bool {
 	// Try several times: another listener may take the freed slot first, or the victim may begin a call
 	// and stay registered.
@@ -98,8 +97,8 @@ func (r *registry) oldestIdle(mayClose func(*conn) bool) *conn {
 	return nil
 }
 
-// countUnderPeer moves c from the unauthenticated connections to the connection count of the peer key.
-// It returns false if that peer has reached Limits.ConnsPerPeer.
+// countUnderPeer removes c from the unauthenticated connections, and counts c against the connection
+// limit of the given peer. It returns false if that peer has reached Limits.ConnsPerPeer.
 func (r *registry) countUnderPeer(c *conn, key countKey) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -45,10 +45,10 @@ import (
 // no peer can prolong it. Its connection is marked like the others, and is closed when the reply has
 // been sent, or after a second.
 
-// Revoke rechecks all open connections against the view next and ServerConfig.Evicted.
-// ServerConfig.View must already return next. Revoke closes the sockets of all peers whose access tier
-// has changed, up or down, and waits for their calls in flight. It returns an error if some of these
-// calls are still running after Limits.Drain.
+// Revoke rechecks all open connections against ServerConfig.Evicted and the new view, its second
+// argument. ServerConfig.View must already return the new view. Revoke closes the sockets of all peers
+// whose access tier has changed, up or down, and waits for their calls in flight. It returns an error
+// if some of these calls are still running after Limits.Drain.
 func (s *Server) Revoke(_, next *candmap.View) error {
 	var hit []*conn
 	for _, c := range s.conns.listConnections() {
@@ -102,8 +102,8 @@ func (s *Server) drain(conns []*conn) error {
 	return nil
 }
 
-// revokedCloseDelay is how long a connection stays open after it was revoked by a map that it delivered, so that
-// the acknowledgement can be sent.
+// revokedCloseDelay applies when a peer delivers a map that revokes the peer's own connection. The
+// connection stays open this long, so that the acknowledgement can be sent.
 const revokedCloseDelay = time.Second
 
 type requestKey struct{}

@@ -31,8 +31,7 @@ type RootKeysReply struct {
 	// have appeared in one of this node's maps are listed first.
 	Truncated bool `json:"truncated,omitempty"`
 
-	// Shared lists the key files that this node writes the cluster's keys to, and that another node
-	// also writes.
+	// Shared lists the authorized keys files that are written both by this node and by another node.
 	Shared []SharedFile `json:"shared,omitempty"`
 
 	// Sources is a human-readable list of the settings through which sshd can accept keys that are in
@@ -53,8 +52,8 @@ type RootKeysReply struct {
 	NoLogin string `json:"no_login,omitempty"`
 
 	// Private lists the private key files in root's .ssh directory, each identified by its public key.
-	// It is set only in replies to MethodRootKeys, and only by a node that is or has been in the scope
-	// of a person with limited access.
+	// It is set only in replies to MethodRootKeys. Also, a node sets it only if a person with access to
+	// just some nodes can, or once could, log in there.
 	Private []KeyCopy `json:"private,omitempty"`
 }
 
@@ -87,9 +86,9 @@ type RootKey struct {
 	// Expires is the line's expiry-time; zero if it has none. Lines that have expired are not listed.
 	Expires time.Time `json:"expires,omitzero"`
 
-	// Skipped is a human-readable reason why MethodDisableLines would leave this line unchanged. If it
-	// is empty, that method would comment the line out once the key is revoked, unless it is the node's
-	// last working key.
+	// Skipped is a human-readable reason why MethodDisableLines would leave this line unchanged. If
+	// Skipped is empty, that method would comment the line out once the key is revoked. The node's last
+	// working key is kept even then.
 	Skipped string `json:"skipped,omitempty"`
 }
 

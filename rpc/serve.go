@@ -60,8 +60,9 @@ func argOf(m *Method, r *http.Request) string {
 	return r.URL.Query().Get(m.Query)
 }
 
-// TLS returns the TLS state of the caller's connection. A joining node binds its proof of the join
-// token to the exporter value of this state.
+// TLS returns the TLS state of the caller's connection. A joining node uses the state's exporter value
+// (RFC 8446 §7.5) when it proves that it has the join token, so that the proof is valid only on this
+// connection.
 func (q *Request) TLS() *tls.ConnectionState { return q.HTTP.TLS }
 
 // Peer returns the caller's identity, as established by the TLS handshake.
@@ -69,8 +70,8 @@ func (q *Request) Peer() Peer { return q.conn.peer }
 
 // Decode reads the body into v. The body must be one JSON document without unknown fields.
 //
-// If the call delivers a map, Decode also marks it so that Revoke does not wait for it. The map may
-// revoke its own sender, and the handler, which runs Revoke, would then wait for itself.
+// If the call delivers a map, Decode also tells Revoke not to wait for this call. The call's handler
+// runs Revoke, and would otherwise wait for itself if the map revokes the sender.
 func (q *Request) Decode(v any) error {
 	err := decodeBody(q.HTTP, v)
 	if q.patient != nil {

@@ -81,10 +81,10 @@ func Listen(ctx context.Context, addrs []netip.AddrPort) ([]net.Listener, error)
 
 // Server serves the RPC methods of one daemon to the callers that the candidate map authorizes.
 //
-// A connection can outlive the role of its peer. So the server checks the peer against the current map
-// in the handshake (handshake.go), for each call (serve.go), and before each change (Effect). When a
-// newer map changes a peer's rights, Revoke closes its connections; revoke.go explains why no call
-// escapes that.
+// A peer can lose its role while its connection is open. So the server checks the peer against the
+// current map in the handshake (handshake.go), for each call (serve.go), and before each change
+// (Effect). When a newer map changes a peer's rights, Revoke closes that peer's connections. revoke.go
+// explains why Revoke misses no call.
 type Server struct {
 	cfg     ServerConfig
 	limits  Limits

@@ -60,9 +60,9 @@ type TermStore interface {
 	Raise(s Stamp) error // stores s durably, unless it is not newer than the stored stamp
 }
 
-// StampError is returned when a node refuses a call because of the map version in the call's Stamp.
-// Held is the version of the node's map, or that of a newer map under which the node has accepted a
-// change.
+// StampError is returned when a node refuses a call because of the map version in the call's Stamp. The
+// field Held is normally the version of the node's map. If the refusal is due to a newer Stamp that the
+// node accepted earlier, Held is the version in that Stamp.
 type StampError struct {
 	Refusal *cluster.Error
 	Held    cluster.Version

@@ -135,8 +135,8 @@ func (g *Grant) refuse(m *Method) *cluster.Error {
 	case g.Ended:
 		return errExpired
 	case (g.Lack == cluster.CodeNotInRoster || g.Lack == cluster.CodeUnavailable) && m.Tier >= TierCandidate:
-		// The method is for candidates, so report that the peer is missing from the map, not from the
-		// roster.
+		// The method requires a candidate, and candidates are listed in the map. So report that the
+		// peer is missing from the map, not from the roster.
 		return tierRefusals[cluster.CodeNotInMap]
 	case g.Lack == cluster.CodeNotInMap && m.Tier == TierMember:
 		// A former candidate used its candidate certificate for a method that needs only membership, so

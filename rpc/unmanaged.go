@@ -5,9 +5,9 @@ package rpc
 type DisableLinesRequest struct {
 	Keys []string `json:"keys"` // SHA256 fingerprints
 
-	// Maps holds payloads of earlier maps, oldest first, as proof for a node that never held a map with
-	// these keys. The first map lists the keys, and the others form a hash chain from it to the node's
-	// own map.
+	// Maps proves that the cluster once listed the keys. A node needs this proof if none of its own
+	// maps contained them. The elements are map payloads, oldest first. The first map lists the keys,
+	// and the others form a hash chain from that map to the node's own map.
 	Maps [][]byte `json:"maps,omitempty"`
 
 	// DryRun only reports the lines, without changing them. It also works for keys that are not revoked
