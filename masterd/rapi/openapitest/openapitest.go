@@ -91,8 +91,9 @@ func (c *Checker) Check(r *http.Request, body []byte, status int, header http.He
 	return errors.Join(err, openapi3filter.ValidateResponse(r.Context(), told))
 }
 
-// checkRefusal checks that a request for which the specification has no route received an error status and a
-// well-formed error body. why is the error from the route lookup.
+// checkRefusal checks the response to a request that matches no route of the specification. The
+// response must have an error status and a well-formed error body. The last argument is the error from
+// the route lookup.
 func (c *Checker) checkRefusal(status int, answer []byte, why error) error {
 	if status < 400 {
 		return fmt.Errorf("the document does not have it (%w), and the answer is %d", why, status)

@@ -13,8 +13,8 @@ import (
 
 var _ rapi.Assessor = (*Backend)(nil)
 
-// AssessHealth implements rapi.Assessor. It returns the same result as AssessNodes, as if no revoked
-// credential could still be used.
+// AssessHealth implements rapi.Assessor. It returns the same result as AssessNodes, so this fake never
+// reports revoked credentials that still work.
 func (b *Backend) AssessHealth(s *state.State) *health.Assessment { return b.AssessNodes(s) }
 
 // AssessNodes implements rapi.Assessor. It bases the assessment on the node statuses and errors that

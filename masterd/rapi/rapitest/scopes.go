@@ -6,9 +6,9 @@ import (
 	"rolekey/masterd/state/statetest"
 )
 
-// AddScopedPeople adds two administrators: alice, who has access to all nodes, and dana, whose access
-// is limited to the scope tag:db. Nodes 2 and 3 get the tag db, but node 3 stays master capable, which
-// excludes it from the scope.
+// AddScopedPeople adds two administrators. alice has access to all nodes, and dana only to nodes with
+// the tag db. Nodes 2 and 3 get that tag. dana still has no access to node 3, because that node stays
+// master capable.
 func (b *Backend) AddScopedPeople() {
 	b.mu.Lock()
 	b.lab.Isolate(2, "db")

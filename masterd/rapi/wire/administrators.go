@@ -34,8 +34,8 @@ type Person struct {
 	Until     *time.Time `json:"until,omitempty"`     // when all of the person's access expires
 	Recipient string     `json:"recipient,omitempty"` // secrets are encrypted to this public key
 
-	// Suspended lists the kinds of access that are disabled because a cluster recovery brought them
-	// back after they had been revoked.
+	// Suspended lists the kinds of the person's access that are disabled. This access had been revoked,
+	// but came back when the cluster was recovered from older data.
 	Suspended []string `json:"suspended,omitempty"`
 
 	// On lists the selectors of the nodes on which the person is root (tag:TAG, node:NAME and
@@ -43,7 +43,7 @@ type Person struct {
 	On []string `json:"on,omitempty"`
 
 	// NodeCount is the number of nodes that the person's SSH keys give access to. ExcludedCount is the
-	// number of further nodes that match the selectors in On but are excluded from access.
+	// number of further nodes that match Person.On but are excluded from access.
 	NodeCount     *int `json:"node_count,omitempty"`
 	ExcludedCount int  `json:"excluded_count,omitempty"`
 
@@ -71,8 +71,8 @@ type AdministratorCert struct {
 	Certificate []byte `json:"certificate"` // DER
 	CA          []byte `json:"ca"`          // DER CA certificate for verifying the remote API's servers
 
-	// Revoked is set if service certificates were revoked because the person had fetched them with the
-	// client certificate that this one replaces.
+	// Revoked is set if replacing the person's client certificate also revoked service certificates.
+	// The person had fetched those service certificates with the old client certificate.
 	Revoked *PeopleRevoked `json:"revoked,omitempty"`
 }
 

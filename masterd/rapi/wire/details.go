@@ -28,12 +28,18 @@ type NodeDetails struct {
 
 	PendingHostKeys *PendingHostKeys `json:"pending_host_keys,omitempty"`
 
-	// Isolation is the phase of the process that ensures that a node with master_capable=no holds none
-	// of a master candidate's keys and data: "confirmed", "complete" or "ending". The node can be in an
-	// administrator's scope only in the phase "complete".
+	// Isolation tracks whether administrators who are limited to some nodes may get access to this
+	// node. That is possible only in the phase "complete". The phases are:
+	//   - "confirmed": the node has master_capable=no, but has yet to report that it holds none of a
+	//     master candidate's keys and data.
+	//   - "complete": the node has reported that.
+	//   - "ending": the node is master capable again, but has yet to confirm that the sessions of those
+	//     administrators have ended.
 	Isolation string `json:"isolation,omitempty"`
 
-	WasScoped bool `json:"was_scoped,omitempty"` // true if the node is or was in an administrator's scope
+	// WasScoped is true if an administrator who is limited to some nodes has or had access to this
+	// node.
+	WasScoped bool `json:"was_scoped,omitempty"`
 }
 
 // PendingHostKeys describes SSH host keys that a master candidate has reported but that are not in the

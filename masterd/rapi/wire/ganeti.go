@@ -6,9 +6,9 @@ import (
 	"rolekey/cluster"
 )
 
-// GanetiSyncHeader marks a request on the root-only socket as coming from "rolekey ganeti sync".
-// masterd restricts such a request as if it came over the remote API, because anyone who can change
-// node roles in Ganeti can cause it.
+// GanetiSyncHeader marks a request on the root-only socket as coming from "rolekey ganeti sync". Anyone
+// who can change node roles in Ganeti can trigger such a request. So masterd restricts the request as
+// if it came over the remote API.
 const GanetiSyncHeader = "Rolekey-Ganeti-Sync"
 
 // Ganeti is the response to GET /2/ganeti. It holds what Rolekey stores about the Ganeti cluster that
@@ -24,9 +24,11 @@ type Ganeti struct {
 	Recovered bool `json:"recovered"`
 }
 
-// GanetiAdoption is the body of PUT /2/ganeti, which makes Rolekey adopt a Ganeti cluster, that is,
-// copy its node roles. Only root on the master may send it. Repeating the request with the same UUID
-// can change the mode; the setting ssh_reach is changed afterwards. DELETE /2/ganeti ends the adoption.
+// GanetiAdoption is the body of PUT /2/ganeti, which makes Rolekey start copying node roles from a
+// Ganeti cluster. DELETE /2/ganeti stops the copying. Only root on the master may send the request.
+//
+// Mode selects which functions Rolekey takes over from Ganeti. To change the mode, repeat the request
+// with the same UUID. The setting ssh_reach is changed in a later step.
 type GanetiAdoption struct {
 	Mode cluster.GanetiMode `json:"mode"`
 	UUID string             `json:"uuid"` // UUID of the Ganeti cluster
@@ -37,8 +39,8 @@ type GanetiNode struct {
 	Name cluster.Name       `json:"name"`
 	Role cluster.GanetiRole `json:"role"`
 
-	// Held is true if the node was demoted in Rolekey rather than in Ganeti, so that "rolekey ganeti
-	// sync" must not promote it again.
+	// Held is true if "rolekey ganeti sync" must not promote the node. It is set when the node is
+	// demoted, drained, set offline or given master_capable=no in Rolekey rather than in Ganeti.
 	Held bool `json:"held"`
 }
 
@@ -54,9 +56,10 @@ type GanetiRoles struct {
 	Candidates []cluster.Name `json:"candidates"`
 	Regular    []cluster.Name `json:"regular"`
 
-	// Replaces lets the administrator accept an older Ganeti configuration: if it equals the stored
-	// serial number, Serial may be lower. Nodes in Candidates that are not master candidates in Rolekey
-	// are then held, which means that sync does not promote them. Replaces needs feature level 9.
+	// Replaces lets the administrator accept an older Ganeti configuration. If Replaces equals the
+	// stored serial number, Serial may be lower than that number. The older configuration may list
+	// candidates that lack this role in Rolekey. Those nodes get GanetiNode.Held, so that "rolekey
+	// ganeti sync" does not promote them. Replaces needs feature level 9.
 	Replaces int64 `json:"replaces,omitempty"`
 }
 

@@ -56,8 +56,8 @@ type GrantsPlan struct {
 	// a dry run.
 	Job int64 `json:"job"`
 
-	// Losses is the subset of Warnings that is about data loss: a node will overwrite or delete files
-	// of which it has the only copy.
+	// Losses is the subset of Warnings that is about data loss: a node will overwrite or delete the
+	// only copy of a file.
 	Losses []string `json:"losses,omitempty"`
 
 	// Units lists the systemd units that the change reloads or restarts on the nodes where they are
@@ -72,8 +72,8 @@ type GrantsPlan struct {
 	// that they use their new files, with advice on how to fix that.
 	Unconfirmed []string `json:"unconfirmed,omitempty"`
 
-	// UnconfirmedUnchanged is the subset of Unconfirmed that concerns only grants that the change does
-	// not modify.
+	// UnconfirmedUnchanged repeats those messages of the field Unconfirmed that concern only unchanged
+	// grants.
 	UnconfirmedUnchanged []string `json:"unconfirmed_unchanged,omitempty"`
 }
 
@@ -96,7 +96,7 @@ type GrantsNodePlan struct {
 	Added   []string `json:"added"`
 	Changed []string `json:"changed"`
 	Removed []string `json:"removed"`
-	People  []string `json:"people,omitempty"` // people who become root on the node because it enters their scope
+	People  []string `json:"people,omitempty"` // people limited to some nodes who gain root access to this node
 }
 
 // GrantValuePut is the body of a request to set the content of a secret or a file.
@@ -126,8 +126,8 @@ type GrantsStatus struct {
 	// Warnings reports grants that refer to nodes that do not exist.
 	Warnings []string `json:"warnings,omitempty"`
 
-	// WithheldScopes has one message for each node that will enter a person's scope once the
-	// administrator confirms the node.
+	// WithheldScopes has one message for each node on which a person's root access is still withheld.
+	// The access begins when the administrator runs "gnt-cluster grants confirm" for the node.
 	WithheldScopes []string `json:"withheld_scopes,omitempty"`
 }
 
@@ -142,8 +142,8 @@ type NodeGrants struct {
 	// administrator confirms its grants.
 	Held bool `json:"held"`
 
-	// Suspended is true if Held is set because the node had received different grants from a map that
-	// was missing from the recovered data.
+	// Suspended is true if the field Held is set for the following reason. The cluster was recovered
+	// from older data, and the node had already received different grants with a newer map.
 	Suspended bool          `json:"suspended,omitempty"`
 	Grants    []GrantState  `json:"grants"`
 	Reloads   []GrantReload `json:"reloads"` // service reloads that have failed or are still due
@@ -176,8 +176,8 @@ type GrantState struct {
 	Unconfirmed string `json:"unconfirmed,omitempty"`
 
 	// Evidence reports whether the systemd unit uses the grant's files: "confirmed", "unconfirmed",
-	// "stopped" or "failed". The first three values are compatible with the Status "ok". For a grant
-	// without a unit, Evidence is empty unless the grant's check fails.
+	// "stopped" or "failed". Status can be "ok" with any of the first three values. For a grant without
+	// a unit, Evidence is set only if the test of the grant's "check" address fails.
 	Evidence grants.Evidence `json:"evidence,omitempty"`
 }
 

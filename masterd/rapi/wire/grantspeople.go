@@ -48,8 +48,9 @@ type PersonGrant struct {
 
 // HeldCertificate describes a service certificate that was issued to a person.
 type HeldCertificate struct {
-	// Serial is the certificate's serial number. It is empty in a placeholder entry, which a cluster
-	// recovery adds for certificates that may have been issued after the recovered state was saved.
+	// Serial is the certificate's serial number, or empty in a placeholder entry. Placeholders are
+	// added when the cluster is recovered from a saved state. They represent certificates that may have
+	// been issued after that state was saved.
 	Serial   string    `json:"serial"`
 	NotAfter time.Time `json:"not_after"`
 	Revoked  bool      `json:"revoked"`

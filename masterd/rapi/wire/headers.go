@@ -1,9 +1,10 @@
 package wire
 
-// UnconfirmedHeader marks reads of cluster state that may be out of date. A client on the root-only
-// socket sends the header if it accepts such state and can label it for the user. In a response, the
-// header means that the state is not confirmed to be current, and its value is the number of seconds
-// since the answering candidate last had contact with the cluster.
+// UnconfirmedHeader marks reads of cluster state that may be out of date.
+//
+// A client on the root-only socket sends the header to say that it accepts such state and will warn the
+// user. In a response, the header means that the state is not confirmed to be current. The header's
+// value is then the number of seconds since the answering candidate last had contact with the cluster.
 const UnconfirmedHeader = "Rolekey-Unconfirmed"
 
 // LockedHeader accompanies UnconfirmedHeader in a response. It lists the voters whose encrypted data

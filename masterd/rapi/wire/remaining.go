@@ -15,7 +15,8 @@ type Remaining struct {
 	Findings finding.List `json:"findings"`
 }
 
-// RemainingDismiss is the body of a request to dismiss entries from the list of remaining access.
+// RemainingDismiss is the body of a request to dismiss entries from Remaining, the list of revoked
+// access that may still work.
 type RemainingDismiss struct {
 	IDs []string `json:"ids"`
 }

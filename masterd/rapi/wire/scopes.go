@@ -6,8 +6,8 @@ import (
 	"rolekey/cluster"
 )
 
-// Scope lists the nodes and grants that a person's scope gives access to. In a job's result, the lists
-// may be truncated, while the counts are complete.
+// Scope describes the access of a person who is root on only some nodes. It lists those nodes and their
+// grants. In a job's result, the lists may be truncated, while the counts are complete.
 type Scope struct {
 	NodeCount     int            `json:"node_count"` // number of nodes that the person's SSH keys give access to
 	Nodes         []cluster.Name `json:"nodes"`
@@ -17,8 +17,8 @@ type Scope struct {
 	Grants        []string       `json:"grants"` // grants whose files the person can read as root on these nodes
 }
 
-// ExcludedNode describes a node that matches a selector of a person's scope, but to which the person
-// still gets no access.
+// ExcludedNode describes a node to which a person gets no access, although the node matches one of the
+// person's selectors, such as tag:TAG.
 type ExcludedNode struct {
 	Node     cluster.Name `json:"node"`
 	Selector string       `json:"selector"`
@@ -78,9 +78,10 @@ const (
 	RootUnlisted  RootReason = "unlisted" // the keys are suspended, or may be used only from removed nodes
 )
 
-// MapScopes summarizes the administrators' scopes in a map, without revealing any person's name.
+// MapScopes summarizes the scopes in a map, without revealing any person's name. A scope is a set of
+// nodes to which an administrator's access is limited.
 type MapScopes struct {
-	Nodes []cluster.Name `json:"nodes"` // nodes that are or have been in a scope
+	Nodes []cluster.Name `json:"nodes"` // nodes to which a person limited to some nodes has or had access
 	Sets  []MapScope     `json:"sets"`
 }
 

@@ -20,11 +20,12 @@ type Status struct {
 	Nodes      int              `json:"nodes,omitempty"`
 	Candidates int              `json:"candidates,omitempty"` // number of master candidates, including the master
 	Healthy    int              `json:"healthy"`              // number of healthy nodes
-	Remaining  *int             `json:"remaining"`            // number of entries in the list of remaining access; null if unknown
+	Remaining  *int             `json:"remaining"`            // number of reports of revoked access that may still work; null if unknown
 	Verified   time.Time        `json:"last_verify,omitzero"` // time of the last verify job; zero if none is stored
 
-	// NotChecked lists the checks for remaining access that returned no result. If there are any,
-	// Remaining may be too low. They do not affect Level.
+	// NotChecked lists the checks that returned no result in the search for revoked access that still
+	// works. If the list has entries, the count in Remaining may be too low. The entries do not affect
+	// Level.
 	NotChecked finding.List `json:"not_checked,omitempty"`
 
 	// NotSearched explains why the checks in NotChecked returned no result, and how to fix that.

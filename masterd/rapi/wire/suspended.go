@@ -2,23 +2,24 @@ package wire
 
 import "rolekey/cluster"
 
-// Suspended lists the revoked access that is known to have come back when the cluster was recovered
-// from older data.
+// Suspended lists the known cases in which recovering the cluster from older data brought revoked
+// access back.
 type Suspended struct {
 	Entries []ReturnedAccess `json:"entries"`
-	Unheard []string         `json:"unheard"` // nodes that may hold a map that was missing from the recovered data
+	Unheard []string         `json:"unheard"` // nodes that may hold a newer map than the cluster was recovered from
 
-	// UnknownFiles lists the nodes that may hold files from grants that the recovered state has no
-	// record of.
+	// UnknownFiles lists the nodes that may hold files of unknown grants. Such grants are missing from
+	// the data from which the cluster was recovered.
 	UnknownFiles []string `json:"unknown_files,omitempty"`
 
-	// Recorded is false if the last recovery took place below feature level 7. In that case the access
-	// that came back is reported only by verify and in the list of remaining access.
+	// Recorded is false if the last cluster recovery took place below feature level 7. If such a
+	// recovery brought revoked access back, only "gnt-cluster verify" and the Remaining list report
+	// that access.
 	Recorded bool `json:"recorded"`
 }
 
-// ReturnedAccess describes revoked access that a cluster recovery brought back, because the map that
-// revoked it was missing from the recovered data.
+// ReturnedAccess describes revoked access that a cluster recovery brought back. The recovery started
+// from data that lacked the map with the revocation.
 type ReturnedAccess struct {
 	Holder    string          `json:"holder"` // kind of holder: person, rapi-user, node or cluster
 	Name      string          `json:"name"`

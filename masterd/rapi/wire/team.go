@@ -35,7 +35,8 @@ type TeamPlan struct {
 	Warnings []string     `json:"warnings"`
 	Notes    []string     `json:"notes"`
 
-	// Unreachable and Remaining are empty if a job was submitted. The job reports them instead.
+	// The fields Unreachable and Remaining are empty if the request submitted a job. That job then
+	// reports the same information.
 	Unreachable []Unreachable  `json:"unreachable"`
 	Remaining   remaining.List `json:"remaining"`
 

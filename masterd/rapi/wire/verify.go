@@ -10,8 +10,8 @@ type Verify struct {
 	Repair       bool     `json:"repair,omitempty"`    // repair what can be repaired safely
 	DryRun       bool     `json:"dry_run,omitempty"`   // only say what would be repaired
 
-	// FailingLogins makes verify also attempt SSH logins between nodes that are not allowed, to check
-	// that they fail. Releases up to 0.4.0 reject this field.
+	// FailingLogins makes the verify job also attempt forbidden SSH logins between nodes, to check that
+	// these logins fail. Releases up to 0.4.0 reject this field.
 	FailingLogins bool `json:"failing_logins,omitempty"`
 }
 

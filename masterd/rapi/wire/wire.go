@@ -149,8 +149,8 @@ type Node struct {
 	Isolation   string        `json:"isolation,omitempty"`    // see NodeDetails.Isolation
 	SecondaryIP *netip.Addr   `json:"secondary_ip,omitempty"` // omitted in responses that list nodes
 
-	// UnconfirmedTags is the subset of Tags that was added over the remote API and that root on the
-	// master has not confirmed yet.
+	// UnconfirmedTags is a subset of Tags. These tags were added over the remote API, and still await
+	// confirmation by root on the master.
 	UnconfirmedTags []string `json:"unconfirmed_tags,omitempty"`
 }
 
@@ -207,10 +207,9 @@ type Progress struct {
 	Text string    `json:"text"`
 }
 
-// Unreachable describes a node that has not confirmed a change. RPCUntil and SSHUntil are the times at
-// which the node stops trusting the old map and the old SSH keys; null means that there is no limit. If
-// the node did respond, Answer holds its response, and Code holds the error code if it refused the
-// change.
+// Unreachable describes a node that has not confirmed a change. The node stops trusting the old map at
+// RPCUntil, and the old SSH keys at SSHUntil; null means that there is no limit. If the node responded,
+// Answer holds the response. If the node refused the change, Code holds the error code.
 type Unreachable struct {
 	Node     string     `json:"node"`
 	RPCUntil *time.Time `json:"rpc_until"`
@@ -314,8 +313,8 @@ type Admitted struct {
 	Admission Admission    `json:"admission"`
 	Outlook   VoterOutlook `json:"outlook"`
 
-	// WasScoped is true if a node of this name was once in an administrator's scope. The joining node
-	// will then not be master capable.
+	// WasScoped is true if an administrator who is limited to some nodes once had access to a node of
+	// this name. The joining node will then not be master capable.
 	WasScoped bool `json:"was_scoped,omitempty"`
 }
 
