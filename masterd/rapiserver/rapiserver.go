@@ -76,8 +76,8 @@ type server struct {
 	certs *certificates
 }
 
-// serve serves the remote API on the listeners that listen returns, until ctx is canceled. After a
-// failure, it waits and calls listen again.
+// serve serves the remote API until ctx is canceled. The callback opens the listeners. After a failure,
+// serve waits and opens them again.
 func (s *server) serve(ctx context.Context, listen func() ([]net.Listener, error)) error {
 	for {
 		listeners, err := listen()
@@ -95,8 +95,8 @@ func (s *server) serve(ctx context.Context, listen func() ([]net.Listener, error
 	}
 }
 
-// followAddress runs serve on the cluster address for as long as the replicated state lists this node
-// as the master. It does not wait for noded to assign the address to this machine.
+// followAddress runs the callback with the cluster address for as long as the replicated state lists
+// this node as the master. It does not wait for noded to assign the address to this machine.
 func (s *server) followAddress(ctx context.Context, serve func(context.Context, netip.AddrPort)) error {
 	var at netip.AddrPort
 	end := func() {}
@@ -121,8 +121,8 @@ func (s *server) followAddress(ctx context.Context, serve func(context.Context, 
 	}
 }
 
-// begin runs do in a new goroutine. The caller must call end, which cancels do's context and waits for
-// do to return.
+// begin runs the callback in a new goroutine. The caller must call the returned function, which cancels
+// the callback's context and waits for the goroutine to finish.
 func begin(ctx context.Context, do func(context.Context)) (end func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
