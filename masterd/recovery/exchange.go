@@ -112,10 +112,11 @@ func (r *Recovery) Resume() error {
 	return r.load(filepath.Join(dir, recoveredMap))
 }
 
-// replace deletes the file or directory old and renames next to old.
+// replace deletes the file or directory at the first path, and moves the one at the second path into
+// its place.
 func (r *Recovery) replace(old, next string) error {
 	if atomicfile.Missing(next) {
-		return nil // next was already moved before a crash
+		return nil // an earlier, interrupted attempt has already moved the file
 	}
 	if err := r.Crash("exchange " + filepath.Base(old)); err != nil {
 		return err

@@ -15,8 +15,8 @@ import (
 // saved to disk before it is returned for signing. A later request gets either the identical map or a
 // map with a higher version.
 
-// computeFunc computes the recovered state. The state's map has the issue time issued, and a version
-// number of at least version. The function must be deterministic: the same arguments and the same
+// computeFunc computes the recovered state. The arguments are the issue time and the minimum version
+// number of that state's map. The function must be deterministic: the same arguments and the same
 // source data give the same result.
 type computeFunc func(issued time.Time, version uint64) (*state.State, error)
 
@@ -50,8 +50,8 @@ func (r *Recovery) offer(compute computeFunc, dry bool) (*state.State, error) {
 	return next, r.writeOfferedMap(next.Head().Payload)
 }
 
-// offered recomputes the state whose map was last offered for signing. It returns errChanged if payload
-// is not that map, or if compute yields a different map.
+// offered recomputes the recovered state for the map that was last handed out for signing. It returns
+// errChanged if the given payload or the recomputed map differs from the map that was handed out.
 func (r *Recovery) offered(compute computeFunc, payload []byte) (*state.State, error) {
 	noted, err := r.readOfferedMap()
 	if err != nil {
@@ -67,16 +67,17 @@ func (r *Recovery) offered(compute computeFunc, payload []byte) (*state.State, e
 	return next, err
 }
 
-// offeredCA is a new cluster CA that was generated for a recovery. after is the hash of the map that
-// the recovery starts from. The CA is kept only in memory, so after a restart the next map offered for
-// signing has a different CA and a higher version.
+// offeredCA is a new cluster CA that was generated for a recovery. The field after is the hash of the
+// map that the recovery starts from. The CA is kept only in memory. If masterd restarts, the next map
+// offered for signing has a different CA and a higher version.
 type offeredCA struct {
 	state.NextCA
 	after cluster.Digest
 }
 
-// offerCA returns a new cluster CA for the recovery if the map newest shows that the CA in s has since
-// been replaced. Otherwise it returns nil. Repeated calls for the same map return the same CA.
+// offerCA generates a new cluster CA for the recovery if the CA in the state s has been replaced,
+// according to the given map and roster. Otherwise it returns nil. Repeated calls for the same map
+// return the same CA.
 func (r *Recovery) offerCA(s *state.State, newest *candmap.Verified, roster *candmap.Roster, now time.Time) (*state.NextCA, error) {
 	if !s.IsCAReplaced(newest, roster) {
 		return nil, nil

@@ -67,16 +67,16 @@ func (r *Recovery) Committed() (rpc.ReviveReply, bool) {
 	return rpc.ReviveReply{Payload: p.delivery.Maps[0].Payload, Committed: &p.delivery}, true
 }
 
-// Awaits reports whether a committed recovery has a newer map than m and is still waiting for noded to
-// accept it. This node must not act on m in that case, because it would treat m's voters as voters of
-// the recovered cluster.
+// Awaits reports whether a committed recovery is still waiting for noded to accept a map that is newer
+// than m. If so, this node must not act on m. Doing so would treat m's voters as voters of the
+// recovered cluster.
 func (r *Recovery) Awaits(m *candmap.Verified) bool {
 	p := r.pending.Load()
 	return p != nil && p.at.Newer(m.At())
 }
 
-// News returns the recovered map if it is newer than held, which is noded's current map. Otherwise it
-// returns nil.
+// News returns the recovered map if that map is newer than noded's current map, which is the argument.
+// Otherwise it returns nil.
 func (r *Recovery) News(held candmap.Envelope) *rpc.MapDelivery {
 	p := r.pending.Load()
 	if p == nil {
@@ -88,8 +88,8 @@ func (r *Recovery) News(held candmap.Envelope) *rpc.MapDelivery {
 	return &p.delivery
 }
 
-// Settle completes a recovery once held, noded's current map, is the recovered map or a newer one. It
-// then drops its copy of the recovered map and removes the recovery directory.
+// Settle completes a recovery once noded has the recovered map or a newer one. The argument is noded's
+// current map. Settle then drops the recovered map from memory and removes the recovery directory.
 func (r *Recovery) Settle(held *candmap.Verified) {
 	p := r.pending.Load()
 	if p == nil || held == nil || p.at.Newer(held.At()) {

@@ -83,13 +83,13 @@ type archive struct {
 	*backup.Backup
 	newest *candmap.Verified
 	maps   []candmap.Envelope
-	roster *candmap.Roster // roster of the newest map; nil if the backup's state has that roster
+	roster *candmap.Roster // roster of the newest map; nil if the request supplied no map newer than the backup
 	newCA  *state.NextCA   // replacement cluster CA; nil to keep the backup's CA
 	node   state.Node
 	gossip cluster.Secret
 
 	answers    []answer
-	unusedMaps error // why the supplied maps after newest could not be verified
+	unusedMaps error // why the request's maps after archive.newest could not be verified
 }
 
 func openArchive(r *rpc.RefoundRequest) (*archive, error) {
@@ -180,9 +180,9 @@ func isIssuedBy(ca *pki.CA, der []byte) bool {
 	return err == nil && cert.CheckSignatureFrom(ca.Cert) == nil
 }
 
-// chooseIssueTime returns the issue time for new certificates: now, or the start of the backup's newest
-// identity certificate if that is later. This guards against a clock that is years behind, whose
-// certificates would expire as soon as it is corrected.
+// chooseIssueTime returns the issue time for new certificates. That is the later of the given current
+// time and the NotBefore of the backup's newest identity certificate. This machine's clock may be years
+// behind. Certificates dated by such a clock would expire as soon as the clock is corrected.
 func (a *archive) chooseIssueTime(now time.Time) time.Time {
 	for _, n := range a.State.Nodes {
 		if cert, err := pki.ParseCertDER(n.Certs.Identity); err == nil && cert.NotBefore.After(now) {
@@ -240,9 +240,9 @@ func (r *Recovery) commitRefound(a *archive, req *rpc.RefoundRequest) (rpc.Refou
 	return a.reply(next, &done), nil
 }
 
-// checkSignatures checks that the recovery keys have signed the map in env. If the cluster has no recovery
-// keys and the parameter without is true, their signatures are not required. Each of the other nodes
-// then accepts the map only after an administrator has trusted it on that node.
+// checkSignatures checks that the recovery keys have signed the map in env. The boolean argument waives
+// this requirement for a cluster that has no recovery keys. An administrator must then run "noded
+// trust" on each of the other nodes before that node accepts the map.
 func (a *archive) checkSignatures(env candmap.Envelope, without bool) error {
 	if a.newest.Recovery.Threshold == 0 && without {
 		_, err := candmap.Genesis(env, env.Hash())

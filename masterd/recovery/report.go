@@ -13,8 +13,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-// makeReport builds the report of a restore, which compares the restored state next with the backup and
-// summarizes the nodes' answers.
+// makeReport builds the report of a restore. The report compares the given restored state with the
+// backup, and summarizes what the nodes reported about their current maps.
 func (a *archive) makeReport(next *state.State) *restoreplan.Report {
 	r := &restoreplan.Report{
 		Backup:       a.Header.Created,
@@ -41,9 +41,9 @@ func (a *archive) makeReport(next *state.State) *restoreplan.Report {
 	return r
 }
 
-// findObstacle explains why the node that gave answer n cannot accept the restored map, or returns ""
-// if it can. It also returns "" for a node that did not answer, and for the node that this machine
-// replaces, which is not meant to accept the map.
+// findObstacle explains why a node cannot accept the restored map, judging by the node's answer n. It
+// returns "" if the node can accept the map, or did not answer. It also returns "" for the node that
+// this machine replaces, because that node is not meant to accept the map.
 func (a *archive) findObstacle(n answer, next *state.State) string {
 	readd := "add it again with gnt-node add --readd " + string(n.node.Name)
 	switch {
@@ -103,7 +103,7 @@ func (a *archive) listReplacedKeys() (replaced []cluster.Digest) {
 	return replaced
 }
 
-// comparePeople returns everyone who has access in old or next, sorted by name, and describes how each
+// comparePeople returns everyone who has access in either state, sorted by name, and describes how each
 // person's access differs between the two states.
 func comparePeople(old, next *state.State) []restoreplan.Person {
 	had, has := old.Access(), next.Access()
@@ -137,7 +137,8 @@ func comparePeople(old, next *state.State) []restoreplan.Person {
 	return list
 }
 
-// subtractKeys returns the fingerprints of the SSH keys that are in keys but not in others.
+// subtractKeys returns the fingerprints of the SSH keys that are in the first list but not in the
+// second.
 func subtractKeys(keys, others []cluster.SSHKey) (prints []string) {
 	for _, k := range keys {
 		if !slices.ContainsFunc(others, k.Equal) {
@@ -147,7 +148,7 @@ func subtractKeys(keys, others []cluster.SSHKey) (prints []string) {
 	return prints
 }
 
-// compareNodes returns the nodes in old or next, sorted by name, and marks those that were added,
+// compareNodes returns the nodes of both states, sorted by name, and marks those that were added,
 // removed or re-added.
 func compareNodes(old, next *state.State) (list []restoreplan.Node) {
 	for _, n := range old.Nodes {

@@ -90,8 +90,8 @@ func (r *Recovery) sign(payload []byte, by []candmap.Signature) (candmap.Envelop
 	return candmap.Merge(candmap.MapEnvelope(payload), append(by, own)...), nil
 }
 
-// checkSuccessor checks that the map in env is a valid successor of newest, signed by the recovery keys that
-// newest lists.
+// checkSuccessor checks that env contains a valid successor of the given map, signed by the given map's
+// recovery keys.
 func checkSuccessor(newest *candmap.Verified, env candmap.Envelope) error {
 	if _, err := candmap.Follow(newest, env); err != nil {
 		return cluster.Errorf(cluster.CodeBadSignature, "the recovery keys of map %s did not sign it: %v", newest.At(), err)
@@ -147,9 +147,9 @@ func contextOf(v rpc.LocalViewReply) seal.Context {
 	return seal.Context{Cluster: v.Cluster, Node: v.Node, Incarnation: v.Incarnation}
 }
 
-// readView decodes the maps and the roster that noded supplied in b.view. It does not check the
-// signatures of the older maps: noded has verified them, and they prove nothing more once a newer map
-// is trusted.
+// readView decodes the maps and the roster that noded supplied in b.view. It checks the signatures of
+// the newest map only. noded has verified the older maps, and their signatures add nothing once a newer
+// map is trusted.
 func (b *basis) readView() (err error) {
 	v := b.view
 	if b.newest, err = candmap.Genesis(v.Map, v.Map.Hash()); err != nil {
@@ -211,8 +211,8 @@ func (b *basis) compute(issued time.Time, version uint64) (*state.State, error) 
 	})
 }
 
-// changes summarizes how the recovered state next differs from own, the state that the recovery started
-// from.
+// changes summarizes what a recovery changes. The argument own is the state that the recovery started
+// from, and the argument next is the recovered state.
 func changes(own *state.State, newest *candmap.Verified, roster *candmap.Roster, next *state.State) rpc.Revived {
 	r := rpc.Revived{Removed: []cluster.Name{}, Again: []cluster.Name{}}
 	e, contains := own.Entry(newest.At())

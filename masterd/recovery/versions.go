@@ -53,9 +53,10 @@ func (a *archive) findRoster() *candmap.Roster {
 	return a.State.Roster()
 }
 
-// askVersion asks node n which map it holds. A node that has renewed its certificate since map m cannot
-// be authenticated. An unauthenticated answer is accepted only if it reports a newer or conflicting
-// map, because such an answer can at worst cause the restore to be refused.
+// askVersion asks node n which map it holds. The node is authenticated by its key in the roster of the
+// map m, so authentication fails if the node has renewed its certificate since then. An unauthenticated
+// answer is accepted only if it reports a newer or conflicting map. Such an answer can at worst cause
+// the restore to be refused.
 func askVersion(ctx context.Context, client *rpc.Client, n candmap.RosterNode, m *candmap.Verified) answer {
 	ctx, cancel := context.WithTimeout(ctx, versionTimeout)
 	defer cancel()
@@ -112,10 +113,10 @@ func (n answer) isMaster(m *candmap.Verified) bool {
 	return leads && n.pinned && n.Fresh
 }
 
-// suggestsMaster reports whether the answer indicates a running master that cannot be identified from
-// m. That is the case if the node has a newer map with an unexpired lease, and either claims to be the
-// master or is a candidate in m. An unexpired lease on a regular node is no evidence, because leases
-// outlast the loss of the master.
+// suggestsMaster reports whether the answer indicates that a master is still running under a newer map
+// than m. The answering node must hold such a map with an unexpired lease. It must also either claim to
+// be the master, or be a candidate in m. The lease of a regular node is no evidence, because a lease
+// stays valid for a while after the master is lost.
 func (n answer) suggestsMaster(m *candmap.Verified) bool {
 	wasCandidate := n.pinned && m.Candidate(n.node.UUID) != nil
 	return n.Fresh && n.isNewer(m) && (n.Master || wasCandidate)
