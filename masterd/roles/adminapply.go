@@ -91,9 +91,9 @@ func PlanTeam(s *state.State, r TeamRequest, now time.Time) (TeamPlan, error) {
 // maxRefusals is the maximum number of messages that collectRefusals combines into one error.
 const maxRefusals = 100
 
-// collectRefusals calls judge for each person in the request, and combines the resulting PrereqErrors
-// into one. The combined error includes only the messages of errors that have the same class and hint
-// as the first.
+// collectRefusals runs the given check for each person in the request, and combines the resulting
+// PrereqErrors into one. The first error determines the class and hint. The messages of errors with a
+// different class or hint are left out.
 func (t *teamPlanner) collectRefusals(judge func(teamfile.Person) error) error {
 	var first *PrereqError
 	var lines []string
@@ -139,8 +139,8 @@ func (t *teamPlanner) planRemovals() {
 	}
 }
 
-// describeChange returns the plan for replacing the named person's current record with next. next is
-// nil if the person is removed.
+// describeChange returns the plan for replacing the named person's entry in the state with the given
+// entry. A nil entry removes the person.
 func (t *teamPlanner) describeChange(name string, next *state.Admin) MemberPlan {
 	old := t.s.Admin(name)
 	p := MemberPlan{Name: name, Added: old == nil && t.s.RAPI.AdminNamed(name) == nil}
@@ -215,8 +215,8 @@ func (t *teamPlanner) warnOfSuspended() {
 	}
 }
 
-// placeError prefixes the message of a PrereqError with at, the location of the problem in the team
-// file. It returns other errors unchanged.
+// placeError prefixes the message of a PrereqError with the given location in the team file. It returns
+// other errors unchanged.
 func placeError(at teamfile.Place, err error) error {
 	p, ok := errors.AsType[*PrereqError](err)
 	if !ok {

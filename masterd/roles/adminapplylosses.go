@@ -36,18 +36,21 @@ func (p *TeamPlan) RevokesRecipient(m MemberPlan) bool {
 	return m.LostRecipient() && !slices.ContainsFunc(p.People, func(o MemberPlan) bool { return o.Next != nil && o.Next.Recipient == m.Old.Recipient })
 }
 
-// setsLimit reports whether next has a restriction that old lacks: an earlier expiry, a new or
-// different scope, or a list of login sources that is new or omits one of the old entries. As with the
-// corresponding options of "gnt-cluster admin modify", this is treated as a revocation even if nobody
-// loses access immediately.
+// setsLimit reports whether a change to a person's access adds one of these restrictions:
+//   - The access expires earlier.
+//   - The access is limited to a new or different set of nodes.
+//   - The allowed login sources are limited for the first time, or lose an entry.
+//
+// Such a change is treated as a revocation even if nobody loses access immediately. The corresponding
+// options of "gnt-cluster admin modify" are treated the same way.
 func setsLimit(s *state.State, old, next *state.Admin) bool {
 	endsEarlier := !next.Until.IsZero() && (old.Until.IsZero() || next.Until.Before(old.Until))
 	return endsEarlier || (next.Scope != nil && !next.Scope.Equal(old.Scope)) || (len(old.SSH) > 0 && dropsEntries(s.Origins(old), s.Origins(next)))
 }
 
-// dropsEntries reports whether the new allowlist (is) lacks an entry of the old allowlist (was). An
-// empty list permits everything. Entries are compared as text, so replacing a network with a wider one
-// also drops an entry.
+// dropsEntries reports whether an entry of the old allowlist (the first argument) is missing from the
+// new one (the second). An empty list permits everything. Entries are compared as text, so replacing a
+// network with a wider one also drops an entry.
 func dropsEntries(was, is []string) bool {
 	return len(is) > 0 && (len(was) == 0 || slices.ContainsFunc(was, func(e string) bool { return !slices.Contains(is, e) }))
 }

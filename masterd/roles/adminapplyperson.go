@@ -55,9 +55,9 @@ func (t *teamPlanner) planMember(p teamfile.Person) error {
 	return nil
 }
 
-// exportResolved converts a, the record built from the team file entry p, back into an entry in
-// canonical spelling. It adds back the removed nodes in p.From, which building the record may have
-// dropped.
+// exportResolved returns the team file entry p in canonical spelling. It does so by exporting the given
+// state.Admin, which was built from p. Building that value may have dropped references to removed nodes
+// from p.From, so these references are added back.
 func (t *teamPlanner) exportResolved(p teamfile.Person, a *state.Admin) teamfile.Person {
 	out := exportPerson(t.s, p.Name, a)
 	out.From = append(out.From, slices.DeleteFunc(slices.Clone(p.From), func(text string) bool { return !isRemovedNode(text) })...)
@@ -65,7 +65,8 @@ func (t *teamPlanner) exportResolved(p teamfile.Person, a *state.Admin) teamfile
 }
 
 // normalizeTable rewrites the team file entry p into the form that an export would use, so that
-// equivalent spellings do not look like changes. present is the export of the person's current record.
+// equivalent spellings do not look like changes. The second argument is the person's current entry,
+// exported from the state.
 func (t *teamPlanner) normalizeTable(p, present teamfile.Person) (teamfile.Person, error) {
 	if !p.Until.IsZero() {
 		p.Until = candmap.Stamp(p.Until)
@@ -97,10 +98,11 @@ func refuseRemovedOrigins(name string) error {
 	return refuse(WrongState, "%s may log in only from nodes that are no longer in the cluster", name).withHint(otherPlaceHint)
 }
 
-// chooseRecipient returns the recipient key to store for the team file entry p, given the person's
-// current entry present. The result can differ from p.Recipient for two reasons: the master drops the
-// key of a person whose access has expired, and the expired parts of an OpenPGP key are stripped when
-// the key is accepted.
+// chooseRecipient returns the recipient key (the public key to which secrets are encrypted) to store
+// for the team file entry p. The second argument is the person's current entry.
+//
+// The result can differ from p.Recipient for two reasons. The master drops the key of a person whose
+// access has expired. Also, the expired parts of an OpenPGP key are stripped when the key is accepted.
 func (t *teamPlanner) chooseRecipient(p, present teamfile.Person) string {
 	isOver := func(until time.Time) bool { return !until.IsZero() && !until.After(t.now) }
 
@@ -119,9 +121,9 @@ func (t *teamPlanner) chooseRecipient(p, present teamfile.Person) string {
 	return text
 }
 
-// resolveRemoved returns list with each reference to a node that has left the cluster rewritten as
-// removed-node:NAME. It drops such a reference unless present, the person's current list, also contains
-// it. name is the person's name, for warnings.
+// resolveRemoved returns a copy of the list in which references to former nodes of the cluster are
+// rewritten as removed-node:NAME. Such a reference is kept only if it is also in the person's current
+// list, the last argument. The person's name is used in warnings.
 func (t *teamPlanner) resolveRemoved(name string, list, present []string) (kept []string) {
 	for _, text := range list {
 		if gone, ok := t.findRemovedNode(text); ok {
@@ -152,9 +154,9 @@ func (t *teamPlanner) findRemovedNode(text string) (cluster.Name, bool) {
 	return "", false
 }
 
-// buildRecord returns the record to store for the team file entry p. It builds an AdminRequest from the
-// fields in which p differs from the current entry present, and applies that request to a copy of the
-// person's record.
+// buildRecord converts the team file entry p into the state.Admin to store. The second argument is the
+// person's current entry. The fields that differ between the two entries become an AdminRequest, and
+// that request is applied to a copy of the stored state.Admin.
 func (t *teamPlanner) buildRecord(p, present teamfile.Person) (*state.Admin, error) {
 	r := AdminRequest{Name: p.Name}
 	next := state.Admin{Name: p.Name}
@@ -179,7 +181,7 @@ func (t *teamPlanner) buildRecord(p, present teamfile.Person) (*state.Admin, err
 		r.Recipient = &p.Recipient
 	}
 
-	next.Until = p.Until // set directly, because r.into would reject an expiry in the past
+	next.Until = p.Until // set directly, because r.applyTo would reject an expiry in the past
 	return &next, r.applyTo(t.s, &next, t.now)
 }
 
@@ -197,8 +199,9 @@ func (r *AdminRequest) setKeys(keys []teamfile.Key) {
 // search takes quadratic time.
 const maxSearchedItems = 256
 
-// placeCause prefixes err with the field and item of the team file entry p that caused it. To find
-// them, it starts with an empty entry and adds p's items until buildRecord returns the same error.
+// placeCause prefixes err with the location of its cause: a field and item of the team file entry p. To
+// find the location, placeCause starts with an empty entry and adds p's items until buildRecord returns
+// the same error.
 func (t *teamPlanner) placeCause(p, present teamfile.Person, err error) error {
 	part := teamfile.Person{Name: p.Name}
 	if p.Recipient == present.Recipient {
@@ -241,8 +244,8 @@ func (t *teamPlanner) placeCause(p, present teamfile.Person, err error) error {
 	return placeError(teamfile.Place{Name: p.Name, Field: teamfile.FieldRecipient}, err)
 }
 
-// renumberItem converts the item number in at from a position in the normalized entry p to the position
-// in the team file. The two differ if normalization dropped references to removed nodes.
+// renumberItem converts at.Item from a position in the normalized entry p to the position in the team
+// file. The two positions differ if normalization dropped references to removed nodes.
 func (t *teamPlanner) renumberItem(at teamfile.Place, p teamfile.Person) teamfile.Place {
 	written := t.People[slices.IndexFunc(t.People, func(o teamfile.Person) bool { return o.Name == p.Name })]
 	switch i := max(at.Item-1, 0); {

@@ -27,9 +27,11 @@ func CheckTeam(people []teamfile.Person, now time.Time) error {
 	return t.collectRefusals(t.checkTable)
 }
 
-// checkTable validates one person's entry in a team file without a cluster. It assumes that the person
-// already has the entry's recipient key and scope, because an existing record may keep an expired
-// recipient key or a scope without SSH keys, although neither can be newly set.
+// checkTable validates one person's entry in a team file without a cluster.
+//
+// Some values may be kept but not newly set: an expired recipient key, and a scope for a person without
+// SSH keys. To allow these values, checkTable assumes that the person already has the entry's recipient
+// key and scope.
 func (t *teamPlanner) checkTable(p teamfile.Person) error {
 	p.On, p.From = replaceNodes(p.On), replaceNodes(p.From)
 	p, err := t.normalizeTable(p, teamfile.Person{})

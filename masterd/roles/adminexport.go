@@ -17,8 +17,8 @@ func ExportTeam(s *state.State) []teamfile.Person {
 	return list
 }
 
-// exportPerson converts a person's record a to a team file entry. a is nil for a person who has only a
-// certificate for the remote API.
+// exportPerson converts a state.Admin to a team file entry. The state.Admin is nil for a person who has
+// only a certificate for the remote API.
 func exportPerson(s *state.State, name string, a *state.Admin) teamfile.Person {
 	if a == nil {
 		return teamfile.Person{Name: name}

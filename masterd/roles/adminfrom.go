@@ -12,8 +12,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// changeFrom applies r.From to a, which sets the networks and nodes from which the person's SSH keys may be
-// used.
+// changeFrom applies r.From to the given person. r.From lists the networks and nodes from which the
+// person's SSH keys may be used.
 func (r AdminRequest) changeFrom(s *state.State, a *state.Admin) error {
 	switch {
 	case len(a.SSH) == 0 && r.From != nil && len(*r.From) > 0:

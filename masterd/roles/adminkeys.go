@@ -11,7 +11,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-// changeKeys applies the request's changes of SSH keys to the record a, and validates the resulting keys.
+// changeKeys applies the request's changes of SSH keys to the given person, and validates the resulting
+// keys.
 func (r AdminRequest) changeKeys(s *state.State, a *state.Admin) error {
 	if r.SSH != nil {
 		a.SSH = *r.SSH
@@ -91,7 +92,7 @@ func (p *AdminPlan) compareOptions(next *state.Admin) {
 	}
 }
 
-// findRemoved returns the elements of keys that r.RemoveSSH selects for removal.
+// findRemoved returns those of the given keys that r.RemoveSSH selects for removal.
 func (r AdminRequest) findRemoved(keys []cluster.SSHKey) (removed []cluster.SSHKey, err error) {
 	for _, ref := range r.RemoveSSH {
 		if ref == "all" {
@@ -158,8 +159,8 @@ func (r AdminRequest) mergeComments(s *state.State, a *state.Admin) map[string]s
 	return comments
 }
 
-// checkRoom returns an error if storing next would exceed the limit on the number of administrators or
-// on the total size of their SSH keys.
+// checkRoom returns an error if storing the given person would exceed the limit on the number of
+// administrators or on the total size of their SSH keys.
 func checkRoom(s *state.State, next *state.Admin) error {
 	people := 1
 	size := sizeOfKeys(next.SSH)

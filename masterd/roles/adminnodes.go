@@ -28,16 +28,16 @@ type NodeAccess struct {
 	Messages []Message      // human-readable summary and warnings, with remedies
 }
 
-// ExcludedNode describes a node that matches a selector of a person's scope, but to which the person
-// still gets no access.
+// ExcludedNode describes a node to which a person gets no access, although the node matches one of the
+// person's selectors, such as tag:TAG.
 type ExcludedNode struct {
 	Name     cluster.Name
 	Selector string
 	Reason   state.Exclusion
 }
 
-// CompareNodeAccess computes how a person's access to nodes changes when their record changes from old
-// to next. Either record may be nil.
+// CompareNodeAccess computes on which nodes a person gains or loses access. The arguments old and next
+// describe the person before and after the change, and either may be nil.
 func CompareNodeAccess(s *state.State, old, next *state.Admin, now time.Time) NodeAccess {
 	was, is := s.ListOpenNodes(old, now), s.ListOpenNodes(next, now)
 	c := NodeAccess{Before: len(was), After: len(is), Gained: nameNodesWithout(s, is, was), Lost: nameNodesWithout(s, was, is)}
@@ -55,8 +55,8 @@ func CompareNodeAccess(s *state.State, old, next *state.Admin, now time.Time) No
 	return c
 }
 
-// nameNodesWithout returns the sorted names of the nodes that are in nodes but not in others. others
-// must be sorted.
+// nameNodesWithout returns the sorted names of the nodes that are in the first list but not in the
+// second. The second list must be sorted.
 func nameNodesWithout(s *state.State, nodes, others []cluster.NodeID) (names []cluster.Name) {
 	for _, id := range nodes {
 		if _, ok := slices.BinarySearchFunc(others, id, state.CompareID); !ok {
@@ -142,8 +142,8 @@ func (c *NodeAccess) describeScope(s *state.State, a *state.Admin) []Message {
 	return out
 }
 
-// warnOfFormerAccess warns about the keys and secrets that the person could have copied from the nodes
-// to which they lose access. was lists the nodes that the person could access before the change.
+// warnOfFormerAccess warns that a person who loses access to nodes could have copied keys and secrets
+// from those nodes. The last argument lists the nodes that the person could access before the change.
 func (c *NodeAccess) warnOfFormerAccess(s *state.State, old *state.Admin, was []cluster.NodeID) []Message {
 	if len(c.Lost) == 0 {
 		return nil

@@ -11,9 +11,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// changeScope applies r.On to a, which sets the scope: the nodes that the person's SSH keys give access
-// to. A scope is kept even when all keys are removed, so that a key added later does not give access to
-// all nodes.
+// changeScope sets the given person's scope from r.On. The scope is the set of nodes that the person's
+// SSH keys give access to. It is kept even when all keys are removed, so that a key added later does
+// not give access to all nodes.
 func (r AdminRequest) changeScope(s *state.State, a *state.Admin) error {
 	if r.On == nil {
 		return nil
@@ -35,8 +35,9 @@ func (r AdminRequest) changeScope(s *state.State, a *state.Admin) error {
 	return nil
 }
 
-// parseScope parses selectors such as tag:TAG and node:NAME into a scope. A nil result means all nodes.
-// A selector may refer to a removed node only if that node is in present, the person's current scope.
+// parseScope parses selectors such as tag:TAG and node:NAME into a scope, the set of nodes to which a
+// person's access is limited. A nil result means all nodes. The last argument is the person's current
+// scope. A selector may refer to a removed node only if the current scope lists that node.
 func parseScope(s *state.State, selectors []string, present *state.Scope) (*state.Scope, error) {
 	switch {
 	case len(selectors) == 0 || slices.Equal(selectors, []string{state.ScopeAll}):

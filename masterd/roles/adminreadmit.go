@@ -50,8 +50,8 @@ type revokedKeys struct {
 	ssh        map[string]string
 	recipients map[cluster.Digest]string
 
-	// unknown is indexed by the person's name. It covers recipient keys that an older release revoked
-	// without recording their digest.
+	// The field unknown holds the messages for recipient keys that an older release revoked. That
+	// release did not record a key's digest, so this map is indexed by the person's name.
 	unknown map[string]string
 }
 
@@ -75,8 +75,8 @@ func (t *teamPlanner) indexRevokedKeys() revokedKeys {
 	return e
 }
 
-// findReadmission checks whether m would restore revoked or expired access. If so, it returns the location
-// of the cause in the team file and an error that describes it. Otherwise the error is nil.
+// findReadmission returns an error if the plan m would restore revoked or expired access. The first
+// result is then the location in the team file that restores the access.
 func (t *teamPlanner) findReadmission(m MemberPlan, ended revokedKeys) (teamfile.Place, error) {
 	at := teamfile.Place{Name: m.Name}
 	if m.Next == nil {
@@ -108,9 +108,9 @@ func (t *teamPlanner) findReadmission(m MemberPlan, ended revokedKeys) (teamfile
 	return at, nil
 }
 
-// explainReadmission explains why giving a key to the person in m requires --readmit, or returns "" if it
-// does not. has reports whether an administrator holds the key. record describes the key's revocation,
-// and is "" if none is recorded.
+// explainReadmission explains why giving a key to the person in m requires --readmit. It returns "" if
+// the option is not needed. The callback reports whether an administrator holds the key. The argument
+// record describes the key's revocation, and is "" if no revocation is recorded.
 func (t *teamPlanner) explainReadmission(m MemberPlan, has func(state.Admin) bool, record string) string {
 	i := slices.IndexFunc(t.s.Admins, has)
 	switch {

@@ -52,7 +52,7 @@ type AdminPlan struct {
 	Old      state.Admin // the record before the change; zero if the person had none
 	Next     *state.Admin
 	Lost     []cluster.SSHKey // keys that the person loses
-	Done     time.Time        // if the person to remove was already removed, when that happened
+	Done     time.Time        // time of the earlier removal, if the request removes a person again
 	Messages []Message
 	Results  [][2]string // the changes, as [field, value] pairs
 	Nodes    NodeAccess
@@ -134,8 +134,8 @@ func unknownAdmin(name string) error {
 	return refuse(UnknownEntity, "There is no administrator %s", name).withHint("gnt-cluster admin list shows all")
 }
 
-// warnOfExpiry adds a warning if this change sets an expiry time and, as a result, the SSH access of every
-// administrator without a scope will expire.
+// warnOfExpiry warns if this change sets an expiry time that leaves no administrator with permanent SSH
+// access to all nodes.
 func (p *AdminPlan) warnOfExpiry(s *state.State, now time.Time) {
 	last := p.Next.Until
 	if len(p.Next.SSH) == 0 || p.Next.Scope != nil || last.IsZero() || last.Equal(p.Old.Until) {
@@ -205,15 +205,15 @@ func removedAdmin(s *state.State, name string) (at time.Time, ok bool) {
 	return at, ok
 }
 
-// samePerson reports whether next has the same SSH keys and recipient key as old, ignoring a kind of
-// key that old lacks. If so, a request to add the person again is a repetition or an extension of their
-// access, not a name clash.
+// samePerson reports whether two entries with the same name describe the same person. If the old entry
+// has SSH keys, the new entry must have the same ones. The same goes for the recipient key. For the
+// same person, a second request to add the name repeats or extends the access, and is not a name clash.
 func samePerson(old, next *state.Admin) bool {
 	sameSSH := len(old.SSH) == 0 || len(WithoutSSHKeys(old.SSH, next.SSH))+len(WithoutSSHKeys(next.SSH, old.SSH)) == 0
 	return sameSSH && (old.Recipient == "" || fingerprintOf(old.Recipient) == fingerprintOf(next.Recipient))
 }
 
-// applyTo validates the request and applies it to the person's record a.
+// applyTo validates the request and applies it to the given person.
 func (r AdminRequest) applyTo(s *state.State, a *state.Admin, now time.Time) error {
 	if err := candmap.CheckPersonName(r.Name); err != nil {
 		return refuse(WrongInput, "%v", err)

@@ -11,9 +11,10 @@
 //   - A table is one person's entry in the team file, the TOML file that lists all administrators.
 //     A record is that person's entry in the replicated state.
 //   - A scope is the set of nodes to which a person's root access is limited.
-//   - Isolation prepares a node for being in a scope: the node is barred from becoming a master
-//     candidate, and confirms that it holds none of a candidate's keys and data.
-//   - The scope mark keeps a node that has been in a scope from becoming a master candidate.
+//   - Isolation prepares a node for access by such a person: the node is barred from becoming a
+//     master candidate, and confirms that it holds none of a candidate's keys and data.
+//   - The scope mark records that such a person has had access to a node. It keeps the node from
+//     becoming a master candidate.
 //   - A hold keeps "rolekey ganeti sync" from promoting a node that was demoted in Rolekey. A
 //     maintenance hold is caused only by draining the node or setting it offline.
 //

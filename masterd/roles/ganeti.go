@@ -21,8 +21,9 @@ func (m *modification) checkSync() error {
 	return nil
 }
 
-// recordsMaintenance reports whether the cluster's feature level can record that a node is held (barred
-// from promotion by Ganeti sync) only for maintenance, that is, because it was drained or set offline.
+// recordsMaintenance reports whether the cluster's feature level supports the node flag
+// Ganeti.Maintenance. The flag means that "rolekey ganeti sync" is barred from promoting the node only
+// because the node was drained or set offline.
 func (m *modification) recordsMaintenance() bool {
 	const level = 11
 	return m.s.FeatureLevel >= level
@@ -32,9 +33,9 @@ func (m *modification) recordsMaintenance() bool {
 // held after it is undrained or set online.
 func (m *modification) hasLastingHold() bool { return m.n.Ganeti.Held && !m.n.Ganeti.Maintenance }
 
-// planHold plans changes to the node's hold, the flag that keeps "rolekey ganeti sync" from promoting
-// it. The hold is set when any caller other than sync demotes the node, drains it or sets it offline.
-// Only root on the master can clear it.
+// planHold plans changes to the flag Ganeti.Held, which keeps "rolekey ganeti sync" from promoting the
+// node. The flag is set when the node is demoted, drained or set offline by anybody other than that
+// command. Only root on the master can clear the flag.
 func (m *modification) planHold(p *Plan) {
 	if m.s.Ganeti == nil || m.asked.GanetiSync {
 		return
@@ -54,9 +55,10 @@ func (m *modification) planHold(p *Plan) {
 	}
 }
 
-// beginHold plans a hold, which keeps Ganeti sync from promoting the node. If the node is only drained
-// or set offline, and the feature level allows it, the hold ends with that maintenance. If the node is
-// explicitly demoted before or during the maintenance, the hold persists.
+// beginHold plans to set the flag Ganeti.Held, which keeps "rolekey ganeti sync" from promoting the
+// node. If the node is only drained or set offline, the flag lasts until that maintenance ends,
+// provided that the feature level supports this. If the node is explicitly demoted before or during the
+// maintenance, the flag stays set afterwards.
 func (m *modification) beginHold(p *Plan) {
 	demotes := m.adminDemotes || is(m.asked.MasterCapable, false)
 	isMaintenance := m.recordsMaintenance() && !demotes && !m.hasLastingHold()
@@ -68,10 +70,11 @@ func (m *modification) beginHold(p *Plan) {
 	p.warnOfHold(isMaintenance)
 }
 
-// endHold plans to clear the hold that keeps Ganeti sync from promoting the node, if the request comes
-// from root on the master. Promoting the node or setting it master capable clears any hold. Undraining
-// it or setting it online clears only a hold that this maintenance caused. A node that remains drained
-// or offline remains held.
+// endHold plans to clear the flag Ganeti.Held, which keeps "rolekey ganeti sync" from promoting the
+// node. The request must come from root on the master, and must leave the node online and undrained.
+//
+// Promoting the node or setting it master capable then clears the flag. Undraining the node or setting
+// it online clears the flag only if the flag was set just for that maintenance.
 func (m *modification) endHold(p *Plan) {
 	mayEnd := !m.asked.RAPI && !p.NewFlags.Drained && !p.NewFlags.Offline
 	trusts := is(m.req.MasterCandidate, true) || is(m.asked.MasterCapable, true)
@@ -118,8 +121,8 @@ func listGanetiRemovalWarnings(s *state.State, n *state.Node) []Message {
 	}
 }
 
-// ListGanetiWarnings returns warnings about new settings in next that are allowed on a cluster that
-// runs alongside Ganeti, but can reduce Ganeti's availability.
+// ListGanetiWarnings checks the given new settings of a cluster that runs alongside Ganeti. It warns
+// about changes that are allowed, but can reduce Ganeti's availability.
 func ListGanetiWarnings(s *state.State, next state.Params) (out []Message) {
 	old := s.Params
 	if s.GanetiMode() == cluster.GanetiPeopleOnly && next.MasterAddress != nil && next.MasterAddress != old.MasterAddress {

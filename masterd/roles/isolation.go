@@ -5,20 +5,23 @@ import (
 	"rolekey/masterd/state"
 )
 
-// StepIsolation obtains the confirmation that a node must give when it becomes, or stops being,
-// eligible for administrators' scopes. See state.NodeIsolation.
+// StepIsolation obtains a node's confirmation after a change of master_capable. Before people who are
+// limited to some nodes get access, the node must confirm that it holds none of a candidate's keys and
+// data. Before the node can be a candidate again, it must confirm that those people's sessions have
+// ended. See state.NodeIsolation.
 const StepIsolation StepKind = "isolation"
 
-// DescribeMark is the warning shown when a node that is or was in an administrator's scope is made
-// master capable. The text follows the node's name.
+// DescribeMark is the warning about making a node master capable after people who are limited to some
+// nodes have had root access there. The text follows the node's name.
 const DescribeMark = "is or was in a scope. Scoped people were root there, and what they left behind is root on all nodes once it is a master candidate"
 
-// unmarks reports whether the request makes a node master capable that is or was in an administrator's
-// scope, which clears the node's WasScoped mark.
+// unmarks reports whether the request clears the node's WasScoped flag by making the node master
+// capable. The flag means that a person who is limited to some nodes has or had root access there.
 func (m *modification) unmarks() bool { return m.n.WasScoped && is(m.req.MasterCapable, true) }
 
-// checkMark refuses requests that could expose a master candidate's keys to a person who is or was root
-// on the node through a scope.
+// checkMark protects a master candidate's keys from people who are limited to some nodes. If such a
+// person has or had root access to the node, only a local request with Force may make the node master
+// capable. Promotion is refused until the node has confirmed that those people's sessions have ended.
 func (m *modification) checkMark() error {
 	switch name := m.n.Name; {
 	case m.unmarks() && m.req.RAPI:
@@ -34,9 +37,9 @@ func (m *modification) checkMark() error {
 	return nil
 }
 
-// planIsolation sets p.Isolate and p.Unmark, which record how a change of master_capable affects
-// whether the node can be in an administrator's scope. It does nothing for requests over the remote
-// API.
+// planIsolation sets p.Isolate and p.Unmark for a change of master_capable. That flag affects whether
+// people who are limited to some nodes can get access to the node. planIsolation does nothing for
+// requests over the remote API.
 func (m *modification) planIsolation(p *Plan) {
 	if m.req.RAPI || m.s.FeatureLevel < state.LevelScopes {
 		return

@@ -10,12 +10,13 @@ import (
 	"rolekey/masterd/state"
 )
 
-// VotersAfterLoss returns the sorted voters for the map in which leaver loses its candidate role, or
-// nil if leaver is not among the current voters.
+// VotersAfterLoss returns the map's voters, sorted, after the node in the argument leaver has lost its
+// candidate role. It returns nil if that node is not a voter.
 //
-// It picks the largest possible odd number of the other current voters, because a new voter would first
-// need a vote in raft. It prefers the leader, and then reachable nodes. If no voter is left, it returns
-// just the leader. A nil reachable treats all nodes as reachable.
+// It picks the largest possible odd number of the remaining voters, preferring the leader and then
+// reachable nodes. Other candidates are not considered, because they would first have to become voters
+// in raft. If no voter is left, the result is just the leader. If the callback is nil, all nodes are
+// treated as reachable.
 func VotersAfterLoss(current []cluster.NodeID, leaver, leader cluster.NodeID, reachable func(cluster.NodeID) bool) []cluster.NodeID {
 	if !contains(current, leaver) {
 		return nil
@@ -46,10 +47,12 @@ func pickVoters(voters []cluster.NodeID, leader cluster.NodeID, reachable func(c
 	return best
 }
 
-// CheckLoss refuses to demote leaver if it is a voter, in the map or in raft, and the other reachable
-// voters there do not form a majority. A majority of the map's old voters must sign the map that
-// demotes the node. Raft's old configuration stays in effect until the node is removed from it, and the
-// node might not cooperate. name returns a node's name for the error message.
+// CheckLoss refuses to demote the given node if the reachable voters have no majority without it. The
+// callback returns a node's name for the error message.
+//
+// Two sets of voters are checked, each only if it contains the node. The map's voters need a majority
+// to sign the map that demotes the node. Raft's voters need a majority because the old configuration
+// stays in effect until the node is removed, and the node might not cooperate.
 func CheckLoss(v View, leaver cluster.NodeID, name func(cluster.NodeID) cluster.Name) error {
 	v = v.sorted()
 	for _, voters := range [][]cluster.NodeID{v.MapVoters, v.RaftVoters} {

@@ -21,8 +21,8 @@ type Modify struct {
 	// AutoPromote allows other nodes to be promoted in place of a demoted one.
 	AutoPromote bool `json:"auto_promote"`
 
-	// Force allows a node to become master capable even though it is or was in an administrator's
-	// scope.
+	// Force allows a node to become master capable even though a person who is limited to some nodes
+	// has or had root access there.
 	Force bool `json:"force"`
 
 	// RAPI is true if the request came over the remote API. Such a request may promote nodes only if
@@ -93,7 +93,9 @@ func (r Modify) checkArguments() error {
 	if given == 0 {
 		return refuse(WrongInput, "Please pass at least one modification")
 	}
-	if on > 1 { // as in Ganeti, the two capability flags also count as states here
+	if on > 1 {
+		// As in Ganeti, at most one flag may be set to true. That includes master_capable and
+		// vm_capable.
 		return refuse(WrongInput, "Can't set the node into more than one state at the same time")
 	}
 	return nil
@@ -109,10 +111,10 @@ func (r Modify) adjustsPool() bool { return r.AutoPromote && r.mightDemote() }
 
 // modification turns a Modify request into a plan. It does not change the state s or the node n.
 //
-// After the checks, PlanModify rewrites req to describe what will actually happen: it drops flags that
-// have no effect, and adds the promotion or demotion that the other flags imply. The rewrites add
-// messages for the job's log. Decisions that depend on the original request use the fields asked and
-// adminDemotes, which do not change.
+// After validating the request, PlanModify rewrites the field req to describe what will actually
+// happen. It drops flags that have no effect, and adds the promotion or demotion that the other flags
+// imply. The rewrites add messages for the job's log. The fields asked and adminDemotes never change,
+// and are used for decisions that depend on the original request.
 type modification struct {
 	s            *state.State
 	n            *state.Node
@@ -206,12 +208,12 @@ func (m *modification) ignoreUnset() {
 	}
 }
 
-// promoteIfWanted adds a promotion to the request if the node is undrained, set online or made master
-// capable, and the candidate pool has room. A node that was a candidate when it was set offline is
-// promoted even if the pool is full.
+// promoteIfWanted adds a promotion to a request that undrains the node, sets it online or makes it
+// master capable. The candidate pool must have room. But a node that was a candidate when it was set
+// offline is promoted even if the pool is full.
 //
-// Unlike Ganeti (Ganeti's issue 1682), it does not promote a node that is not master capable, that
-// remains drained or offline, or that the same request demotes or puts into another state.
+// The node must end up master capable, online and undrained, and the same request must not demote it.
+// Ganeti lacks these conditions (Ganeti's issue 1682).
 func (m *modification) promoteIfWanted() {
 	r := &m.req
 	f := m.n.Flags

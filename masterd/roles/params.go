@@ -84,7 +84,7 @@ func checkRemoteChange(s *state.State, changed []*settings.Setting, next state.P
 	return nil
 }
 
-// checkMinRSABits refuses least as the minimum RSA key size if it is out of range or if an
+// checkMinRSABits refuses the given minimum RSA key size if the size is out of range, or if an
 // administrator has a shorter RSA key.
 func checkMinRSABits(s *state.State, least int) error {
 	if err := settings.MinRSABits.Check(settings.Value{Number: int64(least)}); err != nil {
@@ -105,8 +105,8 @@ func checkMinRSABits(s *state.State, least int) error {
 		withHint("Replace the keys first: gnt-cluster admin modify %s --add-ssh-key FILE --remove-ssh-key FINGERPRINT", names[0])
 }
 
-// ListReachWarnings warns if next disables SSH access between nodes while no administrator can log in
-// to all nodes.
+// ListReachWarnings warns if the given new parameters disable SSH access between nodes while no
+// administrator can log in to all nodes.
 func ListReachWarnings(s *state.State, next state.Params, now time.Time) []Message {
 	if losses.CanAnybodyLogIn(s, now) || !next.SSHSetup || next.SSHReach != cluster.ReachNone || s.Params.SSHReach == cluster.ReachNone {
 		return nil
@@ -134,8 +134,8 @@ func checkSSHSetupOff(s *state.State) error {
 			"gnt-cluster admin modify %s --remove-ssh-key all --yes-do-it", names[0])
 }
 
-// ParamsNotices returns messages for the job's log that describe the security effects of changing the
-// parameters from old to next.
+// ParamsNotices compares the old and the new cluster parameters, and returns messages for the job's log
+// about the security effects of the change.
 func ParamsNotices(old, next state.Params) []Message {
 	var out []Message
 	for _, s := range settings.ListIn(settings.InParams) {

@@ -74,13 +74,19 @@ type Plan struct {
 	Remove   bool  // true if the node is removed from the cluster
 	StaysOut *bool // whether the node must not be promoted automatically; nil if unchanged
 	Held     *bool // whether Ganeti sync must not promote the node; nil if unchanged
-	Isolate  bool  // true if root on the master sets master_capable=no, which readies the node for scopes
-	Unmark   bool  // true if a node that is or was in a scope is made master capable
+
+	// Isolate is true if root on the master sets master_capable=no. This prepares the node for access
+	// by people who are limited to some nodes.
+	Isolate bool
+
+	Unmark   bool // true if the plan makes the node master capable and so clears its WasScoped flag
 	Steps    []Step
 	Messages []Message // messages for the job's log
 	Results  []Flag
 
-	maintenance bool // true if Held sets or clears only a hold caused by draining or going offline
+	// maintenance is true if the change in Plan.Held is due only to maintenance: the node is drained or
+	// set offline, or returns from that state.
+	maintenance bool
 }
 
 // Promotes reports whether the plan makes the node a candidate.

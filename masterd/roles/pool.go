@@ -18,8 +18,8 @@ type PoolStats struct {
 	Max    int // number of nodes that are eligible to be master candidates
 }
 
-// Pool counts the candidates in the same way as Ganeti's GetMasterCandidateStats, without
-// the nodes in except.
+// Pool counts the candidates in the same way as Ganeti's GetMasterCandidateStats. The given nodes are
+// left out.
 func Pool(s *state.State, except ...cluster.NodeID) PoolStats {
 	var p PoolStats
 	for id, n := range s.Nodes {
@@ -58,8 +58,8 @@ func StayOutNotice(s *state.State) (m Message, ok bool) {
 		now, s.Params.CandidatePoolSize, strings.Join(out, ", ")), len(out) > 0 && now < s.Params.CandidatePoolSize
 }
 
-// roomForOne reports whether the candidate pool has room for one more node. It assumes that Pool does
-// not count that node as eligible yet.
+// roomForOne reports whether the candidate pool has room for a node that is about to become eligible
+// for promotion. It assumes that PoolStats.Max does not include that node yet.
 func roomForOne(s *state.State, except ...cluster.NodeID) bool {
 	p := Pool(s, except...)
 	return p.Now < min(p.Should+1, s.Params.CandidatePoolSize)
@@ -119,8 +119,8 @@ func SurplusNotice(s *state.State, except ...cluster.NodeID) (m Message, ok bool
 	return info("Note: more nodes are candidates (%d) than desired (%d)", p.Now, p.Should), p.Now > p.Should && s.Ganeti == nil
 }
 
-// StayNotice returns a message that all master candidates keep their role although the pool size is
-// reduced to size. ok is false if there are no more than size candidates.
+// StayNotice returns a message that all master candidates keep their role although the pool is reduced
+// to the given size. ok is true only if the number of candidates exceeds that size.
 func StayNotice(s *state.State, size int) (m Message, ok bool) {
 	var stay []string
 	for _, n := range s.SortedNodes() {

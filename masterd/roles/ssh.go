@@ -19,7 +19,7 @@ func HasSSHKey(list []cluster.SSHKey, k cluster.SSHKey) bool {
 	return slices.ContainsFunc(list, k.Equal)
 }
 
-// WithoutSSHKeys returns the keys in list that are not in gone.
+// WithoutSSHKeys returns the keys that are in the first list but not in the second.
 func WithoutSSHKeys(list, gone []cluster.SSHKey) []cluster.SSHKey {
 	return slices.DeleteFunc(slices.Clone(list), func(k cluster.SSHKey) bool { return HasSSHKey(gone, k) })
 }
@@ -43,9 +43,8 @@ func ListedSharedKeys(s *state.State) []cluster.SSHKey {
 	return slices.DeleteFunc(SharedSSHKeys(s), func(k cluster.SSHKey) bool { return !HasSSHKey(m.Keys.SSH, k) })
 }
 
-// KnownSharedKeys returns the shared SSH keys that are still in the map and that the demoted node id
-// may have a copy of. It determines the node's keys from the last map that listed the node as a
-// candidate.
+// KnownSharedKeys returns the shared SSH keys of the current map that the given demoted node may have
+// copied. The node's keys are taken from the last map that listed the node as a candidate.
 func KnownSharedKeys(s *state.State, id cluster.NodeID) []cluster.SSHKey {
 	listed := ListedSharedKeys(s)
 	if n := s.Node(id); len(listed) == 0 || (n != nil && n.Flags.MasterCandidate) {
@@ -65,9 +64,9 @@ func KnownSharedKeys(s *state.State, id cluster.NodeID) []cluster.SSHKey {
 }
 
 // SSHBehind returns the candidates whose SSH keys in the map do not match the cluster's SSH settings.
-// The result any is true if there is such a candidate, or if the state has the wrong number of shared
-// keys, for example unused ones. Settings that are not visible in the map, such as where a key is
-// stored, are not checked.
+// The second result is true if there is such a candidate. It is also true if the state has too few or
+// too many shared keys. Only settings that are visible in the map are checked, so a key's storage
+// location is ignored.
 func SSHBehind(s *state.State) (nodes []cluster.NodeID, any bool) {
 	if s.FeatureLevel < state.LevelSSH {
 		return nil, false

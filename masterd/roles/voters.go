@@ -155,9 +155,9 @@ func (v View) wanted() []cluster.NodeID {
 	return able
 }
 
-// lacksLog reports whether id is a voter in the map that is unreachable or behind on the raft log.
-// Nodes that are not yet voters in the map need no check, because they have just had to catch up to
-// become voters.
+// lacksLog reports whether the given node is one of the map's voters and is unreachable or behind on
+// the raft log. A node that is only about to become such a voter needs no check, because it has just
+// had to catch up with the log.
 func (v View) lacksLog(id cluster.NodeID) bool {
 	return id != v.Leader && contains(v.MapVoters, id) && (!v.reachable(id) || (v.CaughtUp != nil && !v.CaughtUp(id)))
 }
@@ -231,16 +231,16 @@ func (v View) addStandby([]cluster.NodeID) (VoterStep, bool) {
 	return VoterStep{Kind: AddNonvoter, Node: missing[0]}, true
 }
 
-// demoteSurplus returns a step that turns a raft voter into a non-voter, if that node is neither in
-// want nor a voter in the map.
+// demoteSurplus returns a step that turns a surplus raft voter into a non-voter. A raft voter is
+// surplus if it is neither among the given desired voters nor a voter in the map.
 func (v View) demoteSurplus(want []cluster.NodeID) (VoterStep, bool) {
 	surplus := v.deadFirst(subtract(subtract(v.RaftVoters, want), v.MapVoters))
 	id, ok := v.findRemovableVoter(surplus)
 	return VoterStep{Kind: DemoteRaft, Node: id}, ok
 }
 
-// addVoters returns a step that makes one node in want a raft voter, provided that a majority of the
-// resulting voters is reachable.
+// addVoters returns a step that makes one of the given nodes a raft voter, provided that a majority of
+// the resulting voters is reachable.
 func (v View) addVoters(want []cluster.NodeID) (VoterStep, bool) {
 	for _, id := range subtract(want, v.RaftVoters) {
 		if v.majority(append(slices.Clone(v.RaftVoters), id)) {
@@ -250,7 +250,8 @@ func (v View) addVoters(want []cluster.NodeID) (VoterStep, bool) {
 	return VoterStep{}, false
 }
 
-// updateMapVoters returns a step that sets the map's voters to want, once all nodes in want are voters in raft.
+// updateMapVoters returns a step that makes the given nodes the map's voters, once all of these nodes
+// are voters in raft.
 func (v View) updateMapVoters(want []cluster.NodeID) (VoterStep, bool) {
 	if slices.Equal(want, v.MapVoters) || len(subtract(want, v.RaftVoters)) > 0 {
 		return VoterStep{}, false
@@ -281,8 +282,8 @@ func (v View) deadFirst(ids []cluster.NodeID) []cluster.NodeID {
 	})
 }
 
-// explainBlockedStep is called when no step can be taken. It returns an empty step if the voters
-// already match want, and otherwise a blocked step that lists the unreachable voters.
+// explainBlockedStep is called when no step can be taken. It returns an empty step if exactly the given
+// nodes are already the voters. Otherwise it returns a blocked step that lists the unreachable voters.
 func (v View) explainBlockedStep(want []cluster.NodeID) VoterStep {
 	if slices.Equal(v.RaftVoters, want) && slices.Equal(v.MapVoters, want) {
 		return VoterStep{}
