@@ -20,8 +20,8 @@ type lastSigned struct {
 	Hash    cluster.Digest  `json:"hash"`
 }
 
-// Signed returns the version of the newest map that store records as signed, or the zero version if the
-// voter has not signed any map.
+// Signed reads from the store the version of the newest map that this voter has signed. It returns the
+// zero version if the voter has not signed any map.
 func Signed(store raft.StableStore) (cluster.Version, error) {
 	last, err := readLastSigned(store)
 	return last.Version, err

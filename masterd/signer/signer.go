@@ -38,9 +38,9 @@ type Raft interface {
 	Leader() raft.ServerID
 }
 
-// ErrClockOnly is returned for a request to sign a beacon if an administrator on this voter has evicted
-// the master of the beacon's map. It means that the beacon's time agrees with the voter's clock, but
-// that the voter does not sign.
+// ErrClockOnly means that this voter refuses to sign a beacon, although the beacon's time agrees with
+// the voter's clock. It is returned if the local administrator has evicted the master listed in the
+// beacon's map.
 var ErrClockOnly = errors.New("the clocks agree, and the voters sign no beacon for the map in force")
 
 // Config holds the dependencies of a Signer.
@@ -126,8 +126,9 @@ func (s *Signer) checkLeader(peer cluster.NodeID, term uint64) error {
 
 func (s *Signer) signMap(ctx context.Context, keys []ed25519.PrivateKey, leader cluster.NodeID, req rpc.SignRequest) ([]candmap.Signature, error) {
 	if newest := s.Newest(); newest.Newer(req.Version) {
-		// This voter has already signed a newer map than the requested one. After a restart, the raft
-		// log may not have been replayed up to that map yet, so wait for it.
+		// This voter has already signed a newer map than the requested one. Wait until the newer map
+		// appears in the state, because after a restart the raft log may not have been replayed that
+		// far.
 		if _, err := s.awaitEntry(ctx, newest); err != nil {
 			return nil, err
 		}
@@ -145,9 +146,9 @@ func (s *Signer) signMap(ctx context.Context, keys []ed25519.PrivateKey, leader 
 		return nil, cluster.Errorf(cluster.CodeMapFork, "this voter's log yields another map %s: %s, not %s", req.Version, entry.Hash.Short(), req.Hash.Short())
 	}
 	if st := s.cfg.Raft.State(); st.FeatureLevel >= state.LevelLeaders && st.Replaced(entry) {
-		// Do not sign a map that was dated in the future and has been replaced. Otherwise a beacon with
-		// a future time could be replayed when that time comes, and would make the outdated map appear
-		// fresh.
+		// A wrong clock dated this map in the future, and a later map has replaced it. If this map were
+		// signed, somebody could wait for the future date and replay a beacon with that date. Nodes
+		// would then take the outdated map to be current.
 		return nil, cluster.Errorf(cluster.CodeMapOlder, "a wrong clock dated map %s, and a later one has replaced it", entry.Version)
 	}
 
@@ -212,12 +213,12 @@ func (s *Signer) awaitEntry(ctx context.Context, v cluster.Version) (state.Chain
 	}
 }
 
-// checkTimeAndMaster checks that m is not dated in the future, and that it lists the current raft
-// leader as the master.
+// checkTimeAndMaster checks that the map m is not dated in the future, and that m lists the current
+// raft leader as the master.
 //
 // The second check is skipped for a map that an earlier leader committed but could not publish. Such a
-// map must be signed, because no later map can be published before it. Signing it is harmless even if
-// its master is gone or evicted, because the map is too old to be trusted.
+// map must be signed, because maps are published in order. The map is too old to be trusted, so the
+// signature is harmless even if the map's master is gone or evicted.
 func (s *Signer) checkTimeAndMaster(m *candmap.Map, e state.ChainEntry, leader cluster.NodeID) error {
 	now := s.cfg.Now()
 	if m.Issued.After(now.Add(clocks.FindAllowance(s.cfg.Raft.State().FeatureLevel, m.Lease()))) {
@@ -248,8 +249,8 @@ func (s *Signer) recordSigning(e state.ChainEntry) error {
 	newest, ok := s.cfg.Raft.State().Entry(s.last.Version)
 	switch c := e.Version.Compare(s.last.Version); {
 	case ok && newest.Hash != s.last.Hash, !ok && c < 0, c == 0 && e.Hash != s.last.Hash:
-		// The raft log conflicts with the last signed map. A last signed map that is missing from the
-		// state is no conflict if e is newer, because the state drops old maps.
+		// The raft log conflicts with the last map that this voter signed. The state drops old maps, so
+		// the absence of that map counts as a conflict only if e is even older.
 		return cluster.Errorf(cluster.CodeMapFork, "this voter has signed another map %s than its log yields", s.last.Version)
 	case c <= 0:
 		return nil
