@@ -1,9 +1,10 @@
 // Package standing tracks this node's cluster membership, as the local noded reports it to masterd.
-// Such a report is called a view. It identifies the node's cluster, and contains the map that noded has
-// verified and the evictions and node addresses that an administrator has set on this machine.
+// Such a report is called a view. A view identifies the node's cluster, and contains the map that noded
+// has verified. It also contains the local administrator's settings: the evicted candidates and
+// additional node addresses.
 //
 // Noded sends a view after every change, and a complete view when either daemon has started. Masterd
-// cannot request one, because only root may use noded's socket.
+// cannot request a view, because only root may use noded's socket.
 package standing
 
 import (
@@ -145,8 +146,9 @@ func (f *Follower) applyView(ctx context.Context, v *rpc.LocalViewReply) error {
 		}
 	}
 	if !v.Origin.IsZero() {
-		// Adopt noded's estimate of this machine's boot time, if it is earlier. Noded queries the
-		// voters for the time on behalf of both daemons, which share the same boot clock.
+		// The lease depends on an estimate of when this machine booted. Adopt noded's estimate if it is
+		// earlier than masterd's. Both daemons share the same boot clock, so noded queries the voters
+		// for the time on behalf of both.
 		self.Keeper.LowerOrigin(self.Keeper.View().Map, v.Origin)
 	}
 
@@ -154,9 +156,9 @@ func (f *Follower) applyView(ctx context.Context, v *rpc.LocalViewReply) error {
 	return nil
 }
 
-// update applies the CA certificates and maps in v to the current Node, and returns it. It creates a
-// new Node instead if v describes a different membership, or has a map that an administrator trusted
-// manually.
+// update applies the CA certificates and maps in v to the current Node, and returns that Node. It
+// creates a new Node instead if v describes a different membership, or if an administrator made noded
+// accept v's map with "noded trust".
 func (f *Follower) update(ctx context.Context, v *rpc.LocalViewReply) (*Node, error) {
 	self := f.Node()
 	if self.Same(v) {
@@ -181,12 +183,12 @@ func (f *Follower) update(ctx context.Context, v *rpc.LocalViewReply) (*Node, er
 	return self, err
 }
 
-// isTrustedByRoot reports whether err means that k rejected a map that noded accepted because an
-// administrator on this machine trusted it manually. The caller then creates a new Node that starts
-// from that map.
+// isTrustedByRoot interprets err, the result of passing noded's maps in v to the Keeper k. It reports
+// whether k rejected a map that the local administrator had told noded to trust. The caller then
+// creates a new Node that starts from that map.
 //
-// A signature error can also mean that k just lacks intermediate maps, so it qualifies only if v
-// contains noded's whole chain of maps.
+// A signature error can also mean that k just lacks intermediate maps. So such an error counts only if
+// v contains noded's whole chain of maps.
 func isTrustedByRoot(k *candmap.Keeper, v *rpc.LocalViewReply, err error) bool {
 	switch cluster.CodeOf(err) {
 	case cluster.CodeTrustExpired:
