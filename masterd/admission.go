@@ -67,10 +67,12 @@ func mayAdmit(ctx context.Context, l *leader.Leader, spec rapi.AdmitSpec) error 
 	return l.MayAdmit(ctx, spec.Name, addresses, flags)
 }
 
-// anchor returns the hash of the map that a join token pins: the newest published map that changed the
-// signing authority (the voters' keys and the recovery keys). Candidates keep such maps forever, so a
-// joining node can verify all later maps from it. Maps that were replaced because of a wrong date are
-// skipped, since not all candidates have them.
+// anchor returns the map hash to put into a join token. The joining node starts from that map to verify
+// all later ones.
+//
+// anchor chooses the newest published map that changed the voters' keys or the recovery keys, because
+// candidates keep such maps forever. It skips any map that was replaced for having a wrong date, since
+// some candidates may lack that map.
 func anchor(s *state.State, held *candmap.Verified) cluster.Digest {
 	for _, e := range slices.Backward(s.Chain) {
 		if e.Authority && !e.Version.Newer(held.At()) && !s.Replaced(e) {

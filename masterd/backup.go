@@ -99,7 +99,8 @@ func (d *Daemon) backupNow() (*backup.Backup, bool, error) {
 	stats := m.node.Stats()
 	st, unsure := m.known() // read after stats, so that st includes at least stats.AppliedIndex
 	if unsure != nil {
-		// Use the unconfirmed state, so that a cluster without a master can be backed up, too.
+		// Use this node's newest state even though it may be outdated, so that a cluster without a
+		// master can be backed up, too.
 		if st, err = m.latest(); err != nil {
 			return nil, false, err
 		}

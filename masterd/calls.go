@@ -80,8 +80,9 @@ func (c calls) Alive(ctx context.Context, candidate cluster.NodeID) error {
 	return c.peers.Alive(ctx, candidate)
 }
 
-// order makes an RPC call that changes a node. If the node refuses because its map is stale, as it is
-// after a restart, order sends out a beacon to refresh the map and repeats the call.
+// order makes an RPC call that changes a node. The node may refuse because its map is stale, for
+// example after a restart. In that case, this method sends out a beacon to refresh the map, and repeats
+// the call.
 func (c calls) order(ctx context.Context, node cluster.NodeID, m rpc.Method, req, resp any) error {
 	call := func(by rpc.Stamp) error {
 		return c.client.Call(rpc.WithStamp(ctx, by), rpc.Target{Node: node, Daemon: rpc.Noded}, m, "", req, resp)
@@ -96,17 +97,19 @@ func (c calls) order(ctx context.Context, node cluster.NodeID, m rpc.Method, req
 	return err
 }
 
-// deliverHeldMap sends the newest map to a node that has refused a call because it lacks that map. This
-// happens when a job's call overtakes the delivery of a map that the master published while the job was
-// running.
+// deliverHeldMap sends the newest map to a node that has refused a call for lack of that map. This
+// happens when the master publishes a map while a job is running, and the job's next call reaches the
+// node before the map does.
 func (c calls) deliverHeldMap(ctx context.Context, to rpc.Target) error {
 	_, err := c.PutMapAt(ctx, to, rpc.MapDelivery{Maps: append(c.keeper.Chain(), c.keeper.View().Map.Envelope)})
 	return err
 }
 
-// byNewest runs call with the stamp from newest: this node's newest map version and its raft term. If
-// the other node refuses because it has a newer map, and this node has also received a newer one in the
-// meantime, byNewest repeats the call once with the new stamp.
+// byNewest makes an RPC call with an up-to-date stamp, which holds this node's newest map version and
+// raft term. The first function supplies the stamp, and the second makes the call.
+//
+// The other node may refuse because it has a newer map. If this node has also received a newer map in
+// the meantime, byNewest repeats the call once with the new stamp.
 func byNewest(newest func() rpc.Stamp, call func(by rpc.Stamp) error) error {
 	by := newest()
 	err := call(by)
@@ -164,7 +167,7 @@ func (c calls) GrantsSettle(ctx context.Context, node cluster.NodeID, r rpc.Gran
 	return fetchReply[rpc.GrantsReport](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodGrantsSettle, "", r)
 }
 
-// FetchAccess fetches a node's report on access to its root account that the map does not control.
+// FetchAccess asks a node to report any root access that exists there outside the map's control.
 func (c calls) FetchAccess(ctx context.Context, node cluster.NodeID) (rpc.AccessReport, error) {
 	return fetchReply[rpc.AccessReport](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodAccess, "", nil)
 }
@@ -204,8 +207,8 @@ func (c calls) SearchAccess(ctx context.Context, node cluster.NodeID, q accessqu
 	return fetchReply[rpc.AccessReport](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodAccess, "", q)
 }
 
-// FetchMachineKeys asks a node for the default SSH keys of its root account, with proof that it holds
-// them.
+// FetchMachineKeys asks a node for the default SSH keys of its root account, with proof that the node
+// holds the private keys.
 func (c calls) FetchMachineKeys(ctx context.Context, to rpc.Target) (rpc.MachineKeysReply, error) {
 	return fetchReply[rpc.MachineKeysReply](ctx, c, to, rpc.MethodMachineKeys, "", nil)
 }

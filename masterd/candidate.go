@@ -52,7 +52,7 @@ type candidate struct {
 	stall        atomic.Pointer[knownStall]     // why the cluster cannot commit changes; nil if no stall is known
 	lockedVoters atomic.Pointer[[]string]       // names of the voters that wait to be unlocked; see findLocked
 	lockFollowed atomic.Pointer[rpc.LockOrder]  // the autolock settings that followLock last applied
-	replicated   atomic.Pointer[consensus.Node] // the field node, for concurrent readers; nil until raft is open
+	replicated   atomic.Pointer[consensus.Node] // candidate.node for concurrent readers; nil until raft is open
 }
 
 // newCandidate opens the candidate's files and ports. Before it starts raft and the signer, it checks
@@ -108,8 +108,8 @@ func (m *candidate) connect() (err error) {
 }
 
 // view returns the map and roster that noded has verified. If noded has lost its roster, as after a
-// power failure, view substitutes the roster from the replicated state. Without a roster this node
-// would know no addresses, and if it is the only candidate, no other node could send it one.
+// power failure, the roster from the replicated state is used instead. Without a roster this node would
+// know no addresses. And if this node is the only candidate, no other node could supply the roster.
 func (m *candidate) view() *candmap.View {
 	v := m.keeper.View()
 	raft := m.replicated.Load()

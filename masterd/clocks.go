@@ -13,8 +13,8 @@ import (
 // clocksLimit is the timeout for reading the voters' clocks. It allows for opening new connections.
 const clocksLimit = 1500 * time.Millisecond
 
-// readClocks reads the voters' clocks, to find out whether they agree with the clock of master, the
-// node that is or wants to become the master.
+// readClocks reads the voters' clocks, to find out whether they agree with the clock of the given node.
+// That node is the master, or wants to become the master.
 func (m *candidate) readClocks(ctx context.Context, master cluster.NodeID) voterclocks.Survey {
 	st := m.node.State()
 	held := m.keeper.View().Map
@@ -26,8 +26,8 @@ func (m *candidate) readClocks(ctx context.Context, master cluster.NodeID) voter
 	return r.ReadClocks(ctx, master, held.Map, st.HeadMap())
 }
 
-// CheckOffice returns nil if this node is the master. Unlike Ready, it may query other nodes to give a
-// better reason if it is not.
+// CheckOffice returns nil if this node is the master, and an error otherwise. Unlike Ready, it may
+// query other nodes to make the error more precise.
 func (d *Daemon) CheckOffice(ctx context.Context) error {
 	m, err := d.running()
 	if err != nil {
@@ -36,8 +36,9 @@ func (d *Daemon) CheckOffice(ctx context.Context) error {
 	return m.checkOffice(ctx)
 }
 
-// checkOffice is like Ready, with a better error for administrators. If clock differences keep every
-// voter from working as master, the error says so instead of referring the caller to raft's leader.
+// checkOffice returns nil if this node is the master. Otherwise it normally returns the error of
+// m.Ready, which refers the caller to raft's leader. But if clock differences keep every voter from
+// working as master, the error reports these differences instead.
 func (m *candidate) checkOffice(ctx context.Context) error {
 	if m.Ready() == nil {
 		return nil
@@ -62,8 +63,8 @@ func (m *candidate) checkClocks(ctx context.Context) error {
 	return nil
 }
 
-// checkSuccessorClock returns an error if a failover to the node to is pointless, because too few
-// voters agree with its clock to sign its maps.
+// checkSuccessorClock returns an error if too few voters agree with the given node's clock. A failover
+// to that node would be pointless, because its maps would not get enough signatures.
 func (m *candidate) checkSuccessorClock(ctx context.Context, to *state.Node) error {
 	if s := m.readClocks(ctx, to.UUID); s.IsRefused(to.UUID) {
 		return cluster.Errorf(cluster.CodeConflict,

@@ -114,8 +114,8 @@ type file struct {
 	MetricsClients strictoml.Networks `toml:"metrics_clients"`
 }
 
-// LoadConfig reads masterd.toml from the location that at specifies. If the file is missing, it returns
-// the defaults. An unknown key is an error, which includes the line number.
+// LoadConfig reads masterd.toml from its location in the given layout. If the file is missing,
+// LoadConfig returns the defaults. An unknown key causes an error that includes the line number.
 func LoadConfig(at paths.Layout) (Config, error) {
 	cfg := Config{Paths: at, LogLevel: zapcore.InfoLevel, MetricsAddress: monitor.DefaultAddr(nil, monitor.MasterdPort)}
 	var f file

@@ -29,8 +29,8 @@ type logEndCache struct {
 	end statecopy.End
 }
 
-// serveLogEnd tells another candidate where this node's raft log ends, which is the state from which a
-// recovery on this node would continue.
+// serveLogEnd tells another candidate where this node's raft log ends. If the cluster were recovered on
+// this node, it would continue from that point.
 func (m *candidate) serveLogEnd(context.Context, *rpc.Request) (any, error) {
 	cache := &m.logEnd
 	cache.mu.Lock()
@@ -47,8 +47,8 @@ func (m *candidate) serveLogEnd(context.Context, *rpc.Request) (any, error) {
 	return cache.end, nil
 }
 
-// findLogEnd returns the newest map and the last index of a raft log. s and at are the results of
-// replaying that log.
+// findLogEnd returns the newest map and the last index of a raft log. The arguments are the state and
+// the position that result from replaying the log.
 func findLogEnd(s *state.State, at consensus.Position) statecopy.End {
 	if !s.Founded() {
 		return statecopy.End{}
@@ -56,8 +56,9 @@ func findLogEnd(s *state.State, at consensus.Position) statecopy.End {
 	return statecopy.End{Map: s.Head().Version, Hash: s.Head().Hash, Index: max(at.LastIndex, at.SnapshotIndex)}
 }
 
-// findLastChange returns the time of the last change that a user requested. If the log entries after
-// the snapshot contain no such change, it takes the latest timestamp of one in the state s.
+// findLastChange returns the time of the last change that a user requested. It takes that time from the
+// raft log entries after the snapshot. If these entries contain no such change, it uses the timestamps
+// in the state s.
 func findLastChange(s *state.State, at consensus.Position) time.Time {
 	if !at.Changed.IsZero() {
 		return at.Changed
@@ -117,8 +118,8 @@ func (d *Daemon) describeOwnCopy(ctx context.Context) (statecopy.Report, error) 
 	return r, nil
 }
 
-// askForCopies asks the other candidates how recent their copies of the state are. master is the name
-// of a candidate that works as master, or did within the last lease, or "" if there is none.
+// askForCopies asks the other candidates how recent their copies of the state are. If one of these
+// candidates works as master, or did so within the last lease, the second result is its name.
 func (d *Daemon) askForCopies(ctx context.Context) (copies []statecopy.Peer, master cluster.Name, err error) {
 	self := d.noded.Node()
 	if self == nil {

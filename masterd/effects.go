@@ -30,8 +30,11 @@ func (d *Daemon) Revoke(_ context.Context, old, next *candmap.View) {
 // map.
 func (d *Daemon) Apply(context.Context, *candmap.View) error { return nil }
 
-// EvictionsChanged implements standing.Daemon. It closes the connections of evicted voters. If this
-// candidate had stopped because of a claim by a voter that is now evicted, it starts again.
+// EvictionsChanged implements standing.Daemon. It closes the connections of the voters that root on
+// this node has evicted.
+//
+// It also lets a stopped candidate try to start again. The candidate may have stopped only because one
+// of these voters claimed that this node's disk was restored from an old copy.
 func (d *Daemon) EvictionsChanged() {
 	d.poke()
 	m := d.current()

@@ -91,8 +91,8 @@ func (f *failover) did(format string, args ...any) {
 	f.reply.Steps = append(f.reply.Steps, fmt.Sprintf(format, args...))
 }
 
-// begin records the old and the new master in f.reply. It returns an error if to is already the master
-// and this node leads.
+// begin records the old and the new master in f.reply. It returns an error if the chosen node is
+// already the master and the local node is raft's leader.
 func (f *failover) begin(st *state.State, to *state.Node) error {
 	f.reply.Master = to.Name
 	f.reply.Previous = st.NameOf(st.Master)
@@ -199,8 +199,9 @@ func (f *failover) replaces(leader raft.ServerID) {
 	}
 }
 
-// notePrevious sets f.reply.Previous to the last master, other than this node, in the maps newer than
-// since. This node may have been elected without ever seeing that master as raft's leader.
+// notePrevious finds out which master this node has replaced, and stores the name in f.reply.Previous.
+// It takes the last other master that is listed in the maps after the given version. The maps are
+// needed because this node may have been elected without ever seeing that master as raft's leader.
 func (f *failover) notePrevious(since cluster.Version) {
 	st := f.m.node.State()
 	for _, e := range st.After(since) {
@@ -302,8 +303,8 @@ func (f *failover) handOver(ctx context.Context, ref string) error {
 	return f.awaitSuccessor(ctx, to, term)
 }
 
-// awaitSuccessor waits until this node's current map lists to as the master, and that master can work
-// without this node. oldTerm is the raft term in which this node was the leader.
+// awaitSuccessor waits until the local map lists the given node as the master, and that master can work
+// without the local node. oldTerm is the raft term in which the local node was the leader.
 func (f *failover) awaitSuccessor(ctx context.Context, to *state.Node, oldTerm uint64) error {
 	n := f.m.node
 	old := f.m.self.UUID
@@ -321,10 +322,12 @@ func (f *failover) awaitSuccessor(ctx context.Context, to *state.Node, oldTerm u
 	})
 }
 
-// isIndependent reports whether the new master keeps its majority if any one other node stops, among
-// both the map's voters and raft's. If the old master was the only voter, that is so only once its vote
-// has moved to the new master. A failover must not report success earlier, because the administrator
-// may stop the old master right afterwards.
+// isIndependent reports whether the new master would keep its majority if any one other node stopped.
+// It checks both the map's voters and raft's voters. If the old master was the only voter, the vote
+// must first have moved to the new master.
+//
+// A failover must wait for this condition before it reports success, because the administrator may stop
+// the old master right afterwards.
 func (f *failover) isIndependent(master *state.Node) bool {
 	servers, err := f.m.node.Servers()
 	if err != nil {

@@ -20,8 +20,8 @@ func (d *Daemon) AssessHealth(st *state.State) *health.Assessment {
 	return d.addStall(d.assess(st, (*leader.Leader).AssessHealth))
 }
 
-// addStall returns a. If the cluster is stalled and cannot make changes, it first adds that finding to
-// a and sets a's level accordingly.
+// addStall adds a finding to the assessment if the cluster is stalled and cannot make changes, and sets
+// the assessment's level accordingly. It returns its argument.
 func (d *Daemon) addStall(a *health.Assessment) *health.Assessment {
 	if report := d.FindStall(); report != nil {
 		a.Stall = new(report.AsFinding())

@@ -18,9 +18,9 @@ import (
 // State implements keyserver.Master.
 func (m *candidate) State() *state.State { return m.node.State() }
 
-// clock returns the time that the keyserver uses to date certificates. On the master this is the
-// leader's time, which also dates the replicated state. It ignores a jump of the machine's clock until
-// the voters have confirmed the new time.
+// clock returns the time that the keyserver uses to date certificates. On the master the time comes
+// from Leader.Now, which also dates the replicated state. Leader.Now ignores a jump of the machine's
+// clock until the voters agree with the new time.
 func (m *candidate) clock() time.Time {
 	if l := m.office.holder(); l != nil {
 		return l.Now()
@@ -28,10 +28,11 @@ func (m *candidate) clock() time.Time {
 	return m.d.cfg.Now()
 }
 
-// IsClockAgreed reports whether this node's clock is reliable enough to conclude that a certificate
-// whose validity begins in the future is misdated. The master compares its clock with the nodes'
-// clocks. Other candidates do not know these, so they only check that their clock is not too far behind
-// the newest map.
+// IsClockAgreed reports whether this node's clock can be trusted. If so, a certificate whose validity
+// begins in the future must have been issued with a wrong date.
+//
+// The master compares its clock with the nodes' clocks. Any other candidate lacks these readings. It
+// checks only that its clock is at most clocks.MaxAllowance behind the issue time of the newest map.
 func (m *candidate) IsClockAgreed() bool {
 	now := m.d.cfg.Now()
 	if l := m.office.holder(); l != nil {
@@ -70,8 +71,8 @@ func (m *candidate) Added(ctx context.Context, name cluster.Name, request string
 	l := m.office.holder()
 	n := m.node.State().NodeByName(name)
 	if l != nil && n != nil {
-		// Wait for the new node when publishing maps. The master may have stopped doing so, because the
-		// node did not answer during its setup.
+		// Make the master wait for the new node's answer when it publishes a map. The master may have
+		// stopped waiting for this node, because the node did not answer while it was being set up.
 		l.Expect(n.UUID)
 	}
 	return nil

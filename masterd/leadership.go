@@ -60,9 +60,9 @@ func (m *candidate) watchLeadership(ctx context.Context) error {
 	}
 }
 
-// leadOnce does the leader's work until raft says that this node does not lead any more.
-// If the work fails, it hands leadership to another voter. If there is none, or this node was
-// elected again meanwhile, it starts the work again.
+// leadOnce does the leader's work until raft says that this node has lost leadership. If the work
+// fails, leadOnce hands leadership to another voter. It starts the work again if no voter takes over,
+// or if this node has been elected again in the meantime.
 func (m *candidate) leadOnce(ctx context.Context, leads <-chan bool) {
 	term, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -98,8 +98,8 @@ func (m *candidate) leadOnce(ctx context.Context, leads <-chan bool) {
 	}
 }
 
-// lead starts the master's work in a goroutine, which stops when term is done. The caller must wait for
-// its result on the returned channel.
+// lead starts the master's work in a goroutine, which stops when the given context is done. The caller
+// must wait for the goroutine's result on the returned channel.
 func (m *candidate) lead(term context.Context) <-chan error {
 	l := leader.New(leader.Config{
 		Raft:    m.node,
@@ -121,7 +121,7 @@ func (m *candidate) lead(term context.Context) <-chan error {
 }
 
 const (
-	handOnLimit = 3 * time.Second        // timeout for another voter to take over leadership
+	handOnLimit = 3 * time.Second        // timeout for handing over leadership; twice Timing.Commit is added
 	handOnPause = 200 * time.Millisecond // delay before this node retries the leader's work
 	handOnEvery = time.Second            // minimum time between handovers, as the work may fail on every voter
 )
@@ -133,10 +133,10 @@ const (
 	clocksTimeout = 10 * time.Second
 )
 
-// handOn transfers leadership to another voter after the leader's work has failed with cause. If the
-// voters disagree with this node's clock, it chooses a voter whose clock a majority accepts. If there
-// is no such voter, this node stays raft's leader, because an election would not help. handOn sleeps
-// for handOnPause before it returns.
+// handOn transfers leadership to another voter after the leader's work has failed with the given error.
+// If the voters disagree with this node's clock, handOn chooses a voter whose clock a majority accepts.
+// If there is no such voter, this node stays raft's leader, because an election would not help. handOn
+// sleeps for handOnPause before it returns.
 func (m *candidate) handOn(ctx context.Context, cause error) {
 	_ = task.Pause(ctx, time.Until(m.office.handedOn.Add(handOnEvery)))
 	m.office.handedOn = time.Now()
@@ -173,9 +173,10 @@ func (m *candidate) handOn(ctx context.Context, cause error) {
 	_ = task.Pause(ctx, handOnPause)
 }
 
-// maxRefusals is how many times a leader retries when the voters refuse to sign because of its clock,
-// although reading their clocks shows no cause. That happens if a clock has just been set, or if a
-// voter's noded is down. After these retries the leader resigns, so that another voter can try.
+// maxRefusals limits a leader's retries after an unexplained refusal: the voters refuse to sign because
+// of the leader's clock, yet a comparison of the clocks shows no problem. That happens if a clock has
+// just been set, or if a voter's noded is down. After these retries the leader resigns, so that another
+// voter can try.
 const maxRefusals = 10
 
 // awaitClocks waits, for at most clocksTimeout, until the voters' clocks agree well enough for some

@@ -75,8 +75,9 @@ func (d *Daemon) replaceRecovery(ctx context.Context, r *rpc.RecoveryKeysRequest
 	return runUnlessStalled(ctx, m, func(ctx context.Context) (any, error) { return l.ReplaceRecovery(ctx, r) })
 }
 
-// mayReplace returns an error if installing the candidate certificate der would replace one that the
-// map lists with one that it does not list yet. Other nodes would then refuse this candidate.
+// mayReplace checks whether der may be installed as this node's candidate certificate. It returns an
+// error if the map lists the current certificate but does not list the new one yet. Other nodes would
+// refuse the new certificate.
 func (d *Daemon) mayReplace(der []byte) error {
 	used := d.vault.Certificate()
 	if len(der) == 0 || used == nil || bytes.Equal(used.Certificate[0], der) {
@@ -109,9 +110,11 @@ func (d *Daemon) destroyKeys(ctx context.Context, _ *struct{}) (any, error) {
 	return d.vault.Destroy(), nil
 }
 
-// endCandidate waits until the candidate has stopped, and keeps it from starting again until the caller
-// calls unuse. It returns a busy error if the candidate is running and masterd's map still lists this
-// node as one; the map that demotes the node may not have arrived yet.
+// endCandidate waits until this node has stopped running as a candidate, and prevents a new start until
+// the caller calls d.unuse.
+//
+// The map that demotes this node may not have arrived yet. So if the candidate is running and is still
+// listed in masterd's map, endCandidate returns a CodeBusy error.
 func (d *Daemon) endCandidate(ctx context.Context) error {
 	select {
 	case d.using <- struct{}{}:

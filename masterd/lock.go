@@ -51,7 +51,7 @@ func (m *candidate) followLock(ctx context.Context) error {
 	}
 }
 
-// awaitChange waits until changed is signalled or about lockRound has passed. It returns an error if
+// awaitChange waits for a signal on the channel, for at most about lockRound. It returns an error if
 // ctx is done.
 func awaitChange(ctx context.Context, changed <-chan struct{}) error {
 	round := time.NewTimer(wake.Align(lockRound))

@@ -171,8 +171,8 @@ func (d *Daemon) follow(ctx context.Context) error {
 	}
 }
 
-// superviseCandidate runs this node as a candidate until that fails, or until the map stops listing the node as one.
-// It returns nil at once if the candidate may not start (see mayStart).
+// superviseCandidate runs this node as a candidate until an error occurs, or until the node is dropped
+// from the map's candidates. It returns nil at once if the candidate may not start (see mayStart).
 func (d *Daemon) superviseCandidate(ctx context.Context) error {
 	if err := d.use(ctx); err != nil {
 		return err
@@ -244,7 +244,7 @@ func (d *Daemon) unuse() { <-d.using }
 var errNotCandidate = errors.New("this node is no longer a candidate")
 
 // mayStart reports whether this node may run as a candidate. The main condition is that the map lists
-// it as one, with the certificate that is in its vault.
+// the node as a candidate, with the certificate that d.vault holds.
 func (d *Daemon) mayStart() bool {
 	self := d.noded.Node()
 	if self == nil || d.suspended.Load() || d.reverted.Load() || d.outdated.Load() != nil {

@@ -102,7 +102,7 @@ func (m *candidate) connectWith(cert *tls.Certificate) (*rpc.Client, error) {
 	})
 }
 
-// serveProbe makes a test call to the node to on behalf of the command "noded probe", using this node's
+// serveProbe serves the command "noded probe". It makes a test call to the given node with this node's
 // candidate certificate, and returns the outcome.
 func (d *Daemon) serveProbe(ctx context.Context, to *probe.Target) (any, error) {
 	m, err := d.awaitStart(ctx)
@@ -126,8 +126,8 @@ func (d *Daemon) serveProbe(ctx context.Context, to *probe.Target) (any, error) 
 	return probe.DescribeCall(*to, probe.Candidate, cert.Certificate[0], err), nil
 }
 
-// awaitStart is like running, but waits up to ten seconds for a candidate that is still starting, as
-// after a promotion or an unlock.
+// awaitStart returns the running candidate, as Daemon.running does. It waits up to ten seconds for a
+// candidate that is still starting, as after a promotion or an unlock.
 func (d *Daemon) awaitStart(ctx context.Context) (*candidate, error) {
 	ctx, cancel := slack.WithTimeout(ctx, 10*time.Second)
 	defer cancel()

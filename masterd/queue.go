@@ -226,9 +226,11 @@ func (d *Daemon) Archive(ctx context.Context, ids []int64, actor, request string
 }
 
 // rootDrain records in memory that the job queue was drained by root on the master, rather than through
-// the remote API. Only such a drain also blocks root's own revocations. The replicated state stores
-// this fact only from the feature level state.LevelVerbatim on. Below that level, the next master does
-// not know who drained the queue, and accepts root's revocations.
+// the remote API. After a drain through the remote API, root can still submit revocations. A drain by
+// root blocks these, too.
+//
+// From the feature level state.LevelVerbatim on, the replicated state stores whether root drained the
+// queue. Below that level, the next master does not know, and accepts root's revocations.
 type rootDrain struct {
 	mu     sync.Mutex
 	during *leader.Leader // the Leader under which root drained the queue; nil if root has not
@@ -269,8 +271,8 @@ func (r *rootDrain) isSet(during *leader.Leader) bool {
 func (m *candidate) checkQueue(bodies []json.RawMessage, actor string) error {
 	s := m.node.State()
 	if state.IsSyncDemotion(actor, state.ParseRequests(bodies)) {
-		// Always accept a demotion that is copied from Ganeti: whoever demoted the node there cannot
-		// undrain this queue.
+		// Accept a demotion that is copied from Ganeti even if Rolekey's queue is drained. The user who
+		// demoted the node in Ganeti cannot undrain this queue.
 		return nil
 	}
 	revokes := state.IsRootRevocation(actor, bodies)

@@ -41,8 +41,8 @@ func (m *candidate) forLogins() (*state.State, error) {
 }
 
 // forCertificate returns a function that supplies the state from which the remote API's TLS certificate
-// is made. That state may be outdated, because even a candidate that is cut off needs TLS to tell its
-// callers so.
+// is made. An outdated state is accepted here: a candidate that has lost contact with the cluster still
+// needs TLS to report that problem to its callers.
 func (m *candidate) forCertificate() func() (*state.State, error) {
 	replayed := sync.OnceValue(m.replayed)
 	return func() (*state.State, error) {

@@ -112,9 +112,10 @@ func (d *Daemon) planFromOwnCopy(ctx context.Context, r *rpc.ReviveRequest) (rpc
 }
 
 // needsRecovery returns nil if a recovery may run on this node. It returns an error if the voters have
-// a leader, or if the recovery would erase a better copy of the state. Other candidates' claims about
-// their copies are considered only if this node's disk was restored to an older state, so that a
-// hostile candidate cannot keep an intact one from recovering.
+// a leader, or if the recovery would erase a better copy of the state.
+//
+// A hostile candidate could block the recovery by claiming to have a better copy. So the other
+// candidates' copies are considered only if this node's disk was restored to an older state.
 func (d *Daemon) needsRecovery(ctx context.Context) error {
 	if d.isReverted() {
 		return d.refuseOutdatedRecovery(ctx)
@@ -139,8 +140,9 @@ func (d *Daemon) needsRecovery(ctx context.Context) error {
 	return cluster.Errorf(cluster.CodeConflict, "the voters have a leader, %s: this cluster needs no recovery", name)
 }
 
-// refuseLostLog returns an error if raft.db was deleted or replaced while this candidate had it open. A
-// recovery would close the file, and continue from the last snapshot instead of the state in its plan.
+// refuseLostLog refuses a recovery of the cluster if raft.db was deleted or replaced while this
+// candidate had the file open. The recovery is planned from the open file, but closing that file would
+// lose the log. The cluster would then continue from the last snapshot instead of the planned state.
 func (m *candidate) refuseLostLog() error {
 	if info, err := os.Stat(m.d.cfg.Paths.RaftDB()); err == nil && os.SameFile(info, m.logFile) {
 		return nil
@@ -169,12 +171,12 @@ func (d *Daemon) suspend(ctx context.Context) (resume func(), err error) {
 // or stopping.
 const candidatePoll = 50 * time.Millisecond
 
-// stateReader returns a function that reads the state from disk. The caller must call end when it has
-// finished reading.
+// stateReader returns a function that reads the state from disk. After reading, the caller must call
+// the second returned function.
 //
-// A running candidate is not stopped for this. After a restart it would not know which log entries are
-// committed, and without a majority no leader could tell it. The node would then show, and back up, an
-// older state than before.
+// A running candidate keeps running during the read. If it were restarted, it would forget which log
+// entries are committed, and a cluster without a majority has no leader to supply that information. The
+// node would then show, and back up, an older state than before.
 func (d *Daemon) stateReader(ctx context.Context) (read recovery.StateReader, end func(), err error) {
 	for {
 		if m := d.current(); m != nil {
@@ -211,10 +213,13 @@ func (m *candidate) readState(*seal.Keyring) (*state.State, consensus.Position, 
 	return nil, consensus.Position{}, failed
 }
 
-// mapForStaleNoded returns masterd's copy of the newest map and beacon if v shows that noded's map is stale, and
-// nil otherwise. masterd got both from noded earlier; they are signed and dated, so noded can verify
-// them. A noded that has just restarted may be stale, and if this node is the only candidate, it has
-// nobody else to ask.
+// mapForStaleNoded returns masterd's copy of the newest map and beacon if v shows that noded's map is
+// stale. It returns nil if noded's map is fresh, if v does not match the node that masterd knows, or if
+// masterd has no map.
+//
+// noded's map may be stale just after a restart of noded. If this node is the only candidate, noded has
+// nobody but masterd to ask. masterd got the map and the beacon from noded earlier. Both are signed and
+// dated, so noded can verify them.
 func (d *Daemon) mapForStaleNoded(v *rpc.LocalViewReply) *rpc.MapPull {
 	self := d.noded.Node()
 	if v.Fresh || !self.Same(v) {

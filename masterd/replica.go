@@ -16,17 +16,20 @@ import (
 )
 
 // A candidate answers queries from its own copy of the replicated state. That copy may be outdated:
-// after a restart it is only the newest snapshot, and on a node that is cut off it stops changing. So
-// all readers go through candidate.known, which refuses a state that may be older than a map that this
-// node has shown, signed or verified. Only root, on the local socket, can read such an unconfirmed
-// state, and the reply is marked as unconfirmed.
+// after a restart it is only the newest snapshot, and on a node that is cut off it stops changing.
+//
+// So all readers go through candidate.known. That method requires the state to be at least as new as
+// every map that this node has shown, signed or verified. A state that may be older is called
+// unconfirmed. Only root, on the local socket, can read such a state, and the reply is marked as
+// unconfirmed.
 const (
 	// contactTimeout is how long a candidate may go without contact with a master before it assumes that it is
 	// cut off. A shorter gap may just be due to an election or a restart.
 	contactTimeout = 5 * time.Second
 
-	// lagLimit is how long a reader waits for the local state to catch up with a map that arrived
-	// before the raft entry that produced it. That normally takes milliseconds.
+	// lagLimit is how long a reader waits for the local state to catch up with the newest map. A map
+	// can reach this node before the corresponding raft entry does. The entry normally follows within
+	// milliseconds.
 	lagLimit = 2 * time.Second
 )
 
@@ -34,8 +37,8 @@ const (
 type memory struct {
 	began time.Time
 	mu    sync.Mutex
-	ahead cluster.Version // the newest map that arrived before the state that produced it
-	until time.Time       // when readers stop waiting for the state to catch up with that map
+	ahead cluster.Version // the newest map that reached this node before its raft entry
+	until time.Time       // when readers stop waiting for the state to catch up with the newest map
 	ended <-chan struct{} // closed when this node is no longer a candidate
 }
 
@@ -77,15 +80,15 @@ func (m *candidate) newestMap() cluster.Version {
 	return at
 }
 
-// following waits up to lagLimit for the local state to reach the map version at, and returns the state
-// whether or not it has.
+// following waits up to lagLimit for the local state to reach the given map version. It returns the
+// state even after a timeout.
 func (m *candidate) following(at cluster.Version) *state.State {
 	return follow(m.node, at, m.lag(at), m.memory.ended)
 }
 
-// follow waits until node's state has reached the map version at, and returns the state. It gives up
-// and returns an older state after the duration lag, or when ended is closed, since no update will
-// arrive after that.
+// follow waits until the node's state has reached the given map version, and returns the state. It
+// gives up and returns an older state when the given duration has passed. It also gives up when the
+// channel is closed, which means that no more updates will arrive.
 func follow(node interface {
 	Watch() <-chan struct{}
 	State() *state.State
@@ -111,8 +114,8 @@ func follow(node interface {
 	}
 }
 
-// lag returns how much longer a reader may wait for the state to reach the map version at. All readers
-// share one deadline per version, so on a node that is cut off only the first readers wait.
+// lag returns how much longer a reader may wait for the state to reach the given map version. All
+// readers share one deadline per version, so on a node that is cut off only the first readers wait.
 func (m *candidate) lag(at cluster.Version) time.Duration {
 	m.memory.mu.Lock()
 	defer m.memory.mu.Unlock()
@@ -123,8 +126,8 @@ func (m *candidate) lag(at cluster.Version) time.Duration {
 	return time.Until(m.memory.until)
 }
 
-// behind returns an error if the state s is empty, or older than the map version at. Such a state must
-// not be shown to any caller.
+// behind returns an error if the state s is empty, or older than the given map version. Such a state
+// must not be shown to any caller.
 func (m *candidate) behind(s *state.State, at cluster.Version) error {
 	switch {
 	case s == nil || !s.Founded():
@@ -136,9 +139,9 @@ func (m *candidate) behind(s *state.State, at cluster.Version) error {
 	return nil
 }
 
-// unsure returns the error for a state that may be outdated, with why as the reason. The code is
-// CodeUnavailable if a retry may soon succeed, and CodeNoQuorum if this node has lost contact with the
-// master.
+// unsure returns the error for a state that may be outdated, with the given reason in its message. The
+// code is CodeUnavailable if a retry may soon succeed, and CodeNoQuorum if this node has lost contact
+// with the master.
 func (m *candidate) unsure(why string) error {
 	if m.isMasterExpected() {
 		return m.explainVacancy(cluster.Errorf(cluster.CodeUnavailable, "this candidate is catching up with the cluster: %s", why).

@@ -83,10 +83,12 @@ func (d *Daemon) listOtherCandidates(self *standing.Node) []candmap.Candidate {
 	})
 }
 
-// checkReverted detects a disk that was restored to an older state. signed is the newest map version
-// that this node has signed according to its disk. If the node holds a newer map that bears its own
-// signature, checkReverted returns an error and sets Daemon.reverted. That flag outlasts the map: the
-// node does not serve again until it has been demoted, or has recovered the cluster.
+// checkReverted detects a disk that was restored to an older state. The argument is the newest map
+// version that this node has signed according to its disk. If the node holds a newer map with this
+// node's signature, checkReverted returns an error and sets Daemon.reverted.
+//
+// That flag stays set when further maps arrive. The node does not serve again until it has been
+// demoted, or has recovered the cluster.
 func (m *candidate) checkReverted(signed cluster.Version) error {
 	held := m.keeper.View().Map
 	if !held.At().Newer(signed) {

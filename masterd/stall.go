@@ -23,9 +23,9 @@ import (
 // commit. That master is left in place: no other voter could commit either, and its beacons keep the
 // nodes' maps fresh. Nothing in this file changes a role.
 const (
-	// stallLimit is how long changes may be blocked, on top of the time for this node's own disk
-	// writes, before that is examined as a stall. It exceeds raft's longest back-off before it resends
-	// the log to a voter that has come back.
+	// stallLimit is how long changes may be blocked before this node checks whether the cluster is
+	// stalled. The time for this node's own disk writes is added. When a voter comes back, raft resends
+	// the log only after a back-off, so stallLimit exceeds the longest such back-off.
 	stallLimit = 15 * time.Second
 
 	// stallRefresh is the interval at which the voters are queried while changes stay blocked.
@@ -38,7 +38,7 @@ const (
 type obstacle struct {
 	isVacant      bool            // there is no master
 	hasDiskFault  bool            // this follower cannot write its log, so it cannot see the cluster's progress
-	unsignedAfter cluster.Version // the committed map after this version lacks signatures
+	unsignedAfter cluster.Version // the map that follows this version is committed, but lacks signatures
 	uncommitted   uint64          // the index of an entry that is not committed
 }
 

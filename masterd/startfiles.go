@@ -78,8 +78,8 @@ func (d *Daemon) rewriteStartFiles(ctx context.Context, _ *struct{}) (any, error
 	})
 	m.resealing.Unlock()
 
-	// Rewriting the keyring adds a new data key. m.lock completes the switch to that key, and writes
-	// the encrypted copies of the key that unlocks the keyring.
+	// Rewriting the keyring adds a new data key, and m.lock completes the switch to that key. m.lock
+	// also writes the encrypted copies of the lock key, which unlocks the keyring.
 	_, err = m.lock(ctx)
 	return struct{}{}, errors.Join(append(errs, err)...)
 }
@@ -185,8 +185,8 @@ func (m *candidate) compareKeyring() error {
 	return startfiles.RequireEqual(bytes.Contains(text, []byte(m.ring.Keys()[0].ID.String())), err)
 }
 
-// rewriteKeyring writes the keyring file again from memory. It also adds a new data key, because
-// somebody else may have obtained the lost file.
+// rewriteKeyring restores a missing or damaged keyring file from memory. It also adds a new data key,
+// because somebody else may have obtained the original file.
 func (m *candidate) rewriteKeyring() error {
 	if m.d.vault.Keyring() != m.ring {
 		return errNotCandidate

@@ -49,7 +49,8 @@ func (d *Daemon) locked() bool {
 }
 
 // starting reports whether masterd is not serving yet: either this node is a candidate that is not
-// running, or noded has not yet told masterd about the node. Its keys may still turn out to be locked.
+// running, or noded has not yet told masterd about the node. In this phase, the candidate's keys may
+// still turn out to be locked.
 func (d *Daemon) starting() bool {
 	_, err := d.running()
 	return cluster.CodeOf(err) == cluster.CodeUnavailable

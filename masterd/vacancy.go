@@ -47,9 +47,12 @@ func (m *candidate) watchVacancy(ctx context.Context) error {
 	}
 }
 
-// explainVacancy adds details and advice to e, an error that may be due to the lack of a master, and
-// keeps its code. If the cluster is stalled, waiting for an election would not help, so it returns the
-// stall's error instead, unless e only says that another node is the master.
+// explainVacancy adds details and advice to e, an error that may be due to the lack of a master. The
+// error code stays the same.
+//
+// If the cluster is stalled, waiting for an election would not help, so e is replaced by an error that
+// describes the stall. A CodeNotMaster error is never replaced, since it only says that another node is
+// the master.
 func (m *candidate) explainVacancy(e *cluster.Error) error {
 	if report := m.findStall(); report != nil && e.Code != cluster.CodeNotMaster {
 		return report.RefuseAnybody()
@@ -214,8 +217,9 @@ func (m *candidate) listVoterRepairs(voters []voterReport) (steps []string) {
 func (m *candidate) adviseRepair(ctx context.Context, voters []voterReport) string {
 	steps := m.listVoterRepairs(voters)
 
-	// A voter may report that it withholds its vote in favour of the last master. That report may be
-	// outdated or false, so act on it only if failover-by=master is in force and that master answers.
+	// A voter may report that it refuses to elect anybody but the last master. That report may be
+	// outdated or false. So act on the report only if the setting failover-by=master is in force and
+	// the last master answers.
 	master := slices.IndexFunc(voters, func(v voterReport) bool { return v.isMaster && v.canVote })
 	isAwaited := slices.ContainsFunc(voters, func(v voterReport) bool { return v.refusal == votes.MasterStays })
 	if master >= 0 && isAwaited && m.keeper.View().Map.FailoverBy == cluster.FailoverByMaster {
