@@ -85,8 +85,9 @@ func (c *Command) authInfo() authInfo {
 	return c.info
 }
 
-// Tells reports whether sshd exposes which key authenticated each session, as of the last check by
-// Expose. If that check found that it does not, problem gives the reason.
+// Tells reports whether sshd's ExposeAuthInfo setting was on at the last check by Expose. With that
+// setting, sshd tells each session which key authenticated the login. If the check found the setting
+// off, the returned error gives the reason.
 func (c *Command) Tells() (tells bool, problem error) {
 	info := c.authInfo()
 	return info.answer != 0 && info.problem == nil, info.problem
@@ -95,8 +96,10 @@ func (c *Command) Tells() (tells bool, problem error) {
 func (c *Command) noteAuthInfo() string { return filepath.Join(c.cfg.Paths.NodeDir(), noteAuthInfo) }
 
 // applyAuthInfo writes the ExposeAuthInfo drop-in if possible. It reloads sshd after writing, and also
-// when the setting has been turned on in another way, such as by the administrator. problem explains
-// why the setting is still off in sshd's configuration; err is a failure of the attempt itself.
+// when the setting has been turned on in another way, such as by the administrator.
+//
+// The first returned error explains why the setting is still off in sshd's configuration. The second is
+// a failure of the attempt itself.
 func (c *Command) applyAuthInfo(ctx context.Context, set *sshd.Settings) (problem, err error) {
 	wrote, err := c.writeAuthInfo(set)
 	if err == nil {
@@ -118,9 +121,11 @@ func (c *Command) applyAuthInfo(ctx context.Context, set *sshd.Settings) (proble
 	return nil, atomicfile.Remove(c.noteAuthInfo())
 }
 
-// writeAuthInfo writes the ExposeAuthInfo drop-in, unless it is up to date, or its directory is missing
-// and not included by sshd_config. It returns errNoAuthInfo if sshd does not support the setting,
-// because such an sshd would refuse to start with the drop-in.
+// writeAuthInfo writes the ExposeAuthInfo drop-in if that file is missing or outdated. A missing
+// directory is created only if sshd_config would include the drop-in; otherwise nothing is written.
+//
+// If sshd does not support ExposeAuthInfo, writeAuthInfo returns errNoAuthInfo, because such an sshd
+// would refuse to start with the drop-in.
 func (c *Command) writeAuthInfo(set *sshd.Settings) (wrote bool, err error) {
 	path := c.cfg.Paths.SSHDAuthInfo()
 	text, err := sshkeys.AuthInfoDropIn(set.Account.Name)

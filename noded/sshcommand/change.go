@@ -14,8 +14,10 @@ import (
 var errForeignCommand = errors.New("sshd_config has an AuthorizedKeysCommand of its own")
 
 // install writes the AuthorizedKeysCommand drop-in and reloads sshd. It fails if the administrator has
-// configured another command. After a failure it removes the drop-in, and reloads sshd only if sshd may
-// have loaded this drop-in or an earlier one.
+// configured another command.
+//
+// After a failure, install removes the drop-in again. If sshd may already have loaded any version of
+// the drop-in, install also reloads sshd after the removal.
 func (c *Command) install(ctx context.Context, set *sshd.Settings) error {
 	known := c.leftover()
 	err := c.writeDropIn(ctx, set)
@@ -79,8 +81,8 @@ func (c *Command) writeDropIn(ctx context.Context, set *sshd.Settings) error {
 	return c.checkIncluded(ctx, set, path)
 }
 
-// checkIncluded queries sshd's configuration again for each kind of login. It returns an error if any
-// of them does not get its AuthorizedKeysCommand from the drop-in at path.
+// checkIncluded checks that the drop-in at path takes effect. It queries sshd's configuration again,
+// and returns an error unless every kind of login gets the drop-in's AuthorizedKeysCommand.
 func (c *Command) checkIncluded(ctx context.Context, set *sshd.Settings, path string) error {
 	kc := c.keyCommand(set)
 	line, err := kc.Line()
@@ -112,8 +114,8 @@ func (c *Command) checkForeign(ctx context.Context, set *sshd.Settings) error {
 	asked := map[sshkeys.Login]bool{}
 	for _, q := range c.cfg.SSHD.Questions() {
 		found := q.Answer.Source.Command
-		// noded's drop-in may mask the administrator's command, so also query sshd about a login to
-		// which the drop-in does not apply.
+		// noded's drop-in may mask an AuthorizedKeysCommand that the administrator has configured. To
+		// find such a command, also query sshd about a login to which the drop-in does not apply.
 		if l := q.Login.Besides(); (found == "" || found == own) && !asked[l] {
 			asked[l] = true
 			other, err := c.cfg.SSHD.Program(ctx).Ask(ctx, l)
@@ -159,7 +161,8 @@ func (c *Command) Withdraw(ctx context.Context) error {
 	return c.unmark()
 }
 
-// reloadOwn looks up the pid file in sshd's configuration, and reloads the sshd that it identifies.
+// reloadOwn reloads this node's sshd. To find the process, it looks up the path of the pid file in
+// sshd's configuration.
 func (c *Command) reloadOwn(ctx context.Context) error {
 	account, err := c.cfg.SSHD.Account()
 	if err != nil {

@@ -54,8 +54,8 @@ type Command struct {
 	installed bool          // this noded process has written the drop-in and reloaded sshd
 	asks      bool          // sshd is considered to ask noded for keys
 	proven    bool          // a test login by this process has confirmed that sshd asks noded
-	round     int           // incremented to invalidate the results of earlier trials
-	trial     *trial        // the trial that is running or whose result awaits Follow; nil if none
+	round     int           // incremented to invalidate the results of earlier tests of sshd
+	trial     *trial        // the current test of sshd, until Follow takes its result; may be nil
 	problem   error         // why the cluster's ssh_authorize setting is not in effect
 	retry     time.Time     // earliest time of the next attempt; zero for the first attempt
 	pause     time.Duration // length of the last back-off delay

@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// changeTime is the timeout for one change of sshd's drop-ins, and for one trial.
+	// changeTime is the timeout for one change of sshd's drop-ins, and for one test of whether sshd
+	// asks noded for keys.
 	changeTime = 10 * time.Second
 
 	// switchWait is how long a switch to AuthorizedKeysCommand may delay the acknowledgement of a map.
@@ -35,9 +36,12 @@ var errUnderWay error = fault.Fault{Code: fault.SSHDTrial, Text: textform.NodeSS
 
 // Follow applies the roster's ssh_authorize setting: it makes sshd ask noded for keys, or stop asking.
 //
-// The caller must first write authorized_keys according to the latest result of Replaces. If Follow
-// returns true, that result has changed, and the caller must write the file again. A slow switch
-// continues in the background, and a later call completes it; see Watch.
+// The caller must first write authorized_keys, with or without the cluster's keys as [Command.Replaces]
+// directs. If Follow returns true, the answer of Replaces has changed, and the caller must write the
+// file again.
+//
+// If reconfiguring sshd is slow, the work continues in the background, and a later call of Follow
+// completes it; see Watch.
 func (c *Command) Follow(ctx context.Context, v *candmap.View, node cluster.NodeID) (changed bool) {
 	want := c.wanted(v)
 	c.mu.Lock()
@@ -155,8 +159,8 @@ func (c *Command) noteUnderWay() {
 	}
 }
 
-// conclude acts on the result of a finished trial. If sshd asked noded for keys before the trial, it is
-// assumed to keep doing so unless the trial conclusively failed.
+// conclude acts on the result of t, a finished test of whether sshd asks noded for keys. If the test
+// was inconclusive, noded assumes that sshd behaves as it did before the test.
 func (c *Command) conclude(ctx context.Context, t *trial) {
 	switch {
 	case t.err == nil:

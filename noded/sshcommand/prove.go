@@ -72,10 +72,11 @@ func (c *Command) Tried(key []byte) bool {
 	return true
 }
 
-// prove tests whether sshd asks noded for keys; a nil error means that it does. The test is a login
-// that fails, so it first connects from a loopback address, to keep this node's address from being
-// blocked. It falls back to this node's address, for an sshd that admits root only from certain
-// addresses.
+// prove tests whether sshd asks noded for keys, and returns a nil error if so.
+//
+// The test is a login that fails, and sshd may block the source address of failed logins. So prove
+// first connects from a loopback address. If that attempt does not succeed, prove connects from this
+// node's address, because sshd may admit root only from certain addresses.
 func (c *Command) prove(ctx context.Context, set *sshd.Settings, at netip.AddrPort) (conclusive bool, err error) {
 	if from := loopback.PickAddress(at.Addr()); from.IsValid() {
 		first, cancel := slack.WithTimeout(ctx, changeTime/2)
@@ -87,10 +88,12 @@ func (c *Command) prove(ctx context.Context, set *sshd.Settings, at netip.AddrPo
 	return c.proveFrom(ctx, set, at, c.cfg.From)
 }
 
-// proveFrom makes up to proveTries test logins from the address from, each with a throwaway key, and
-// returns a nil error once sshd asks noded about a key. sshd may need a moment to reload, so it proves
-// nothing if sshd refuses one key without asking. conclusive is true after a success, after
-// proveRefusals such refusals, and if sshd accepts no usable key type.
+// proveFrom makes up to proveTries test logins from the given source address, each with a throwaway
+// key. It returns a nil error as soon as sshd asks noded about one of the keys.
+//
+// sshd may need a moment to reload, so a single refusal proves nothing. The outcome is conclusive in
+// three cases: sshd has asked noded, sshd has refused proveRefusals keys without asking, or sshd
+// accepts no usable key type.
 func (c *Command) proveFrom(ctx context.Context, set *sshd.Settings, at netip.AddrPort, from netip.Addr) (conclusive bool, err error) {
 	kind, ok := set.AcceptedKeySpec()
 	if !ok {

@@ -14,18 +14,18 @@ import (
 	"rolekey/noded/sshd"
 )
 
-// Reload makes the listening sshd that pidFile identifies read its configuration again. If pidFile
-// identifies none and all is true, it reloads every listening sshd of the machine. An sshd that starts
-// later reads the current configuration anyway.
+// Reload makes the listening sshd read its configuration again. It finds the process through pidFile.
+// If pidFile identifies no process and the argument all is true, every listening sshd of the machine is
+// reloaded. An sshd that starts later reads the current configuration anyway.
 //
 // An sshd that inherited its socket from another process, such as systemd (ssh.socket), is terminated
-// instead. On a reload it would open the port itself, and fail because the port is in use. The other
-// process keeps listening and starts a new sshd at the next connection. Existing sessions have their
-// own processes and continue. A login that is just beginning can fail, because systemd removes
-// /run/sshd when the service stops.
+// instead. On a reload such an sshd would open the port itself, and fail because the port is in use.
+// The other process keeps listening and starts a new sshd at the next connection. Existing sessions
+// have their own processes and continue. A login that is just beginning can fail, because systemd
+// removes /run/sshd when the service stops.
 //
 // Reload waits a few seconds at most until a reloaded sshd listens again and sshd.Listeners finds it.
-// Until then sshd refuses connections, and a second Reload would miss it.
+// Until then sshd refuses connections, and a second Reload would miss the process.
 func Reload(pidFile string, all bool) error {
 	all = all && len(sshd.Listeners(pidFile, false)) == 0
 	for _, pid := range sshd.Listeners(pidFile, all) {
@@ -53,9 +53,10 @@ const (
 	reloadPause = 2 * time.Millisecond // polling interval while waiting for the reload
 )
 
-// awaitReloaded waits, for at most reloadTime, until the sshd process pid has finished reloading: it
-// listens on new sockets, none of which is in before, and sshd.Listeners finds it again. By then sshd
-// is ready to handle further signals.
+// awaitReloaded waits, for at most reloadTime, until the sshd process pid has finished reloading. The
+// last argument lists sshd's listening sockets from before the reload. The reload is finished when sshd
+// listens only on new sockets, and sshd.Listeners finds the process again. By then sshd is ready to
+// handle further signals.
 func awaitReloaded(pid int, pidFile string, all bool, before []string) {
 	ctx, cancel := slack.WithTimeout(context.Background(), reloadTime)
 	defer cancel()
@@ -100,8 +101,8 @@ const (
 	terminationWindow = 12 * time.Second
 )
 
-// recordTermination records the current time in c.ends if the coming reload will terminate a socket-activated
-// sshd. postponeReload uses these times to limit the rate of restarts.
+// recordTermination records the current time in c.terminations if the coming reload will terminate a
+// socket-activated sshd. postponeReload uses these times to limit the rate of restarts.
 func (c *Command) recordTermination(pidFile string) {
 	if slices.ContainsFunc(sshd.Listeners(pidFile, c.ownMachine()), borrowsSocket) {
 		c.terminations = append(c.terminations[max(0, len(c.terminations)-maxTerminations+1):], time.Now())
@@ -121,8 +122,9 @@ func (c *Command) postponeReload() bool {
 	return true
 }
 
-// endPostponement stops reporting a postponed reload as pending work, if the reload was scheduled no
-// later than due. Watch calls it after the callback that triggers the reload.
+// endPostponement stops reporting a postponed reload of sshd as pending work. Watch calls it after
+// triggering the reload that was due at the given time. A reload that has been postponed beyond that
+// time stays pending.
 func (c *Command) endPostponement(due time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

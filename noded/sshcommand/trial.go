@@ -13,7 +13,7 @@ import (
 	"rolekey/noded/sshd"
 )
 
-// target is the sshd that a trial tests.
+// target holds the inputs for a test of whether sshd asks noded for keys.
 type target struct {
 	set    *sshd.Settings
 	at     netip.AddrPort
