@@ -28,9 +28,9 @@ func Authorized(m *candmap.Map) []sshkeys.Authorized {
 	return list
 }
 
-// People returns the administrators whom m allows to log in to every node at the time now. Each entry's
-// Until is the expiry of the access, or zero if it does not expire. Administrators who are limited to a
-// scope of nodes are left out; ListPeopleOn includes them.
+// People returns the administrators whom m allows to log in to every node at the given time. In each
+// entry, the field Until is the expiry of the access; zero means never. Administrators who are limited
+// to certain nodes are left out; ListPeopleOn includes them.
 func People(m *candmap.Map, now time.Time) []sshkeys.Person { return SelectUnexpired(m.People, now) }
 
 // ListPeopleOn returns the administrators whom m allows to log in to node at the time now.

@@ -14,9 +14,10 @@ import (
 	"rolekey/sshkeys"
 )
 
-// Account returns the account whose SSH files the cluster manages. That is the user set in noded.toml,
-// if that user exists, or else the account for which keys were last written. The default is the user
-// that noded runs as, normally root.
+// Account returns the account whose SSH files the cluster manages. If noded.toml sets a user that
+// exists, Account returns that user. Otherwise it returns the account for which keys were last written.
+// On a machine with no such setting and no earlier keys, it returns the user that noded runs as,
+// normally root.
 func (s *Server) Account() (sshkeys.Account, error) {
 	a, _, err := s.chooseAccount()
 	return a, err
@@ -31,15 +32,16 @@ func (s *Server) ListAccountFaults() fault.List {
 	return nil
 }
 
-// chooseAccount implements Account. If the account that noded.toml selects is missing or not used, why
-// is a message for the administrator that gives the reason and the fix.
+// chooseAccount implements Account. The returned string is normally empty. If the account that
+// noded.toml selects is missing or not used, the string tells the administrator the reason and the fix.
 func (s *Server) chooseAccount() (a sshkeys.Account, why string, err error) {
 	name := s.cfg.Overrides.User
 	kept := sshkeys.Account(s.recallRecord().Account)
 	u, err := lookUpUser(name)
 	_, isUnknown := errors.AsType[user.UnknownUserError](err)
 	if onlySSHDKnows := isUnknown && s.cfg.Paths.Root != "" && cmp.Or(kept.Name, name) == name; onlySSHDKnows {
-		// In a development cluster, the account may exist only for sshd. Give it this process's IDs.
+		// In a development cluster, sshd may know an account that noded cannot look up. Use this
+		// process's user and group IDs for that account.
 		u, err = &user.User{Username: name, Uid: strconv.Itoa(os.Geteuid()), Gid: strconv.Itoa(os.Getegid())}, nil
 	}
 

@@ -17,10 +17,13 @@ import (
 // key file.
 const maxAccounts = 8
 
-// FindOtherAccount returns the name of an account, other than the managed one, to which the keys in the
-// file at path also give access. That is so if sshd reads the file for the account and lets it log in,
-// and the account may read the file. It checks a sample of the local accounts, and returns "" if it
-// finds none. setting is the location of AuthorizedKeysFile in sshd's configuration, if known.
+// FindOtherAccount checks whether the key file at path also gives access to an account that Rolekey
+// does not manage. Such an account meets three conditions: sshd uses the file for the account, sshd
+// lets the account log in, and the account may read the file.
+//
+// Only a sample of the local accounts is checked. The first result is the name of such an account, or
+// "" if none is found. The second is the location of AuthorizedKeysFile in sshd's configuration, if
+// known.
 func (s *Server) FindOtherAccount(ctx context.Context, set *Settings, path string) (name, setting string, err error) {
 	for _, a := range sampleAccounts(set.Account, func(a sshkeys.Account) bool { return mayRead(a, path) }) {
 		for _, q := range s.Questions() {
@@ -66,9 +69,12 @@ func (s *Server) askAboutAccount(ctx context.Context, l sshkeys.Login, groups []
 	return c, err
 }
 
-// sampleAccounts returns a sample of the local accounts for which fits is true, leaving out root and
-// own: up to maxAccounts with a login shell, followed by one without. An account without a shell can
-// still forward ports, and it also represents the accounts of a directory service.
+// sampleAccounts returns a sample of the local accounts that pass the given filter. It leaves out root
+// and the account in its first argument.
+//
+// The sample has up to maxAccounts accounts with a login shell, followed by one without. The account
+// without a shell is included because it can still forward ports. It also stands in for the accounts of
+// a directory service, which /etc/passwd does not list.
 func sampleAccounts(own sshkeys.Account, fits func(sshkeys.Account) bool) []sshkeys.Account {
 	var shells, others []sshkeys.Account
 	for _, a := range listLocalAccounts() {

@@ -29,7 +29,7 @@ type Endpoint struct {
 
 	command      string // sshd's command line
 	isIdle       bool   // systemd holds this socket for the standard sshd service, which is not running
-	isIncomplete bool   // command lacks an option's value that the systemd unit takes from a variable
+	isIncomplete bool   // the command line lacks an option's value, which systemd takes from a variable
 }
 
 // listing caches the result of ListEndpoints in a context that ShareEndpoints has returned.
@@ -132,9 +132,10 @@ func describeSocket(unit systemd.SSHSocket, address string) Endpoint {
 	return e
 }
 
-// IsTwinOf reports whether a test login at o also covers e. Both must have the same sshd command line.
-// In addition, either e is IPv6 and o is IPv4 on the same port, or e is a vsock and o a unix socket;
-// sshd sees no client address on either of these two socket types.
+// IsTwinOf reports whether a test login at the endpoint o makes a test at e unnecessary. Both endpoints
+// must have the same sshd command line, and one of these cases must apply:
+//   - e is IPv6 and o is IPv4, on the same port.
+//   - e is a vsock and o is a unix socket. On both types, sshd sees no client address.
 func (e Endpoint) IsTwinOf(o Endpoint) bool {
 	samePort := e.Address.Addr().Is6() && o.Address.Addr().Is4() && e.Address.Port() == o.Address.Port()
 	bothLocal := strings.HasPrefix(e.Name, "vsock:") && o.Path != ""

@@ -93,8 +93,9 @@ func (s *Server) checkPeerLogin(ctx context.Context, set *Settings, l *Logins, p
 	return v, nil
 }
 
-// sortByFamily returns the source addresses in from, sorted so that those of the same IP family as ends[0]
-// come first. Other nodes connect to ends[0], so their ssh uses a source address of that family.
+// sortByFamily returns the given source addresses, sorted so that those of the same IP family as
+// ends[0] come first. ends[0] is the address to which other nodes connect, so their ssh uses a source
+// address of that family.
 func sortByFamily(from []netip.Addr, ends []netip.AddrPort) []netip.Addr {
 	return slices.SortedStableFunc(slices.Values(from), func(a, b netip.Addr) int {
 		other := func(a netip.Addr) int { return map[bool]int{true: 1}[len(ends) > 0 && a.Is4() != ends[0].Addr().Is4()] }

@@ -11,9 +11,10 @@ import (
 )
 
 // JudgeLogin returns the reasons why sshd would refuse a login with the given keys, or would read no
-// key file for it. from is the login's source, an address of this machine. The keys need only have
-// their type set; if there are none, the result has the reasons that apply to every key. The machine
-// need not be in a cluster.
+// key file for that login. The address argument is the login's source, an address of this machine.
+//
+// The keys need only have their type set. If the list of keys is empty, the result has the reasons that
+// apply to every key. The machine need not be in a cluster.
 func (s *Server) JudgeLogin(ctx context.Context, from netip.Addr, keys []cluster.SSHKey) ([]string, error) {
 	faults, err := s.ListLoginFaults(ctx, from, keys)
 	return faults.ListTexts(), err

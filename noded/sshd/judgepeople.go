@@ -15,8 +15,9 @@ func (s *Server) describeVisitor(a sshkeys.Account) sshkeys.Visitor {
 	return sshkeys.Visitor{Groups: groupsOf(a), Locked: s.locked(a)}
 }
 
-// JudgePeople returns each key of the given people that sshd would refuse from every address that its
-// owner may log in from.
+// JudgePeople returns the keys of the given people that sshd would refuse. A person may be allowed to
+// log in from several addresses. A key is returned only if sshd would refuse it from all of these
+// addresses.
 func (s *Server) JudgePeople(ctx context.Context, people []sshkeys.Person) (refused []rpc.RefusedKey, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -53,8 +54,9 @@ func (s *Server) KnowsOptions(o cluster.KeyOptions) bool {
 	return s.version == nil || s.version.ExplainUnknown(o) == ""
 }
 
-// judgePerson checks whether sshd would let who log in from sample addresses of the networks in from.
-// It returns nil if sshd accepts any of them, and otherwise the reasons why it refuses the first.
+// judgePerson checks whether sshd would let the visitor log in from the given networks, by trying
+// sample addresses. It returns nil if sshd accepts the login from any address. Otherwise it returns the
+// reasons why sshd refuses the first address.
 func (s *Server) judgePerson(ctx context.Context, who sshkeys.Visitor, from []netip.Prefix) (why []string, err error) {
 	set := s.found
 	ends := s.peers.listLocalAddrs(set.conf, s.cfg.Addresses)
@@ -94,9 +96,9 @@ func (s *Server) askAboutPerson(ctx context.Context, l sshkeys.Login) (sshkeys.C
 	return c, err
 }
 
-// proposeKeyType suggests a key type and size that sshd accepts, to replace the keys in present.
-// keyType is "" if there is none. bits is 0 if changing the type is enough, because its default size is
-// accepted.
+// proposeKeyType suggests a key type and size that sshd accepts, as a replacement for the given keys.
+// The returned type is "" if there is no suggestion. The returned size is 0 if changing the type is
+// enough, because sshd accepts the new type's default size.
 func proposeKeyType(c sshkeys.Config, present []cluster.SSHKey) (keyType string, bits int) {
 	spec, ok := c.AcceptedKeySpec()
 	if !ok {

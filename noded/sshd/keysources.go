@@ -23,9 +23,9 @@ type KeySources struct {
 	NoLogin     string   // why the sshd that noded manages refuses all keys; empty if it may accept some
 }
 
-// ListKeySources returns the key sources of every sshd of this machine, for logins from any address.
-// These can go beyond the files in set, which are for the candidates' logins, because Match blocks may
-// give people other sources. If it returns an error, the result may be incomplete.
+// ListKeySources returns the places in which any sshd of this machine looks for keys, for logins from
+// any address. The given settings list only the key files for the candidates' logins, and Match blocks
+// may configure other sources for people. After an error, the result may be incomplete.
 func (s *Server) ListKeySources(ctx context.Context, set *Settings) (KeySources, error) {
 	out := KeySources{Files: set.Reads()}
 	if !set.Told() {
@@ -50,10 +50,11 @@ func (s *Server) addOwnSources(ctx context.Context, set *Settings, out *KeySourc
 	return err
 }
 
-// ListKeyFilesOf returns the key files that any sshd of this machine reads for account a, which is a
-// member of groups. It may access the account's home directory, and so may block. sshd is queried only
-// once for accounts that its configuration treats alike. After an error the list may be incomplete, and
-// sshd's default files are added to it.
+// ListKeyFilesOf returns the key files that any sshd of this machine reads for the given account and
+// its groups. It may access the account's home directory, and so may block.
+//
+// If sshd's configuration treats several accounts alike, sshd is queried only once for all of them.
+// After an error the result may be incomplete, so sshd's default files are added.
 func (s *Server) ListKeyFilesOf(ctx context.Context, a sshkeys.Account, groups []string) (files []string, err error) {
 	for _, server := range append(s.others.list(), s) {
 		found, askErr := server.askForKeyFiles(ctx, a, groups)

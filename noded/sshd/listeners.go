@@ -14,8 +14,8 @@ import (
 )
 
 // Listeners returns the process IDs of listening sshd processes. If pidFile identifies a running sshd,
-// it returns only that one. Otherwise it returns every listening sshd of the machine if all is true,
-// and nil if not.
+// only that process is returned. Otherwise the boolean argument decides: with true, the result is every
+// listening sshd of the machine; with false, it is nil.
 func Listeners(pidFile string, all bool) []int {
 	if pid, ok := listener(pidFile); ok {
 		return []int{pid}
@@ -71,13 +71,13 @@ func (s *Server) runningOptions() []string {
 	return sshkeys.RunningOptions(s.socket.Command)
 }
 
-// recallListener returns the pid file and options of the last listening sshd that noded has seen, even
-// before its own restart. It returns nil if noded has never seen one.
+// recallListener returns the pid file and options of the last listening sshd that noded has seen. This
+// information survives a restart of noded. The result is nil if noded has never seen a listening sshd.
 func (s *Server) recallListener() *recordedProcess { return cmp.Or(s.seen, s.recallRecord().Listener) }
 
-// mayHaveUnknownOptions reports whether systemd may start a listening sshd with options that noded
-// cannot know. That is so until noded has seen such a process, because the unit may take options from
-// environment variables.
+// mayHaveUnknownOptions reports whether systemd may start a listening sshd with options that noded does
+// not know. sshd's systemd unit may take options from environment variables. So noded knows the options
+// only once it has seen a listening sshd process.
 func (s *Server) mayHaveUnknownOptions() bool {
 	return s.host != nil && !s.socket.Accepts && s.recallListener() == nil
 }

@@ -41,10 +41,11 @@ func (l *Logins) Reads() []string {
 	return list
 }
 
-// ListPossibleFiles returns the paths, other than Targets, that may contain Rolekey's block of keys
-// according to the configuration. They are the paths in Others, the files that match a glob pattern,
-// and files whose literal name is a pattern or has unexpanded % tokens. Releases up to 0.3 created
-// files with such names.
+// ListPossibleFiles returns the paths outside l.Targets that may contain Rolekey's block of keys:
+//   - the paths in l.Others;
+//   - the files that match a configured glob pattern;
+//   - configured paths with a glob pattern or unexpanded % tokens, taken literally. Releases up to 0.3
+//     created files with such names.
 func (l *Logins) ListPossibleFiles() []string {
 	var list []string
 	for _, f := range l.Others {
@@ -56,8 +57,9 @@ func (l *Logins) ListPossibleFiles() []string {
 	return list
 }
 
-// read adds to l the key files that sshd reads for account a under the configuration c. named is the
-// authorized_keys setting of noded.toml; if it is set, that file is put first.
+// read adds to l the key files that sshd reads for the given account under the configuration c. The
+// last argument is the authorized_keys setting of noded.toml. If that setting specifies a file, the
+// file is put first.
 func (l *Logins) read(c sshkeys.Config, a sshkeys.Account, v sshkeys.Version, named string) error {
 	all, err := c.AllAuthorizedKeys(a)
 	l.lax = len(c.AuthorizedKeysFile) > 0 && !c.StrictModes
@@ -97,8 +99,9 @@ func (l *Logins) read(c sshkeys.Config, a sshkeys.Account, v sshkeys.Version, na
 	return nil
 }
 
-// expandNamed expands the % tokens in named, the authorized_keys setting of noded.toml, as sshd does
-// for AuthorizedKeysFile. It returns "" if named is empty, is a glob pattern or has an unknown token.
+// expandNamed expands the % tokens in its last argument, the authorized_keys setting of noded.toml, as
+// sshd does for AuthorizedKeysFile. It returns "" if the setting is empty, is a glob pattern or has an
+// unknown token.
 func (l *Logins) expandNamed(c sshkeys.Config, a sshkeys.Account, named string) string {
 	if named == "" {
 		return ""
@@ -131,7 +134,8 @@ func (l *Logins) ignore(why string) {
 // The remaining files go to l.Others.
 func (l *Logins) place(a sshkeys.Account, r record) {
 	file := func(path string) sshkeys.File {
-		// The file may belong to another account. If so, Lax keeps a write from changing its owner.
+		// The file may belong to another account. If so, set the field Lax, so that a write leaves the
+		// file's owner unchanged.
 		mayBeForeign := path == l.unread && !isInHome(a, path)
 		return sshkeys.File{Path: path, Account: a, Lax: l.lax || mayBeForeign}
 	}

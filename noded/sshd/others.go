@@ -13,9 +13,11 @@ import (
 	"rolekey/sshkeys"
 )
 
-// otherServers holds this machine's additional sshd instances, whose configuration file or options
-// differ from those of the sshd that noded manages. noded finds out their settings by running the
-// managed sshd's program with their arguments. It never changes them.
+// otherServers holds the sshd instances that run on this machine in addition to the one that noded
+// manages. They have a different configuration file or different options.
+//
+// To find out the settings of such an instance, noded runs the managed sshd's program with the
+// instance's arguments. noded never reconfigures these instances.
 type otherServers struct {
 	mu     sync.Mutex
 	byArgs map[string]*Server
@@ -27,7 +29,7 @@ func (o *otherServers) list() []*Server {
 	return slices.Collect(maps.Values(o.byArgs))
 }
 
-// keepOnly removes the servers that are not in running.
+// keepOnly removes from o all servers except the given ones.
 func (o *otherServers) keepOnly(running []*Server) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -44,8 +46,8 @@ func (s *Server) findServer(e Endpoint) *Server {
 	s.mu.Unlock()
 
 	addsOption := slices.ContainsFunc(options, func(word string) bool { return !slices.Contains(own, word) })
-	// If sshd is not running, e's options come from its systemd unit and lack those set by variables. A
-	// subset of s's options is then a match.
+	// If the endpoint's sshd is not running, its options were read from the systemd unit, and options
+	// that come from variables are missing. In that case, a subset of s's options counts as a match.
 	hasOwnOptions := slices.Equal(options, own) || (e.isIdle && !addsOption)
 	if e.command == "" || (file == s.ConfigFile() && hasOwnOptions) {
 		return s

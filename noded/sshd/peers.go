@@ -44,8 +44,10 @@ func peersOf(v *candmap.View, self cluster.NodeID) (p peers) {
 	return p
 }
 
-// sourcesOf returns the addresses from which a candidate is expected to log in: each single address in
-// accepted, and each of the candidate's addresses (own) that lies in an accepted network.
+// sourcesOf returns the addresses from which a candidate is expected to log in. Its arguments are the
+// networks from which the candidate is accepted, and the candidate's own addresses. The result has each
+// network that consists of a single address, and each of the candidate's addresses that lies in one of
+// the networks.
 func sourcesOf(accepted []netip.Prefix, own []netip.Addr) (from []netip.Addr) {
 	for _, p := range accepted {
 		if p.IsSingleIP() {
@@ -61,8 +63,10 @@ func sourcesOf(accepted []netip.Prefix, own []netip.Addr) (from []netip.Addr) {
 }
 
 // listLocalAddrs returns the local addresses and ports at which sshd accepts connections for this node.
-// Connections from other nodes arrive at the first. If sshd does not listen on the port in the roster,
-// which may be a gateway's, sshd's own port is listed first.
+// Connections from other nodes arrive at the first entry.
+//
+// The SSH port in the roster may belong to a gateway. If sshd does not listen on that port, the first
+// entry has sshd's own port instead.
 func (p peers) listLocalAddrs(c sshkeys.Config, own []netip.Addr) []netip.AddrPort {
 	var ends []netip.AddrPort
 	add := func(e netip.AddrPort) {

@@ -111,8 +111,9 @@ func (s *Server) inferRecord() (r record) {
 }
 
 // inferAccount returns the name of the account that an earlier run of noded managed, or "". It first
-// looks for the account that matches dropIn, the content of the ExposeAuthInfo drop-in. Failing that,
-// it takes the account whose .ssh directory contains the last, and newest, of files.
+// looks for the account that matches dropIn, the content of the ExposeAuthInfo drop-in. If none
+// matches, it takes the account whose .ssh directory contains the newest key file. The argument files
+// lists the key files, newest last.
 func inferAccount(accounts []localAccount, dropIn []byte, files []string) string {
 	for _, a := range accounts {
 		if text, err := sshkeys.AuthInfoDropIn(a.Name); err == nil && bytes.Equal(text, dropIn) {
@@ -170,10 +171,14 @@ func writeRecord(path string, r record) error {
 	return atomicfile.Write(path, text, atomicfile.Durable(0o600))
 }
 
-// chooseFile picks the file for the cluster's keys from list, the files that sshd reads for a login. It
-// returns the first for which isFit is true. But while the recorded file exists and is fit, only a file
-// that was newly configured before it can replace it. If no file is fit, chooseFile still returns one,
-// so that the error from writing it explains the problem.
+// chooseFile picks the file for the cluster's keys among the given files, which sshd reads for a login.
+// Normally it returns the first file that passes isFit.
+//
+// The file that got the keys last time is preferred as long as it exists and passes isFit. Only a newly
+// configured file that comes earlier in the list can then take its place.
+//
+// If no file passes isFit, chooseFile still returns one, so that the error from writing that file
+// explains the problem.
 func (r record) chooseFile(list []string, isFit func(string) bool) string {
 	isRecorded := func(path string) bool { return slices.Contains(r.Files, path) && isPresent(path) }
 	canStay := slices.ContainsFunc(list, func(path string) bool { return isRecorded(path) && isFit(path) })

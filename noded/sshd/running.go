@@ -14,9 +14,12 @@ import (
 	"rolekey/sshkeys"
 )
 
-// SelectSuperseded returns the key files in paths in which the running sshd does not need the cluster's
-// keys. That requires that sshd has loaded the configuration that set describes, and that every login
-// that reads the file also reads one of set.Targets. If this cannot be established, it returns nil.
+// SelectSuperseded returns those of the given key files from which the cluster's keys can be removed,
+// because the running sshd finds the keys elsewhere.
+//
+// Two conditions must hold for such a file. sshd must have loaded the given settings. And whenever sshd
+// reads the file for a login, it must also read one of set.Targets, the files that get the cluster's
+// keys. If the conditions cannot be checked, the result is nil.
 func (s *Server) SelectSuperseded(ctx context.Context, set *Settings, paths []string) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -47,9 +50,10 @@ func (s *Server) SelectSuperseded(ctx context.Context, set *Settings, paths []st
 	return paths
 }
 
-// isInForce reports whether set describes sshd's current configuration, and every listening sshd has
-// started or reloaded since that configuration last changed. An sshd that starts later, such as one per
-// connection, reads the current configuration anyway.
+// isInForce reports whether sshd runs with the given settings. The settings must match sshd's current
+// configuration, and every listening sshd must have started or reloaded since that configuration last
+// changed. An sshd that starts later, such as one per connection, reads the current configuration
+// anyway.
 func (s *Server) isInForce(set *Settings) bool {
 	loads, known := s.listLoadTimes(set.PidFile())
 	if len(loads) == 0 && s.mayHaveUnknownOptions() {

@@ -19,19 +19,19 @@ import (
 type Server struct {
 	cfg     Config
 	host    *systemd.Host // nil if the machine does not run systemd
-	store   *recordStore  // shared with the Servers in others
+	store   *recordStore  // shared with the Servers of this machine's other sshd instances
 	others  otherServers
 	options []string    // sshd's command-line options; if nil, they are read from the running process
 	several atomic.Bool // set once sshd has been seen to require several authentication methods
 
 	mu          sync.Mutex
 	found       *Settings // the latest settings; nil until sshd has been queried successfully
-	stamp       string    // result of newStamp when found was read, for detecting changes
-	old         bool      // found is outdated, so sshd must be queried again
-	needsUpdate bool      // the next call of Settings must update found
-	problem     error     // error of the last update of found
+	stamp       string    // result of newStamp when the settings were read, for detecting changes
+	old         bool      // the cached settings are outdated, so sshd must be queried again
+	needsUpdate bool      // the next call of Settings must update the cached settings
+	problem     error     // error of the last update of the cached settings
 	peers       peers     // the candidates whose logins are evaluated in found.Logins
-	judged      bool      // found.Logins is up to date for peers
+	judged      bool      // the cached settings have been evaluated for the current peers
 	asked       map[string]Question
 	version     *sshkeys.Version
 	answers     int
@@ -72,7 +72,8 @@ func (s *Server) Current(ctx context.Context) (*Settings, error) {
 }
 
 // CurrentFor is like Current, but also sets which logins are evaluated. From this call on,
-// Settings.Logins describes the logins of the candidates in v's map to node, the local node.
+// Settings.Logins describes whether the candidates in v's map can log in to the local node. The last
+// argument is the local node's ID.
 func (s *Server) CurrentFor(ctx context.Context, v *candmap.View, node cluster.NodeID) (*Settings, error) {
 	s.expect(peersOf(v, node))
 	return s.Current(ctx)

@@ -70,8 +70,8 @@ func (s *Settings) File(path string) sshkeys.File {
 }
 
 // EarlierFile is like File, for a path that held the cluster's keys in the past. Such a file may belong
-// to another account. So a write repairs its owner and mode only if it is in the managed account's
-// home, or if sshd reads it for that account.
+// to another account. So a write repairs the file's owner and mode in only two cases: the file is in
+// the managed account's home, or sshd reads the file for that account.
 func (s *Settings) EarlierFile(path string) sshkeys.File {
 	f := s.File(path)
 	isOwn := isInHome(s.Account, path) || s.conf.ReadsFile(s.Account, s.version, path)
@@ -119,10 +119,12 @@ func (s *Server) askConfig(ctx context.Context, account string) (sshkeys.Config,
 	return conf, err
 }
 
-// Fallback returns substitute settings, so that noded can revoke keys even if it has not been able to
-// query sshd since it started. files are the key files that an earlier run wrote. They become the
-// Targets, except for paths that look like a glob pattern or contain % tokens. Fallback returns nil if
-// files is empty.
+// Fallback returns substitute settings, so that noded can revoke keys even if no query of sshd has
+// succeeded since noded started.
+//
+// The given paths are the key files that an earlier run of noded wrote. They become the Targets of the
+// result, except for paths that look like a glob pattern or contain % tokens. Fallback returns nil if
+// no paths are given.
 func (s *Server) Fallback(ctx context.Context, files []string) *Settings {
 	s.mu.Lock()
 	defer s.mu.Unlock()

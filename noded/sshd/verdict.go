@@ -14,7 +14,7 @@ import (
 type verdict struct {
 	peer
 	queried bool       // sshd was queried for at least one of the peer's addresses
-	refused fault.List // reasons why sshd refuses the peer; empty if any address that ssh uses works
+	refused fault.List // why sshd refuses the peer; empty if one of its source addresses works
 	unread  fault.List // reasons why sshd reads no key file for the peer's login
 	forced  string     // the forced command that sshd runs instead of the requested one, if any
 }
@@ -43,8 +43,8 @@ func (l *Logins) Refusals(asksNoded bool) []string {
 }
 
 // ListFaults returns the reasons why sshd refuses logins of candidates, each reason once. asksNoded is
-// true if sshd gets the keys from noded through AuthorizedKeysCommand; it is then no fault that sshd
-// reads no key file.
+// true if sshd gets the keys from noded through AuthorizedKeysCommand. In that case, a configuration
+// without a key file is acceptable.
 func (l *Logins) ListFaults(asksNoded bool) fault.List {
 	names := map[string][]string{}
 	var faults fault.List
