@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxWritePause is the longest acceptable delay between sshd's creation of a session's authentication
-// file ($SSH_USER_AUTH) and its write to it. It is below the delay at which noded treats the file as
-// forged.
+// maxWritePause is the longest acceptable delay between the creation of a session's authentication file
+// ($SSH_USER_AUTH) and sshd's write to that file. noded treats a file that is written too late as
+// forged, and this value stays below noded's limit.
 const maxWritePause = 30 * time.Millisecond
 
 // LoginUnpaused is like Login, for tests in which noded must trust the session's authentication file

@@ -22,7 +22,7 @@ func RealShell(command string) string {
 	return string(out)
 }
 
-// Only returns a key check for Mock that accepts only the key allowed.
+// Only returns a key check for Mock that accepts only the given key.
 func Only(allowed cluster.SSHKey) func(ssh.PublicKey) bool {
 	return func(k ssh.PublicKey) bool { return string(k.Marshal()) == string(allowed.Blob) }
 }
@@ -30,8 +30,9 @@ func Only(allowed cluster.SSHKey) func(ssh.PublicKey) bool {
 // Everybody is a key check for Mock that accepts all keys.
 func Everybody(ssh.PublicKey) bool { return true }
 
-// Mock runs an in-process SSH server until the test ends, and returns its address. The server presents
-// the host key host, accepts the client keys for which allows is true, and passes commands to sh.
+// Mock runs an in-process SSH server until the test ends, and returns the server's address. The server
+// presents the given host key, calls the given function to decide whether to accept a client's key, and
+// passes commands to the Shell.
 func Mock(t *testing.T, host ssh.Signer, allows func(ssh.PublicKey) bool, sh Shell) netip.AddrPort {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

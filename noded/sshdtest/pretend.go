@@ -20,7 +20,8 @@ type Pretender struct {
 }
 
 // Pretend starts a Pretender with the given process title, which should have the form that sshd uses.
-// The process holds the server side of a new connection from the address from to l.
+// It opens a connection from the given address to the listener l, and hands the server side to the new
+// process.
 func Pretend(t *testing.T, l net.Listener, title string, from netip.Addr) *Pretender {
 	t.Helper()
 	d := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(from, 0))}

@@ -9,17 +9,19 @@ import (
 	"testing"
 )
 
-// Program writes a fake sshd script to path. The script prints version when run with -V. Otherwise it
-// prints the content of the file config, in place of the output of sshd -T.
+// Program writes a fake sshd script to path. When run with -V, the script prints the given version.
+// Otherwise it imitates sshd -T by printing a file, whose path is the last argument.
 func Program(t *testing.T, path, version, config string) {
 	t.Helper()
 	WriteScript(t, path, fmt.Sprintf("#!/bin/sh\ncase \"$*\" in -V) echo '%s' >&2; exit 1;; esac\ncat '%s'\n", version, config))
 }
 
 // Matching writes a script to path that imitates sshd -T for a configuration with a Match block. The
-// script prints matched for logins from the address from, and others for all other logins. While a file
-// named "broken" exists in the returned directory, it fails with a configuration error. It appends the
-// arguments of each query to the file "asked" there.
+// last two arguments are the script's output: one for logins from the given address, and one for all
+// other logins.
+//
+// While a file named "broken" exists in the returned directory, the script fails with a configuration
+// error. The script appends the arguments of each query to the file "asked" in that directory.
 func Matching(t *testing.T, path string, from netip.Addr, matched, others string) (dir string) {
 	t.Helper()
 	dir = t.TempDir()

@@ -76,8 +76,9 @@ func OwnAddress() string {
 	return fmt.Sprintf("127.%d.%d.%d", 10+pid%40, pid/40%250, addresses.Add(1)%250+1)
 }
 
-// Start runs an sshd on a free port of addr until the test ends. options holds additional lines for its
-// configuration. For each name in keys, Start generates a key and adds it to authorized_keys.
+// Start runs an sshd on a free port of addr until the test ends. The argument options holds additional
+// lines for sshd's configuration. The remaining arguments are names of client keys. Start generates
+// each of these keys and adds it to authorized_keys.
 func Start(t *testing.T, addr string, options string, keys ...string) *Server {
 	t.Helper()
 	me, err := user.Current()
@@ -167,7 +168,7 @@ func write(t *testing.T, path string, text []byte) {
 	}
 }
 
-// Command returns the command that starts this sshd, with the arguments in more appended.
+// Command returns the command that starts this sshd, with the given arguments appended.
 func (d *Server) Command(more ...string) *exec.Cmd {
 	d.t.Helper()
 	program := findProgram(d.t)
@@ -301,7 +302,7 @@ func (d *Server) Inetd() uint16 {
 // Public returns the public key of the named client key, in the form that the candidate map uses.
 func (d *Server) Public(name string) cluster.SSHKey { return sshkeys.KeyOf(d.Keys[name].PublicKey()) }
 
-// Connect logs in to sshd from the source address from, with the authentication method how.
+// Connect logs in to sshd from the given source address, with the given authentication method.
 func (d *Server) Connect(from string, how ssh.AuthMethod) (*Client, error) {
 	dialer := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(netip.MustParseAddr(from), 0))}
 	conn, err := dialer.DialContext(d.t.Context(), "tcp", d.Addr.String())
@@ -325,8 +326,8 @@ func (d *Server) Connect(from string, how ssh.AuthMethod) (*Client, error) {
 	return out, nil
 }
 
-// Login logs in from the source address from with the named key, or with the password if key is empty.
-// It fails the test on error.
+// Login logs in from the given source address with the named key. If the key's name is empty, it uses
+// the password. It fails the test on error.
 func (d *Server) Login(from, key string) *Client {
 	d.t.Helper()
 	how := ssh.Password(password)
