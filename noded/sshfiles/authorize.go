@@ -32,25 +32,25 @@ func countWriterTries() int { return int(slack.Add(writerTries*writerWait) / wri
 
 // keyFiles is the in-memory state of the authorized_keys files. Files.mu guards it.
 //
-// The fields wrote, text and keys describe the last write that succeeded for all files. A failed write
-// may still have reached some files, so it can extend the fields until and lease, but never shortens
-// them. The master uses these times to conclude when the keys have expired on a node that it cannot
-// reach.
+// The fields "wrote", "text" and "keys" describe the last write that succeeded for all files. A failed
+// write may still have reached some files. So a failed write can move the two expiry times later, but
+// never earlier. If this node becomes unreachable, the master uses these times to conclude when the
+// keys here have expired.
 type keyFiles struct {
 	until      time.Time        // expiry time of the nodes' keys; zero if unknown
 	lease      time.Time        // latest expiry time of people's keys; zero if unknown
 	wrote      []string         // paths of the files that hold the cluster's block of keys
 	text       string           // the text of the cluster's block
 	keys       string           // the nodes' entries in the block, without the expiry time
-	tried      string           // like keys, but for the last attempt to write, even a failed one
+	tried      string           // the nodes' entries at the last attempt to write, even a failed one
 	report     sshkeys.Report   // reasons why sshd may refuse to read the files
 	problem    error            // error of the last attempt to write the files
 	former     []cluster.SSHKey // nodes' keys that have been revoked since noded started
 	waited     bool             // the last attempt found a file that another process is writing
-	mayAddKeys bool             // keys may be added: the map has been fresh, or this is noded's first run
+	mayAddKeys bool             // set once the map has been fresh, or if noded has never written keys
 
-	// withheld holds the keys that the newest enforced map allows but that are denied on this node,
-	// with their restrictions. It is nil until loadWithheld has run.
+	// withheld holds the keys that the newest enforced map allows but that "noded deny" blocks on this
+	// node, with each key's restrictions. It is nil until loadWithheld has run.
 	withheld limitsByKey
 
 	accepted bool // the last attempt wrote all target files, and they pass sshd's StrictModes checks
@@ -122,9 +122,9 @@ func (f *Files) authorize(ctx context.Context, v *candmap.View, t Trust) error {
 
 	keys := fmt.Sprintf("%v", list)
 	until, options := f.chooseExpiry(v, set, t, keys != f.keys.tried)
-	// Without keys of nodes there is no expiry time to report. The exception is ssh_reach=none, where
-	// the list is empty by design: keep the time, or the master would assume that no key expires on
-	// this node.
+	// If no keys of nodes are written, there is no expiry time to report. The exception is
+	// ssh_reach=none, where the list is empty by design. Report the time in that case, or the master
+	// would assume that keys on this node stay valid forever.
 	hasNoExpiry := len(list) == 0 && !sshd.ForbidsReach(v)
 	if hasNoExpiry {
 		until = time.Time{}
@@ -155,9 +155,10 @@ func (f *Files) authorize(ctx context.Context, v *candmap.View, t Trust) error {
 	return errors.Join(blockErr, peopleErr, err, noteErr)
 }
 
-// findSettings returns sshd's settings. If they cannot be read, it returns fallback settings for the
-// known key files, so that keys can still be revoked there, together with the error. The settings are
-// nil if there is nothing to write, or no key file is known.
+// findSettings returns sshd's settings. If they cannot be read, it returns the error together with
+// fallback settings, which allow keys to be revoked in the known key files. There are no fallback
+// settings if no key file is known. If there is nothing to write anyway, the failure is ignored, and
+// both results are nil.
 func (f *Files) findSettings(ctx context.Context, v *candmap.View) (*sshd.Settings, error) {
 	set, err := f.readSettings(ctx, v)
 	switch {
@@ -222,8 +223,8 @@ func (f *Files) chooseExpiry(v *candmap.View, set *sshd.Settings, t Trust, chang
 	return until, options
 }
 
-// write writes block to the key files, and records the result in f.keys. until is the expiry time of
-// the nodes' keys in the block, and keys identifies their entries.
+// write writes the block to the key files, and records the result in f.keys. The last two arguments
+// describe the nodes' keys in the block: their expiry time, and a string that identifies their entries.
 func (f *Files) write(ctx context.Context, set *sshd.Settings, block sshkeys.Block, until time.Time, keys string) error {
 	reports, err := f.writeBlock(ctx, set, block)
 	f.keys.tried = keys
@@ -240,8 +241,8 @@ func (f *Files) write(ctx context.Context, set *sshd.Settings, block sshkeys.Blo
 		f.keys.text = text
 		f.keys.until, f.keys.keys = until, keys
 	} else if until.After(f.keys.until) {
-		// The failed write may have put the later expiry time into some file, so the master must be
-		// told that time.
+		// The failed write may still have extended the keys' expiry in some file, so the master must be
+		// told the new expiry time.
 		f.keys.until = until
 	}
 	if set.Options.NoExpiry {
@@ -250,8 +251,9 @@ func (f *Files) write(ctx context.Context, set *sshd.Settings, block sshkeys.Blo
 	return err
 }
 
-// recordRepairs logs and counts the repairs of the key files. If same is true, the wanted block
-// has not changed since the last write, so a file that had to be changed counts as repaired.
+// recordRepairs logs and counts the repairs of the key files. The boolean argument is true if the
+// cluster's block of keys is the same as at the last write. In that case, a file that had to be changed
+// counts as repaired.
 func (f *Files) recordRepairs(reports map[string]sshkeys.Report, same bool) {
 	f.keys.report = sshkeys.Report{}
 	for _, path := range slices.Sorted(maps.Keys(reports)) {

@@ -41,9 +41,10 @@ func isSameHost(a, b sshkeys.Host) bool {
 		slices.Equal(a.Addresses, b.Addresses) && slices.EqualFunc(a.Keys, b.Keys, cluster.SSHKey.Equal)
 }
 
-// FindClientDelay returns how long the caller may postpone Derive, so that a burst of joins causes
-// fewer writes. The delay is zero unless this node has no key for logging in to others, and the only
-// change to the files would be to add new nodes.
+// FindClientDelay returns how long the caller may postpone Derive, which updates the ssh client's
+// files. Postponing saves writes when many nodes join at once. A delay is allowed only if two
+// conditions hold: this node has no key for logging in to others, and the update would only add new
+// nodes.
 func (f *Files) FindClientDelay(v *candmap.View) time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -123,9 +124,9 @@ func (f *Files) clientFacts(set *sshd.Settings, v *candmap.View) (clientFacts, e
 	return clientFacts{Hosts(v.Roster), c, SourcesOf(f.cfg.Addresses, v.Roster, f.cfg.Node).own}, err
 }
 
-// noteClient records that text was written to path, unless err is set. If the write changed the file
-// although the same text had been written before, another program must have edited it, and noteClient
-// counts a repair.
+// noteClient records the text that was written to path, unless err is set. It also counts a repair if
+// writing the same text as last time has changed the file, because another program must have edited the
+// file in between.
 func (f *Files) noteClient(path, text string, changed bool, err error) {
 	if changed && f.client.wrote[path] == text {
 		f.repairs.count(path, 1)
@@ -166,8 +167,8 @@ func (f *Files) writeDropIn(from clientFacts) error {
 	return errors.Join(renderErr, err)
 }
 
-// listClientFiles returns the paths of the ssh client's files that currently have entries for the
-// cluster id: known_hosts, the ssh_config drop-in, or both.
+// listClientFiles returns the paths of the ssh client's files that currently have entries for the given
+// cluster: known_hosts, the ssh_config drop-in, or both.
 func (f *Files) listClientFiles(set *sshd.Settings, id cluster.UUID) (paths []string) {
 	if hasHostBlock(set, id) {
 		paths = append(paths, set.KnownHosts.Path)

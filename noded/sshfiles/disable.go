@@ -27,10 +27,10 @@ type disabling struct {
 	last    bool // no person could log in if the requested keys were disabled
 }
 
-// DisableLines comments out the unmanaged lines (lines that Rolekey did not write) that hold the keys
-// in q. This is the only exception to guarantee G8, that such lines are left alone. So the node does
-// not rely on the request: it checks for itself that a signed map has revoked each key, or has limited
-// it to other nodes.
+// DisableLines disables the keys in q by commenting out lines that Rolekey did not write. This is the
+// only exception to guarantee G8, which says that such lines are left alone. So the node checks each
+// key for itself instead of trusting the request: a signed map must have revoked the key, or limited
+// the key to other nodes.
 func (f *Files) DisableLines(ctx context.Context, v *candmap.View, q *rpc.DisableLinesRequest) (rpc.DisableLinesReply, error) {
 	out := rpc.DisableLinesReply{Lines: []rpc.DisabledLine{}}
 	if v.Map == nil {
@@ -83,7 +83,8 @@ func (f *Files) newDisabling(v *candmap.View, q *rpc.DisableLinesRequest) (d *di
 func (d *disabling) isWanted(k cluster.SSHKey) bool { return d.wanted[sshkeys.Fingerprint(k)] }
 
 // disableIn comments out the lines of the file s that hold the requested keys, except in a dry run. It
-// returns all lines with these keys; Skipped is set on those that it must not or could not change.
+// returns all lines with these keys. If a line must stay or could not be changed, its field Skipped
+// gives the reason.
 func (d *disabling) disableIn(ctx context.Context, s keySource) ([]rpc.DisabledLine, error) {
 	text, err := readKeys(s.file.Path)
 	lines := d.judgeLines(s, text)
@@ -186,9 +187,9 @@ func (d *disabling) hasOtherKey(set *sshd.Settings, sources []keySource) bool {
 	})
 }
 
-// listUsable classifies the keys in text, the content of the key file s. usable lists the keys that
-// give a person a shell. hidden lists the keys for which a line with a forced command takes precedence,
-// so that they give no shell.
+// listUsable classifies the keys in the given content of the key file s. The first result lists the
+// keys that give a person a shell. The second lists the keys that give no shell, because a line with a
+// forced command takes precedence.
 func (d *disabling) listUsable(s keySource, text []byte) (usable, hidden []cluster.SSHKey) {
 	for _, p := range s.owner.ListPersonLines(text, d.cfg.SSHD.Zone()) {
 		if p.Until.IsZero() || p.Until.After(d.cfg.Now()) {

@@ -14,8 +14,10 @@ import (
 // not write and that sshd's configuration accepts. Revoked keys are left out, and administrators' keys
 // come last.
 //
-// isCertain is false if no key was found but a file was unreadable. It is also false if the running
-// sshd may still read only a previously configured key file that has no such key.
+// isCertain is false in two cases:
+//   - No key was found, but a file was unreadable.
+//   - The running sshd may still depend on a key file from an earlier configuration, and that file has
+//     no emergency key.
 func (f *Files) ListEmergencyKeys(ctx context.Context, set *sshd.Settings) (fingerprints []string, isCertain bool) {
 	fingerprints = []string{}
 	isCertain = true

@@ -12,9 +12,9 @@ type Trust struct {
 	Last  time.Time // the newest time at which the cluster confirmed the map
 }
 
-// computeExpiry returns the time at which sshd should stop accepting the keys of nodes. The current
-// expiry time, until, is renewed when less than half of the lease is left. See renewLease for the other
-// rules.
+// computeExpiry returns the time at which sshd should stop accepting the keys of nodes. The argument
+// "until" is the current expiry time, which is renewed when less than half of the lease is left. See
+// renewLease for the other rules.
 func computeExpiry(m *candmap.Map, until, now time.Time, t Trust, changed bool) time.Time {
 	lease := m.SSHLease()
 	return renewLease(lease, lease/2, until, now, t, changed)
@@ -29,15 +29,17 @@ func (f *Files) dateByOwnClock(t Trust) Trust {
 	return t
 }
 
-// renewLease returns the expiry time to write for keys whose current expiry time is until.
+// renewLease returns the expiry time to write for a set of keys. The argument "until" is their current
+// expiry time.
 //
-// While the map is fresh, the expiry is reset to now+lease in three cases: the lines are rewritten
-// anyway (changed), less than least is left, or more than lease is left because the lease was
-// shortened.
+// While the map is fresh, the expiry is reset to now+lease in three cases:
+//   - The argument "changed" is true, so the lines are rewritten anyway.
+//   - The remaining time is shorter than the argument "least".
+//   - The remaining time is longer than the lease, because the lease was shortened.
 //
-// While the map is stale, until is kept, but capped at t.Last+lease. The result is also t.Last+lease if
-// until is not after t.Last. That happens if until is unknown after a restart, or was computed from a
-// slow clock that has since been corrected.
+// While the map is stale, the current expiry is kept, but capped at t.Last+lease. An expiry at or
+// before t.Last is also replaced by t.Last+lease. That happens if the expiry is unknown after a
+// restart, or was computed from a slow clock that has since been corrected.
 func renewLease(lease, least time.Duration, until, now time.Time, t Trust, changed bool) time.Time {
 	if t.Fresh {
 		if left := until.Sub(now); !changed && left >= least && left <= lease {

@@ -30,8 +30,9 @@ type Config struct {
 	Paths     paths.Layout
 	Addresses []netip.Addr // this node's addresses from noded.toml; if empty, those of its interfaces
 
-	// Identities returns the identity files that make ssh use listed, the keys that the map lists for
-	// the node. If an SSH agent holds the private keys, agent is the path of its socket.
+	// Identities is given the keys that the map lists for the node, and returns the identity files that
+	// make ssh use these keys. If an SSH agent holds the private keys, the path of the agent's socket
+	// is returned, too.
 	Identities func(node cluster.NodeID, listed []cluster.SSHKey) (files []string, agent string, err error)
 	Audit      *audit.Log
 	Log        *zap.Logger
@@ -52,8 +53,8 @@ type Files struct {
 	foreign foreignCache
 
 	// quick is a mutex that is never held during I/O, so that SSH sessions can be ended while the disk
-	// stalls. It guards keys.former. Changing filter, keys.until or keys.lease requires both quick and
-	// mu.
+	// stalls. It guards keys.former. To change the fields filter, keys.until or keys.lease, hold both
+	// this mutex and mu.
 	quick sync.Mutex
 
 	// mu guards the fields below. Authorize holds it while it writes the files.
@@ -125,8 +126,8 @@ func (f *Files) ListClientPaths() []string {
 	return f.fromSSHD.client
 }
 
-// Revoked records the candidates' keys that are in the map of old but not in that of next. State
-// reports these keys if they appear in lines that Rolekey did not write.
+// Revoked records the candidates' keys that are in the old view's map but missing from the next view's
+// map. [Files.State] reports these keys if they appear in lines that Rolekey did not write.
 func (f *Files) Revoked(old, next *candmap.View) {
 	f.recordMap(old)
 	f.recordMap(next)

@@ -26,8 +26,8 @@ type foreignKeys struct {
 	keys   []sshkeys.ForeignKey
 }
 
-// listForeignKeys returns the keys in the lines of text that Rolekey did not write. text is the content
-// of the file at path. The result is cached, so the caller must not modify it.
+// listForeignKeys parses the given content of the key file at path, and returns the keys in the lines
+// that Rolekey did not write. The result is cached, so the caller must not modify it.
 func (f *Files) listForeignKeys(path string, owner sshkeys.Owner, text []byte) []sshkeys.ForeignKey {
 	const maxFiles = 32
 	next := &foreignKeys{digest: sha256.Sum256(text), own: len(owner.ListOwnKeys(text))}

@@ -67,9 +67,9 @@ func (f *Files) ListLostNodeKeys(v *candmap.View, t Trust) []cluster.SSHKey {
 	return f.omitAdmitted(ofNodes, v, t)
 }
 
-// omitAdmitted removes from keys the ones that are still allowed: the keys of people who may log in
-// and, except with ssh_reach=none, the candidates' keys in the map. A candidate's key is removed even
-// if its line has expired or is not written.
+// omitAdmitted returns the given keys without those that are still allowed. The keys of people who may
+// log in are allowed. So are the candidates' keys in the map, except with ssh_reach=none. A candidate's
+// key counts as allowed even if its line in authorized_keys has expired or is missing.
 func (f *Files) omitAdmitted(keys []cluster.SSHKey, v *candmap.View, t Trust) []cluster.SSHKey {
 	admitted := map[string]bool{}
 	for _, p := range f.People(v, t) {

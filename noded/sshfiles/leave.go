@@ -20,8 +20,9 @@ func (f *Files) Remove(ctx context.Context) error {
 	return err
 }
 
-// Leave removes the cluster's entries from the SSH files. If root has no unrestricted key outside
-// Rolekey's lines, the administrators' lines are kept until they expire, unless deleteAdminKeys is set.
+// Leave removes the cluster's entries from the SSH files. Root may have no unrestricted key outside
+// Rolekey's lines. In that case the administrators' lines are kept until they expire. With
+// deleteAdminKeys, these lines are always deleted.
 func (f *Files) Leave(ctx context.Context, deleteAdminKeys bool) (rpc.LeaveReply, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -48,7 +49,8 @@ func (f *Files) Leave(ctx context.Context, deleteAdminKeys bool) (rpc.LeaveReply
 	}
 
 	if len(kept) == 0 {
-		// The saved list of revoked keys serves only to keep a purge from deleting the kept lines.
+		// No administrators' lines are kept, so there is no need to save the revoked keys. The saved
+		// list serves only to protect such lines when the Rolekey package is purged.
 		revokedKeys = nil
 	}
 	f.noteRevokedKeys(revokedKeys)
@@ -111,10 +113,10 @@ func (f *Files) currentPeople(set *sshd.Settings) (lines []sshkeys.PersonLine, e
 	return lines, nil
 }
 
-// replaceKept deletes the lines that were kept from this machine's earlier clusters for people whom the
-// current cluster lists, by name or by key. Otherwise such a line would still work after the person's
-// removal, or on a node outside the person's scope. It does nothing if the cluster admits nobody to
-// this node.
+// replaceKept cleans up the administrators' lines that were kept when this machine left earlier
+// clusters. It deletes such a line if the current cluster lists the same person, by name or by key.
+// Otherwise the line would still work after the person's removal, or on a node that the person may not
+// access. Nothing is deleted if the cluster admits nobody to this node.
 func (f *Files) replaceKept(set *sshd.Settings, m *candmap.Map, admitted []sshkeys.Person) error {
 	if len(admitted) == 0 {
 		return nil

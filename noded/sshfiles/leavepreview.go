@@ -55,8 +55,8 @@ func (f *Files) listPresentPeople(set *sshd.Settings, withKept bool) (lines []ss
 	return slices.DeleteFunc(lines, func(l sshkeys.PersonLine) bool { return !l.Until.IsZero() && !l.Until.After(f.cfg.Now()) })
 }
 
-// describeKeys returns one entry for each distinct key in lines, leaving out the keys that also appear
-// in except.
+// describeKeys returns one entry for each distinct key that is in the first list of lines but not in
+// the second.
 func describeKeys(lines, except []sshkeys.PersonLine) (keys []rpc.KeptKey) {
 	seen := map[string]bool{}
 	for _, l := range except {

@@ -97,17 +97,19 @@ func (f *Files) listAllowed(v *candmap.View, t Trust) ([]sshkeys.Person, time.Ti
 	return listAdmitted(listed, lease, now, t.Last), lease
 }
 
-// peopleLease returns the time until which people's keys are accepted; until is the current value. A
-// stale map does not shorten this time, because people must be able to log in to repair a cluster that
-// has no master.
+// peopleLease returns the expiry time for people's keys. The argument "until" is their current expiry
+// time. A stale map does not shorten this time, because people must be able to log in to repair a
+// cluster that has no master.
 func peopleLease(m *candmap.Map, until, now time.Time, t Trust) time.Time {
 	lease := m.PeopleLease()
 	return renewLease(lease, lease/10*9, until, now, t, false)
 }
 
-// listAdmitted returns the people whose access has not expired, with each expiry time capped at lease.
-// last is the latest time at which the cluster confirmed the map. Access that had expired by then stays
-// expired, even if the local clock is set back.
+// listAdmitted returns the people whose access has not expired. It caps each expiry time at the end of
+// the lease.
+//
+// The final argument is the latest time at which the cluster confirmed the map. Access that had expired
+// by then stays expired, even if the local clock is set back.
 func listAdmitted(people []candmap.Person, lease, now, last time.Time) []sshkeys.Person {
 	ended := now
 	if last.After(now) {

@@ -48,8 +48,8 @@ func (m presenceFile) path() string {
 	return filepath.Join(filepath.Dir(m.file), fmt.Sprintf(".%s.rolekey-%s-%s", filepath.Base(m.file), m.cluster, m.node))
 }
 
-// listForeignPresence returns the presence files in dir that belong to nodes other than own. Each shows
-// that the node writes a key file there.
+// listForeignPresence returns the presence files in dir, except those of the given node. A presence
+// file is a marker which shows that a certain node writes a key file in that directory.
 func listForeignPresence(dir string, own cluster.NodeID) (list []presenceFile, err error) {
 	entries, err := os.ReadDir(dir)
 	if isMissing(err) {
@@ -72,8 +72,8 @@ func isMissing(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
 }
 
-// ListSharedFiles returns the key files that this machine's sshd reads and that other nodes of the
-// cluster id write. own is this node.
+// ListSharedFiles returns those key files of this machine's sshd that other nodes of the given cluster
+// write. The last argument is this node's ID.
 func ListSharedFiles(set *sshd.Settings, id cluster.UUID, own cluster.NodeID) (list []rpc.SharedFile, err error) {
 	return selectShared(set.Reads(), id, own)
 }
@@ -120,10 +120,13 @@ func (k *presenceKeeper) describeOwn(file string) presenceFile {
 	return presenceFile{file, k.cfg.Cluster, k.cfg.Node}
 }
 
-// keepPresence creates or renews this node's presence file, the marker which shows that it writes the
-// key file. first is true if this node has not written that key file before. It then deletes all other
-// presence files in the directory, which may stem from this machine's previous identity. Nodes that
-// really share the directory recreate theirs.
+// keepPresence creates or renews this node's presence file, a marker which shows that the node writes
+// the given key file.
+//
+// The boolean argument is true if this node writes that key file for the first time. In that case, all
+// other nodes' presence files in the directory are deleted, because they may be left over from when
+// this machine had another node ID. Nodes that really share the directory recreate their presence
+// files.
 func (k *presenceKeeper) keepPresence(file string, first bool) {
 	others, _ := listForeignPresence(filepath.Dir(file), k.cfg.Node) // RootKeys reports the error
 	k.deleteUnrenewed(others, first)
@@ -167,8 +170,8 @@ func (k *presenceKeeper) deleteUnrenewed(presenceFiles []presenceFile, all bool)
 	}
 }
 
-// deletePresence deletes this node's presence file beside each key file in files, except for the key
-// files in keep.
+// deletePresence deletes the marker files which show that this node writes the key files in the first
+// list. It skips the key files that are also in the second list.
 func (k *presenceKeeper) deletePresence(files, keep []string) {
 	for _, file := range files {
 		if !slices.Contains(keep, file) {

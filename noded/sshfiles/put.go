@@ -21,13 +21,15 @@ type blockWrite struct {
 	block sshkeys.Block
 
 	reports map[string]sshkeys.Report // the result for each file that gets the block, by path
-	marked  []string                  // the files that got keys, and so need this node's presence file
+	marked  []string                  // the files that got keys; each needs a marker (presenceFile)
 }
 
 // writeBlock writes the block b to the files in set.Targets. It also writes b to each key file that was
-// used earlier, until the running sshd is known not to need that file. It returns a report for each of
-// these files. It is not an error if sshd reads no key file at all, because then nobody gains access
-// who should not have it.
+// used earlier, as long as the running sshd may need that file. It returns a report for each of these
+// files.
+//
+// If sshd reads no key file at all, writeBlock succeeds, because that configuration gives nobody
+// unwanted access.
 func (f *Files) writeBlock(ctx context.Context, set *sshd.Settings, b sshkeys.Block) (map[string]sshkeys.Report, error) {
 	b.Listed = f.history().HasKey
 	p := blockWrite{Files: f, set: set, block: b, reports: map[string]sshkeys.Report{}}

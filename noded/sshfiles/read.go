@@ -16,10 +16,10 @@ import (
 	"rolekey/sshkeys"
 )
 
-// Admitted returns keys that can log in to this node. ours holds the nodes' keys that the map
-// authorizes, unless their lines have expired. foreign holds the keys in authorized_keys lines that
-// Rolekey did not write. A node's key that was revoked since noded started is never in foreign,
-// whichever line has it.
+// Admitted returns keys that can log in to this node. The first result holds the nodes' keys that the
+// map authorizes, and is empty once these keys have expired. The second holds the keys in
+// authorized_keys lines that Rolekey did not write. If a node's key was revoked since noded started,
+// the second result omits it, even if such a line has the key.
 func (f *Files) Admitted(ctx context.Context, v *candmap.View) (ours []sshkeys.Authorized, foreign []cluster.SSHKey) {
 	set, err := f.cfg.SSHD.Settings(ctx)
 	if err != nil || v.Map == nil {
@@ -68,9 +68,9 @@ func (f *Files) listForbiddenKeys(v *candmap.View) []cluster.SSHKey {
 	return keys
 }
 
-// Written returns the keys that the cluster's block in authorized_keys has. They may differ
-// from the map: an earlier run may have written the block, or somebody may have restored an
-// old copy. With an error some keys may be missing.
+// Written returns the keys in the cluster's block in authorized_keys. They may differ from the map: an
+// earlier run of noded may have written the block, or somebody may have restored an old copy of the
+// file. If an error is returned, some keys may be missing.
 func (f *Files) Written(ctx context.Context) (nodes []sshkeys.Authorized, people []sshkeys.Person, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -118,8 +118,7 @@ func Texts(set *sshd.Settings) (texts [][]byte, err error) {
 	return texts, nil
 }
 
-// groupNodes merges the entries of keys that belong to nodes into one entry per node. It ignores
-// people's keys.
+// groupNodes groups the given keys by node, and returns one entry per node. It ignores people's keys.
 func groupNodes(keys []sshkeys.OwnKey) (list []sshkeys.Authorized) {
 	for _, k := range keys {
 		if k.Node.IsZero() {
@@ -142,7 +141,7 @@ func groupNodes(keys []sshkeys.OwnKey) (list []sshkeys.Authorized) {
 	return list
 }
 
-// selectPeople returns one Person for each entry of keys that belongs to a person.
+// selectPeople returns one Person for each given key that belongs to a person.
 func selectPeople(keys []sshkeys.OwnKey) (list []sshkeys.Person) {
 	for _, k := range keys {
 		if k.Person != "" {

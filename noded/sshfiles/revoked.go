@@ -15,10 +15,13 @@ import (
 	"rolekey/sshkeys"
 )
 
-// newRevocationCheck returns a function that reports whether a key is revoked on this node: the cluster
-// has listed it at some time, but none of the cluster's lines admits a person with it now. The check
-// uses the lines in the key files because they reflect removals, expiries, scopes and denials, and are
-// available without a map or a master. own_keys in the packaging scripts applies the same rule.
+// newRevocationCheck returns a function that reports whether a key is revoked on this node. A key is
+// revoked if the cluster has listed it at some time, but it is missing from the cluster's current lines
+// for people in the key files.
+//
+// The check uses these lines because they reflect removals, expiries, limits to certain nodes, and
+// "noded deny". They are also available without a map or a master. own_keys in the packaging scripts
+// applies the same rule.
 func (f *Files) newRevocationCheck(set *sshd.Settings) func(cluster.SSHKey) bool {
 	note, _ := atomicfile.ReadPlain(f.locateRevokedNote(), sshkeys.MaxFile) // on most machines this file does not exist
 	listAdmitted := sync.OnceValue(func() []sshkeys.PersonLine { return f.listPresentPeople(set, false) })
@@ -46,11 +49,14 @@ func (f *Files) findRevokedLines(set *sshd.Settings) (lines []string, keys []clu
 	return lines, keys
 }
 
-// noteRevokedKeys saves the digests of the revoked keys in a file that, unlike the key history, remains
-// after the machine leaves the cluster. If keys is empty, it removes the file. Without the file, a
-// purge of the package would mistake these keys for root's emergency keys, and delete the
-// administrators' lines that were kept. A failure is only logged, because a full disk must not keep the
-// machine from leaving.
+// noteRevokedKeys saves the digests of the given revoked keys in a file, or removes that file if there
+// are no keys. Unlike the key history, the file remains after the machine leaves the cluster.
+//
+// Administrators' lines may be kept in authorized_keys when the machine leaves. A purge of the Rolekey
+// package deletes these lines if root has an emergency key. The file keeps the purge from mistaking a
+// revoked key for an emergency key.
+//
+// A failure is only logged, because a full disk must not keep the machine from leaving.
 func (f *Files) noteRevokedKeys(keys []cluster.SSHKey) {
 	var err error
 	if len(keys) == 0 {

@@ -134,8 +134,8 @@ func isReadFirst(set *sshd.Settings, path string) bool {
 	return slices.Contains(order[:max(own, 0)], path)
 }
 
-// listUnmanaged iterates over the unexpired lines that Rolekey did not write in text, the content of
-// the file s.
+// listUnmanaged iterates over the given content of the key file s. It yields the unexpired lines that
+// Rolekey did not write.
 func (f *Files) listUnmanaged(s keySource, text []byte) iter.Seq[unmanagedLine] {
 	return func(yield func(unmanagedLine) bool) {
 		now := f.cfg.Now()
@@ -160,7 +160,7 @@ func (s keySource) describeKey(k sshkeys.ForeignKey) rpc.RootKey {
 	}
 
 	if k.Expires.UTC().Year() < farFuture.Year() {
-		// Later expiry times are left out, because JSON cannot encode years beyond 9999.
+		// An expiry time in the far future is left out, because JSON cannot encode years beyond 9999.
 		out.Expires = k.Expires.UTC()
 	}
 	if len(k.From) <= rpc.MaxFromAddresses {
@@ -189,9 +189,9 @@ func clipOptions(names []string) (list []string) {
 	return list
 }
 
-// truncateKeys cuts out.Keys to rpc.MaxRootKeys entries if all, the total number of keys found, exceeds
-// that limit. It keeps first the keys that a map has ever listed, because these include the revoked
-// keys.
+// truncateKeys cuts out.Keys to rpc.MaxRootKeys entries if more keys than that were found. The second
+// argument is the total number found. Keys that a map has ever listed are kept in preference to others,
+// because the revoked keys are among them.
 func (f *Files) truncateKeys(out *rpc.RootKeysReply, all int) {
 	if all <= rpc.MaxRootKeys {
 		return

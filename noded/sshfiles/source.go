@@ -18,9 +18,12 @@ type Sources struct {
 	route func(netip.Addr) netip.Addr // returns the kernel's source address for a target, or zero if unknown
 }
 
-// SourcesOf returns a Sources that chooses among the node's addresses in the roster r, as far as this
-// machine has them. The machine's addresses are given by listed or, if that is empty, taken from its
-// network interfaces. If none of them is in the roster, the Sources uses listed.
+// SourcesOf returns a Sources that chooses among the node's addresses in the roster r. Only addresses
+// that this machine really has are used.
+//
+// The first argument gives the machine's addresses. If it is empty, they are read from the network
+// interfaces. If the roster has none of the machine's addresses, the Sources chooses among those in the
+// first argument.
 func SourcesOf(listed []netip.Addr, r *candmap.Roster, node cluster.NodeID) Sources {
 	s := Sources{route: routeFrom}
 	here := listed

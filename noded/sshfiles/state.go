@@ -20,8 +20,8 @@ import (
 // never written.
 var farFuture = time.Date(9989, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// State adds to out the keys that authorized_keys actually contains, and any problems with the file or
-// with sshd's configuration.
+// State fills in the given NodeState with the keys that authorized_keys actually contains, and with any
+// problems of that file or of sshd's configuration.
 func (f *Files) State(ctx context.Context, v *candmap.View, out *rpc.NodeState) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -82,8 +82,9 @@ func (f *Files) State(ctx context.Context, v *candmap.View, out *rpc.NodeState) 
 	})
 }
 
-// stateOfFile adds to out the cluster's keys that are in the file at path, and any copies of block's
-// keys in lines that Rolekey did not write.
+// stateOfFile reads the key file at path, and adds the cluster's keys in that file to the given
+// NodeState. It also reports any key of the given block that appears in a line that Rolekey did not
+// write.
 func (f *Files) stateOfFile(path string, block sshkeys.Block, out *rpc.NodeState) {
 	text, err := readKeys(path)
 	if err != nil {

@@ -11,11 +11,12 @@ import (
 	"rolekey/sshkeys"
 )
 
-// omitUnconfirmedKeys keeps a restarted noded from restoring revoked keys. Until the map has been fresh
-// once, it reduces nodes and people to what the key files, or the saved list of denied keys, already
-// allow. The stored map may be older than the one that the previous run enforced, because a full or
-// read-only disk cannot store the newer one. On the very first run there is no such risk, and nothing
-// is omitted.
+// omitUnconfirmedKeys keeps a restarted noded from restoring revoked keys. The stored map may be older
+// than the last map that noded enforced, because a full or read-only disk cannot store a new map.
+//
+// So until the map has been fresh once, the given nodes and people keep only the access that is already
+// recorded on this node: in the key files, or in the saved list of keys that "noded deny" has blocked.
+// If noded has never written keys, there is no such risk, and nothing is omitted.
 func (f *Files) omitUnconfirmedKeys(set *sshd.Settings, t Trust, nodes []sshkeys.Authorized, people []sshkeys.Person) ([]sshkeys.Authorized, []sshkeys.Person) {
 	f.keys.mayAddKeys = f.keys.mayAddKeys || t.Fresh || len(f.places().list()) == 0
 	if f.keys.mayAddKeys {
@@ -40,8 +41,9 @@ func (f *Files) omitUnconfirmedKeys(set *sshd.Settings, t Trust, nodes []sshkeys
 	return slices.DeleteFunc(nodes, func(n sshkeys.Authorized) bool { return len(n.Keys) == 0 }), narrowed
 }
 
-// narrowPeople reduces people to the keys that already have a line in a key file or are in
-// f.keys.withheld, and applies the restrictions recorded there. The result has one entry per key.
+// narrowPeople filters the keys of the given people. It keeps a key if the key already has a line in a
+// key file, or an entry in f.keys.withheld. The restrictions of that line or entry are applied to the
+// key. The result has one Person per key.
 func (f *Files) narrowPeople(set *sshd.Settings, people []sshkeys.Person) (list []sshkeys.Person) {
 	enforced := maps.Clone(f.keys.withheld)
 	for _, path := range slices.Backward(f.listFiles(set)) { // in reverse, so that the target files take precedence

@@ -14,11 +14,13 @@ import (
 	"rolekey/sshkeys"
 )
 
-// A key that is denied on this node has no line in the key file. After a restart, that file therefore
-// cannot show whether the newest map allowed the key. So a small file beside the key file lists the
-// denied keys with the restrictions that their lines would have. The list is on the same disk as the
-// key file and is updated with each map. If the update fails, the list is deleted, which works even on
-// a full disk. It holds only fingerprints, and allows nothing that the stored map does not.
+// A key that "noded deny" has blocked on this node has no line in the key file. After a restart, the
+// key file therefore cannot show whether the newest map allowed the key. So a small file beside the key
+// file lists the denied keys with the restrictions that their lines would have.
+//
+// The list is on the same disk as the key file and is updated with each map. If the update fails, the
+// list is deleted, which works even on a full disk. The list identifies keys only by fingerprint. A
+// listed key can log in only if the stored map also allows it.
 
 const withheldFormat = 1
 
@@ -51,9 +53,11 @@ func (f *Files) loadWithheld(holders []string) {
 	}
 }
 
-// recordWithheld saves the list of denied keys: those that are in allowed, from the map, but not in
-// admitted, the result of f.filter. written is false if the key files could not be written. A key whose
-// denial was lifted then stays in the list, since it has no line yet.
+// recordWithheld saves the list of keys that the map allows but that "noded deny" blocks on this node.
+// The argument "allowed" has the people from the map, and "admitted" has what f.filter left of them.
+//
+// The last argument is false if the key files could not be written. In that case a key that has just
+// been unblocked stays in the list, since the key has no line yet.
 func (f *Files) recordWithheld(holders []string, allowed, admitted []sshkeys.Person, written bool) error {
 	next, lines := listLimits(allowed), listLimits(admitted)
 	for print := range lines {
