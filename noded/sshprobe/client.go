@@ -90,8 +90,8 @@ func askSSH(ctx context.Context, program string, at paths.Layout, home string, w
 	return plainProblems(out.String(), want, at.SSHDropIn(), includeAdvice(config, missing, at.SSHDropIn()))
 }
 
-// clientArgs returns the arguments that make ssh print its configuration for node. If the file config
-// is missing, it is not passed with -F: ssh tolerates a missing default configuration, but not a
+// clientArgs returns the arguments that make ssh print its configuration for the given node. A missing
+// configuration file is not passed with -F: ssh tolerates a missing default configuration, but not a
 // missing -F file.
 func clientArgs(at paths.Layout, config string, missing bool, node cluster.Name) []string {
 	args := []string{"-G", string(node)}
@@ -104,8 +104,8 @@ func clientArgs(at paths.Layout, config string, missing bool, node cluster.Name)
 	return append([]string{"-F", config}, args...)
 }
 
-// includeAdvice returns instructions for making the ssh configuration file config include dropIn.
-// missing is true if config does not exist.
+// includeAdvice returns instructions for including dropIn in the given ssh configuration file. The
+// boolean argument is true if that configuration file does not exist.
 func includeAdvice(config string, missing bool, dropIn string) string {
 	line := fmt.Sprintf("'Include %s/*.conf'", filepath.Dir(dropIn))
 	if missing {
@@ -114,8 +114,9 @@ func includeAdvice(config string, missing bool, dropIn string) string {
 	return fmt.Sprintf("put %s at the beginning of %s", line, config)
 }
 
-// plainProblems compares said, the output of ssh -G, with the settings in want, and describes the
-// differences. advice is the fix to suggest if ssh does not read the file dropIn at all.
+// plainProblems compares the output of ssh -G, its first argument, with the wanted settings, and
+// describes the differences. The last argument is the fix to suggest if ssh does not read the file
+// dropIn at all.
 func plainProblems(said string, want rpc.SSHWay, dropIn, advice string) (problems []string) {
 	has := map[string][]string{}
 	for line := range strings.Lines(said) {

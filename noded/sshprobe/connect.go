@@ -24,8 +24,8 @@ import (
 	"rolekey/rpc"
 )
 
-// Network is a function that opens a connection to an sshd. The source address from may be the zero
-// Addr. A nil Network uses this machine's real network.
+// Network is a function that opens a connection to an sshd. The source address may be the zero Addr. A
+// nil Network uses this machine's real network.
 type Network func(ctx context.Context, from netip.Addr, to netip.AddrPort) (net.Conn, error)
 
 // Offer is [Network.Offer] on this machine's network.
@@ -97,8 +97,8 @@ func algorithms(keys []cluster.SSHKey) []string {
 // dialer connects to an sshd.
 type dialer func(ctx context.Context, to netip.AddrPort) (net.Conn, error)
 
-// dialFrom returns a dialer that uses from as its source address, provided that from has the same IP
-// family as the target.
+// dialFrom returns a dialer that connects from the given source address, provided that this address has
+// the same IP family as the target.
 func (n Network) dialFrom(from netip.Addr) dialer {
 	return func(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
 		if n != nil {
@@ -115,9 +115,9 @@ func (n Network) dialFrom(from netip.Addr) dialer {
 // errConnect wraps errors that occur before the TCP connection is established.
 var errConnect = errors.New("connect")
 
-// probeWith logs in to the sshd at t, which must present one of the host keys in t.Keys. It then calls
-// use with the client, unless use is nil. sshd must send its first bytes within callTime; after that,
-// only ctx limits the time.
+// probeWith logs in to the sshd at t, which must present one of the host keys in t.Keys. It then passes
+// the client to the callback in the last argument, which may be nil. sshd must send its first bytes
+// within callTime; after that, only ctx limits the time.
 func probeWith(ctx context.Context, t rpc.SSHTarget, user string, dial dialer, auth ssh.AuthMethod, use func(*ssh.Client) error) error {
 	if len(t.Keys) == 0 {
 		return fault.Fault{Code: fault.UnknownHostKey, Text: "the roster lists no " + textform.LoginHostKey + " for this node"}

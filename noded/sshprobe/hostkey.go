@@ -20,9 +20,12 @@ import (
 // errShown ends the handshake when the host key is verified.
 var errShown = errors.New("host key shown")
 
-// ShowsKey returns nil if the sshd at the address at proves that it holds the private key of the host
-// key want. It disconnects without logging in, which sshd may penalize. So if sshd is on this machine,
-// ShowsKey connects from a loopback address, and uses the default address only if it gets no answer.
+// ShowsKey returns nil if the sshd at the given address proves that it holds the private half of the
+// given host key.
+//
+// ShowsKey disconnects without logging in, and sshd may penalize the source address for that. So if
+// sshd is on this machine, ShowsKey connects from a loopback address. The default source address is
+// used only if sshd does not answer that connection.
 func ShowsKey(ctx context.Context, at netip.AddrPort, want cluster.SSHKey) error {
 	dialer := loopback.NewDialer(at.Addr())
 	answered, err := scanHostKey(ctx, dialer, at, want)
@@ -34,8 +37,8 @@ func ShowsKey(ctx context.Context, at netip.AddrPort, want cluster.SSHKey) error
 	return err
 }
 
-// scanHostKey connects to sshd once and checks that its host key is want. answered reports whether sshd
-// took part in the key exchange.
+// scanHostKey connects to sshd once and checks that sshd presents the given host key. The boolean
+// result reports whether sshd took part in the key exchange.
 func scanHostKey(ctx context.Context, dialer *net.Dialer, at netip.AddrPort, want cluster.SSHKey) (answered bool, err error) {
 	ctx, cancel := slack.WithTimeout(ctx, callTime)
 	defer cancel()

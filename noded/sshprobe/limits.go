@@ -18,7 +18,7 @@ import (
 )
 
 // callTime is the timeout for receiving the first bytes from an sshd, so that a dead node causes little
-// delay. It is also the total timeout for those probes that their callers retry.
+// delay. It is also the total timeout of Offer and of scanHostKey, whose callers retry.
 const callTime = 5 * time.Second
 
 // errSlow is the cause with which a login's context is cancelled when the login times out.

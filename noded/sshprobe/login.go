@@ -98,8 +98,8 @@ func tryLogin(ctx context.Context, t rpc.SSHTarget, user string, own []ssh.Signe
 	return r
 }
 
-// preferSHA512 offers each RSA key with SHA-512 first, as ssh(1) does. The library would try
-// SHA-256 alone, which sshd announces even if it does not accept it.
+// preferSHA512 offers each RSA key with SHA-512 first, as ssh(1) does. Go's ssh library would try only
+// SHA-256, because sshd announces that algorithm even when configured to refuse it.
 func preferSHA512(keys []ssh.Signer) (list []ssh.Signer) {
 	for _, k := range keys {
 		if a, ok := k.(ssh.AlgorithmSigner); ok {

@@ -16,15 +16,17 @@ import (
 // keys on one connection.
 const maxAuthTries = 6
 
-// ErrNoKeyNeeded says that an sshd lets a client in before it offers a key.
+// ErrNoKeyNeeded means that an sshd accepted a login before the client had offered any key.
 var ErrNoKeyNeeded = errors.New("it accepts logins without a key")
 
-// OfferPublicKeys asks an sshd whether it would accept each of keys for user. No private keys are
-// needed. accepted[i] is the answer for keys[i]; if accepted is shorter than keys, err says why. The
-// host key is not checked, so the caller must be sure which server connect reaches.
+// OfferPublicKeys asks an sshd whether it would accept each of the given keys for the user. No private
+// keys are needed. accepted[i] is the answer for keys[i]; if there are fewer answers than keys, err
+// says why. The host key is not checked, so the caller must be sure which server the connect function
+// reaches.
 //
-// Up to six keys share one connection. By default sshd logs an error after six refusals, so a sixth key
-// should be one that it is expected to accept. A longer list is offered in groups of five.
+// Up to six keys share one connection. By default sshd logs an error after six refusals, so the caller
+// should pass a sixth key only if sshd is expected to accept that key. A longer list is offered in
+// groups of five.
 func OfferPublicKeys(ctx context.Context, connect func(context.Context) (net.Conn, error), user string, keys []cluster.SSHKey) (accepted []bool, err error) {
 	keysPerConnection := maxAuthTries
 	if len(keys) > maxAuthTries {
@@ -81,9 +83,12 @@ func offerOnOneConnection(ctx context.Context, connect func(context.Context) (ne
 	return readAnswers(baits, isRefusal(err) || tooMany(err)), raw.explainFailure(ctx, "authentication", err)
 }
 
-// readAnswers returns whether sshd accepted each of baits, up to the first for which it gave no answer.
-// A key was refused if the next one was offered. The last offered key is considered refused only if
-// lastRefused is true, because a lost connection is not a refusal.
+// readAnswers returns whether sshd accepted each of the given keys. The result ends before the first
+// key that got no answer.
+//
+// The client offers the next key only after a refusal, so each offer shows that the previous key was
+// refused. The last offered key is considered refused only if lastRefused is true, because a lost
+// connection is not a refusal.
 func readAnswers(baits []*Bait, lastRefused bool) (accepted []bool) {
 	for i, b := range baits {
 		hasNext := i+1 < len(baits) && baits[i+1].Offered.Load()
