@@ -39,8 +39,8 @@ func (v Validity) computeMargin() time.Duration {
 type backlog []change
 
 // addChange appends c to the backlog. Among similar changes (same kind and grant), it keeps only the
-// first and the last. The first shows which certificate the unit still uses, and the last shows after
-// what time it must load its files.
+// first and the last. The first change shows which certificate the unit still uses. The last change is
+// needed because only a later reload or restart brings the unit up to date.
 func (b *backlog) addChange(c change) {
 	similar := 0
 	*b = append(slices.DeleteFunc(*b, func(o change) bool {
@@ -90,9 +90,11 @@ func (b backlog) isUrgent(now time.Time) bool {
 	return ok && v.NotAfter.Sub(now) <= v.computeMargin()
 }
 
-// isLastChance reports whether a certificate that the unit uses is so close to expiry that the unit
-// must be restarted even though no master answers. place, from 0 to 1, staggers the nodes: the
-// threshold ranges from half of computeMargin at 0 to a tenth of it at 1.
+// isLastChance reports whether the unit's loaded certificate is so close to expiry that the unit must
+// be restarted even though no master answers.
+//
+// The second argument, a number from 0 to 1, staggers the restarts of different nodes. At 0, the
+// threshold for the remaining validity is half of computeMargin. At 1, it is a tenth.
 func (b backlog) isLastChance(now time.Time, place float64) bool {
 	v, ok := b.findLoaded()
 	return ok && v.NotAfter.Sub(now) <= time.Duration(float64(v.computeMargin())*(0.5-0.4*place))

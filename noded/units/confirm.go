@@ -31,8 +31,8 @@ func (g *grant) findLastChange(part grants.Part) time.Duration {
 	return at
 }
 
-// dateChange records at as the time of the last change for the parts of the grant's files that c has
-// written.
+// dateChange records that the parts of the grant's files that c has written last changed at the given
+// time.
 func (g *grant) dateChange(c Change, at time.Duration) {
 	if c.Content {
 		older := map[grants.Part]time.Duration{}
@@ -48,9 +48,10 @@ func (g *grant) dateChange(c Change, at time.Duration) {
 	}
 }
 
-// listConfirmed returns, by grant name, the parts of the grant's files that u certainly uses, because
-// they last changed before its running main process was started. It compares with the beginning of the
-// unit's start, because ExecStartPre or a forking parent may already read the files.
+// listConfirmed returns, by grant name, the parts of the grant's files that the unit u certainly uses.
+// These are the parts that last changed before systemd began to start the unit's running main process.
+// The beginning of the start counts, because ExecStartPre or a forking parent may already read the
+// files.
 func (r *Reloader) listConfirmed(u *unit) (confirmed map[string][]grants.Part) {
 	s := u.status
 	isDated := s.Started != 0 && s.Started <= r.readClock()

@@ -23,8 +23,8 @@ const (
 	startTime = 3 * time.Second
 	// loadTime is how long a program may take to use a file that it has opened.
 	loadTime = time.Second
-	// openTime is how long noded waits after a reload for a changed file to be opened. It waits for
-	// staleTime instead if the unit was seen to read that file at its start.
+	// openTime is how long noded waits after a reload for a changed file to be opened. If the unit is
+	// known to read that file during startup, noded waits for staleTime instead.
 	openTime  = 5 * time.Second
 	staleTime = 20 * time.Second
 	// maxOpens is how many recent open times are kept for each part of a grant's files, for comparison
@@ -38,14 +38,14 @@ type evidence struct {
 	Parts map[grants.Part]partEvidence `json:"parts,omitempty"`
 
 	watched time.Duration // when watching the files began; 0 if they are not watched
-	start   time.Duration // time of the unit's last start during which the files were watched
+	start   time.Duration // when the unit last started while its files were being watched
 }
 
 // partEvidence tracks the changes and opens of one part of a grant's files, such as its certificate.
 type partEvidence struct {
-	AtStart bool          `json:"at_start,omitempty"` // the unit was seen to read this file at its start
+	AtStart bool          `json:"at_start,omitempty"` // the unit was seen to read this file during startup
 	Changed time.Duration `json:"changed,omitempty"`  // time of the last change; 0 if the unit has started or stopped since
-	Since   time.Time     `json:"since,omitzero"`     // time of the first change after which the file was not opened
+	Since   time.Time     `json:"since,omitzero"`     // when the file began to have changes that nobody had read
 	Opened  bool          `json:"opened,omitempty"`   // the changed file was opened within staleTime of a reload
 
 	reloaded    time.Duration // when the first reload after the change ended
@@ -115,18 +115,18 @@ func (e *evidence) noteReload(began, ended time.Duration) {
 	e.matchOpens()
 }
 
-// noteOpen records that a file of the given part was opened at the time at. It reports whether that was
-// the first open to match a reload after a change.
+// noteOpen records that the given part of a grant's files was opened at the given time. It reports
+// whether this event is the first sign that a reload has read a changed file; see matchOpens.
 func (e *evidence) noteOpen(part grants.Part, at time.Duration) bool {
 	e.updatePart(part, func(r *partEvidence) { r.opens = append(r.opens[max(0, len(r.opens)+1-maxOpens):], at) })
 	return e.matchOpens()
 }
 
-// matchOpens sets Opened on each changed part of the grant's files that was opened around the last
-// reload, and reports whether it set any.
+// matchOpens finds the changed parts of the grant's files that were opened around the last reload, and
+// sets their field Opened. It reports whether it found any new ones.
 //
 // A unit may never read some parts, such as the root certificates on a server that does not check
-// clients. Such a part is treated as opened when the unit reopens a file that it read at its start.
+// clients. Such a part is treated as opened when the unit reopens any file that it read during startup.
 func (e *evidence) matchOpens() (found bool) {
 	var repeated []time.Duration
 	for _, r := range e.Parts {
@@ -156,10 +156,12 @@ func (e *evidence) matchOpens() (found bool) {
 	return found
 }
 
-// noteStatus updates e from the unit's status s, which systemd reported between the times asked and
-// now. It clears the changes that a start or stop has made irrelevant, and records which files the unit
-// read at its start. If the start was not watched, as during boot, it assumes that the unit read the
-// same files as at the last watched start.
+// noteStatus updates e from the unit's status s. systemd reported that status between the two given
+// times.
+//
+// noteStatus clears the changes that a start or stop has made irrelevant, and records which files the
+// unit read during startup. The files may not have been watched then, as during boot. In that case, the
+// observations from the last watched startup are kept.
 func (e *evidence) noteStatus(s unitctl.Status, asked, now time.Duration) {
 	if s.State == unitctl.Unknown || s.Started > now {
 		return
@@ -182,9 +184,11 @@ func (e *evidence) noteStatus(s unitctl.Status, asked, now time.Duration) {
 }
 
 // judgePart returns the state to report for one part of the grant's files after a reload, or "" if
-// there is nothing to report. A revocation list is reported only if the unit read it at its start,
-// because many programs never read one. silent is true if systemd does not answer. It is then unknown
-// whether earlier opens belong to a start, so the part may be reported as still loading.
+// there is nothing to report. A revocation list is reported only if the unit read the list during
+// startup, because many programs never read one.
+//
+// The last argument is true if systemd does not answer. noded then cannot tell whether the unit read
+// the file during startup, so the part may be reported as still loading.
 func (e *evidence) judgePart(part grants.Part, now time.Duration, silent bool) rpc.UnopenedState {
 	r := e.Parts[part]
 	waited := now - max(r.Changed, r.reloaded)

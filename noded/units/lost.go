@@ -18,8 +18,9 @@ type lostGrant struct {
 	At   time.Duration `json:"at"` // monotonic time at which the grant was removed
 }
 
-// forgetLostGrants deletes from r.lost the removed grants of u that need no reload any more. isLoaded
-// reports whether the unit has loaded a given change.
+// forgetLostGrants cleans up r.lost, the removed grants whose unit still needs a reload. It deletes
+// each grant of u whose removal the unit has loaded. isLoaded reports whether the unit has loaded a
+// given change.
 func (r *Reloader) forgetLostGrants(u *unit, isLoaded func(change) bool) {
 	maps.DeleteFunc(r.lost, func(_ string, l lostGrant) bool {
 		return l.Unit == u.name && isLoaded(change{Kind: kindReload, At: l.At})

@@ -10,9 +10,9 @@ import (
 	"rolekey/internal/unitctl"
 )
 
-// A reload or restart is considered to have killed a unit in two cases: the unit is found stopped
-// before it was seen to run for cleanExitTime, or it is found failed before it was seen to run for
-// failureTime.
+// After a reload or restart, noded watches whether the unit survives. Until the unit has been seen to
+// run for cleanExitTime, a stop is blamed on the reload or restart. Until it has been seen to run for
+// failureTime, so is a failure.
 const (
 	cleanExitTime = 3 * time.Second
 	failureTime   = 9 * time.Second
@@ -69,8 +69,8 @@ func (r *Reloader) noteLoading(u *unit) {
 	}
 }
 
-// dropChanges removes the matching changes from u's backlog. If no reload or no restart is needed
-// afterwards, it resets the retry state of that action.
+// dropChanges removes the matching changes from u's backlog. If the unit then needs no reload, the
+// retry state for reloads is reset. The same applies to restarts.
 func (r *Reloader) dropChanges(u *unit, match func(change) bool) {
 	u.Backlog.dropChanges(match)
 	r.forgetLostGrants(u, match)
@@ -153,9 +153,10 @@ func (u *unit) needsWatch() bool {
 	return (u.Touched != 0 || u.Died != 0 || u.Failing || u.Turn != nil) && u.acting == 0
 }
 
-// watchUnit checks once whether u is running, and schedules the next check. Checks take place one
-// second, cleanExitTime and failureTime after a reload or restart, and every second during a restart
-// turn. A unit that has died or failed is checked until it runs again.
+// watchUnit checks once whether u is running, and schedules the next check. A reload or restart is
+// followed by three checks: after one second, after cleanExitTime and after failureTime. While noded
+// waits for a restarted unit to run steadily (see isInTurn), there is a check every second. A unit that
+// has died or failed is checked until it runs again.
 func (r *Reloader) watchUnit(ctx context.Context, u *unit) {
 	_, _ = r.inspectUnit(ctx, u) // on error, the next check queries systemd again
 	r.endTurnIfServing(ctx, u)

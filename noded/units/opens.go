@@ -19,8 +19,8 @@ const (
 	// the queue instead would wake noded for every connection to a service that opens its files each
 	// time.
 	pollPause = time.Second
-	// startPause is the minimum interval between two queries to systemd that check whether a unit's
-	// files were opened because it started.
+	// startPause limits the rate of queries to systemd. When a unit's files are opened, noded asks
+	// systemd whether the unit has just started, but at most once per startPause.
 	startPause = time.Minute
 )
 
@@ -28,9 +28,9 @@ func (r *Reloader) needsEvidence(g *grant) bool {
 	return r.cfg.Locate != nil && g.Unit != "" && !g.Restart
 }
 
-// selectWatched returns, by name, the grants of unit whose files should be watched for opens: those
-// that reload the unit rather than restart it. The watch itself may have failed. If unit is "", it
-// returns such grants of all units.
+// selectWatched returns, by name, the grants whose files noded should watch to see when they are
+// opened. These are the grants that reload the given unit rather than restart it. A grant is returned
+// even if watching its files has failed. An empty unit name selects all units.
 func (r *Reloader) selectWatched(unit string) map[string]*grant {
 	found := map[string]*grant{}
 	for name, g := range r.grants {
@@ -92,8 +92,8 @@ func (r *Reloader) collectOpens() {
 	}
 }
 
-// followOpens polls for opens of the grants' files until ctx is done. It records their times, and
-// queries systemd to see whether they belong to a start of the unit.
+// followOpens records when the grants' files are opened, by polling until ctx is done. It also queries
+// systemd to see whether a file was opened because its unit was starting.
 func (r *Reloader) followOpens(ctx context.Context) {
 	defer r.update(r.opens.Close)
 	for ctx.Err() == nil {

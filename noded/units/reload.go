@@ -14,12 +14,12 @@ import (
 
 const (
 	attempts        = 3                // maximum number of reloads in a row of a unit that is always busy
-	recheckInterval = 10 * time.Second // longest interval between checks of a unit that needs a new start
+	recheckInterval = 10 * time.Second // longest retry delay for a unit that needs a restart
 )
 
-// reloadIfRunning reloads a unit unless it is stopped, and ensures that it reads its files after this
-// call began. systemd merges a reload into a start or reload that is already in progress, which may
-// have read the files earlier. So a unit that was busy is reloaded again.
+// reloadIfRunning reloads a unit unless the unit is stopped. The unit must read its files after this
+// call began. But if a start or reload is already in progress, systemd merges the new reload into that
+// job, and the files may have been read earlier. So a unit that was busy is reloaded again.
 func reloadIfRunning(ctx context.Context, unit string, show func() unitctl.Status, reload func() error) error {
 	for range attempts {
 		before := show()

@@ -80,9 +80,9 @@ func (r *Reloader) describeRestart(u *unit) rpc.UnitReport {
 	return report
 }
 
-// ReportUnits queries systemd once for the status of the grants' units and of the units in further.
-// services describes these units, and unloaded is the result of State at the same moment. If there are
-// no units, it does not run systemctl.
+// ReportUnits queries systemd once for the status of the grants' units and of any units given as
+// arguments. The first result is what [Reloader.State] returns at that moment. The second describes
+// each queried unit. If there are no units, systemctl is not run.
 func (r *Reloader) ReportUnits(further ...string) (unloaded []rpc.UnitReport, services []rpc.ServiceReport) {
 	names := r.listNames(further)
 	if len(names) == 0 {

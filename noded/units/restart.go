@@ -30,8 +30,9 @@ func (r *Reloader) attemptRestart(ctx context.Context, u *unit) {
 	before, ok := r.prepareRestart(ctx, u) // check again: the master's answer may have taken seconds
 	var began time.Duration
 	r.update(func() {
-		// Use the turn only if u.loads is unchanged. Otherwise the unit briefly needed no restart, and
-		// if a report showed that, the master has given the turn to another node.
+		// Use the master's permission only if u.restartGeneration is unchanged. A change means that the
+		// unit briefly needed no restart. If a report showed that, the master has passed the permission
+		// on to another node.
 		u.restarting = ok && u.restartGeneration == loads && r.mayRestart(u) && !u.Backlog.hasKind(kindLoss) && time.Since(granted) < turnLife
 		ok, began = u.restarting, u.seen
 		if ok {
@@ -116,9 +117,11 @@ func (r *Reloader) failRestart(u *unit, err error) {
 	}
 }
 
-// restartUnit restarts u, checks that it really was restarted, and removes the changes older than began
-// from its backlog. before is the unit's status at the time began. The restart turn stays open until
-// watchUnit sees that the unit works.
+// restartUnit restarts u, and checks that the unit really was restarted. The last two arguments are the
+// unit's status before the restart, and the time at which that status was queried. Changes older than
+// that time are removed from the unit's backlog.
+//
+// The restart counts as in progress (u.Turn) until watchUnit sees that the unit works.
 func (r *Reloader) restartUnit(ctx context.Context, u *unit, before unitctl.Status, began time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()

@@ -46,8 +46,8 @@ func (a *activity) postpone(longest time.Duration) {
 	a.next = time.Now().Add(a.pause)
 }
 
-// noteProblem records err in a as the reason why the last attempt failed. It logs the error unless it
-// is the same as the previous one.
+// noteProblem records err as the reason why the last attempt of the given activity failed. An error
+// that differs from the previous one is also logged.
 func (r *Reloader) noteProblem(u *unit, a *activity, err error) {
 	was := a.problem
 	a.problem = err.Error()
@@ -119,7 +119,8 @@ func (r *Reloader) pruneUnit(u *unit) {
 	}
 }
 
-// update calls do with r.mu held, and then wakes the goroutines that wait for a change of r's state.
+// update runs the given function with r.mu held, and then wakes the goroutines that wait for a change
+// of r's state.
 func (r *Reloader) update(do func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	steadyTime   = 10 * time.Second // how long a restarted unit must stay active before its turn ends
+	steadyTime   = 10 * time.Second // how long a unit must stay active for its restart to succeed
 	recoveryTime = 30 * time.Second // how long a unit must stay active to recover from failing starts
-	turnLimit    = 2 * time.Minute  // timeout for a restart turn; the master's own timeout is longer
+	turnLimit    = 2 * time.Minute  // timeout for a restarted unit to work; the master's is longer
 	probeLimit   = 5 * time.Second  // timeout for checking that a unit's ports answer
 )
 
@@ -25,17 +25,20 @@ const (
 // monotonic clock.
 type starts struct {
 	activated time.Duration // systemd's timestamp of the last start that was seen active
-	since     time.Duration // since when the unit is known to have been active after that start
+	since     time.Duration // since when the unit is known to have been active without a new start
 	stopped   time.Duration // when the unit was last seen stopped
-	tolerated int           // Status.Restarts up to this value is not a failure; allows one crash after a stable run
+	// tolerated is the highest acceptable value of Status.Restarts, systemd's count of automatic
+	// restarts. It allows for one crash after the unit has run stably.
+	tolerated int
 }
 
-// openTurn is a restart turn that has not ended: the unit was restarted, but has not yet been seen to
-// run steadily and answer on its ports.
+// openTurn describes a restart that is still in progress: the unit was restarted, but has not yet been
+// seen to run steadily and answer on its ports. Nodes take turns to restart a service, and this node's
+// turn lasts until then.
 type openTurn struct {
 	Began time.Duration `json:"began"` // monotonic time at which the turn began
-	// Down is true if a start has failed. The unit's failed state, rather than the turn, then blocks
-	// restarts on other nodes.
+	// Down is true if the unit has failed to start. The restart then stops counting as in progress.
+	// Restarts on other nodes stay blocked, because the unit is reported as failed.
 	Down bool `json:"down,omitempty"`
 }
 
@@ -85,7 +88,8 @@ func (r *Reloader) noteStarts(u *unit) {
 	case s.Failed, u.Failing && s.Restarts > 0:
 		u.Turn.Down = true
 	case u.Turn.Down && !u.Failing:
-		// The failed unit has started again. Reopen the turn until the unit is seen to work.
+		// The failed unit has started again. Treat the restart as in progress until the unit is seen to
+		// work.
 		u.Turn = &openTurn{Began: now}
 	}
 }
@@ -94,13 +98,15 @@ func (r *Reloader) isTurnOverdue(u *unit) bool {
 	return u.Turn != nil && !u.Turn.Down && r.readClock()-u.Turn.Began >= turnLimit
 }
 
-// isInTurn reports whether u is in a restart turn that has not yet ended, failed or timed out.
+// isInTurn reports whether a restart of u is in progress. It is in progress until the unit is seen to
+// work, the unit fails, or turnLimit has passed.
 func (r *Reloader) isInTurn(u *unit) bool {
 	return u.Turn != nil && !u.Turn.Down && !r.isTurnOverdue(u)
 }
 
-// findFailure returns a failure that systemd's state of the unit does not show: its starts keep
-// failing, or its restart turn has timed out. It returns "" if there is none.
+// findFailure detects two failures that systemd's state of the unit does not show: the unit's starts
+// keep failing, or the unit was not seen to work within turnLimit of a restart. It returns "" if
+// neither applies.
 func (r *Reloader) findFailure(u *unit) rpc.ServiceFailure {
 	switch {
 	case u.Failing && !u.status.StartLimit:
@@ -111,8 +117,8 @@ func (r *Reloader) findFailure(u *unit) rpc.ServiceFailure {
 	return ""
 }
 
-// endTurnIfServing ends u's restart turn, even a failed one, if the unit has been active for steadyTime
-// and the ports that its grants specify answer.
+// endTurnIfServing marks the restart of u as finished if the unit works, even after an earlier failure.
+// The unit must have been active for steadyTime, and must answer on the ports that its grants specify.
 func (r *Reloader) endTurnIfServing(ctx context.Context, u *unit) {
 	isSteady := func() bool { return !u.restarting && !u.status.Busy && u.measureUptime() >= steadyTime }
 	var turn *openTurn
@@ -140,9 +146,11 @@ func (r *Reloader) endTurnIfServing(ctx context.Context, u *unit) {
 	})
 }
 
-// endTurn ends u's restart turn. If another restart became due during the turn, it sets u.Since to the
-// time of that change. The master identifies a restart by this time, so neither the finished turn nor
-// an administrator's override carries over to the next restart.
+// endTurn marks the restart of u as finished. If the unit's files changed again during the restart, it
+// sets u.Since to the time of that change.
+//
+// The master identifies a restart by u.Since. So the new value keeps the master's permission, and any
+// override by an administrator, from carrying over to the next restart.
 func (r *Reloader) endTurn(u *unit) {
 	first := slices.IndexFunc(u.Backlog, func(c change) bool { return c.Kind == kindRestart || c.Kind == kindReload })
 	if first >= 0 && u.Backlog[first].At > u.Turn.Began {

@@ -19,8 +19,10 @@ import (
 // files caches the content of the Reloader's two state files.
 //
 // The first, Config.File, lists the units to reload. Release 0.2.0 reads it, too, and rejects unknown
-// JSON fields, so everything else is in a second file (see records). Unless it lists a dead unit, that
-// file need not survive a power failure, because all units start afresh after one.
+// JSON fields, so everything else is in a second file (see the type records).
+//
+// After a power failure, all units start afresh. So the second file needs to survive a power failure
+// only if it lists a unit that a reload or restart has killed.
 type files struct {
 	boot    string
 	due     []dueEntry
@@ -75,8 +77,9 @@ func (r *Reloader) readRecords() (all records, err error) {
 	return all, err
 }
 
-// loadRecords restores the state that an earlier run of noded saved. If there is none, TrackGrants
-// later schedules a restart of every unit that a grant is configured to restart.
+// loadRecords restores the state that an earlier run of noded saved. Without saved state, it is unknown
+// which files the units have loaded. TrackGrants then schedules a restart for every grant that is
+// configured to restart its unit.
 func (r *Reloader) loadRecords() {
 	r.files.boot = r.cfg.Manager.ReadBootID()
 	all, err := r.readRecords()
@@ -146,7 +149,7 @@ func (r *Reloader) completeInterrupted() {
 	}
 }
 
-// moveTimes resets the recorded times of changes to the monotonic time to. It is used when the saved
+// moveTimes resets the recorded times of changes to the given monotonic time. It is used when the saved
 // times cannot be compared with the clock of the current boot.
 func (r *Reloader) moveTimes(to time.Duration) {
 	for _, u := range r.units {
@@ -233,8 +236,8 @@ func (r *Reloader) writeDueList(due []dueEntry) error {
 	return err
 }
 
-// saveNewReloads ensures that every pending reload is recorded on disk. It leaves it to Run to remove
-// finished reloads from the file; if noded crashes before that, these units are just reloaded once
+// saveNewReloads ensures that every pending reload is recorded on disk. Finished reloads are removed
+// from the file later, by Run. If noded crashes before that removal, the units are just reloaded once
 // more.
 func (r *Reloader) saveNewReloads() error {
 	if due := r.listDue(); slices.ContainsFunc(due, func(n dueEntry) bool { return !r.isNoted(n.Unit) }) {

@@ -27,9 +27,9 @@ var ErrNoSystemd = unitctl.ErrNoSystemd
 // Deprecated: Rolekey does not use it.
 func Systemctl(ctx context.Context, unit string) error { return In(paths.Layout{})(ctx, unit) }
 
-// In returns a function like Systemctl for a machine whose files are below the root directory of at,
-// such as a node of a development cluster. The function runs only a systemctl program that is below
-// that directory.
+// In returns a function like Systemctl for a machine whose files are below the given layout's root
+// directory, such as a node of a development cluster. The function runs only a systemctl program that
+// is below that directory.
 func In(at paths.Layout) func(ctx context.Context, unit string) error {
 	m := NewManager(at)
 	return func(ctx context.Context, unit string) error {
@@ -41,7 +41,8 @@ func In(at paths.Layout) func(ctx context.Context, unit string) error {
 	}
 }
 
-// NewManager returns a unitctl.Manager that runs the systemctl program below the root directory of at.
+// NewManager returns a unitctl.Manager that runs the systemctl program below the given layout's root
+// directory.
 func NewManager(at paths.Layout) unitctl.Manager { return systemctl{at} }
 
 // showUnits returns one status for each of units. If the query fails, it returns the error and the

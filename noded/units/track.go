@@ -41,8 +41,8 @@ type grant struct {
 	Changed time.Duration `json:"changed"`           // time of the last Change with Content set, or noFiles
 	Revised time.Duration `json:"revised"`           // time of the last Change with CRL set
 	Writing *Change       `json:"writing,omitempty"` // the change that is announced but not finished, if any
-	// Older holds the time of the last change for each part of the files that the most recent change
-	// (at Changed) did not write.
+	// Older has an entry for each part of the grant's files that the most recent change left untouched.
+	// The value is the time at which that part last changed.
 	Older map[grants.Part]time.Duration `json:"older,omitempty"`
 	Check handshake.Target              `json:"check,omitzero"`
 	Lost  bool                          `json:"lost,omitempty"` // the grant's files have been removed at some point
@@ -132,8 +132,8 @@ func (r *Reloader) trackGrant(next Grant) {
 	case g.Restart:
 		r.addChanges(g, Change{Grant: next.Name, Content: true, CRL: g.Revised > 0})
 	case g.Unit != "" && known:
-		// Skip the reload for a grant that has files but no record: an earlier release wrote the files,
-		// and has already reloaded the unit.
+		// Reload only for a grant that was already tracked. If an untracked grant has files, an earlier
+		// release wrote them, and has already reloaded the unit.
 		u := r.ensureUnit(g.Unit)
 		r.markDue(u)
 		u.addReload(max(g.Changed, g.Revised))
@@ -150,8 +150,9 @@ func (r *Reloader) releaseGrant(name string, g *grant) {
 	}
 }
 
-// noteLoss records that the files of the grant g are being removed. Its unit may be unable to start
-// without them, so this also blocks restarts of the unit for other grants.
+// noteLoss records that the files of the grant g are being removed. The grant's unit may be unable to
+// start without these files. So noteLoss also blocks the restarts that other grants request for the
+// same unit.
 func (r *Reloader) noteLoss(name string, g *grant) {
 	if g.Restart && g.Changed != noFiles {
 		r.ensureUnit(g.Unit).Backlog.addChange(change{Kind: kindLoss, Grant: name, At: r.readClock()})

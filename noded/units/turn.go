@@ -14,7 +14,7 @@ import (
 
 const (
 	askLimit    = 10 * time.Second       // timeout for asking the master for a restart turn
-	turnLife    = 10 * time.Second       // a granted restart turn must be used within this time
+	turnLife    = 10 * time.Second       // how long the master's permission for a restart stays usable
 	askPause    = 500 * time.Millisecond // initial interval between requests for a restart turn
 	maxAskPause = 5 * time.Second
 

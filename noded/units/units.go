@@ -102,7 +102,7 @@ type Reloader struct {
 	mu     sync.Mutex
 	units  map[string]*unit
 	grants map[string]*grant
-	former map[string]*grant    // removed grants with a reloaded unit, which may still use their files
+	former map[string]*grant    // removed grants whose files a unit may still use despite a reload
 	lost   map[string]lostGrant // removed grants whose unit has not been reloaded yet, by name
 	named  map[string]bool      // the units that the current grants reload; nil until Only is called
 	paused int                  // how many callers of PauseRestarts have not resumed
@@ -165,8 +165,8 @@ func (r *Reloader) markDue(u *unit) {
 
 func (u *unit) needsReload() bool { return u.held > 0 || u.Backlog.hasKind(kindReload) }
 
-// addReload schedules a reload of u for a change of its files that was completed at the monotonic time
-// at.
+// addReload schedules a reload of u. The argument is the monotonic time at which the change of the
+// unit's files was completed.
 func (u *unit) addReload(at time.Duration) {
 	u.Backlog.addChange(change{Kind: kindReload, At: at})
 	u.reload.resetFailures()
@@ -183,9 +183,11 @@ func (r *Reloader) Need(units ...string) error {
 	return nil
 }
 
-// Hold announces that the files of units are about to change, and holds back their reloads until
-// release is called. It returns once the announcement is recorded on disk. The caller must call release
-// exactly once, with changed set if any file did change.
+// Hold announces that the files of the given units are about to change, and holds back the units'
+// reloads. It returns once the announcement is recorded on disk.
+//
+// The returned function lets the reloads proceed. The caller must call it exactly once, and pass true
+// if any file did change.
 func (r *Reloader) Hold(units ...string) (release func(changed bool), err error) {
 	if err := checkUnits(units); err != nil {
 		return nil, err
@@ -224,9 +226,11 @@ func (r *Reloader) releaseUnits(units []string, changed bool) {
 	r.news.Ring()
 }
 
-// Only tells r which units the current grants reload. Pending reloads of other units are still
-// attempted, because their services may just have lost a grant. But such a reload is dropped if it
-// fails permanently, since the administrator may have corrected a wrong unit name.
+// Only sets the list of units that the current grants are configured to reload.
+//
+// A pending reload of an unlisted unit is still attempted, because the unit may just have lost a grant.
+// But such a reload is dropped if it fails permanently: the unit's name may have been a mistake that
+// the administrator has since corrected.
 func (r *Reloader) Only(units ...string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
