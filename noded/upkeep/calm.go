@@ -38,9 +38,9 @@ func (c *debouncer) answered() {
 	c.next = time.Now().Add(min(c.limit.Reserve().Delay(), repairInterval))
 }
 
-// wait blocks until pending file events are due to be handled or, if there are none, for the duration
-// every. If ring is closed first, it returns at once with news set to true, and leaves any pending
-// events for the next call.
+// wait blocks until pending file events are due to be handled. If there are no events, it blocks for
+// the given duration. If the given channel is closed first, wait returns true at once, and leaves any
+// pending events for the next call.
 func (c *debouncer) wait(ctx context.Context, every time.Duration, ring <-chan struct{}) (news bool, err error) {
 	timer := time.NewTimer(every)
 	defer timer.Stop()

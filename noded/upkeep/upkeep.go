@@ -1,13 +1,13 @@
-// Package upkeep decides when to write the SSH files: after each new map, before the keys in them
-// expire, and when other programs have changed them. It also ends the sessions of keys that have been
-// removed from the files.
+// Package upkeep decides when to write the SSH files: after each new map, before the written keys
+// expire, and when other programs have changed the files. It also ends the sessions of keys that have
+// been removed from the files.
 //
 // Package sshfiles writes the files, and package logins ends the sessions. This package calls the two
 // in the right order. A key is marked as revoked before it is removed from authorized_keys, because the
-// file may be the only record that the key was valid. Only after the removal is package logins told
-// that sshd refuses the key, because it must keep looking for new sessions until then.
+// file may be the only record that the key was valid. Until the removal, package logins must keep
+// looking for new sessions with that key. So it is told only afterwards that sshd refuses the key.
 //
-// The kernel reports changes of the files. In case it does not, Run also reads them regularly.
+// The kernel reports changes of the files. In case it does not, Run also reads the files regularly.
 package upkeep
 
 import (
@@ -53,7 +53,8 @@ type Upkeep struct {
 	watch *filewatch.Watcher // nil if Config.Unwatched is set
 
 	// authorizing is held from reading the view until authorized_keys is written, so that an older view
-	// never overwrites a newer one. It guards the fields began and allowed, and writes to followed.
+	// never overwrites a newer one. It guards the next three fields, except that the atomic pointer may
+	// be read without it.
 	authorizing sync.Mutex
 	began       bool                     // Authorize has been called
 	allowed     logins.Access            // the access that the map allowed at the last call of Authorize
@@ -127,9 +128,11 @@ func (u *Upkeep) Authorize(ctx context.Context) error {
 }
 
 // revokeWritten marks as revoked the keys that authorized_keys allows but v does not, and reports
-// whether it marked any new key. admitted lists the people whom v allows. It reads the file because
-// comparing maps would miss some keys: this node may have missed a map, somebody may have restored an
-// old file, or a person's access may have expired.
+// whether it marked any new key. The last argument lists the people whom v allows.
+//
+// revokeWritten reads the file because comparing maps would miss some keys: this node may never have
+// received one of the maps, somebody may have restored an old file, or a person's access may have
+// expired.
 func (u *Upkeep) revokeWritten(ctx context.Context, v *candmap.View, admitted []sshkeys.Person) bool {
 	nodes, people, _ := u.cfg.Files.Written(ctx) // an unreadable file is reported later, when writing it fails
 	if !u.began {
@@ -138,8 +141,9 @@ func (u *Upkeep) revokeWritten(ctx context.Context, v *candmap.View, admitted []
 		people = append(people, u.cfg.Files.ListPossiblePeople(v.Map.Map)...)
 		u.began = true
 	}
-	// Also include the keys that the previous call allowed, even if they are not in the file. That call
-	// cleared their revocation marks, and may thereby have undone a mark that a newer map had just set.
+	// Also include the keys that the previous call of revokeWritten allowed, even if they are not in
+	// the file. A newer map may have revoked such a key just before that call, and the call would then
+	// have marked the key as allowed again.
 	last := u.allowed
 	u.allowed = logins.Access{Ours: sshd.Authorized(v.Map.Map), People: admitted}
 	revoked := u.cfg.Sessions.Revoke(append(nodes, last.Ours...), u.allowed.Ours)
@@ -247,8 +251,9 @@ func chooseRound(v *candmap.View) time.Duration {
 	return min(round, v.Map.SSHLease()/8)
 }
 
-// followKeys brings authorized_keys and the SSH sessions up to date with v. If check is false, it skips
-// the file if that was already written for v, unless the wall clock has jumped.
+// followKeys brings authorized_keys and the SSH sessions up to date with v. Normally it skips a file
+// that was already written for v. It checks the file anyway if the last argument is true, or if the
+// wall clock has jumped.
 func (u *Upkeep) followKeys(ctx context.Context, v *candmap.View, check bool) (keysErr error) {
 	last := u.followed.Load()
 
@@ -301,7 +306,8 @@ func changesKnownHosts(old, next *candmap.View) bool {
 	return old.Roster != next.Roster && !reflect.DeepEqual(sshfiles.Hosts(old.Roster), sshfiles.Hosts(next.Roster))
 }
 
-// untilNextExpiry returns the time until the next person's access expires, but at most the constant round.
+// untilNextExpiry returns the time until the next person's access expires. The result is capped at the
+// longest interval between full checks of the SSH files.
 func (u *Upkeep) untilNextExpiry(v *candmap.View) time.Duration {
 	next := round
 	for _, p := range u.cfg.Files.People(v, u.cfg.Trust()) {
