@@ -109,9 +109,9 @@ func (r Result) ListAdvice(cfg ganeti.Config, facts map[cluster.Name]ganeti.Fact
 	return append(lines, adviseOwnFile(cfg, facts)...)
 }
 
-// adviseOwnFile returns instructions for giving Rolekey a separate authorized_keys file on the nodes
-// where it shares a file with keys that it does not manage. Nodes whose sshd reads the same list of key
-// files get one common set of instructions.
+// adviseOwnFile returns instructions for giving Rolekey a separate authorized_keys file on each node
+// that has none yet. Nodes whose sshd reads the same list of key files get one common set of
+// instructions.
 func adviseOwnFile(cfg ganeti.Config, facts map[cluster.Name]ganeti.Facts) (lines []string) {
 	nodes := map[string][]cluster.Name{}
 	for _, n := range cfg.Nodes {

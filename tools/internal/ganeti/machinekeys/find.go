@@ -44,9 +44,9 @@ type Result struct {
 	Unproved []Place // private key files whose access could not be checked
 }
 
-// Find returns the keys with which root on one node can log in to another. For each node in facts, it
+// Find returns the keys with which root on one node can log in to another. On each inspected node, it
 // looks for the other nodes' keys in the authorized_keys files, and asks sshd about keys that are in
-// none of these files. It ignores Ganeti's own key lines, which an adoption removes.
+// none of these files. It ignores Ganeti's own key lines, because "rolekey ganeti adopt" removes them.
 func Find(ctx context.Context, cfg ganeti.Config, facts map[cluster.Name]ganeti.Facts, machines map[cluster.Name]ganeti.Machine) Result {
 	keys := collectKeys(cfg, facts)
 	known := ganeti.CollectKeys(cfg, facts)
@@ -76,10 +76,11 @@ func Find(ctx context.Context, cfg ganeti.Config, facts map[cluster.Name]ganeti.
 	return r
 }
 
-// collectKeys returns the SSH keys that root has on the nodes, sorted by fingerprint. It uses the keys
-// that each node reports in facts. It falls back to the keys stored in the takeover record
-// (ganeti.Record) if a node does not report its keys, or cannot sign with a recorded key to prove that
-// it still has it.
+// collectKeys returns the SSH keys that root has on the nodes, sorted by fingerprint. Normally it uses
+// the keys that each node reports.
+//
+// It falls back to the keys that were saved earlier in ganeti.Record in two cases: a node does not
+// report its keys, or a node cannot prove with a signature that it still has a saved key.
 func collectKeys(cfg ganeti.Config, facts map[cluster.Name]ganeti.Facts) (keys []Key) {
 	record := ganeti.FindRecord(cfg, facts)
 	held := map[cluster.Name][]ganeti.Identity{}
@@ -140,8 +141,8 @@ type search struct {
 // matches in s.files. It returns the keys that match no line, so that the caller can ask sshd about
 // them.
 //
-// Every node has a key that Ganeti lists in ganeti_pub_keys. To avoid asking about all of these, they
-// are returned only if sshd may accept keys that are in no file.
+// Ganeti's file ganeti_pub_keys lists a key for every node, which would mean many queries to sshd. So
+// these keys are returned only if sshd may get keys from a source other than files.
 func (s *search) matchLines(keys []Key) (unlisted []cluster.SSHKey) {
 	retired, _ := s.known.SplitLines(s.facts.Authorized)
 	for _, k := range keys {
