@@ -38,9 +38,9 @@ func (s *survey) checkRecord() error {
 	return nil
 }
 
-// checkOldConfig checks a Ganeti configuration that is older than the one that Rolekey last saw, as
-// after a restore from a backup. It accepts the configuration if most nodes answer and no demoted node
-// would become a candidate again.
+// checkOldConfig handles the case that Rolekey has seen a newer Ganeti configuration than the local
+// one, as after a restore from a backup. It accepts the local configuration if most nodes answer and no
+// demoted node would become a candidate again.
 func (s *survey) checkOldConfig() error {
 	old := fmt.Sprintf("Ganeti's configuration on this node is old (serial number %d; Rolekey has seen %d)", s.cfg.Serial, s.record.Serial)
 	if 2*len(s.listReached()) <= len(s.cfg.Nodes) {
@@ -83,8 +83,8 @@ func (r *run) checkReach() error {
 		WithHint("if Rolekey's keys have expired, give a person's key with --identity FILE, or forward your agent with ssh -A")
 }
 
-// checkHeld returns an error if the administrator has demoted a node in Rolekey that is still a
-// candidate in Ganeti. Restoring Ganeti's keys would undo that demotion.
+// checkHeld returns an error if a node is still a candidate in Ganeti although the administrator has
+// demoted it in Rolekey. Restoring Ganeti's keys would undo that demotion.
 func (s *survey) checkHeld() error {
 	for _, n := range s.cfg.Nodes {
 		if n.Candidate && s.findRecord(n.Name).Held {
@@ -96,10 +96,12 @@ func (s *survey) checkHeld() error {
 	return nil
 }
 
-// checkRecorded returns an error if a Ganeti candidate is missing from Rolekey's record of the
-// adoption. The node may have been removed with "rolekey node remove", and restoring Ganeti's keys
-// would give its access back. The check is skipped if Ganeti already manages its keys again, because it
-// may since have added candidates that were never in Rolekey.
+// checkRecorded returns an error if a Ganeti candidate is missing from Rolekey's stored copy of
+// Ganeti's roles. The node may have been removed with "rolekey node remove", and restoring Ganeti's
+// keys would give the node its access back.
+//
+// The check is skipped if Ganeti already manages the SSH keys again, because Ganeti may since have
+// added candidates that were never in Rolekey.
 func (s *survey) checkRecorded() error {
 	if len(s.record.Nodes) == 0 || s.cfg.ModifySSHSetup {
 		return nil

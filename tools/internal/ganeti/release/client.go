@@ -29,9 +29,10 @@ type Client struct {
 
 var errNoMajority = cluster.Errorf(cluster.CodeNoQuorum, "Rolekey has no majority")
 
-// read gets the API resource at path from the master and decodes it into out. If that fails, it returns
-// the error, but still tries to fill out from this node's masterd. An answer that no majority has
-// confirmed also yields an error. known reports whether out was filled.
+// read gets the API resource at path from the master, and decodes it into the last argument. If the
+// request to the master fails, read tries this node's masterd instead, but still returns the first
+// error. An answer that no majority has confirmed also yields an error. The boolean result reports
+// whether any answer was decoded.
 func (c Client) read(ctx context.Context, path string, out any) (known bool, err error) {
 	limited, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
@@ -106,8 +107,8 @@ func (c Client) listGrants(ctx context.Context) (names []string, err error) {
 	return names, nil
 }
 
-// StopSSH implements Cluster. The master refuses --ssh-reach=none while the adoption's mode is "full",
-// so StopSSH first changes the mode to "people only".
+// StopSSH implements Cluster. The master refuses --ssh-reach=none while Ganeti depends on Rolekey's SSH
+// keys (mode GanetiFull). So StopSSH first switches to the mode GanetiPeopleOnly.
 func (c Client) StopSSH(ctx context.Context, record wire.Ganeti) ([]cluster.Name, error) {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()

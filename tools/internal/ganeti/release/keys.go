@@ -71,10 +71,11 @@ type keyPlan struct {
 	knownHosts []string
 }
 
-// planKeys decides which of Ganeti's SSH keys each node gets. present holds the keys of the nodes that
-// answered, and former holds the master's existing ganeti_pub_keys by node UUID. A node that did not
-// answer keeps its entry from former, but that key is not added to any authorized_keys, because the
-// machine may have lost it.
+// planKeys decides which of Ganeti's SSH keys each node gets. The first map holds the keys of the nodes
+// that answered. The second holds the master's existing ganeti_pub_keys, by node UUID.
+//
+// A node that did not answer keeps its entry in ganeti_pub_keys. But that key is not added to any
+// authorized_keys, because the machine may have lost the key.
 func planKeys(cfg ganeti.Config, present map[cluster.Name]nodeKeys, former map[string]string) (keyPlan, error) {
 	p := keyPlan{nodes: cfg.Nodes, present: present, listed: map[string]publicKey{}}
 	for _, n := range cfg.Nodes {
@@ -108,11 +109,11 @@ func (p keyPlan) checkDistinct() error {
 }
 
 // listKnownHosts returns the lines for Ganeti's known_hosts file. Ganeti's ssh looks up every node
-// under the cluster's name. So the lines list under that name both the host keys that the nodes share
-// and the individual keys of nodes that never received the shared ones.
+// under the cluster's name, so all lines use that name. They list the host keys that the nodes share.
+// If a node never received the shared keys, its individual keys are listed, too.
 //
-// Key types that isKnownType rejects are left out. ssh prefers the types that it finds in the file, and
-// for a node that Ganeti adds later the file would have no matching key of such a type.
+// Key types that isKnownType rejects are left out. If the file had such a type, ssh would prefer that
+// type for all nodes. A node that Ganeti adds later would then present a key that is not in the file.
 func listKnownHosts(name cluster.Name, shared []publicKey, present map[cluster.Name]nodeKeys) (lines []string) {
 	all := slices.Clone(shared)
 	for _, node := range slices.Sorted(maps.Keys(present)) {
@@ -135,7 +136,7 @@ func isKnownType(shared []publicKey, key publicKey) bool {
 	return kind == ssh.KeyAlgoRSA || slices.ContainsFunc(shared, func(s publicKey) bool { return strings.HasPrefix(s.bare, kind+" ") })
 }
 
-// listAdmitted returns the nodes that may log in to the node named to: all candidates, and that node
+// listAdmitted returns the nodes that may log in to the given node: all candidates, and that node
 // itself.
 func (p keyPlan) listAdmitted(to cluster.Name) []ganeti.Node {
 	return selectNodes(p.nodes, func(n ganeti.Node) bool { return n.Candidate || n.Name == to })
@@ -157,9 +158,10 @@ func (p keyPlan) buildRestoration(node cluster.Name) ganeti.Restoration {
 	return r
 }
 
-// listUnwanted returns the lines of node's authorized_keys that contain a Ganeti key which belongs
-// neither to a candidate nor to node itself. Such lines are left over from an interrupted adoption or
-// release. Lines with options are not returned, because the administrator wrote them.
+// listUnwanted returns the lines to remove from the given node's authorized_keys. Of Ganeti's keys,
+// only the candidates' keys and the node's own key belong there. Lines with other Ganeti keys are left
+// over from an interrupted "rolekey ganeti adopt" or "release". Lines with options are not returned,
+// because the administrator wrote them.
 func (p keyPlan) listUnwanted(node cluster.Name, authorized []ganeti.KeyLine, known ganeti.KeySet) (lines []ganeti.KeyLine) {
 	for _, line := range authorized {
 		origin := known.FindOrigin(line)

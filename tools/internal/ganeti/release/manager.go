@@ -37,9 +37,9 @@ func (r *run) printManager() {
 	r.Print("Root's keys return to %s, %s", map[ganeti.KeyManager]string{ganeti.ManagedByGaneti: "Ganeti", ganeti.ManagedBySite: "the site"}[manager], why)
 }
 
-// storeManager saves the result of chooseManager in the takeover record (ganeti.Record) on each
-// reachable node, because a later run might otherwise choose differently. It does nothing if the record
-// already implies that choice.
+// storeManager saves who will manage root's SSH keys, so that a later run of the command makes the same
+// choice. It writes the result of chooseManager to the ganeti.Record on each reachable node. It does
+// nothing if the stored Record already implies that choice.
 func (r *run) storeManager(ctx context.Context) error {
 	manager, _ := r.chooseManager()
 	record := ganeti.FindRecord(r.cfg, r.facts).MakeSuccessor(r.cfg, time.Now())

@@ -1,11 +1,12 @@
 // Package release implements "rolekey ganeti release", which ends Rolekey's adoption of a Ganeti
-// cluster. It hands root's SSH keys back to their previous manager, and then turns off Rolekey's
-// replacement for them. The previous manager is either Ganeti or the site, meaning the administrators
-// and their own tools. Retired lines are the authorized_keys lines that the adoption removed and saved.
+// cluster. It hands root's SSH keys back to their previous manager, and then turns off Rolekey's own
+// SSH access between nodes. The previous manager is either Ganeti or the site, meaning the
+// administrators and their own tools. Retired lines are the authorized_keys lines that the adoption
+// removed and saved.
 //
 // The command stores no progress. It works out the remaining steps from the state of the machines and
-// from the cluster's record of the adoption, so a second run finishes an interrupted one. Both sets of
-// keys stay valid until every login has been shown to work without Rolekey's keys.
+// of the Rolekey cluster, so a second run finishes an interrupted one. Rolekey's keys stay valid until
+// every login has been shown to work with the restored keys alone.
 package release
 
 import (

@@ -11,8 +11,8 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// maxRounds is the maximum number of attempts to restore Ganeti's SSH keys. Another attempt is needed
-// whenever Ganeti's nodes or roles change during one.
+// maxRounds is the maximum number of attempts to restore Ganeti's SSH keys. An attempt must be repeated
+// if Ganeti's nodes or roles have changed in the meantime.
 const maxRounds = 5
 
 // maxFailuresShown is the maximum number of failed logins that an error message lists.

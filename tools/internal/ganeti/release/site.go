@@ -10,9 +10,11 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// returnKeysToSite restores the authorized_keys lines that the adoption removed, for a site that
-// distributes root's keys itself, and then tests the logins. It generates no key and changes none of
-// Ganeti's files. Failed logins are added to r.open, which keeps Rolekey's keys and pinned host keys in
+// returnKeysToSite is used if the administrators distribute root's keys with their own tools. It
+// restores the authorized_keys lines that "rolekey ganeti adopt" removed, and then tests the logins. It
+// generates no key and changes none of Ganeti's files.
+//
+// Failed logins are added to r.open. If any login fails, Rolekey's keys and pinned host keys stay in
 // place.
 func (r *run) returnKeysToSite(ctx context.Context) error {
 	r.printRegainedAccess()
@@ -70,8 +72,9 @@ func (r *run) previewSite(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// wouldAdmit reports whether root on node from could log in to node to with one of its default SSH
-// keys, once the authorized_keys lines that the adoption removed are restored.
+// wouldAdmit predicts whether root on the first node could log in to the second node with one of root's
+// default SSH keys. It assumes that the authorized_keys lines removed by "rolekey ganeti adopt" have
+// been restored.
 func (r *run) wouldAdmit(ctx context.Context, from, to cluster.Name) bool {
 	var keys []cluster.SSHKey
 	for _, id := range r.facts[from].Identities {
@@ -111,8 +114,8 @@ func (r *run) addFailedLogins(failed map[cluster.Name][]ganeti.LoginFailure) {
 	}
 }
 
-// selectFailures returns the candidates that failed to log in to node to, and the reason for one of the
-// failures. If unknownHost is true, it considers only logins in which ssh rejected the host key;
+// selectFailures returns the candidates that failed to log in to the given node, and the reason for one
+// of the failures. If unknownHost is true, it considers only logins in which ssh rejected the host key;
 // otherwise it considers only the other failures.
 func selectFailures(failed map[cluster.Name][]ganeti.LoginFailure, to cluster.Name, unknownHost bool) (from []cluster.Name, reason string) {
 	for _, name := range slices.Sorted(maps.Keys(failed)) {
@@ -140,9 +143,9 @@ func (r *run) nameKeys(nodes []cluster.Name) string {
 	return ganeti.JoinFirst(names)
 }
 
-// printRegainedAccess warns about the access that comes back when the authorized_keys lines that the
-// adoption removed are restored. It lists each node that regains root access although it is not a
-// Rolekey candidate, and each restored key that no node reports having.
+// printRegainedAccess warns about the effect of restoring the authorized_keys lines that "rolekey
+// ganeti adopt" removed. It lists each node that regains root access without being a Rolekey candidate.
+// It also lists each restored key whose holder is unknown.
 func (r *run) printRegainedAccess() {
 	opens := map[string][]cluster.Name{}
 	isHeld := map[string]bool{}

@@ -84,9 +84,9 @@ func NotMasterError(master cluster.Name) error {
 	return cluster.Errorf(cluster.CodeNotMaster, "This is not Ganeti's master, please connect to node '%s' and rerun the command", master)
 }
 
-// collectAnswers runs call for each of nodes in parallel, and returns the successful results by node
-// name. A node whose call fails is added to r.missing. The error is non-nil only if the local node has
-// failed or ctx is done.
+// collectAnswers runs the callback for all given nodes in parallel, and returns the successful results
+// by node name. A node for which the callback fails is added to r.missing. The error is non-nil only if
+// the local node has failed or ctx is done.
 func collectAnswers[T any](ctx context.Context, r *run, nodes []ganeti.Node,
 	call func(ganeti.Node, ganeti.Machine) (T, error),
 ) (map[cluster.Name]T, error) {
@@ -159,17 +159,20 @@ func (s *survey) hasMachine(matches func(ganeti.Facts) bool) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(s.facts)), matches)
 }
 
-// needsKeys reports whether root's SSH keys must be handed back, which is the case if Rolekey has at
-// least begun to take them over (a full adoption). Otherwise the command must not change Ganeti's files
-// or its modify_ssh_setup flag. The flag being false does not prove an adoption, since it is also false
-// in a cluster created with --no-ssh-init.
+// needsKeys reports whether root's SSH keys must be handed back, because Rolekey has at least begun to
+// take them over. If the result is false, the command must leave Ganeti's files and its
+// modify_ssh_setup flag alone.
+//
+// That flag alone cannot answer the question. It is off while Rolekey manages the keys, but also in a
+// Ganeti cluster created with --no-ssh-init.
 func (s *survey) needsKeys() bool {
 	if s.record.Mode == cluster.GanetiFull ||
 		s.hasMachine(func(f ganeti.Facts) bool { return f.Installed == cluster.GanetiFull || f.OffersOwnKey }) {
 		return true
 	}
-	// Even if no machine has the hooks, saved authorized_keys lines show that an adoption has removed
-	// keys. These must be handed back, unless Ganeti already manages its keys again.
+	// "rolekey ganeti adopt" saves the authorized_keys lines that it removes. If any machine has such
+	// lines, the keys must be handed back even though Rolekey's hooks are not installed. The exception
+	// is a Ganeti that already manages the keys again.
 	return !s.cfg.ModifySSHSetup && s.hasMachine(func(f ganeti.Facts) bool { return len(f.Retired) > 0 })
 }
 

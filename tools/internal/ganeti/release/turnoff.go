@@ -34,7 +34,7 @@ func (r *run) turnOff(ctx context.Context) error {
 	return r.cleanNodes(ctx)
 }
 
-// isFinished reports whether a run has nothing to do.
+// isFinished reports whether "rolekey ganeti release" has nothing left to do.
 func (r *run) isFinished() bool {
 	mustLeave := r.Leave && r.hasMachine(func(f ganeti.Facts) bool { return f.Member != "" })
 	return !r.isAdopted() && r.recordErr == nil && !mustLeave
@@ -90,9 +90,12 @@ func (r *run) checkDemotionsCopied(ctx context.Context) bool {
 	return len(uncopied) == 0
 }
 
-// listUncopied returns the nodes that Ganeti has demoted but that Rolekey's adoption record still lists
-// as candidates. If Ganeti's configuration is older than the record, sync does not update the record.
-// In that case, a node that the administrator has demoted directly in Rolekey is treated as copied.
+// listUncopied returns the nodes whose demotion in Ganeti has not reached s.record, Rolekey's copy of
+// Ganeti's roles.
+//
+// "rolekey ganeti sync" does not update that copy from a configuration with a lower serial number. If
+// Ganeti has such a configuration, listUncopied leaves out the nodes that the administrator has demoted
+// directly in Rolekey.
 func (s *survey) listUncopied() (names []cluster.Name) {
 	isOlder := rolesync.IsOlder(s.cfg, s.record)
 	if !isOlder && rolesync.CheckConfig(s.cfg, s.record) != "" {
@@ -149,9 +152,9 @@ func (r *run) hasOpenNode() bool {
 	return slices.ContainsFunc(r.open, func(o Open) bool { return r.isGanetiNode(o.Node) })
 }
 
-// checkNoMembers reports whether none of Ganeti's nodes belongs to a Rolekey cluster, and adds each
-// node that does to r.open. It is called when this machine is not in a Rolekey cluster, and so could
-// not reach such a cluster to end the adoption.
+// checkNoMembers is called when this machine is outside any Rolekey cluster. It reports whether the
+// same is true of all of Ganeti's nodes. Each node that does belong to a Rolekey cluster is added to
+// r.open, because this machine cannot reach that cluster to detach it from Ganeti.
 func (r *run) checkNoMembers() bool {
 	for _, n := range r.cfg.Nodes {
 		if r.facts[n.Name].Member != "" {
