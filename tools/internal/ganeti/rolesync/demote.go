@@ -10,8 +10,8 @@ import (
 	"rolekey/cluster"
 )
 
-// retryDemotions makes a new plan and retries the demotions that were refused, which earlier lists. If
-// they would still fail for lack of a majority, it returns earlier without trying.
+// retryDemotions makes a new plan and retries the refused demotions, which the given issues describe.
+// If the demotions would still fail for lack of a majority, it returns the same issues without trying.
 func (r *run) retryDemotions(ctx context.Context, earlier []Issue) (refused []Issue, err error) {
 	if err := r.replan(ctx); err != nil {
 		return nil, err
@@ -75,8 +75,10 @@ func (r *run) runDemotions(ctx context.Context, isRepeated bool) (refused []Issu
 }
 
 // moveMaster tries to transfer Rolekey's leadership to each node in r.plan.Successors until one takes
-// over. It always returns an explanation, which the caller shows only if it then finds that the master
-// is still a node that must be demoted.
+// over.
+//
+// It returns a failure message even after a success, because the old master may be elected again. The
+// caller shows the message only if the master afterwards is still a node that must be demoted.
 func (r *run) moveMaster(ctx context.Context) (failure string) {
 	ctx, cancel := context.WithTimeout(ctx, moveLimit)
 	defer cancel()
@@ -136,12 +138,12 @@ func (r *run) awaitDemotions(ctx context.Context, jobs []syncJob) (refused []Iss
 	return refused, nil
 }
 
-// awaitOtherJobs waits for jobs that this run has not submitted itself: the job that revokes the grants
-// of removed nodes, and jobs left by a run that was killed. Their failures are not reported, because
-// this run has seen any remaining difference from Ganeti and has acted on it.
+// awaitOtherJobs waits for jobs that this sync has not submitted itself: the job that revokes the
+// grants of removed nodes, and jobs left by a sync that was killed. Failures of these jobs are not
+// reported, because this sync has already acted on any remaining difference from Ganeti.
 //
-// When run as Ganeti's hook for a node, it also reads the results of the jobs that other runs have
-// saved for that hook in r.unreported.
+// If this sync is Ganeti's hook for a node, other syncs may have saved jobs for the hook in
+// r.unreported. awaitOtherJobs also reads the results of those jobs.
 func (r *run) awaitOtherJobs(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, demotionLimit)
 	defer cancel()

@@ -13,8 +13,8 @@ import (
 
 const cancelLimit = 3 * time.Second
 
-// callWithin runs call, a request to Rolekey's master, with limit as its timeout. A timeout is returned
-// as a CodeNoQuorum error, as if there were no master.
+// callWithin runs the callback, which makes a request to Rolekey's master, with the given timeout. A
+// timeout is returned as a CodeNoQuorum error, as if there were no master.
 func callWithin(ctx context.Context, limit time.Duration, call func(context.Context) error) error {
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

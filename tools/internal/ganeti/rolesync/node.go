@@ -75,12 +75,13 @@ func (n Node) CopiesRoles(ctx context.Context) bool {
 	return mayBeMaster(n.Master, v, own)
 }
 
-// mayBeMaster reports whether the node name, which the local ssconf files list as Ganeti's master, can
-// be trusted to supply the roles. Either Rolekey must have it recorded as a Ganeti candidate, or own,
-// the local copy of Ganeti's configuration, must be up to date and list it as the master.
+// mayBeMaster reports whether the named node can be trusted to supply Ganeti's roles. The name is that
+// of Ganeti's master according to the local ssconf files. After a downtime, these files can still list
+// a previous master that has since been demoted. That node could return a configuration with any serial
+// number.
 //
-// After a downtime, the ssconf files can still list a previous master that has since been demoted. That
-// node could return a configuration with any serial number.
+// The node is trusted if Rolekey has recorded it as a Ganeti candidate. It is also trusted if the local
+// copy of Ganeti's configuration, the last argument, is up to date and lists the node as the master.
 func mayBeMaster(name cluster.Name, v View, own ganeti.Config) bool {
 	return v.FindRecord(name).Role == cluster.GanetiCandidate || (own.Master == name && CheckConfig(own, v.Record) == "")
 }

@@ -26,8 +26,8 @@ const (
 	maxPolled   = 32
 )
 
-// IsOlder reports whether cfg has a lower serial number than record, and would otherwise pass
-// CheckConfig.
+// IsOlder reports whether CheckConfig rejects cfg only because its serial number is lower than the one
+// that Rolekey has recorded.
 func IsOlder(cfg ganeti.Config, record wire.Ganeti) bool {
 	isLower := cfg.Serial < record.Serial
 	record.Serial = cfg.Serial
@@ -123,9 +123,9 @@ func (p Pass) planAcceptance(ctx context.Context, root Cluster) (_ *run, err err
 	return r, nil
 }
 
-// storeOlder stores Ganeti's roles on Rolekey's master even though the configuration is older than the
-// recorded one. It uses root's rights for that. It returns the run with which to apply the roles, or
-// nil if nothing was stored.
+// storeOlder stores Ganeti's roles on Rolekey's master even though Rolekey has seen a newer Ganeti
+// configuration. It uses root's rights for that. It returns the state of the sync, with which the
+// caller can apply the roles. The result is nil if nothing was stored.
 func (p Pass) storeOlder(ctx context.Context, cfg ganeti.Config) (*run, error) {
 	root, hangUp := p.Machine.Dial(cfg, AsRoot)
 	defer hangUp()
@@ -146,8 +146,8 @@ func (p Pass) storeOlder(ctx context.Context, cfg ganeti.Config) (*run, error) {
 }
 
 // acceptOlder implements --accept-older. It stores the older roles with root's rights, and then
-// reconnects with sync's limited rights for the demotions. A demotion by root would mark the node as
-// held, and sync would not promote it again.
+// reconnects with sync's limited rights for the demotions. A demotion with root's rights would count as
+// the administrator's own decision, and later syncs would not promote the node again.
 func (p Pass) acceptOlder(ctx context.Context, cfg ganeti.Config, opts Options) (ganeti.Config, Result, error) {
 	r, err := p.storeOlder(ctx, cfg)
 	if IsLoginFailure(err) {

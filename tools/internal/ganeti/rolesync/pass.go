@@ -63,9 +63,9 @@ type Pass struct {
 // roles to Rolekey. It does not contact the master if this node's masterd shows that the roles already
 // match and there is nothing to report about p.Target.
 //
-// If a hook cannot get the lock quickly, it continues without it. It then stores the configuration's
-// serial number even if no role differs, so that the master refuses changes that the lock's holder
-// bases on an older configuration.
+// A sync that runs as a Ganeti hook waits only briefly for the lock, and then continues unlocked. The
+// holder of the lock may be working from an older configuration. To make the master refuse such
+// outdated changes, the unlocked hook stores its configuration's serial number even if no role differs.
 func (p Pass) Run(ctx context.Context) (ganeti.Config, Result, error) {
 	unlock, err := p.takeLock(ctx)
 	if err == nil {
@@ -141,9 +141,11 @@ func (p Pass) copyRoles(ctx context.Context, cfg ganeti.Config, opts Options) (R
 	return r, err
 }
 
-// checkWithMaster syncs through the master, with a short timeout. It is used when the local masterd
-// shows no difference from Ganeti but no majority confirms its state. That masterd may be cut off from
-// a working cluster, and may have missed the promotion of a node that Ganeti has since demoted.
+// checkWithMaster syncs through the master, with a short timeout. It is used when the local masterd's
+// state matches Ganeti, but no majority confirms that state.
+//
+// The match may be misleading. If masterd is cut off from a working cluster, it may have missed a
+// node's promotion. If Ganeti has since demoted that node, the demotion still has to be copied.
 func (p Pass) checkWithMaster(ctx context.Context, cfg ganeti.Config, opts Options) (Result, error) {
 	opts.ReachLimit = shortCallLimit
 	r, err := p.callMaster(ctx, cfg, opts)
@@ -172,9 +174,10 @@ func (p Pass) callMaster(ctx context.Context, cfg ganeti.Config, opts Options) (
 	return Run(ctx, c, cfg, opts)
 }
 
-// replaceMaster makes this node Rolekey's master when the current master is working but unreachable by
-// ssh. It does so only if a node is to be demoted or has been removed from Ganeti. Without this, the
-// master could avoid its own demotion by refusing logins. It reports whether the takeover succeeded.
+// replaceMaster makes this node Rolekey's master, and reports whether the takeover succeeded. It is
+// used when the current master is working but unreachable by ssh. Otherwise a master could avoid its
+// own demotion by refusing logins. The takeover is attempted only if a node is to be demoted or has
+// been removed from Ganeti.
 func (p Pass) replaceMaster(ctx context.Context, cfg ganeti.Config) bool {
 	v, confirmed, err := p.observeHere(ctx)
 	if err != nil || !confirmed || v.Master == p.Self || !isCandidate(cfg, p.Self) {

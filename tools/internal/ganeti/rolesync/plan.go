@@ -106,9 +106,11 @@ func CheckConfig(cfg ganeti.Config, record wire.Ganeti) string {
 	return ""
 }
 
-// FindRole returns the role that cfg gives to a Rolekey node. stored is the node's entry in the
-// adoption record. A node that cfg does not list is GanetiRemoved if it has a recorded role. Otherwise
-// it was never a Ganeti node, and the result is "".
+// FindRole returns the role that Ganeti's configuration gives to a Rolekey node. The second argument
+// holds the node's name and the role that Rolekey last copied from Ganeti.
+//
+// There are two cases for a node that is missing from cfg. If a role was copied earlier, the result is
+// GanetiRemoved. If not, the node was never in Ganeti, and the result is "".
 func FindRole(cfg ganeti.Config, stored wire.GanetiNode) cluster.GanetiRole {
 	_, listed := findNode(cfg, stored.Name)
 	switch {

@@ -39,8 +39,9 @@ func (r *run) reportJobs(jobs []endedJob) {
 }
 
 // reportTarget is used instead of reportJobs when the sync runs as Ganeti's hook for one node,
-// r.target. It leaves the revocations of other nodes to be reported by those nodes' hooks. It reads the
-// target's remaining access from the master's current list rather than from the jobs' results.
+// r.target. Revocations of other nodes are left to the hooks for those nodes. To find out where the
+// target's revoked keys may still work, reportTarget asks the master rather than relying on the jobs'
+// results.
 func (r *run) reportTarget(ctx context.Context) {
 	jobs, others := r.takeTargetJobs()
 	r.reportJobs(others)
@@ -77,10 +78,12 @@ func (r *run) reportTarget(ctx context.Context) {
 	r.addTasks(r.listAccessTasks(list, late))
 }
 
-// takeTargetJobs selects the finished jobs that Ganeti's hook for the node r.target must report. own
-// holds the target's jobs, which are also deleted from r.unreported. others holds jobs about other
-// nodes that might not be reported by any later hook: promotions, and revocations that were already due
-// before this run, such as a demotion that lacked a majority.
+// takeTargetJobs selects the finished jobs that Ganeti's hook for the node r.target must report. The
+// first result holds the target's jobs, which are also deleted from r.unreported.
+//
+// The second result holds jobs about other nodes, if there may be no later hook to report them. That
+// applies to promotions. It also applies to revocations that were already due before this sync, such as
+// a demotion that lacked a majority.
 func (r *run) takeTargetJobs() (own, others []endedJob) {
 	for _, job := range r.ended {
 		isOwn := r.target.ownsJob(r.cfg, job.syncJob)
@@ -107,9 +110,11 @@ func isRemainingAccess(f finding.Finding) bool {
 	return strings.HasPrefix(string(f.Code), "remaining-")
 }
 
-// concernsTarget reports whether the remaining-access entry e belongs in the report about the node
-// r.target. It does if that node holds the credential. An entry about a shared credential, or about the
-// node's own disk, belongs there only if one of jobs has a finding with the same code.
+// concernsTarget reports whether e belongs in the report about the node r.target. The entry e describes
+// a revoked credential that may still work.
+//
+// An entry about the target's own credential is always included. An entry about a shared credential, or
+// about the target's disk, is included only if one of the given jobs has a finding with the same code.
 func (r *run) concernsTarget(e remaining.Entry, jobs []endedJob) bool {
 	if e.Holder == (remaining.Holder{Kind: remaining.Node, Name: string(r.target.Name)}) {
 		return true
@@ -120,21 +125,23 @@ func (r *run) concernsTarget(e remaining.Entry, jobs []endedJob) bool {
 	return (isShared || e.Node == r.target.Name) && slices.ContainsFunc(jobs, namesReason)
 }
 
-// hasCaughtUp reports whether node answers the master, and list shows no remaining access on it other
-// than informational entries.
+// hasCaughtUp reports whether the node answers the master and has applied all revocations. It judges
+// the latter by the given list of remaining access, ignoring informational entries.
 func (r *run) hasCaughtUp(node cluster.Name, list remaining.List) bool {
 	isOpen := func(e remaining.Entry) bool { return e.Node == node && e.Severity != remaining.Listed }
 	return r.view.FindMember(node).Reachable && !slices.ContainsFunc(list, isOpen)
 }
 
-// listAccessTasks converts the remaining-access entries that need the administrator's attention into
-// findings, one for each cause. late lists the nodes that the caller has already reported as not having
-// applied the change; they are not reported again as unreachable.
+// listAccessTasks takes a list of revoked access that may still work. It converts the entries that need
+// the administrator's attention into findings, one for each cause.
+//
+// The second argument lists nodes that have not applied the change. The caller has already reported
+// these nodes, so they are not reported again as unreachable.
 func (r *run) listAccessTasks(list remaining.List, late []cluster.Name) (tasks finding.List) {
 	for _, e := range list {
 		if e.Detail == string(e.Reason) {
-			// The master has redacted the detail by replacing it with the reason. Drop it; the entry's
-			// remedy explains how to read the real detail.
+			// The master redacts e.Detail by replacing it with e.Reason. Drop this placeholder; the
+			// entry's remedy explains how to read the real detail.
 			e.Detail = ""
 		}
 
@@ -145,8 +152,8 @@ func (r *run) listAccessTasks(list remaining.List, late []cluster.Name) (tasks f
 			// Skip: these are already reported, by the message about the refused demotion or by the
 			// job's own finding.
 		case remaining.RemovedMachine:
-			// A removed machine may still accept revoked keys. Do not report the routine cases: the
-			// access expires on its own, or the machine is the target node's own previous one.
+			// A removed machine may still accept revoked keys. Skip the two routine cases: the access
+			// expires by itself, or the machine used to be the node that this hook is about.
 			if e.IsLasting() && e.Node != r.target.Name {
 				tasks = append(tasks, e.AsFinding())
 			}

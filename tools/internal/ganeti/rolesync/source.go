@@ -10,8 +10,8 @@ import (
 	"rolekey/tools/internal/ganeti/host"
 )
 
-// maxReferrals is the maximum number of nodes that FetchConfig asks when each node refers it to a
-// different one as Ganeti's master.
+// maxReferrals is the maximum number of nodes that FetchConfig asks in its search for Ganeti's master.
+// Each node may point to yet another node as the master.
 const maxReferrals = 3
 
 // FetchConfig reads Ganeti's configuration from Ganeti's master. It works on any node that can log in
@@ -43,9 +43,9 @@ func FetchConfig(ctx context.Context, local ganeti.Machine, self, master cluster
 	})
 }
 
-// followMaster reads Ganeti's configuration from the node name. If that configuration lists a different
-// node as the master, it continues with that node. It returns the configuration of the first node that
-// lists itself as the master.
+// followMaster reads Ganeti's configuration from the named node. If that configuration lists a
+// different node as the master, followMaster continues with that node. It returns the configuration of
+// the first node that lists itself as the master.
 func followMaster(name cluster.Name, read func(cluster.Name) (ganeti.Config, error)) (ganeti.Config, error) {
 	for range maxReferrals {
 		cfg, err := read(name)

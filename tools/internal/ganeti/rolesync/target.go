@@ -7,10 +7,11 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// Target identifies the node that a Ganeti command, such as "gnt-node modify", is changing when it runs
-// the sync as its hook. It is zero for all other syncs. The hook reports on this node rather than on
-// its own work, because Ganeti runs commands concurrently and another sync may already have copied the
-// change.
+// Target identifies the node that a Ganeti command, such as "gnt-node modify", is changing. It is set
+// only if the sync runs as the hook of such a command.
+//
+// Ganeti runs commands concurrently, so another sync may already have copied the change. The hook
+// therefore reports what has happened to this node, whichever sync did the work.
 type Target struct {
 	Name cluster.Name
 	// IsAdded is set if the Ganeti command is "gnt-node add". A re-added node may be a candidate
@@ -34,9 +35,9 @@ func (t Target) ownsJob(cfg ganeti.Config, job syncJob) bool {
 	return job.Node == t.Name || (job.Kind == promotionJob && !isCandidate(cfg, t.Name))
 }
 
-// hasChanged reports whether another sync may have begun to copy a role change of the target node: the
-// node still awaits promotion, or noted contains a job for it. If so, the hook retries the steps that
-// failed, so that the output of Ganeti's command shows why they fail.
+// hasChanged reports whether another sync may have begun to copy a role change of the target node. That
+// is so if the node still awaits promotion, or if one of the given jobs concerns the node. The hook
+// then retries any failed steps, so that their errors appear in the output of Ganeti's command.
 func (t Target) hasChanged(cfg ganeti.Config, plan Plan, noted []syncJob) bool {
 	awaitsPromotion := slices.Contains(plan.Promote, t.Name) || slices.Contains(plan.PromoteLast, t.Name)
 	return awaitsPromotion || slices.ContainsFunc(noted, func(job syncJob) bool { return t.ownsJob(cfg, job) })

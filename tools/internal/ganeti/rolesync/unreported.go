@@ -35,8 +35,8 @@ const (
 	removalJob   jobKind = "removal" // revokes the grants of a node that Ganeti has removed
 )
 
-// syncJob identifies a job that a sync has submitted. If another sync submitted it and there is no file
-// for it in the Unreported directory, only ID is set.
+// syncJob identifies a job that a sync has submitted. For another sync's job, Kind and Node come from
+// the job's file in the Unreported directory. If that file is missing, only ID is set.
 type syncJob struct {
 	ID   int64        `json:"id"`
 	Kind jobKind      `json:"kind"`
