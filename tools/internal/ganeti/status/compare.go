@@ -82,7 +82,7 @@ func rankFinding(f finding.Finding) int {
 }
 
 // listUnchecked returns a single error finding, which says that the comparison with Ganeti was
-// impossible for the reason why.
+// impossible for the given reason.
 func listUnchecked(why string) finding.List {
 	return finding.List{{
 		Code: finding.Code(wire.GanetiUnchecked), Severity: finding.Error, Text: "nothing was compared with Ganeti: " + why,
@@ -105,9 +105,9 @@ func (c *comparison) addNotice(about []finding.Subject, text string, remedies ..
 	c.findings[len(c.findings)-1].Severity = finding.OK
 }
 
-// adviseDemotion returns the remedies for a demotion in Ganeti that Rolekey has not copied. A voter
-// that is down may be the cause. The advice does not say which one, because only Rolekey's master knows
-// which voters answer.
+// adviseDemotion returns the remedies for a node that is demoted in Ganeti but not yet in Rolekey. The
+// cause may be that a voter is down. The advice does not identify that voter, because only Rolekey's
+// master knows which voters answer.
 func (c *comparison) adviseDemotion() []finding.Remedy {
 	return []finding.Remedy{
 		finding.GiveAdvice("if another candidate is down or locked, the demotion waits for it: bring it back, or set it offline with " +

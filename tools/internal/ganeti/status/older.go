@@ -61,9 +61,11 @@ func (c *comparison) addOlder() {
 }
 
 // addKeptAccess adds an error for a node whose demotion in Ganeti is ignored because Ganeti's
-// configuration is too old. The usual remedy is --accept-older. If the cluster's feature level is too
-// low for that, the remedies are those in first, followed by a manual demotion. The finding then uses
-// an older code, since the master may not know GanetiDemotionIgnored.
+// configuration is too old. The usual remedy is --accept-older.
+//
+// If the cluster's feature level is too low for that option, the finding lists the given remedies,
+// followed by a manual demotion. It then has the code GanetiRoleDiffers, since the master may not know
+// the newer code GanetiDemotionIgnored.
 func (c *comparison) addKeptAccess(name cluster.Name, first ...finding.Remedy) {
 	code := wire.GanetiDemotionIgnored
 	remedies := []finding.Remedy{c.adviseAcceptance()}
@@ -75,8 +77,9 @@ func (c *comparison) addKeptAccess(name cluster.Name, first ...finding.Remedy) {
 }
 
 // adviseAcceptance returns the remedy that tells the user to run "sync --accept-older". The command
-// must run on a node that can log in to the others. That is normally Ganeti's master, but it may have
-// missed its own demotion and have no access, in which case Rolekey's master is chosen.
+// must run on a node that can log in to the others, normally Ganeti's master. But Ganeti's master may
+// have lost that access through a demotion that its outdated configuration does not show. The remedy
+// then specifies Rolekey's master instead.
 func (c *comparison) adviseAcceptance() finding.Remedy {
 	where, condition := c.Config.Master, "to accept Ganeti's older configuration"
 	if c.isFull() && !c.View.FindMember(where).Candidate {

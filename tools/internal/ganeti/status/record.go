@@ -47,10 +47,12 @@ func (u Upkeep) Dismiss(ctx context.Context, fingerprints []string) error {
 	return u.Store(ctx, r.ListRecords())
 }
 
-// planRecord returns the takeover record that the nodes should store. It updates the list of keys that
-// give one node access to another, and adds the fingerprints in dismissed to the dismissed keys. If any
-// node could not be fully checked, it keeps the recorded keys of nodes for which no key was found this
-// time.
+// planRecord returns the ganeti.Record that the nodes should store. It updates the Record's list of
+// keys that give one node access to another. It also adds the given fingerprints to the keys whose
+// warnings the administrator has dismissed.
+//
+// If any node could not be fully checked, some keys may have been missed. In that case, a node's stored
+// keys are replaced only if this check found a key for that node.
 func (s Survey) planRecord(dismissed []string) ganeti.Record {
 	stored := ganeti.FindRecord(s.Config, s.Facts)
 	next := stored.MakeSuccessor(s.Config, time.Now())
@@ -66,8 +68,8 @@ func (s Survey) planRecord(dismissed []string) ganeti.Record {
 	return next
 }
 
-// distributeRecord writes the current takeover record (see planRecord) to the nodes that do not have it,
-// such as new nodes. It does nothing unless the adoption's mode is "full".
+// distributeRecord writes the result of planRecord to the nodes that do not have it, such as new nodes.
+// It acts only if Rolekey manages the SSH keys of the Ganeti cluster (mode GanetiFull).
 func (u Upkeep) distributeRecord(ctx context.Context, s Survey, dismissed []string) error {
 	record := s.planRecord(dismissed)
 	lacking := slices.DeleteFunc(slices.Sorted(maps.Keys(s.Facts)), func(n cluster.Name) bool {

@@ -91,10 +91,11 @@ func haveSameCandidates(a, b ganeti.Config) bool {
 	return maps.Equal(a.CandidateCerts, b.CandidateCerts) && slices.Equal(rolesync.ListRoles(a).Candidates, rolesync.ListRoles(b).Candidates)
 }
 
-// checkOnce performs one comparison of Rolekey with Ganeti. It skips the nodes in failed, which could
-// not be inspected in the previous attempt, so as not to wait for them again. It reads Rolekey's state
-// first, so that a concurrent sync cannot make Rolekey's copy of the roles newer than the Ganeti
-// configuration that it reads.
+// checkOnce performs one comparison of Rolekey with Ganeti. The given nodes could not be inspected in
+// the previous attempt, and are skipped so as not to wait for them again.
+//
+// Rolekey's state is read before Ganeti's configuration. In the opposite order, a concurrent sync could
+// store newer roles in between, and the configuration would appear to be outdated.
 func (src Source) checkOnce(ctx context.Context, failed map[cluster.Name]string) (r Report, err error) {
 	if r.View, err = src.Observe(ctx); err != nil {
 		return r, err
