@@ -10,9 +10,11 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Install sets up the help pages and the default shell completions for program. If program has
-// subcommands, it also adds the "help" command. That command calls refuse to build the error when its
-// arguments, words, are not a subcommand of parent.
+// Install sets up the help pages and the default shell completions for a program. If the program has
+// subcommands, Install also adds the "help" command.
+//
+// The callback builds the error when a user asks for help on an unknown command. It receives the last
+// command that was recognized, and the remaining words.
 func Install(program *cobra.Command, refuse func(parent *cobra.Command, words []string) error) {
 	program.SetHelpFunc(func(c *cobra.Command, _ []string) { fmt.Fprint(c.OutOrStdout(), FormatPage(c)) })
 	program.SetHelpCommand(&cobra.Command{

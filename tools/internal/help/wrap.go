@@ -18,8 +18,9 @@ func measureText(text string) int {
 	return utf8.RuneCountInString(strings.ReplaceAll(text, "gnt-", "rolekey "))
 }
 
-// wrapWords joins words into lines, wrapping at Width. The first line begins with the prefix first, and
-// the others are indented by indent spaces. mark is appended to every line but the last.
+// wrapWords joins words into lines, wrapping at Width. The first argument is a prefix for the first
+// line. The other lines are indented by the given number of spaces. The given mark is appended to every
+// line but the last.
 func wrapWords(first string, words []string, indent int, mark string) string {
 	if len(words) == 0 {
 		return ""
@@ -42,8 +43,8 @@ func wrapText(first, text string, indent int) string {
 	return wrapWords(first, strings.Fields(text), indent, "")
 }
 
-// formatEntry formats one row of a two-column list: term on the left, and its description, text,
-// starting at column. If term is too long, text starts on the next line.
+// formatEntry formats one row of a two-column list. The term is on the left, and the text that
+// describes it starts at the given column. If the term is too long, the text starts on the next line.
 func formatEntry(term, text string, column int) string {
 	term = "  " + term
 	if len(term)+2 > column {

@@ -6,14 +6,14 @@ import "github.com/spf13/cobra"
 // as an abbreviation of --yes-do-it, which overrides safety checks.
 const YesOption = "assume-yes"
 
-// OfferYes adds the -y option to cmd and binds it to yes. The option answers ordinary confirmation
-// prompts, but does not override safety checks.
+// OfferYes adds the -y option to cmd, and binds the option to the given variable. The option answers
+// ordinary confirmation prompts, but does not override safety checks.
 func OfferYes(cmd *cobra.Command, yes *bool) {
 	cmd.Flags().BoolVarP(yes, YesOption, "y", false, "answer yes to plain confirmations; never overrides a safety check")
 }
 
-// AcceptYes adds a hidden -y option that does nothing to cmd and to each subcommand that has no -y yet,
-// so that scripts can pass -y to any command.
+// AcceptYes lets scripts pass -y to cmd and to all of its subcommands. Each command that lacks the
+// option gets a hidden -y, which has no effect.
 func AcceptYes(cmd *cobra.Command) {
 	if cmd.Flags().Lookup(YesOption) == nil {
 		OfferYes(cmd, new(bool))
