@@ -10,13 +10,14 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// condenseDownNodes shortens shown, the findings to display on a terminal, and reports whether it did.
-// A node that is down causes several findings, each with its own expiry times and remedies. These are
-// merged, so that the user sees the main remedies and a single deadline by which revoked access on that
-// node expires.
+// condenseDownNodes shortens its first argument, the findings to display on a terminal, and reports
+// whether it did. A node that is down causes several findings, each with its own expiry times and
+// remedies. These findings are merged, so that the user sees the main remedies and a single deadline by
+// which revoked access on that node expires.
 //
-// The deadline must never be too early. It is therefore computed from all, which includes the hidden
-// findings, and nothing is merged if the master has dropped findings to save space.
+// The deadline must never be too early. So it is computed from the second argument, which also includes
+// the hidden findings. For the same reason, nothing is merged if the master has dropped findings to
+// save space.
 func (j *Job) condenseDownNodes(shown, all finding.List) (list finding.List, isCondensed bool) {
 	isShortened := len(all.SelectCode(finding.CodeShortened)) > 0
 	if j.OnlyServices || isShortened {
@@ -94,7 +95,7 @@ func (j *Job) findDeadline(node string, all finding.List) *time.Time {
 	return slices.MaxFunc(ends, func(a, b *time.Time) int { return a.Compare(*b) })
 }
 
-// condenseNode merges own, the findings about one node that is down, into at most two findings. One
+// condenseNode merges the given findings about a node that is down into at most two findings. One
 // states the deadline, a phrase from describeDeadline. The other, if needed, covers all revoked access
 // that remains on the node.
 func condenseNode(node string, own finding.List, deadline string) finding.List {
@@ -149,12 +150,13 @@ func (j *Job) describeDeadline(node string, all finding.List) string {
 	return "expires by " + output.FormatTime(*deadline) + "; open connections do not end then"
 }
 
-// selectMainRemedies picks, from the findings about a node that is down, the remedies that either bring
-// the node back or give up on it.
+// selectMainRemedies takes the findings about a node that is down. It returns the remedies that either
+// bring the node back or give up on the node.
 //
-// It relies on the order in which the master lists remedies: the first is the most likely way to bring
-// the node back, and the last cluster command gives up on it. For an offline node, that command
-// dismisses one entry of remaining access, so it differs for each finding.
+// It relies on the order in which the master lists remedies. The first remedy is the most likely way to
+// bring the node back. The last remedy that is a cluster command gives up on the node. For an offline
+// node, that command dismisses only the access that one finding describes, so the command is taken from
+// every finding.
 func selectMainRemedies(list finding.List) (remedies []finding.Remedy) {
 	for _, f := range list {
 		if len(remedies) == 0 && len(f.Remedies) > 0 {

@@ -42,9 +42,9 @@ func isUnconfirmed(f finding.Finding) bool { return f.Code == CodeUnconfirmed }
 //
 // Otherwise ListFindings returns the stored findings, with two corrections. First, it rebuilds the
 // findings about nodes that have not confirmed the change (see listUnconfirmed). Second, if all stored
-// findings are merely advisory, it adds findings for any unfinished work listed in j.Result. Older
-// commands derive their exit code from j.Result, and this release must not report success where they
-// would not.
+// findings are merely advisory, it adds findings for any unfinished work listed in j.Result. Commands
+// of older releases derive their exit code from j.Result. Whenever they would report unfinished work,
+// this release must do so, too.
 func (j *Job) ListFindings() finding.List {
 	list := append(finding.List{}, j.Findings...)
 	lacksFindings := j.Findings == nil || j.Status == "canceled"
@@ -64,14 +64,16 @@ func (j *Job) ListFindings() finding.List {
 
 // listUnconfirmed returns a finding with CodeUnconfirmed for each node in j.Unreachable.
 //
-// The master stores such findings too, and clients of the remote API get those. The command
-// replaces them for three reasons:
+// The master stores such findings too, and clients of the remote API get those. The command replaces
+// the stored findings for three reasons:
 //
-//   - The master limits the size of stored findings, so they may lack some of the nodes.
+//   - The master limits their size, so they may lack some of the nodes.
 //   - Their times are part of a sentence, and in UTC. Commands print local times.
-//   - They may state how long the node trusts the old map, which misleads if only its services are late.
+//   - They may state how long a node trusts the old map. That misleads if the node has the new map, and
+//     only its services lag behind.
 //
-// The master's remedies are kept, unless j.OnlyServices is set: they depend on the cluster's state.
+// The master's remedies depend on the cluster's state, so they are kept. They are replaced only if
+// j.OnlyServices is set.
 func (j *Job) listUnconfirmed() (list finding.List) {
 	remedies := map[string][]finding.Remedy{}
 	for _, f := range j.Findings.SelectCode(CodeUnconfirmed) {
@@ -100,10 +102,11 @@ func AdviseGrantsStatus() finding.Remedy {
 	return finding.RunInCluster("gnt-cluster grants status").WithCondition("to see what the nodes have")
 }
 
-// deriveAccess converts the remaining-access entries in j.Remaining to findings. An entry alone does
-// not make a job incomplete, since a finished role change can still list some. So each finding is
-// marked advisory, unless it concerns a person's access on a node that has not confirmed the change, or
-// j.Result marks the job as incomplete where the access remains.
+// deriveAccess converts j.Remaining, the list of revoked access that may still work, to findings. Even
+// a finished role change can leave such access. So the findings are marked advisory, and do not make
+// the job incomplete. There are two exceptions:
+//   - The access is a person's, on a node that has not confirmed the change.
+//   - j.Result marks the job as incomplete at the place where the access remains.
 func (j *Job) deriveAccess() finding.List {
 	entries := j.Remaining.OmitReason(remaining.KnownRoot) // KnownRoot entries are reported through the job's log
 	list := append(finding.List{}, entries.ListFindings()...)
@@ -119,8 +122,8 @@ func (j *Job) deriveAccess() finding.List {
 }
 
 // deriveResults returns a non-advisory finding for each piece of unfinished work that j.Result lists.
-// It skips an incomplete node if the list access already has a non-advisory finding about that node,
-// since that finding also gives the reason.
+// It skips a node with unfinished work if the given list already has a non-advisory finding about that
+// node, since that finding also gives the reason.
 func (j *Job) deriveResults(access finding.List) (list finding.List) {
 	explained := selectOpen(access).ListNames(finding.KindNode)
 	for _, value := range j.ListIncomplete() {

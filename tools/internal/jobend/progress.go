@@ -29,9 +29,9 @@ func (j *Job) listResultLines() (lines []string) {
 	return lines
 }
 
-// describeNodeCount returns the job's last progress line that says how many nodes have applied the
-// change, or "" if there is none. If omitsCount is set, it returns only a sentence that lists the
-// offline nodes mentioned in that line, if any.
+// describeNodeCount searches the job's progress for the latest count of the nodes that have applied the
+// change. It returns that line, or "" if there is none. If omitsCount is set, the result only lists the
+// offline nodes from that line, and is "" if no node is offline.
 func (j *Job) describeNodeCount(omitsCount bool) string {
 	for _, p := range slices.Backward(j.Progress) {
 		switch offline, ok := textform.ParseSpread(p.Text); {

@@ -40,8 +40,8 @@ func abridgeFinding(f finding.Finding) finding.Finding {
 	return omitDetails(f)
 }
 
-// ReplaceAdvice replaces the remedies that suggest running command with next. It is used to avoid
-// suggesting the command that the user has just run.
+// ReplaceAdvice finds the remedies that suggest the given command, and replaces them with the given
+// remedy. It is used to avoid suggesting the command that the user has just run.
 func (j *Job) ReplaceAdvice(command string, next finding.Remedy) {
 	for _, f := range j.Findings {
 		if i := slices.IndexFunc(f.Remedies, func(r finding.Remedy) bool { return r.Command == command }); i >= 0 {

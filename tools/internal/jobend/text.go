@@ -29,9 +29,11 @@ func (b *textBuilder) addLines(isNote bool, texts ...string) {
 	}
 }
 
-// formatText returns the lines of text output: the result, then the findings in shown, and finally a
-// note if the cluster will finish the change by itself. The list all contains the hidden findings as
-// well as the shown ones. formatText modifies shown.
+// formatText returns the lines of text output: the result, then the findings, and finally a note if the
+// cluster will finish the change by itself.
+//
+// The first argument has the findings to show, and is modified. The second has all findings, including
+// the hidden ones.
 func (e Ending) formatText(shown, all finding.List, reader finding.Reader) []Line {
 	open := selectOpen(shown)
 	b := &textBuilder{isOpen: len(open) > 0}
@@ -81,9 +83,9 @@ func (e Ending) addResult(b *textBuilder, shown, open finding.List) {
 
 	if e.View == ShowAll {
 		b.addLines(false, e.Job.listResultLines()...)
-		// Omit the number of updated nodes if the change is incomplete, since it would suggest success.
-		// Also omit it if there is an access summary, whose accompanying CodeReceipt line has its own
-		// count.
+		// Omit the number of updated nodes if the change is incomplete, since the number would suggest
+		// success. Also omit the number if the output summarizes the remaining access. That summary
+		// comes with a CodeReceipt line, which has its own count of nodes.
 		omitsCount := len(open) > 0 || hasSummary
 		b.addLines(true, e.Job.describeNodeCount(omitsCount))
 	}
@@ -147,8 +149,8 @@ func isPartOfResult(f finding.Finding) bool {
 	return slices.Contains(codes, f.Code)
 }
 
-// formatHeadline returns the first line of the output: e.Result, followed by a sentence about what is
-// unfinished if open contains any findings.
+// formatHeadline returns the first line of the output, e.Result. If any unresolved findings are given,
+// it appends a sentence about what is unfinished.
 func (e Ending) formatHeadline(open finding.List) string {
 	if len(open) == 0 || e.Failed {
 		return e.Result
@@ -160,8 +162,8 @@ func (e Ending) formatHeadline(open finding.List) string {
 	return strings.TrimSuffix(e.Result, ".") + ". " + verdict
 }
 
-// formatVerdict summarizes the unresolved findings in open as one sentence, which says what is
-// unfinished and on which nodes.
+// formatVerdict summarizes the given unresolved findings as one sentence, which says what is unfinished
+// and on which nodes.
 func (e Ending) formatVerdict(open finding.List) string {
 	access := selectRemainingAccess(open)
 	switch {
