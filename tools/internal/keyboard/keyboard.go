@@ -18,9 +18,11 @@ type Reader struct {
 	done <-chan struct{}
 }
 
-// Of wraps in so that reads return when done is closed, which signals that the program was interrupted.
-// The result is a *Reader only if in is a terminal; other files, such as pipes, get an interruptible
-// reader of a different type. If in is not a file, it is returned unchanged.
+// Of wraps a reader so that its reads can be interrupted. Closing the channel signals that the program
+// was interrupted.
+//
+// For a terminal, the result is a *Reader. For other files, such as pipes, it is an interruptible
+// reader of a different type. A reader that is not a file is returned unchanged.
 func Of(in io.Reader, done <-chan struct{}) io.Reader {
 	f, ok := in.(*os.File)
 	switch {
@@ -60,9 +62,9 @@ func (r *Reader) Password() ([]byte, error) {
 	return line, err
 }
 
-// await runs read in a goroutine and returns its result, or context.Canceled if done is closed first. A
-// read from a terminal cannot be canceled, so in that case the goroutine may stay blocked until the
-// program exits.
+// await runs the given read function in a goroutine and returns its result. If the channel is closed
+// first, await returns context.Canceled. A read from a terminal cannot be canceled, so the goroutine
+// may then stay blocked until the program exits.
 func await(done <-chan struct{}, read func() ([]byte, error)) ([]byte, error) {
 	type answer struct {
 		text []byte
