@@ -13,8 +13,8 @@ const root = "root"
 // is already 0. It starts sh explicitly, because the account's login shell could be any shell.
 const sudoUnlessRoot = `sh -c '[ "$(id -u)" = 0 ] || set -- sudo -n "$@"; exec "$@"' sh `
 
-// FormatAsRoot returns the shell command line with which account can run command as root. command must
-// be a simple command, without pipes or other shell operators.
+// FormatAsRoot returns a shell command line with which the given account can run a command as root. The
+// command must be a simple one, without pipes or other shell operators.
 func FormatAsRoot(account, command string) string {
 	if account == root {
 		return command
@@ -22,11 +22,12 @@ func FormatAsRoot(account, command string) string {
 	return sudoUnlessRoot + command
 }
 
-// ListAccounts returns the SSH user names to try on host, in order, when the user has not specified
-// one. proven is an account that has already worked in this cluster, or "".
+// ListAccounts returns the SSH user names to try on a host, in order, when the user has not specified
+// one. The last argument is an account that has already worked in this cluster, or "".
 //
-// A user name that ssh's configuration sets specifically for host comes first. ssh's default user name
-// comes after root, because it is often a personal account, and sshd penalizes failed logins.
+// If ssh's configuration sets a user name specifically for this host, that name comes first. ssh's
+// default user name is often a personal account, and sshd penalizes failed logins, so that name comes
+// after root.
 func ListAccounts(ctx context.Context, host, proven string) []string {
 	configured := readSSHConfig(ctx, "--", host)["user"]
 	general := readSSHConfig(ctx, "-o", "CanonicalizeHostname=no", "--", "any.invalid")["user"]

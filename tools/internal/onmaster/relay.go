@@ -29,12 +29,12 @@ type Relay struct {
 	ListsHosts bool           // only report the nodes' SSH addresses and host keys
 }
 
-// Serve writes a greeting to out that identifies this node. If the node is the master of the expected
-// cluster, Serve then forwards requests from in to masterd, and the responses to out, until either side
-// closes. Otherwise it returns an error with the code cluster.CodeNotMaster.
+// Serve first writes a greeting that identifies this node. If the node is the master of the expected
+// cluster, Serve then forwards requests from the reader to masterd, and masterd's responses to the
+// writer, until either side closes. On any other node, Serve returns an error with the code
+// cluster.CodeNotMaster.
 //
-// A read from in may still be pending when Serve returns, because reading standard input cannot be
-// interrupted.
+// A read may still be pending when Serve returns, because reading standard input cannot be interrupted.
 func (r Relay) Serve(ctx context.Context, in io.Reader, out io.Writer) error {
 	if r.ListsHosts {
 		return writeGreeting(out, describeHosts(ctx, apiclient.New(r.Layout)))
@@ -90,10 +90,12 @@ func (r Relay) passRequests(in io.Reader, masterd net.Conn) {
 	}
 }
 
-// nameCaller sets the header that identifies the origin of a request in the audit log. For a call from
-// a workstation, that is the SSH key of this login. For a call from another node, it is the node's ID.
-// Such a login uses the node's key rather than the person's, so the key header that the command has set
-// on that node is kept.
+// nameCaller sets the header that identifies the origin of a request in the audit log. A call from a
+// workstation is identified by the SSH key of this login.
+//
+// A call from another node is identified by that node's ID. Such a login uses the node's key rather
+// than the person's. The calling command has already set the header for the person's key, so that
+// header is left unchanged.
 func (r Relay) nameCaller(h http.Header) {
 	if r.From.IsZero() {
 		h.Set(rpc.SessionKeyHeader, r.SessionKey)

@@ -15,8 +15,8 @@ import (
 	"rolekey/cluster"
 )
 
-// maxVisits is the maximum number of hosts that one search for the master logs in to, however many
-// other hosts the nodes refer it to.
+// maxVisits is the maximum number of hosts to log in to during one search for the master. It ends the
+// search even if each node points to yet another host.
 const maxVisits = 80
 
 // viaSearch finds the master from a workstation (--via), using the user's own ssh configuration. Every
@@ -34,8 +34,8 @@ var hostForm = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(?:([A-Za-z0-9_][A-Za-z0-9_.-]{0,63})@)?([A-Za-z0-9_:][A-Za-z0-9_.:-]{0,252})$`)
 })
 
-// NewVia returns a Link that finds the master by asking the hosts in via, a comma-separated list of
-// [USER@]HOST.
+// NewVia returns a Link that finds the master by asking the given hosts. The argument is a
+// comma-separated list of [USER@]HOST.
 func NewVia(via string) (*Link, error) {
 	v := &viaSearch{Link: newLink(), aliases: map[cluster.Name]string{}}
 	for word := range strings.SplitSeq(via, ",") {
@@ -87,9 +87,10 @@ func (v *viaSearch) findMaster(ctx context.Context) (net.Conn, error) {
 	return nil, &waitError{r.temporaryErrs, r.witness}
 }
 
-// followReferrals logs in to host, then to the node that host reports as the master, and so on, until it
-// has a connection to the master. It returns an error only if the login to a presumed master fails
-// permanently. Other failures are recorded in r, and the result is then nil, nil.
+// followReferrals logs in to the given host and asks which node is the master. It repeats this with
+// that node, and so on, until it has a connection to the master. It returns an error only if the login
+// to a presumed master fails permanently. Other failures are recorded in r, and both results are then
+// nil.
 func (v *viaSearch) followReferrals(ctx context.Context, r *round, host string) (net.Conn, error) {
 	for named := false; host != "" && len(r.visited) < maxVisits && !slices.Contains(r.visited, host); named = true {
 		r.visited = append(r.visited, host)
