@@ -18,7 +18,7 @@ type rule struct {
 	onceHint string // text appended to the error for a repeated option
 	needs    string // another option without which this option has no effect
 	excludes string // a boolean option that cannot be combined with this one
-	why      string // error text, after "--option ", if needs or excludes is violated
+	why      string // error text, after "--option ", if rule.needs or rule.excludes is violated
 }
 
 var rules = []rule{
