@@ -49,8 +49,8 @@ func (f *Format) SelectFields(defaults []string) []string {
 	return names
 }
 
-// CompleteFields returns the shell completions for typed, a comma-separated list of field names whose
-// last element is incomplete.
+// CompleteFields returns the shell completions for a comma-separated list of field names. The second
+// argument is the list as typed so far, with an incomplete last element.
 func CompleteFields(names []string, typed string) []string {
 	before := typed[:max(strings.LastIndexByte(typed, ','), strings.IndexByte(typed, '+'))+1]
 	var out []string
@@ -62,9 +62,9 @@ func CompleteFields(names []string, typed string) []string {
 	return out
 }
 
-// SuggestField returns a "did you mean" suffix for the error about the unknown field name typed, or ""
-// if there is no suggestion. For format names such as "json", it suggests the matching option, because
-// in many other programs -o selects the output format.
+// SuggestField returns a "did you mean" suffix for the error about an unknown field name, or "" if
+// there is no suggestion. If the user typed a format name such as "json", it suggests the option for
+// that format, because in many other programs -o selects the output format.
 func SuggestField(typed string, known []string) string {
 	switch strings.ToLower(typed) {
 	case "json", "yaml":

@@ -17,9 +17,9 @@ import (
 // Such lines are neither rewritten nor wrapped.
 const commandIndent = "    "
 
-// proseToken matches the next token of a message, for simplifyToken to rewrite. A quoted string, or an
-// option or equals sign together with its value, is matched as one token that stays unchanged, because
-// the user may paste it into a command.
+// proseToken matches the next token of a message, for simplifyToken to rewrite. Text that the user may
+// paste into a command is matched as one token, and stays unchanged. That applies to a quoted string,
+// to an option with its value, and to a value after an equals sign.
 var proseToken = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?:--?[a-zA-Z][\w-]*[ =]|= )+(?:"[^"]*"|'[^']*'|\S+)|"[^"]*"|'[^']*'|` +
 		`(?P<socket>(?:dial|read|write) (?:tcp|udp|unix)[46]? \S+: (?:(?:connect|read|write): )?)|` +

@@ -19,11 +19,12 @@ import (
 type Screen struct {
 	out   io.Writer
 	width func() int // returns the terminal's width in columns; nil if there is no status line
-	prose bool       // out is a terminal (even TERM=dumb), so messages are made more readable
+	prose bool       // the output is a terminal (even TERM=dumb), so make messages more readable
 	shown int        // length of the current status line
 }
 
-// NewScreen returns a screen that has a status line if out is a terminal.
+// NewScreen returns a Screen for the given writer. The Screen has a status line if the writer is a
+// terminal.
 func NewScreen(out io.Writer) *Screen {
 	if f, ok := safetext.Raw(out).(*os.File); ok && os.Getenv("TERM") != "dumb" && terminalWidth(f) > 0 {
 		return NewTerminal(out, func() int { return terminalWidth(f) })
@@ -33,8 +34,8 @@ func NewScreen(out io.Writer) *Screen {
 
 // NewTerminal returns a screen with a status line of the given width.
 func NewTerminal(out io.Writer, width func() int) *Screen {
-	// Bypass the escaping of control characters in out. Screen must write carriage returns to move the
-	// cursor, and escapes the text itself.
+	// Bypass the writer's escaping of control characters. Screen must write carriage returns to move
+	// the cursor, and does its own escaping of text.
 	return &Screen{out: safetext.Plain(out), width: width, prose: IsTerminal(out)}
 }
 

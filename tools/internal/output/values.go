@@ -15,7 +15,7 @@ import (
 // FormatTime formats t in the local time zone, including the UTC offset.
 func FormatTime(t time.Time) string { return t.Local().Format(usertext.TimeLayout) }
 
-// FormatTimeOr formats t like FormatTime, or returns missing if t is nil.
+// FormatTimeOr formats t like FormatTime. If t is nil, it returns the given placeholder.
 func FormatTimeOr(t *time.Time, missing string) string {
 	if t == nil {
 		return missing
