@@ -6,7 +6,7 @@ import "strings"
 // maxTyped is the maximum length of a mistyped word for which FindNearest looks for suggestions.
 const maxTyped = 64
 
-// FindNearest returns the known words that differ least from typed, if the difference is small
+// FindNearest returns the known words that differ least from the typed word, if the difference is small
 // enough for a typing error.
 func FindNearest(typed string, known []string) (best []string) {
 	if len(typed) > maxTyped {
