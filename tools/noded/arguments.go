@@ -9,8 +9,9 @@ import (
 	"rolekey/tools/internal/suggest"
 )
 
-// arguments returns a validator that accepts between least and most positional arguments. Its errors
-// never quote an argument, because it could be a secret join token.
+// arguments returns a validator which checks that the number of positional arguments is within the
+// given bounds. The validator's errors never quote an argument, because an argument could be a secret
+// join token.
 func arguments(least, most int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch {

@@ -84,9 +84,10 @@ func printCheck(w io.Writer, r rpc.CheckReply) {
 }
 
 // warnAfterJoin runs noded's checks on a node that has just joined, and prints the problems to w.
-// before is the result of the same checks before the join. It is needed to detect an authorized_keys
-// file that is shared with another node of this cluster, because that node's keys can be recognized
-// only before the join.
+//
+// The given CheckReply is the result of the same checks before the join. It is needed to detect an
+// authorized_keys file that is shared with another node of this cluster, because the keys written by
+// that node can be recognized only before the join.
 func warnAfterJoin(ctx context.Context, root string, before rpc.CheckReply, w io.Writer) {
 	after, err := fetchCheck(ctx, root, rpc.CheckRequest{})
 	if err != nil {

@@ -162,8 +162,8 @@ func warnOfReplaced(w io.Writer, r rpc.JoinReply) {
 	fmt.Fprint(w, output.AdaptProse(w, fmt.Sprintf(text, r.Name, address, dismissal)))
 }
 
-// printMissingGrants prints the grants that the services of a newly joined node have not received yet. lacks
-// has one line for each problem.
+// printMissingGrants prints the grants that the services of a newly joined node have not received yet.
+// The given text has one line for each problem.
 func printMissingGrants(w io.Writer, lacks string) {
 	if lacks == "" {
 		return
@@ -195,8 +195,9 @@ func (r *pasteReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// readToken reads the join token from file, or from in if the argument is "-". Its errors never quote
-// the input, so that a token given in the wrong place does not end up on the terminal or in a log.
+// readToken reads the join token from the named file, or from the reader if the command-line argument
+// is "-". Its errors never quote the input, so that a token given in the wrong place does not end up on
+// the terminal or in a log.
 func readToken(in io.Reader, file string, args []string) (string, error) {
 	switch {
 	case len(args) == 1 && args[0] != "-":
@@ -262,7 +263,9 @@ func leaveCommand(root *string, std streams) *cobra.Command {
 type leaveReport struct {
 	Left bool `json:"left"`
 	rpc.LeaveReply
-	Dismiss string `json:"dismiss,omitempty"` // the command that takes this machine off the list of remaining access
+	// Dismiss is a command to run on the master. It takes this machine off the list of places where
+	// revoked access may still work.
+	Dismiss string `json:"dismiss,omitempty"`
 }
 
 // leaveCluster tells the local noded to leave its cluster, and prints the result. If a safety check

@@ -54,8 +54,8 @@ const (
 // errDeclined is the error of a dangerous command that the user did not confirm.
 var errDeclined = errors.New("not confirmed")
 
-// Main runs the program with the process's standard files and returns its exit code. names rewrites the
-// command names in human-readable output, for example from "gnt-node" to "rolekey node".
+// Main runs the program with the process's standard files and returns its exit code. The given function
+// rewrites the command names in human-readable output, for example from "gnt-node" to "rolekey node".
 func Main(args []string, names func(string) string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()

@@ -12,9 +12,10 @@ import (
 	"rolekey/tools/internal/keyboard"
 )
 
-// checkTokenNode returns an error if the join token appears to be meant for a different machine. It compares
-// the node name in the token with given, the value of --node-name, or with the host name if given is
-// empty. If the host name differs, a user at a terminal can confirm the join anyway.
+// checkTokenNode returns an error if the join token appears to be meant for a different machine. It
+// compares the token's node name with the second argument, the value of --node-name. Without that
+// option, it uses the machine's host name. If the host name differs, a user at a terminal can confirm
+// the join anyway.
 func checkTokenNode(token, given string, std streams) error {
 	parsed, err := pki.ParseToken(token)
 	if err != nil {
@@ -47,8 +48,8 @@ func checkTokenNode(token, given string, std streams) error {
 	}
 }
 
-// checkGivenName checks that given, the value of --node-name, matches name, the node name in the join token.
-// given may be just the part of name before the first dot.
+// checkGivenName checks that the value of --node-name (the first argument) matches the node name in the
+// join token (the second). The part of the node name before the first dot also counts as a match.
 func checkGivenName(given, name string) error {
 	want, err := cluster.ParseName(given)
 	if err != nil {
