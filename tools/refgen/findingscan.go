@@ -70,8 +70,8 @@ func selectCode(n ast.Node, parameters map[string]int) ast.Expr {
 	return nil
 }
 
-// recordCodeParameter stores the index of function's finding.Code parameter in positions[name], if it has
-// such a parameter.
+// recordCodeParameter looks for a parameter of type finding.Code in the given function. If there is
+// one, the parameter's index is stored in positions[name].
 func recordCodeParameter(positions map[string]int, name string, function *ast.FuncType) {
 	position := 0
 	for _, field := range function.Params.List {

@@ -71,8 +71,8 @@ func (p *page) addDefinitions(entries []entry) {
 	}
 }
 
-// requireEntries returns entries unchanged, but records an error if the list is empty. An empty list
-// means that the declarations from which it is read have moved.
+// requireEntries returns its argument unchanged, but records an error if the list is empty. The entries
+// are read from Go declarations, so an empty list means that these declarations have moved.
 func (p *page) requireEntries(entries []entry) []entry {
 	if len(entries) == 0 {
 		p.reportDefect("the source of a list was not found")
