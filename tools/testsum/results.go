@@ -28,8 +28,8 @@ const (
 	// postponed means that the test skipped itself under the race detector, and will be run again
 	// without it.
 	postponed outcome = "norace"
-	// exempt means that the test was skipped, and that the ROLEKEY_SKIPS file allows this for both root
-	// and ordinary users.
+	// exempt means that the test was skipped, and need not run in CI at all: the ROLEKEY_SKIPS file
+	// allows the skip whether root or an ordinary user runs the tests.
 	exempt outcome = "exempt"
 )
 

@@ -37,9 +37,10 @@ type batch struct {
 var commonFlags = []string{"test", "-json", "-buildvcs=false", "-trimpath", "-vet=off", "-ldflags=-w", "-parallel=4"}
 
 // suiteFlags are the go test flags that each suite adds to commonFlags. Only the quick suite may use
-// cached test results, and its -short makes property tests try fewer cases. The timeouts allow for an
-// empty build cache, with which the tests of simulated clusters get little CPU time until everything
-// else is compiled.
+// cached test results. That suite also passes -short, which makes property tests try fewer cases.
+//
+// The timeouts allow for an empty build cache. In that case, the tests of simulated clusters get little
+// CPU time until everything else is compiled.
 var suiteFlags = map[suite.Suite][]string{
 	suite.Quick:   {"-timeout=10m", "-p=4", "-short"},
 	suite.Slow:    {"-timeout=80m", "-count=1"},
@@ -168,8 +169,8 @@ func (r *runner) runBatch(b batch) error {
 	return readErr
 }
 
-// listPackages returns the packages that match the patterns, by their mode, and the tests of each.
-// It counts the tests of packages that this suite does not build as skipped.
+// listPackages returns the packages that match the patterns, grouped by mode, and the tests of each
+// package. If this suite does not build a package, the package's tests are counted as skipped.
 func (r *runner) listPackages(patterns []string) (packages map[mode][]string, tests map[string][]string, err error) {
 	cmd := exec.Command("go", append([]string{"list", "-buildvcs=false", "-find", "-f={{.ImportPath}} {{.Dir}}"}, patterns...)...)
 	cmd.Stderr = os.Stderr

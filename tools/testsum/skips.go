@@ -51,8 +51,8 @@ func loadSkips() (*skipList, error) {
 	return parseSkips(path, string(text), user)
 }
 
-// parseSkips parses a list of allowed skips, and returns the rules that apply to the account who. Each
-// paragraph of rules in text must begin with a comment that gives their reason.
+// parseSkips parses a list of allowed skips, and returns the rules that apply to the given kind of
+// account. Each paragraph of the list must begin with a comment that gives the reason for its rules.
 func parseSkips(path, text string, who account) (*skipList, error) {
 	list, explained := &skipList{path: path}, false
 	for i, line := range strings.Split(text, "\n") {

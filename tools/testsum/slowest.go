@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// The summary lists the slowest tests. slow is the minimum duration for a test to be listed, and shown
-// is the maximum length of the list.
+// The summary lists the slowest tests. These constants are the minimum duration of a listed test, and
+// the maximum length of the list.
 const (
 	slow  = 5 * time.Second
 	shown = 15

@@ -26,16 +26,16 @@ const (
 	ordinary mode = ""
 	// noRace packages run concurrently with other packages, but never with the race detector.
 	noRace mode = "norace"
-	// split packages run without the race detector, and their tests are divided among several
-	// single-threaded processes. The mode is for tests that run in virtual time, where waking a second
-	// thread costs more than it gains.
+	// split is the mode that divides a package's tests among several single-threaded processes, without
+	// the race detector. It is for tests that run in virtual time, where waking a second thread costs
+	// more than it gains.
 	split mode = "split"
-	// alone is for packages that start real daemons, whose timeouts could expire under the load of
-	// other tests. These packages run after all others, without the race detector.
+	// alone is the mode for packages that start real daemons. The daemons' timeouts could expire under
+	// the load of other tests. So these packages run after all others, without the race detector.
 	alone mode = "alone"
-	// long is like the mode alone, but for packages that take several minutes. They start before the
-	// alone packages and are split into parts, so that none of them is still running by itself at the
-	// end.
+	// long is like the mode "alone", but for packages that take several minutes. These packages start
+	// before those in the mode "alone" and are split into parts, so that the suite does not end up
+	// waiting for a single package.
 	long mode = "long"
 )
 

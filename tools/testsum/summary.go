@@ -40,8 +40,8 @@ type summary struct {
 	sshNotice               string              // warning that sshd is missing; empty if it was found
 }
 
-// input collects the events from one run of go test. Each run needs its own, because two runs may test
-// the same package.
+// input collects the events from one run of go test. Each run is collected separately, because two runs
+// may test the same package.
 type input struct {
 	*summary
 	packages  map[string]*pkg
@@ -206,8 +206,8 @@ func (s *input) printBuild(importPath string) {
 	}
 }
 
-// linkParents sets the parent field of each test that has subtests, and its failed field if a subtest
-// failed or never finished.
+// linkParents sets test.parent on each test that has subtests. It also sets test.failed on such a test
+// if a subtest failed or never finished.
 func (p *pkg) linkParents() {
 	for name, t := range p.tests {
 		for i := range len(name) {
