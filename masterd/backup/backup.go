@@ -56,8 +56,8 @@ type Backup struct {
 	State  *state.State
 }
 
-// Newest returns the newest signed map in the backup. It verifies the signatures against the voters
-// that this map itself lists, not against the previous map.
+// Newest returns the newest signed map in the backup. The map's signatures are verified with the keys
+// of the voters listed in that same map. Earlier maps are not consulted.
 func (b *Backup) Newest() (*candmap.Verified, error) {
 	env := b.Maps[len(b.Maps)-1]
 	return candmap.Genesis(env, env.Hash())
@@ -226,7 +226,8 @@ func (b *Backup) check() error {
 	}
 
 	if b.Header.Index >= math.MaxInt64 {
-		// A cluster restored with such an index could not append to its raft log.
+		// A restored cluster continues its raft log after this index. An index this high leaves no room
+		// for further entries.
 		return errors.New("no log can be as long as the header says")
 	}
 	return nil

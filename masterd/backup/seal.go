@@ -19,9 +19,9 @@ type Readers struct {
 	Left  []string // "NAME: REASON" for each administrator whose key cannot be used
 }
 
-// Administrators returns the recipient keys in s to which a backup can be encrypted at the time now:
-// the administrators' keys and the cluster's unlock key. It skips unusable keys and expired
-// administrators, and returns an error if no key is left.
+// Administrators returns the public keys in s to which a backup can be encrypted: the administrators'
+// recipient keys and the cluster's unlock key. It skips keys that are unusable at the given time, and
+// administrators whose access has expired by then. It returns an error if no key is left.
 func Administrators(s *state.State, now time.Time) (Readers, error) {
 	var out Readers
 	for _, r := range s.Recipients() {
@@ -59,11 +59,12 @@ func leftOut(keys []string) string {
 	return ": " + strings.Join(keys, "; ")
 }
 
-// Encrypt returns a writer that encrypts its input for all the given recipients, and writes it to w as
-// a single age file.
+// Encrypt returns a writer that encrypts data for all the given recipients. The output goes to w as a
+// single file in the age encryption format.
 //
-// Because age does not support OpenPGP, the OpenPGP recipients share one age key that is generated for
-// this file. Its private key is stored in the file's header, encrypted to their OpenPGP keys.
+// Because age does not support OpenPGP, one extra age key pair is generated for all OpenPGP recipients
+// of the file. The private age key is encrypted to these recipients' OpenPGP keys, and stored in the
+// file's header.
 func Encrypt(w io.Writer, to []recipients.Recipient) (io.WriteCloser, error) {
 	out, err := recipients.NewWriter(w, to)
 	if err != nil {
