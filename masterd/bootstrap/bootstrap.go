@@ -43,9 +43,9 @@ func Found(at paths.Layout, v *vault.Vault, r *rpc.BootstrapRequest) (rpc.Bootst
 	return replyOf(v, first)
 }
 
-// Open opens the vault v for a node that is about to bootstrap a cluster. It returns an error if the
-// machine still has masterd's files from another cluster or node, because a machine that has lost its
-// identity may still hold the last copy of a cluster's state.
+// Open opens the vault v for a node that is about to bootstrap a cluster. It returns an error if
+// masterd's directory still has files from another cluster or node. Such files must not be overwritten:
+// even on a machine that has lost its node identity, they may be the last copy of a cluster's state.
 func Open(at paths.Layout, v *vault.Vault, self seal.Context) error {
 	err := v.Open(self)
 	if errors.Is(err, seal.ErrKeyringForeign) || errors.Is(err, seal.ErrKeyringMissing) {
@@ -125,7 +125,9 @@ func commit(at paths.Layout, ring *seal.Keyring, first *state.State, id raft.Ser
 	}
 	snaps, err := consensus.OpenSnapshots(consensus.SnapshotsConfig{Dir: at.SnapshotDir(), Keyring: ring})
 	if err == nil {
-		err = signer.Mark(store, first.Head()) // record the first map as signed, since replyOf will sign it
+		// Each voter records the last map that it has signed. Record the cluster's first map here,
+		// because replyOf will sign that map.
+		err = signer.Mark(store, first.Head())
 	}
 	if err == nil {
 		err = consensus.Found(id, store, snaps, first)
