@@ -8,10 +8,12 @@ import (
 	"rolekey/internal/task"
 )
 
-// AnnounceCommit notifies each follower that the entries which this leader has applied are committed,
-// as soon as that follower has stored them. Raft sends the same notification, but only after a delay.
-// Unlike Kick, AnnounceCommit appends no entry to the log, so it needs no disk write. It ignores
-// failures, because raft's own notification follows anyway.
+// AnnounceCommit notifies the followers that the log is committed up to this leader's last applied
+// entry. Each follower is notified as soon as it has stored that entry. Raft sends the same
+// notification, but only after a delay.
+//
+// Unlike Kick, AnnounceCommit appends no entry to the log, and so needs no disk write. Failures are
+// ignored, because raft's own notification follows anyway.
 func (n *Node) AnnounceCommit(ctx context.Context) {
 	commit := n.buildAnnouncement()
 	servers, err := n.Servers()
@@ -22,17 +24,17 @@ func (n *Node) AnnounceCommit(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, n.transport.findTimeout())
 	defer cancel()
 	task.ForEach(servers, task.Unlimited, func(_ int, s raft.Server) {
-		// There is no need to check that this node leads: followers confirm entries in a term only to
-		// that term's leader.
+		// A follower sends confirmations only to the leader of a term. So a confirmation also proves
+		// that this node is the leader of commit.Term, and no separate check is needed.
 		if s.ID != n.cfg.ID && n.transport.awaitConfirmation(ctx, s.ID, commit.Term, commit.PrevLogEntry) {
 			_ = n.transport.callPeerUntil(ctx, s.ID, MessageAppendEntries, wire{Message: commit}, new(raft.AppendEntriesResponse))
 		}
 	})
 }
 
-// buildAnnouncement returns an empty AppendEntries request that marks the log as committed up to the
-// last entry which this node has applied. A follower accepts the request only if it has that entry with
-// the same term.
+// buildAnnouncement returns an AppendEntries request without entries. The request marks the log as
+// committed up to this node's last applied entry. A follower accepts the request only if the follower's
+// log has an entry with the same index and term.
 func (n *Node) buildAnnouncement() *raft.AppendEntriesRequest {
 	index := n.fsm.applied.Load()
 	self := n.transport.EncodePeer(n.cfg.ID, "")

@@ -17,18 +17,20 @@ func (n *Node) IsAnswering(id raft.ServerID) bool {
 	return time.Since(n.transport.answered[id]) < n.cfg.Timing.Heartbeat*3/2
 }
 
-// RefusesLog reports whether server id is running but rejects this leader's log, because it claims to
-// have different committed entries or a later term.
+// RefusesLog reports whether server id is running but rejects this leader's log. Such a server claims
+// to have different committed entries, or to be in a later term.
 func (n *Node) RefusesLog(id raft.ServerID) bool {
 	n.transport.matchMu.Lock()
 	defer n.transport.matchMu.Unlock()
 	return n.transport.refusing[id]
 }
 
-// noteRefusal updates the flag that RefusesLog returns, after an AppendEntries call to server id has
-// returned err. hasStored is true if the server accepted a request other than a heartbeat. An accepted
-// heartbeat does not clear the flag, because it contains no entry that the server could compare with
-// its log.
+// noteRefusal records whether server id rejects this leader's log; see RefusesLog. err is the result of
+// an AppendEntries call to that server. hasStored is true if the server accepted a request other than a
+// heartbeat.
+//
+// An accepted heartbeat does not clear a recorded rejection. Heartbeats contain no entries, so they do
+// not show whether the two logs agree.
 func (t *Transport) noteRefusal(id raft.ServerID, err error, hasStored bool) {
 	t.matchMu.Lock()
 	defer t.matchMu.Unlock()

@@ -15,9 +15,9 @@ func Found(id raft.ServerID, stable raft.StableStore, snaps raft.SnapshotStore, 
 	return FoundAt(id, stable, snaps, first, 1, 1)
 }
 
-// FoundAt is like Found, but writes the snapshot at the given index and term, for a state that
-// continues an earlier log. Both must come after those of the old log, so that nodes which have seen
-// the old log accept the new one.
+// FoundAt bootstraps a cluster like Found, but writes the initial snapshot at the given index and term.
+// It is meant for a state that comes from an earlier raft log. The index and the term must come after
+// the end of that log, so that nodes which have seen the earlier log accept the new one.
 func FoundAt(id raft.ServerID, stable raft.StableStore, snaps raft.SnapshotStore, first *state.State, index, term uint64) error {
 	old, err := snaps.List()
 	if err != nil {

@@ -106,9 +106,10 @@ func (n *Node) yieldLeadership(ctx context.Context, v *raft.RequestVoteRequest) 
 // isHandoverRequest reports whether the vote request v asks this leader to transfer its leadership to
 // the sender.
 //
-// Two other kinds of vote request also have the LeadershipTransfer flag, and yield false: the request
-// from the target of a running transfer, and a delayed request from an election that is over. A delayed
-// request must have no effect, because checkVoteRequest lets it through unchecked.
+// Two other kinds of vote request also have the LeadershipTransfer flag, and yield false. One comes
+// from the target of a transfer that is already running. The other is a delayed request from an
+// election that is over. checkVoteRequest does not filter delayed requests, so they must not be able to
+// start a transfer.
 func (n *Node) isHandoverRequest(v *raft.RequestVoteRequest) bool {
 	isSuccessor := *n.transferTarget.Load() == Office{v.Term - 1, raft.ServerID(v.ID)}
 	return v.LeadershipTransfer && n.Leads() && v.Term > n.Term() && !isSuccessor
@@ -121,14 +122,14 @@ func (n *Node) Transfer(ctx context.Context, to raft.ServerID) error {
 	return addErrorCode("transfer leadership", n.awaitFuture(ctx, n.beginTransfer(to)))
 }
 
-// Resign transfers the leadership to another voter that is able to store log entries. It picks the
-// voter at random, so that two voters that cannot do the master's work do not pass the leadership back
-// and forth.
+// Resign transfers the leadership to another voter that is able to store log entries. The voter is
+// picked at random. With a fixed choice, two voters that both fail at the master's work could pass the
+// leadership back and forth.
 //
-// With failover-by=master (Rules.Master), Resign prefers the node that the map lists as master. If this
-// node is that master, it resigns only if the other voters form a working majority without it.
-// Otherwise a single voter could make the master's work fail by refusing to cooperate, and be given the
-// leadership as a result.
+// With the setting failover-by=master (Rules.Master), Resign prefers the node that the map lists as
+// master. That master itself resigns only if the other voters alone form a working majority. Without
+// this rule, a single voter could gain the leadership by refusing to cooperate until the master's work
+// fails.
 func (n *Node) Resign(ctx context.Context) error {
 	others := slices.DeleteFunc(n.listVoters(), func(id raft.ServerID) bool { return id == n.cfg.ID || !n.IsAnswering(id) })
 	if len(others) > 0 {

@@ -13,9 +13,9 @@ import (
 )
 
 // This file ensures that a committed log entry never changes. Raft assumes that every elected server
-// has all committed entries, so it lets any leader replace entries. But a hostile voter can win an
+// has all committed entries, and so lets any leader replace entries. But a hostile voter can win an
 // election by lying about its log. This node therefore compares each message from a leader with the
-// entries that it knows to be committed. If they differ, it refuses all messages from that server for a
+// local committed entries. After a conflict, this node refuses all messages from that leader for a
 // while.
 
 // keyCommitted is the stable store's key for the commit index, which raft itself does not keep across
@@ -35,8 +35,9 @@ var errContradicts = errors.New("it contradicts what this voter has committed")
 // findCommitIndex returns the index up to which the log is known to be committed.
 func (n *Node) findCommitIndex() uint64 { return max(n.raft.CommitIndex(), n.floor) }
 
-// findIndexOfMap returns the index of the log entry that contains the map whose hash is held. It
-// searches only the entries after index floor, and returns floor if none of them matches.
+// findIndexOfMap searches the log for the map with the given hash, and returns the index of the entry
+// that contains the map. Only indexes greater than the argument floor are searched. If no entry
+// matches, the result equals floor.
 func (h *history) findIndexOfMap(held cluster.Digest, floor uint64) uint64 {
 	for i := h.start.Index; i > floor; i-- {
 		var l raft.Log
@@ -78,8 +79,8 @@ func (n *Node) checkTrusted(m *Message) error {
 	return cluster.Errorf(code, "refused for a while: this server's log contradicted what this voter has committed")
 }
 
-// distrustIfContradicting blocks the sending server for a while if err, the result of checking its
-// message, wraps errContradicts. It returns err unchanged.
+// distrustIfContradicting blocks a server for a while if that server's message conflicts with committed
+// log entries. err is the result of checking the message, and is returned unchanged.
 func (n *Node) distrustIfContradicting(from raft.ServerID, err error) error {
 	if errors.Is(err, errContradicts) {
 		n.distrustServer(from, err)
@@ -100,13 +101,15 @@ func (n *Node) distrustServer(id raft.ServerID, why error) {
 	}
 }
 
-// alignEntries returns an error if the request a conflicts with this node's committed entries.
+// alignEntries returns an error if the AppendEntries request conflicts with this node's committed
+// entries.
 //
-// If the request starts at or before the end of the newest snapshot, alignEntries also trims it to
-// start after the snapshot. This is needed because raft looks up the entry that precedes a request only
-// in its log, which at that index may have a gap or an entry from a deposed leader. Without the
-// trimming, one lost response would make raft reject the first entries after a snapshot, and the leader
-// would send the snapshot again and again.
+// If the request starts at or before the end of the newest snapshot, alignEntries also trims the
+// request to start after the snapshot. The reason is that raft checks the entry that precedes a
+// request, and looks for that entry only in the log. In the range that the snapshot covers, the log may
+// have a gap or an entry from a deposed leader, so the check may fail. Without the trimming, one lost
+// response would make raft reject the first entries after a snapshot, and the leader would send the
+// snapshot again and again.
 func (n *Node) alignEntries(a *raft.AppendEntriesRequest) error {
 	end := a.PrevLogEntry + uint64(len(a.Entries))
 	// Cap the commit index at the end of the request. Raft would otherwise commit later entries in the
@@ -135,9 +138,11 @@ func (n *Node) alignEntries(a *raft.AppendEntriesRequest) error {
 	return nil
 }
 
-// compareEntries returns an error if an entry in the request a, or the entry that precedes the request,
-// differs from this node's committed entry at the same index. done is the commit index. Local log
-// entries up to the end of the newest snapshot, snap, are not compared, because they may be stale.
+// compareEntries returns an error if an AppendEntries request differs from this node's committed log.
+// It checks the request's entries, and the term that the request gives for the preceding entry.
+//
+// The argument done is the commit index, and snap describes the newest snapshot. Local log entries that
+// the snapshot covers may be stale, and are not compared.
 func (n *Node) compareEntries(a *raft.AppendEntriesRequest, snap *raft.SnapshotMeta, done uint64) error {
 	if a.PrevLogEntry > snap.Index {
 		if t := n.history.findTerm(a.PrevLogEntry); t != 0 && t != a.PrevLogTerm {
@@ -208,9 +213,11 @@ func (n *Node) checkSnapshot(r *raft.InstallSnapshotRequest, snapshot []byte) er
 	return nil
 }
 
-// checkMapChain returns an error if the history of maps in next, the state from a received snapshot,
-// contradicts the history in own, this node's state. later is true if the snapshot covers all entries
-// that this node has committed; next must then not end at an older map than own.
+// checkMapChain returns an error if a received snapshot contradicts this node's history of maps. The
+// argument own is this node's state, and the argument next is the state in the snapshot.
+//
+// The argument later is true if the snapshot covers all of this node's committed entries. In that case,
+// the snapshot's last map must be at least as new as this node's last map.
 func checkMapChain(own, next *state.State, later bool) error {
 	if !own.Founded() {
 		return nil

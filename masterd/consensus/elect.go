@@ -10,15 +10,15 @@ import (
 	"rolekey/masterd/internal/votes"
 )
 
-// This file limits how often a voter may force an election. Raft lets every voter start an election at
-// any time, even while there is a leader if the request has the LeadershipTransfer flag. Each request
-// with a higher term deposes the leader, or aborts an election that another server is about to win. So
-// a voter may do that once, and must then wait for a growing back-off period (a pause) before each
-// further attempt, until it becomes master.
+// This file limits how often a voter may force an election. Raft lets every voter request votes at any
+// time. With the LeadershipTransfer flag, such a request takes effect even while there is a leader.
+// Each request with a higher term deposes the leader, or aborts an election that another server is
+// about to win. So only a voter's first attempt is free. Before each further attempt, the voter must
+// wait for a growing back-off period (a pause). The back-off is reset when the voter becomes master.
 //
-// Honest voters incur these pauses, too, through slow disks, lost responses, refused leadership
-// transfers, and terms in which they could not become master. So a voter without a leader shortens the
-// pauses that it imposes; see limitPause.
+// Honest voters can also need several attempts: a disk is slow, a response is lost, a leadership
+// transfer is refused, or the elected voter fails to become master. So while this node has no leader,
+// it shortens the other voters' pauses; see limitPause.
 
 // setPauses initializes the per-server back-off timers, whose durations are derived from the election
 // timeout. It also initializes n.followed and n.transferTarget.
@@ -33,10 +33,10 @@ func (n *Node) setPauses(election time.Duration) {
 	n.liars = newPauses(10*election, 1800*election)
 }
 
-// masterWait applies with failover-by=master. It is how long a voter without a leader keeps refusing to
-// elect other servers while the master is reachable but does not get elected, as a multiple of
-// Timing.Election. The wait is long because a hostile voter can prevent the master's election while
-// another voter is down.
+// masterWait is a timeout, as a multiple of Timing.Election. With the setting failover-by=master, a
+// voter refuses to elect other servers while the master is reachable. The voter stops refusing once it
+// has had no leader for this long. The timeout is long because a hostile voter can prevent the master's
+// election while another voter is down.
 const masterWait = 300
 
 // These durations determine when and how far limitPause shortens the back-off between a server's vote
@@ -53,10 +53,12 @@ const (
 	shortPause = 10
 )
 
-// limitPause returns the current upper limit on the back-off between one server's vote requests. The
-// full back-off applies while a request could depose a leader, or disrupt an election in which this
-// node has voted. After leaderWait without a leader, and outside such an election, the limit drops to
-// shortPause.
+// limitPause returns the longest time that a server currently has to wait between two vote requests.
+//
+// Normally the full back-off applies, because a request could depose a leader. Once this node has had
+// no leader for leaderWait election timeouts, the limit drops to shortPause election timeouts. The full
+// back-off still applies while this node takes part in an election, which another request would
+// disrupt.
 func (n *Node) limitPause() time.Duration {
 	election := n.cfg.Timing.Election
 	isElecting := n.votes.writes.Load() > 0 || min(n.measureSilence(), n.campaigned.measureAge()) < voteWait*election
@@ -88,8 +90,9 @@ type ballot struct {
 	real     bool   // true for a vote; false for a pre-vote, which changes no state
 }
 
-// isTransferTarget reports whether the vote request b comes from the target of a leadership transfer.
-// target holds that server and the term in which the leader started the transfer.
+// isTransferTarget reports whether the vote request b comes from the server that a leader has chosen as
+// its successor. The argument holds the chosen server, and the term in which the leadership transfer
+// started.
 func (b ballot) isTransferTarget(target Office) bool { return target == Office{b.term - 1, b.from} }
 
 // checkVoteRequest returns an error if the vote request b must not reach raft. That is the case if its
@@ -110,8 +113,9 @@ func (n *Node) checkVoteRequest(ctx context.Context, b ballot) error {
 		n.noteRefusal(b.from, votes.MasterStays)
 		return cluster.Errorf(cluster.CodeConflict, "the master is there, and does not hand over to this server (failover-by=master)")
 	case !b.real && !n.isVotePaused(b.from):
-		// Allow a pre-vote if the sender is not backing off. A server that is backing off would raise
-		// its term after the pre-vote, only to have its real vote request refused.
+		// Allow a pre-vote if the rate limit would also allow the sender's real vote request. A
+		// rate-limited server would otherwise win the pre-vote and raise its term, only to have the
+		// real request refused.
 		return nil
 	case b.real && n.claims.beginPauseAfter(b.from, time.Now(), n.limitPause()):
 		return nil
@@ -123,16 +127,18 @@ func (n *Node) checkVoteRequest(ctx context.Context, b ballot) error {
 	return cluster.Errorf(cluster.CodeConflict, "this server has asked for votes too often, and did not become master")
 }
 
-// isLeaderLeaving queries leader, and reports whether it is gone or is transferring its leadership to
-// the sender of the vote request b.
+// isLeaderLeaving queries the given leader. It returns true if that leader is gone, or is transferring
+// the leadership to the sender of the vote request b.
 func (n *Node) isLeaderLeaving(ctx context.Context, leader raft.ServerID, b ballot) bool {
 	s, err := n.askStance(ctx, leader)
 	return (err == nil && b.isTransferTarget(s.Heir)) || n.hasResigned(leader, s, err)
 }
 
 // masterStays reports whether the vote request b must be refused in favour of the current master. That
-// is the case if the master is reachable, can store the log, and is not transferring its leadership to
-// the sender of b. mayWaitFor limits how long the master is protected.
+// is the case if the master is reachable, can store the log, and is not transferring the leadership to
+// the request's sender.
+//
+// This preference for the master ends after a long time without a leader; see mayWaitFor.
 func (n *Node) masterStays(ctx context.Context, b ballot) bool {
 	master := n.findMaster()
 	if master == b.from || !n.mayWaitFor(master) || n.absent.isPaused(master, time.Now()) {
@@ -151,16 +157,16 @@ func (n *Node) masterStays(ctx context.Context, b ballot) bool {
 	return !b.isTransferTarget(s.Heir)
 }
 
-// mayWaitFor reports whether this node may keep waiting for master to be elected: master must be a
-// voter, and this node must not have been without a leader for more than masterWait election timeouts.
+// mayWaitFor reports whether this node may keep waiting for the given master to be elected leader. The
+// master must be a voter. The wait ends after masterWait election timeouts without a leader.
 func (n *Node) mayWaitFor(master raft.ServerID) bool {
 	isVoter := n.Votes(master) || n.isNewVoter(master)
 	return isVoter && n.measureLeaderless() <= masterWait*n.cfg.Timing.Election
 }
 
-// measureLeaderless returns how long this node has been without a leader, counting from its start at
-// the earliest. It returns 0 while there is a leader. Unlike in measureSilence, granting a vote does
-// not reset the time.
+// measureLeaderless returns how long this node has been without a leader, or 0 if there is a leader.
+// Time before this Node was started is not counted. Granting a vote resets the result of
+// measureSilence, but not this result.
 func (n *Node) measureLeaderless() time.Duration {
 	if n.Leader() != "" {
 		return 0

@@ -24,8 +24,8 @@ func (n *Node) Handle(ctx context.Context, m *Message) ([]byte, error) {
 	}
 
 	if _, elect := m.cmd.(*raft.TimeoutNowRequest); elect || termOf(m) > n.Term() {
-		// This message may start a new term, so wait while this node starts an election of its own.
-		// That can block on the disk, so ctx limits the wait.
+		// This message may start a new term. If this node is just starting its own election, wait for
+		// that start to finish. Starting an election can block on the disk, so ctx limits the wait.
 		if err := n.elections.Acquire(ctx, 1); err != nil {
 			return nil, err
 		}

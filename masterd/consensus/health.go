@@ -17,8 +17,9 @@ const (
 	// taken this much longer than the previous write.
 	slowWrite = 2 * time.Second
 
-	// maxWrite is the longest duration of one write (two syncs) that raft's timeouts are extended for.
-	// A disk that repeatedly takes longer is reported as too slow.
+	// maxWrite is the longest supported duration of one disk write (two syncs). Raft's timeouts grow
+	// with the duration of writes, but only up to this duration. A disk that repeatedly takes longer is
+	// reported as too slow.
 	maxWrite = 3 * time.Second
 
 	// slowMemory is how long after its last slow write a disk is still reported as too slow.

@@ -15,12 +15,13 @@ import (
 // leader that still has a majority adopts the higher term and immediately runs for re-election. Each
 // voter can cause that once, and after that only with a growing back-off.
 
-// checkHigherTerm returns an error if a response from server id must be hidden from raft because of its
-// term. own is the term of the request, and said is the term of the response.
+// checkHigherTerm decides whether raft may see a response in which server id claims a higher term. An
+// error means that the response must be hidden from raft. The arguments own and said are the terms of
+// the request and of the response.
 //
-// It does nothing unless Rules.Majority applies and this node is not transferring its leadership. A
-// higher term is then hidden while a majority still follows this leader, and otherwise reaches raft
-// after a delay.
+// While a majority still follows this leader, the response is hidden. Otherwise the response reaches
+// raft after a delay. The check is skipped if Rules.Majority is off, or if this node is transferring
+// its leadership.
 func (n *Node) checkHigherTerm(id raft.ServerID, own, said uint64) error {
 	if said <= own || !n.readRules().Majority || n.transferTarget.Load().Term == own {
 		return nil // during a leadership transfer, a higher term is expected
@@ -45,17 +46,18 @@ func (n *Node) checkHigherTerm(id raft.ServerID, own, said uint64) error {
 	}
 }
 
-// hasMajorityWithout reports whether a majority of the voters follows this leader in term, not counting
-// the server passed as without. Voters that cannot store entries are not counted either, because they
-// cannot help the leader to commit.
+// hasMajorityWithout reports whether a majority of the voters follows this leader in the given term.
+// The last argument is a server whose support is ignored. Voters that fail to store entries are
+// ignored, too, because they cannot help the leader to commit.
 func (n *Node) hasMajorityWithout(ctx context.Context, term uint64, without raft.ServerID) bool {
 	o := Office{term, n.cfg.ID}
 	stuck := slices.DeleteFunc(n.listVoters(), func(id raft.ServerID) bool { return !n.Stuck(id) })
 	return n.findSupport(ctx, o, [][]raft.ServerID{n.listVoters()}, map[raft.ServerID]bool{n.cfg.ID: true}, append(stuck, without)...)
 }
 
-// adoptTerm raises this leader's term from own to said, the higher term that server id has claimed, and
-// then runs for re-election. It does nothing while that server is in a back-off period.
+// adoptTerm moves this leader to the higher term that server id has claimed, and then starts an
+// election. The argument own is the leader's current term, and the argument said is the claimed term.
+// adoptTerm does nothing while the server is rate-limited for having forced a new term before.
 //
 // The term is raised by passing raft a made-up vote request from the server. Raft does not grant that
 // vote, because the request claims an empty log.

@@ -14,14 +14,15 @@ type Office struct {
 	Leader raft.ServerID
 }
 
-// Rules are restrictions, in addition to raft's own, on which servers this node follows and votes for.
-// They are enabled once the cluster has the feature level at which all nodes implement them.
+// Rules restrict which servers this node follows and votes for, beyond what raft itself requires. The
+// rules are enabled once the cluster's feature level guarantees that all nodes implement them.
 type Rules struct {
 	// Majority makes this node follow a leader only if a majority of the voters supports that leader.
 	Majority bool
 
-	// Master implements failover-by=master: while the master is available, this node votes for another
-	// server only if the master is transferring its leadership to that server.
+	// Master implements the setting failover-by=master. While the master is available, this node
+	// refuses to vote for other servers. The exception is a server that the master has chosen as its
+	// successor.
 	Master bool
 }
 

@@ -6,13 +6,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// hashicorp/raft grants no vote to a server that is not a voter in the receiver's own configuration. A
-// voter that was down, or had a full disk, while another server gained its vote would therefore refuse
-// that server, and could not be elected itself because its log is shorter. If the leader then failed, the
-// two would be a healthy majority without a leader.
+// hashicorp/raft votes only for servers that the local configuration lists as voters. This check can
+// block an election. Suppose that server B becomes a voter while voter A is down or has a full disk,
+// and that the leader then fails. A refuses to vote for B, because A's configuration is outdated. B
+// refuses to vote for A, because A's log is shorter. The two are a healthy majority, but have no
+// leader.
 //
-// The Raft algorithm does not need that check. Rolekey relies on it so that a candidate without a vote
-// cannot be elected, and makes one exception: for a server that a newer signed map lists as a voter.
+// The Raft algorithm does not need the check, but Rolekey relies on it to keep non-voters from being
+// elected. So this file makes just one exception: a server passes the check if a newer signed map lists
+// that server as a voter.
 
 // isNewVoter reports whether server id has gained its vote in log entries that this node lacks. The
 // evidence is a signed map that lists id as a voter, and is newer than this node's replicated state.
@@ -26,9 +28,10 @@ func (n *Node) isNewVoter(id raft.ServerID) bool {
 	return signed.Newer(n.State().Head().Version) && slices.Contains(hooks.Voters(), id)
 }
 
-// vouchForNewVoter lets a vote or pre-vote request of a new voter pass raft's membership check, by giving
-// it the ID of a voter that raft knows. Raft uses the ID for that check only. It records the vote under
-// the sender's address, which stays unchanged.
+// vouchForNewVoter handles a vote or pre-vote request from a new voter, whom the local raft
+// configuration does not list as a voter yet. Raft's membership check would refuse the request, so the
+// sender's ID in m is replaced with the ID of a known voter. Raft uses the ID for that check only. The
+// vote is recorded under the sender's address, which stays unchanged.
 func (n *Node) vouchForNewVoter(m *Message) {
 	var header *raft.RPCHeader
 	switch request := m.cmd.(type) {

@@ -58,8 +58,8 @@ type Config struct {
 	Timing    Timing // the zero value selects DefaultTiming
 	Logger    hclog.Logger
 
-	// Held is the hash of the newest signed map that this node has. A majority of the voters has signed
-	// that map, so the log is known to be committed up to the entry that contains it.
+	// Held is the hash of this node's newest signed map. A majority of the voters has signed that map,
+	// which proves that the log is committed up to the map's log entry.
 	Held cluster.Digest
 
 	// Fatal is called when the node must not continue: if the log contains an unknown command, or if
@@ -74,9 +74,9 @@ type Config struct {
 // (support.go), committed entries cannot be replaced (committed.go), and no voter can exhaust the term
 // numbers (terms.go) or force one election after another (elect.go).
 //
-// A leader whose disk hangs is stopped (watchdog.go), because no access could be revoked while it
-// leads. If the other voters' disks fail instead, the leader stays, because no successor could commit
-// either.
+// A leader whose disk hangs is stopped (watchdog.go). Such a leader cannot commit anything, and so
+// would block all revocations of access. If the other voters' disks fail instead, the leader stays,
+// because no successor could commit either.
 type Node struct {
 	cfg       Config
 	raft      *raft.Raft
@@ -183,9 +183,9 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// startRaft calls raft.NewRaft, which blocks until it has written the current term to disk. If ctx is
-// done first, that write is abandoned and startRaft returns an error. It then also closes the
-// transport, because raft must not send messages without having stored its term.
+// startRaft calls raft.NewRaft, which blocks until the current term is written to disk. If ctx is done
+// first, startRaft abandons the write, closes the transport and returns an error. The transport is
+// closed because raft must not send messages without having stored its term.
 func (n *Node) startRaft(ctx context.Context, logs raft.LogStore) (*raft.Raft, error) {
 	started := context.AfterFunc(ctx, func() {
 		_ = n.transport.Close() // cannot fail; it only cancels a context
@@ -257,12 +257,13 @@ func (n *Node) drainProposals(end time.Time) {
 	}
 }
 
-// awaitApplied waits until all committed entries are applied, at most until the deadline end. If raft
-// shut down earlier, it would never answer the callers that wait for these entries.
+// awaitApplied waits until all committed entries are applied, or until the given deadline. It runs
+// before raft is shut down, because raft would otherwise never answer the callers that wait for these
+// entries.
 //
-// On a leader, awaitApplied also waits for pending entries to be committed. A follower cannot learn of
-// commits once its transport is closed, so waiting for them would only delay the destruction of its
-// keys.
+// On a leader, awaitApplied also waits for pending entries to be committed. A follower skips that wait,
+// since it cannot learn of commits once the transport is closed. Waiting would only delay the shutdown,
+// after which a demoted node has to destroy its keys.
 func (n *Node) awaitApplied(end time.Time) {
 	// why-sleep: raft has no event for an applied entry.
 	for ; time.Now().Before(end); time.Sleep(drainInterval) {

@@ -8,12 +8,13 @@ import (
 )
 
 // This file adapts raft's timeouts to the speed of the disk. Slow disks may slow the cluster down, but
-// must not leave it without a master. So each timeout that covers disk writes is extended by the time
-// that these writes take on this node, which serves as an estimate for the other voters, too. The
-// timeout for detecting an unresponsive leader covers no write, and is not extended.
+// must not leave it without a master. So if an operation includes disk writes, its timeout is extended
+// by the duration of these writes. The duration is measured on this node, and is assumed to be similar
+// on the other voters. Detecting an unresponsive leader involves no write, so that timeout is not
+// extended.
 
-// The numbers of sequential disk writes for which the timeouts of a message and of an election leave
-// time.
+// Handling a message and holding an election each take several disk writes in a row. The timeouts allow
+// for the following numbers of writes.
 const (
 	writesPerMessage = 4 // covers the log entries and the follower's other writes
 

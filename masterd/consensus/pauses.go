@@ -53,8 +53,9 @@ func (p *pauses) beginPause(id raft.ServerID, now time.Time) bool {
 	return p.beginPauseAfter(id, now, p.most)
 }
 
-// beginPauseAfter is like beginPause, but treats a back-off period that has already lasted for limit as
-// over, and replaces it with the next longer one.
+// beginPauseAfter starts the next back-off period for server id, like beginPause. The difference is
+// that the argument limit caps the current period. A period that has already lasted that long is
+// treated as over, and the next, longer period begins.
 func (p *pauses) beginPauseAfter(id raft.ServerID, now time.Time, limit time.Duration) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -13,16 +13,17 @@ import (
 	"rolekey/seal"
 )
 
-// Position describes how far the raft state on this node's disk has advanced. If other nodes have seen
-// this node at a later position, its disk was restored from an old copy.
+// Position describes how far the raft state on this node's disk has advanced. It can reveal that the
+// disk was restored from an old copy: other nodes have then seen this node at a later position.
 type Position struct {
 	Term                        uint64 // the newest term this node took part in
 	FirstIndex, LastIndex       uint64 // index range of the log; both 0 if the log is empty
 	LastTerm                    uint64 // term of the newest log entry
 	SnapshotIndex, SnapshotTerm uint64 // position of the newest snapshot; both 0 if there is none
 
-	// Changed is the time of the last requested change in the log after the snapshot, ignoring the
-	// cluster's routine commands. It is zero if there is no such change. Only Replay sets it.
+	// Changed is when a user last changed the cluster's state, according to the log entries after the
+	// snapshot. Routine commands are ignored; see isRoutine. Changed is zero if there is no such
+	// change. Only Replay sets this field.
 	Changed time.Time
 }
 
@@ -181,8 +182,8 @@ func (s *Snapshots) readHead(id string) (head []byte, err error) {
 	return head[:n], err
 }
 
-// countKeyUse increments the count of the data key that encrypted the record sealed. err is the
-// caller's error from reading the record; if it is not nil, countKeyUse just returns it.
+// countKeyUse finds out which data key encrypted the given record, and increments that key's count. err
+// is the caller's error from reading the record. A non-nil err is returned at once.
 func countKeyUse(counts map[seal.KeyID]int, sealed []byte, err error) error {
 	if err != nil {
 		return err

@@ -10,10 +10,12 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Replay rebuilds the state from the newest snapshot and all later log entries on disk, and returns it
-// with the position of that data. It also applies entries that may never have been committed, since
-// this cannot be determined once the majority of the voters is lost. The result is reliable only if
-// raft does not change the log or the snapshots during the call.
+// Replay rebuilds the state from the newest snapshot and all later log entries on disk. It also returns
+// the indexes and terms of that data.
+//
+// Replay applies even entries that may never have been committed. Without a majority of the voters,
+// there is no way to tell which entries were committed. The result is reliable only if raft leaves the
+// log and the snapshots unchanged during the call.
 func Replay(store *Store, snaps *Snapshots) (*state.State, Position, error) {
 	p, err := Probe(store, snaps)
 	if err != nil {
@@ -49,8 +51,9 @@ func Replay(store *Store, snaps *Snapshots) (*state.State, Position, error) {
 }
 
 // isRoutine reports whether c is a command that a cluster commits even when no user changes anything.
-// Replay ignores the times of such commands: a disk that was reverted to an old copy accumulates them,
-// too, so they would make its state look recent.
+// Replay ignores such commands when it determines the time of the last change. A node whose disk was
+// reverted to an old copy keeps logging routine commands, so their times would make the outdated state
+// look recent.
 func isRoutine(c state.Command) bool {
 	switch c.Kind {
 	case state.KindJobSubmit, state.KindJobUpdate, state.KindJobArchive, state.KindNodeCerts, state.KindHostKeysClaim,

@@ -71,9 +71,10 @@ func (s *Store) resealBucket(ctx context.Context, name []byte, key seal.KeyID) e
 	return nil
 }
 
-// listStaleRecords returns the database keys of the records in b that are not encrypted with the active
-// data key. It starts at the key from, and stops once these records add up to resealBytes. next is the
-// key at which to continue, or nil at the end of the bucket.
+// listStaleRecords finds the records in bucket b that are encrypted with an old data key, and returns
+// their database keys. The second argument is the database key at which the scan starts. The scan stops
+// once the records found add up to resealBytes. The result next is the database key at which to
+// continue, or nil at the end of the bucket.
 func listStaleRecords(b *bolt.Bucket, from []byte, active seal.KeyID) (old [][]byte, next []byte, err error) {
 	size := 0
 	c := b.Cursor()
@@ -126,10 +127,10 @@ func findSealContext(bucket, key []byte) (purpose string, index uint64, err erro
 
 func (s *Snapshots) activeKey() seal.KeyID { return s.keyring.Keys()[0].ID }
 
-// resealNewest ensures that the snapshots on disk are encrypted with key. If the newest snapshot uses
-// another key, it is replaced with a re-encrypted copy. Older snapshots that use another key are
-// removed. The snapshot is copied because raft refuses to take a new one after some configuration
-// changes.
+// resealNewest ensures that all snapshots on disk are encrypted with the given key. If the newest
+// snapshot uses another key, that snapshot is replaced with a re-encrypted copy. Asking raft for a new
+// snapshot would not do, because raft refuses after some configuration changes. Older snapshots that
+// use another key are removed.
 func (s *Snapshots) resealNewest(key seal.KeyID) error {
 	s.mu.Lock()
 	names, err := s.listNames()

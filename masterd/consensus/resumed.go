@@ -58,17 +58,19 @@ func (n *Node) Resumed() bool {
 // End returns the position of the newest entry in the log, which may never be committed.
 func (n *Node) End() Mark { return n.history.findEnd() }
 
-// Passed reports whether State includes all committed entries up to position m. This is also true if
-// m.Index has not been reached but an entry of a later term has been applied, which proves that the
-// remaining entries up to m were never committed.
+// Passed reports whether this node has applied all committed log entries up to position m.
+//
+// The result can be true before the node reaches m.Index. That happens when the node has applied an
+// entry whose term is later than m.Term. Such an entry proves that the remaining entries up to m were
+// never committed.
 func (n *Node) Passed(m Mark) bool {
 	at := n.raft.AppliedIndex()
 	return (at >= m.Index || n.history.findTerm(at) > m.Term) && n.hasApplied(at)
 }
 
-// hasApplied reports whether the state machine has really applied all commands up to the index at.
-// Raft's AppliedIndex does not show this, because it already includes entries that are only queued for
-// the state machine.
+// hasApplied reports whether the state machine has really applied all commands up to the given log
+// index. Raft's AppliedIndex is not enough, because that index also counts entries that are only queued
+// for the state machine.
 func (n *Node) hasApplied(at uint64) bool {
 	from := n.fsm.applied.Load()
 	if metas, err := n.history.snapshots.List(); err == nil && len(metas) > 0 && metas[0].Index <= at {

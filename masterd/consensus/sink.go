@@ -80,9 +80,9 @@ func (k *sink) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// Close implements raft.SnapshotSink. On success, the snapshot is on disk under its final name. On an
-// error the snapshot is discarded, unless what failed was only the final sync of the directory or the
-// removal of older snapshots.
+// Close implements raft.SnapshotSink. It stores the snapshot under its final name, syncs the directory,
+// and removes older snapshots. If the first step fails, the new snapshot is discarded. If a later step
+// fails, Close returns an error but keeps the new snapshot.
 func (k *sink) Close() error {
 	if k.done {
 		return nil
@@ -123,9 +123,11 @@ func (k *sink) publishFile() error {
 	return k.renameFile()
 }
 
-// renameFile renames the snapshot file to its final name. It fails if the active data key has changed
-// while the snapshot was being written, and raft then takes another snapshot. Reseal lists the
-// snapshots under the same lock, so it cannot miss one that is encrypted with an old key.
+// renameFile gives the snapshot file its final name. It fails if the active encryption key has changed
+// while the snapshot was being written. Raft then takes another snapshot.
+//
+// The check and the rename happen under k.store.mu. Reseal holds that lock while listing the snapshots
+// to re-encrypt, and so cannot miss a snapshot that uses an old key.
 func (k *sink) renameFile() error {
 	k.store.mu.Lock()
 	defer k.store.mu.Unlock()

@@ -154,9 +154,9 @@ func makeDB(cfg StoreConfig) (*bolt.DB, error) {
 	return db, nil
 }
 
-// initialiseDB opens or creates the database at path and creates its buckets. The second step also
-// guards against a damaged file: bbolt successfully opens a file that lacks the last of its initial
-// pages, and fails only when it reads that page.
+// initialiseDB opens or creates the database at path, and creates the buckets. Creating the buckets
+// also detects a truncated file. If the last of a new database's pages is missing, bbolt still opens
+// the file, and fails only on reading that page.
 func initialiseDB(path string, timeout time.Duration) (*bolt.DB, error) {
 	db, err := openDB(path, timeout)
 	if err != nil {

@@ -15,12 +15,13 @@ import (
 // to commit them.
 var ErrNotStored = errors.New("it cannot store raft's log")
 
-// noteStored records whether server id has stored the entries of the AppendEntries request args. resp
-// and err are the result of that call.
+// noteStored records whether server id has stored the entries of an AppendEntries request. args is the
+// request, and resp and err are the results of the call.
 //
-// A success does not always mean that a failing server has recovered. After a rejection, raft steps
-// back until it sends only entries that the server already has, and accepting those takes no write. So
-// the server is treated as failing until it has stored the entries that it rejected.
+// A success does not always mean that a failing server has recovered. After a rejection, raft retries
+// with ever earlier entries, and may end up sending only entries that the server already has. The
+// server accepts such a request without writing to disk. So the server is treated as failing until it
+// has stored the rejected entries.
 func (t *Transport) noteStored(id raft.ServerID, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse, err error) {
 	t.matchMu.Lock()
 	defer t.matchMu.Unlock()
@@ -90,12 +91,12 @@ func (n *Node) Stuck(id raft.ServerID) bool {
 	return failing && time.Since(since) > n.cfg.Timing.Hung
 }
 
-// Storing tests which of the servers in ids can store log entries. It appends an empty entry, and
-// returns the set of those that stored it before ctx was done or a timeout expired. After storeGrace it
-// keeps waiting only for slow servers, not for servers whose last attempt failed.
+// Storing tests which of the given servers can store log entries. It appends an empty entry, and
+// returns the servers that have stored the entry before ctx is done or a timeout expires. For a server
+// whose last attempt to store entries failed, Storing waits only for the shorter time storeGrace.
 //
-// If this leader's term ends meanwhile, Storing returns an empty set, so that no caller transfers the
-// leadership in a later term.
+// If this leader's term ends meanwhile, the result is empty. This keeps callers from using the result
+// to transfer the leadership in a later term.
 func (n *Node) Storing(ctx context.Context, ids []raft.ServerID) map[raft.ServerID]bool {
 	ctx, cancel := context.WithTimeout(ctx, slack.Add(storeGrace)+n.transport.findTimeout()+n.allowForWrites())
 	defer cancel()

@@ -14,11 +14,13 @@ import (
 	"rolekey/internal/wake"
 )
 
-// This file implements early elections. Raft replaces a leader only after it has sent nothing for
-// Timing.Heartbeat, which must be long so that a busy master keeps its leadership. To replace a killed
-// master sooner, a voter queries the leader when a connection from it closes, and after a short time
-// without messages. If nothing listens at the leader's address, or the leader replies that it has
-// stepped down, the voters elect another leader at once.
+// This file implements early elections, which start before raft's own timeout. Raft replaces a leader
+// only after Timing.Heartbeat has passed without a message. That timeout must be long, so that a busy
+// master keeps its leadership.
+//
+// To replace a killed master sooner, a voter queries the leader in two cases: when a connection from
+// the leader closes, and after a short time without messages. If nothing listens at the leader's
+// address, or the leader reports having stepped down, the voters elect another leader at once.
 
 // leaderCheckDivisor determines how soon a voter checks whether its leader is still running: after Timing.Heartbeat,
 // divided by this number, without a message from the leader. An idle leader sends a message at least
@@ -141,10 +143,12 @@ func (n *Node) watchLeader(ctx context.Context) {
 	}
 }
 
-// chooseWatchPause returns how long watchLeader sleeps before it checks again whether the leader has
-// sent nothing for the duration limit. silent is the time since the leader's last message. If this node
-// leads, it sleeps for the whole limit, since no future leader can have been unresponsive for that long
-// any sooner.
+// chooseWatchPause returns how long watchLeader sleeps before its next check for an unresponsive
+// leader. The argument silent is the time since the leader's last message. The leader is treated as
+// unresponsive once that time reaches the given limit.
+//
+// While this node itself leads, the sleep lasts for the whole limit. Even if another server took over
+// at once, that server could not reach the limit any sooner.
 func chooseWatchPause(leads bool, limit, silent time.Duration) time.Duration {
 	if leads {
 		return wake.Align(limit)
@@ -166,8 +170,9 @@ func (n *Node) askStance(ctx context.Context, id raft.ServerID) (Stance, error) 
 	return s, err
 }
 
-// isLeaderGone queries leader, and reports whether nothing listens at its address or it has stepped
-// down (see hasResigned). A leader whose messages this node is blocking is also treated as gone.
+// isLeaderGone queries the given leader. It returns true if nothing listens at the leader's address, or
+// if the leader has stepped down (see hasResigned). It also returns true while this node blocks the
+// leader for contradicting committed entries.
 func (n *Node) isLeaderGone(ctx context.Context, leader raft.ServerID) bool {
 	if n.liars.isPaused(leader, time.Now()) {
 		return true
@@ -176,13 +181,14 @@ func (n *Node) isLeaderGone(ctx context.Context, leader raft.ServerID) bool {
 	return n.hasResigned(leader, s, err)
 }
 
-// hasResigned reports whether leader is gone and needs to be replaced, given s and err, the result of
-// querying it. That is the case if the connection was refused or the leader has stepped down, with two
-// exceptions:
+// hasResigned reports whether the given leader is gone and needs to be replaced. s and err are the
+// results of a query to that leader. The leader is gone if the connection was refused, or if the leader
+// has stepped down. There are two exceptions:
 //
-//   - A leader that is in a later term, or is transferring its leadership, already has a successor,
-//     whose first message is about to arrive.
-//   - With failover-by=master, a master that still responds will be elected again.
+//   - The leader is in a later term, or is transferring the leadership. A successor then exists
+//     already, and is about to send its first message.
+//   - The setting failover-by=master applies, and the leader is the master. A master that still
+//     responds will be elected again.
 func (n *Node) hasResigned(leader raft.ServerID, s Stance, err error) bool {
 	if err != nil {
 		return errors.Is(err, syscall.ECONNREFUSED)
@@ -192,9 +198,9 @@ func (n *Node) hasResigned(leader raft.ServerID, s Stance, err error) bool {
 	return !s.Leads && !hasSuccessor && !isElectedAgain
 }
 
-// replaceLeader starts an election to replace leader, which is gone, unless another voter does so first
-// or no majority would vote. It returns true if the election has started or ctx is done, so that no
-// further attempt is needed.
+// replaceLeader starts an election to replace a leader that is gone. It gives up if another voter
+// starts an election first, or if too few voters would vote. The result is true if no further attempt
+// is needed, because the election has started or ctx is done.
 func (n *Node) replaceLeader(ctx context.Context, leader raft.ServerID) bool {
 	select {
 	case <-time.After(time.Duration(n.findRank(leader)) * n.computeElectionDelay()):
@@ -214,16 +220,18 @@ func (n *Node) replaceLeader(ctx context.Context, leader raft.ServerID) bool {
 	return n.campaignAfter(ctx, leader, term)
 }
 
-// knowsSuccessor reports whether leader seems to have been replaced already: this node follows a
-// different leader, or has voted for a new one in term. The elected server may need a moment to send
-// its first message. If that message never comes, raft starts the next election.
+// knowsSuccessor reports whether the given leader seems to have been replaced already. That is the case
+// if this node follows a different leader, or has voted for a new leader in the given term.
+//
+// A vote is enough, because the elected server may need a moment to send its first message. If that
+// message never comes, raft starts the next election.
 func (n *Node) knowsSuccessor(leader raft.ServerID, term uint64) bool {
 	now := n.Leader()
 	if now != "" && now != leader {
 		return true
 	}
-	// Check n.followed as well as raft's answer. Raft still reports the old leader in a new term if a
-	// heartbeat arrived while it was storing that term.
+	// n.Leader alone is not reliable here, so check n.followed, too. If the old leader's heartbeat
+	// arrives while raft is storing a new term, raft keeps reporting the old leader in the new term.
 	isStillFollowed := now == leader && *n.followed.Load() == Office{term, leader}
 	return n.hasVoted(term) && !isStillFollowed
 }
@@ -231,10 +239,11 @@ func (n *Node) knowsSuccessor(leader raft.ServerID, term uint64) bool {
 // hasVoted reports whether this node cast its last vote in the given term.
 func (n *Node) hasVoted(term uint64) bool { return n.votes.last.Load().Term == term }
 
-// canWinElection polls the voters, and reports whether a majority of them has no leader and has seen no
-// term later than term. Without such a majority, an election would fail and delay the next one by
-// Timing.Election. The poll also protects a working leader, which raft itself would let the election
-// depose.
+// canWinElection polls the voters, and reports whether a majority is ready for an election. A voter is
+// ready if it has no leader and its term is at most the given term.
+//
+// Without such a majority, the election would fail, and delay the next election by Timing.Election. The
+// poll also keeps this node from deposing a working leader; raft itself would not prevent that.
 func (n *Node) canWinElection(ctx context.Context, term uint64) bool {
 	voters := n.listVoters()
 	agree := 0
@@ -260,12 +269,13 @@ func (n *Node) canWinElection(ctx context.Context, term uint64) bool {
 // 1.
 const allElections = 1 << 30
 
-// campaignAfter starts an election for term+1 to replace leader, and reports whether it did. It does
-// nothing if this node has learnt of a later term or of a successor, because the election would then
-// depose the newly elected leader.
+// campaignAfter starts an election for term+1 to replace the given leader, and reports whether the
+// election has started. It does nothing if this node already knows of a later term or of a successor,
+// because another election would depose the newly elected leader.
 //
-// Raft stores a new term and the vote in separate steps, so these checks are reliable only while no
-// election message is being handled. Holding all of n.elections ensures that.
+// Raft stores a new term and the vote in separate steps, so these checks are unreliable while raft
+// handles an election message. campaignAfter keeps such messages out by acquiring the whole semaphore
+// n.elections.
 func (n *Node) campaignAfter(ctx context.Context, leader raft.ServerID, term uint64) bool {
 	if !n.elections.TryAcquire(allElections) {
 		return false // a message about another election is being handled

@@ -15,15 +15,21 @@ import (
 )
 
 // This file verifies that a leader was really elected, since raft believes every server that claims to
-// lead. Before a leader's first message in a term reaches raft, a majority of the voters must support
-// that leader. Its supporters are the leader itself, this node if it voted for the leader, and the
-// other voters that report having voted for it or following it. Usually the first two already form a
-// majority, or one query to each voter is enough. Later messages in the term need no queries.
+// lead. A leader's first message in a term reaches raft only if a majority of the voters supports that
+// leader. The supporters are:
 //
-// Signed votes cannot replace the queries, because a term can outlast the keys that signed its votes.
+//   - the leader itself;
+//   - this node, if it voted for the leader;
+//   - each other voter that replies to a query that it follows, or has voted for, the leader.
+//
+// Usually the leader and this node already form a majority, or one query to each voter is enough. Later
+// messages in the term need no queries.
+//
+// The leader could not prove its election with signed votes instead, because the signing keys can be
+// replaced during a term.
 
-// hasMajority reports whether the supporters, given as the set by, form a majority in at least one of
-// the groups of voters.
+// hasMajority reports whether a leader's supporters form a majority in at least one of the given groups
+// of voters. The second argument is the set of supporters.
 func hasMajority(groups [][]raft.ServerID, by map[raft.ServerID]bool) bool {
 	return slices.ContainsFunc(groups, func(voters []raft.ServerID) bool {
 		yes := 0
@@ -86,9 +92,9 @@ func (n *Node) checkMajority(ctx context.Context, o Office) error {
 // having voted for it.
 const keyFollowed = "Followed"
 
-// storeLeader saves the leader that this node follows to disk, so that the node accepts it again after
-// a restart. The voters that could confirm the leader may be down by then. Without the record, this
-// node would refuse the leader, which would lose its majority.
+// storeLeader writes to disk which leader this node follows, so that this node accepts the same leader
+// after a restart. Otherwise this node would need other voters to confirm the leader, and those voters
+// may be down by then. This node would then refuse the leader, and the leader would lose its majority.
 func (n *Node) storeLeader(o Office) {
 	text, err := json.Marshal(o)
 	if err == nil {
@@ -108,9 +114,9 @@ func loadLeader(s raft.StableStore) (o Office) {
 	return o
 }
 
-// askSupport queries the other voters, and reports whether a majority supports the leader o. by is the
-// set of supporters that are already known. Concurrent calls for the same leader and term share one
-// round of queries.
+// askSupport queries the other voters, and reports whether a majority supports o.Leader in o.Term. The
+// last argument is the set of supporters that are already known. Concurrent calls for the same leader
+// and term share one round of queries.
 func (n *Node) askSupport(ctx context.Context, o Office, groups [][]raft.ServerID, by map[raft.ServerID]bool) bool {
 	if n.cfg.Hooks.Ask == nil || n.unsupported.isPaused(o.Leader, time.Now()) {
 		return false
@@ -135,9 +141,11 @@ func (n *Node) askSupport(ctx context.Context, o Office, groups [][]raft.ServerI
 	}
 }
 
-// findSupport queries the other voters in parallel, except those listed in without, and adds the
-// supporters of the leader o to the set by. It returns true as soon as they form a majority in one of
-// the groups.
+// findSupport asks the other voters, in parallel, whether they support o.Leader in o.Term. It returns
+// true as soon as the supporters form a majority in one of the given groups of voters.
+//
+// The argument "by" is the set of known supporters, and findSupport adds to that set. Servers in the
+// argument "without" are not asked.
 func (n *Node) findSupport(ctx context.Context, o Office, groups [][]raft.ServerID, by map[raft.ServerID]bool, without ...raft.ServerID) bool {
 	others := map[raft.ServerID]bool{}
 	for _, id := range slices.Concat(groups...) {

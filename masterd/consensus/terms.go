@@ -50,8 +50,8 @@ func (l *termLimit) findHighestTerm(own uint64) uint64 {
 	return base + MaxTermJump
 }
 
-// checkTerm returns an error if term, which the server from has claimed, is too far ahead of own, this
-// node's current term.
+// checkTerm returns an error if another server has claimed a term that is too far ahead. The arguments
+// are that server, this node's current term, and the claimed term.
 func (l *termLimit) checkTerm(from raft.ServerID, own, term uint64) error {
 	if term <= l.findHighestTerm(own) {
 		return nil
@@ -62,12 +62,12 @@ func (l *termLimit) checkTerm(from raft.ServerID, own, term uint64) error {
 	return fmt.Errorf("%s claims term %d, this is %d: no election can have led there", from, term, own)
 }
 
-// VouchTerm makes this node accept terms up to MaxTermJump above term, which a majority of the voters
-// must have confirmed.
+// VouchTerm raises the highest term that this node accepts from other servers to term+MaxTermJump. A
+// majority of the voters must have confirmed the given term.
 //
-// Pass 0 if no majority can be queried; this raises the limit by one MaxTermJump. After a few such
-// calls, even a voter that was disconnected for a very long time is accepted, while a lying server
-// would still need thousands of years to reach the highest possible term.
+// Pass 0 if no majority can be queried. The current limit then rises by MaxTermJump. A few such calls
+// are enough to accept even a voter that was disconnected for a very long time. A lying server would
+// still need thousands of years to reach the highest possible term.
 func (n *Node) VouchTerm(term uint64) {
 	if term == 0 {
 		term = n.transport.terms.findHighestTerm(n.Term())
@@ -91,9 +91,9 @@ func termOf(m *Message) uint64 {
 	return 0
 }
 
-// checkLogTerms returns an error if any of logs, the terms of log entries in a message, is later than
-// term, the term of the message itself. A log that ended with such an entry would forever look more up
-// to date than every honest log in elections.
+// checkLogTerms returns an error if a log entry in a message has a later term than the message itself.
+// The first argument is the message's term, and the others are the entries' terms. In elections, a log
+// that ended with such an entry would forever look more up to date than every honest log.
 func checkLogTerms(term uint64, logs ...uint64) error {
 	for _, t := range logs {
 		if t > term {

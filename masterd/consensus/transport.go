@@ -41,7 +41,7 @@ type Sender interface {
 // not block. Each may be nil.
 type Hooks struct {
 	// MayDepose reports whether the given server may make the leader step down by responding with a
-	// higher term. Raft alone would allow that to every server to which it replicates the log.
+	// higher term. Without this hook, every server that receives the log could depose the leader.
 	MayDepose func(raft.ServerID) bool
 
 	// Confirmed is called when a message shows that server id has stored the log up to index and has
@@ -86,9 +86,9 @@ type Transport struct {
 	terms  termLimit
 	inbox  chan raft.RPC
 
-	// The following callbacks are set before raft starts, and may be nil. checkHigherTerm decides
-	// whether raft may see a response with a higher term. handing is called when this leader tells
-	// another server to take over.
+	// The following callbacks are set before raft starts, and may be nil. The first decides whether
+	// raft may see a response with a higher term. The second is called when this leader tells another
+	// server to take over.
 	checkHigherTerm func(id raft.ServerID, own, said uint64) error
 	handing         func(to raft.ServerID)
 	allowance       func() time.Duration   // extra timeout for disk writes; see Node.allowForWrites
@@ -101,18 +101,22 @@ type Transport struct {
 	match        map[raft.ServerID]confirmation
 	matchChanged chan struct{}               // closed and replaced when match changes
 	failing      map[raft.ServerID]time.Time // when each server began failing to store entries
-	unstored     map[raft.ServerID]Mark      // last entry of the earliest-ending request that each server failed to write
-	repaired     map[raft.ServerID]time.Time // when each server last resumed storing entries after being stuck
-	answered     map[raft.ServerID]time.Time // when each server last responded
-	refusing     map[raft.ServerID]bool      // servers that reject this leader's log; see Node.RefusesLog
+	// The field unstored holds, for each server that failed to write a request to disk, the position of
+	// that request's last entry. If several requests failed in one term, the lowest position is kept.
+	unstored map[raft.ServerID]Mark
+	repaired map[raft.ServerID]time.Time // when each server last resumed storing entries after being stuck
+	answered map[raft.ServerID]time.Time // when each server last responded
+	refusing map[raft.ServerID]bool      // servers that reject this leader's log; see Node.RefusesLog
 
 	ctx   context.Context // cancelled when the transport is closed
 	close context.CancelFunc
 }
 
-// confirmation holds the index of the newest entry that a peer claims to have stored, and the term in
-// which it made that claim. life is a generation counter that increases when the peer starts again with
-// an empty log. Responses to requests from an earlier generation are ignored.
+// confirmation records how much of the log a peer claims to have stored: the index of the newest entry,
+// and the term in which the claim was made.
+//
+// The field life is a generation counter that increases when the peer starts again with an empty log.
+// Responses to requests from an earlier generation are ignored.
 type confirmation struct{ life, term, index uint64 }
 
 var (
@@ -209,14 +213,14 @@ func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *
 	return err
 }
 
-// checkTerm checks the term of a response from server id: own is the term of the request, and said is
-// the term of the response. A higher term would depose this leader, so it is an error unless the server
-// is allowed to do that and the term is plausible. Otherwise a single hostile non-voter could keep the
-// cluster without a master.
+// checkTerm checks the term of a response from server id. The arguments own and said are the terms of
+// the request and of the response. A higher term in the response would depose this leader. Such a term
+// is accepted only if it is plausible and Hooks.MayDepose approves the server. Without this check, a
+// single hostile non-voter could keep the cluster without a master.
 //
-// This rarely affects an honest non-voter, which learns new terms from elected leaders, so that the
-// voters have seen these terms, too. It can be ahead only if it lost its vote during a failed election,
-// and then it follows again after the next election.
+// An honest non-voter is rarely ahead of the voters, because it learns new terms from the leaders that
+// they have elected. The only exception is a server that became a non-voter during a failed election.
+// That server follows the leader again after the next election.
 func (t *Transport) checkTerm(id raft.ServerID, own, said uint64) error {
 	if err := t.terms.checkTerm(id, own, said); err != nil {
 		return err
@@ -265,9 +269,9 @@ func (t *Transport) noteConfirmation(id raft.ServerID, c confirmation) {
 	}
 }
 
-// findMatchIndex returns the index of the newest entry that peer id has confirmed to this node. ok is
-// false unless the peer did so in the given term, because it may have lost entries that it confirmed in
-// an earlier term.
+// findMatchIndex returns the index of the newest log entry that peer id has confirmed storing. ok is
+// true only if the confirmation was made in the given term. A confirmation from an earlier term is
+// unreliable, because the peer may have lost entries since.
 func (t *Transport) findMatchIndex(id raft.ServerID, term uint64) (index uint64, ok bool) {
 	c := t.confirmedBy(id)
 	return c.index, c.term == term

@@ -19,7 +19,8 @@ const waitTimeoutFactor = 3
 // a timeout, in which case the operation may still be committed later.
 func (n *Node) awaitFuture(ctx context.Context, f raft.Future) error {
 	done := make(chan error, 1)
-	go func() { done <- f.Error() }() // exits when raft resolves f, at the latest at shutdown
+	// This goroutine exits when raft resolves f. If raft shuts down first, f may never be resolved.
+	go func() { done <- f.Error() }()
 	limit := time.NewTimer(waitTimeoutFactor * n.findEnqueueTimeout())
 	defer limit.Stop()
 	select {
@@ -32,8 +33,8 @@ func (n *Node) awaitFuture(ctx context.Context, f raft.Future) error {
 	}
 }
 
-// acquireSlot acquires share units of the semaphore that limits concurrent proposals. It has the same
-// timeout as awaitFuture.
+// acquireSlot acquires the given number of units from the semaphore that limits concurrent proposals.
+// The wait has the same timeout as awaitFuture.
 func (n *Node) acquireSlot(ctx context.Context, share int64) error {
 	limited, cancel := context.WithTimeout(ctx, waitTimeoutFactor*n.findEnqueueTimeout())
 	defer cancel()

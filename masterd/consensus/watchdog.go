@@ -11,13 +11,14 @@ import (
 	"rolekey/internal/wake"
 )
 
-// watchDisk periodically saves the commit index, and stops this node if it leads and that write hangs.
-// Raft's heartbeats do not use the disk, so a leader with a hung disk would otherwise lead forever.
+// watchDisk periodically writes the commit index to disk. If that write hangs on a leader, watchDisk
+// stops the node. Raft's heartbeats do not use the disk, so a leader with a hung disk would otherwise
+// lead forever.
 //
-// The store has a single writer, so a hanging write to the log also blocks the write of the commit
-// index. Unlike a no-op entry, this test leaves nothing in the log. The write runs in another
-// goroutine, so it cannot hang watchDisk itself. A follower writes only when the commit index has
-// advanced, and sleeps until then.
+// The store runs one write at a time, so this test also detects a hanging write to the log. Unlike
+// appending a no-op entry, the test leaves nothing in the log. The write runs in another goroutine, so
+// that watchDisk itself cannot hang. On a follower, watchDisk sleeps until there is a new commit index
+// to write.
 func (n *Node) watchDisk(ctx context.Context) {
 	roles := make(chan raft.Observation, 1)
 	n.raft.RegisterObserver(raft.NewObserver(roles, false, isRoleChange))

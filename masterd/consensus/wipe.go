@@ -54,9 +54,11 @@ func countFreePages(tx *bolt.Tx) (n int, err error) {
 	}
 }
 
-// fillPages stores enough zeros in bucketWipe to occupy n pages. from is the number of pages that
-// earlier calls have filled. The values are sized so that four fit into a page. bbolt would put two
-// larger values into two adjacent pages, and so leave isolated free pages untouched.
+// fillPages stores enough zeros in bucketWipe to occupy n database pages. The second argument is the
+// number of pages that earlier calls have filled.
+//
+// The zeros are split into values of just under a quarter of a page. For larger values, bbolt would
+// allocate pairs of adjacent pages, and isolated free pages would not be overwritten.
 func fillPages(tx *bolt.Tx, from, n int) error {
 	const perPage = 4
 	b, err := tx.CreateBucketIfNotExists(bucketWipe)
