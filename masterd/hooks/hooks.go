@@ -49,9 +49,9 @@ type Call struct {
 	Idle  *Idle             // shared by the two phases of one operation; may be nil
 }
 
-// Idle is the set of nodes that have reported that they have no scripts for an operation's post phase.
-// Run skips them in that phase, so an operation without hook scripts costs at most one request per
-// node.
+// Idle is a set of nodes that, by their own report, have no hook scripts to run after an operation (the
+// post phase). Run skips these nodes in the post phase, so an operation without hook scripts costs at
+// most one request per node.
 type Idle struct {
 	mu    sync.Mutex
 	nodes map[cluster.NodeID]bool
@@ -99,8 +99,9 @@ type Asker interface {
 }
 
 // Run runs the hook scripts for c on the online nodes in c.Nodes, in parallel, and returns the results.
-// away, which may be nil, reports whether a node has recently been unresponsive. Such a node is skipped
-// unless it answers a quick ping.
+//
+// The optional callback "away" reports whether a node has recently been unresponsive. Such a node is
+// pinged first, and is skipped if the ping fails.
 func Run(ctx context.Context, ask Asker, s *state.State, c Call, away func(cluster.NodeID) bool) Report {
 	ctx, cancel := context.WithTimeout(ctx, Limit)
 	defer cancel()
@@ -282,8 +283,8 @@ func (r Report) Veto() error {
 	return &a
 }
 
-// Warnings returns a message for each script that failed or that its node refused to run, and for each
-// node on which the hooks could not be run.
+// Warnings returns one message for each problem in r: a script failed, a node refused to run a script,
+// or the hooks could not be run on a node at all.
 func (r Report) Warnings() []string {
 	var out []string
 	for _, one := range r {
