@@ -23,18 +23,20 @@ type Lister interface {
 	// Remaining computes the list from the reports that the master already has. It does no I/O.
 	Remaining() remaining.List
 
-	// PreviewRemaining queries the nodes, and predicts the list after a change to the state next. It
-	// assumes that all responsive nodes will enforce the change.
+	// PreviewRemaining queries the nodes, and predicts which access would remain if the given state
+	// replaced the current one. It assumes that all responsive nodes will enforce the change.
 	PreviewRemaining(ctx context.Context, next *state.State) remaining.List
 
 	// DescribeSearch calls the function [DescribeSearch] with the reports that the master already has.
 	DescribeSearch(people []string) finding.List
 }
 
-// Input holds everything from which the list of remaining access is computed. State and Revocations are
-// replicated. Nodes is not, so a new master must collect it again; below feature level
-// remaining.LevelMachines, the same goes for RootKeys. A node that is missing from these maps has not
-// reported to the master.
+// Input holds everything from which the list of remaining access is computed.
+//
+// The fields State and Revocations come from the replicated state. The field Nodes is not replicated,
+// so a new master must query the nodes again. The field RootKeys is replicated only at feature level
+// remaining.LevelMachines and above. A node that is missing from Nodes or RootKeys has not sent that
+// information to the master.
 type Input struct {
 	State       *state.State
 	Revocations state.Revocations // must be State.ListRevocations(), which the caller may cache
@@ -48,8 +50,9 @@ type Input struct {
 	// root account's SSH keys.
 	RootKeyProblems map[cluster.NodeID]string
 
-	// DemotionHints holds, for nodes in ListUncopiedDemotions, the hint of the error with which a job
-	// would refuse to demote the node.
+	// DemotionHints concerns nodes that Ganeti has demoted but Rolekey has not; see
+	// ListUncopiedDemotions. If Rolekey would refuse to demote such a node, the value is the hint from
+	// that error.
 	DemotionHints map[cluster.NodeID]string
 
 	Now    time.Time      // the current time on the master's clock

@@ -10,32 +10,35 @@ import (
 	"rolekey/masterd/state"
 )
 
-// assessment is an Input with indexes over its revocation records. Thanks to the indexes, the cost of
-// examining a node that has completed all revocations does not grow with their number. All indexes
-// point to the same records, so records can be compared by pointer.
+// assessment is an Input with indexes over the revocation records. With the indexes, an up-to-date node
+// can be examined without visiting every record. All indexes point to the same records, so records can
+// be compared by pointer.
 //
 // An assessment is built for one computation, and is not safe for concurrent use.
 type assessment struct {
 	Input
 
-	// keys holds the records of the currently revoked keys and certificates. byFingerprint indexes the
-	// records that apply to all nodes, and partial those that apply only to some nodes. byFingerprint
-	// also contains the records that addUnrecordedKeys creates, which are not in keys.
+	// The field keys holds the records of the currently revoked keys and certificates. The two maps
+	// index these records by fingerprint. The first map has the revocations that apply to all nodes,
+	// plus the extra records that addUnrecordedKeys creates. The second map has the revocations that
+	// apply only to some nodes.
 	keys          []*state.RevokedKey
 	byFingerprint map[string]*state.RevokedKey
 	partial       map[string][]*state.RevokedKey
 
-	places       state.NodePlaces // each node's index in the node sets of revocations limited to some nodes
-	narrowedKeys []*narrowedKey   // keys that are still valid, but with stricter limits than before
+	// A revocation that applies only to some nodes stores these nodes as a bit set. This field gives
+	// each node's index in such sets.
+	places       state.NodePlaces
+	narrowedKeys []*narrowedKey // keys that are still valid, but with stricter limits than before
 
-	// versions holds the sorted versions of the maps that revoked or restricted a key, and ends holds
-	// the --until dates that have passed. A node's clearance, the record of the revocations that it has
-	// completed, is rounded down to these values.
+	// The next two fields hold the points at which revocations took effect. The first has the sorted
+	// versions of the maps that revoked or restricted a key. The second has the expiry dates (--until)
+	// that have passed. roundDownClearance rounds a node's progress down to these points.
 	versions []cluster.Version
 	ends     []time.Time
 
 	stored           map[cluster.NodeID]state.Clearance // the revocations that each node has completed, as saved in the state
-	defaultClearance state.Clearance                    // applies to nodes that are missing from stored
+	defaultClearance state.Clearance                    // applies to nodes without an entry in the map above
 	dismissed        map[string]bool                    // IDs of the dismissed entries and causes
 
 	// Caches, which are filled on demand.
@@ -136,9 +139,9 @@ func (a *assessment) selectKeysOf(node cluster.NodeID, keys []*state.RevokedKey)
 	return slices.DeleteFunc(slices.Clone(keys), func(k *state.RevokedKey) bool { return !k.Has(place) })
 }
 
-// listUncovered returns the revocations that node has yet to complete, given c, its record of completed
-// revocations. It considers the keys that were authorized on the node or that the node was found to
-// accept.
+// listUncovered returns the revocations that the given node has yet to complete. c records the
+// revocations that are already complete there. A revoked key is included only if it was authorized on
+// the node, or was found to work there.
 func (a *assessment) listUncovered(node cluster.NodeID, c state.Clearance) []*state.RevokedKey {
 	at := position{c.Version, c.Time}
 	whole := state.Clearance{Version: c.Version, Time: c.Time} // c without its exceptions
@@ -168,8 +171,8 @@ func isPersonalSSHKey(k *state.RevokedKey) bool {
 // master cannot hide a revocation.
 func (in Input) findLaterTime() time.Time { return in.Now.Add(in.Clocks.Lead) }
 
-// hasPassed reports whether the expiry time end has passed, for an expiry that is not tied to one
-// node's clock. A zero time never passes.
+// hasPassed reports whether the given expiry time has passed, allowing for the cluster-wide clock
+// margin. For an expiry on one particular node, use hasPassedOn. A zero time never passes.
 func (a *assessment) hasPassed(end time.Time) bool {
 	return clocks.Margin{Lag: a.Clocks.Common.Lag}.HasPassed(end, a.Now)
 }

@@ -46,9 +46,12 @@ func PlanConfirmation(in Input) (c state.RevocationsConfirm, ok bool) {
 	return c, len(c.Secrets)+len(c.Sightings)+len(c.RootKeys)+len(c.Cleared)+len(c.Locked)+len(c.Erased) > 0
 }
 
-// groupClearances groups the nodes that have completed the same revocations (have equal clearances in
-// all). The largest group comes first and has a nil Nodes list, which makes it the default. changed is
-// true if any node's clearance differs from the one in the state.
+// groupClearances groups the nodes that have completed the same revocations. The argument holds each
+// node's clearance, the record of its completed revocations.
+//
+// The largest group comes first. That group's Nodes field is nil, which means all nodes that are in no
+// other group. The second result is true if any node's clearance differs from the one saved in the
+// state.
 func (a *assessment) groupClearances(all map[cluster.NodeID]state.Clearance) (list []state.ClearedNodes, changed bool) {
 	groups := map[string]*state.ClearedNodes{}
 	for _, id := range slices.SortedFunc(maps.Keys(a.State.Nodes), state.CompareID) {
@@ -77,12 +80,12 @@ func (a *assessment) findStoredClearance(id cluster.NodeID) state.Clearance {
 	return a.defaultClearance
 }
 
-// computeClearance returns the node's new clearance: the revocations that it has completed, according
-// to the state or its latest replies. A clearance survives a change of master, so it advances only if
-// the node has saved its map to disk.
+// computeClearance returns the node's new clearance, the record of the revocations that are complete on
+// the node. It combines the saved clearance with the node's latest replies. Later masters will rely on
+// the result, so the clearance advances only if the node has saved its map to disk.
 //
-// Keys that may still work on the node go into the Except list. If there are more than
-// state.MaxExceptions of them, the result is the zero Clearance, which covers nothing.
+// Keys that may still work on the node go into the Except list. If that list would exceed
+// state.MaxExceptions, the result is the zero Clearance, which marks no revocation as complete.
 func (m *member) computeClearance() state.Clearance {
 	c := state.Clearance{Version: m.cleared.Version, Time: m.cleared.Time}
 	if m.heard.Ack.Durable {
@@ -114,8 +117,9 @@ func (m *member) isAckSufficient() bool {
 	return m.heard.Enforces && len(m.narrowed) == 0 && !slices.ContainsFunc(m.pending, isSSHKey)
 }
 
-// listOpenKeys returns the sorted fingerprints of the revoked keys that may still work on the node,
-// although c would mark their revocation as completed.
+// listOpenKeys returns the exceptions to c, a record of the node's completed revocations. An exception
+// is a revoked key that c covers but that may still work on the node. The result is a sorted list of
+// fingerprints.
 func (m *member) listOpenKeys(c state.Clearance) (open []string) {
 	for _, f := range m.exposures {
 		if c.Covers(f.record) {
@@ -126,9 +130,10 @@ func (m *member) listOpenKeys(c state.Clearance) (open []string) {
 	return slices.Compact(open)
 }
 
-// roundDownClearance lowers c.Version and c.Time to those of the newest revocations that c covers. As a
-// result, nodes that have completed the same revocations get equal values, and a map that revokes
-// nothing does not change these values.
+// roundDownClearance normalizes c, the record of a node's completed revocations. It lowers c.Version to
+// the nearest map that revoked or restricted a key, and c.Time to the nearest expiry date (--until).
+// Nodes that have completed the same revocations thus get equal records, and a map that revokes nothing
+// leaves the records unchanged.
 func (a *assessment) roundDownClearance(c state.Clearance) (out state.Clearance) {
 	for _, end := range a.ends {
 		isLatestCovered := !end.After(c.Time) && end.After(out.Time)

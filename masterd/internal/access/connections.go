@@ -47,9 +47,9 @@ func (m *member) checkConnections() {
 	}
 }
 
-// addEarlierConnection records that connection c may still be open: the node reported it before its key
-// k was revoked, and has not enforced the revocation. The record has no expiry, because an open
-// connection outlives the expiry of its key.
+// addEarlierConnection records that connection c, which uses the revoked key k, may still be open. The
+// node reported the connection before the revocation, and has not enforced the revocation yet. No
+// expiry is recorded, because a connection stays open when its key expires.
 func (m *member) addEarlierConnection(k *state.RevokedKey, c rpc.SSHConnection) {
 	if k.Node == m.node.UUID || m.outlivesRenewal(k, c) {
 		return
@@ -63,22 +63,25 @@ func (m *member) addEarlierConnection(k *state.RevokedKey, c rpc.SSHConnection) 
 	m.add(f)
 }
 
-// listPossibleKeys returns the keys in c.Possible, the keys that connection c may have used, whose
-// revocation or narrower --from the node has yet to complete.
+// listPossibleKeys returns the revoked keys that connection c may have used, according to c.Possible. A
+// key is also treated as revoked if its new --from excludes the connection's address. Revocations that
+// are already complete on the node are left out.
 func (m *member) listPossibleKeys(c rpc.SSHConnection) []*state.RevokedKey {
 	return slices.DeleteFunc(slices.Concat(m.pending, m.listExcludedKeys(c)), func(k *state.RevokedKey) bool {
 		return !slices.Contains(c.Possible, k.Fingerprint)
 	})
 }
 
-// maxUnidentified limits how many unidentified connections and sessions are attributed to one revoked key on
-// one node. Each of them may have used any key, so without the limit a long report would keep the
-// master busy.
+// maxUnidentified limits how many SSH connections and sessions with an unknown key are attributed to
+// one revoked key on one node. Such a login may have used any key, and so is recorded once for each
+// revoked key. Without the limit, a node that reports many such logins would keep the master busy.
 const maxUnidentified = 50
 
-// addDoubtfulConnection records connection c, whose key is unknown, as possible access for each
-// person's key in keys that sshd may still have accepted when c began. Keys of nodes are skipped: they
-// work only from their node's addresses, and noded closes such connections by address.
+// addDoubtfulConnection handles a connection c whose key is unknown. It records c as possible access
+// for each of the given revoked keys, except keys that sshd was already refusing when c began.
+//
+// Only people's keys are considered. A node's key works only from that node's addresses, so noded can
+// close the key's connections by address.
 func (m *member) addDoubtfulConnection(keys []*state.RevokedKey, c rpc.SSHConnection, text string) {
 	refused := m.heard.Report.refused[connection{c.PID, c.From}]
 	for _, k := range m.selectDoubtfulKeys(keys, m.identifyConnection(c), refused) {
@@ -86,10 +89,12 @@ func (m *member) addDoubtfulConnection(keys []*state.RevokedKey, c rpc.SSHConnec
 	}
 }
 
-// selectDoubtfulKeys returns those of keys that belong to people and may have opened an unidentified
-// connection or session, and counts them in m.doubts. refused covers the keys that sshd was already
-// refusing when that login began. cause is the login's ID; the result is empty if it has been
-// dismissed.
+// selectDoubtfulKeys handles an SSH connection or session whose key is unknown. Out of the given
+// revoked keys, it returns the people's keys that this login may have used. It increments m.doubts for
+// each returned key.
+//
+// The argument "refused" covers the keys that sshd was already refusing when the login began. The
+// argument "cause" is the login's ID. If the administrator has dismissed that ID, the result is empty.
 func (m *member) selectDoubtfulKeys(keys []*state.RevokedKey, cause string, refused state.Clearance) []*state.RevokedKey {
 	var list []*state.RevokedKey
 	for _, k := range keys {
@@ -105,8 +110,8 @@ func (m *member) selectDoubtfulKeys(keys []*state.RevokedKey, cause string, refu
 }
 
 // addConnection records connection c as remaining access of the revoked key k. It does nothing if k is
-// nil, if the node's report predates the revocation, or if a key renewal deliberately left the
-// connection open.
+// nil, or if the node's report predates the revocation. It also skips a connection that may stay open
+// because k was merely renewed; see outlivesRenewal.
 func (m *member) addConnection(k *state.RevokedKey, c rpc.SSHConnection, reason remaining.Reason, text string) {
 	needsEntry := k != nil && m.isJudgedByReport(k) && !m.outlivesRenewal(k, c)
 	if !needsEntry {
@@ -130,12 +135,13 @@ func (m *member) addConnection(k *state.RevokedKey, c rpc.SSHConnection, reason 
 	m.add(f)
 }
 
-// addUnreportedConnections handles a node whose release is too old to report connections. It records
-// that each person with a pending revocation may still be connected.
+// addUnreportedConnections handles a node whose Rolekey release is too old to report connections. It
+// records that each person with a pending revocation may still be connected.
 //
-// problem explains why the node's sshd does not report the keys of connections. If problem is empty,
-// the node has closed all affected connections except idle shared ones. The entry then gets the
-// severity Waiting, so that it stays until the node is upgraded but does not make verify fail.
+// If the node's sshd does not reveal which key a connection uses, the argument gives the reason. An
+// empty argument means that the node has closed the revoked keys' connections, except perhaps idle
+// shared (multiplexed) connections. In that case the access is recorded with the severity Waiting: it
+// stays listed until the node is upgraded, but does not make "gnt-cluster verify" fail.
 func (m *member) addUnreportedConnections(problem string) {
 	for _, k := range slices.Concat(m.pending, m.listNarrowedKeys()) {
 		mayHaveConnections := isPersonalSSHKey(k) && m.reported.Covers(k)

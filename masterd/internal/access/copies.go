@@ -9,8 +9,9 @@ import (
 	"rolekey/rpc"
 )
 
-// ageTolerance is the tolerance for comparing times that are derived from the ages in acknowledgements. It
-// exceeds the time that an acknowledgement may take to reach the master.
+// ageTolerance is the margin of error for times that nodes report. In a map acknowledgement, a node
+// reports how long ago an event happened, and the master subtracts that age from the time of arrival.
+// The margin exceeds the time that an acknowledgement may spend in transit.
 const ageTolerance = 5 * time.Second
 
 // addCopies adds an entry to out for each node that has been cloned. A clone is detected when a second
@@ -53,9 +54,9 @@ func (n Node) dateInstance(i rpc.Instance) time.Time {
 	return n.Heard.Add(-time.Duration(i.AgeMS) * time.Millisecond)
 }
 
-// isCopiedBy reports whether caller, a noded process that used n's identity at the time at, is a clone
-// of n. That is the case if a different process was running at n's address both before and after that
-// time, which rules out a mere restart.
+// isCopiedBy reports whether the given noded process runs on a clone of node n. The process used n's
+// identity at the given time. It is a clone if another process was running at n's address both before
+// and after that time. A mere restart of noded cannot cause such an overlap.
 func (n Node) isCopiedBy(caller rpc.Instance, at time.Time) bool {
 	own := n.Ack.Instance
 	isAnother := !own.ID.IsZero() && own.ID != caller.ID

@@ -23,8 +23,8 @@ func (a *assessment) isOpenedBy(d state.Disk, k state.RevokedRecipient) bool {
 	return max(d.Generation, a.Nodes[d.Node].Generation) < k.Generation && !a.isErased(d)
 }
 
-// isErased reports whether d belongs to a former candidate that has confirmed to this master that it
-// has destroyed its keys.
+// isErased reports whether the keys on disk d have been destroyed. The disk's node must be a former
+// master candidate, and must have confirmed the destruction to this master.
 func (a *assessment) isErased(d state.Disk) bool {
 	return !d.Left.IsZero() && !d.Left.Newer(a.Nodes[d.Node].Erased)
 }

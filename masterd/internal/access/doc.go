@@ -8,7 +8,7 @@
 // # Inputs and outputs
 //
 // An [Input] consists of the replicated state, which records what was revoked and by which map, and the
-// replies that the current master has received from each [Node]. From it,
+// replies that the current master has received from each [Node]. From an Input,
 //
 //   - [ListRemaining] computes the list of remaining access;
 //   - [DescribeSearch] computes the summary of a revocation for people, and [ProveLoss] for a node;
@@ -26,10 +26,11 @@
 // Rolekey did not write, or be in use by an open connection. An acknowledgement ceases to be evidence
 // if the node could not save the map and has stopped responding.
 //
-// A [Report] shows those lines, connections and processes. It also has the results of offers: tests in
-// which noded presents a revoked public key to the local sshd. The absence of a key from a report is
-// evidence only if the report is complete, and the node had enforced the revocation before the master
-// requested the report.
+// A [Report] lists a node's authorized_keys lines, connections and processes. It also has the results
+// of offers: tests in which noded presents a revoked public key to the local sshd.
+//
+// The absence of a key from a report is evidence only if the report is complete, and the node had
+// enforced the revocation before the master requested the report.
 //
 // A clearance ([state.Clearance]) is the stored result of acknowledgements and reports: it records
 // which revocations a node has completed. It keeps these revocations off the list when the node fails
@@ -37,24 +38,24 @@
 // that has gone back to a map from before the revocation.
 //
 // A sighting ([remaining.Sighting]) is the opposite: a stored record of access that a report has shown.
-// It keeps its entry on the list until the same check has run again, even if the machine is removed.
+// That access stays on the list until the same check has run again, even if the machine is removed.
 //
 // The passing of time is weaker evidence. A key is treated as expired only after a margin for the
 // node's clock, and expiry does not close the connections that an SSH key has opened. A dismissal
 // substitutes the administrator's judgement for evidence. It hides an entry whose severity is not Open,
 // or everything that stems from one cause, such as a session (see causes.go).
 //
-// All evidence about a node comes from that node, so root on the node can hide access to it. The master
-// limits the size of each report. If that drops a line, a session or a search result, the summary
-// cannot be "none".
+// All evidence about a node comes from that node, so root on the node can hide access there. The master
+// limits the size of each report. If the limit cuts off a line, a session or a search result, the
+// summary cannot be "none".
 //
 // # Unknown and not checked
 //
 // Missing evidence takes two forms. The first is an entry with the reason [remaining.Unknown]. A
-// person's key gets such an entry if a node enforces its revocation, but the node's report is missing
+// person's key gets such an entry if a node enforces the revocation, but the node's report is missing
 // or incomplete. The master then requests another report, the node's clearance does not cover the key,
-// and the command that removes the person exits with 3. A node's key gets such an entry, too, unless
-// only the report's list of logins is incomplete.
+// and the command that removes the person exits with 3. A node's key gets such an entry if the
+// report is missing or its list of key files is incomplete, but not for an incomplete list of logins.
 //
 // The second form is a gap: a check that produced no result, for example because an sshd did not reply
 // or a home directory could not be read. A gap yields the notice "not checked". Unlike an entry, a

@@ -27,8 +27,10 @@ type entries map[entryKey][]exposure
 
 func (e entries) add(f exposure) { e[f.entryKey] = append(e[f.entryKey], f) }
 
-// list merges each group in e into one entry, and returns the entries in sorted order. It omits the
-// dismissible entries and the causes whose IDs are in dismissed.
+// list builds the sorted list of remaining access, with one entry for each group in e.
+//
+// The argument is the set of IDs that the administrator has dismissed. Access with a dismissed cause,
+// such as a session, is left out. A dismissed entry is left out if its severity allows a dismissal.
 func (e entries) list(dismissed map[string]bool) remaining.List {
 	list := make(remaining.List, 0, len(e))
 	for _, exposures := range e {
@@ -48,9 +50,11 @@ func (e entries) list(dismissed map[string]bool) remaining.List {
 	return list
 }
 
-// mergeExposures combines exposures that share an entryKey into one entry of the remaining-access list.
-// If some of their keys have expired and others still work, the entry takes its text, expiry and
-// remedies only from the working keys.
+// mergeExposures builds one entry of the remaining-access list from exposures with the same entryKey.
+// Each exposure is one way in which a revoked credential may still work.
+//
+// The exposures may concern a mix of expired keys and working keys. The entry then takes its text,
+// expiry and remedies only from the working keys.
 func mergeExposures(all []exposure) remaining.Entry {
 	lead := slices.DeleteFunc(slices.Clone(all), func(f exposure) bool { return f.credential != f.class })
 	if len(lead) == 0 {
@@ -121,9 +125,10 @@ func selectIDsToDismiss(e remaining.Entry, all []exposure, details []string) (id
 	return ids
 }
 
-// mergeRemedies combines the remedies of up to maxDetails exposures, skipping exposures that add no new
-// remedy. A step that several of them share appears only once, at its last position. ids is inserted
-// into the dismiss commands that have no ID yet.
+// mergeRemedies combines the remedies of several exposures (ways in which a revoked credential may
+// still work). It uses at most maxDetails exposures, not counting those that add nothing new. Of a
+// repeated remedy, only the last occurrence is kept. If a suggested dismiss command has no ID yet, the
+// given IDs are inserted.
 func mergeRemedies(all []exposure, ids []string) (merged []finding.Remedy) {
 	isNew := func(r finding.Remedy) bool { return !slices.Contains(merged, r) }
 	for i, taken := 0, 0; i < len(all) && taken < maxDetails; i++ {
@@ -142,8 +147,10 @@ func mergeRemedies(all []exposure, ids []string) (merged []finding.Remedy) {
 	return merged
 }
 
-// computeID returns the ID of the entry that is merged from the given exposures. The hashed text must
-// never change: the state stores the IDs of dismissed entries, so these entries would reappear.
+// computeID returns the ID of an entry in the remaining-access list, given the items that are merged
+// into the entry. The ID is a hash, and the format of the hashed text must never change. The state
+// stores the IDs that the administrator has dismissed, so a change would make dismissed entries
+// reappear.
 func computeID(all []exposure) string {
 	c := all[0].entryKey
 	r := all[0].revocation
@@ -165,7 +172,8 @@ func computeID(all []exposure) string {
 	return remaining.ShortenToID(text)
 }
 
-// findLatestExpiry returns the latest expiry time (until) in all, or nil if any element has none.
+// findLatestExpiry returns the latest expiry time among the given elements. It returns nil if at least
+// one element has no known expiry.
 func findLatestExpiry(all []exposure) *time.Time {
 	if slices.ContainsFunc(all, func(f exposure) bool { return f.until.IsZero() }) {
 		return nil

@@ -22,16 +22,17 @@ type exposure struct {
 	hasNodeSeverity bool // severity is the default, which depends on whether the node is offline
 	isUnanswered    bool // the access was seen earlier and has not been checked again
 
-	// credential is the kind of access that may currently work. It equals class, except that it is
-	// Connection for a key that has expired on the node, since only that key's open connections remain.
+	// The field credential is the kind of access that may currently work. It normally equals
+	// entryKey.class. Once a key has expired on the node, only the key's open connections remain, and
+	// the value is Connection.
 	credential remaining.Credential
 	keys       []string          // fingerprints of the SSH keys concerned, if any
-	record     *state.RevokedKey // the revoked key, or nil if there is no single one; never nil in member.exposures
+	record     *state.RevokedKey // the revoked key, if exactly one is concerned; always set in member.exposures
 	revocation revocation
 	cause      string // ID for dismissing the underlying cause (see makeCauseID), or empty
 
 	expiry time.Time // when the credential expires, by the node's clock
-	until  time.Time // expiry to show to users; zero if there is none, or if doubt is set
+	until  time.Time // expiry to show to users; zero if the expiry is absent or unreliable
 	doubt  string    // why the expiry cannot be relied on; empty if it can
 
 	// The following fields are merged into the fields of the same names in remaining.Entry.
@@ -93,8 +94,8 @@ func (r revocation) replaces(o revocation) bool {
 	return r.version.Newer(o.version)
 }
 
-// describeKey returns an exposure which states that the revoked key k may still work for the given
-// reason. The caller must fill in the node, the severity and the texts.
+// describeKey returns a record which states that the revoked key k may still work, for the given
+// reason. The caller must fill in the record's node, severity and human-readable texts.
 func describeKey(k *state.RevokedKey, reason remaining.Reason, credential remaining.Credential) exposure {
 	f := exposure{
 		entryKey:   entryKey{holder: k.Holder, reason: reason, class: credential},

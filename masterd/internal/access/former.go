@@ -10,10 +10,12 @@ import (
 	"rolekey/masterd/state"
 )
 
-// The revocation records do not contain all SSH keys of a former master candidate. A key that the
-// candidates share is not revoked until it is replaced, and is then recorded under a different holder.
-// With ssh_reach=none, a candidate's key gives access to no node, so its revocation is not recorded at
-// all. This file finds these keys in the last map that listed the candidate.
+// This file finds the SSH keys of a former master candidate in the last map that listed the candidate.
+// The state's revocation records are not enough, because they miss two kinds of keys:
+//
+//   - A key that all candidates share is revoked only when the key is replaced. Even then, the
+//     record does not list the former candidate as the key's holder.
+//   - With ssh_reach=none, a candidate's key gives access to no node, so no revocation is recorded.
 
 // formerCandidate holds the credentials that a node had when it was last a master candidate.
 type formerCandidate struct {
@@ -22,8 +24,9 @@ type formerCandidate struct {
 	isKnown     bool              // whether keys is known, because the state still has the map that lists them
 }
 
-// listRevokedCertificates returns, for each node that has lost the candidate role, the record of the
-// certificate that was revoked when it last did so. The newest record comes first.
+// listRevokedCertificates returns the revoked certificate of each node that has lost the master
+// candidate role. If a node has lost the role several times, only its latest revocation is included.
+// The newest record comes first.
 func (in Input) listRevokedCertificates() (list []*state.RevokedKey) {
 	seen := map[cluster.NodeID]bool{}
 	for i := range slices.Backward(in.Revocations.Keys) {
@@ -83,9 +86,12 @@ func (in Input) listCandidateKeys() (list []string) {
 	return list
 }
 
-// addUnrecordedKeys adds records to a.byFingerprint for SSH keys that former candidates had under
-// ssh_reach=none, so that the checks recognize these keys. The state has no records of them. They are
-// not added to a.keys: Rolekey authorized them on no node, so no node has to confirm their revocation.
+// addUnrecordedKeys creates revocation records for former candidates' SSH keys that have no record in
+// the state. Such keys arise with ssh_reach=none, where Rolekey authorizes a candidate's key on no
+// node.
+//
+// The new records go into a.byFingerprint, so that the keys are recognized in the nodes' reports. The
+// records stay out of a.keys, because no node has to confirm these revocations.
 func (a *assessment) addUnrecordedKeys() {
 	lost := a.listRevokedCertificates()
 	if len(lost) == 0 {
@@ -118,9 +124,12 @@ func (a *assessment) addUnrecordedKeys() {
 	}
 }
 
-// findKnownSharedKeys returns the fingerprints of the current candidates' shared SSH keys that the
-// former candidate f also had. If f's keys are unknown, f is assumed to have all of them, unless a
-// candidate key has been replaced since f lost its role.
+// findKnownSharedKeys applies to clusters whose master candidates share their SSH keys. It returns the
+// fingerprints of the current shared keys that the former candidate f also had.
+//
+// If the master cannot tell which keys f had, the result depends on whether a candidate key has been
+// replaced since f lost its role. After a replacement, the result is empty. Otherwise it contains all
+// current shared keys.
 func (a *assessment) findKnownSharedKeys(f formerCandidate) []string {
 	isSharedKeyInUse := len(a.State.Shared) > 0 && a.State.HeadMap().SSHReach != cluster.ReachNone
 	if !isSharedKeyInUse {

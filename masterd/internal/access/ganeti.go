@@ -9,9 +9,12 @@ import (
 	"rolekey/masterd/state"
 )
 
-// addIgnoredDemotions adds entries to out for nodes that Ganeti has demoted but that are still master
-// candidates in Rolekey. If Ganeti's configuration is older than one that Rolekey has seen, the master
-// cannot read the roles in it, and relies on the findings in the stored Ganeti report.
+// addIgnoredDemotions reports, as remaining access, the nodes that Ganeti has demoted but that are
+// still master candidates in Rolekey.
+//
+// Normally the state's copy of Ganeti's roles shows these nodes. That copy is not updated if Ganeti
+// goes back to an older configuration. Demotions in such a configuration are taken from the findings in
+// State.Ganeti.Report instead.
 func (in Input) addIgnoredDemotions(out entries) {
 	if in.State.Ganeti == nil {
 		return

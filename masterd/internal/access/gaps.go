@@ -120,9 +120,11 @@ func (all gaps) noteSearch(m *member, r *Report, isUnasked bool) {
 	}
 }
 
-// noteAccountSearch records which parts of the search for other machines' own SSH keys produced no
-// result in node m's report r. It ignores checks that are irrelevant to these keys, which are not
-// tested against sshd, and matter only in accounts that can become root.
+// noteAccountSearch records the failed checks in node m's report r that matter for machine keys. A
+// machine key is the root account's own SSH key on another machine.
+//
+// Other failed checks are ignored. Machine keys are never tested against sshd, and matter only in
+// accounts that can become root.
 func (all gaps) noteAccountSearch(m *member, r *Report) {
 	all.noteNode(m, gapOlderNode, r.Search == nil || !r.Search.NodeKeys)
 	all.noteNode(m, gapNotSearched, r.isSearchCut)
@@ -134,8 +136,8 @@ func (all gaps) noteAccountSearch(m *member, r *Report) {
 	}
 }
 
-// areLasting reports whether every failed check in all is due to a permanent part of the site's setup,
-// such as LDAP accounts, so that repeating it would not help.
+// areLasting reports whether every recorded check failed because of a permanent part of the site's
+// setup, such as LDAP accounts. Repeating such checks would not help.
 func (all gaps) areLasting() bool {
 	for _, places := range all {
 		if len(places) == 0 || slices.ContainsFunc(places, func(p gapPlace) bool { return p.lasting == "" }) {
@@ -145,8 +147,9 @@ func (all gaps) areLasting() bool {
 	return true
 }
 
-// noteEntries records a gap for each entry in list that makes every revocation uncertain: a cloned
-// machine, or a restore or recovery that may have undone revocations.
+// noteEntries looks in the list of remaining access for problems that make every revocation uncertain,
+// and records them as "not checked". One such problem is a cloned machine. The other is a restore or
+// recovery of the cluster, which may have undone revocations.
 func (all gaps) noteEntries(list remaining.List) {
 	for _, e := range list {
 		isAboutRecovery := e.Holder == remaining.Restore || e.Holder == remaining.Recovery
@@ -173,9 +176,11 @@ func (r *Report) omitsOffer(k *state.RevokedKey) bool {
 	return hasOffers && !isOffered
 }
 
-// findGaps returns the checks for the given revoked keys that produced no result, on all nodes and
-// removed machines. Nodes normally test only the most recently revoked keys against sshd, so a key that
-// was left out of that test is a gap only if needsOffers is true.
+// findGaps returns what could not be checked about the given revoked keys, on all nodes and removed
+// machines.
+//
+// Nodes normally test only the most recently revoked keys against sshd. If needsOffers is true, a key
+// that was left out of this test is also reported as not checked.
 func (a *assessment) findGaps(keys []*state.RevokedKey, needsOffers bool) gaps {
 	all := gaps{}
 	for _, n := range a.State.SortedNodes() {
@@ -209,8 +214,8 @@ func (m *member) mustRefuse(k *state.RevokedKey) bool {
 	return isForeignSSHKey && (m.hadKey(m.node.UUID, k) || m.byFingerprint[k.Fingerprint] == k)
 }
 
-// noteGaps records in p.unchecked the checks that produced no result on m, one of the nodes that must
-// refuse the demoted or removed node.
+// noteGaps records in p.unchecked which checks produced no result on node m. The checks are meant to
+// show that m refuses the keys of another node, the demoted or removed node in p.Loss.
 func (p *prover) noteGaps(m *member) {
 	note := func(g gap, applies bool) { p.unchecked.noteNode(m, g, applies) }
 	if !p.State.Params.SSHSetup {
@@ -240,9 +245,9 @@ func (p *prover) noteGaps(m *member) {
 	}))
 }
 
-// mayBeOwnLeftover reports whether the leftover session l was opened with a shared SSH key that the
-// node in p.Loss may have had. The list of remaining access omits the processes of such a session,
-// because any candidate may have started them.
+// mayBeOwnLeftover reports whether the demoted or removed node in p.Loss may have opened session l with
+// the candidates' shared SSH key. l is an SSH session that has left processes running. The list of
+// remaining access omits such processes, because any candidate may have started them.
 func (p *prover) mayBeOwnLeftover(l rpc.Leftover) bool {
 	k := p.byFingerprint[l.Key]
 	if k == nil {

@@ -32,8 +32,8 @@ var adviceForProperty = map[unchecked.Property]string{
 	unchecked.CertAuthority: "revoke certificates at that authority, or delete the line if nobody needs it",
 }
 
-// listFindings returns one "not checked" finding for each kind of check in all. The summary line is
-// built from these findings.
+// listFindings returns one "not checked" finding for each kind of check that produced no result. The
+// one-line summary of remaining access is built from these findings.
 func (all gaps) listFindings() (list finding.List) {
 	for _, g := range gapOrder {
 		if places, ok := all[g]; ok {
@@ -72,8 +72,8 @@ func (g gap) describePlaces(places []gapPlace) finding.Finding {
 	return f
 }
 
-// listExplanations returns one finding for each kind of check in all, which explains why the check
-// produced no result and how to fix that.
+// listExplanations returns one finding for each kind of check that produced no result. The finding
+// explains why the check failed, and how to make the check work.
 func (all gaps) listExplanations() (list finding.List) {
 	for _, g := range gapOrder {
 		if places, ok := all[g]; ok {

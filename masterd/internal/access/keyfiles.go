@@ -52,9 +52,11 @@ func (m *member) checkUnmanagedLines() {
 	}
 }
 
-// findRevokedEmergencyKeys returns, for each holder that has one, the fingerprint of a revoked key
-// whose authorized_keys comment marks it as an emergency key. The option --unmanaged-too disables all
-// keys of a holder, so the advice for any of that holder's keys must warn about the emergency key.
+// findRevokedEmergencyKeys finds the revoked keys that are labelled as emergency keys by a comment in
+// the node's authorized_keys. It returns one fingerprint for each owner of such a key.
+//
+// The result is indexed by owner because --unmanaged-too disables all keys of an owner. So the advice
+// for the owner's other keys must also warn about the emergency key.
 func (m *member) findRevokedEmergencyKeys() map[remaining.Holder]string {
 	found := map[remaining.Holder]string{}
 	for _, line := range m.heard.listUnmanagedLines() {
@@ -88,8 +90,8 @@ func (m *member) checkManagedLines() {
 	}
 }
 
-// checkSharedFiles records the revoked keys that another node may write back into an authorized_keys
-// file that it shares with this node.
+// checkSharedFiles examines the authorized_keys files that this node shares with other nodes. It
+// records each revoked key that one of the other nodes may write back into such a file.
 func (m *member) checkSharedFiles() {
 	for _, file := range m.heard.Report.RootKeys.Shared {
 		for _, k := range m.keys {

@@ -66,9 +66,10 @@ func (n Node) findSourceID() string {
 	return ""
 }
 
-// checkAcknowledgedLines records the revoked keys that an unresponsive node had in unrestricted,
-// hand-written authorized_keys lines. It takes them from the node's last map acknowledgement, which
-// lists such keys because they may be emergency keys.
+// checkAcknowledgedLines looks for revoked keys on a node that has stopped responding. It uses the
+// node's last map acknowledgement, which includes a list of possible emergency keys. These are the keys
+// in hand-written authorized_keys lines without restrictions. Revoked keys in that list are recorded as
+// remaining access.
 func (m *member) checkAcknowledgedLines() {
 	keys := m.heard.Ack.Readiness.EmergencyKeys
 	if keys == nil || m.heard.Answers {

@@ -42,15 +42,17 @@ func (m *member) checkLeftovers() {
 			adviseDismissal("or if they may stay"),
 		}
 
-		// While the key's holder still has other access, give the session a different ID. Dismissing it
-		// at that time then does not hide the session once the holder is removed entirely.
+		// The administrator may dismiss a session because the key's owner still has other access. Use a
+		// separate ID in that situation, so that the session is listed again once the owner loses all
+		// access.
 		needsOwnCause := !m.dismissed[cause] && m.hasAccess(k)
 		if needsOwnCause {
 			cause = m.identifySession(l.Session + " " + l.Key + " with access")
 			remedies = []finding.Remedy{stop.WithCondition("or to end them")}
 			if !listed[k.Holder] {
-				// Suggest the dismissal only for the holder's first session. If it were repeated,
-				// mergeRemedies would move it behind other remedies.
+				// Suggest the dismissal only for the first session of each key owner. mergeRemedies
+				// keeps the last copy of a repeated remedy, so a repetition would move the dismissal
+				// behind other remedies.
 				remedies = slices.Insert(remedies, 0, adviseDismissal("if the processes may stay"))
 			}
 		}

@@ -191,9 +191,9 @@ func (s rootKeySearch) addLines(m *member, r *rpc.RootKeysReply) {
 	}
 }
 
-// mayComeFrom reports whether the machine with key k may connect from an address in from, the from=
-// option of an authorized_keys line. A machine can have addresses that the cluster has not recorded, so
-// only the addresses of other nodes are ruled out.
+// mayComeFrom reports whether the machine with key k may satisfy the from= option of an authorized_keys
+// line. The second argument holds the addresses in that option. A machine can have addresses that the
+// cluster has not recorded, so only the addresses of other nodes are ruled out.
 func (s rootKeySearch) mayComeFrom(k rootAccountKey, from []netip.Addr) bool {
 	mayBeOwn := func(address netip.Addr) bool { return s.findOtherOwner(k, address) == nil }
 	return len(from) == 0 || slices.ContainsFunc(from, mayBeOwn)
@@ -265,8 +265,9 @@ func (s rootKeySearch) addAccounts(m *member, found []rpc.AccountKey) {
 	}
 }
 
-// addConnections records the connections to node m that were opened with another machine's key in
-// s.lost. It skips a connection that comes from a different node which has the same key.
+// addConnections records the connections to node m that use one of the SSH keys being searched for
+// (s.lost). Several machines can have the same key. If a connection comes from the address of one node
+// with the key, the connection is not attributed to the other machines.
 func (s rootKeySearch) addConnections(m *member, connections []rpc.SSHConnection) {
 	n := m.node
 	for _, c := range connections {
@@ -293,9 +294,9 @@ func (s rootKeySearch) addConnections(m *member, connections []rpc.SSHConnection
 	}
 }
 
-// placeOn returns an exposure which states that key k gives access to account on node n. An empty
-// account means root. Each pair of key and account gets a separate list entry, so that dismissing one
-// does not hide another.
+// placeOn returns a record which states that key k gives access to the given account on node n. An
+// empty account name means root. Each pair of key and account gets its own entry in the list of
+// remaining access, so that the administrator can dismiss the pairs separately.
 func (k rootAccountKey) placeOn(n *state.Node, credential remaining.Credential, account string) exposure {
 	qualifier := " " + k.fingerprint
 	if account != "" {

@@ -11,26 +11,29 @@ import (
 )
 
 // member holds the results of examining one node of the cluster for remaining access. describeMember
-// sets the fields up to and including reported, and examineNode sets the others.
+// sets the fields from the top down to member.reported, and examineNode sets the rest.
 type member struct {
 	*assessment
 	node  *state.Node
 	heard Node
 
-	// cleared covers the revocations that the state records as completed on the node. reported covers
-	// the revocations that the node was enforcing when it made its last report; a key's absence from
-	// that report is evidence only for these. Neither is newer than the map that the node last
-	// acknowledged, if there is one.
+	// The field "cleared" covers the revocations that are complete on the node, according to the
+	// replicated state.
+	//
+	// The field "reported" covers the revocations that the node was enforcing at the time of its last
+	// access report. A key's absence from that report is evidence only if this field covers the key.
+	//
+	// If the node has acknowledged a map, both fields are capped at that map's version.
 	cleared  state.Clearance
 	reported state.Clearance
 
-	pending  []*state.RevokedKey // revocations that the node has not completed, according to cleared
-	narrowed []*narrowedKey      // keys with a narrower --from that the node has not completed
+	pending  []*state.RevokedKey // revocations that are not yet recorded as complete on the node
+	narrowed []*narrowedKey      // likewise, for restrictions of a key's source addresses (--from)
 
-	// exposures and listed hold the ways in which revoked keys may still work on the node. An element
-	// of exposures keeps its key's revocation from being recorded as completed, and makes the master
-	// query the node again. An element of listed has neither effect; it concerns an unprivileged
-	// account, a routinely renewed key, or another machine's own SSH key.
+	// The next two fields hold the ways in which revoked keys may still work on the node. Access in the
+	// first field keeps the revocation from being recorded as complete, and makes the master query the
+	// node again. Access in the second field is only shown to the user. Such access concerns an
+	// unprivileged account, a routinely renewed key, or another machine's own SSH key.
 	exposures []exposure
 	listed    []exposure
 
@@ -117,21 +120,24 @@ func (m *member) hasEnforced(k *state.RevokedKey) bool {
 }
 
 // isJudgedByReport reports whether the node's last access report is valid evidence about the revoked
-// key k. If not, the report may predate the revocation, and checkUnreported or checkNarrowedKeys
-// handles the key instead.
+// key k. The result is false if the report may predate the revocation. checkUnreported or
+// checkNarrowedKeys then handles the key.
 func (m *member) isJudgedByReport(k *state.RevokedKey) bool {
 	return m.cleared.Covers(k) || m.reported.Covers(k) || m.hasNothingToConfirm(k)
 }
 
-// hasNothingToConfirm reports whether the node need not confirm the revocation of k, because no map
-// authorized the key there and m.cleared.Except does not list it as still working.
+// hasNothingToConfirm reports whether the node is exempt from confirming the revocation of key k. The
+// node is exempt if Rolekey never authorized the key there. However, a key that was found to work there
+// anyway (see m.cleared.Except) always needs a confirmation.
 func (m *member) hasNothingToConfirm(k *state.RevokedKey) bool {
 	return !m.hadKey(m.node.UUID, k) && !slices.Contains(m.cleared.Except, k.Fingerprint)
 }
 
-// add records f as remaining access that keeps a revocation from being completed on the node. It fills
-// in the node and the default severity. If the administrator has dismissed f's cause, add drops f, so
-// that the revocation can complete.
+// add records f as remaining access on the node, filling in the node and the default severity. Such
+// access keeps the key's revocation from being recorded as complete.
+//
+// f is dropped if the administrator has dismissed its cause, such as the session concerned. The
+// revocation can then complete.
 func (m *member) add(f exposure) {
 	if m.dismissed[f.cause] {
 		return

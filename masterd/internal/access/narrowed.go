@@ -14,10 +14,12 @@ import (
 // it from more addresses, with laxer options, or for longer. The key is treated as revoked for the
 // logins that the restriction excludes.
 type narrowedKey struct {
-	key            *state.RevokedKey // the restriction as a revocation record, for use with Clearance.Covers
-	record         *state.NarrowedPerson
-	from           []netip.Prefix // the current --from; empty means anywhere
-	losesAddresses bool           // whether --from was narrowed, the only restriction that closes connections when set
+	key    *state.RevokedKey // the restriction as a revocation record, for use with Clearance.Covers
+	record *state.NarrowedPerson
+	from   []netip.Prefix // the current --from; empty means anywhere
+	// losesAddresses is true if the allowed source addresses (--from) were narrowed. Only this kind of
+	// restriction closes existing connections right away.
+	losesAddresses bool
 }
 
 // addNarrowedKeys fills a.narrowedKeys with the current SSH keys that have been restricted, according

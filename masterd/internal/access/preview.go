@@ -8,9 +8,11 @@ import (
 	"rolekey/rpc"
 )
 
-// AssumeEnforced predicts the Input after a change to the state next. It assumes that each responsive
-// node that enforces the current map will also enforce next's map, lock its disk with the new keys, and
-// close the affected connections that it can identify.
+// AssumeEnforced predicts the Input that would result if the given state replaced the current one.
+//
+// The prediction is optimistic about nodes that respond and enforce the current map. Each such node is
+// assumed to enforce the new map, and to close the connections that are known to use revoked keys. With
+// autolock, the node is also assumed to lock its disk with the new state's keys.
 func (in Input) AssumeEnforced(next *state.State) Input {
 	out := Input{
 		State:       next,

@@ -51,9 +51,11 @@ func isUnprivilegedAccount(e remaining.Entry) bool {
 	return e.Reason == remaining.OtherAccount && e.Severity == remaining.Listed
 }
 
-// indexScopedHolders returns a map with an element for each person whose key was revoked by a change of
-// scope, or while the person had a scope. The value is true if such a key was authorized on node n or,
-// as for state.Node.WasScoped, on a removed machine that had n's name.
+// indexScopedHolders finds the revoked keys of people with a scope, that is, with access to only some
+// nodes. Keys that were revoked by a change of scope are included.
+//
+// The result has an element for each owner of such a key. The value is true if the key was authorized
+// on node n. A removed machine with n's name is treated as n, as it is for state.Node.WasScoped.
 func indexScopedHolders(r *state.Revocations, n *state.Node) map[remaining.Holder]bool {
 	places := []int{slices.Index(r.Nodes, n.UUID)}
 	for _, m := range r.Machines {

@@ -19,7 +19,7 @@ type Prover interface {
 	// the given people against sshd again.
 	SurveyPeople(ctx context.Context, people []string) remaining.List
 
-	// SurveyNodes requests new access reports from all nodes that are not in except. It does not wait
+	// SurveyNodes requests new access reports from all nodes except the given ones. It does not wait
 	// for nodes that are known to be unresponsive.
 	SurveyNodes(ctx context.Context, except []cluster.NodeID)
 
@@ -176,9 +176,9 @@ func (p *prover) findCredentials() {
 	}
 }
 
-// findReport returns node m's access report if it is recent enough to serve as evidence, and nil
-// otherwise. The report must not predate p.Surveyed, nor m's enforcement of the revocations in
-// p.revoked.
+// findReport returns node m's access report, or nil if the report is missing or too old to serve as
+// evidence. The report must have been requested at or after the time p.Surveyed. By the time of the
+// request, m must have enforced all revocations in p.revoked.
 func (p *prover) findReport(m *member) *Report {
 	r := m.heard.Report
 	isUnreported := func(k *state.RevokedKey) bool { return k.Version.Newer(m.reported.Version) }
@@ -229,9 +229,12 @@ func (p *prover) listKnownSecrets() (known []string) {
 	return known
 }
 
-// knowsCAKey reports whether the node may know the key of the named service CA, that is, whether its
-// loss of role may be a reason for the CA's key rotation. It returns true for a removed node, because
-// the state does not list removed nodes among these reasons.
+// knowsCAKey reports whether the demoted or removed node may know the private key of the named service
+// CA.
+//
+// A rotation of the CA's key lists the former candidates that made the rotation necessary, and
+// knowsCAKey looks for the node in that list. The list omits removed nodes, so a removed node is always
+// assumed to know the key.
 func (p *prover) knowsCAKey(authority string) bool {
 	authorities := p.State.Grants.Authorities
 	i := slices.IndexFunc(authorities, func(a state.GrantAuthority) bool { return a.Name == authority })

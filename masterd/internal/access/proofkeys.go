@@ -11,9 +11,9 @@ import (
 // keysOfConnection is the number of revoked keys that noded tests in a single connection to its sshd.
 const keysOfConnection = 5
 
-// ListKeysOfPeople returns the fingerprints of the revoked SSH keys of the given people, which a
-// summary of their remaining access must cover. The keys from each person's latest revocation come
-// first.
+// ListKeysOfPeople returns the fingerprints of the given people's revoked SSH keys. A summary of these
+// people's remaining access must cover all these keys. The keys from each person's latest revocation
+// come first.
 func ListKeysOfPeople(in Input, people []string) (keys []string) {
 	a := newAssessment(in)
 	for _, k := range slices.Backward(slices.Concat(a.keys, a.selectLatestKeys(people))) {

@@ -74,9 +74,9 @@ func ListQuestions(in Input) map[cluster.NodeID]Questions {
 	return out
 }
 
-// planReport determines whether the master needs a new access report from the node, and why. newest
-// must cover all revocations so far. For a node that is set offline, failed or missing checks alone do
-// not cause another request.
+// planReport determines whether the master needs a new access report from the node, and why. The
+// argument must cover all revocations so far. A failed or missing check is normally a reason for
+// another request, but not if the node is set offline.
 func (m *member) planReport(newest state.Clearance) (q Questions) {
 	r := m.heard.Report
 	q.Fresh = r == nil || newest.Version.Newer(m.reported.Version) || newest.Time.After(m.reported.Time)
@@ -86,8 +86,9 @@ func (m *member) planReport(newest state.Clearance) (q Questions) {
 	q.IsRetry = !q.Fresh && !hasEntry && mayRetry && (m.heard.MissedReport || r.IsIncomplete())
 	q.Report = q.Fresh || hasEntry || q.IsRetry
 
-	// After a missed report, make the node search for other machines' keys again. It does not know
-	// which machines have lost their role, so it would otherwise answer from its cache.
+	// If the last request for a report failed, make the node repeat its search for other machines' SSH
+	// keys. The node would otherwise answer from its cache, because it cannot tell that a machine has
+	// lost its role in the meantime.
 	q.Search.Again = m.heard.MissedReport && len(m.getRootKeySearch().lost) > 0
 
 	// Explicitly request a new test of the keys that sshd accepted earlier. After a restart, a node

@@ -10,8 +10,9 @@ import (
 	"rolekey/rpc"
 )
 
-// receipt tallies how far the nodes have enforced the revocation of people's SSH keys, for the
-// command's output. The nodes in refusing and accepting are disjoint subsets of those in removed.
+// receipt counts how many nodes have enforced the revocation of people's SSH keys. The counts are shown
+// to the user. A node that is counted in the field "removed" may also be counted in either "refusing"
+// or "accepting". No other node is counted in these two fields.
 type receipt struct {
 	nodes     int // nodes on which at least one of the keys was authorized
 	removed   int // nodes that enforce the revocation
@@ -75,11 +76,13 @@ func (r receipt) String() string {
 	return strings.Join(parts, ", ") + formatEnded(r.ended)
 }
 
-// countNode adds node m to the counts of nodes that refuse or accept the revoked credentials.
+// countNode adds node m to the counts of nodes that refuse or accept a former candidate's revoked
+// credentials.
 //
-// A candidate's key is authorized with from=, so sshd refuses noded's local test even while the key is
-// authorized. A node is therefore counted as refusing the key only if its key files lack the key, and
-// sshd has answered the test without accepting it.
+// noded tests a key by offering it to the local sshd. For a candidate's key, a refusal in this test
+// proves little: the key is authorized with a from= option, so sshd refuses the local test even before
+// the revocation. So m is counted as refusing the key only if, in addition, the key is absent from m's
+// key files.
 func (p *prover) countNode(m *member) {
 	p.others++
 	refusesCertificate := p.wasCandidate() && m.hasEnforced(p.former.certificate)

@@ -31,23 +31,26 @@ var returnedCredentials = map[state.ReturnedKind]remaining.Credential{
 	state.ReturnedGrants:      remaining.Grant,
 }
 
-// Unrecorded holds what the master has learnt about a cluster recovery that the state does not record,
-// because it took place below feature level 7.
+// Unrecorded holds what the master has learnt about a cluster recovery that took place below feature
+// level 7. At those levels, the replicated state keeps no record of a recovery.
 type Unrecorded struct {
 	Maps    []OverruledMap
 	Unheard []string // sorted names of unreached nodes, which may hold maps that are not in Maps
 }
 
-// OverruledMap is a verified map that a cluster recovery replaced without having seen it. The recovery
-// may have undone this map's revocations.
+// OverruledMap is a verified map that was unknown when the cluster was recovered from older data. The
+// recovered cluster's map has replaced this map, so this map's revocations may have been undone.
 type OverruledMap struct {
 	*state.Overruled
 	Disputed bool // true until the administrator runs "noded trust" on the nodes that held the map
 }
 
-// findReturned returns the access that the maps in u.Maps had revoked and that the recovery brought
-// back. Without a record in the state, the administrator has no way to confirm such access as intended.
-// So access other than that of people and API users is returned only while its map is Disputed.
+// findReturned returns revoked access that works again because the cluster was recovered from older
+// data. The revocations are taken from the maps in u.Maps.
+//
+// The state has no record of this recovery, so the administrator cannot mark such access as intended.
+// For that reason, only the access of people and API users is reported indefinitely. Other access is
+// reported only while the revoking map has its Disputed flag set.
 func (u Unrecorded) findReturned(s *state.State) (found []state.Returned) {
 	for _, m := range u.Maps {
 		isAccepted := func(r state.Returned) bool { return !r.Kind.IsPersonal() && !m.Disputed }
@@ -77,8 +80,8 @@ func (a *assessment) addReturned(out entries) {
 	}
 }
 
-// describeKeptFiles returns the exposure for node n, which since a recovery has kept the files of
-// grants that were revoked from it.
+// describeKeptFiles returns a record which states that node n still has the files of revoked grants. A
+// node keeps such files after a cluster recovery, because it may have the only copy of a newer secret.
 func (a *assessment) describeKeptFiles(n *state.Node) exposure {
 	return exposure{
 		entryKey: entryKey{
@@ -125,7 +128,8 @@ func AdviseOnReturned(s *state.State, r *state.Returned) []finding.Remedy {
 	switch r.Kind {
 	case state.ReturnedGrants, state.ReturnedPersonGrant, state.ReturnedScope,
 		state.ReturnedOptions, state.ReturnedClaim:
-		toRevoke = finding.GiveAdvice(revoke) // no single command revokes these kinds of access
+		// For these kinds of access, the text may be prose instead of a single command.
+		toRevoke = finding.GiveAdvice(revoke)
 	}
 	if !s.HasRecoveryRecord() {
 		toKeep = finding.GiveAdvice(confirm)
@@ -152,9 +156,12 @@ func (a *assessment) addUnheard(out entries) {
 	}
 }
 
-// addUnconfirmedRestore adds an entry that asks for a review, if the cluster was restored from a backup
-// and no node confirmed the restored map. Only the administrator can close the entry, because the nodes
-// that saw later revocations may be missing from the restored state.
+// addUnconfirmedRestore handles a cluster that was restored from a backup while no node could confirm
+// that the backup's map was the newest. Later revocations may have been undone, so the function adds an
+// entry that asks the administrator to review all access.
+//
+// The entry stays until the administrator dismisses it. Replies from the nodes cannot settle the
+// question, because the nodes that saw later revocations may be missing from the restored state.
 func (a *assessment) addUnconfirmedRestore(out entries) {
 	r := a.State.Recovered
 	isUnconfirmed := r != nil && r.Unconfirmed.Epoch != 0

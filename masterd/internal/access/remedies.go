@@ -177,9 +177,11 @@ func adviseLogout(node cluster.Name, account string) finding.Remedy {
 	return finding.RunOnNode(node, command).WithCondition(condition)
 }
 
-// adviseLeave returns the remedies for a removed machine: run "noded leave" on it, and then dismiss it.
-// If a current node has the machine's name or address, "noded leave" is not suggested, because it could
-// take that node out of the cluster.
+// adviseLeave returns the remedies for a removed machine: run "noded leave" there, and then dismiss the
+// machine from the list of remaining access.
+//
+// If a current node has the machine's name or address, "noded leave" is not suggested. The
+// administrator might run the command on that node by mistake, and so take the node out of the cluster.
 func (a *assessment) adviseLeave(id cluster.NodeID, name cluster.Name) []finding.Remedy {
 	if n := a.findSuccessor(id, name); n != nil {
 		return []finding.Remedy{

@@ -47,8 +47,8 @@ func wasHeldBy(k *state.RevokedKey, m *state.RemovedMachine) bool {
 	return k.Node == m.Node || (k.Incarnation > 0 && remaining.DeriveMachineID(k.Node, k.Incarnation) == m.Node)
 }
 
-// describeMachine returns the exposure which states that the removed machine m still accepts the SSH
-// keys in its last map.
+// describeMachine returns a record of the remaining access on the removed machine m. Such a machine
+// still accepts the SSH keys in the last map that it received.
 func describeMachine(m *state.RemovedMachine) exposure {
 	return exposure{
 		entryKey: entryKey{
@@ -66,9 +66,11 @@ func describeMachine(m *state.RemovedMachine) exposure {
 	}
 }
 
-// addKeyOnMachine adds an entry to out for the revoked key k, which the removed machine m accepts until
-// the key expires there. If a person's key was revoked before that expiry, the entry remains
-// afterwards, because the person's connections may still be open.
+// addKeyOnMachine records that the removed machine m still accepts the revoked key k. The machine
+// receives no revocations, so the key works there until it expires.
+//
+// After the expiry, normally nothing is recorded. The exception is a person's key that was revoked
+// before it expired: that person's connections may still be open.
 func (a *assessment) addKeyOnMachine(out entries, m *state.RemovedMachine, k *state.RevokedKey) {
 	f := describeKey(k, remaining.RemovedMachine, remaining.SSHKey)
 	f.until = m.FindExpiry(k)

@@ -12,8 +12,11 @@ import (
 )
 
 // examineMachine finds the access that was last seen on a removed machine. It uses the machine's last
-// report if this master has it, and otherwise the sightings saved in the state. Use only listSightings
-// of the result, not its exposures, whose remedies assume a node that is still in the cluster.
+// report if this master has that report. Otherwise it uses the observations that are saved in the
+// replicated state.
+//
+// Callers must read the result only through its listSightings method. The result's field exposures
+// contains remedies that work only for a node that is still in the cluster.
 func (a *assessment) examineMachine(machine *state.RemovedMachine) *member {
 	r := a.Nodes[machine.Node].Report
 	m := &member{
@@ -55,9 +58,12 @@ func (a *assessment) examineMachine(machine *state.RemovedMachine) *member {
 	return m
 }
 
-// addSightingsOnMachine adds to out the access last seen on a removed machine that does not expire with
-// the keys that Rolekey wrote, such as hand-written authorized_keys lines. This access is merged into
-// the holder's entry for that machine, so access without an expiry removes the entry's expiry date.
+// addSightingsOnMachine records the access that was last seen on a removed machine, such as
+// hand-written authorized_keys lines. Such access does not end when Rolekey's own lines on the machine
+// expire.
+//
+// In the list of remaining access, this access is merged into the key owner's entry for the machine. If
+// the access has no expiry, the whole entry is shown without an expiry date.
 func (a *assessment) addSightingsOnMachine(out entries, machine *state.RemovedMachine) {
 	m := a.examineMachine(machine)
 	routine := sync.OnceValue(a.indexRoutineKeys)
@@ -97,8 +103,8 @@ func (a *assessment) addSightingsOnMachine(out entries, machine *state.RemovedMa
 }
 
 // describeSourceOnMachine handles a removed machine whose sshd had an additional source of keys, such
-// as an AuthorizedKeysCommand. It returns an exposure for each revoked personal SSH key that this
-// source may contain.
+// as an AuthorizedKeysCommand. That source may still contain people's revoked SSH keys. The result has
+// one record of possible access for each such key.
 func (a *assessment) describeSourceOnMachine(machine *state.RemovedMachine, cause string) (list []exposure) {
 	for _, k := range a.selectKeysOf(machine.Node, a.keys) {
 		wasGiven := !k.Version.Newer(machine.Version) || slices.Contains(machine.Keys, k.Fingerprint)
@@ -113,9 +119,11 @@ func (a *assessment) describeSourceOnMachine(machine *state.RemovedMachine, caus
 	return list
 }
 
-// noteMachineGaps records in all the removed machines that could not be checked for the personal SSH
-// keys among keys. It skips a machine that has no entry in the list of remaining access, because that
-// machine has been dismissed or its keys have expired.
+// noteMachineGaps records, in its first argument, which removed machines could not be checked for the
+// given keys. Only people's SSH keys are considered.
+//
+// A machine without an entry in the list of remaining access is skipped. Either the administrator has
+// dismissed such a machine, or the keys on the machine have expired.
 func (a *assessment) noteMachineGaps(all gaps, keys []*state.RevokedKey) {
 	isOfPerson := map[string]bool{}
 	for _, k := range keys {
@@ -138,10 +146,12 @@ func (a *assessment) noteMachineGaps(all gaps, keys []*state.RevokedKey) {
 	}
 }
 
-// noteUnsearchedMachines records in all that removed machines cannot be searched for the SSH keys of
-// other machines that have lost their role. If holder is not empty, only the keys of the machine with
-// that name are considered. Like noteMachineGaps, it skips a removed machine that has no entry in the
-// list of remaining access.
+// noteUnsearchedMachines records removed machines as "not checked" in its first argument. When a node
+// loses its role, the other machines are searched for that node's own SSH keys, but a removed machine
+// cannot be searched.
+//
+// If a node name is given, only that node's keys are considered. A removed machine without an entry in
+// the list of remaining access is skipped, as in noteMachineGaps.
 func (a *assessment) noteUnsearchedMachines(all gaps, holder cluster.Name) {
 	keys := slices.Concat(slices.Collect(maps.Values(a.getRootKeySearch().lost))...)
 	for i := range a.Revocations.Machines {

@@ -23,7 +23,7 @@ func (a *assessment) indexRoutineKeys() map[*state.RevokedKey]bool {
 		}
 	}
 
-	var previous, current cluster.Version // map versions of the renewal before k's, and of k's own renewal
+	var previous, current cluster.Version // map versions of the last two key renewals that the loop has seen
 	routine := map[*state.RevokedKey]bool{}
 	for _, k := range a.keys {
 		if !k.Renewed {
@@ -49,10 +49,12 @@ func (a *assessment) mayBeShared(k *state.RevokedKey) bool {
 	return k.Holder == remaining.SharedSSHKey || a.State.Params.SSHKeyMode == cluster.KeyShared
 }
 
-// outlivesRenewal reports whether the renewal of key k deliberately leaves connection c open, because c
-// comes from a current candidate that had the old key and has the new one. The source address matters
-// because a shared key is also renewed at a demotion, and the demoted node's connections must be
-// closed.
+// outlivesRenewal reports whether connection c may stay open although its key k was replaced by a
+// renewal. The connection may stay if it comes from a current master candidate that had k, since that
+// candidate has the new key, too.
+//
+// The source address must be checked because a demotion also renews the candidates' shared key. The
+// demoted node's connections must then be closed.
 func (a *assessment) outlivesRenewal(k *state.RevokedKey, c rpc.SSHConnection) bool {
 	return k.Renewed && slices.ContainsFunc(a.State.HeadMap().Candidates, func(candidate candmap.Candidate) bool {
 		n := a.State.Node(candidate.UUID)

@@ -23,10 +23,10 @@ type Node struct {
 	Ack      rpc.MapAck     // the node's last acknowledgement of a map
 	Heard    time.Time      // when Ack arrived
 	Enforces bool           // whether the node enforces the SSH keys of the map in Ack
-	Answers  bool           // whether the node replied to the last delivery, even with a refusal
+	Answers  bool           // whether the node replied when it was last sent a map, even with a refusal
 	Problem  string         // the node's explanation of why it does not enforce the newest map
-	Silence  health.Silence // how the last delivery failed
-	FreshAt  time.Time      // time on the node's clock when it last replied with a fresh map
+	Silence  health.Silence // how the last attempt to send a map failed
+	FreshAt  time.Time      // the node's clock at its last reply with an unexpired map lease
 
 	// The following fields hold the results of requesting access reports.
 	Report       *Report // the last report received, or nil
@@ -56,13 +56,13 @@ func (n Node) lacksScopes() bool {
 	return n.Features > 0 && n.Features < state.LevelScopes
 }
 
-// Report is a node's access report, which lists its SSH key files, connections and processes, together
-// with what the master knew when it requested the report. Create one with [NewReport], and do not
-// modify it once it is stored in a [Node].
+// Report is a node's access report, which lists the node's SSH key files, connections and processes. It
+// also holds what the master knew at the time of the request. Create a Report with [NewReport], and do
+// not modify a Report that is stored in a [Node].
 //
-// Each report is compared with the previous one. A connection that is missing from the previous report
-// began later, so it cannot have used a key that sshd was already refusing then. This reasoning does
-// not rely on the start time that the node reports.
+// Each report is compared with the previous report. A newly listed connection must have begun after the
+// previous report. So the connection cannot use a key that sshd was already refusing at the time of
+// that report. This reasoning does not rely on the start time that the node gives for the connection.
 type Report struct {
 	rpc.AccessReport
 	Time time.Time // when the master requested the report
@@ -100,9 +100,9 @@ type connection struct {
 	from netip.AddrPort
 }
 
-// NewReport builds a Report from a node's reply to the request that was sent at the time asked. before
-// must be the Node as it was before that request, because only a map acknowledged by then is known to
-// apply to the reply.
+// NewReport builds a Report from a node's reply. The last argument is the time at which the master sent
+// the request. The first argument must describe the node as it was before that time, because the reply
+// may not reflect a map that the node acknowledged later.
 func NewReport(before Node, reply rpc.AccessReport, asked time.Time) *Report {
 	r := &Report{
 		AccessReport: limitReport(reply),
@@ -135,10 +135,14 @@ func NewReport(before Node, reply rpc.AccessReport, asked time.Time) *Report {
 	return r
 }
 
-// followUnknownSessions computes refusedSessions for the report after r. next lists that report's
-// sessions with an unknown key, and since covers the keys that sshd refused at the time of r. A session
-// that is new in next is taken to have begun after r, unless it may stem from a connection in r whose
-// key was unknown.
+// followUnknownSessions determines which revoked keys can be ruled out for SSH sessions whose key is
+// unknown. The result is the field refusedSessions of a new report, and r is the previous report. The
+// first argument lists the new report's sessions. The second covers the keys that sshd was refusing at
+// the time of r.
+//
+// A session that r does not list is assumed to have begun after r, so the refused keys are ruled out.
+// This does not apply if r has a connection with an unknown key, because the session may stem from that
+// connection.
 func (r *Report) followUnknownSessions(next []rpc.Leftover, since state.Clearance) map[string]state.Clearance {
 	isInexact := func(c rpc.SSHConnection) bool { return c.Key == "" && c.Method == "" }
 	mayMissKeys := r.Search == nil ||
@@ -149,8 +153,8 @@ func (r *Report) followUnknownSessions(next []rpc.Leftover, since state.Clearanc
 	}
 
 	since.Except = slices.Clone(since.Except)
-	// Do not rule out the keys that were in use in r. A session may appear as unknown only because
-	// noded has lost its record of the session's key.
+	// Keys that were in use at the time of report r remain possible. A seemingly new session may be an
+	// old session whose key noded has forgotten.
 	for _, c := range r.Logins.Connections {
 		since.Except = append(since.Except, c.Key)
 	}

@@ -24,8 +24,9 @@ const (
 // proved to possess.
 type RootKeys remaining.RootKeys
 
-// SelectUnstored returns the elements of all that are not yet saved in the state s, but only as many as
-// fit into one raft command. It returns nil if there is nothing to save.
+// SelectUnstored takes the root accounts' SSH keys of several machines, and returns the elements that
+// still have to be saved in the state s. The result is limited to what fits into one raft command, and
+// is nil if there is nothing to save.
 func SelectUnstored(s *state.State, all map[cluster.NodeID]RootKeys) (some map[cluster.NodeID]remaining.RootKeys) {
 	room := maxStored
 	for id, keys := range all {
@@ -48,9 +49,11 @@ func SelectUnstored(s *state.State, all map[cluster.NodeID]RootKeys) (some map[c
 	return some
 }
 
-// AddReply returns a copy of r with the keys added that node has proved to possess, by signatures in
-// reply. id is the cluster's UUID. A key without a valid signature is not added, and makes Complete
-// false in the result. Signatures are not verified for keys that are already in r.
+// AddReply returns a copy of r, extended with the keys in a node's reply. id is the cluster's UUID.
+//
+// The node must prove with a signature that it has each new key. A key without a valid signature is
+// left out, and the result's Complete field is then false. Keys that are already in r are not verified
+// again.
 func (r RootKeys) AddReply(id cluster.UUID, node cluster.NodeID, reply rpc.MachineKeysReply) RootKeys {
 	isComplete := reply.Problem == "" && len(reply.Keys) <= maxClaims
 	out := RootKeys{Files: map[string]string{}, Complete: isComplete}
@@ -79,9 +82,9 @@ func (r RootKeys) hasKey(fingerprint string) bool {
 // on a current or removed node.
 func (in Input) knowsRootKeys(node cluster.NodeID) bool { return in.RootKeys[node].Complete }
 
-// noteRootKeyGaps records in all what could not be checked about the root accounts' own SSH keys: the
-// nodes that have lost their role and whose keys are unknown, and the nodes that have not reported
-// whether they accept the keys of such machines.
+// noteRootKeyGaps records, in its argument, what could not be checked about the root account's own SSH
+// keys on machines that have lost their role. There are two cases. The master may not know which keys
+// such a machine has. Or another node may not have reported whether it accepts these keys.
 func (a *assessment) noteRootKeyGaps(all gaps) {
 	if !a.State.Params.SSHSetup {
 		return

@@ -88,9 +88,11 @@ func classifyAccountKey(a rpc.AccountKey) (credential remaining.Credential, advi
 	return remaining.SSHKey, "take the key out of that account's file"
 }
 
-// placeInAccount assigns f to the given Unix account, so that each account gets a separate list entry.
-// If f's severity is Waiting, which means that the account can become root, it also sets f.cause, so
-// that this key in this account can be dismissed.
+// placeInAccount assigns the access f to the given Unix account, so that each account gets its own
+// entry in the list of remaining access.
+//
+// The severity Waiting in f means that the account can become root. In that case, placeInAccount also
+// sets f.cause to an ID by which the administrator can dismiss this key in this account.
 func (m *member) placeInAccount(f *exposure, account string) {
 	f.account = account
 	f.qualifier = " " + account

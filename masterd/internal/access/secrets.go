@@ -73,9 +73,12 @@ func (in Input) addKnownSecrets(out entries) {
 	in.addSecretsInUse(out)
 }
 
-// describeKnownSecret returns the exposure for a secret that a former candidate knows; the caller must
-// set its detail text. The entry's ID depends only on name and exposed, so a dismissal remains valid
-// when the secret gets a new value.
+// describeKnownSecret returns a record which states that a former master candidate knows the named
+// secret. The caller must set the record's detail text.
+//
+// The ID in the list of remaining access depends only on the secret's name and on the time at which the
+// secret was exposed. So if the administrator dismisses that ID, the dismissal stays valid when the
+// secret gets a new value.
 func describeKnownSecret(name string, exposed time.Time, remedy finding.Remedy) exposure {
 	return exposure{
 		entryKey: entryKey{

@@ -61,8 +61,10 @@ func (a *assessment) areServicesKnown(id cluster.NodeID) bool {
 	return heard.Trust == a.State.Roster().Settings().Grants && heard.List == a.State.GrantsOf(id).Digest()
 }
 
-// visitRevokingGrants calls visit for each grant, on each node, that has a systemd unit and whose CA
-// has revoked certificates that have not expired. end is when the last of these certificates expires.
+// visitRevokingGrants calls the given function for each node's grants that are affected by revoked
+// certificates. A grant is affected if it has a systemd unit, and its CA has at least one revoked but
+// unexpired certificate. The function also receives the time at which the last of these certificates
+// expires.
 func (a *assessment) visitRevokingGrants(visit func(n *state.Node, i *grants.Item, end time.Time)) {
 	ends := a.findRevokedExpiries()
 	if len(ends) == 0 {

@@ -25,9 +25,9 @@ const (
 	maxSightingDetail   = 240 // maximum length of Sighting.Detail in bytes
 )
 
-// SightingsFunc returns the access that has been seen on a node so far. The master calls it before it
-// replaces the node's report, and keeps the result in [Report.Earlier]. It is not safe for concurrent
-// use.
+// SightingsFunc returns the access that has been seen on a node so far. The master calls the function
+// before replacing the node's report, and keeps the result in [Report.Earlier]. A SightingsFunc is not
+// safe for concurrent use.
 type SightingsFunc func(*state.Node, Node) []remaining.Sighting
 
 // MakeSightingsFunc returns a SightingsFunc that indexes the input once for all nodes.
@@ -43,10 +43,12 @@ func MakeSightingsFunc(in Input) SightingsFunc {
 	}
 }
 
-// listSightings returns the access that the node's last report shows, plus earlier sightings that have
-// not been checked again, up to remaining.MaxSightings. Keys that allow new logins as root take
-// priority over other keys' access. The SSH keys of machines that still have their role are dropped
-// first.
+// listSightings returns the access that the node's last report shows. It adds the access from earlier
+// reports that has not been checked again.
+//
+// The result is cut to remaining.MaxSightings elements. The first to be dropped are the own SSH keys of
+// machines that still have their role. Of all keys, those that allow new logins as root are dropped
+// last.
 func (m *member) listSightings() (list []remaining.Sighting) {
 	rank := func(s remaining.Sighting) int {
 		switch {
@@ -103,8 +105,9 @@ func (m *member) noteSource() {
 	}
 }
 
-// isSighted reports whether f must be stored as a sighting: a node has observed the access, and neither
-// a new map nor the expiry of a lease will close it.
+// isSighted reports whether the access f must be saved, so that it is still known after the node's
+// report is replaced. This applies to access that a node has actually observed and that outlasts both a
+// new map and the expiry of the map's lease.
 func (f exposure) isSighted() bool {
 	switch f.reason {
 	case remaining.UnmanagedLine, remaining.SSHDAccepts, remaining.OtherAccount, remaining.MachineKey:
@@ -126,8 +129,8 @@ func (m *member) describeSighting(f exposure) remaining.Sighting {
 		s.Severity = f.severity
 	}
 	if f.reason != remaining.OtherAccount {
-		// An account's cause ID is not stored. It depends on the revocation, so restoreExposures
-		// computes it again.
+		// Store the ID by which this access can be dismissed. For access to a non-root account, the ID
+		// depends on the key's revocation, so restoreExposures computes that ID again instead.
 		s.Cause = f.cause
 	}
 	if !f.expiry.IsZero() {
@@ -136,9 +139,11 @@ func (m *member) describeSighting(f exposure) remaining.Sighting {
 	return s
 }
 
-// selectUnstoredSightings returns the current sightings of the nodes and removed machines for which the
-// state is out of date, as many as fit into one raft command. members holds the sightings of the
-// current nodes; the function modifies this map.
+// selectUnstoredSightings determines which sightings (records of access seen on a machine) must be
+// saved in the replicated state. It returns the current sightings of each node or removed machine whose
+// saved sightings are outdated. The result is limited to what fits into one raft command.
+//
+// The argument holds the sightings of the current nodes, and is modified.
 func (a *assessment) selectUnstoredSightings(
 	members map[cluster.NodeID][]remaining.Sighting,
 ) map[cluster.NodeID][]remaining.Sighting {

@@ -13,11 +13,12 @@ import (
 	"rolekey/masterd/state"
 )
 
-// addOtherSources adds entries to out for people's revoked keys if some node's sshd has a source of
-// keys that Rolekey cannot inspect, such as an AuthorizedKeysCommand. No report can show that such a
-// source lacks a key, so these entries are not in member.exposures, where they would keep the
-// revocation from completing. The administrator dismisses either one person's entry, or the source for
-// all people.
+// addOtherSources handles nodes whose sshd has a source of keys that Rolekey cannot inspect, such as an
+// AuthorizedKeysCommand. It lists people's revoked keys as remaining access, since the source may
+// contain them. The administrator can dismiss either one person's entry, or the source for all people.
+//
+// These entries are kept out of member.exposures, because access in that field keeps a revocation
+// incomplete. No report could ever show that the key is gone from such a source.
 func (a *assessment) addOtherSources(out entries) {
 	bySources := map[string][]*state.Node{}
 	for _, n := range a.State.Nodes {

@@ -119,9 +119,10 @@ func (a *assessment) summarizePeople(people []string, unchecked gaps) finding.Li
 	)
 }
 
-// describeComments returns a warning about the lines in root's authorized_keys whose key is unknown to
-// the cluster, but whose comment is NAME or NAME@HOST for one of the given people. A comment does not
-// prove who owns a key, so these lines are not listed as remaining access.
+// describeComments returns a warning about lines in root's authorized_keys that seem to belong to one
+// of the given people. Such a line has a key that the cluster does not know, and has the person's name
+// in its comment, as NAME or NAME@HOST. A comment does not prove who owns a key, so these lines are not
+// listed as remaining access.
 func (a *assessment) describeComments(people []string) finding.List {
 	f := finding.Finding{
 		Code:     remaining.CodeKeyComment,

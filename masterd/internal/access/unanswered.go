@@ -38,8 +38,9 @@ func (m *member) isAnswered(s remaining.Sighting) bool {
 	case s.Reason == remaining.SSHDAccepts:
 		offer, isOffered := r.findOffer(s.Key)
 		if !isOffered && slices.Contains(r.Named, s.Key) {
-			// The node was asked to test the key but does not have it any more, for example because it
-			// has joined again. Rely on its key files instead, unless sshd has another source of keys.
+			// The master asked the node to test this key against sshd, but the node has lost its copy
+			// of the public key, for example by joining the cluster again. Rely on the node's key files
+			// instead, provided that sshd has no other source of keys.
 			return hasKeyFiles && !r.RootKeys.OtherKeys && r.Search != nil && !r.hasGap(unchecked.SSHD, "")
 		}
 		isJudged := k != nil && m.reported.Covers(k)
@@ -53,8 +54,9 @@ func (m *member) isAnswered(s remaining.Sighting) bool {
 	case s.Credential == remaining.Process:
 		return hasLogins && !r.hasGap(unchecked.Processes, "")
 	case s.Reason == remaining.MachineKey:
-		// Any unidentified connection may use the machine's key, and no other entry would report that.
-		// So require that all connections are identified.
+		// A connection with another machine's own SSH key was seen earlier. Any unidentified connection
+		// may still use that key, and no other check would report the possibility. So require that all
+		// connections are identified.
 		return hasLogins && !slices.ContainsFunc(r.Logins.Connections, isUnidentified)
 	}
 	return hasLogins
@@ -80,8 +82,8 @@ func (r *Report) findOffer(fingerprint string) (_ rpc.KeyOffer, ok bool) {
 	return rpc.KeyOffer{}, false
 }
 
-// checkUnanswered keeps access on the list that was seen on the node earlier and has not been checked
-// again since.
+// checkUnanswered handles access that an earlier report found on the node. Such access stays on the
+// list of remaining access until the node has repeated the check.
 func (m *member) checkUnanswered() {
 	m.unanswered = m.listUnanswered()
 	for _, s := range m.unanswered {
@@ -105,9 +107,11 @@ func (m *member) checkUnanswered() {
 	}
 }
 
-// mayNeverAnswer reports whether the node has failed to repeat the check that found s, as opposed to
-// not having run it yet. The administrator must then be able to dismiss the entry, because the check
-// may never succeed. A reinstalled node, for example, does not have the revoked key to test.
+// mayNeverAnswer concerns access s that an earlier check found on the node. It returns true if the node
+// has failed to repeat the check, and false if the check is merely pending.
+//
+// A failed check may never succeed, so the administrator must be able to dismiss the access. A
+// reinstalled node, for example, has no copy of the revoked key to test.
 func (m *member) mayNeverAnswer(s remaining.Sighting) bool {
 	r := m.heard.Report
 	if r == nil {
@@ -117,9 +121,9 @@ func (m *member) mayNeverAnswer(s remaining.Sighting) bool {
 	return s.Reason != remaining.SSHDAccepts || !isOffered || r.hasGap(unchecked.SSHD, "")
 }
 
-// restoreExposures converts s, a stored record of access seen on the node, back into exposures, without
-// remedies. They belong to the same list entries as when the access was reported. The result is empty
-// if the access has expired or has been granted again.
+// restoreExposures converts s, a saved record of access seen on the node, back into items for the list
+// of remaining access. The items have no remedies, and are merged into the same entries as when the
+// node reported the access. The result is empty if the access has expired or has been granted again.
 func (m *member) restoreExposures(s remaining.Sighting) (list []exposure) {
 	var expiry time.Time
 	if s.Expires != 0 {

@@ -122,11 +122,14 @@ func (m *member) explainUnconfirmed() (reason remaining.Reason, detail string, r
 	return remaining.Unreachable, "the node has not confirmed the revocation", m.adviseContact()
 }
 
-// findMargin returns the clock margin to apply to the expiry of the revoked key k on the node.
+// findMargin returns the allowance for clock errors to apply to the expiry of the revoked key k on the
+// node.
 //
-// The recorded expiry assumes that the node's lease runs from the time of the revocation. The node,
-// however, measures it from when it last had a fresh map, by its own clock. If that time is much later,
-// one of the clocks was wrong and the recorded expiry is too early, so findMargin widens the margin.
+// A node that misses a revocation accepts the key until the lease of the node's map expires. The
+// recorded expiry assumes that this lease starts at the time of the revocation. The node, however,
+// counts the lease from m.heard.FreshAt, a time on its own clock. If FreshAt is much later than the
+// revocation, the master's or the node's clock was wrong, and the recorded expiry is too early.
+// findMargin then widens the allowance.
 func (m *member) findMargin(k *state.RevokedKey) clocks.Margin {
 	margin := m.Clocks.FindMargin(m.node.UUID)
 	early := m.heard.FreshAt.Sub(k.Time)
@@ -193,9 +196,11 @@ func (m *member) checkCompleteness() {
 	}
 }
 
-// mayBeOmitted reports whether the node's incomplete report leaves it uncertain whether the revoked key
-// k still works. For a key that belonged to a node, this is the case only if the report's key files are
-// incomplete, and only until this node has completed the revocation.
+// mayBeOmitted reports whether the revoked key k may be missing from node m's report only because the
+// report is incomplete.
+//
+// If k belonged to a node rather than a person, two more conditions apply. The report's list of key
+// files must be incomplete, and the revocation must still be pending on m.
 func (m *member) mayBeOmitted(k *state.RevokedKey) bool {
 	if k.Credential != remaining.SSHKey {
 		return false
