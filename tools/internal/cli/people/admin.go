@@ -183,8 +183,8 @@ func newAdminModifyCommand(a *core.App) *cobra.Command {
 			}
 
 			if body.SSH != nil || len(body.RemoveSSH) > 0 {
-				// Make a request first: with --via, the command's own SSH key is known only after it
-				// has logged in.
+				// warnOfOwnKey needs to know which SSH key this command logs in with. With --via, the
+				// login happens only at the first request, so make a request here.
 				if _, err := a.FetchFeatureLevel(cmd.Context()); err != nil {
 					return err
 				}
@@ -205,9 +205,10 @@ func newAdminModifyCommand(a *core.App) *cobra.Command {
 	return cmd
 }
 
-// keepPermission chooses set.Permission for a new certificate if --permission was not given. It copies
-// the permission of the person's current certificate. If there is no certificate yet, a person with a
-// scope gets "read", and for anyone else set is left unchanged.
+// keepPermission chooses the permission of a person's new certificate when --permission was not given,
+// and stores the choice in set.Permission. It copies the permission of the person's current
+// certificate. Without a current certificate, a person who is limited to some nodes gets "read". For
+// anyone else, set.Permission is left unchanged.
 func keepPermission(ctx context.Context, a *core.App, name string, f *accessFlags, set *wire.AdministratorSet) error {
 	p, err := fetchPerson(ctx, a, name)
 	if err == nil && p.Permission != nil {

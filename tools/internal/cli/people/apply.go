@@ -103,9 +103,10 @@ func readTeamFile(a *core.App, path string) (*teamfile.File, error) {
 	return teamfile.Parse(usertext.NameFile(path), text)
 }
 
-// applyTeam submits a team file to the master, which plans and applies the changes, and reports the
-// result. If an earlier job changes the list of administrators after the plan was made, applyTeam
-// starts over. endsConnection says that the change will close this command's own SSH connection.
+// applyTeam submits a team file to the master and reports the result. The master plans the changes, and
+// applies them in a job. If another job changes the list of administrators between these two steps,
+// applyTeam starts over. endsConnection is true if the change will close this command's own SSH
+// connection.
 func applyTeam(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.File, endsConnection bool) error {
 	submit := submitTeam
 	if f.revokeOnly {
@@ -177,8 +178,9 @@ func sendTeam(ctx context.Context, a *core.App, f *teamFlags, body wire.TeamAppl
 type teamApplied struct {
 	wire.TeamPlan
 
-	// Results lists what --unmanaged-too and --kill-processes did, and the candidates that have not yet
-	// applied an autolock change to their disks.
+	// Results lists what --unmanaged-too and --kill-processes did. If the change affects the keys that
+	// unlock the master candidates' disks (autolock), Results also lists the candidates that have yet
+	// to apply the change.
 	Results [][2]string `json:"results,omitempty"`
 
 	// Incomplete lists the nodes, apart from the unreachable ones, on which the change is not complete.
@@ -234,8 +236,8 @@ func reportSubmittedTeam(ctx context.Context, a *core.App, out teamApplied, s jo
 	})
 }
 
-// describeTeamJob fills in the command's final report e after the job of "admin apply" has succeeded.
-// It combines the plan in out with the job's results.
+// describeTeamJob fills in e, the final report of "admin apply", after the command's job has succeeded.
+// The report combines the master's plan with the job's results.
 func describeTeamJob(a *core.App, e *jobend.Ending, out teamApplied, s jobrun.Submission) error {
 	job := e.Job
 	done, err := decodeAccessChange(job, "")
@@ -263,8 +265,8 @@ func describeTeamJob(a *core.App, e *jobend.Ending, out teamApplied, s jobrun.Su
 	return nil
 }
 
-// describeTeam adds the plan in out to the command's final report e. Without --json, it also prints the
-// planned or applied changes.
+// describeTeam adds the master's plan for a team file to e, the command's final report. Without --json,
+// describeTeam also prints the planned or applied changes.
 func describeTeam(a *core.App, e *jobend.Ending, out teamApplied, s jobrun.Submission) {
 	e.JSON = out
 	e.Findings = append(convertKeptAccess(out.NotRevoked, s), jobend.ConvertWarnings(out.Warnings...)...)

@@ -79,8 +79,9 @@ func (f *accessFlags) addQuery(path string) string {
 	return path
 }
 
-// listIgnoredOptions returns a warning for each of --unmanaged-too and --kill-processes that was given
-// but that the job's results do not confirm. Masters of older releases ignore these options.
+// listIgnoredOptions returns a warning for each option that the user gave but the master ignored.
+// Masters of older releases ignore --unmanaged-too and --kill-processes. A master that supports these
+// options lists them in the job's results.
 func (f *accessFlags) listIgnoredOptions(job jobend.Job) (list finding.List) {
 	for _, option := range f.listClosing() {
 		if !slices.Contains(job.SelectResults(opcode.ResultOption), option) {
@@ -194,9 +195,11 @@ func summarizeRemoval(changes [][2]string) (credentials string, others [][2]stri
 	return " (" + strings.Join(names, ", ") + ")", others
 }
 
-// summarizeAccess adds a summary of remaining access to the final report e, provided that no finding
-// marks the change as incomplete. removed lists the people who were removed. If it is empty, the
-// summary is added only if one of the checks for remaining access gave no result.
+// summarizeAccess adds a summary of remaining access to e, the command's final report. The second
+// argument lists the people whom the command has removed.
+//
+// A summary is needed if somebody was removed, or if a check for remaining access gave no result. The
+// summary is omitted if a finding already marks the change as incomplete.
 func summarizeAccess(e *jobend.Ending, removed []string, s jobrun.Submission) {
 	list := e.Job.ListFindings()
 	addLine := func(text string) {

@@ -77,8 +77,8 @@ func (f *accessFlags) listClosing() (names []string) {
 	return names
 }
 
-// buildRequest converts the flags into the body of a request that changes a person's access. given
-// reports whether a flag was set on the command line.
+// buildRequest converts the flags into the body of a request that changes a person's access. The
+// callback reports whether a flag was set on the command line.
 func (f *accessFlags) buildRequest(ctx context.Context, a *core.App, given func(string) bool) (body wire.AdministratorAccess, err error) {
 	if err := f.readKeys(a, &body); err != nil {
 		return body, err
@@ -119,8 +119,9 @@ func (f *accessFlags) buildRequest(ctx context.Context, a *core.App, given func(
 	return body, fitComments(ctx, a, &body)
 }
 
-// checkAccessLevel returns an error if body uses scopes or SSH key options and the cluster's feature
-// level is too low for them, in which case the master may not understand the request.
+// checkAccessLevel returns an error if the request needs a higher feature level than the cluster has.
+// This concerns requests with a scope (--on) or with SSH key options, which an older master may not
+// understand.
 func checkAccessLevel(ctx context.Context, a *core.App, body wire.AdministratorAccess) error {
 	switch {
 	case body.On != nil:
@@ -155,8 +156,8 @@ func (f *accessFlags) readKeys(a *core.App, body *wire.AdministratorAccess) erro
 	return err
 }
 
-// splitComments returns the bare SSH keys in list, and stores each key's comment in comments under the
-// key's fingerprint.
+// splitComments returns the given SSH keys without their comments. The comments are stored in the given
+// map, indexed by key fingerprint.
 func splitComments(list []personKey, comments map[string]string) (keys []cluster.SSHKey) {
 	for _, k := range list {
 		keys = append(keys, k.SSHKey)

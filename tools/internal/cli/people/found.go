@@ -176,8 +176,8 @@ func explainUnsuitable(k wire.FoundKey) string {
 	return k.Unfit
 }
 
-// linesOf describes where k was found. It returns one entry for each combination of file, line number
-// and options, with all nodes that have the key at that position.
+// linesOf describes the authorized_keys lines in which key k was found, as in "FILE:LINE (OPTIONS) on
+// node1, node2". Nodes share one description if the file, the line number and the options are equal.
 func linesOf(k wire.FoundKey) []string {
 	var places []string
 	nodes := map[string][]string{}
@@ -236,8 +236,9 @@ func listUnaskedNodes(r wire.FoundKeys) (list finding.List) {
 	return list
 }
 
-// findRemovedPerson returns the entry of removed whose person's name matches one of k's comments, as
-// "alice" matches "alice@laptop". It returns nil if there is no match.
+// findRemovedPerson guesses from the comments of key k whether the key belongs to one of the given
+// removed people. For example, the comment "alice@laptop" matches the name "alice". The result is that
+// person's revocation, or nil if nobody matches.
 func findRemovedPerson(k wire.FoundKey, removed []wire.Revocation) *wire.Revocation {
 	for _, l := range k.Lines {
 		word, _, _ := strings.Cut(l.Comment, " ")
@@ -278,9 +279,10 @@ func describeRevoked(k wire.FoundKey, r wire.FoundKeys) (whose, disable string) 
 	}
 }
 
-// buildAddCommands returns shell commands that add the found keys to the list of administrators, one command
-// for each person whose name it guesses from the keys' comments. The commands are safe to paste,
-// whatever a node has reported. Keys that may have been revoked are left out.
+// buildAddCommands returns shell commands that add the keys found on the nodes to the list of
+// administrators. Each key's owner is guessed from the key's comment, and there is one command per
+// owner. The commands are safe to paste, whatever a node has reported. Keys that may have been revoked
+// are left out.
 func buildAddCommands(r wire.FoundKeys) []string {
 	var names []string
 	administrators := r.Administrators
@@ -310,7 +312,8 @@ func buildAddCommands(r wire.FoundKeys) []string {
 	return commands
 }
 
-// matchCase returns the known name that differs from name at most in case, or else name.
+// matchCase looks up a name in a list of known names, ignoring case, and returns the list's spelling.
+// An exact match is preferred. A name without a match is returned unchanged.
 func matchCase(name string, known []string) string {
 	if i := slices.IndexFunc(known, func(k string) bool { return strings.EqualFold(k, name) }); i >= 0 && !slices.Contains(known, name) {
 		return known[i]

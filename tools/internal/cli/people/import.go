@@ -134,8 +134,9 @@ type importedUser struct {
 	isNew bool
 }
 
-// planImport returns one request for each user to import. New users come before existing ones, because
-// only adding a user can exceed a limit, and only an addition can be undone.
+// planImport returns one request for each user to import. New users come first, so that a failure is
+// likely to happen while the import can still be undone. Only adding a user can exceed one of the
+// cluster's limits, and overwriting an existing user cannot be undone.
 func planImport(existing []wire.User, users []rapiusers.Line, hashes []cluster.Secret) []importedUser {
 	var added, replaced []importedUser
 	names := listUserNames(existing)
@@ -150,9 +151,9 @@ func planImport(existing []wire.User, users []rapiusers.Line, hashes []cluster.S
 	return append(added, replaced...)
 }
 
-// storeUsers validates all users and then stores them one by one, since each needs its own raft log
-// entry. To keep the import all-or-nothing, it removes the newly added users again after a failure,
-// which is possible only while the cluster has a master.
+// storeUsers validates all users and then stores them one by one, since each user needs a separate raft
+// log entry. After a failure, it removes the newly added users again, to keep the import
+// all-or-nothing. This rollback works only while the cluster has a master.
 func storeUsers(ctx context.Context, a *core.App, users []importedUser) error {
 	if err := checkUsers(ctx, a, users); err != nil {
 		a.AddAdvice("Nothing was changed.")
@@ -201,9 +202,9 @@ func checkUsers(ctx context.Context, a *core.App, users []importedUser) error {
 	return ctx.Err()
 }
 
-// undoImport cleans up after a failed import. failed is the user that could not be stored, and cause is
-// the error. It tries to remove the users in stored that were new, and reports which lines of the file
-// remain imported.
+// undoImport cleans up after a failed import. It tries to remove the users that the import has added,
+// and reports which lines of the users file remain imported. The last three arguments are the users
+// stored so far, the user that could not be stored, and the error for that user.
 func undoImport(ctx context.Context, a *core.App, stored []importedUser, failed importedUser, cause error) {
 	var left []string
 	hasMaster := !core.MayLackMaster(cause)

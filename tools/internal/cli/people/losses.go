@@ -82,9 +82,9 @@ func (t teamLosses) selectMembers(names []string) (known []string) {
 	return known
 }
 
-// listKeptAccess describes the access that a team file takes away (losses) but that has not been
-// revoked. applied lists the losses that the master has accepted. People whose access has already
-// expired are skipped.
+// listKeptAccess describes the access that people still have although a team file takes it away. The
+// first list holds all revocations that the file calls for, and the second holds the revocations that
+// the master has accepted. People whose access has already expired are skipped.
 func listKeptAccess(a *core.App, losses, applied []teamfile.Loss) []keptAccess {
 	list := []keptAccess{}
 	for _, l := range losses {
@@ -165,8 +165,9 @@ func repeatOption(option string, values []string) (words []string) {
 	return words
 }
 
-// formatAdminCommand returns a shell-quoted "gnt-cluster admin" command with the arguments in words. It
-// appends the running command's connection options, so that both address the same cluster.
+// formatAdminCommand returns a shell-quoted "gnt-cluster admin" command with the given arguments. It
+// appends this process's connection options, such as --via, so that the returned command addresses the
+// same cluster.
 func formatAdminCommand(a *core.App, words []string) string {
 	for _, o := range [][2]string{{"--root", a.Root}, {"--profile", a.Remote.Profile}, {"--via", a.Remote.Via}} {
 		if o[1] != "" {
@@ -185,8 +186,10 @@ func formatAdminCommand(a *core.App, words []string) string {
 }
 
 // lossFilters selects ever smaller subsets of a team file's revocations. With --revoke-only, the
-// subsets are submitted in order until the master accepts one. This way, people are removed even if the
-// master rejects a change to somebody who stays, such as the loss of the last key.
+// subsets are submitted in order until the master accepts one.
+//
+// The master may reject a change to a person who stays in the team, such as removing that person's last
+// key. The smaller subsets leave such changes out, so that departing people are still removed.
 var lossFilters = []func(teamfile.Loss) bool{
 	func(teamfile.Loss) bool { return true },
 	func(l teamfile.Loss) bool {
@@ -195,9 +198,10 @@ var lossFilters = []func(teamfile.Loss) bool{
 	func(l teamfile.Loss) bool { return !l.IsListed },
 }
 
-// submitLosses implements --revoke-only: it submits the cluster's current list of administrators minus
-// the access that file takes away. If the master rejects that, it retries with fewer revocations (see
-// lossFilters). If all attempts are rejected, it returns the first rejection.
+// submitLosses implements --revoke-only. It takes the cluster's current list of administrators, applies
+// only the team file's revocations, and submits the result. If the master rejects the new list,
+// submitLosses retries with fewer revocations (see lossFilters). If all attempts are rejected, the
+// first rejection is returned.
 func submitLosses(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.File) (out teamApplied, err error) {
 	t, err := fetchLosses(ctx, a, file)
 	if err != nil {
@@ -237,9 +241,11 @@ func submitLosses(ctx context.Context, a *core.App, f *teamFlags, file *teamfile
 	return out, addLines(file, refusal)
 }
 
-// convertKeptAccess returns a finding for each access that --revoke-only could not revoke. The text of
-// a finding includes the person's name, so that findings are not grouped and every suggested command is
-// shown. The commands already include the options for connecting to the cluster.
+// convertKeptAccess returns a finding for each access that --revoke-only could not revoke. Each finding
+// suggests a command that revokes the access, complete with the options for connecting to the cluster.
+//
+// Findings with equal texts would be merged for display, and some commands would be hidden. So each
+// text includes the person's name.
 func convertKeptAccess(kept []keptAccess, s jobrun.Submission) (list finding.List) {
 	for _, k := range kept {
 		list = append(list, finding.Finding{

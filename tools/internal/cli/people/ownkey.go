@@ -22,10 +22,11 @@ const ownKeyTimeout = 3 * time.Second
 type keyFilter func(person string, key wire.PersonKey) bool
 
 // warnOfOwnKey prints a warning if a change revokes the key of this command's own SSH connection. It
-// reports whether the connection will be closed, which is false in a dry run.
+// returns true if the connection will be closed. In a dry run, the result is always false.
 //
-// Call it before sending the change, because the node may close the connection before the reply
-// arrives. With --via, the key is known only after an earlier request has logged in.
+// Call warnOfOwnKey before sending the change, because the node may close the connection before the
+// reply arrives. With --via, make some other request first, because the key is unknown until ssh has
+// logged in.
 func warnOfOwnKey(ctx context.Context, a *core.App, s jobrun.Submission, revokes keyFilter) (willEnd bool) {
 	own := a.ListSessionKeys(ctx)
 	if len(own) == 0 {
@@ -51,8 +52,8 @@ func warnOfOwnKey(ctx context.Context, a *core.App, s jobrun.Submission, revokes
 	return false
 }
 
-// matchRemovedKeys returns a filter that matches the named person's keys that the "admin modify"
-// request in body removes or replaces.
+// matchRemovedKeys returns a filter for an "admin modify" request about the named person. The filter
+// matches the SSH keys that the request removes or replaces.
 func matchRemovedKeys(name string, body wire.AdministratorAccess) keyFilter {
 	return func(person string, k wire.PersonKey) bool {
 		isSame := func(other cluster.SSHKey) bool { return other.Fingerprint() == k.Fingerprint }

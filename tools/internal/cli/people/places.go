@@ -15,13 +15,16 @@ import (
 	"rolekey/tools/internal/keyboard"
 )
 
-// This file guards against a lockout caused by a typo in a person's allowed login sources (--from,
-// called places here), which the master cannot detect. On a terminal, the command asks for confirmation
-// if the new sources exclude a current connection of the last people who can log in to the master. The
-// checks ignore errors so that they cannot block a revocation; the actual request reports them.
+// A typo in a person's allowed source addresses (--from, called places here) could lock all
+// administrators out of the master. The master cannot detect such a typo, so this file compares the new
+// addresses with the open SSH connections. On a terminal, the command asks for confirmation if a
+// connection would be excluded and nobody else is sure to keep access to the master.
+//
+// Errors during this check are ignored, so that the check cannot block a revocation. The request that
+// makes the change will report such errors.
 
-// confirmPlaces asks for confirmation if limiting the named person's logins to the sources in from
-// might lock all administrators out of the master. It is used by "admin add" and "admin modify".
+// confirmPlaces asks for confirmation if the named person's new source addresses (--from) might lock
+// all administrators out of the master. It is used by "admin add" and "admin modify".
 func confirmPlaces(ctx context.Context, a *core.App, f *accessFlags, name string, from *[]string) error {
 	if from == nil || len(*from) == 0 {
 		return nil
@@ -57,9 +60,11 @@ func confirmTeamPlaces(ctx context.Context, a *core.App, f *accessFlags, people 
 	})
 }
 
-// confirmLogins asks for confirmation on a terminal if a change of login sources might lock all
-// administrators out of the master. A dry run only warns. The function change receives the people who
-// can currently log in to the master, and returns those who can afterwards.
+// confirmLogins asks for confirmation on a terminal if a change of allowed source addresses might lock
+// all administrators out of the master. A dry run only warns.
+//
+// The callback simulates the change. It receives the people who can currently log in to the master, and
+// returns the people who can do so afterwards.
 func confirmLogins(ctx context.Context, a *core.App, f *accessFlags, change func(present []wire.Person) []wire.Person) error {
 	var present []wire.Person
 	if _, typed := a.OpenInput().(*keyboard.Reader); !typed || !a.IsInteractive() || f.force || a.Client.Get(ctx, "/2/administrators", &present) != nil {
@@ -89,12 +94,13 @@ func canLogInToMaster(p wire.Person) bool {
 	return len(p.SSH) > 0 && len(p.On) == 0 && (p.NodeCount == nil || *p.NodeCount > 0) && !slices.Contains(p.Suspended, string(state.ReturnedScope))
 }
 
-// findExcludedConnection looks for an open SSH connection that its owner's new login sources would
-// exclude, and returns the owner's name and the client address. present and next list the people who
-// can log in to the master before and after the change.
+// findExcludedConnection looks for an open SSH connection from an address that a change of --from would
+// forbid. It returns the connected person's name and the client address, or an empty name if there is
+// no such connection. The two lists hold the people who can log in to the master before and after the
+// change.
 //
-// The name is "" if there is no such connection, or if there is no risk of a lockout because somebody
-// in next may log in from anywhere or keeps all previous sources.
+// The name is also empty if a lockout is ruled out. That is the case if somebody may log in from
+// anywhere after the change, or keeps all previous addresses.
 func findExcludedConnection(ctx context.Context, a *core.App, present, next []wire.Person) (name string, addr netip.Addr) {
 	places := map[string][]netip.Prefix{}
 	for _, p := range next {
@@ -119,8 +125,9 @@ func findExcludedConnection(ctx context.Context, a *core.App, present, next []wi
 	return "", addr
 }
 
-// keepsPlaces reports whether each network in was lies within a network in next. It returns false if
-// was is empty, since that means that logins were allowed from anywhere.
+// keepsPlaces reports whether each of a person's previously allowed networks (first argument) lies
+// within one of the new networks (second argument). An empty first list means that logins were allowed
+// from anywhere, and yields false.
 func keepsPlaces(was, next []netip.Prefix) bool {
 	return len(was) > 0 && !slices.ContainsFunc(was, func(p netip.Prefix) bool {
 		return !slices.ContainsFunc(next, func(n netip.Prefix) bool { return n.Bits() <= p.Bits() && n.Contains(p.Addr()) })
@@ -148,10 +155,12 @@ func resolvePlaces(ctx context.Context, a *core.App, places []string) (list []ne
 	return list
 }
 
-// listConnections returns the client addresses of the SSH connections in sessions that belong, or may
-// belong, to p. The nodes report these sessions, so the connection that --via opens is among them. If
-// none matches, it returns the address of the connection in which this command runs, unless that
-// connection is known to use another key.
+// listConnections returns the client addresses of the SSH sessions that belong, or may belong, to
+// person p. The given sessions come from the nodes' reports, and so include the connection that --via
+// opens.
+//
+// If no session matches, listConnections falls back to the SSH connection in which this command runs.
+// The fallback is skipped if that connection is known to use somebody else's key.
 func listConnections(a *core.App, sessions []wire.Session, p wire.Person) (list []netip.Addr) {
 	own := findOwnConnection(a)
 	for _, s := range sessions {

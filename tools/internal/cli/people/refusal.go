@@ -21,9 +21,9 @@ type TeamRefused struct {
 
 const nothingApplied = "Nothing was applied, and nobody was removed."
 
-// explainRefusedTeam reports that "admin apply" has failed with cause, and returns cause. It adds
-// advice that lists who still has access that the team file would have revoked. file is nil if the team
-// file could not be parsed.
+// explainRefusedTeam reports that "admin apply" has failed with the given error, and returns that
+// error. It also tells the user which of the team file's revocations have not taken effect. The
+// argument file is nil if the team file could not be parsed.
 func explainRefusedTeam(ctx context.Context, a *core.App, file *teamfile.File, cause error) error {
 	if ctx.Err() != nil {
 		return cause
@@ -60,7 +60,8 @@ func explainRefusedTeam(ctx context.Context, a *core.App, file *teamfile.File, c
 	return reportTeamError(a, out, cause)
 }
 
-// reportTeamError returns cause. With --json, it first prints out with the message of cause filled in.
+// reportTeamError returns the given error unchanged. With --json, it first prints the given result,
+// with the error's message in the field Error.
 func reportTeamError(a *core.App, out TeamRefused, cause error) error {
 	out.Error = cause.Error()
 	if coded, ok := errors.AsType[*cluster.Error](cause); ok {
@@ -76,8 +77,8 @@ func reportTeamError(a *core.App, out TeamRefused, cause error) error {
 // that reads do not wait for a master.
 func isAnsweredHere(a *core.App) bool { return a.GetUnconfirmed() != nil }
 
-// listLeavers returns the names of the people in losses who lose all access. If nobody does, it returns
-// its second argument unchanged.
+// listLeavers returns the names of the people who lose all access through the given revocations. If
+// there are no such people, the second argument is returned as a fallback.
 func listLeavers(losses []teamfile.Loss, otherwise []string) (names []string) {
 	for _, l := range losses {
 		if l.After == nil {

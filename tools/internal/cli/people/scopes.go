@@ -16,8 +16,9 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// listRootAccess prints who is root on a node. The command exits with ExitPending if the node is not
-// known to enforce the newest map, since it may then accept other people.
+// listRootAccess prints who is root on a node according to the newest map. A node with an older map may
+// accept other people. So the command exits with ExitPending unless the node is known to enforce the
+// newest map.
 func listRootAccess(ctx context.Context, a *core.App, node string, format output.Format) error {
 	if node == "" {
 		return core.UsageErrorf("--node: the name is empty")

@@ -77,8 +77,9 @@ func loadSSHKeys(a *core.App, arg string) (keys []pubkeys.Key, source string, er
 	return keys, source, err
 }
 
-// formatPublicKeyHint returns the end of an error message that tells the user how to get the public key for
-// the private key in file. It points to the matching .pub file if that exists.
+// formatPublicKeyHint returns a suffix for the error message shown when the user has passed a private
+// key file. The suffix explains how to get the public key, and points to the matching .pub file if
+// there is one.
 func formatPublicKeyHint(file string) string {
 	if _, err := os.Stat(file + ".pub"); err == nil && file != "" {
 		return ": " + file + ".pub"
