@@ -132,8 +132,9 @@ func recordBackup(ctx context.Context, a *core.App, note *readiness.BackupNote) 
 	}
 }
 
-// printBackup prints which map a backup contains and who can decrypt it. piped says that the backup
-// itself went to standard output, in which case this information goes to standard error.
+// printBackup prints which map a backup contains, and who can decrypt the backup. The last argument is
+// true if the backup itself was written to standard output. The description then goes to standard
+// error.
 func printBackup(a *core.App, about rpc.BackupReply, piped bool) error {
 	if a.AsJSON && !piped {
 		return a.PrintJSON(about)
@@ -183,8 +184,8 @@ func printSealedKey(a *core.App, path string, stdin io.Reader) error {
 	return err
 }
 
-// writeWhole atomically creates the file at path with the output of write, so that path never refers to
-// a partly written file.
+// writeWhole creates a file at the given path, with the content that the callback writes. The file
+// appears atomically, so a partly written file is never visible at that path.
 func writeWhole(path string, write func(io.Writer) error) (err error) {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return core.UsageErrorf("%s exists, and is not a regular file; - is standard output", path)

@@ -97,9 +97,10 @@ func convertToGanetiError(a *core.App, err error, to string) error {
 	return err
 }
 
-// mayTakeOver returns an error, worded as in Ganeti, if this machine cannot become master. It does not
-// check whether this node is already the master. Only masterd can tell that, because the map on a node
-// that was cut off from the cluster may still list it as master.
+// mayTakeOver returns an error, worded as in Ganeti, if this machine cannot become master.
+//
+// Checking whether this node is already the master is left to masterd. The local map is unreliable for
+// that check: a former master that was cut off from the cluster is still the master in its own map.
 func mayTakeOver(ctx context.Context, a *core.App) error {
 	if a.Client.IsRemote() {
 		return core.UsageErrorf("over the remote API, say which candidate shall be master: --to NODE")

@@ -124,8 +124,8 @@ func newRecoveryKey(ctx context.Context, a *core.App, f newKeyFlags, in io.Reade
 	return putRecoveryKey(ctx, a, next, old)
 }
 
-// storeKey writes the encrypted recovery key in text to path, which must not exist, and reads the file
-// back to verify it.
+// storeKey writes an encrypted recovery key to a new file, and reads the file back to verify the
+// content. It fails if the path already exists.
 func storeKey(path string, text []byte) error {
 	if _, err := os.Lstat(path); err == nil {
 		return core.UsageErrorf("%s exists", path)
@@ -145,8 +145,8 @@ func storeKey(path string, text []byte) error {
 	return nil
 }
 
-// signedRecovery asks the master to prepare a map that contains the new recovery keys in next, and
-// signs that map with the old recovery keys. It returns the request that submits the signed map.
+// signedRecovery asks the master to prepare a map with the given new recovery keys, and signs that map
+// with the old recovery keys. It returns the request with which the caller can submit the signed map.
 func signedRecovery(ctx context.Context, a *core.App, next rpc.RecoveryKeysRequest, old []ed25519.PrivateKey) (rpc.RecoveryKeysRequest, error) {
 	var offer rpc.RecoveryKeysReply
 	req := rpc.RecoveryKeysRequest{Recovery: next.Recovery}

@@ -116,8 +116,9 @@ func finishDryRecovery(a *core.App, plan rpc.RecoverReply, keys []ed25519.Privat
 	return nil
 }
 
-// awaitMasterRole waits until this node is the master and the nodes that answered during planning have
-// accepted the recovered cluster's map. Then it prints the result r of the recovery.
+// awaitMasterRole finishes a cluster recovery. It waits until this node is the master, and then until
+// the other nodes have accepted the new map. Nodes that were unreachable when the recovery was planned
+// are not waited for. Finally it prints the recovery's result r.
 func awaitMasterRole(ctx context.Context, a *core.App, plan, r rpc.RecoverReply) error {
 	for _, p := range r.Problems {
 		a.PrintWarning("problem: %s", p)
@@ -171,8 +172,9 @@ func askNoded(ctx context.Context, a *core.App, path string, req, reply any) err
 	return err
 }
 
-// signRecovery signs the map in payload with each of keys. It fails if a key is not among the cluster's
-// recovery keys in want, or if there are fewer distinct keys than want.Threshold.
+// signRecovery signs an encoded map with each of the given private keys. Every key must be one of the
+// cluster's recovery keys, which are listed in want.Keys. At least want.Threshold distinct keys are
+// required.
 func signRecovery(payload []byte, want candmap.Recovery, keys []ed25519.PrivateKey) ([]candmap.Signature, error) {
 	var sigs []candmap.Signature
 	for _, k := range keys {
@@ -246,7 +248,8 @@ func printCopies(a *core.App, printf func(format string, args ...any), r stateco
 }
 
 // warnOfErasure warns that the recovery erases the state on the other master candidates, and lists
-// them. Any of them may hold later changes than this node, even if no map shows that.
+// these candidates. Any of them may have later changes than this node. Comparing maps cannot rule that
+// out, because some changes produce no new map.
 func warnOfErasure(a *core.App, r rpc.RecoverReply) {
 	var names []string
 	for _, n := range r.Nodes {
@@ -336,8 +339,9 @@ func warnOfLocked(a *core.App, r rpc.RecoverReply) {
 	}
 }
 
-// warnOfUnheard warns about nodes that did not answer or that hold a newer map than the one the
-// recovery starts from. Their maps may contain revocations that the recovery undoes.
+// warnOfUnheard warns that a cluster recovery may undo revocations. The recovery starts from the map
+// r.From, and so misses the revocations in newer maps. The warning lists the nodes that have a newer
+// map and the nodes that did not answer.
 func warnOfUnheard(a *core.App, r rpc.RecoverReply) {
 	var unheard []string
 	for _, n := range r.Nodes {
@@ -371,8 +375,8 @@ func printLost(a *core.App, lost map[string][]string) {
 	}
 }
 
-// printAccess prints heading, followed by one line for each holder in access with that holder's kinds
-// of access.
+// printAccess prints the heading, followed by one line for each element of the map. A line shows a name
+// and the kinds of access that belong to that name.
 func printAccess(a *core.App, heading string, access map[string][]string) {
 	a.PrintWarning("%s", heading)
 	for _, name := range slices.Sorted(maps.Keys(access)) {

@@ -125,7 +125,8 @@ func restoreBackup(ctx context.Context, a *core.App, path string, f restoreFlags
 		printRestore(a, a.PrintResult, b.Header, done)
 		a.PrintResult("An interrupted restore is completed.")
 	} else if len(plan.Restore.Confirmed) > 0 {
-		// The commit queried the nodes again, so warn if none of them confirmed the map that time.
+		// Some nodes confirmed the restored map during planning, so the plan had no warning.
+		// commitRestore has queried the nodes again; warn if no node confirmed the map this time.
 		warnOfUnconfirmedMap(a, b.Header, done)
 	}
 
@@ -145,7 +146,8 @@ func planRestore(ctx context.Context, a *core.App, req rpc.RestoreRequest, keys 
 	return plan, nil
 }
 
-// commitRestore signs the next map and puts it in force, or completes an interrupted restore.
+// commitRestore signs the restored cluster's first map with the recovery keys, and puts that map in
+// force. If an earlier restore was interrupted, commitRestore completes that restore instead.
 func commitRestore(ctx context.Context, a *core.App, req rpc.RestoreRequest, keys []ed25519.PrivateKey) (rpc.RecoverReply, error) {
 	offer, err := callRestore(ctx, a, req)
 	if err != nil || offer.Durable {
@@ -166,8 +168,9 @@ func callRestore(ctx context.Context, a *core.App, req rpc.RestoreRequest) (repl
 	return reply, err
 }
 
-// checkRecoveryKeys returns an error that explains why keys cannot sign the restored cluster's map, or
-// nil if they can. It checks them against the recovery keys in the newest known map.
+// checkRecoveryKeys verifies that the given private keys can sign the restored cluster's map. The keys
+// are compared with the recovery keys in the newest known map. The error explains any mismatch to the
+// user.
 func checkRecoveryKeys(plan rpc.RecoverReply, keys []ed25519.PrivateKey) *cluster.Error {
 	given := map[cluster.Digest]bool{}
 	for _, k := range keys {
@@ -307,8 +310,9 @@ func readMaps(dir string) ([]candmap.Envelope, *candmap.Roster, error) {
 		if env, err := store.Link(l); err == nil {
 			maps = append(maps, env)
 		} else if l.Authority {
-			// An unreadable map is fatal only if it changes the signing keys. Nodes do not fsync the
-			// other maps, and the newest map can be verified without them.
+			// This map changes the signing keys, so the newest map cannot be verified without it. Other
+			// unreadable maps are skipped. They are not needed, and a crash can damage them because
+			// nodes write them without fsync.
 			return nil, nil, err
 		}
 	}
@@ -316,10 +320,10 @@ func readMaps(dir string) ([]candmap.Envelope, *candmap.Roster, error) {
 	return append(maps, current), roster, nil
 }
 
-// limitLinks trims the list of older maps so that, with the newest map, it fits into one chain that
-// masterd accepts (candmap.MaxChain). It keeps as many as possible, since each may show a key that was
-// revoked later. Maps that change the voters are dropped last, because they are needed to verify the
-// rest.
+// limitLinks trims a list of older maps, because masterd accepts at most candmap.MaxChain maps,
+// including the newest map. As many maps as possible are kept, since any old map may show a key that
+// was revoked later. Maps that change the voters are needed to verify the others, and so are dropped
+// last.
 func limitLinks(links []candmap.Link) []candmap.Link {
 	for len(links) >= candmap.MaxChain {
 		oldest := max(slices.IndexFunc(links, func(l candmap.Link) bool { return !l.Authority }), 0)
@@ -328,9 +332,9 @@ func limitLinks(links []candmap.Link) []candmap.Link {
 	return links
 }
 
-// explainMissingDocuments adds a hint to err if roster documents are missing from a copied map
-// directory. This can happen because a node writes these documents, which it could fetch again, a
-// moment after the map.
+// explainMissingDocuments adds a hint to err if the roster's files are missing from a copy of a node's
+// map directory. A node writes these files a moment after the map, since it could fetch them again
+// after a crash. A copy that is made in that moment is incomplete.
 func explainMissingDocuments(err error) error {
 	if cluster.CodeOf(err) != cluster.CodeNotFound {
 		return err
@@ -401,9 +405,11 @@ func finishRestore(ctx context.Context, a *core.App, done rpc.RecoverReply) erro
 	return err
 }
 
-// awaitFollowers waits up to followTimeout for the nodes that answered during the restore or recovery to
-// confirm a map of the new epoch. It returns the nodes that did not, each with the reason. Nodes
-// already known to be unable to accept the map are skipped.
+// awaitFollowers waits up to followTimeout for the nodes to confirm a map of the restored or recovered
+// cluster. It returns the nodes whose confirmation is still missing, each with the reason.
+//
+// Only nodes that answered during the restore or recovery are waited for. A node that is already known
+// to be unable to accept the new map is skipped.
 func awaitFollowers(ctx context.Context, a *core.App, done rpc.RecoverReply) map[cluster.Name]string {
 	ctx, cancel := slack.WithTimeout(ctx, followTimeout)
 	defer cancel()
@@ -416,7 +422,8 @@ func awaitFollowers(ctx context.Context, a *core.App, done rpc.RecoverReply) map
 		}
 	}
 
-	// Ignore the timeout error: the nodes that remain in late are the result.
+	// Ignore the timeout error. After a timeout, the result lists the nodes that have not confirmed the
+	// map.
 	_ = task.Retry(ctx, task.Backoff{First: 20 * time.Millisecond, Max: 500 * time.Millisecond}, func() (bool, error) {
 		var m wire.Map
 		if a.Client.Get(ctx, "/2/map", &m) == nil {

@@ -53,8 +53,9 @@ func printRestore(a *core.App, printf func(format string, args ...any), h backup
 	warnOfNotFollowing(a, "cannot follow", r)
 }
 
-// warnOfUnconfirmedMap prints a warning if no node has confirmed the map that the restore starts from. In that
-// case, the restore undoes removals of people and nodes made since the backup.
+// warnOfUnconfirmedMap prints a warning if no node has confirmed the map from which a restore starts.
+// That map may be outdated. People and nodes that were removed after the backup would then be back in
+// the cluster.
 func warnOfUnconfirmedMap(a *core.App, h backup.Header, plan rpc.RecoverReply) {
 	if len(plan.Restore.Confirmed) > 0 {
 		return
