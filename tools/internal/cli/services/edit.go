@@ -84,8 +84,8 @@ func editGrants(ctx context.Context, a *core.App, yes bool) error {
 		return err
 	}
 	if err := a.Client.Call(ctx, http.MethodPut, "/2/grants", wire.GrantsPut{Text: now.Text, DryRun: true}, nil); err != nil {
-		// Even a dry run with the unchanged text was refused, so fail before the user spends time
-		// editing.
+		// The master refuses even a dry run with the current grant definitions. Fail here, before the
+		// user spends time on an edit that would be refused, too.
 		return err
 	}
 
@@ -162,8 +162,8 @@ func isCorrectable(err error) bool {
 	return code == cluster.CodeBadFormat || code == cluster.CodeTooLarge || errors.As(err, new(core.UsageError))
 }
 
-// applyEdited shows what the edited grant definitions would change, asks for confirmation unless yes is
-// set, and applies them.
+// applyEdited shows what the edited grant definitions would change, asks for confirmation, and applies
+// the definitions. If the last argument is true, the confirmation is skipped.
 func applyEdited(ctx context.Context, a *core.App, e *editSession, yes bool) error {
 	text, err := readGrants(a, e.path)
 	if err != nil {

@@ -71,8 +71,8 @@ type fetchedGrant struct {
 	Dir      string    `json:"dir"`
 }
 
-// fetchFiles generates a new key, has the master issue the caller's certificate for grant, and writes
-// both to dir.
+// fetchFiles generates a private key, and has the master issue the user's certificate for the named
+// grant. It writes the key and the certificate to the directory dir.
 func fetchFiles(ctx context.Context, a *core.App, grant, dir string) error {
 	f, err := openFetcher(ctx, a, grant, dir)
 	if err != nil {
@@ -93,8 +93,9 @@ func fetchFiles(ctx context.Context, a *core.App, grant, dir string) error {
 	return nil
 }
 
-// printExecCredential acts as a kubectl credential plugin: it prints the caller's certificate and key
-// for grant as an ExecCredential. They are cached in dir, or in a default directory if dir is empty.
+// printExecCredential acts as a kubectl credential plugin. It prints the user's certificate and key for
+// the named grant, in the ExecCredential format. The certificate and the key are cached in dir, or in a
+// default directory if dir is empty.
 func printExecCredential(ctx context.Context, a *core.App, grant, dir string) error {
 	version, err := chooseExecVersion(os.Getenv(execInfoVariable))
 	if err != nil {
@@ -120,9 +121,12 @@ func printExecCredential(ctx context.Context, a *core.App, grant, dir string) er
 	return a.PrintJSON(buildExecCredential(version, c, a.Now()))
 }
 
-// refreshCredential returns the stored certificate if the cluster reports it as current, and otherwise
-// fetches a new one. If the check or a routine renewal fails with a transient error rather than a
-// refusal, it falls back to the stored certificate, provided that it has not expired.
+// refreshCredential returns the cached certificate if the cluster confirms that the certificate is
+// current. Otherwise it fetches a new certificate.
+//
+// The cluster may be unavailable or busy during the check, or during a routine renewal. An unexpired
+// cached certificate is then returned anyway. There is no such fallback if the cluster refuses the
+// user.
 func refreshCredential(ctx context.Context, a *core.App, f *fetcher) (*personCredential, error) {
 	stored := f.folder.readCredential()
 	if stored == nil || !a.Now().Before(stored.cert.NotAfter) {

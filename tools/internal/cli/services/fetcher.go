@@ -25,9 +25,9 @@ const (
 	issueTimeout = 10 * time.Second
 )
 
-// fetcher fetches a person's certificates for one grant into a directory. It also stores the URLs of
-// the master candidates in that directory and tries them in turn, so that kubectl can still renew its
-// certificate after a failover.
+// fetcher fetches a person's certificates for one grant into a directory. The directory also stores the
+// URLs of all master candidates. The fetcher tries these URLs one after another, so that certificates
+// for kubectl can still be renewed after a master failover.
 type fetcher struct {
 	client *apiclient.Client
 	folder *fetchFolder
@@ -80,8 +80,9 @@ func (f *fetcher) fetchCredential(ctx context.Context, limit time.Duration) (*pe
 }
 
 // askMaster makes one attempt to send the certificate request r to the master. If no master is
-// available, it marks the error as retryable for the duration limit. A retry after a lost reply leaves
-// behind a certificate that was issued but is never used.
+// available, the error is marked as retryable, and the last argument sets how long the retries may go
+// on. If only the master's reply was lost, a retry issues a second certificate, and the first is never
+// used.
 func (f *fetcher) askMaster(ctx context.Context, r *apiclient.Request, limit time.Duration) error {
 	err := f.learnCandidates(ctx)
 	if err == nil {
@@ -120,9 +121,9 @@ func (f *fetcher) checkCredential(ctx context.Context, c *personCredential) (wir
 	return got.Status, f.folder.writeFiles(c, got.Roots)
 }
 
-// askCandidates sends r to the master candidates in turn, with the timeout limit for each, until one
-// answers or rejects the request. That candidate is tried first the next time. If all are unavailable,
-// the first error is returned.
+// askCandidates sends the request r to one master candidate after another, until a candidate answers or
+// rejects the request. That candidate is tried first the next time. The last argument is the timeout
+// for each candidate. If all candidates are unavailable, the first error is returned.
 func (f *fetcher) askCandidates(ctx context.Context, r *apiclient.Request, limit time.Duration) (first error) {
 	record := &f.folder.record
 	for _, url := range removeRepeats(append(slices.Clone(record.Candidates), record.URL)) {

@@ -49,8 +49,9 @@ func parseCredential(both []byte) (*personCredential, error) {
 
 func (c *personCredential) formatSerial() string { return fmt.Sprintf("%032x", c.cert.SerialNumber) }
 
-// fetchRecord is the content of fetch.json, which records the grant and cluster that a directory of
-// fetched certificates belongs to. Its presence also marks the PEM files there as written by Rolekey.
+// fetchRecord is the content of the file fetch.json in a directory of fetched certificates. The file
+// records the grant and the cluster of these certificates. The file's presence also shows that Rolekey
+// wrote the PEM files in the directory.
 type fetchRecord struct {
 	Format     int      `json:"format"`
 	Grant      string   `json:"grant"`
@@ -126,8 +127,9 @@ func (f *fetchFolder) awaitLock(ctx context.Context) error {
 	}
 }
 
-// readRecord loads the directory's fetch.json. It returns an error if the directory holds files of
-// another grant, or files that this command did not write and would overwrite.
+// readRecord loads the directory's fetch.json. It returns an error if the directory belongs to another
+// grant. If there is no fetch.json, readRecord checks that fetching a certificate would not overwrite
+// any of the user's files.
 func (f *fetchFolder) readRecord() error {
 	var stored fetchRecord
 	switch exists, err := atomicfile.ReadFormat(f.locateFile(fetchRecordFile), fetchFormat, &stored); {

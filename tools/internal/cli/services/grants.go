@@ -113,8 +113,9 @@ func followGrants(ctx context.Context, a *core.App, s jobrun.Submission, t *outp
 	return awaitGrants(ctx, a, s, plan)
 }
 
-// awaitGrants waits for the job that delivers a change of grants, if there is one, and reports the
-// result. Without --json, the caller must already have printed plan.
+// awaitGrants reports the result of a change of grants. If the master has started a job to send the
+// change to the nodes, awaitGrants first waits for that job. Without --json, the caller must already
+// have printed the plan.
 func awaitGrants(ctx context.Context, a *core.App, s jobrun.Submission, plan wire.GrantsPlan) error {
 	out := GrantsChanged{plan, []wire.Unreachable{}}
 	warnings := jobend.ConvertWarnings(plan.Warnings...)
@@ -136,8 +137,8 @@ func awaitGrants(ctx context.Context, a *core.App, s jobrun.Submission, plan wir
 	})
 }
 
-// describeMissingJob returns the finding that reports that no job checks whether a change of grants
-// reaches the nodes.
+// describeMissingJob returns the finding for a change of grants that has no job. Without a job, nothing
+// checks that the change reaches the nodes.
 func describeMissingJob() finding.Finding {
 	return finding.Finding{
 		Code:     "not-awaited",

@@ -20,7 +20,8 @@ import (
 const maxValueInput = 4*grants.MaxValue + 2
 
 // readValue reads the content of a secret or file from the path in args[1], or from standard input. If
-// exact is set, it keeps the bytes as they are. Its errors never quote the content.
+// the last argument (--exact) is true, the encoding and the line endings are left unchanged. Errors
+// never quote the content.
 func readValue(a *core.App, k valueKind, args []string, exact bool) ([]byte, error) {
 	path := "-"
 	if len(args) > 1 {
@@ -82,9 +83,9 @@ func decodeFile(value []byte) ([]byte, error) {
 	return text, nil
 }
 
-// trimSecret removes one trailing line break from a secret that is a single line of text. Multi-line
-// and binary secrets are left unchanged, because there the final byte is part of the format or of the
-// key.
+// trimSecret removes one trailing line break from a secret that is a single line of text. Other secrets
+// are left unchanged. In a multi-line secret, the final line break is part of the file format, and in a
+// binary key it is part of the data.
 func trimSecret(a *core.App, value []byte) ([]byte, error) {
 	for _, mark := range []string{"\xff\xfe", "\xfe\xff", "\ufeff"} {
 		if bytes.HasPrefix(value, []byte(mark)) {

@@ -95,9 +95,9 @@ func ListGrantItems(held []wire.PersonGrant) []output.Item {
 	return []output.Item{{Key: "Grants", Value: lines}}
 }
 
-// AwaitRevoked reports the result of a command that has issued an administrator's certificate. If
-// issuing it revoked certificates that the person had fetched for grants, AwaitRevoked first waits
-// until the nodes have the new revocation lists.
+// AwaitRevoked reports the result of a command that has issued an administrator's certificate. Such a
+// command may also revoke the certificates that the administrator has fetched for grants. In that case,
+// AwaitRevoked first waits until the nodes have the new revocation lists.
 func AwaitRevoked(ctx context.Context, a *core.App, got wire.AdministratorCert) error {
 	e := jobend.Ending{JSON: got}
 	if got.Revoked == nil {

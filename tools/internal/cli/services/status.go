@@ -107,8 +107,8 @@ func printGrantsStatus(a *core.App, t *output.Table[grantRow], s wire.GrantsStat
 	return nil
 }
 
-// listUnitless returns the sorted names of the grants that some node receives and that specify no
-// systemd unit to reload or restart.
+// listUnitless returns the sorted names of the grants that have no systemd unit to reload or restart.
+// Only grants that at least one node receives are included.
 func listUnitless(s wire.GrantsStatus) (names []string) {
 	for _, n := range s.Nodes {
 		for _, g := range n.Grants {
