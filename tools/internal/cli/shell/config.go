@@ -105,9 +105,13 @@ func findJumpHost(ctx context.Context, a *core.App, hosts []wire.SSHHost, isFrom
 	return found[0], nil
 }
 
-// chooseAccounts sets the login account for each node: the value of --user, or else the account
-// reported for the node. If a node's account is unknown, it assumes the account that all other nodes
-// share, or else the account of the current login, or else root.
+// chooseAccounts sets the login account for each node. It uses the first of these that exists:
+//
+//  1. the value of --user;
+//  2. the account that the cluster reports for the node;
+//  3. the account of the other nodes, if all known accounts are equal;
+//  4. the account with which this command has logged in;
+//  5. root.
 func (c *sshConfig) chooseAccounts(a *core.App, hosts []wire.SSHHost) {
 	c.accounts = map[cluster.Name]string{}
 	for _, h := range hosts {
@@ -135,8 +139,8 @@ func (c *sshConfig) chooseAccounts(a *core.App, hosts []wire.SSHHost) {
 	}
 }
 
-// setHosts validates the nodes' addresses and host keys in got, and stores them in c. It skips nodes
-// that have not joined the cluster yet.
+// setHosts validates the nodes' addresses and host keys in the given reply, and stores them in c. Nodes
+// that have not joined the cluster yet are skipped.
 func (c *sshConfig) setHosts(a *core.App, got *wire.SSHHosts) error {
 	c.cluster = got.Cluster
 	var absent []string
@@ -184,9 +188,9 @@ func sshHost(h wire.SSHHost) (sshkeys.Host, error) {
 
 // writeConfig writes c to w in ssh_config format, with one Host block for each node.
 func (c sshConfig) writeConfig(w io.Writer) {
-	// The suggested commands write to a temporary file first. With --via, gnt-cluster itself runs ssh,
-	// which reads the config and known_hosts files, so they must stay intact until the command has
-	// succeeded.
+	// The generated file suggests commands for refreshing itself and the known_hosts file. These
+	// commands write to a temporary file first. Redirecting straight to the target would truncate a
+	// file that is still needed: with --via, gnt-cluster runs ssh, and ssh reads both files.
 	const refresh = "#   gnt-cluster ssh-config%s >ssh.new && install -m 600 ssh.new %s\n"
 	fmt.Fprintf(w, "# How ssh reaches the nodes of cluster %s. To refresh, run these with --via NODE or a profile:\n", c.cluster)
 	fmt.Fprintf(w, refresh, " --known-hosts", c.knownHosts())

@@ -32,8 +32,8 @@ type sshTask struct {
 	command string // command line for the remote account's shell
 	stdin   io.Reader
 
-	// fetchRoute asks noded for the ssh settings with which to reach a node. If it is nil, ssh uses its own
-	// configuration.
+	// fetchRoute asks noded for the ssh settings with which to reach a node. If this field is nil, ssh
+	// uses its configuration files.
 	fetchRoute func(ctx context.Context, to string) (rpc.SSHWay, error)
 }
 
@@ -87,11 +87,11 @@ func collectSSH(ctx context.Context, results []chan sshResult, report func(sshRe
 }
 
 // buildSSHArgs returns the ssh(1) arguments for the task w. Normally noded supplies all connection
-// settings, and ssh is told to ignore its configuration files, which could contradict them.
+// settings. ssh is then told to ignore its configuration files, which could contradict these settings.
 //
-// If noded supplies no settings, refusal is the reason, and ssh uses its own configuration. That
-// happens if the cluster does not manage SSH, if noded does not answer, and with ssh_reach=none. In the
-// last case, the node's recorded SSH port is still passed if it is not 22.
+// If noded supplies no settings, ssh uses its configuration files, and the returned error gives the
+// reason. That happens if the cluster does not manage SSH, if noded does not answer, and with
+// ssh_reach=none. With ssh_reach=none, a non-default SSH port of the node is still passed to ssh.
 func buildSSHArgs(ctx context.Context, w sshTask) (args []string, refusal error) {
 	args = []string{
 		"-o", "BatchMode=yes", "-o", fmt.Sprintf("ConnectTimeout=%d", int(sshConnect.Seconds())),
@@ -145,7 +145,8 @@ func runSSH(ctx context.Context, ssh string, w sshTask) sshResult {
 
 	d.truncated = out.More
 	if _, said, ran := strings.Cut(out.Kept.String(), begins.joinHalves()+"\n"); ran {
-		// Drop everything before the marker, which is output from sshd and the login.
+		// The remote shell prints a marker line before it runs the command. Earlier output comes from
+		// sshd and the login, so keep only what follows the marker.
 		d.output = said
 		return d
 	}
@@ -162,9 +163,9 @@ func runSSH(ctx context.Context, ssh string, w sshTask) sshResult {
 	return d
 }
 
-// explainBarredLogin returns an explanation for the user if refusal, noded's error when asked for ssh
-// settings, means that --ssh-reach does not let this node log in to others. It returns "" if refusal is
-// nil or has another cause.
+// explainBarredLogin returns an explanation for the user if the cluster's --ssh-reach setting forbids
+// logins from this node. The argument is the error that noded returned when asked for ssh settings. For
+// nil and for unrelated errors, the result is "".
 func explainBarredLogin(refusal error) string {
 	switch cluster.CodeOf(refusal) {
 	case cluster.CodeForbidden:

@@ -60,8 +60,9 @@ func execProgram(a *core.App, path string, argv []string) error {
 	return syscall.Exec(path, argv, os.Environ())
 }
 
-// buildRouteArgs returns the ssh command line that runs command on the node described by w. The options
-// derived from w override the user's ssh configuration, whose other settings still apply.
+// buildRouteArgs returns the ssh command line that runs the given command on a node. w holds the
+// settings for reaching that node. ssh still reads the user's configuration, but the settings in w take
+// precedence.
 func buildRouteArgs(w rpc.SSHWay, command []string, tty bool) []string {
 	argv := append([]string{"ssh"}, core.BuildRouteOptions(w)...)
 	if tty {

@@ -92,8 +92,9 @@ func warnOfLeftOut(a *core.App, s nodeSelection) {
 
 const confirmTagHint = "root confirms a tag that came over the remote API with gnt-node add-tags NODE TAG, and such a node with gnt-cluster grants confirm NODE"
 
-// fetchTargets returns the nodes that the names and tags in t select. Nodes on which the administrator
-// has not confirmed the matching tag are returned separately, in doubtful.
+// fetchTargets returns the nodes that the names and tags in t select. A tag selects a node only if the
+// administrator has confirmed the tag on that node. Nodes with a matching but unconfirmed tag are
+// returned in the second list.
 func fetchTargets(ctx context.Context, a *core.App, t sshTargets) (selected, doubtful []wire.Node, err error) {
 	if err := t.checkFlags(); err != nil {
 		return nil, nil, err
@@ -123,8 +124,9 @@ func fetchTargets(ctx context.Context, a *core.App, t sshTargets) (selected, dou
 	return selected, doubtful, nil
 }
 
-// matchTag returns the nodes that have tag, split by whether the administrator has confirmed the tag on
-// that node (sure) or not (unsure). It fails if sure would be empty.
+// matchTag returns the nodes that have the given tag, in two lists. The first list has the nodes on
+// which the administrator has confirmed the tag, and the second has the rest. matchTag fails if the
+// first list would be empty.
 func matchTag(all []wire.Node, tag string) (sure, unsure []wire.Node, err error) {
 	for _, n := range all {
 		switch {
