@@ -24,9 +24,9 @@ const (
 	// probeTimeout is the timeout for a daemon's reply to a liveness probe.
 	probeTimeout = 10 * time.Second
 
-	// waitSteps is the number of shorter waits into which probeTimeout is split. If the command or the
-	// whole machine is suspended, that uses up only one of them, and the daemon is not mistaken for
-	// frozen.
+	// waitSteps is the number of short waits into which probeTimeout is split. With a single long wait,
+	// suspending the command or the machine could use up the whole timeout, and the daemon would seem
+	// frozen. With the split, a suspension uses up only one short wait.
 	waitSteps = 10
 
 	// probeRequest is the liveness probe. The net/http server answers it without calling a handler, so
