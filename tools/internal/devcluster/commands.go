@@ -67,8 +67,8 @@ func quietenSSH(ctx context.Context, c *lab.Cluster) error {
 	return nil
 }
 
-// findBinDir returns the directory of the devcluster executable if it also contains the daemons.
-// Otherwise it returns "", which selects the repository's bin/ directory.
+// findBinDir looks for the daemons next to the devcluster executable, and returns that directory if
+// they are there. Otherwise the result is "", which selects the repository's bin/ directory.
 func findBinDir() string {
 	exe, err := os.Executable()
 	if err != nil {
@@ -205,8 +205,8 @@ func execOn(ctx context.Context, dir string, cmd lab.Cmd) (int, error) {
 		cmd.Args = cmd.Args[1:]
 	}
 
-	// Forward signals to the command and let it decide how to react. For the same reason, the
-	// cancellation of ctx must not kill the command.
+	// The child process decides for itself how to react to signals. So forward all termination signals
+	// to the child, and do not kill the child when ctx is cancelled.
 	signals := make(chan os.Signal, 8)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
 	defer close(signals) // stops the forwarding goroutine below
@@ -255,7 +255,8 @@ func killCommand(dir *string) *cobra.Command {
 	return cmd
 }
 
-// nodeCommand returns a command that calls do for the named nodes.
+// nodeCommand returns a subcommand that takes node names as arguments, and passes the names to the
+// given function.
 func nodeCommand(dir *string, name, short string, do func(*lab.Cluster, context.Context, ...string) error) *cobra.Command {
 	return &cobra.Command{
 		Use:   name + " NODE[,NODE...]",
