@@ -23,9 +23,12 @@ func ExpandNames(text string) string {
 	return shortNames().ReplaceAllString(text, "${1}rolekey ${2}${3}")
 }
 
-// names returns the function that rewrites the commands mentioned in p's output when p is invoked
-// directly rather than through rolekey. The function keeps the familiar gnt-* names, unless they belong
-// to Ganeti on this machine, in which case it applies ExpandNames. A nil result means no rewriting.
+// names returns a function that rewrites the command names in the output of program p, or nil if no
+// rewriting is needed. It applies when p is invoked under its own name, rather than as a subcommand of
+// rolekey.
+//
+// The output normally keeps names such as gnt-node. If these names belong to Ganeti's programs on this
+// machine, the function replaces them with the long form, such as "rolekey node".
 func (p *program) names() func(string) string {
 	if p.word != p.link {
 		// p was itself invoked as gnt-*, so these names are Rolekey's on this machine.
@@ -39,8 +42,8 @@ func (p *program) names() func(string) string {
 	}
 }
 
-// foreign reports whether the directory of this executable contains a file called name that is a
-// different program, not a link to this one.
+// foreign reports whether a different program with the given name is installed in the directory of this
+// executable. A link to this executable yields false.
 func foreign(name string) bool {
 	exe, err := os.Executable()
 	if err != nil {

@@ -117,8 +117,9 @@ var shortForms = []struct{ word, short string }{
 	{"grants", "Deliver certificates, secrets and files to services"},
 }
 
-// insertWord builds the gnt-cluster arguments for a shortcut such as "rolekey status". It puts the
-// subcommand word before args, but after a leading help or completion request.
+// insertWord builds the gnt-cluster arguments for a shortcut such as "rolekey status". It inserts the
+// given subcommand at the front of args. If args starts with a help or completion command, the
+// subcommand goes second.
 func insertWord(word string, args []string) []string {
 	if len(args) > 0 && minArgsWithProgram[args[0]] > 0 {
 		return slices.Concat(args[:1], []string{word}, args[1:])
@@ -126,8 +127,9 @@ func insertWord(word string, args []string) []string {
 	return append([]string{word}, args...)
 }
 
-// minArgsWithProgram maps cobra's help and completion commands to the minimum number of arguments, counting the
-// command itself, at which the second argument is a complete program name.
+// minArgsWithProgram holds, for cobra's help and completion commands, the length of the shortest
+// argument list that includes a program name. For example, "help node" has length 2. Completion needs
+// one more argument, because the last argument is the word that is still being typed.
 var minArgsWithProgram = map[string]int{"help": 2, "__complete": 3, "__completeNoDesc": 3}
 
 // wordFirst moves the program's name to the front of a help or shell completion request, so that the
