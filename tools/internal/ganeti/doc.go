@@ -4,7 +4,7 @@
 // Its subpackages act as clients of Rolekey's and Ganeti's commands. No daemon imports them.
 //
 //	host         reads and changes this machine, and reaches the others with Ganeti's ssh
-//	machinekeys  finds keys with which one node can log in to another, whatever its role
+//	machinekeys  finds keys with which one node can log in to another, regardless of roles
 //	adopt        takes over from Ganeti, step by step
 //	rolesync     copies the node roles from Ganeti to Rolekey
 //	status       compares the Ganeti cluster with the Rolekey cluster
@@ -18,12 +18,12 @@
 //   - A release undoes an adoption.
 //   - The site is the organization that runs the cluster, with its own tools for distributing keys.
 //   - A machine key is a private key that root's ssh on a node offers independently of Rolekey.
-//   - Retiring a key moves its lines from authorized_keys to a file from which a release can
-//     restore them.
+//   - Retiring a key moves its lines from authorized_keys to a separate file, so that a
+//     release can restore the lines.
 //   - A pin is an ssh_config entry that makes ssh accept only a node's own host key, instead of the
 //     host key that Ganeti copies to all nodes.
 //   - The adoption record (wire.Ganeti) is part of Rolekey's replicated state. It holds the adoption
-//     mode and the roles last copied from Ganeti.
+//     mode (full or people-only) and the roles last copied from Ganeti.
 //   - The takeover record ([Record]) is a file on each node of a full adoption. It says who managed
-//     root's keys before, and which machine keys give access to other nodes.
+//     root's keys before Rolekey, and which machine keys give access to other nodes.
 package ganeti

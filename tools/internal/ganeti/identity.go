@@ -47,10 +47,12 @@ func (id Identity) IsAdmittedBy(line KeyLine) bool {
 // keys that the node reports are ignored.
 const MaxIdentities = 16
 
-// ListIdentities returns the machine keys of node n, the keys that root's ssh there offers by default.
-// A node that is not a master candidate must prove each key with a signature. Otherwise it could claim
-// a person's key, which would then be reported as a machine key and not be accepted as the emergency
-// key.
+// ListIdentities returns the machine keys of node n: the keys that root's ssh on that node offers by
+// default.
+//
+// Master candidates are trusted, but any other node must prove with a signature that it has each key.
+// Without the proof, such a node could claim a person's key. Rolekey would then report that key as a
+// machine key, and would refuse it as an emergency key.
 func ListIdentities(n Node, f Facts) (list []Identity) {
 	for _, id := range f.Identities[:min(len(f.Identities), MaxIdentities)] {
 		if n.Candidate || id.isProvedBy(n.Name) {
@@ -61,10 +63,10 @@ func ListIdentities(n Node, f Facts) (list []Identity) {
 	return list
 }
 
-// ListUnprovedFiles returns the private key files on node n for which there is no valid proof that the
-// node has the key. Either the node could not sign with the key, or it is a regular node and its
-// signature does not verify. For example, older Rolekey releases sign with DSA keys, which this release
-// cannot verify.
+// ListUnprovedFiles returns the private key files for which node n has failed to prove possession of
+// the key. There are two cases. The node may have been unable to sign with the key. Or the node is not
+// a master candidate, and its signature fails to verify. For example, older Rolekey releases make DSA
+// signatures, which this release cannot verify.
 func ListUnprovedFiles(n Node, f Facts) []string {
 	files := slices.Clone(f.Unproved[:min(len(f.Unproved), MaxIdentities)])
 	for _, id := range f.Identities[:min(len(f.Identities), MaxIdentities)] {

@@ -34,9 +34,11 @@ type KeySet struct {
 	machine  map[string]bool // fingerprints of the keys that root's ssh on some node offers by default
 }
 
-// CollectKeys builds the set of Ganeti's keys from the facts that the nodes reported. facts need not
-// cover every node. A key reported only by regular nodes is treated as Ganeti's only in lines with the
-// comment root@NODE. Otherwise a regular node could get a person's key removed from all nodes.
+// CollectKeys builds the set of Ganeti's SSH keys from the nodes' reports. Some reports may be missing.
+//
+// An adoption removes Ganeti's keys from all nodes, so a regular node could lock a person out by
+// reporting that person's key. Therefore, if no master candidate has reported a key, the key is
+// attributed to Ganeti only in lines with the comment root@NODE.
 func CollectKeys(cfg Config, facts map[cluster.Name]Facts) KeySet {
 	comments, machine := map[string]bool{}, map[string]bool{}
 	var candidates, regular []Facts
@@ -93,8 +95,9 @@ func (s KeySet) FindOrigin(line KeyLine) KeyOrigin {
 }
 
 // SplitLines splits the lines of one authorized_keys file into Ganeti's lines and the others, keeping
-// their order. If one line with a key is Ganeti's, all lines with that key are, because keys are
-// removed by fingerprint.
+// their order. If one line is attributed to Ganeti, so are all other lines with the same key. The
+// reason is that Machine.RetireKeys removes a key by fingerprint, and so removes all these lines
+// together.
 func (s KeySet) SplitLines(lines []KeyLine) (ganeti, others []KeyLine) {
 	for _, line := range lines {
 		if slices.ContainsFunc(lines, func(l KeyLine) bool { return l.Fingerprint == line.Fingerprint && s.FindOrigin(l) != "" }) {
@@ -110,8 +113,8 @@ func (s KeySet) SplitLines(lines []KeyLine) (ganeti, others []KeyLine) {
 func (s KeySet) IsMachineKey(fingerprint string) bool { return s.machine[fingerprint] }
 
 // ListEmergencyKeys returns the fingerprints of the emergency keys that noded found on the machine
-// described by f. It excludes Ganeti's keys and the nodes' own keys. noded cannot exclude those itself,
-// because recognizing them takes the facts of all nodes.
+// described by f. Ganeti's keys and the nodes' own keys are left out. Recognizing such keys requires
+// information from all nodes, so noded cannot filter them itself.
 func (s KeySet) ListEmergencyKeys(f Facts) []string {
 	_, kept := s.SplitLines(f.ListKeyLines())
 	return ListFingerprints(slices.DeleteFunc(kept, func(l KeyLine) bool { return !f.isEmergencyKey(l) || s.IsMachineKey(l.Fingerprint) }))

@@ -37,21 +37,24 @@ type Machine interface {
 	// whether sshd would accept the key for root. Keys for which sshd gave no answer are omitted.
 	AskSSHD(ctx context.Context, keys []cluster.SSHKey) (map[string]bool, error)
 
-	// StoreRecord replaces the machine's copy of the takeover record with r.
+	// StoreRecord replaces the machine's Record, the file that states who managed root's SSH keys
+	// before Rolekey.
 	StoreRecord(ctx context.Context, r Record) error
 
-	// ClearRecord deletes the machine's takeover record (see Record). It also archives the
-	// authorized_keys lines saved by RetireKeys, so that a later "rolekey ganeti release" does not
-	// restore them.
+	// ClearRecord deletes the file that StoreRecord writes. It also moves the authorized_keys lines
+	// that RetireKeys has saved to an archive, so that a later "rolekey ganeti release" does not
+	// restore these lines.
 	ClearRecord(ctx context.Context) error
 
 	// PrepareJoin configures noded to use only the machine's own Ed25519 host key, not the host keys
 	// that Ganeti shares between nodes.
 	PrepareJoin(ctx context.Context) error
 
-	// OfferOwnKey sets whether root's ssh offers Ganeti's key to the nodes despite Rolekey's ssh_config
-	// drop-in, which would otherwise hide that key. An adoption turns this on before enabling Rolekey's
-	// SSH keys, and off once Ganeti's keys are removed from authorized_keys on all nodes.
+	// OfferOwnKey sets whether root's ssh is explicitly configured to offer Ganeti's key. Without this
+	// setting, Rolekey's ssh_config drop-in keeps ssh from offering that key.
+	//
+	// An adoption turns the setting on before enabling Rolekey's SSH keys. The setting is turned off
+	// once Ganeti's keys are removed from authorized_keys on all nodes.
 	OfferOwnKey(ctx context.Context, offer bool) error
 
 	// Install sets up what a node needs for the given adoption mode: the systemd timer that runs sync
@@ -65,8 +68,8 @@ type Machine interface {
 	// Uninstall reverses Install and PinHostKeys, but not OfferOwnKey.
 	Uninstall(ctx context.Context) error
 
-	// ProveLogins logs in from this machine to each node in to, as Ganeti does, but offering only the
-	// kind of keys selected by with. It returns the logins that failed.
+	// ProveLogins tests the SSH login from this machine to each of the given nodes. It logs in as
+	// Ganeti does, but offers only the given kind of keys. It returns the logins that failed.
 	ProveLogins(ctx context.Context, with KeyOwner, to []Node) ([]LoginFailure, error)
 
 	// RetireKeys removes the lines with these key fingerprints from authorized_keys, and saves them in
@@ -147,8 +150,8 @@ type Facts struct {
 	KeyFiles       *KeyFiles  `json:"key_files"`   // nil if noded did not report sshd's key files
 	KnownHosts     []string   `json:"known_hosts"` // lines of Ganeti's known_hosts; set only on Ganeti's master
 
-	// Unproved lists root's private key files with which the node could not sign a proof of possession,
-	// although they have no passphrase. Rolekey releases before 0.7.0 do not send this field.
+	// Unproved lists root's private key files for which the node failed to sign a proof of possession.
+	// Keys with a passphrase are not listed. Rolekey releases before 0.7.0 do not send this field.
 	Unproved []string `json:"unproved,omitempty"`
 }
 
@@ -176,8 +179,8 @@ func (f Facts) ListKeyLines() []KeyLine {
 	return f.KeyFiles.Lines
 }
 
-// NameSiteFile returns the path of a file to which the operator can add a key to authorize it for root.
-// It prefers a file that already has keys that Rolekey does not manage.
+// NameSiteFile returns the path of an authorized keys file in which the operator can add a key for
+// root. A file that already has keys from outside Rolekey is preferred.
 func (f Facts) NameSiteFile() string {
 	for _, line := range f.ListKeyLines() {
 		if !line.IsAuthority && line.File != "" {
@@ -229,8 +232,9 @@ const (
 	// SiteKeys selects all keys that root's ssh offers apart from Rolekey's. Hosts are verified against
 	// Ganeti's known_hosts.
 	SiteKeys KeyOwner = "site"
-	// AnyKeys selects Rolekey's key in addition to SiteKeys. It is used to test Ganeti's known_hosts
-	// while the other keys are still removed from authorized_keys.
+	// AnyKeys selects Rolekey's key in addition to SiteKeys. A dry run of "rolekey ganeti release" uses
+	// this value to test Ganeti's known_hosts. A dry run does not put the other keys back into
+	// authorized_keys, so the login may need Rolekey's key.
 	AnyKeys KeyOwner = "any"
 )
 

@@ -34,8 +34,9 @@ type Record struct {
 	// cluster.
 	KeysBy KeyManager `json:"keys_by,omitempty"`
 
-	// MachineKeys lists, for each node, its own SSH keys that gave access to another node at the last
-	// check. The list is used for nodes that do not answer or that Ganeti has removed.
+	// MachineKeys holds each node's own SSH keys, limited to the keys that gave access to another node
+	// at the last check. It is the fallback for nodes that cannot be asked, because they are
+	// unresponsive or Ganeti has removed them.
 	MachineKeys map[cluster.Name][]Identity `json:"machine_keys,omitempty"`
 
 	// Dismissed holds the fingerprints of the nodes' own keys that the administrator has accepted with
@@ -59,9 +60,9 @@ func (r Record) MakeSuccessor(cfg Config, now time.Time) Record {
 	return r
 }
 
-// FindRecord returns the newest Record stored on Ganeti's master candidates, or the zero Record.
-// Records on regular nodes are ignored, because such a node could forge one that makes "rolekey ganeti
-// release" restore the node's previous access.
+// FindRecord returns the newest Record stored on Ganeti's master candidates, or the zero Record if
+// there is none. Records on regular nodes are not trusted. With a forged Record, such a node could make
+// "rolekey ganeti release" restore the node's previous access.
 func FindRecord(cfg Config, facts map[cluster.Name]Facts) (newest Record) {
 	for _, n := range cfg.Nodes {
 		if r := facts[n.Name].Record; n.Candidate && r.UUID == cfg.UUID && r.Changed.After(newest.Changed) {
