@@ -24,8 +24,9 @@ import (
 const SSHLease = 30 * 24 * time.Hour
 
 const (
-	// maxPasses limits how often Apply inspects the clusters and starts on the steps. It starts over
-	// after clearing Ganeti's modify_ssh_setup, and whenever Ganeti's nodes change.
+	// maxPasses limits how many times Apply inspects the Ganeti and Rolekey clusters and runs the
+	// remaining adoption steps. Apply starts over after clearing Ganeti's modify_ssh_setup flag, and
+	// whenever Ganeti's nodes change.
 	maxPasses = 6
 
 	maxParallel = 16 // maximum number of machines handled concurrently

@@ -64,7 +64,7 @@ func (r *run) changeCluster(ctx context.Context, input []byte, args ...string) e
 	return r.refreshState(ctx)
 }
 
-// visitNodes calls do for each node in parallel and returns all errors joined.
+// visitNodes calls the given function for each node in parallel, and returns all errors joined.
 func visitNodes(nodes []node, do func(node) error) error {
 	errs := make([]error, len(nodes))
 	task.ForEach(nodes, maxParallel, func(i int, n node) {
@@ -91,7 +91,7 @@ func describeFor(format string, nodes []node) string {
 	return fmt.Sprintf(format, joinNames(nodes))
 }
 
-// describeIf returns the formatted text if needed is true, and "" otherwise.
+// describeIf returns the formatted text if the first argument is true, and "" otherwise.
 func describeIf(needed bool, format string, args ...any) string {
 	if !needed {
 		return ""

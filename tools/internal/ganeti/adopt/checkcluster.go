@@ -11,8 +11,9 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// explainNoPersonKey returns the Problem reported when no emergency key gives access to all nodes. Its
-// remedy suggests adding one to a key file that sshd reads on this machine.
+// explainNoPersonKey returns the Problem to report when no emergency SSH key gives access to all nodes.
+// The remedy suggests adding such a key on every node. The suggested path is that of a key file which
+// this machine's sshd reads.
 func (s *survey) explainNoPersonKey() Problem {
 	return Problem{
 		Text: "No person's key opens all nodes by itself, so nobody could log in after Rolekey's leases have ended. " +
@@ -115,8 +116,9 @@ func (s *survey) checkMode() []Problem {
 	return l.problems
 }
 
-// checkMembers returns a problem for each Rolekey node whose role cannot or must not be made to match
-// Ganeti's, such as a node that is offline in Rolekey or that the administrator has demoted there.
+// checkMembers returns a problem for each Rolekey node that cannot, or must not, be given the role that
+// the node has in Ganeti. For example, the node may be offline in Rolekey, or the administrator may
+// have demoted the node in Rolekey.
 func (s *survey) checkMembers() (problems []Problem) {
 	for _, m := range s.state.Nodes {
 		l := problemList{node: m.Name}

@@ -16,8 +16,9 @@ const leastSSHMajor, leastSSHMinor = 8, 5
 
 const leastCandidates = 3
 
-// listProblems checks the preconditions of an adoption and returns those that fail. They must hold each
-// time Apply inspects the clusters, not only at the start.
+// listProblems checks the preconditions for adopting the Ganeti cluster, and returns a problem for each
+// violation. Apply repeats this check whenever it inspects the nodes, so the preconditions must also
+// hold halfway through an adoption.
 func (s *survey) listProblems() (problems []Problem) {
 	for _, n := range s.nodes {
 		problems = append(problems, s.checkNode(n)...)
@@ -75,8 +76,8 @@ func (s *survey) checkSoftware(n node) []Problem {
 
 	for _, obstacle := range n.facts.Obstacles {
 		text, remedy := textform.ParseObstacle(obstacle)
-		// Skip the obstacle if noded does not answer or the node was removed, since checkMembership
-		// reports those cases.
+		// Report this finding of "noded check" only if noded answers and the node has not been removed
+		// from Rolekey. checkMembership reports the other two cases.
 		isNew := n.statusErr == nil && n.status.State != stateRemoved
 		l.addIf(isNew, text, cmp.Or(remedy, "see rolekey noded check on the node"))
 	}
@@ -89,8 +90,8 @@ func canPin(version string) bool {
 	return err == nil && (major > leastSSHMajor || (major == leastSSHMajor && minor >= leastSSHMinor))
 }
 
-// checkIdentity checks that the machine at n's address is the node that Ganeti's configuration says it
-// is, and that it has a unique Ed25519 host key with which to prove its identity.
+// checkIdentity checks that the machine at n's address really is node n of this Ganeti cluster. The
+// machine must also have a unique Ed25519 host key, so that it can prove its identity.
 func (s *survey) checkIdentity(n node) []Problem {
 	const newKey = "make one there with ssh-keygen -t ed25519 -N '' -f /etc/ssh/ssh_host_ed25519_key, and reload sshd"
 	l := problemList{node: n.Name}

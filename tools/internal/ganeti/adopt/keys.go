@@ -36,8 +36,8 @@ func (s *survey) describeSSH() string {
 }
 
 // turnSSHOn sets --ssh-reach=candidates, which lets the master candidates log in to all nodes with
-// Rolekey's keys. It first records the adoption as full, because the master rejects this setting during
-// a people-only adoption.
+// Rolekey's keys. The master rejects this setting while Rolekey manages only people's access to the
+// Ganeti cluster. So turnSSHOn first changes the stored mode to cluster.GanetiFull.
 func (r *run) turnSSHOn(ctx context.Context) error {
 	if err := r.checkCandidates(ctx); err != nil {
 		return err
@@ -52,8 +52,9 @@ func (s *survey) describeFlag() string {
 	return describeIf(s.cfg.ModifySSHSetup, "Set Ganeti's modify_ssh_setup to false; its job queue is drained for a moment")
 }
 
-// clearFlag sets Ganeti's modify_ssh_setup to false. It returns errNextPass so that the nodes are
-// inspected again, because Ganeti's jobs could authorize more keys until the flag was cleared.
+// clearFlag stops Ganeti from managing SSH keys, by setting Ganeti's modify_ssh_setup flag to false.
+// Ganeti's jobs may have authorized more keys since the nodes were last inspected. So on success,
+// clearFlag returns errNextPass, which makes Apply inspect the nodes again.
 func (r *run) clearFlag(ctx context.Context) error {
 	// Unlock first to avoid a deadlock: SetModifySSHSetup waits for Ganeti's running jobs, and
 	// Rolekey's hook in those jobs waits for this lock.

@@ -74,8 +74,9 @@ func (s *survey) joinNode(ctx context.Context, n node) error {
 	return err
 }
 
-// appendAddresses appends an --address option for each address at which Ganeti logs in to n. The
-// addresses must be given explicitly, because Ganeti's master also holds the cluster's IP address.
+// appendAddresses appends an --address option for each address at which Ganeti logs in to node n. The
+// addresses are given explicitly because Ganeti's master also holds the cluster's IP address, which
+// must not be taken for an address of that node.
 func appendAddresses(args []string, n ganeti.Node) []string {
 	args = append(args, "--address", n.Address.String())
 	if n.Secondary.IsValid() && n.Secondary != n.Address {
@@ -93,9 +94,12 @@ func (s *survey) listAddArgs(n ganeti.Node) []string {
 	return args
 }
 
-// chooseFirstMode returns the adoption mode that is first stored on the master. That is normally
-// people-only, even for a full adoption. If the nodes already log in to each other with Rolekey's keys,
-// it is the requested mode, so that a full adoption does not interrupt these logins.
+// chooseFirstMode returns the mode to store on the master when the adoption of a Ganeti cluster begins.
+// That is normally GanetiPeopleOnly, in which Rolekey gives the nodes no SSH access to each other. A
+// full adoption switches to GanetiFull in a later step.
+//
+// If the nodes already log in to each other with Rolekey's keys, the result is the mode that the user
+// requested. A full adoption then does not interrupt these logins.
 func (s *survey) chooseFirstMode() cluster.GanetiMode {
 	if s.hasCluster() && s.state.Info.Rolekey.SSHReach != cluster.ReachNone {
 		return s.want.Mode

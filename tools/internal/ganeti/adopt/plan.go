@@ -24,8 +24,8 @@ type Plan struct {
 	Steps       []string           `json:"steps"` // empty if there are problems, or if nothing is left to do
 }
 
-// NodePlan lists the lines in root's authorized key files on one node that Rolekey does not manage,
-// split into the lines that the adoption removes and the lines that it keeps.
+// NodePlan describes what the adoption does to root's authorized key files on one node: which lines are
+// removed, and which are kept. Lines that Rolekey manages are not listed.
 type NodePlan struct {
 	Name      cluster.Name     `json:"name"`
 	Candidate bool             `json:"candidate"`
@@ -134,8 +134,8 @@ func (s *survey) listNotes() []string {
 	}, func(note string) bool { return note == "" })
 }
 
-// listWarnings returns warnings about conditions that weaken the adoption's security or may make it
-// fail. found holds the nodes' own SSH keys that give access to other nodes.
+// listWarnings returns warnings about conditions that may make the adoption fail or be less secure. The
+// argument holds the SSH keys with which nodes can log in to each other independently of Rolekey.
 func (s *survey) listWarnings(found machinekeys.Result) []string {
 	warnings := append([]string{}, found.DescribeUnproved()...)
 	for _, k := range found.Keys {

@@ -18,8 +18,9 @@ func (s *survey) describeProof() string {
 }
 
 // listProvers returns the nodes that must be able to log in to all nodes: Ganeti's master candidates.
-// Once Rolekey has taken over the keys, it omits nodes that the administrator has demoted in Rolekey,
-// since they are meant to have no access.
+//
+// There is one exception once Rolekey manages root's SSH keys. A node that the administrator has
+// demoted in Rolekey is meant to have no access, and is left out.
 func (s *survey) listProvers() []node {
 	return s.selectNodes(func(n node) bool { return n.Candidate && !(s.hasTakenOver() && s.isHeld(n.Name)) })
 }
@@ -74,8 +75,9 @@ func (r *run) proveLogins(ctx context.Context) error {
 	return &RefusedError{Problems: failures, Cleanup: r.removePins(ctx)}
 }
 
-// attemptProof makes one attempt to pin the host keys and test the logins, and returns the failures. On
-// a retry it pins on all nodes again, because a node's map may have lacked a host key the first time.
+// attemptProof makes one attempt to pin the host keys and to test the SSH logins between nodes. It
+// returns the failures. A retry rewrites the pinned host keys on all nodes, because a node may not have
+// received all host keys before the previous attempt.
 func (s *survey) attemptProof(ctx context.Context, attempt int) []Problem {
 	unpinned := s.listUninstalled()
 	if attempt > 1 || len(s.listOutsiders()) > 0 {
@@ -87,8 +89,8 @@ func (s *survey) attemptProof(ctx context.Context, attempt int) []Problem {
 	return s.tryLogins(ctx, ganeti.RolekeyKeys, s.listProvers())
 }
 
-// tryLogins tests the SSH login from each node in from to every node, using the kind of keys selected
-// by with. It returns a problem for each failure.
+// tryLogins tests that each of the given nodes can log in to every Ganeti node with the given kind of
+// SSH keys. It returns a problem for each failure.
 func (s *survey) tryLogins(ctx context.Context, with ganeti.KeyOwner, from []node) []Problem {
 	remedy := map[ganeti.KeyOwner]string{
 		ganeti.RolekeyKeys: "see rolekey cluster verify --all-pairs, and rolekey noded check on both nodes",
@@ -109,10 +111,12 @@ func (s *survey) tryLogins(ctx context.Context, with ganeti.KeyOwner, from []nod
 	return slices.Concat(found...)
 }
 
-// removePins unpins the host keys after a failed login test, because a wrong pin may be the cause and
-// would also break Ganeti's own ssh. It does nothing if the test has succeeded before, since Ganeti's
-// keys may then be gone. This machine comes first, because its pins affect the ssh calls to the other
-// nodes.
+// removePins removes the pinned host keys from ssh's configuration after a failed login test. A wrongly
+// pinned key may have caused the failure, and would also break Ganeti's own logins. This machine is
+// handled first, because its ssh configuration is used to reach the other nodes.
+//
+// removePins does nothing if an earlier login test has succeeded, since the adoption may already have
+// removed Ganeti's keys.
 func (r *run) removePins(ctx context.Context) error {
 	if r.isProved() {
 		return nil

@@ -9,16 +9,21 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// beginsTakeover reports whether this run starts a full adoption, and no earlier run has changed a key
-// or Ganeti's modify_ssh_setup flag. In that case the flag still shows who manages root's keys, and any
-// takeover record (ganeti.Record) on a node is left over from an earlier attempt.
+// beginsTakeover reports whether this command is just starting to take over root's SSH keys (a full
+// adoption). The result is false if an earlier attempt may already have changed a key or Ganeti's
+// modify_ssh_setup flag.
+//
+// If the result is true, that flag still shows who manages root's keys. Any ganeti.Record on a node is
+// then a leftover from an earlier attempt.
 func (s *survey) beginsTakeover() bool {
 	return s.want.Mode == cluster.GanetiFull && !s.isFull() && !s.isProved()
 }
 
-// planRecord returns the takeover record that every node should store, which says who managed root's
-// keys before Rolekey. If Rolekey 0.3.0, which stored no records, has already taken over the keys, the
-// previous manager is unknown, and the result may be the zero Record.
+// planRecord returns the ganeti.Record that every node should store. The record states who managed
+// root's SSH keys before Rolekey.
+//
+// Rolekey 0.3.0 stored no such records. If that release has already taken over the keys, the previous
+// manager is unknown, and the result may be the zero Record.
 func (s *survey) planRecord() ganeti.Record {
 	stored := ganeti.FindRecord(s.cfg, s.indexFacts())
 	next := stored.MakeSuccessor(s.cfg, time.Now())
@@ -48,9 +53,11 @@ func (s *survey) describeNodeRecords() string {
 	return describeIf(len(s.listUnrecorded(record)) > 0, "Record on each node, for a release, %s", what)
 }
 
-// storeNodeRecords stores the takeover record (ganeti.Record) on each node that lacks its current
-// version. At the start of a new adoption, it first archives the authorized_keys lines that an earlier
-// adoption removed, so that "rolekey ganeti release" will not restore them.
+// storeNodeRecords stores the ganeti.Record, which states who managed root's SSH keys before Rolekey.
+// Nodes with an up-to-date copy are skipped.
+//
+// A node may still have saved authorized_keys lines from an earlier adoption. A new adoption first
+// archives these lines, so that "rolekey ganeti release" will not restore them.
 func (r *run) storeNodeRecords(ctx context.Context) error {
 	record := r.planRecord()
 	return visitNodes(r.listUnrecorded(record), func(n node) error {
@@ -63,9 +70,11 @@ func (r *run) storeNodeRecords(ctx context.Context) error {
 	})
 }
 
-// checkReleasable returns the problems that would keep "rolekey ganeti release" from handing key
-// management back to Ganeti. If the site's own tools manage the keys, it checks nothing, because
-// takeSurvey has tested the logins with those keys instead.
+// checkReleasable returns the problems that would keep "rolekey ganeti release" from handing the
+// management of SSH keys back to Ganeti.
+//
+// The check is skipped if the operators distribute root's keys with their own tools. In that case,
+// takeSurvey has tested the logins with the operators' keys instead.
 func (s *survey) checkReleasable() []Problem {
 	const renew = "/usr/sbin/gnt-cluster renew-crypto --new-ssh-keys"
 	if !s.beginsTakeover() || !s.cfg.ModifySSHSetup {

@@ -46,10 +46,13 @@ func (r *run) copyRolesOnce(ctx context.Context) (err error) {
 	return r.refreshState(ctx)
 }
 
-// describeConfirmation describes the step that confirms the adopted master candidates as recipients of
-// grants, or returns "" if the step is skipped. Promotions copied from Ganeti are normally unconfirmed,
-// but here the administrator has chosen to adopt these candidates. The step runs only while no grants
-// are defined, so that it gives the candidates nothing that the administrator has not seen.
+// describeConfirmation returns the description of the adoption step that approves Ganeti's master
+// candidates as recipients of grants. It returns "" if the step is skipped.
+//
+// A candidate whose role was copied from Ganeti normally needs the administrator's separate
+// confirmation. Here the decision to adopt the cluster serves as that confirmation. The step is skipped
+// if any grants are already defined, because the candidates would receive those grants without the
+// administrator's review.
 func (s *survey) describeConfirmation() string {
 	return describeIf(s.state.Grants.Text == "" && s.findNode(s.self).facts.Installed == "" && !s.hasTakenOver(), "Confirm these candidates for later grants")
 }

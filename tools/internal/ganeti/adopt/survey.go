@@ -32,9 +32,13 @@ type survey struct {
 	keys     ganeti.KeySet
 	state    State // state of the Rolekey cluster; zero if this machine is not in one
 	stateErr error
-	// failedLogins lists the SSH logins between nodes that fail without Rolekey's keys. They are tested
-	// with Ganeti's keys if a people-only adoption is about to disable Rolekey's keys, and with the
-	// site's keys if undoing a full adoption would depend on those.
+	// failedLogins lists the SSH logins between nodes that fail without Rolekey's keys. The logins are
+	// tested in two cases:
+	//
+	//   - An adoption with --people-only is about to disable Rolekey's keys, so Ganeti's keys
+	//     must work.
+	//   - Rolekey is about to take over from the operators' own key distribution. The operators'
+	//     keys must work, because undoing the adoption would depend on them.
 	failedLogins []Problem
 }
 
@@ -50,9 +54,9 @@ type node struct {
 	obstacles  []ganeti.Obstacle // faults that would hinder a full adoption
 }
 
-// takeSurvey inspects Ganeti's nodes and the Rolekey cluster without changing anything. Unless this
-// machine is Ganeti's master, and so has the current configuration, it fails before contacting any
-// node.
+// takeSurvey inspects Ganeti's nodes and the Rolekey cluster without changing anything. It must run on
+// Ganeti's master, the only node whose Ganeti configuration is sure to be current. On any other
+// machine, takeSurvey fails before contacting a node.
 func (a *Adopter) takeSurvey(ctx context.Context) (*survey, error) {
 	cfg, err := a.readConfig(ctx)
 	if err != nil {
@@ -122,8 +126,9 @@ func (s *survey) indexFacts() map[cluster.Name]ganeti.Facts {
 	return facts
 }
 
-// findMachineKeys finds root's own SSH keys on the nodes that give access to other nodes. The result is
-// empty for a people-only adoption, which makes no promise about SSH access between nodes.
+// findMachineKeys finds the SSH keys with which root on one node can log in to another node
+// independently of Rolekey. With --people-only the result is empty, because Rolekey then makes no
+// promise about SSH access between nodes.
 func (s *survey) findMachineKeys(ctx context.Context) machinekeys.Result {
 	if s.want.Mode != cluster.GanetiFull {
 		return machinekeys.Result{Keys: []machinekeys.Key{}}
@@ -172,20 +177,20 @@ func (s *survey) isSSHOn() bool {
 	return s.isFull() && s.state.Info.ModifySSHSetup && s.state.Info.Rolekey.SSHReach == cluster.ReachCandidates
 }
 
-// isProved reports whether the logins with Rolekey's keys and pinned host keys have already been tested
-// successfully. It infers this from a candidate having the hooks, which are installed only after that
-// test.
+// isProved reports whether the SSH logins between nodes have already been tested successfully with
+// Rolekey's keys and the pinned host keys. Rolekey installs its Ganeti hooks only after that test, so
+// isProved checks whether any master candidate has these hooks.
 func (s *survey) isProved() bool {
 	return slices.ContainsFunc(s.nodes, func(n node) bool { return n.Candidate && n.facts.Installed == cluster.GanetiFull })
 }
 
 // hasTakenOver reports whether the adoption has gone so far that Ganeti's SSH logins may depend on
-// Rolekey. Ganeti's modify_ssh_setup being false does not show this by itself, because it is also false
-// where the site's own tools manage the keys.
+// Rolekey. Checking that Ganeti's modify_ssh_setup flag is off would not be enough. The flag is also
+// off in clusters whose operators distribute the keys with their own tools.
 func (s *survey) hasTakenOver() bool { return s.isSSHOn() && s.isProved() && !s.cfg.ModifySSHSetup }
 
-// isHeld reports whether sync is barred from promoting the named node, for example because the
-// administrator has demoted or drained it in Rolekey.
+// isHeld reports whether "rolekey ganeti sync" is barred from promoting the named node. That is the
+// case, for example, if the administrator has demoted or drained the node in Rolekey.
 func (s *survey) isHeld(name cluster.Name) bool {
 	return slices.ContainsFunc(s.state.Record.Nodes, func(n wire.GanetiNode) bool { return n.Name == name && n.Held })
 }
