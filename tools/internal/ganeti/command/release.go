@@ -50,8 +50,9 @@ func (a *app) newReleaseCommand() *cobra.Command {
 	return cmd
 }
 
-// findPersonLogin returns SSH options that offer the user's own keys in addition to the machine's: the
-// keys in the user's SSH agent and, if given is true, the key in the file identity.
+// findPersonLogin returns SSH options that offer the user's personal keys in addition to this machine's
+// keys. The personal keys come from the user's SSH agent and from the key file named by --identity. The
+// arguments are the value of that flag, and whether the flag was set.
 func (a *app) findPersonLogin(identity string, given bool) (login host.SSHOptions, err error) {
 	login = host.SSHOptions{Layout: a.layout, Agent: os.Getenv("SSH_AUTH_SOCK")}
 	if !given {
@@ -93,8 +94,9 @@ func (a *app) runRelease(ctx context.Context, opts release.Options, login host.S
 	return cmp.Or(err, a.reportUnreleased(open, formatReleaseCommand(opts, login.Identity)))
 }
 
-// reportUnreleased prints what "rolekey ganeti release" could not finish, and tells the user to retry
-// with the command line in again. It returns an error with exit code 3, or nil if open is empty.
+// reportUnreleased prints the problems that kept "rolekey ganeti release" from finishing. It tells the
+// user to retry with the given command line, and returns an error with exit code 3. If the list of
+// problems is empty, it returns nil.
 func (a *app) reportUnreleased(open []release.Open, again string) error {
 	if len(open) == 0 {
 		return nil

@@ -139,9 +139,11 @@ func (a *app) printStatusFindings(r status.Report, self cluster.Name) {
 	printFindings(a.out, finding.Reader{Node: string(self)}, list)
 }
 
-// placeOnMaster returns a copy of list in which remedies with cluster-wide commands tell the user to
-// run them on master. Suggesting --on-master instead would require an SSH login to the master, which is
-// not possible from every node or in every adoption mode.
+// placeOnMaster returns a copy of the findings in which each suggested cluster-wide command is to be
+// run on the given master node.
+//
+// The alternative would be to suggest the option --on-master. But that option needs an SSH login to the
+// master, which only some nodes have, and which Rolekey does not provide after "adopt --people-only".
 func placeOnMaster(list finding.List, master cluster.Name) finding.List {
 	list = slices.Clone(list)
 	for i := range list {

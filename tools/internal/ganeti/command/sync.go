@@ -64,8 +64,8 @@ func (s *syncRun) runSync(ctx context.Context) (err error) {
 
 	switch {
 	case s.timer && s.node.ReadInstalled() == "":
-		// An adoption has enabled the timer before setting up this node, so there are no roles to copy
-		// yet.
+		// "rolekey ganeti adopt" has enabled the systemd timer that runs this command, but has not set
+		// up this node yet. So there are no roles to copy.
 		return s.reportOpen(cli.ExitPending)
 	case errors.Is(err, host.ErrNoGaneti) && (s.hook || s.timer): // Ganeti has removed this node
 		return s.reportOpen(cli.ExitPending)
@@ -198,9 +198,9 @@ func (s *syncRun) previewMove(p rolesync.Plan) {
 	s.printData("Would move Rolekey's master to a candidate that stays, and demote the former master.")
 }
 
-// explainFailure converts err, a failure to copy the roles, into the command's error. If Ganeti's
-// configuration had been read, or err is rolesync.ErrBusy, it warns that a demoted node may still have
-// access.
+// explainFailure builds the command's error after copying the node roles from Ganeti has failed with
+// err. The result warns that a demoted node may still have access. This warning is added only if
+// Ganeti's configuration was read before the failure, or if err is rolesync.ErrBusy.
 func (s *syncRun) explainFailure(ctx context.Context, cfg ganeti.Config, err error) error {
 	code := cluster.CodeOf(err)
 	if ctx.Err() != nil || code == cluster.CodeNoMap || (cfg.UUID == "" && !errors.Is(err, rolesync.ErrBusy)) {
@@ -232,10 +232,13 @@ func (s *syncRun) addIgnored(ctx context.Context, why string) {
 	}
 }
 
-// addOlder reports whether Ganeti's configuration is older than the one from which Rolekey last copied
-// the roles. If so, it adds to s.open which nodes keep their access as a result. It also stores these
-// findings on the master, for "cluster verify" and the list of remaining access, except in a dry run or
-// if this node may be a previous master of Ganeti.
+// addOlder reports whether Ganeti's configuration has gone back to an older version since Rolekey last
+// copied the node roles. Rolekey does not copy roles from such a configuration, so some nodes may keep
+// their access. addOlder adds findings about these nodes to s.open.
+//
+// The findings are also stored on Rolekey's master, for "cluster verify" and the list of remaining
+// access. That step is skipped in a dry run, and if another node may have replaced this node as
+// Ganeti's master.
 func (s *syncRun) addOlder(ctx context.Context) bool {
 	src, err := status.NewSource(s.node.Options, s.node.Observe)
 	if err != nil {
@@ -281,8 +284,9 @@ func (s *syncRun) reportOpen(code int) error {
 	return &exitError{code, "Rolekey: " + safetext.Line(strings.Join(s.open, " | "))}
 }
 
-// printNodes prints format once for each node. It prints nothing when running as a Ganeti hook, which
-// reports only unresolved problems.
+// printNodes prints one line for each node, inserting the node's name into the format string. When the
+// command runs as a Ganeti hook, nothing is printed, because the hook's output is reserved for
+// unresolved problems.
 func (s *syncRun) printNodes(format string, nodes []cluster.Name) {
 	for _, node := range nodes {
 		if !s.hook {

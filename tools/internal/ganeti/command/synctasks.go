@@ -28,8 +28,8 @@ func (s *syncRun) findTarget() rolesync.Target {
 }
 
 // listTargetTasks returns what the administrator still has to do for the node that Ganeti is adding,
-// modifying or removing. It queries only the local masterd, and returns nil without a confirmed answer.
-// "rolekey ganeti status" reports anything that is missed here.
+// modifying or removing. It queries only the local masterd. The result is nil if the query fails, or if
+// masterd's state may be outdated. "rolekey ganeti status" reports any task that is missed here.
 func (s *syncRun) listTargetTasks(ctx context.Context, cfg ganeti.Config) []string {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
