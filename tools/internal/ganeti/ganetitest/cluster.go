@@ -28,8 +28,9 @@ type Cluster struct {
 	// nil, every command succeeds.
 	Rolekey func(m *Machine, input []byte, args []string) ganeti.Result
 
-	// RolekeyAdmits reports whether node from can log in to node to with its Rolekey key. If it is nil,
-	// no such login works. It runs with the cluster's lock held.
+	// RolekeyAdmits reports whether the first node's Rolekey key gives access to the second node. If
+	// this field is nil, all logins with Rolekey's keys fail. The function runs with the cluster's lock
+	// held.
 	RolekeyAdmits func(from, to cluster.Name) bool
 
 	// RolekeyOffersKey reports whether a machine has Rolekey's ssh_config drop-in, which keeps ssh from
@@ -118,8 +119,8 @@ func (c *Cluster) ListMachines() map[cluster.Name]ganeti.Machine {
 	return all
 }
 
-// Change runs do with the cluster's lock held, so that do can safely modify the cluster while machine
-// calls are in progress.
+// Change calls the given function with the cluster's lock held. The function can thus safely modify the
+// cluster while other goroutines call the machines' methods.
 func (c *Cluster) Change(do func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

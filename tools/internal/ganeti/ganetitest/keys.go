@@ -65,7 +65,7 @@ func (m *Machine) authorizeLine(line string) {
 	}
 }
 
-// reaches reports whether Ganeti's ssh on m can log in to the machine to.
+// reaches reports whether Ganeti's ssh on m can log in to the given machine.
 func (m *Machine) reaches(to *Machine) bool {
 	offered := m.OffersOwnKey || m.c.RolekeyOffersKey == nil || !m.c.RolekeyOffersKey(m.Name)
 	return (m.Pinned || m.knowsHost(to)) && (m.isAdmittedByRolekey(to) || offered && m.opensWithOwnKey(to))
@@ -75,7 +75,7 @@ func (m *Machine) isAdmittedByRolekey(to *Machine) bool {
 	return m.c.RolekeyAdmits != nil && m.c.RolekeyAdmits(m.Name, to.Name)
 }
 
-// knowsHost reports whether Ganeti's known_hosts file on m contains a host key of the machine to.
+// knowsHost reports whether Ganeti's known_hosts file on m contains a host key of the given machine.
 func (m *Machine) knowsHost(to *Machine) bool {
 	return slices.ContainsFunc(m.KnownHosts, func(line string) bool {
 		_, key, _ := strings.Cut(line, " ")
@@ -83,8 +83,8 @@ func (m *Machine) knowsHost(to *Machine) bool {
 	})
 }
 
-// explainRefusal returns the error message that ssh would print for a login from m to the machine to
-// with the given kind of key. It returns "" if the login works.
+// explainRefusal simulates a login from m to the given machine, using the given kind of key. It returns
+// the error message that ssh would print, or "" if the login works.
 func (m *Machine) explainRefusal(with ganeti.KeyOwner, to *Machine) string {
 	switch {
 	case to == nil || to.Down:

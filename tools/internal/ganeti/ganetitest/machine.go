@@ -51,8 +51,9 @@ func newMachine(c *Cluster, name cluster.Name) *Machine {
 	}
 }
 
-// call records a call of method and runs do with the cluster's lock held. It skips do and returns an
-// error if ctx is done, the machine is down, or FailFrom makes the call fail without effect.
+// call records a call of the named method, and runs the given function with the cluster's lock held. If
+// ctx is done or the machine is down, the function is skipped and an error is returned. The same goes
+// for a failure injected with FailFrom, except that a late failure runs the function first.
 func (m *Machine) call(ctx context.Context, method string, do func() error) error {
 	c := m.c
 	c.mu.Lock()

@@ -27,8 +27,9 @@ func (c *Cluster) ShareKey(lines ...string) {
 	}
 }
 
-// MakeIdentity returns the signed Identity that node would report for the public key in line, with its
-// private key stored in file. The key must come from MakeKey.
+// MakeIdentity returns the signed Identity that the given node would report for one of its SSH keys.
+// The second argument is the public key, which must come from MakeKey. The third is the path to report
+// for the private key.
 func MakeIdentity(node cluster.Name, line, file string) ganeti.Identity {
 	found, _ := signers.Load(DescribeLine(line).Fingerprint)
 	signer := found.(ssh.Signer)
