@@ -75,8 +75,8 @@ func describeLines(owner sshkeys.Owner, file string, text []byte) (lines []ganet
 	return lines
 }
 
-// describeLine builds a KeyLine from the parts of an authorized_keys line. It resolves symbolic links
-// in file, so that a file is always reported under the same path.
+// describeLine builds a KeyLine from the parts of an authorized_keys line. Symbolic links in the file's
+// path are resolved, so that a file is always reported under the same path.
 func describeLine(key cluster.SSHKey, options []string, comment, file string) ganeti.KeyLine {
 	if target, err := filepath.EvalSymlinks(file); err == nil && file != "" {
 		file = target
@@ -111,8 +111,8 @@ func (l *Local) RetireKeys(ctx context.Context, fingerprints []string) error {
 }
 
 // splitLines splits the content of an authorized_keys file into the text to keep and the lines to
-// remove. A line is removed if its key is in fingerprints, unless the line is managed by the Rolekey
-// cluster that owner identifies.
+// remove. A line is removed if its key has one of the given fingerprints. The first argument identifies
+// a Rolekey cluster, and the lines that this cluster manages are always kept.
 func splitLines(owner sshkeys.Owner, text []byte, fingerprints []string) (kept []byte, retired [][]byte) {
 	chosen := map[int]bool{}
 	for _, k := range owner.ListForeignKeys(text, nil) {
@@ -136,8 +136,9 @@ func endLine(text []byte) []byte {
 	return append(slices.Clip(text), '\n')
 }
 
-// appendLines appends lines to text, the content of an authorized_keys file. It skips a key that text
-// already authorizes without options in a line that Rolekey does not manage.
+// appendLines appends the given lines to the content of an authorized_keys file. A line is skipped if
+// the file already has the same key without options. Lines that Rolekey manages are ignored in this
+// comparison.
 func appendLines(owner sshkeys.Owner, text []byte, lines []string) []byte {
 	var have []cluster.SSHKey
 	for _, k := range owner.ListForeignKeys(text, nil) {
@@ -165,9 +166,10 @@ func parsePlainKey(line string) (sshkeys.ForeignKey, bool) {
 	return keys[0], true
 }
 
-// editAuthorized edits the named key file in root's .ssh directory. It applies change repeatedly until
-// the content stays the same, so that an edit undone by a concurrent write from noded is made again. It
-// also waits while another process has the file open for writing.
+// editAuthorized edits the named key file in root's .ssh directory, using the given function to compute
+// the new content. A concurrent write by noded could undo the edit, so the edit is repeated until the
+// content stays the same. editAuthorized also waits while another process has the file open for
+// writing.
 func (l *Local) editAuthorized(ctx context.Context, name string, change func([]byte) ([]byte, error)) error {
 	account := sshkeys.Account{Name: findAccount(), UID: os.Geteuid(), GID: os.Getegid(), Home: l.layout.RootHome()}
 	file := sshkeys.File{Path: l.inRootSSH(name), Account: account}

@@ -88,9 +88,9 @@ type answer struct {
 	Accepted    map[string]bool       `json:"accepted,omitzero"`
 }
 
-// ServeCall reads one request sent by a Remote from in, executes it on m, and writes the reply to out.
-// An error from m is sent in the reply rather than returned. ServeCall's own errors do not quote the
-// request, which may contain a join token.
+// ServeCall is the server side of a Remote. It reads one request, executes the request on machine m,
+// and writes the reply. An error from m is sent in the reply rather than returned. ServeCall's own
+// errors do not quote the request, which may contain a join token.
 func ServeCall(ctx context.Context, m ganeti.Machine, in io.Reader, out io.Writer) error {
 	var q request
 	if err := json.NewDecoder(io.LimitReader(in, maxOutput)).Decode(&q); err != nil {

@@ -19,9 +19,9 @@ var rolekeyKeyFiles = []string{"id", "id.next", "id.other", agentKeyFile, "agent
 // SSH agent.
 const agentKeyFile = "agent.pub"
 
-// appendClusterName appends to text the ssh_config settings with which "ssh CLUSTERNAME" reaches
-// Ganeti's master. Any node may become the master, so the host key of any node is accepted. That is
-// equivalent to Ganeti's own setup, where all nodes share one host key.
+// appendClusterName extends the given ssh_config content, so that "ssh CLUSTERNAME" reaches Ganeti's
+// master. Any node may become the master, so the new settings accept the host key of any node. Ganeti's
+// own setup is no stricter, since all its nodes share one host key.
 func (l *Local) appendClusterName(text []byte, pins []pin) []byte {
 	master := pin{hosts: l.listClusterHosts()}
 	from := l.findPrimaryAddress()
@@ -70,9 +70,10 @@ func (l *Local) listClusterHosts() []string {
 	return hosts
 }
 
-// findPrimaryAddress returns this node's primary address, or the zero Addr if it is unknown. ssh must
-// bind to it because the other nodes accept this node's key from that address, whereas on Ganeti's
-// master the kernel would choose the cluster address as the source.
+// findPrimaryAddress returns this node's primary address, or the zero Addr if the address is unknown.
+//
+// ssh must use this address as its source, because the other nodes accept this node's key only from the
+// node's own addresses. On Ganeti's master, the kernel would otherwise choose the cluster's IP address.
 func (l *Local) findPrimaryAddress() netip.Addr {
 	self, _, _ := l.ReadNames()
 	if nodes, _ := l.readAddresses(); len(nodes[self]) > 0 {

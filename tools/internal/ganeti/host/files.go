@@ -50,8 +50,9 @@ func writeOwnFile(path string, data []byte, mode os.FileMode, check checkFunc) e
 	return replaceFile(path, data, atomicfile.Durable(mode), check)
 }
 
-// writeOthersFile atomically writes a file that belongs to Ganeti or the administrator, preserving its
-// owner and permissions. A new file gets mode and the owner of its directory.
+// writeOthersFile atomically writes a file that belongs to Ganeti or the administrator. An existing
+// file keeps its owner and permissions. A new file gets the given mode, and the same owner as the
+// directory.
 func writeOthersFile(path string, data []byte, mode os.FileMode, check checkFunc) error {
 	if hasContent(path, data) {
 		return nil

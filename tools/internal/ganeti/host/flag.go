@@ -77,8 +77,11 @@ func (l *Local) checkMaster() error {
 	return nil
 }
 
-// keepTimer runs do with the systemd timer for sync enabled, even if Install has not run yet. The timer
-// calls UndoDrain, which reopens Ganeti's job queue should do be killed while the queue is drained.
+// keepTimer calls the given function while the systemd timer for "rolekey ganeti sync" is enabled, even
+// if Install has not run yet.
+//
+// The timer is a safeguard for a function that drains Ganeti's job queue. If this process is killed
+// while the queue is drained, the next sync reopens the queue with UndoDrain.
 func (l *Local) keepTimer(ctx context.Context, do func() error) error {
 	if l.isRunning(ctx, timerUnit) {
 		return do()
@@ -116,9 +119,9 @@ func (l *Local) undoDrain(ctx context.Context, lock *os.File) error {
 	return l.runFlagScript(ctx, lock, "undo")
 }
 
-// runFlagScript runs flag.py with action, which is "true", "false" or "undo". The script inherits lock,
-// because it may outlive this process. Its standard error is discarded, because Ganeti logs parts of
-// its configuration there.
+// runFlagScript runs flag.py with the given action: "true", "false" or "undo". The script inherits the
+// open lock file, so that the lock stays held if the script outlives this process. The script's
+// standard error is discarded, because Ganeti's library logs parts of the cluster configuration there.
 func (l *Local) runFlagScript(ctx context.Context, lock *os.File, action string) error {
 	marker := l.inState(drainedFile)
 	cmd := newCommand(ctx, l.layout.In("/usr/bin/python3"), "-I", "-B", "-", l.layout.In(ganetiLibrary), marker, action)

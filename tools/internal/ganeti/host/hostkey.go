@@ -19,8 +19,8 @@ const handshakeTimeout = 20 * time.Second
 
 var errOtherHostKey = errors.New("it has another key of that type, or none")
 
-// checkHostKey returns nil if this machine's sshd presents the host key in line at the address and port
-// that Ganeti uses.
+// checkHostKey connects to this machine's sshd, at the address and port that Ganeti uses. It returns
+// nil if sshd presents the given public host key.
 func (l *Local) checkHostKey(ctx context.Context, line string) error {
 	want, _ := parsePlainKey(line)
 	algorithms := []string{want.Key.Type}

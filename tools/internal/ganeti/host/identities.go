@@ -17,8 +17,10 @@ import (
 )
 
 // listIdentityFiles returns the private key files that root's ssh would offer without Rolekey: the
-// IdentityFile entries in s, and ssh's default key files. The defaults are always included, because
-// Rolekey's ssh_config drop-in disables them only while the node is a master candidate.
+// IdentityFile entries in s, and ssh's default key files.
+//
+// The default files are included even if s omits them. Rolekey's ssh_config drop-in disables the
+// defaults on a master candidate, but ssh offers them again after a demotion.
 func (l *Local) listIdentityFiles(s sshSettings) (files []string) {
 	named := slices.Clone(s["identityfile"])
 	home := l.layout.RootHome()
@@ -40,9 +42,9 @@ func (l *Local) listIdentityFiles(s sshSettings) (files []string) {
 
 func (l *Local) isRolekeyKey(file string) bool { return strings.HasPrefix(file, l.layout.SSHDir()+"/") }
 
-// listIdentities returns the keys that root's ssh on this node offers apart from Rolekey's, with
-// signatures that prove possession where possible. unproved lists the key files with which signing
-// failed. No private key leaves the process.
+// listIdentities returns the public keys that root's ssh on this node offers, apart from Rolekey's
+// keys. Where possible, each key comes with a signature to prove that the node has the private key. The
+// second result lists the key files for which signing failed. No private key leaves the process.
 func (l *Local) listIdentities(ctx context.Context, self cluster.Name) (list []ganeti.Identity, unproved []string) {
 	if self == "" {
 		return nil, nil
@@ -65,10 +67,12 @@ func (l *Local) listIdentities(ctx context.Context, self cluster.Name) (list []g
 	return list, unproved
 }
 
-// readIdentity reads the private key in file and signs a proof that the node self has it. The public
-// key is read from the .pub file only if it cannot be derived from the private key file. If neither
-// yields a public key, the Identity is nil. An error means that the proof could not be made; the
-// Identity may still be non-nil.
+// readIdentity reads a private key file. It returns the public key, with a signature to prove that the
+// named node has the private key.
+//
+// The public key is derived from the private key file, with the .pub file as a fallback. If both fail,
+// the Identity is nil. An error means that no signature could be made; the Identity may still be
+// non-nil.
 func readIdentity(file string, self cluster.Name) (*ganeti.Identity, error) {
 	text, err := machinekey.ReadFile(file)
 	defer clear(text)

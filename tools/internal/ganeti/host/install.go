@@ -19,8 +19,11 @@ const (
 )
 
 // hookFiles lists the Ganeti hooks that run "rolekey ganeti sync" on Ganeti's master after each
-// configuration change and after a failover. Ganeti discards the result of config-update-post, so the
-// node-* hooks are installed as well: they run earlier, and Ganeti shows their warnings.
+// configuration change and after a failover.
+//
+// The hook config-update-post covers all configuration changes, but Ganeti discards that hook's result.
+// The node-* hooks are installed as well, because they run earlier and Ganeti shows their warnings to
+// the user.
 var hookFiles = []string{
 	"/etc/ganeti/hooks/config-update-post.d/50-rolekey",
 	"/etc/ganeti/hooks/node-modify-post.d/50-rolekey",
@@ -29,9 +32,9 @@ var hookFiles = []string{
 	addHook,
 }
 
-// addHook is the hook that Ganeti runs after adding a node. Adoptions by Rolekey 0.4.0 or earlier did
-// not install it. Its absence is not reported as a defect, because no revocation depends on it and each
-// node's sync timer installs it.
+// addHook is the hook that Ganeti runs after adding a node. The hook may be missing in clusters that
+// were adopted with Rolekey 0.4.0 or earlier. That is not reported as a defect: revocations work
+// without this hook, and the periodic "rolekey ganeti sync" on each node installs the missing file.
 const addHook = "/etc/ganeti/hooks/node-add-post.d/50-rolekey"
 
 // CompleteHooks installs the node-add hook, which older Rolekey releases did not install. It does

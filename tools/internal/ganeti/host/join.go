@@ -71,8 +71,8 @@ func readHostKeysSetting(path string) ([]string, error) {
 	return config.SSH.HostKeys, nil
 }
 
-// insertSetting adds the line setting to the [ssh] table of the TOML document text, creating the table
-// if necessary. All other lines are preserved.
+// insertSetting adds the given line to the [ssh] table of a TOML document, creating the table if
+// necessary. All other lines are preserved.
 func insertSetting(text []byte, setting string) []byte {
 	text = endLine(text)
 	lines := []byte("# Ganeti copies the other host keys to all nodes.\n" + setting + "\n")

@@ -36,9 +36,10 @@ func (l *Local) readHostKey() string {
 }
 
 // listOwnKeys returns the fingerprints of the keys that Ganeti generated for root on this machine: the
-// current keys, their backups, and any key left by an interrupted renewal. Ganeti also backs up keys
-// that existed before it was set up, which may be a person's. Therefore only keys with ssh-keygen's
-// default comment, root@HOST, are included.
+// current keys, their backups, and any key left by an interrupted renewal.
+//
+// A backup may also hold a key that predates Ganeti, and such a key may belong to a person. Therefore
+// only keys with ssh-keygen's default comment, root@HOST, are included.
 func (l *Local) listOwnKeys() (fingerprints []string) {
 	entries, _ := os.ReadDir(l.inRootSSH("")) // an unreadable directory is reported by listAuthorized
 	for _, e := range entries {
@@ -80,8 +81,9 @@ func (l *Local) EnsureKeys(ctx context.Context, keyType string, bits int) (keys 
 	return keys, err
 }
 
-// ensureHostKeys returns the machine's RSA host key, the type that Ganeti uses, and generates it if it
-// is missing. If sshd does not present that key, the result also includes the Ed25519 host key.
+// ensureHostKeys returns the machine's public RSA host key, since RSA is the type that Ganeti uses. A
+// missing key is generated first. If sshd does not present the RSA key, the result also includes the
+// Ed25519 host key.
 func (l *Local) ensureHostKeys(ctx context.Context) ([]string, error) {
 	missing := atomicfile.Missing(l.layout.In(rsaHostKey))
 	line, err := ensureKeyPair(ctx, l.layout.In(rsaHostKey), "rsa", rsaHostBits)

@@ -35,8 +35,8 @@ func (l *Local) Lock(ctx context.Context) (unlock func(), err error) {
 	return sync.OnceFunc(func() { releaseLock(file) }), nil
 }
 
-// changeFiles runs change while holding the lock that serializes this package's file changes across
-// processes.
+// changeFiles calls the given function while holding a lock. The lock serializes this package's file
+// changes across processes.
 func (l *Local) changeFiles(ctx context.Context, change func() error) error {
 	file, err := l.awaitLock(ctx, filesLock)
 	if err != nil {

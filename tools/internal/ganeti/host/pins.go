@@ -33,8 +33,9 @@ type pin struct {
 	keys  []string // base64-encoded host keys; if empty, the node is not pinned
 }
 
-// makePins returns a host key pin for each node in members, sorted by name. inGaneti holds each node's
-// addresses according to Ganeti, which the pin covers too.
+// makePins returns, for each given node, the host keys that ssh must accept from that node. The result
+// is sorted by node name. inGaneti holds the nodes' addresses according to Ganeti; a node's host keys
+// apply to these addresses, too.
 func makePins(members []candmap.RosterNode, inGaneti map[cluster.Name][]netip.Addr) (pins []pin) {
 	var hosts []sshkeys.Host
 	taken := map[netip.Addr]bool{}
@@ -113,9 +114,9 @@ func (l *Local) PinHostKeys(ctx context.Context) error {
 	return l.changeFiles(ctx, func() error { return l.writePins(ctx) })
 }
 
-// RefreshPins rewrites the pinned host keys from the current roster if this machine already has pins or
-// is set up for a full adoption. Otherwise it does nothing, so it cannot bring back pins that a
-// concurrent Uninstall removes.
+// RefreshPins updates the pinned host keys in ssh's configuration from the current roster. It acts only
+// if the file of pinned keys exists, or if Install has set up this machine for cluster.GanetiFull. This
+// condition keeps RefreshPins from recreating the file after a concurrent Uninstall.
 func (l *Local) RefreshPins(ctx context.Context) error {
 	return l.changeFiles(ctx, func() error {
 		if l.ReadInstalled() != cluster.GanetiFull && atomicfile.Missing(l.layout.In(pinsFile)) {
@@ -125,8 +126,9 @@ func (l *Local) RefreshPins(ctx context.Context) error {
 	})
 }
 
-// hasUnprovedPins reports whether an adoption has pinned the host keys on this machine but has not got
-// past the login test that shows that the pins work.
+// hasUnprovedPins reports whether the host keys that are pinned in this machine's ssh configuration are
+// still untested. "rolekey ganeti adopt" first pins the keys, and then tests them by logging in to the
+// nodes.
 func (l *Local) hasUnprovedPins() bool {
 	return l.ReadInstalled() != cluster.GanetiFull && atomicfile.Exists(l.layout.In(pinsFile)) && atomicfile.Exists(l.layout.In(offerFile))
 }
@@ -143,8 +145,9 @@ func (l *Local) writePins(ctx context.Context) error {
 	return nil
 }
 
-// checkPins verifies that ssh can parse the new ssh_config drop-in at path and applies the host key
-// pins in it. An error in that file would break ssh for every user of the machine.
+// checkPins tests a new ssh_config drop-in with pinned host keys. It verifies that ssh can parse the
+// file at path, and that the pinned keys take effect. An error in that file would break ssh for every
+// user of the machine.
 func checkPins(ctx context.Context, path string, pins []pin) error {
 	if err := checkPinSupport(readOpenSSHVersion(ctx)); err != nil {
 		return err

@@ -41,7 +41,7 @@ func (l *Local) PredictPins(ctx context.Context) (obstacles []ganeti.Obstacle, e
 		}
 	}
 
-	// Ignore the error, since Inspect already reports it if noded does not answer.
+	// Ignore the error. An unresponsive noded is already reported by Inspect.
 	reply, _ := l.runNodedCheck(ctx)
 	for _, f := range reply.Findings {
 		if f.Severity == rpc.CheckError {

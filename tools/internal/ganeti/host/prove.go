@@ -124,8 +124,9 @@ func (l *Local) selectRolekeyKeys(s sshSettings) ([]string, error) {
 	return append(args, s.listOptions("hostkeyalgorithms", "knownhostscommand")...), nil
 }
 
-// selectSiteKeys returns the ssh options that offer all of root's keys except Rolekey's. Like
-// selectGanetiKeys, it relies on no setting that "rolekey ganeti release" removes.
+// selectSiteKeys returns the ssh options that offer all of root's keys except Rolekey's. As with
+// selectGanetiKeys, the options still work after "rolekey ganeti release" has removed Rolekey's ssh
+// settings.
 func (l *Local) selectSiteKeys(s sshSettings) (args []string, err error) {
 	for _, file := range l.listIdentityFiles(s) {
 		args = append(args, "-oIdentityFile="+quotePath(file))

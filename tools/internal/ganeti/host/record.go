@@ -42,8 +42,11 @@ func (l *Local) StoreRecord(ctx context.Context, r ganeti.Record) error {
 	return l.changeFiles(ctx, func() error { return writeOwnFile(l.inState(recordFile), endLine(text), 0o600, nil) })
 }
 
-// ClearRecord implements ganeti.Machine. It deletes the record last, because after an interruption,
-// saved key lines without a record would be mistaken for an adoption by Rolekey 0.3.0.
+// ClearRecord implements ganeti.Machine. It first archives the saved authorized_keys lines, and then
+// deletes the file with the ganeti.Record.
+//
+// In the opposite order, an interruption would leave saved lines but no Record. The machine would then
+// seem to have been adopted by Rolekey 0.3.0, which stored no Record.
 func (l *Local) ClearRecord(ctx context.Context) error {
 	return l.changeFiles(ctx, func() error {
 		for _, name := range retiredFiles {
@@ -88,7 +91,8 @@ func (l *Local) saveLines(name string, lines []byte) error {
 	return writeOwnFile(l.inState(name), appendMissingLines(text, lines), 0o600, nil)
 }
 
-// appendMissingLines appends to text each line of lines that text does not already contain.
+// appendMissingLines appends the lines of the second argument to the first, skipping lines that are
+// already present.
 func appendMissingLines(text, lines []byte) []byte {
 	have := map[string]bool{}
 	for line := range bytes.Lines(endLine(text)) {

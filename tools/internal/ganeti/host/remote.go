@@ -38,8 +38,8 @@ func NewRemote(name cluster.Name, node ganeti.Node, opts SSHOptions) *Remote {
 	return &Remote{name, node, opts}
 }
 
-// Connect returns a Machine for every node in cfg: local for the node named self, and a Remote for each
-// other node.
+// Connect returns a Machine for every node in cfg. The second and third arguments are this node's
+// Machine and name. Each other node gets a new Remote.
 func Connect(cfg ganeti.Config, local ganeti.Machine, self cluster.Name, opts SSHOptions) map[cluster.Name]ganeti.Machine {
 	machines := map[cluster.Name]ganeti.Machine{}
 	for _, n := range cfg.Nodes {
@@ -63,8 +63,9 @@ func (r *Remote) call(ctx context.Context, q request) (answer, error) {
 
 	result, err := r.runSSH(ctx, r.opts, input)
 	if r.opts.Agent != "" && isLoginRefused(result) {
-		// Retry without the user's SSH agent. It takes the place of Rolekey's agent, and its keys can
-		// use up the authentication attempts that sshd allows.
+		// Retry without the user's SSH agent, which can cause a refusal in two ways. ssh uses that
+		// agent instead of Rolekey's agent. And the user's keys can use up the authentication attempts
+		// that sshd allows.
 		result, err = r.runSSH(ctx, SSHOptions{Layout: r.opts.Layout, Identity: r.opts.Identity}, input)
 	}
 	if err != nil {
@@ -74,9 +75,11 @@ func (r *Remote) call(ctx context.Context, q request) (answer, error) {
 	return decodeAnswer(r.node.Name, result)
 }
 
-// runSSH runs remoteCommand on the node with input on standard input. If ssh rejects the host key while
-// the pinned host keys are still untested, it retries without them. Otherwise a wrong pin left by an
-// interrupted adoption would block the "rolekey ganeti release" that should remove it.
+// runSSH runs remoteCommand on the node, and passes the given data on standard input.
+//
+// An interrupted adoption may have pinned a wrong host key in ssh's configuration. That would also
+// block "rolekey ganeti release", the command that removes the pinned keys. So if ssh rejects the
+// node's host key while the pinned keys are still untested, runSSH retries without pinning.
 func (r *Remote) runSSH(ctx context.Context, opts SSHOptions, input []byte) (ganeti.Result, error) {
 	args := slices.Concat([]string{explainOption}, ListSSHArgs(r.cluster, r.node, opts), []string{remoteCommand})
 	result, err := captureOutput(ctx, newCommand(ctx, "ssh", args...), input)

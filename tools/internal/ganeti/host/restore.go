@@ -24,8 +24,8 @@ func (l *Local) RestoreKeys(ctx context.Context, r ganeti.Restoration) error {
 	return l.changeFiles(ctx, func() error {
 		return runSteps(
 			func() error { return l.writeOffer(ctx) },
-			// Write ganeti_pub_keys before authorizing the keys, because a later run uses this file to
-			// recognize them as Ganeti's.
+			// Write ganeti_pub_keys before authorizing the keys. If this command is interrupted, the
+			// next attempt needs that file to recognize the authorized keys as Ganeti's.
 			func() error { return writeOthersFile(l.inGaneti(listedFile), renderListed(r.Listed), 0o600, nil) },
 			func() error { return l.authorizeLines(ctx, r.Authorize) },
 			func() error { return l.extendKnownHosts(r) },

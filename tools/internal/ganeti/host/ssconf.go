@@ -35,9 +35,9 @@ func (l *Local) ReadNames() (self, master cluster.Name, err error) {
 	return self, master, err
 }
 
-// findSelf determines which of nodes is this machine. It looks for a unique match by full host name,
-// then by primary address, and then by short name. Unlike Ganeti, it does not use the DNS resolver,
-// which can stall.
+// findSelf determines which of the given nodes is this machine. It looks for a unique match by full
+// host name, then by primary address, and then by short name. Unlike Ganeti, findSelf makes no DNS
+// lookup, because a lookup can stall.
 func findSelf(hostname string, nodes map[cluster.Name][]netip.Addr, isOwn func(netip.Addr) bool) (cluster.Name, error) {
 	for _, matches := range []func(cluster.Name) bool{
 		func(n cluster.Name) bool { return string(n) == hostname },

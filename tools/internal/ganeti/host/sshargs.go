@@ -74,9 +74,11 @@ func (l *Local) listGanetiOptions(name cluster.Name, node ganeti.Node) []string 
 	return append(args, "-4")
 }
 
-// listPinOptions returns ssh options that verify node against its host key in the roster, or nil unless
-// a full adoption is installed. With them, a node that lacks Ganeti's shared host key can be reached
-// even if the file of pinned host keys is missing or outdated.
+// listPinOptions returns ssh options that accept the given node's own host key, as listed in the
+// roster. The options work even if the ssh_config file with the pinned host keys is missing or
+// outdated. That matters for a node that lacks Ganeti's shared host key.
+//
+// The result is nil unless Rolekey has taken over root's SSH keys on this machine (cluster.GanetiFull).
 func (l *Local) listPinOptions(node cluster.Name) []string {
 	if l.ReadInstalled() != cluster.GanetiFull {
 		return nil
