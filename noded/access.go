@@ -29,8 +29,9 @@ const (
 	// hang.
 	minSearchTime = time.Second
 	// headStart is the longest time that one check of an access report runs before the next one starts.
-	// The order helps: the session check uses the sshd configuration that the key file check has just
-	// refreshed, and does not see the test connections that the key search opens afterwards.
+	// The checks start in this order: key files, sessions, search for revoked keys. The key file check
+	// refreshes the cached sshd configuration, which the session check then uses. The search comes
+	// last, so that its test connections do not appear among the sessions.
 	headStart = 400 * time.Millisecond
 )
 
@@ -43,8 +44,8 @@ type accessChecks struct {
 	found    atomic.Pointer[rpc.KeySearch] // result of the last completed search
 }
 
-// enforced describes what the node was enforcing when a check began: the version of its map, and
-// whether authorized_keys had been written for that map.
+// enforced is a snapshot of the node's state at the start of an access check. It holds the version of
+// the node's map, and whether authorized_keys had been written for that map.
 type enforced struct {
 	version   cluster.Version
 	isWritten bool
@@ -56,8 +57,8 @@ func (m *member) serveAccess(ctx context.Context, q *rpc.Request) (any, error) {
 }
 
 // reportAccess collects the evidence of who can still act as root on this node: root's key files, the
-// open sessions, the people blocked by "noded deny", and a search for revoked keys in other places. q
-// specifies which cached results that search must refresh; see package keysearch.
+// open sessions, the people blocked by "noded deny", and a search for revoked keys in other places. The
+// query q specifies which cached search results to refresh; see package keysearch.
 //
 // The report contains only facts, which the master, "noded deny" and "noded check" each evaluate. A
 // failed check must appear in the report, so that it is not mistaken for a check that found nothing.
@@ -78,8 +79,8 @@ func (m *member) reportAccess(ctx context.Context, q accessquery.Query) rpc.Acce
 
 	search := c.search.Begin(ctx, basis, q.Again || len(q.Keys) > 0, func(ctx context.Context) rpc.KeySearch {
 		hasOtherSource := true
-		// Wait for the check of root's key files, because it discovers any additional sshd instances,
-		// whose key files the search must read.
+		// Wait for the check of root's key files. That check may discover additional sshd instances,
+		// and the search must read the key files of those instances too.
 		_ = wake.Pause(ctx, time.Until(deadline)-minSearchTime, rootKeys.Done())
 		if rootKeys.HasEnded() {
 			root, err := rootKeys.Await(deadline)
@@ -153,9 +154,11 @@ func (m *member) searchKeys(ctx context.Context, q accessquery.Query, hasOtherSo
 	return out
 }
 
-// serveRootKeys reports the keys that give access to root's account independently of the map. If this
-// node is in a scope (a set of nodes to which a person's access is limited), it also reports which
-// private keys root has, because that person could use them to reach nodes outside the scope.
+// serveRootKeys reports the keys that give access to root's account independently of the map.
+//
+// A person's access can be limited to a set of nodes, called a scope. If this node belongs to a scope,
+// the reply also lists which private keys root has. The person could use those keys to reach nodes
+// outside the scope.
 func (m *member) serveRootKeys(ctx context.Context, _ *rpc.Request) (any, error) {
 	out := m.listRootKeys(ctx)
 	m.accounts.AddSources(&out)

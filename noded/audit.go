@@ -21,8 +21,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-// nodeName returns this machine's name for the audit log: the node name, or the host name if no cluster
-// member is running.
+// nodeName returns this machine's name for the audit log. That is the node name while the machine runs
+// as a node of a cluster, and the host name otherwise.
 func (d *Daemon) nodeName() string {
 	if m := d.runningMember(); m != nil {
 		return string(m.name())
@@ -42,7 +42,7 @@ func (d *Daemon) heldVersion() cluster.Version {
 }
 
 // audited wraps h, the handler of a local administrator's request, so that each request and its outcome
-// are written to the audit log as the action act.
+// are written to the audit log. The argument act is the action to log.
 func audited[T any](d *Daemon, act audit.Act, h func(context.Context, *T) (any, error)) func(context.Context, *T) (any, error) {
 	return func(ctx context.Context, req *T) (any, error) {
 		reply, err := h(ctx, req)
@@ -113,8 +113,8 @@ func (m *member) auditStale(stale bool) {
 	m.audit.Write(audit.Event{Act: act})
 }
 
-// auditView writes audit events for the differences between old and next: a new map, the resulting
-// changes of access, and changed host keys or SSH ports in the roster.
+// auditView writes audit events for the differences between two views (a view is a map with its
+// roster). It logs a new map, the resulting changes of access, and changed host keys or SSH ports.
 func (m *member) auditView(ctx context.Context, old, next *candmap.View) {
 	if next.Map != old.Map {
 		e := audit.Event{Act: audit.MapAccepted, Caller: audit.CallerOf(ctx), Version: next.At(), After: mapValues(next)}
@@ -197,9 +197,9 @@ func (m *member) auditKeys(ctx context.Context, act audit.Act, files []string, e
 	m.audit.Write(e.Of(err))
 }
 
-// loggedAccess tracks who can log in to this node, as last written to the audit log. The log gets a
-// complete list at each start and each log rotation, and only the changes in between. So its readers
-// need neither deleted log files nor lines that were lost in an earlier crash.
+// loggedAccess tracks who can log in to this node, as last written to the audit log. noded logs the
+// complete list at startup and after each log rotation. In between, it logs only the changes. So the
+// list can be reconstructed even if older log files were deleted, or an earlier crash lost some lines.
 type loggedAccess struct {
 	mu            sync.Mutex
 	people, nodes map[string]audit.Values // logged values, keyed by person or node name
@@ -207,8 +207,8 @@ type loggedAccess struct {
 }
 
 // auditAllAccess writes to the audit log the complete list of people and nodes that can log in to this
-// node. If isFirstMap is set, the node has just entered its cluster, and people are logged as added
-// rather than merely listed.
+// node. isFirstMap means that the node has just entered its cluster. In that case, each person is
+// logged as newly added.
 func (m *member) auditAllAccess(isFirstMap bool) {
 	m.logged.mu.Lock()
 	defer m.logged.mu.Unlock()

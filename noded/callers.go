@@ -73,7 +73,7 @@ func (c *callers) listRecent(within time.Duration) (list []rpc.Instance) {
 }
 
 // findReached returns the local address at which another candidate last called this node. ok reports
-// whether that call is more recent than within.
+// whether the time since that call is less than the given duration.
 func (c *callers) findReached(within time.Duration) (local netip.Addr, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -83,16 +83,17 @@ func (c *callers) findReached(within time.Duration) (local netip.Addr, ok bool) 
 	return local, time.Since(c.last) < within
 }
 
-// awaitReached waits for a call from another candidate, unless the last one is more recent than within.
-// It returns false if ctx ends or an hour passes without a call.
+// awaitReached waits up to an hour for a call from another candidate. It returns at once if the time
+// since the last such call is less than the given duration. The result is false only if ctx ends during
+// the wait.
 func (c *callers) awaitReached(ctx context.Context, within time.Duration) bool {
 	called := c.reached.Wait()
 	_, ok := c.findReached(within)
 	return ok || wake.Pause(ctx, time.Hour, called) == nil
 }
 
-// instance identifies one run of the noded process. Two machines with the same node identity can be
-// told apart by it.
+// instance identifies one noded process. It distinguishes two machines that have the same node
+// identity.
 type instance struct {
 	id    cluster.UUID
 	began time.Time

@@ -25,8 +25,8 @@ import (
 const checkTime = time.Minute
 
 // detachCheck returns a context that ignores the cancellation of ctx and times out after checkTime. A
-// client that disconnects must not interrupt a query of sshd's configuration, because the rest of noded
-// uses the result too.
+// check of the machine may query sshd's configuration, and the rest of noded uses the result too. So
+// the query must continue even if the client disconnects.
 func detachCheck(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.WithoutCancel(ctx), checkTime)
 }
@@ -103,9 +103,9 @@ func (d *Daemon) addFailedStart(reply *rpc.CheckReply, id *identity.Identity, id
 	}
 }
 
-// adviseRejoin returns the remedies for a node that cannot load its files. leave is the suggested shell
-// command for taking the machine out of the cluster. It must not be one that destroys a candidate's
-// copy of the cluster state.
+// adviseRejoin returns the remedies for a node that cannot load its files. The argument leave is the
+// shell command to suggest for taking the machine out of the cluster. That command must preserve a
+// candidate's copy of the cluster state.
 func adviseRejoin(leave string, name cluster.Name) []finding.Remedy {
 	return []finding.Remedy{
 		finding.RunOnNode("", "systemctl restart rolekey-noded").WithCondition("if you have corrected the cause, or put the file back"),
@@ -167,8 +167,8 @@ func (m *machine) checkEntry(ctx context.Context) error {
 	return machinecheck.RefuseEntry(ctx, m.describeMachine())
 }
 
-// checkForVerify runs the machine checks for "gnt-cluster verify" and returns their findings. It omits
-// the checks whose results verify gets in another way.
+// checkForVerify runs the machine checks for "gnt-cluster verify" and returns their findings. It skips
+// a check if that command gets the same information in another way.
 func (m *member) checkForVerify(ctx context.Context) []rpc.CheckFinding {
 	if m.cfg.simulated {
 		return nil

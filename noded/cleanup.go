@@ -12,8 +12,9 @@ import (
 	"rolekey/sshkeys"
 )
 
-// serveDisableLines comments out the authorized_keys lines that Rolekey did not write and that contain
-// a person's revoked key. It then closes the SSH connections made with those keys.
+// serveDisableLines comments out authorized_keys lines that contain a person's revoked key. It applies
+// only to lines that were added outside Rolekey. It then closes the SSH connections made with the keys
+// in those lines.
 func (m *member) serveDisableLines(ctx context.Context, q *rpc.Request) (any, error) {
 	var req rpc.DisableLinesRequest
 	if err := q.Decode(&req); err != nil {
@@ -32,9 +33,10 @@ func (m *member) serveDisableLines(ctx context.Context, q *rpc.Request) (any, er
 	return reply, err
 }
 
-// endConnectionsOfLines closes the SSH connections that use the keys of the given disabled
-// authorized_keys lines. Those lines could still admit a person after the person's removal. A key is
-// exempt if one of its lines was skipped rather than disabled, because sshd still accepts that key.
+// endConnectionsOfLines closes the SSH connections that use the keys in the given authorized_keys
+// lines. The lines have just been disabled; until then, a removed person could still log in through
+// them. If a line is marked as Skipped, sshd still accepts its key, so connections with that key stay
+// open.
 func (m *member) endConnectionsOfLines(ctx context.Context, lines []rpc.DisabledLine) (problems []string) {
 	var refused sshkeys.Person
 	for _, l := range lines {
@@ -54,8 +56,8 @@ func (m *member) endConnectionsOfLines(ctx context.Context, lines []rpc.Disabled
 }
 
 // serveKillLeftovers kills the processes left running by SSH sessions of revoked keys. It skips keys
-// that the map still authorizes on this node. A dry run includes those keys, because it may be
-// previewing a removal that has not happened yet.
+// that the map still authorizes on this node. A dry run does not skip any key, so that it can preview a
+// future revocation.
 func (m *member) serveKillLeftovers(ctx context.Context, q *rpc.Request) (any, error) {
 	var req rpc.KillLeftoversRequest
 	if err := q.Decode(&req); err != nil {

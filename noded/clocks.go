@@ -24,9 +24,11 @@ const (
 
 const checkClock rpc.CheckName = "clock"
 
-// compareClocks queries other nodes for their time and returns findings about clock skew, which are
-// only displayed. It needs neither a master nor a fresh map. The permitted skew depends on the
-// cluster's feature level, which noded does not know, so it assumes the larger value.
+// compareClocks queries other nodes for their time and returns findings about clock skew. The findings
+// are only for display. The comparison needs neither a master nor a fresh map.
+//
+// The permitted skew depends on the cluster's feature level. noded does not know that level, so it
+// assumes the most tolerant one.
 func (m *member) compareClocks(ctx context.Context) finding.List {
 	v := m.view()
 	if v.Map == nil || v.Roster == nil {
@@ -87,7 +89,8 @@ func (m *member) readClocks(ctx context.Context, peers []candmap.RosterNode) []c
 	return readings
 }
 
-// isClockConfirmed reports whether a recent beacon of another node agrees with this node's clock.
+// isClockConfirmed reports whether this node's clock agrees with the timestamp in a recent beacon from
+// another node.
 func (m *member) isClockConfirmed() bool {
 	lease := m.keeper.Lease()
 	now := m.cfg.clocks()()

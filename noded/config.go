@@ -60,7 +60,7 @@ type Config struct {
 	Program     string                               // program for sshd's AuthorizedKeysCommand; defaults to this executable
 	ReloadSSHD  func(ctx context.Context, pidFile string) error
 	ReloadUnit  func(ctx context.Context, unit string) error // reloads a systemd unit; if nil, Units does it
-	// Units controls systemd. If it is nil, this machine's systemd is used, unless ReloadUnit is set.
+	// Units controls systemd. If both Units and ReloadUnit are nil, this machine's systemd is used.
 	Units unitctl.Manager
 	// ShowsHostKeys returns nil if the sshd at the given address presents the given host keys.
 	ShowsHostKeys func(ctx context.Context, at netip.AddrPort, keys []cluster.SSHKey) error
@@ -221,8 +221,8 @@ func (c *Config) setDefaultDependencies() {
 		c.Program, _ = os.Executable() // empty on error; an empty path is not given to sshd
 	}
 	if c.ReloadSSHD == nil {
-		// With a non-empty root directory, several nodes share this machine, and the sshd processes of
-		// the other nodes must not be reloaded.
+		// If Paths.Root is set, several nodes share this machine. The sshd processes of the other nodes
+		// must then be left alone.
 		own := c.Paths.Root == ""
 		c.ReloadSSHD = func(_ context.Context, pidFile string) error { return sshcommand.Reload(pidFile, own) }
 	}

@@ -82,8 +82,8 @@ func (m *member) denyPerson(ctx context.Context, r *rpc.DenyRequest) (rpc.DenyRe
 // diskTimeout is how long "noded deny" waits for its disk writes before it reports them as stalled.
 const diskTimeout = 10 * time.Second
 
-// stalledEffect is the part of an error message that explains what happens until noded manages to
-// rewrite authorized_keys.
+// stalledEffect is added to error messages when noded has been unable to rewrite authorized_keys. It
+// explains what happens until the write succeeds.
 const stalledEffect = "Until then sshd accepts the key, and noded ends each session that it recognizes"
 
 // storeDenials enforces the list of denied people and saves it to disk. It returns a finding for each
@@ -121,8 +121,9 @@ func (m *member) undoDenial(ctx context.Context, name string) (rpc.DenyReply, er
 	return m.describeDenials(true, append(problems, describeErrors("not-restored", m.findUnrestored(ctx, denial)...)...)), nil
 }
 
-// findUnrestored checks that a person's keys are back after the denial d was lifted. It returns a
-// message for each key of d that the map allows on this node but that is missing from root's key files.
+// findUnrestored checks that a person's SSH keys are back in root's key files after d, a block by
+// "noded deny", was lifted. It checks only the keys that the map allows on this node, and returns a
+// message for each missing key.
 func (m *member) findUnrestored(ctx context.Context, d rpc.Denial) (problems []string) {
 	v := m.view()
 	if v.Map == nil {
@@ -168,9 +169,9 @@ func (m *member) describeDenials(changed bool, problems finding.List) rpc.DenyRe
 	return rpc.DenyReply{Denied: append([]rpc.Denial{}, m.denied.List()...), Changed: changed, Problems: formatProblems(problems), Findings: problems}
 }
 
-// findKeysToDeny returns the SSH keys that the map lists for the named person. It does so even if this
-// node is outside the person's scope, because the scope may grow. For a person who is already denied
-// and has since been removed from the map, it returns nil, nil.
+// findKeysToDeny returns the SSH keys that the map lists for the named person. It returns them even if
+// the person has access only to other nodes, because that access may later be extended to this node. If
+// the person is already blocked here and is absent from the map, it returns nil, nil.
 func (m *member) findKeysToDeny(v *candmap.View, name string) ([]cluster.SSHKey, error) {
 	if v.Map == nil {
 		return nil, cluster.Errorf(cluster.CodeNoMap, "this node holds no candidate map")
@@ -198,8 +199,9 @@ func (m *member) findKeysToDeny(v *candmap.View, name string) ([]cluster.SSHKey,
 	return nil, err
 }
 
-// checkOtherPeople returns an error if denying keys could leave no person able to log in to this node.
-// It checks each authorized keys file separately, because the running sshd may read only one of them.
+// checkOtherPeople returns an error if blocking the given keys could lock the last person out of this
+// node. It checks each authorized keys file separately, because the running sshd may read only one of
+// the files.
 func (m *member) checkOtherPeople(ctx context.Context, v *candmap.View, name string, keys []cluster.SSHKey) error {
 	isOther := func(k cluster.SSHKey) bool { return !slices.ContainsFunc(keys, k.Equal) }
 	isLast := func(working []cluster.SSHKey) bool { return len(working) > 0 && !slices.ContainsFunc(working, isOther) }

@@ -14,12 +14,12 @@ import (
 
 // Revoke implements candmap.Effects. It is the first of the two steps by which a new view (map and
 // roster) takes effect on this machine; Apply is the second. When Revoke is called, the RPC server is
-// already authorizing new calls against next.
+// already authorizing calls against the new view.
 //
-// Revoke closes the incoming and outgoing connections of every peer whose tier (privilege level) has
-// changed, and waits for that peer's running calls. It also records what old allowed and next does not:
-// SSH keys, their sessions, and this node's own role. That comparison belongs here because Revoke sees
-// every change of the view, whereas Apply gets only the newest view.
+// Revoke closes the incoming and outgoing connections of every peer whose privilege level has changed,
+// and waits for that peer's running calls. It also compares the two views and records what has been
+// revoked: SSH keys, their sessions, and this node's own role. That comparison belongs here because
+// Revoke sees every change of the view, whereas Apply gets only the newest view.
 func (m *member) Revoke(ctx context.Context, old, next *candmap.View) {
 	defer m.auditView(ctx, old, next) // log last, so that logging cannot delay a revocation
 
@@ -44,9 +44,9 @@ func (m *member) Revoke(ctx context.Context, old, next *candmap.View) {
 // been rewritten yet.
 const earlySweep = 100 * time.Millisecond
 
-// markRevokedLogins schedules the termination of the SSH sessions of nodes and people that may log in
-// here under the map old but not under next. A person blocked by "noded deny" is treated as absent from
-// next.
+// markRevokedLogins compares two maps to find the nodes and people that have lost SSH access to this
+// node, and schedules the termination of their sessions. A person blocked by "noded deny" is treated as
+// absent from the newer map.
 func (m *member) markRevokedLogins(old, next *candmap.Map) {
 	now := m.cfg.now()
 	isRevoked := m.logins.Revoke(sshd.Authorized(old), sshd.Authorized(next))
@@ -61,16 +61,16 @@ func (m *member) markRevokedLogins(old, next *candmap.Map) {
 // acknowledges a map. Three parts run concurrently, so that a slow one does not delay the others:
 //
 //   - It writes authorized_keys, and then ends the sessions of revoked keys.
-//   - It passes the view to masterd, if masterd may be acting as a candidate.
+//   - It passes the view (map and roster) to masterd, if masterd may be acting as a candidate.
 //   - It deletes the files granted to services, if the node was removed, re-added or set offline.
 //     Otherwise those files are updated in the background.
 //
-// Then it updates ssh's client files, because whoever requested the change may want to log in next.
-// They come last, so that syncing known_hosts cannot delay a revocation.
+// Then Apply updates ssh's client files, because whoever requested the change may want to log in next.
+// These files come last, so that syncing known_hosts cannot delay a revocation.
 //
-// A part that fails does not stop the others. After an error the view stays in force, the
-// acknowledgement reports it as not enforced, and the candmap.Keeper calls Apply again. So every part
-// must be idempotent.
+// A part that fails does not stop the others. After an error the node keeps using the new view, but its
+// acknowledgement says that enforcement is incomplete. The candmap.Keeper then calls Apply again, so
+// every part must be idempotent.
 func (m *member) Apply(ctx context.Context, next *candmap.View) error {
 	m.evicted.Follow(next)
 	// Update the trusted CA certificates first, because they are sent to masterd along with the view.
@@ -97,7 +97,8 @@ func (m *member) Apply(ctx context.Context, next *candmap.View) error {
 
 	wg.Wait()
 	m.overruled.SaveProof()
-	if m.ssh.FindClientDelay(next) == 0 { // if there is a delay, package upkeep writes the files after it
+	// If the update of ssh's client files can be postponed, leave it to package upkeep.
+	if m.ssh.FindClientDelay(next) == 0 {
 		m.deriveClientFiles(ctx, next)
 	}
 
@@ -120,9 +121,9 @@ func (m *member) deriveClientFiles(ctx context.Context, v *candmap.View) {
 	}
 }
 
-// isDeparting reports whether v shows this node as removed, re-added with another incarnation, or
-// offline. Such a node must delete the files granted to its services before it acknowledges the map,
-// because the master relies on the acknowledgement and does not check those files separately.
+// isDeparting reports whether v shows that this node was removed, re-added or set offline. Such a node
+// must delete the files granted to its services before it acknowledges the map. The master relies on
+// the acknowledgement, and does not check those files separately.
 func (m *member) isDeparting(v *candmap.View) bool {
 	if !v.Complete() {
 		return false

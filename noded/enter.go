@@ -41,8 +41,8 @@ func (d *Daemon) newInstaller() *entry.Installer {
 	})
 }
 
-// withMembershipLock wraps h so that it runs while holding Daemon.turn, the lock for changing this machine's
-// cluster membership. While h runs, "noded status" can show phase as the machine's state.
+// withMembershipLock wraps the handler h so that it holds the lock for changing this machine's cluster
+// membership (Daemon.turn). The argument phase is the state that "noded status" can show while h runs.
 func withMembershipLock[T, R any](d *Daemon, phase string, h func(context.Context, *T) (R, error)) func(context.Context, *T) (any, error) {
 	return func(ctx context.Context, req *T) (any, error) {
 		end, err := d.begin(phase)
@@ -54,8 +54,8 @@ func withMembershipLock[T, R any](d *Daemon, phase string, h func(context.Contex
 	}
 }
 
-// serveRestore restores a cluster from a backup. A dry run changes nothing, so it skips the lock on
-// membership changes.
+// serveRestore restores a cluster from a backup, while holding the lock for changing this machine's
+// cluster membership. A dry run changes nothing and needs no lock.
 func (d *Daemon) serveRestore(ctx context.Context, r *rpc.RestoreRequest) (any, error) {
 	if r.DryRun {
 		return d.entry.Restore(ctx, r)
@@ -71,8 +71,8 @@ const contactTimeout = 5 * time.Second
 const reachTimeout = 15 * time.Second
 
 // join makes this machine a node of an existing cluster. It then waits until the master knows that the
-// node has joined, so that the administrator's next change waits for this node too. It also waits until
-// the node's services have the files of their grants.
+// node has joined. From then on, the master waits for this node too when the administrator makes a
+// change. join also waits until the node's services have received the files granted to them.
 //
 // If a wait times out, the join still succeeds, and the work continues in the background. With the
 // query parameter "await", join also waits for an incoming call from the master.
@@ -109,8 +109,8 @@ func (r *running) awaitContact(ctx context.Context) {
 	}
 }
 
-// firstKey creates root's SSH key for a new node. When a cluster is being created, init specifies the
-// key's type and storage. If init is nil, the defaults apply.
+// firstKey creates root's SSH key for a new node. When a cluster is being created, the InitRequest
+// specifies the key's type and storage. If that request is nil, the defaults apply.
 func (d *Daemon) firstKey(ctx context.Context, node cluster.NodeID, init *rpc.InitRequest) (cluster.SSHKey, error) {
 	if init == nil {
 		return d.keys.Ensure(node)
@@ -122,9 +122,9 @@ func (d *Daemon) firstKey(ctx context.Context, node cluster.NodeID, init *rpc.In
 	return d.keys.Create(ctx, rpc.SSHKeyOrder{SSHKeySpec: spec, Storage: cmp.Or(init.SSHKeyStorage, cluster.StorageFile)}, node)
 }
 
-// adviseExistingMember returns the hint for a user who tries to make this machine a node although it already
-// is one. Following the hint must not destroy a healthy node. This machine may be a clone, so commands
-// suggested for the master omit the node's name, which would refer to the original.
+// adviseExistingMember returns the hint for a user who tries to make this machine a node a second time.
+// Following the hint must not destroy a healthy node. So commands suggested for the master omit the
+// node's name: if this machine is a clone, the name would refer to the original machine.
 func (d *Daemon) adviseExistingMember(id *identity.Identity) string {
 	m := d.runningMember()
 	switch {

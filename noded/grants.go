@@ -72,7 +72,7 @@ func (m *member) prepareGrants() {
 }
 
 // wantGrants returns the grants that the current map and roster assign to this node's services. The
-// list is empty if the node was removed, or re-added with another incarnation.
+// list is empty if the node has been removed or re-added since this machine joined.
 func (m *member) wantGrants() services.Want {
 	v := m.keeper.View()
 	if !v.Complete() {

@@ -150,10 +150,12 @@ func adviseStop(l rpc.Leftover) string {
 	return "systemctl stop session-" + l.Session + ".scope"
 }
 
-// mayBeDenied reports whether connection c may have been authenticated with a key that d denies. If the
-// key or a set of possible keys is known, that decides, even for a connection made after the denial:
-// another authorized_keys line may have admitted it. If nothing is known, connections that began before
-// the denial are suspect.
+// mayBeDenied reports whether connection c may have been authenticated with a key that d denies.
+//
+// If the connection's key or a set of possible keys is known, it is compared with the denied keys. This
+// applies even to a connection made after the denial, because another authorized_keys line may still
+// accept the key. If nothing is known about the key, every connection from before the denial is
+// suspect.
 func mayBeDenied(c rpc.SSHConnection, d rpc.Denial) bool {
 	switch {
 	case c.Key != "" || c.Method != "":

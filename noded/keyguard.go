@@ -13,10 +13,10 @@ import (
 	"rolekey/rpc"
 )
 
-// keyGuard lets masterd replace a candidate's keys only after the map, roster and CA certificates that
-// go with the new keys are on disk. On a full disk, saving those files could fail while destroying the
-// old keys succeeds. After a restart, the saved map would then list only keys that the candidate has
-// destroyed.
+// keyGuard lets masterd replace a candidate's keys only after the matching map, roster and CA
+// certificates have been saved. Without this guard, a full disk could prevent the saving, and masterd
+// would still destroy the old keys. After a restart, the candidate would then load a map that lists
+// only its destroyed keys.
 type keyGuard struct {
 	rolekeys.Masterd
 	m *member
@@ -73,8 +73,9 @@ func (g keyGuard) areRootsSaved() bool {
 	return err == nil && bytes.Equal(saved.Encode(), g.m.certs.Roots().Encode())
 }
 
-// isRosterSaved reports whether v's roster is safely on disk. Comparing the stored hash is enough,
-// because a candidate writes that hash only after it has synced the roster's files.
+// isRosterSaved reports whether v's roster is safely on disk. It compares only the roster's hash with
+// the hash on disk. That is enough, because a candidate syncs the roster's files before writing the
+// hash.
 func (g keyGuard) isRosterSaved(v *candmap.View) bool {
 	saved, err := candmap.OpenFileStore(g.m.cfg.Paths.MapDir()).Load()
 	return err == nil && v.Complete() && saved.Roster == v.Roster.Hash()

@@ -83,8 +83,8 @@ func (m *member) probeEmergencyKey(ctx context.Context) {
 	m.keyHealth.emergencyKeys.Store(found)
 }
 
-// nameSharedAccount returns a's name if it is a shared login account, from which people use sudo. It
-// returns "" if a is the account that noded runs as, normally root.
+// nameSharedAccount returns the name of the given account if it is a shared login account, from which
+// people use sudo. For noded's own account, normally root, it returns "".
 func nameSharedAccount(a sshkeys.Account) string {
 	if a.UID == os.Geteuid() {
 		return ""

@@ -139,9 +139,9 @@ func (d *Daemon) destroyRoleKeys(ctx context.Context) error {
 // still a candidate.
 const leaveQueryTimeout = 3 * time.Second
 
-// mayLeave returns an error if this node is a master candidate, because it may then hold the last copy
-// of the cluster's state. It first fetches the newest map from the other candidates, so that a node
-// that was just removed or demoted is allowed to leave.
+// mayLeave returns an error if this node is a master candidate, because a candidate may hold the last
+// copy of the cluster's state. Before deciding, mayLeave fetches the newest map from the other
+// candidates. So a node can leave right after its removal or demotion.
 func (d *Daemon) mayLeave(ctx context.Context, id *identity.Identity) error {
 	if err := d.needsUpgrade(ctx); err != nil {
 		// The state was written by a newer release, so this release cannot tell what leaving would

@@ -33,8 +33,8 @@ type links struct {
 	hasRevokedCalls atomic.Bool // a revoked peer's calls were still running at the last check
 }
 
-// revoke closes the incoming and outgoing connections of every peer whose tier (privilege level)
-// differs between old and next, and waits for those peers' running calls.
+// revoke closes the incoming and outgoing connections of every peer whose privilege level differs
+// between the two views. It then waits for the running calls of those peers.
 func (l *links) revoke(old, next *candmap.View, log *zap.Logger) {
 	if l.server == nil {
 		return // the initial map is loaded before the server exists
@@ -47,8 +47,8 @@ func (l *links) revoke(old, next *candmap.View, log *zap.Logger) {
 	l.client.Recheck()
 }
 
-// finishRevoke waits again for the calls of revoked peers, if revoke gave up on any. It returns an
-// error if some are still running.
+// finishRevoke waits again for the running calls of revoked peers, if links.revoke gave up waiting for
+// them. It returns an error if some calls are still running.
 func (l *links) finishRevoke(next *candmap.View) error {
 	if !l.hasRevokedCalls.Load() {
 		return nil
@@ -60,9 +60,9 @@ func (l *links) finishRevoke(next *candmap.View) error {
 	return nil
 }
 
-// followRoots makes this node trust the CA certificates listed in v's roster. If they have changed, it
-// disconnects peers whose CA was untrusted when they connected, so that they reconnect and are verified
-// again.
+// followRoots makes this node trust the CA certificates listed in v's roster. Some peers may have
+// connected before this node trusted their CA. If the set of CAs has changed, those peers are
+// disconnected, so that they reconnect and are verified again.
 func (l *links) followRoots(v *candmap.View) error {
 	changed, err := l.certs.FollowRoots(v)
 	if changed && l.server != nil {
@@ -105,8 +105,8 @@ func (m *member) serve(ctx context.Context) error {
 	return err
 }
 
-// connect creates an RPC client that looks up other nodes in the map and roster returned by view. hints
-// supplies additional addresses.
+// connect creates an RPC client. To look up other nodes, the client gets the current map and roster by
+// calling view(). The argument hints supplies additional addresses.
 func (m *member) connect(view func() *candmap.View, hints *news.Hints) (*rpc.Client, error) {
 	return rpc.NewClient(m.makeClientConfig(view, hints))
 }

@@ -45,9 +45,12 @@ func (m *member) listHints() map[cluster.NodeID][]netip.Addr {
 	return hints
 }
 
-// callIfUnreached lets the master detect that this machine is a clone of a node. Once per lease it
-// calls a candidate, if the machine lacks the node's addresses and no candidate has called it recently.
-// Otherwise a clone would make a call only after a map change, because gossip keeps its map fresh.
+// callIfUnreached lets the master detect that this machine is a clone of a node. A machine may be a
+// clone if it lacks the node's addresses and has had no recent call from a candidate. In that case,
+// callIfUnreached calls a candidate once per lease period, and the candidate records the caller.
+//
+// Without these calls, a clone would contact a candidate only after a map change, because gossip alone
+// keeps the clone's map fresh.
 func (m *member) callIfUnreached(ctx context.Context) error {
 	for !m.cfg.simulated {
 		if err := pause(ctx, cmp.Or(m.readLease(), time.Minute), nil); err != nil {
@@ -167,9 +170,9 @@ func (d *Daemon) servePeers(_ context.Context, r *rpc.PeersRequest) (any, error)
 	return m.feed.TakeHints(r)
 }
 
-// followSelf copies changes of this node's name and addresses from the roster to the identity file, so
-// that both are still correct if the roster is lost. It also prunes obsolete address hints, and logs a
-// warning if noded listens on none of its addresses in the roster. It runs until ctx ends.
+// followSelf copies changes of this node's name and addresses from the roster to the identity file, in
+// case the roster is lost. It also prunes obsolete address hints. It logs a warning unless noded
+// listens on at least one of the node's addresses in the roster. It runs until ctx ends.
 func (m *member) followSelf(ctx context.Context) error {
 	id := m.id
 	told := ""

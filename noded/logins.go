@@ -81,9 +81,9 @@ func (m *member) describeWatchedSSHD(ctx context.Context) (logins.SSHD, error) {
 	}, nil
 }
 
-// settleSSH handles the master's request to wait until the SSH logins that are currently in progress
-// have succeeded or failed. After that, the master can withdraw old keys that only those logins might
-// still need.
+// settleSSH handles the master's request to wait until the SSH logins in progress have succeeded or
+// failed. Those logins may still need old keys, so the master waits for the reply before it withdraws
+// the keys.
 func (m *member) settleSSH(ctx context.Context, q *rpc.Request) (any, error) {
 	var req rpc.SSHSettleRequest
 	if err := q.Decode(&req); err != nil {
@@ -94,10 +94,12 @@ func (m *member) settleSSH(ctx context.Context, q *rpc.Request) (any, error) {
 	return rpc.SSHSettleReply{Settled: settled}, err
 }
 
-// newLoginLister returns a function that lists the SSH logins in progress, which may rely on a map older than
-// req.Version. It covers outgoing logins if req.Clients is set, and incoming ones otherwise. newLoginLister
-// fails unless the files that ssh or sshd reads are up to date, which ensures that no new login relies
-// on the older map.
+// newLoginLister returns a function that lists the SSH logins in progress. Such logins may rely on a
+// map older than req.Version. The list has the outgoing logins if req.Clients is set, and the incoming
+// ones otherwise.
+//
+// Logins that start later must not rely on an older map. So newLoginLister fails if the files that ssh
+// or sshd reads are out of date.
 func (m *member) newLoginLister(ctx context.Context, req rpc.SSHSettleRequest) (logins.Look, error) {
 	v := m.keeper.View()
 	if v.Map == nil || v.Roster == nil || req.Version.Newer(v.At()) {

@@ -23,7 +23,9 @@ type keyProof struct {
 	text      cluster.Digest
 	key       cluster.SSHKey
 	signature []byte // nil if the file contains no key that can sign
-	err       error  // why signing failed, if ssh might still be able to use the file
+	// err is the reason why signing failed. It is set only if ssh might still be able to use the key
+	// file.
+	err error
 }
 
 func newKeyProver(id cluster.UUID, node cluster.NodeID) *keyProver {

@@ -50,8 +50,8 @@ func (m *member) putMap(ctx context.Context, q *rpc.Request) (any, error) {
 }
 
 // rederive rewrites ssh's client files and the ssconf files, and returns any failure as a fault. It is
-// called when the master delivers a map that this node already has, which happens for "gnt-cluster
-// redist-conf" and when a new master resumes a job.
+// called when the master resends this node's current map. The master does so for "gnt-cluster
+// redist-conf", and when it resumes a job of the previous master.
 func (m *member) rederive(ctx context.Context, v *candmap.View) fault.List {
 	if err := m.derive(ctx, v); err != nil {
 		return fault.MakeList(fault.NotDerived, err.Error())
@@ -75,8 +75,8 @@ func (m *member) putBeacon(ctx context.Context, q *rpc.Request) (any, error) {
 	return r, nil
 }
 
-// ack builds the reply to a delivered map or beacon. It extends a with the state of SSH on this node,
-// including when the authorized keys expire, and with the expiry of the map's lease.
+// ack builds the reply to a received map or beacon from the given acknowledgement. It adds the expiry
+// of the map's lease and the state of SSH on this node, including when the authorized keys expire.
 func (m *member) ack(a candmap.Ack) rpc.MapAck {
 	r := rpc.MapAck{
 		Node:        m.id.Node,
@@ -117,8 +117,8 @@ func addFaults(r *rpc.MapAck, faults fault.List) {
 // candidates get only the current time. If probe is false, inform uses the last probe of root's key
 // files instead of running a new one, so that a new map is acknowledged without delay.
 func (m *member) inform(ctx context.Context, q *rpc.Request, r *rpc.MapAck, probe bool) {
-	// Send the time to any caller, as serveHealth does. A node whose clock is years ahead would not
-	// recognize any caller as a candidate.
+	// Send the time to any caller, as serveHealth does. If this node's clock is years ahead, all
+	// certificates look expired, so the node would not recognize any caller as a candidate.
 	r.Time = m.cfg.now().UTC()
 	if q.Grant.Tier < rpc.TierCandidate {
 		return
@@ -131,8 +131,8 @@ func (m *member) inform(ctx context.Context, q *rpc.Request, r *rpc.MapAck, prob
 	r.Software = buildinfo.Version()
 	r.Instance = rpc.Instance{Node: m.id.Node, ID: m.instance.id, AgeMS: time.Since(m.instance.began).Milliseconds()}
 	if m.candidate(m.view()) {
-		// Report the callers of the last three leases, because a clone of a node calls once per lease
-		// (see callIfUnreached).
+		// Report the recent callers, so that the master can detect a clone of a node. A clone calls
+		// once per lease period (see callIfUnreached), so three periods are enough.
 		r.Callers = m.callers.listRecent(3 * m.readLease())
 	}
 	for _, d := range m.denied.List() {

@@ -20,9 +20,9 @@ import (
 // viewPoll is the longest that a long-polling request to serveView waits for a change.
 const viewPoll = 25 * time.Second
 
-// localView builds the message that gives the local masterd this node's identity and the view v. since
-// is the view that masterd already has, or nil if it has none. Earlier maps and roster documents are
-// included only if masterd lacks them.
+// localView builds the message that gives the local masterd this node's identity and the view v (a map
+// with its roster). The second argument is the view that masterd already has, or nil. Earlier maps and
+// roster documents are included only if masterd lacks them.
 func (m *member) localView(v, since *candmap.View) rpc.LocalViewReply {
 	r := rpc.LocalViewReply{
 		Cluster:     m.id.Cluster,
@@ -70,9 +70,9 @@ func (m *member) localView(v, since *candmap.View) rpc.LocalViewReply {
 	return r
 }
 
-// docsSince returns the documents of v's roster that masterd lacks, given that it already has the view
-// since. If since's roster does not match its map, masterd has not kept that roster, so all documents
-// are returned.
+// docsSince returns the documents of v's roster that masterd lacks. The second argument is the view
+// that was sent to masterd earlier. If the roster and the map of that earlier view do not match,
+// masterd has not kept the roster, so all documents are returned.
 func docsSince(v, since *candmap.View) (docs [][]byte) {
 	if v.Roster == nil {
 		return nil
@@ -91,9 +91,9 @@ func docsSince(v, since *candmap.View) (docs [][]byte) {
 	return docs
 }
 
-// explainNoMember explains why no member is running. It returns nil if this machine is not in a cluster, and an
-// error if the member is still starting or restarting. The error keeps masterd from concluding that the
-// node has left, which would make it forget the cluster and give up leadership.
+// explainNoMember explains why noded is not running as a cluster member. It returns nil if this machine
+// is not in a cluster, and an error if noded is still starting or restarting as a member. Without the
+// error, masterd would conclude that the node has left, forget the cluster and give up leadership.
 func (d *Daemon) explainNoMember() error {
 	id, err := identity.Read(d.cfg.Paths.NodeDir())
 	if err == nil && id != nil {
@@ -172,9 +172,9 @@ func (m *member) tellMasterd(ctx context.Context, v *candmap.View) error {
 		func(since *candmap.View) rpc.LocalViewReply { return m.localView(v, since) })
 }
 
-// takeOffered applies the updates that the local masterd has but noded lacks. These are the latest map
-// and beacon, after a restart of noded, and the map of a recovery that was interrupted after its
-// commit.
+// takeOffered applies the updates that the local masterd has but noded lacks. There are two cases.
+// After a restart of noded, masterd can supply the latest map and beacon. And if a cluster recovery was
+// interrupted after masterd committed it, masterd supplies the resulting map.
 func (m *member) takeOffered(ctx context.Context) {
 	m.overruled.Save()
 	if news := m.masterd.TakeNews(); news != nil && !m.keeper.Fresh() {

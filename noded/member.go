@@ -37,12 +37,14 @@ import (
 
 // Names of the files in the node directory that package paths does not define.
 const (
-	gossipFile    = entry.GossipFile
-	termFile      = "term"
-	sweepFile     = "sweep.json"     // unfinished revocation of SSH sessions, saved if closing them failed
-	hostsFile     = "sshd.json"      // sshd's ports at the time when they last matched the roster
-	overruledFile = "overruled.json" // describes a map that a recovery replaced without having seen it
-	addressFile   = "address.json"   // exists while this node holds the cluster address
+	gossipFile = entry.GossipFile
+	termFile   = "term"
+	sweepFile  = "sweep.json" // unfinished revocation of SSH sessions, saved if closing them failed
+	hostsFile  = "sshd.json"  // sshd's ports at the time when they last matched the roster
+	// overruledFile is written if a cluster recovery continued from an older map than this node had.
+	// The file describes the map that the node had.
+	overruledFile = "overruled.json"
+	addressFile   = "address.json" // exists while this node holds the cluster address
 )
 
 // member holds all the components that run while this machine is a node of a cluster.
@@ -67,20 +69,20 @@ type member struct {
 	reloads   *units.Reloader
 	keyHealth keyHealth
 	denied    *deny.Denials
-	denying   sync.Mutex // serializes changes to denied
+	denying   sync.Mutex // serializes changes to member.denied
 
 	checks   accessChecks
 	offers   keysearch.Offers
 	accounts keysearch.Accounts
 	callers  callers
 
-	// awaitsMasterd is the last applied view if only masterd's confirmation of it is missing, and nil
-	// otherwise.
+	// awaitsMasterd holds the last applied view while noded has finished its own part of the work and
+	// lacks only masterd's confirmation. At all other times it is nil.
 	awaitsMasterd atomic.Pointer[candmap.View]
 }
 
 // newMember loads the node's state from the node directory and opens the RPC port. The caller must then
-// call either close or run, which closes the member when it returns.
+// call either member.close or member.run. The run method closes the member before returning.
 func (d *Daemon) newMember(ctx context.Context, id identity.Identity) (*member, error) {
 	m := &member{machine: d.machine, standing: standing{id: id, began: d.cfg.now()}, callers: callers{self: id.Node}}
 	m.audit = d.audit.With(func() string { return string(m.name()) }, func() cluster.Version { return m.view().At() })

@@ -24,7 +24,8 @@ import (
 	"rolekey/rpc"
 )
 
-// retryStart is the delay before the daemon tries again to start its cluster member after a failure.
+// retryStart is the delay after a failure before the daemon tries again to start as a member of its
+// cluster.
 const retryStart = time.Second
 
 // Daemon is the node daemon, noded. Until the machine is in a cluster, it takes commands on its local
@@ -126,8 +127,9 @@ func (d *Daemon) Reload() {
 	}
 }
 
-// superviseMember keeps the member running whenever this machine has a node identity, until ctx ends. It
-// restarts a member that fails, because nothing else on this machine enforces revocations.
+// superviseMember runs the member, the set of components that a cluster node needs, whenever this
+// machine has a node identity. It restarts a member that fails, because nothing else on this machine
+// enforces revocations. It returns when ctx ends.
 func (d *Daemon) superviseMember(ctx context.Context, ready func()) error {
 	for {
 		err := d.runMember(ctx, ready)
@@ -218,9 +220,9 @@ func (d *Daemon) runningMember() *running {
 	return d.member
 }
 
-// startUp triggers the start of the member after a new identity was installed, and waits until it runs.
-// The member receives the map and beacon in n before it serves calls, because the master's first
-// request follows immediately and needs a fresh map.
+// startUp makes the daemon start as a cluster member after a new node identity was installed, and waits
+// for the start to finish. The map and beacon in n are applied before any call is served, because the
+// master's first request follows immediately and needs a fresh map.
 func (d *Daemon) startUp(ctx context.Context, n entry.News) error {
 	d.first.Store(&n)
 	poke(d.wake)
@@ -259,9 +261,9 @@ func (d *Daemon) shutDown() (resume func()) {
 	}
 }
 
-// begin acquires the lock for changing this machine's cluster membership, and returns the function that
-// releases it. It fails with CodeBusy if the lock is held. phase is "initializing" or "joining" if the
-// machine is becoming a node, and "" otherwise.
+// begin acquires the lock for changing this machine's cluster membership, and returns a function that
+// releases the lock. If the lock is taken, the error has CodeBusy. The argument phase is "initializing"
+// or "joining" if the machine is becoming a node, and "" otherwise.
 func (d *Daemon) begin(phase string) (end func(), err error) {
 	if phase != "" { // the machine is about to become a node
 		if err := d.needsUpgrade(context.Background()); err != nil {

@@ -27,9 +27,9 @@ func (d *Daemon) listPending(ctx context.Context) []pending.Work {
 	return list
 }
 
-// listPending collects the unfinished background work of the member's components. Each component is
-// queried before the components to which it hands work, so that work that is handed over in the
-// meantime is not missed.
+// listPending collects the unfinished background work of the member's components. The order matters: if
+// component A hands work to component B, A is queried first. Otherwise, work that moves from A to B
+// between the two queries would be missed.
 func (m *member) listPending(ctx context.Context) []pending.Work {
 	v := m.view()
 	if v.Map == nil {

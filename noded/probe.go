@@ -15,8 +15,8 @@ import (
 )
 
 // serveProbe makes a test call to the node r.Node, using the certificate of this node's role, and
-// reports the outcome. A candidate never falls back to its ordinary node certificate, because the
-// resulting refusal would look as if it had been demoted.
+// reports the outcome. A candidate never falls back to its ordinary node certificate. The peer would
+// refuse such a call, and the candidate would seem to have been demoted.
 func (d *Daemon) serveProbe(ctx context.Context, r *probe.Request) (any, error) {
 	m, err := d.serving()
 	if err != nil {

@@ -11,10 +11,10 @@ import (
 	"rolekey/rpc"
 )
 
-// serveRecover recovers the cluster with this node as its only candidate. A recovery takes two calls.
-// The first call finds the newest existing map and returns its successor, as proposed by masterd. The
-// second call carries the recovery keys' signatures of that successor; masterd then commits it, and
-// noded enforces it.
+// serveRecover recovers the cluster with this node as the only candidate. A recovery takes two calls.
+// The first call finds the newest existing map, and returns masterd's proposal for the next map. The
+// second call carries the signatures that the recovery keys made over the proposed map. masterd then
+// commits that map, and noded enforces it.
 func (d *Daemon) serveRecover(ctx context.Context, r *rpc.RecoverRequest) (any, error) {
 	end, err := d.begin("")
 	if err != nil {
@@ -69,9 +69,11 @@ func (d *Daemon) serveRecover(ctx context.Context, r *rpc.RecoverRequest) (any, 
 	return reply, err
 }
 
-// mayRecover returns an error if the cluster must not be recovered on this node, for example because
-// another node has already recovered it, or because this node may lack the newest map. before and held
-// are this node's views before and after it queried the other nodes, and nodes holds their answers.
+// mayRecover returns an error if the cluster must not be recovered on this node. For example, another
+// node may have recovered the cluster already, or this node may lack the newest map.
+//
+// The caller has just queried the other nodes for their maps. The arguments are this node's view before
+// that query, its view afterwards, and the answers to the query.
 func (m *member) mayRecover(before, held *candmap.View, nodes []rpc.RecoverNode) error {
 	switch {
 	case held.Map.Epoch != before.Map.Epoch:
@@ -99,9 +101,9 @@ func (m *member) mayRecover(before, held *candmap.View, nodes []rpc.RecoverNode)
 	return nil
 }
 
-// enforceRecovered puts the map of a committed recovery in force. The map is accepted however long this
-// node has been out of contact, because the local administrator requested it and the recovery keys
-// signed it.
+// enforceRecovered applies the map that a committed cluster recovery has produced. The local
+// administrator requested the recovery, and the recovery keys signed the map. So the map is accepted
+// even if this node has been out of contact for a long time.
 func (m *member) enforceRecovered(ctx context.Context, d rpc.MapDelivery, reply *rpc.RecoverReply) error {
 	ctx = context.WithoutCancel(ctx)
 	ack, err := m.feed.DeliverRecovered(ctx, &d)

@@ -64,8 +64,9 @@ func (m *member) authorizedKeys(ctx context.Context, q *rpc.AuthorizedKeysReques
 	return rpc.AuthorizedKeysReply{Lines: lines}, nil
 }
 
-// awaitFresh returns the current view. If the map has not been fresh since noded started, and the
-// cluster's policy requires a fresh one, it first waits briefly for an update that renews the lease.
+// awaitFresh returns the current map and roster. After noded starts, the map may be stale until the
+// first update renews its lease. If the cluster's policy requires a fresh map, awaitFresh waits briefly
+// for that first update.
 func (m *member) awaitFresh(ctx context.Context) *candmap.View {
 	for {
 		news := m.news.Wait()
@@ -115,8 +116,8 @@ func (m *member) sshUntil() time.Time {
 	return m.keeper.Lease().Until(v.Map.Lease())
 }
 
-// expiredGrace is how long after startup noded waits for a new map or beacon before it closes SSH
-// sessions because its map is stale.
+// expiredGrace is a grace period after startup in which a stale map does not cause noded to close SSH
+// sessions. It leaves time for a new map or beacon to arrive.
 const expiredGrace = 10 * time.Second
 
 // sessionsUntil returns the time at which noded will close the SSH sessions opened with the cluster's

@@ -23,7 +23,7 @@ type standing struct {
 	began        time.Time
 	hasBeenFresh atomic.Bool // the map has been fresh at least once since the member started
 
-	announced     atomic.Pointer[candmap.View]      // the last view of which waiting loops were notified
+	announced     atomic.Pointer[candmap.View]      // the latest view that has been announced to the background loops
 	entryProgress pending.Progress[<-chan struct{}] // tracks whether followSelf has handled the latest notification
 }
 

@@ -51,8 +51,8 @@ func (m *member) checkMasterdFiles(ctx context.Context) *startfiles.Report {
 	case err != nil && m.candidate(m.view()):
 		return &startfiles.Report{Unchecked: "masterd has not compared its files: " + err.Error()}
 	case reply.StartFiles == nil:
-		// Either masterd is too old for this check, or it did not answer on a non-candidate, which does
-		// not need it.
+		// Either masterd's release is too old for this check, or masterd did not answer. A missing
+		// answer is harmless here, because this node is not a candidate and does not need masterd.
 		return &startfiles.Report{OlderMasterd: err == nil}
 	}
 	return reply.StartFiles
@@ -64,8 +64,8 @@ func (m *member) callMasterd(ctx context.Context, verb, path string, request, re
 	return client.Do(ctx, verb, path, request, reply)
 }
 
-// rewriteStartFiles makes noded and masterd restore their damaged startup files from memory. It passes
-// the outcome of each repair to note.
+// rewriteStartFiles makes noded and masterd restore their damaged startup files from memory. It calls
+// the given function with the outcome of each repair.
 func (m *member) rewriteStartFiles(ctx context.Context, note func(done string, err error)) {
 	_ = atomicfile.MakeDir(m.cfg.Paths.NodeDir()) // if this fails, the writes below report the error
 	startfiles.RewriteFaulty(ctx, m.listStartFiles(), note)
@@ -209,8 +209,8 @@ func (m *member) rewriteEvictions() error {
 func (m *member) compareMap() error {
 	used := m.view().Map
 	if used == nil || !m.keeper.Ack().Durable {
-		// There is no saved map to compare yet. The keeper is still saving it, or reports the failure
-		// itself.
+		// There is no saved map to compare yet. If saving the map has failed, m.keeper reports that
+		// failure.
 		return nil
 	}
 
@@ -226,7 +226,8 @@ func (m *member) compareMap() error {
 // startup, because new rosters are saved with a delay.
 func (m *member) checkRoster() error {
 	used := m.view().Roster
-	if used == nil || len(m.keeper.Unsaved()) > 0 { // "gnt-cluster verify" reports both conditions separately
+	if used == nil || len(m.keeper.Unsaved()) > 0 {
+		// "gnt-cluster verify" has separate reports for a missing roster and for failed writes.
 		return nil
 	}
 

@@ -58,7 +58,7 @@ func (d *Daemon) serveStatus(ctx context.Context, _ *struct{}) (any, error) {
 }
 
 // readCheckedStatus is like readStatus, but also reports an unwritable authorized keys file or a faulty
-// SSH account as a problem. found holds the problems as findings.
+// SSH account as a problem. The second result lists the problems as findings.
 func (d *Daemon) readCheckedStatus(ctx context.Context) (s rpc.LocalStatusReply, found finding.List, err error) {
 	s, err = d.readStatus(ctx)
 	if s.Problem != "" {
@@ -151,7 +151,8 @@ func (m *member) status(s *rpc.LocalStatusReply) {
 	case m.feed.Removed():
 		s.State, s.Problem = "removed", "the cluster no longer lists this node: run noded leave --yes, and noded join - with a new join token to come back"
 	case m.masterdLocked():
-		// Report the lock before a stale map: if all candidates are locked, only unlocking helps.
+		// Report a locked masterd in preference to a stale map. If all candidates are locked, the map
+		// stays stale until somebody unlocks them.
 		s.Problem = fmt.Sprintf("this master candidate is locked: on your workstation, run gnt-cluster unlock %s --identity FILE", s.Name)
 	case !s.Fresh && m.certs.Lapsed() != "":
 		s.Problem = m.certs.Lapsed()
@@ -239,8 +240,8 @@ func (d *Daemon) showStatus(ctx context.Context) error {
 	}
 }
 
-// awaitStatusChange waits until the status line should be rebuilt. It returns as soon as changed is
-// signalled. After a signal on news, it first waits for the delay that rest returns.
+// awaitStatusChange waits until the status line should be rebuilt. A signal on the first channel ends
+// the wait at once. A signal on the second channel ends the wait after a delay of rest().
 func awaitStatusChange(ctx context.Context, changed, news <-chan struct{}, rest func() time.Duration) error {
 	select {
 	case <-changed:

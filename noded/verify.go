@@ -163,8 +163,8 @@ func without(r *candmap.Roster, list []cluster.NodeID) (others []cluster.NodeID)
 }
 
 // keyCopies searches this machine for stray copies of the private keys that match the given public
-// keys. On a candidate, the directory of the node's own SSH keys is exempt. Other nodes should have no
-// such key anywhere.
+// keys. If this node is a candidate, the search skips the directory of the node's own SSH keys. On any
+// other node, that directory is searched too.
 func (m *member) keyCopies(keys []cluster.SSHKey) (copies []rpc.KeyCopy, unsearched []string) {
 	account, err := m.sshd.Account()
 	if err != nil && len(keys) > 0 {

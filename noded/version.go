@@ -36,10 +36,12 @@ func (m *member) serveVersion(_ context.Context, q *rpc.Request) (any, error) {
 	return v, nil
 }
 
-// heldLevel returns the feature level that a node reports when it wants to keep the cluster's level
-// from being raised. Masters of releases 0.1.0 and 0.2.0 raise the cluster to the lowest level that any
-// node reports, and refuse a node that reports less than the cluster's level. So the result is the
-// highest level that uses the format of the node's current map.
+// heldLevel returns the feature level that this node reports in order to keep the cluster at its
+// current level. Masters of releases 0.1.0 and 0.2.0 raise the cluster to the lowest level that any
+// node reports. But they refuse a node that reports less than the cluster's level.
+//
+// noded can infer the cluster's level only from the format of the current map. To avoid being refused,
+// it reports the highest level that uses this format.
 func heldLevel(v *candmap.View) int {
 	switch {
 	case v.Map == nil || v.Map.Type() == candmap.MapType:
@@ -69,8 +71,8 @@ func (m *member) needsUpgrade(ctx context.Context) error {
 }
 
 // needsUpgrade returns an error if a daemon on this machine has found state that was written by a newer
-// release. That error takes precedence over other problems, since it explains them, and the state must
-// not be overwritten.
+// release. Such state must not be overwritten. It also explains other problems, so callers report this
+// error first.
 func (d *Daemon) needsUpgrade(ctx context.Context) error {
 	d.mu.Lock()
 	m, problem := d.member, d.problem
