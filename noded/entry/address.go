@@ -13,9 +13,13 @@ import (
 	"rolekey/cluster"
 )
 
-// ownAddresses determines the addresses at which other nodes will reach this node. It prefers said, the
-// addresses from the command line, then those in noded.toml, and then the machine's only address. If
-// the machine has several, it picks the source address that it would use to call masters.
+// ownAddresses determines the addresses at which other nodes will reach this node. It uses the first of
+// these sources that is available:
+//
+//   - the addresses from the command line, passed as the first argument
+//   - the addresses in noded.toml
+//   - the machine's address, if there is only one
+//   - the source address that the machine would use to call the given masters
 func (i *Installer) ownAddresses(said []netip.Addr, masters ...netip.AddrPort) ([]netip.Addr, error) {
 	if len(said) == 0 {
 		said = i.cfg.Addresses
@@ -57,9 +61,9 @@ func CheckAddresses(list []netip.Addr) error {
 	return nil
 }
 
-// onlyAddress returns the single global unicast address in found, or an error if there are several.
-// IPv6 addresses are ignored if there is an IPv4 address, because machines assign themselves several
-// IPv6 addresses automatically.
+// onlyAddress returns the single global unicast address in the given list, or an error if there are
+// several. IPv6 addresses are ignored if there is an IPv4 address, because machines assign themselves
+// several IPv6 addresses automatically.
 func onlyAddress(found []netip.Addr) ([]netip.Addr, error) {
 	four, six := reachable(found)
 	list := four
@@ -75,9 +79,9 @@ func onlyAddress(found []netip.Addr) ([]netip.Addr, error) {
 		WithHint("give it with --address, or write addresses = [\"%s\"] into noded.toml", list[0])
 }
 
-// callsFrom returns the source address that this machine would use to call one of masters, trying them
-// in order. The address must be a global unicast address in found. If there is no such address, it
-// returns the zero Addr.
+// callsFrom returns the source address that this machine would use to call one of the given masters,
+// trying the masters in order. The second argument lists the machine's addresses, and only a global
+// unicast address from that list qualifies. If none qualifies, the result is the zero Addr.
 func (i *Installer) callsFrom(masters []netip.AddrPort, found []netip.Addr) netip.Addr {
 	four, six := reachable(found)
 	for _, m := range masters {
@@ -88,8 +92,8 @@ func (i *Installer) callsFrom(masters []netip.AddrPort, found []netip.Addr) neti
 	return netip.Addr{}
 }
 
-// Source returns the source address that the routing table selects for the destination to, or the zero
-// Addr if there is no route. It sends no packets.
+// Source returns the source address that the routing table selects for the given destination, or the
+// zero Addr if there is no route. It sends no packets.
 func Source(to netip.AddrPort) netip.Addr {
 	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(to))
 	if err != nil {
@@ -99,7 +103,7 @@ func Source(to netip.AddrPort) netip.Addr {
 	return conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap()
 }
 
-// reachable returns the global unicast addresses in found, split into IPv4 and IPv6.
+// reachable returns the global unicast addresses in the given list, split into IPv4 and IPv6.
 func reachable(found []netip.Addr) (four, six []netip.Addr) {
 	for _, a := range found {
 		a = a.Unmap().WithZone("")
@@ -149,8 +153,8 @@ func MachineAddresses() ([]netip.Addr, error) {
 	return found, nil
 }
 
-// mustHave returns an error if one of addrs is not assigned to this machine, which it tests by
-// listening on it. The first node of a cluster would be unreachable at such an address.
+// mustHave checks that each of addrs is assigned to this machine, by trying to listen on the address.
+// With a wrong address, the first node of a cluster would be unreachable.
 func (i *Installer) mustHave(ctx context.Context, addrs []netip.Addr) error {
 	for _, a := range addrs {
 		l, err := i.cfg.World.Listen(ctx, []netip.AddrPort{netip.AddrPortFrom(a, 0)})

@@ -82,8 +82,9 @@ func (i *Installer) newAdmission(ctx context.Context, t pki.TokenFields, addrs [
 var errNotYet = errors.New("the cluster has no master at present")
 
 // run finds the master and requests admission, retrying temporary failures for up to admissionTimeout.
-// Before a server gets the request, it must prove that it is a candidate in the map whose hash is in
-// the join token, or in a verified successor of that map.
+//
+// The join token contains the hash of a map. A server gets the request only after proving that it is a
+// candidate in that map, or in a verified successor of that map.
 func (a *admission) run(ctx context.Context) (*welcome, error) {
 	w, err := a.round(ctx)
 	for failed := time.Now(); errors.Is(err, errNotYet) && time.Since(failed) < admissionTimeout; {
@@ -96,10 +97,10 @@ func (a *admission) run(ctx context.Context) (*welcome, error) {
 }
 
 // round makes one attempt to find the master and be admitted. It tries the candidates in the join
-// token, the voters of the last map that it has seen, and any master that those nodes point to.
+// token, the voters of the map in a.seen, and any master that those nodes point to.
 //
-// If no master is reached although a candidate has answered, the error wraps errNotYet: the network
-// works, so the master may just be changing.
+// If a candidate has answered but no master is reached, the network works and the master may just be
+// changing. The error then wraps errNotYet.
 func (a *admission) round(ctx context.Context) (*welcome, error) {
 	queue := slices.Concat(a.token.Candidates, listVoterAddresses(a.seen))
 	var tried []netip.AddrPort
@@ -139,8 +140,8 @@ func (a *admission) round(ctx context.Context) (*welcome, error) {
 }
 
 // isTransient reports whether a join request that failed with err may succeed later, or with another
-// master. Retrying is safe: the join token is bound to the first key that uses it, and a repeated
-// request with that key gets the same answer.
+// master. Retrying is safe. The first request binds the join token to this node's key, and a repeated
+// request with the same key gets the same answer.
 func isTransient(err error) bool {
 	e, ok := errors.AsType[*cluster.Error](err)
 	return ok && !errors.Is(err, errNoSSH) && slices.Contains([]cluster.Code{
@@ -153,8 +154,8 @@ func isTransient(err error) bool {
 // help.
 var errNoSSH = errors.New("check sshd")
 
-// ask contacts the candidate at the address to, and requests admission if that candidate is the master.
-// Otherwise isMaster is false, and w contains only the candidate's verified maps.
+// ask contacts the candidate at the given address, and requests admission if that candidate is the
+// master. Otherwise isMaster is false, and w contains only the candidate's verified maps.
 func (a *admission) ask(ctx context.Context, to netip.AddrPort) (w *welcome, isMaster bool, err error) {
 	conn, err := a.client.DialAdmission(ctx, to, nil)
 	if err != nil {
@@ -270,8 +271,9 @@ func (w *welcome) candidate(cs tls.ConnectionState) (cluster.NodeID, error) {
 	return c.UUID, nil
 }
 
-// apply makes the second call of a join. It sends the admission request, with a proof of possession of
-// the join token that is bound to this TLS connection. It stores the reply in w and verifies it.
+// apply makes the second call of a join, which sends the admission request. The request includes a
+// proof that this machine has the join token. The proof is valid only on this TLS connection. The reply
+// is stored in w and verified.
 func (a *admission) apply(ctx context.Context, conn *rpc.AdmissionConn, w *welcome) error {
 	raw, err := json.Marshal(a.body)
 	if err != nil {
@@ -306,10 +308,11 @@ func (a *admission) apply(ctx context.Context, conn *rpc.AdmissionConn, w *welco
 }
 
 // check verifies the master's admission reply in w. The roster of the verified map must list this node
-// with its own keys, and the master's certificate, server, must be issued by a trusted CA.
+// with the keys that the node sent. The argument server is the master's certificate chain, and must be
+// issued by a trusted CA.
 //
 // The trusted CAs are those in the roster. During a CA rotation there are two, and either may have
-// issued this node's certificates. At lower feature levels the roster lists none, and the single CA in
+// issued this node's certificates. At lower feature levels the roster lists no CA, and the single CA in
 // the reply is used.
 func (a *admission) check(w *welcome, server []*x509.Certificate) error {
 	docs := map[cluster.Digest][]byte{}

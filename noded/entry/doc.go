@@ -4,8 +4,10 @@
 //
 // Each operation prepares its files in a temporary directory, and commits by renaming that directory to
 // the node directory. After a crash at any point, running the same command again completes the
-// operation with the same keys. A joining node trusts only the map whose hash is in its join token, and
-// what can be verified starting from that map.
+// operation with the same keys.
 //
-// The only other package of noded that it imports is identity.
+// A join token contains the hash of a map. A joining node trusts only that map, and what can be
+// verified starting from it.
+//
+// Of noded's other packages, this package imports only noded/identity.
 package entry

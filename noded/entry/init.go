@@ -108,9 +108,9 @@ func completeSettings(r *rpc.InitRequest) error {
 	return nil
 }
 
-// checkRecovery requires r either to name valid recipients for the recovery key or to decline the key
-// explicitly. There is no default, because without that key a cluster cannot be recovered after losing
-// the majority of its voters.
+// checkRecovery checks that r makes an explicit choice about the recovery key. r must either list valid
+// public keys to encrypt the recovery key to, or set NoRecoveryKey. There is no default, because a
+// cluster that loses the majority of its voters can be recovered only with the recovery key.
 func checkRecovery(r *rpc.InitRequest) error {
 	switch {
 	case r.NoRecoveryKey && len(r.RecoveryRecipient) > 0:
@@ -144,8 +144,9 @@ func initLine(r rpc.InitRequest) string {
 	return line
 }
 
-// beginInit creates the temporary directory for an init and saves r in it. If an interrupted init has
-// left that directory, it returns that run's parameters instead, and completed is true.
+// beginInit creates the temporary directory for an init and saves r there. If an interrupted init has
+// left that directory behind, beginInit instead returns the parameters of the interrupted init, and the
+// boolean result is true.
 func (i *Installer) beginInit(r rpc.InitRequest) (f initRecord, completed bool, err error) {
 	if err := i.refuseOtherInterrupted(i.initDir()); err != nil {
 		return f, false, err
@@ -251,9 +252,9 @@ func (i *Installer) recoveryFile(id cluster.UUID) string {
 	return filepath.Join(i.cfg.Paths.StateDir(), "recovery-"+id.String()+".age")
 }
 
-// recovery creates the cluster's recovery key, and returns the public key and the path of the encrypted
-// private key. It reads that file back to confirm that it is stored before anything depends on it. When
-// an interrupted init is rerun, it returns the key of the first run.
+// recovery creates the cluster's recovery key. It returns the public key and the path of the file with
+// the encrypted private key. The file is read back first, so that nothing depends on a key that was not
+// stored. If an interrupted init has already created a key, that key is returned instead.
 func (i *Installer) recovery(f initRecord, recipients []string) (candmap.Recovery, string, error) {
 	if f.Init.NoRecoveryKey {
 		return candmap.Recovery{Keys: []candmap.SigningKey{}}, "", nil

@@ -29,12 +29,12 @@ type installation struct {
 	first   candmap.Envelope // the initial map, which is trusted by its hash
 	chain   []candmap.Envelope
 	docs    [][]byte
-	older   []candmap.Envelope // maps that precede first, kept for other nodes that may need them
+	older   []candmap.Envelope // maps before the initial map, kept for other nodes that may need them
 	contact bool               // the node must notify the master once it has joined
 }
 
-// install verifies the certificates of in, writes its files to the temporary directory tmp and its maps
-// to the map directory, and then renames tmp to the node directory.
+// install verifies the certificates of the given installation. It writes the maps to the map directory
+// and the other files to the temporary directory tmp. It then renames tmp to the node directory.
 func (i *Installer) install(ctx context.Context, tmp string, in installation) error {
 	roots, err := in.verify(i.cfg.Now())
 	if err != nil {
@@ -117,8 +117,8 @@ func (in *installation) write(tmp string, roots *pki.Roots) error {
 	return in.id.Write(tmp)
 }
 
-// installMap recreates the map directory and stores the maps and roster of in there. Anything left by
-// an interrupted run is discarded.
+// installMap recreates the map directory, and stores the installation's maps and roster there. Anything
+// left by an interrupted installation is discarded.
 func (i *Installer) installMap(ctx context.Context, in installation) error {
 	if err := os.RemoveAll(i.cfg.Paths.MapDir()); err != nil {
 		return fmt.Errorf("clear map directory: %w", err)
@@ -158,7 +158,7 @@ func (i *Installer) commit(tmp string) error {
 	}
 
 	// Remove stray files that would make the rename fail. If the node directory was lost while noded
-	// was running, noded may have written its raft term and other state to a new one.
+	// was running, noded may have recreated the directory to save its raft term and other state.
 	dir := i.cfg.Paths.NodeDir()
 	if atomicfile.Missing(filepath.Join(dir, identity.File)) && atomicfile.Missing(i.cfg.Paths.ServerKey()) {
 		if err := eraseAllButIdentity(dir); err != nil {
@@ -174,7 +174,8 @@ func (i *Installer) commit(tmp string) error {
 	}
 	for _, name := range []string{requestFile, recoveryPublicFile} {
 		if err := atomicfile.Remove(filepath.Join(dir, name)); err != nil {
-			i.cfg.Log.Warn("a file of the installation is left behind", zap.Error(err)) // harmless: nothing reads the file there
+			// This is harmless, because nothing looks for this file in the node directory.
+			i.cfg.Log.Warn("a file of the installation is left behind", zap.Error(err))
 		}
 	}
 	return nil

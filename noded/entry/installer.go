@@ -39,8 +39,8 @@ type Config struct {
 	// Check returns an error if this machine cannot work as a node. It is called before anything is
 	// changed. If Check is nil, the machine is not checked.
 	Check func(context.Context) error
-	// DestroyKeys destroys the candidate keys that were created for a restore that was then refused. If
-	// it is nil, the files of such a restore are left in place.
+	// DestroyKeys is called after a restore was refused, to destroy the candidate keys created for that
+	// restore. If DestroyKeys is nil, the restore's files are left in place.
 	DestroyKeys func(context.Context) error
 	// Step is called before each named step. Tests return an error from it to simulate a crash.
 	Step func(name string) error
@@ -82,8 +82,9 @@ type News struct {
 // Installer makes this machine a node. One call may run at a time.
 type Installer struct {
 	cfg Config
-	// ownsRestore is true if the current restore began from scratch rather than resuming an interrupted
-	// one. Only then may its files be discarded after a failure.
+	// ownsRestore is true if the current restore began from scratch, and false if it resumes an
+	// interrupted restore. After a failure, the prepared files may be discarded only if ownsRestore is
+	// true.
 	ownsRestore bool
 }
 
@@ -147,8 +148,9 @@ func (i *Installer) refuseOtherInterrupted(dir string) error {
 	return nil
 }
 
-// noCandidateFiles returns an error if masterd already has a master candidate's keys or state. It is
-// unknown which cluster they belong to, and abandoning a new init or restore would destroy them.
+// noCandidateFiles returns an error if masterd already has a master candidate's keys or state. Those
+// files belong to an unknown cluster. If a new init or restore were started and then abandoned, the
+// cleanup would destroy them.
 func (i *Installer) noCandidateFiles() error {
 	found, err := i.cfg.Masterd.Present()
 	if err != nil || len(found) == 0 {
@@ -167,8 +169,9 @@ func (i *Installer) sshd(ctx context.Context) ([]cluster.SSHKey, cluster.Ports, 
 	return keys, ports, err
 }
 
-// hostKeys returns sshd's host keys and the node's ports, like i.sshd. It fails only if setup is true
-// and the problem prevents setting up SSH; the error then includes hint.
+// hostKeys returns sshd's host keys and the node's ports, like i.sshd. The argument setup says whether
+// SSH is to be set up on this node. An error from querying sshd is returned, with the given hint, only
+// if it prevents that setup.
 func (i *Installer) hostKeys(ctx context.Context, setup, noReach bool, hint string) ([]cluster.SSHKey, cluster.Ports, error) {
 	keys, ports, err := i.sshd(ctx)
 	if !setup || !preventsSetup(err, noReach) {

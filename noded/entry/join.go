@@ -54,8 +54,8 @@ func (i *Installer) Join(ctx context.Context, r *rpc.JoinRequest) (rpc.JoinReply
 	return i.join(ctx, fields, r.Addresses)
 }
 
-// joined reports whether this machine has already joined with the token t. If so, the user presumably
-// missed the reply of that run, so joined reconstructs it.
+// joined reports whether this machine has already joined with the token t. If so, it also reconstructs
+// the reply to the earlier join, because the user has presumably missed that reply.
 func (i *Installer) joined(t pki.TokenFields) (rpc.JoinReply, bool) {
 	id, err := identity.Read(i.cfg.Paths.NodeDir())
 	if err != nil || id == nil || id.Record != t.Record || id.Cluster != t.Cluster {
@@ -149,8 +149,7 @@ func (w *welcome) installation(t pki.TokenFields, addrs []netip.Addr, ports clus
 	}
 }
 
-// unreachable returns the error for a join that could not reach a master at any of the addresses in
-// tried.
+// unreachable returns the error for a join that could not reach a master at any of the given addresses.
 func unreachable(tried []netip.AddrPort, reasons []string, own cluster.Ports) error {
 	var at []string
 	for _, a := range tried {

@@ -84,8 +84,10 @@ func (i *Installer) discardRestore(ctx context.Context) error {
 }
 
 // checkRestore checks that the restore r can run on this machine, fills in r.Addresses, and returns the
-// node that the machine will become. If an interrupted restore is being resumed, resumes is true and
-// the node is taken from that run, because the keys were created for it.
+// node that the machine will become.
+//
+// The boolean result is true if r resumes an interrupted restore. The node is then the same as in the
+// interrupted restore, because the existing keys were created for that node.
 func (i *Installer) checkRestore(ctx context.Context, r *rpc.RestoreRequest) (as restoring, resumes bool, err error) {
 	if r.Addresses, err = i.ownAddresses(r.Addresses); err != nil {
 		return as, false, err
