@@ -1,8 +1,9 @@
-// Package evict keeps the list of master candidates that the local administrator has told this node to
-// refuse. Eviction is meant for a cluster whose master cannot demote them.
+// Package evict keeps the list of evicted master candidates. The local administrator evicts a candidate
+// to make this node refuse its calls. Eviction is meant for cases in which the master cannot demote the
+// candidate.
 //
-// An eviction ends automatically once the current map does not list the node as a candidate, or lists
-// it with a later incarnation, which means that it was re-added.
+// An eviction ends automatically once the current map shows that the evicted node has lost the
+// candidate role, or has been re-added (it has a later incarnation).
 package evict
 
 import (
@@ -39,8 +40,8 @@ type Evictions struct {
 	cfg  Config
 	path string
 
-	mu    sync.Mutex // serializes changes; readers use held without locking
-	saved bool       // the file on disk matches held
+	mu    sync.Mutex // serializes changes; reading Evictions.held needs no lock
+	saved bool       // the file on disk matches the list in memory
 	held  atomic.Pointer[[]rpc.Eviction]
 }
 
@@ -129,7 +130,7 @@ func findCandidate(v *candmap.View, ref string) *candmap.Candidate {
 	return short[0]
 }
 
-// matches reports whether ref is name, or the part of name before the first dot.
+// matches reports whether ref equals the given node name, either in full or up to the name's first dot.
 func matches(name cluster.Name, ref string) bool {
 	label, _, _ := strings.Cut(string(name), ".")
 	return ref != "" && (string(name) == ref || label == ref)

@@ -70,8 +70,8 @@ func (e *Evictions) remove(id cluster.NodeID) (changed bool, err error) {
 	return e.keep(func(x rpc.Eviction) bool { return x.Node != id })
 }
 
-// Follow drops the evictions that v's map makes obsolete, because the node is not a candidate in it or
-// has been re-added.
+// Follow drops obsolete evictions. An eviction is obsolete if v's map shows that the evicted node has
+// lost the candidate role or has been re-added.
 func (e *Evictions) Follow(v *candmap.View) {
 	if v.Map == nil {
 		return
@@ -89,8 +89,8 @@ func (e *Evictions) Follow(v *candmap.View) {
 	}
 }
 
-// keep drops every eviction for which the function of returns false. The change takes effect even if it
-// cannot be saved; a later call retries the write.
+// keep drops every eviction for which the given function returns false. The change takes effect even if
+// it cannot be saved; a later call retries the write.
 func (e *Evictions) keep(of func(rpc.Eviction) bool) (changed bool, err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
