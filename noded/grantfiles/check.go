@@ -66,8 +66,8 @@ func (f folder) findFileProblem(path string, who readers) string {
 	return access(info, who.gid, who.chooseMode(filepath.Base(path)))
 }
 
-// countLinks returns how many of the two generation directories contain a hard link called name to the file
-// that info describes.
+// countLinks looks up the given name in the subdirectories .a and .b. It returns how many of these two
+// entries are hard links to the file described by info.
 func (f folder) countLinks(info os.FileInfo, name string) (n int) {
 	for _, g := range generations {
 		if other, err := f.Lstat(filepath.Join(g, name)); err == nil && os.SameFile(info, other) {
@@ -77,8 +77,8 @@ func (f folder) countLinks(info os.FileInfo, name string) (n int) {
 	return n
 }
 
-// problems returns a message for each way in which the grant's directory differs from the state that
-// publish leaves it in.
+// problems checks that the grant's directory is still as folder.publish wrote it, and returns a message
+// for each difference.
 func (f folder) problems(who readers) (list []string) {
 	add := func(name, what string) {
 		if name == "." {
@@ -118,8 +118,8 @@ func (f folder) problems(who readers) (list []string) {
 	return slices.Concat(list, changed(files), f.strays(names))
 }
 
-// changed returns a message for each file whose content does not match its hash in the sums file. It
-// deletes the sums entry from files.
+// changed returns a message for each file whose content does not match its hash in the ".sums" file. As
+// a side effect, it deletes the ".sums" entry from the given map.
 func changed(files map[string][]byte) (list []string) {
 	was := files[sums]
 	delete(files, sums)
@@ -140,7 +140,8 @@ func changed(files map[string][]byte) (list []string) {
 	return list
 }
 
-// removed returns a message for each file that is listed in the sums file but missing from files.
+// removed returns a message for each file that is listed in the ".sums" file but missing from the given
+// map.
 func removed(files map[string][]byte) (list []string) {
 	for line := range strings.Lines(string(files[sums])) {
 		_, name, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "  ")

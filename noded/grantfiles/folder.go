@@ -87,8 +87,9 @@ func (f folder) read(generation string) (map[string][]byte, error) {
 		}
 
 		if link, err := f.Lstat(filepath.Join(other(generation), name)); err == nil && os.SameFile(info, link) {
-			// Read through the hard link in the other generation, so that a watch on the active
-			// directory does not mistake this read for a service's. See LocateCurrent.
+			// An inotify watch on the active directory detects when a service reads its files. Read
+			// through the hard link in the other directory, to avoid triggering that watch. See
+			// LocateCurrent.
 			path = filepath.Join(other(generation), name)
 		}
 		b, readErr := f.root.ReadFile(path)
@@ -99,8 +100,8 @@ func (f folder) read(generation string) (map[string][]byte, error) {
 	return files, err
 }
 
-// publish atomically replaces the grant's files with files. done is true if the new files have become
-// visible to services, even if a later step returned an error.
+// publish atomically replaces the grant's files with the given ones. The boolean result is true if the
+// new files have become visible to services, even if a later step returned an error.
 func (f folder) publish(files map[string][]byte, who readers) (done bool, err error) {
 	files = maps.Clone(files)
 	files[sums] = sumsOf(files)
@@ -169,7 +170,7 @@ func (f folder) intact(path string, data []byte, who readers) bool {
 	return err == nil && bytes.Equal(b, data)
 }
 
-// keep removes every entry of dir for which stays returns false.
+// keep removes every entry of dir for which the given function returns false.
 func (f folder) keep(dir string, stays func(name string) bool) error {
 	names, err := f.list(dir)
 	errs := []error{err}
@@ -181,8 +182,8 @@ func (f folder) keep(dir string, stays func(name string) bool) error {
 	return errors.Join(errs...)
 }
 
-// expose creates a symlink NAME -> .current/NAME for each non-hidden file of generation. Services open
-// the files through these links.
+// expose creates a symlink NAME -> .current/NAME for each non-hidden file in the given subdirectory (.a
+// or .b). Services open the files through these links.
 func (f folder) expose(generation string) error {
 	names, err := f.list(generation)
 	if err != nil {
@@ -205,7 +206,7 @@ func (f folder) exposes(name string) bool {
 	return err == nil && to == filepath.Join(current, name)
 }
 
-// has reports whether the grant's active files have exactly the names and contents in files.
+// has reports whether the grant's active files have exactly the given names and contents.
 func (f folder) has(files map[string][]byte) bool {
 	now, err := f.read(f.live())
 	delete(now, sums)
@@ -217,9 +218,9 @@ func reserved(name string) bool { return name == current || slices.Contains(gene
 
 func hidden(name string) bool { return strings.HasPrefix(name, ".") }
 
-// settle cleans up the grant's directory after an update or a crash. It replaces the files of the
-// inactive generation, which may still hold old keys, with hard links to the active files. It also
-// restores the symlinks for services, and removes all other entries.
+// settle cleans up the grant's directory after an update or a crash. The inactive subdirectory (.a or
+// .b) may still hold old keys, so its files are replaced with hard links to the active files. settle
+// also restores the symlinks for services, and removes all other entries.
 func (f folder) settle() error {
 	live := f.live()
 	names, err := f.list(live)
@@ -240,8 +241,9 @@ func (f folder) settle() error {
 	)...)
 }
 
-// mirror makes to a hard link to from, unless it already is one. That check is required: renaming a
-// link over another link to the same file does nothing, and would leave the temporary link behind.
+// mirror makes the second path a hard link to the first, unless both already refer to the same file.
+// That check is required, because the link is created under a temporary name and then renamed. A rename
+// between two links to the same file does nothing, and would leave the temporary link behind.
 func (f folder) mirror(from, to string) error {
 	a, err := f.Lstat(from)
 	if err != nil {

@@ -97,7 +97,8 @@ func (s *Store) open() (tree, error) {
 	return tree{root, s.cfg.Step}, err
 }
 
-// locked calls do with the top-level grants directory, while holding the named grant's lock.
+// locked calls the given function with the top-level grants directory, while holding the named grant's
+// lock.
 func (s *Store) locked(grant string, do func(all tree) error) error {
 	if err := grants.CheckName(grant); err != nil {
 		return err
@@ -111,11 +112,11 @@ func (s *Store) locked(grant string, do func(all tree) error) error {
 	return do(all)
 }
 
-// Put atomically replaces the files of grant with files, and makes them readable by group. An empty
-// group means root's group.
+// Put atomically replaces the files of the named grant, and makes the new files readable by the given
+// Unix group. An empty group name means root's group.
 //
-// changed is true if the new files have become visible to services, even if a later step failed. If
-// changed is false, services still see the previous files.
+// The boolean result is true if the new files have become visible to services, even if a later step
+// failed. If it is false, services still see the previous files.
 func (s *Store) Put(grant, group string, files map[string][]byte) (changed bool, err error) {
 	for name := range files {
 		if err := grants.CheckName(name); err != nil {
@@ -177,9 +178,11 @@ func (t tree) holds(grant string, who readers, files map[string][]byte) bool {
 	return len(f.problems(who)) == 0 && f.has(files)
 }
 
-// Ready returns an error if the grant's Unix group does not exist. In that case it also restricts the
-// grant's files to root until a later Put finds the group, because the old group ID may be reused for
-// another group. If group is "", Ready instead makes sure that the grant's secret has the private mode.
+// Ready returns an error if the grant's Unix group does not exist. The ID of a deleted group may be
+// reused for another group. So Ready then also restricts the grant's files to root, until a later Put
+// finds the group.
+//
+// If the group name is empty, Ready instead makes sure that the grant's secret has mode 0600.
 func (s *Store) Ready(grant, group string) error {
 	if group == "" {
 		return s.locked(grant, func(all tree) error { return all.restrictSecret(grant) })
@@ -252,8 +255,8 @@ func (s *Store) Files(grant string) (files map[string][]byte, err error) {
 }
 
 // LocateCurrent returns the directory in which services open the files of a grant. The Store itself
-// reads those files through their hard links in the inactive generation, so that an inotify watch on
-// this directory reports only other programs' reads.
+// reads those files through hard links in another directory. So an inotify watch on the returned
+// directory reports only reads by other programs.
 func (s *Store) LocateCurrent(grant string) string { return filepath.Join(s.cfg.Dir, grant, current) }
 
 // Names returns the sorted names of the grants that have a directory, even an incomplete one.

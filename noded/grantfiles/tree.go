@@ -20,8 +20,8 @@ var _ atomicfile.FS = tree{}
 
 func (t tree) close() { _ = t.root.Close() }
 
-// do runs op, an operation that modifies the disk, unless the test hook t.step returns an error for
-// name.
+// do runs op, an operation that modifies the disk. It first passes the operation's name to the test
+// hook t.step, and skips op if the hook returns an error.
 func (t tree) do(name string, op func() error) error {
 	if err := t.step(name); err != nil {
 		return err
@@ -133,21 +133,22 @@ func (t tree) removeAll(name string) error {
 	return errors.Join(append(errs, t.Remove(name))...)
 }
 
-// symlink creates name as a symbolic link with the target to, replacing any existing entry.
+// symlink is like os.Symlink, but replaces any existing entry at the link's path.
 func (t tree) symlink(to, name string) error {
 	return t.replace(name, func(temp string) error {
 		return t.do("link "+name, func() error { return t.root.Symlink(to, temp) })
 	})
 }
 
-// hardlink creates name as a hard link to the file from, replacing any existing entry.
+// hardlink is like os.Link, but replaces any existing entry at the new link's path.
 func (t tree) hardlink(from, name string) error {
 	return t.replace(name, func(temp string) error {
 		return t.do("link "+name, func() error { return t.root.Link(from, temp) })
 	})
 }
 
-// replace calls create to make an entry under a temporary name, and then renames that entry to name.
+// replace replaces the named directory entry. The given function creates the new entry under a
+// temporary name, and the entry is then renamed into place.
 func (t tree) replace(name string, create func(temp string) error) error {
 	temp := atomicfile.TempName(name)
 	if err := t.removeAll(temp); err != nil {
