@@ -24,9 +24,10 @@ import (
 // larger offset.
 const maxPostdating = 5 * time.Minute
 
-// tell sends the master a signed statement of sshd's host keys and port. same is true if they match the
-// roster. If they do not, tell first checks that the running sshd really uses them, because a changed
-// configuration takes effect only when sshd is restarted.
+// tell sends the master a signed statement of sshd's configured host keys and port. The last argument
+// is true if these values match the roster. If they differ, the method first checks that the running
+// sshd really uses the new values, because a changed configuration takes effect only when sshd is
+// restarted.
 func (w *Watch) tell(ctx context.Context, n *candmap.RosterNode, own found, port uint16, same bool) error {
 	if !same {
 		if err := w.shows(ctx, n, own.keys, port); err != nil {
@@ -87,8 +88,8 @@ func (w *Watch) recordVerdict(n *candmap.RosterNode, verdict string, keys []clus
 	w.logged = verdict
 }
 
-// shows returns nil if the running sshd, at one of n's addresses, presents each of keys that is not in
-// the roster yet. If no key is new, it checks only the first key.
+// shows checks that the running sshd presents the given host keys at one of n's addresses. It checks
+// only the keys that the roster lacks. If the roster has all the keys, it checks the first one.
 func (w *Watch) shows(ctx context.Context, n *candmap.RosterNode, keys []cluster.SSHKey, port uint16) error {
 	keys = w.selectOffered(ctx, keys)
 	ask := newKeys(keys, n.HostKeys)

@@ -46,8 +46,8 @@ type Config struct {
 }
 
 // Watch periodically compares the host keys and port of this machine's sshd with the roster, and
-// reports differences to the master. The fields from agreed to logged need no lock, because only Run's
-// goroutine uses them.
+// reports differences to the master. The group of fields between cfg and mu needs no lock, because only
+// Run's goroutine uses it.
 type Watch struct {
 	// Wake can be signalled to make Run check sshd immediately. A difference is then reported to the
 	// master even if the last attempt has just failed.
@@ -62,7 +62,7 @@ type Watch struct {
 	hold           time.Time // earliest time to retry after a failed attempt
 	pause          time.Duration
 	issued         time.Time // timestamp of the newest signed statement
-	open           bool      // the master may still hold reported keys that it has not put in the roster
+	open           bool      // reported host keys may still be pending or rejected on the master
 	logged         string    // the last problem or verdict, so that each is logged once
 
 	mu   sync.Mutex
@@ -84,8 +84,8 @@ type savedPorts struct {
 
 // New returns a Watch. Call Run to start it.
 func New(cfg Config) *Watch {
-	// Start with open set, because host keys reported before noded restarted may still be awaiting
-	// confirmation on the master.
+	// Set Watch.open, because noded may have reported host keys before its restart. Those keys may
+	// still be awaiting confirmation on the master.
 	w := &Watch{cfg: cfg, Wake: make(chan struct{}, 1), open: true}
 	var n savedPorts
 	if _, err := atomicfile.ReadJSON(cfg.File, &n); err != nil {
@@ -122,9 +122,9 @@ func (w *Watch) Run(ctx context.Context) error {
 	}
 }
 
-// choosePause returns the delay until the next check. Normally it is shortened to align with the
-// process's other timers. While a retry is scheduled it is not, because the check could then come just
-// before w.hold and skip the retry.
+// choosePause returns the delay until the next check. Normally the delay is shortened to align with the
+// process's other timers. While a retry is scheduled, the full interval is used. An earlier check could
+// come just before the retry is due (w.hold), and would skip the retry.
 func (w *Watch) choosePause() time.Duration {
 	if w.cfg.Now().Before(w.hold) {
 		return checkInterval
@@ -209,8 +209,9 @@ func (w *Watch) ListPending(ctx context.Context) []pending.Work {
 	return w.progress.Report(pending.HostKeys, describeInput(own, n))
 }
 
-// due reports whether the statement summarized by what should be sent to the master now. It returns
-// false if the master has recently answered the same statement, or if a retry delay is still running.
+// due reports whether it is time to send the master a statement of sshd's host keys and port. The
+// argument is a summary of that statement. The result is false if the master has recently answered the
+// same statement, or if a retry delay is still running.
 func (w *Watch) due(what string) bool {
 	now := w.cfg.Now()
 	switch {
@@ -243,7 +244,8 @@ func refused(err error) bool {
 }
 
 // takesStatements reports whether the cluster's feature level is high enough for the master to accept
-// host key statements. It tests for the roster's SSH settings, which require the same level.
+// reports of host keys. The roster has SSH settings from that same level on, so their presence serves
+// as the test.
 func takesStatements(r *candmap.Roster) bool {
 	return r != nil && r.Settings() != nil && r.Settings().SSH != nil
 }
@@ -259,10 +261,12 @@ func (w *Watch) find(ctx context.Context) (found, error) {
 	return found{keys[:min(len(keys), pki.MaxHostKeys)], ports}, nil
 }
 
-// port returns the SSH port that the roster should list, given the currently listed port and sshd's
-// actual ports. It keeps listed until sshd's ports change and do not include it, because sshd may
-// listen on several ports, and the administrator may have deliberately listed a different one, such as
-// a gateway's.
+// port returns the SSH port that the roster should list, given the roster's current port and sshd's
+// actual ports.
+//
+// sshd may listen on several ports, and the administrator may even have chosen an unrelated port for
+// the roster, such as a gateway's. So the roster's port is normally kept. It is replaced only if sshd's
+// ports have changed and the roster's port is not among the new ones.
 func (w *Watch) port(listed uint16, ports []uint16) uint16 {
 	switch {
 	case len(ports) == 0:
