@@ -20,7 +20,7 @@ const (
 // Pair is a certificate and its key. A renewal can replace them at any time.
 type Pair struct {
 	files pki.Files
-	turn  sync.Mutex // guards files
+	turn  sync.Mutex // guards Pair.files
 	used  atomic.Pointer[pki.Pair]
 }
 

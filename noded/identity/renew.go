@@ -55,8 +55,9 @@ func (c *Certificates) Renew(ctx context.Context) error {
 	}
 }
 
-// ListPending reports pending work until Renew has successfully checked, and if necessary renewed, the
-// certificates since the last signal on Config.News.
+// ListPending reports whether the Renew loop has unfinished work. Each signal on Config.News requires a
+// check of the certificates. The work is pending until that check and any necessary renewal have
+// succeeded.
 func (c *Certificates) ListPending() []pending.Work {
 	return c.progress.Report(pending.Certificates, c.cfg.News.Wait())
 }
@@ -120,8 +121,8 @@ func (c *Certificates) Lapsed() string {
 	return ""
 }
 
-// misnamed reports whether the name or addresses in the certificate id differ from this node's entry in
-// the roster.
+// misnamed reports whether a certificate, described by id, has a different name or different addresses
+// than this node's entry in the roster.
 func (c *Certificates) misnamed(id pki.Identity) bool {
 	n := c.cfg.Identity.Entry(c.cfg.View())
 	return n != nil && (n.Name != id.Name || !slices.Equal(n.Addresses, id.Addresses))

@@ -24,9 +24,9 @@ func Prepare(dir string) (server, caller Request, err error) {
 	return server, caller, err
 }
 
-// prepare returns a certificate request for the named key in dir, creating the key if needed. If an
-// interrupted run has already installed a certificate, its key is reused, because the cluster may know
-// this machine by that key.
+// prepare returns a certificate request for the named key in dir, creating the key if needed. An
+// interrupted init, join or restore may already have installed a certificate. That certificate's key is
+// then reused, because the cluster may know this machine by that key.
 func prepare(dir, name string) (Request, error) {
 	files := pki.Files{Dir: dir, Name: name}
 	if p, err := files.Load(); err == nil {

@@ -23,7 +23,7 @@ type authorities struct {
 	path string
 	held atomic.Pointer[pki.Roots]
 
-	mu    sync.Mutex // serializes updates of held and of the file
+	mu    sync.Mutex // serializes updates of the CAs in memory and on disk
 	saved []byte     // current content of the file, or nil if unknown
 }
 
@@ -51,8 +51,8 @@ func (a *authorities) digests() []cluster.Digest {
 	return out
 }
 
-// set replaces the trusted CAs with next, and then saves them to disk. They are trusted even if saving
-// fails, for example on a full disk.
+// set replaces the trusted CAs with the given ones, and then saves them to disk. The new CAs are
+// trusted even if saving fails, for example on a full disk.
 func (a *authorities) set(next *pki.Roots) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
