@@ -72,8 +72,8 @@ type content struct {
 	keys        []rpc.AccountKey // keys found; their Privilege field is filled in later
 	authorities cluster.Digest   // digest of the keys in cert-authority lines; zero if there are none
 	authority   rpc.AccountKey   // the first line with cert-authority
-	// privilege is the reason why the account could become root when it was read, or "". Unknown keys
-	// are collected only if it is set.
+	// privilege is the reason why the account can become root, as of the time when its files were read.
+	// It is empty for an unprivileged account. Unknown keys are collected only for privileged accounts.
 	privilege string
 	err       error // read error; if set, keys may be incomplete
 }
@@ -178,10 +178,12 @@ func (f *Found) separateUnidentified() {
 	f.Unchecked = append(f.Unchecked, gaps...)
 }
 
-// truncateKeys sorts f.Keys by importance and cuts the list to rpc.MaxAccountKeys. Revoked keys (those
-// in lost) rank highest, and then keys in privileged accounts. Among non-revoked keys, open connections
-// rank above lines in key files, because a directory service's home directories alone may contain
-// enough lines to fill the list.
+// truncateKeys sorts f.Keys by importance and cuts the list to rpc.MaxAccountKeys. The first argument
+// is the set of revoked keys. These rank highest, followed by the keys in accounts that can become
+// root.
+//
+// Among non-revoked keys, open connections rank above lines in key files. With a directory service such
+// as LDAP, the users' key files alone could otherwise fill the list.
 func (f *Found) truncateKeys(lost, ofPerson map[string]bool) {
 	rank := func(k rpc.AccountKey) int {
 		isPreferred := ofPerson[k.Key] || (!lost[k.Key] && k.File == "")
@@ -300,10 +302,13 @@ func (s *Accounts) beginAccount(ctx context.Context, q Query, a account, lost ma
 	return await
 }
 
-// readAccount scans a's authorized keys files, and reports the first line on which each relevant key
-// appears. It reports all revoked keys (those in lost) and up to keysOfAccount other keys of known
-// people. If a can become root, it also reports up to keysOfAccount unknown keys, which the master
-// compares with the machines' own keys.
+// readAccount scans an account's authorized keys files, and reports the first line on which each
+// relevant key appears. The relevant keys are:
+//
+//   - all revoked keys; the last argument holds their fingerprints
+//   - up to keysOfAccount other keys of known people
+//   - up to keysOfAccount unknown keys, if the account can become root; the master compares these
+//     with the machines' own keys
 func readAccount(ctx context.Context, q Query, a account, lost map[string]bool) (c content, err error) {
 	files, err := q.ListFiles(ctx, a.Account, a.groups)
 

@@ -32,9 +32,9 @@ const (
 // limited separately, so that neither can crowd out the other.
 type Lost struct {
 	People, Nodes []cluster.SSHKey
-	// HasOtherSource is true if sshd may also accept keys that are not in a key file, for example from
-	// an AuthorizedKeysCommand. If it is false, the files show where a node's key works, so a node key
-	// that sshd has refused is normally not tested again.
+	// HasOtherSource is true if sshd may also get keys from a source other than key files, such as an
+	// AuthorizedKeysCommand. Without such a source, the key files show where a node's key works. A
+	// node's key is then normally not retested once sshd has refused it.
 	HasOtherSource bool
 	// ListValid returns the keys that sshd should currently accept from any address. One is used as a
 	// control, to detect an sshd that refuses every key. ListValid may be nil.
@@ -63,12 +63,12 @@ type answer struct {
 
 func (a answer) isMissing() bool { return !a.Refused && a.AcceptedBy == "" }
 
-// Ask reports whether sshd accepts each of the most recently revoked keys in lost, and which listeners
-// could not be tested. It tests the keys that are new, were accepted before, or got no answer. Keys
-// that sshd has refused are retested only if q requests it.
+// Ask reports whether sshd accepts each of the most recently revoked keys, and which of sshd's
+// listeners could not be tested. It tests the keys that are new, were accepted before, or got no
+// answer. Keys that sshd has refused are retested only if q requests it.
 //
-// If q.IsProof is set, a revoking command is waiting for the result. Ask then waits only for q.Keys and
-// for keys that were accepted before, and tests the others in the background.
+// If q.IsProof is set, a command that revokes access is waiting for the result. Ask then waits only for
+// q.Keys and for keys that were accepted before, and tests the others in the background.
 func (o *Offers) Ask(ctx context.Context, server *sshd.Server, lost Lost, q accessquery.Query) ([]rpc.KeyOffer, []unchecked.Check) {
 	ctx, cancel := slack.WithTimeout(ctx, offerTime)
 	defer cancel()
@@ -86,7 +86,8 @@ func (o *Offers) updateAnswers(ctx context.Context, lost Lost, q accessquery.Que
 	first, later := o.selectDue(lost, q)
 	o.runRound(ctx, first, offer)
 
-	// Skip the keys for which a background round got an answer while runRound had released the lock.
+	// runRound released the lock for a while, so a background test may have got sshd's answer for some
+	// keys. Skip those keys.
 	later = slices.DeleteFunc(later, func(k cluster.SSHKey) bool { return !o.answers[k.Fingerprint()].isMissing() })
 	if len(later) > 0 && o.backlog == nil {
 		o.startBacklog(ctx, backlogTime, func(ctx context.Context) { o.runRound(ctx, later, offer) })
@@ -106,8 +107,8 @@ func (o *Offers) updateAnswers(ctx context.Context, lost Lost, q accessquery.Que
 	return offers, gaps
 }
 
-// selectDue returns the keys to test against sshd immediately (first) and in the background (later). It
-// also rebuilds o.answers, so that it has an entry for exactly the keys that are to be reported.
+// selectDue returns two lists of keys to test against sshd: one to test immediately, and one to test in
+// the background. It also rebuilds o.answers to contain exactly the keys that are to be reported.
 func (o *Offers) selectDue(lost Lost, q accessquery.Query) (first, later []cluster.SSHKey) {
 	answers := map[string]answer{}
 	mayRetry := q.Again || time.Since(o.offered) >= retryPause
@@ -160,14 +161,15 @@ func (o *Offers) runRound(ctx context.Context, keys []cluster.SSHKey, offer offe
 	if o.backlog == nil {
 		o.startBacklog(ctx, slack.Add(lateAnswerTime), collectRest)
 	} else {
-		// A background round is already running, so give up on late answers. ctx has expired, so this
-		// call just closes the connections, which must not pile up at a hung sshd.
+		// Another test is already running in the background, so give up on sshd's late answers. ctx has
+		// expired, so this call just closes the connections. Otherwise they could pile up if sshd
+		// hangs.
 		collectRest(ctx)
 	}
 }
 
-// collectAnswers calls await and caches the answers that it returns, as those of the given round. The
-// caller must hold o.mu, which is released while await runs.
+// collectAnswers calls await() to get sshd's answers, and caches them with the given round number. The
+// caller must hold o.mu. The lock is released during the call of await().
 func (o *Offers) collectAnswers(round int, await func() outcome) (out outcome) {
 	o.mu.Unlock()
 	if err := task.ContainFunc(func() { out = await() }); err != nil {
@@ -199,8 +201,8 @@ func (o *Offers) lacksRefusal(round int) bool {
 	return false
 }
 
-// startBacklog runs work in a new goroutine, with the timeout limit. The caller must hold o.mu, and
-// work is also called with o.mu held.
+// startBacklog runs the given function in a new goroutine, with the given timeout. The caller must hold
+// o.mu. The goroutine also acquires o.mu before it calls the function.
 func (o *Offers) startBacklog(ctx context.Context, limit time.Duration, work func(context.Context)) {
 	o.backlog = make(chan struct{})
 	go func() {

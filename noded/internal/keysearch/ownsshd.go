@@ -49,8 +49,9 @@ func ListEndpointsNear(ctx context.Context, server *sshd.Server, set *sshd.Setti
 	return server.ListEndpoints(ctx, set)
 }
 
-// selectEndpoint picks a TCP listener of sshd to test. It prefers listeners on port, and among those
-// IPv4, whose many loopback addresses let the test use a source address of its own.
+// selectEndpoint picks a TCP listener of sshd to test. It prefers listeners on the given port, and
+// among those an IPv4 listener. IPv4 has many loopback addresses, so the test can connect from an
+// otherwise unused address.
 func selectEndpoint(all []sshd.Endpoint, port uint16) (e sshd.Endpoint, ok bool) {
 	for _, fits := range []func(sshd.Endpoint) bool{
 		func(e sshd.Endpoint) bool { return e.Address.Port() == port && e.Address.Addr().Is4() },

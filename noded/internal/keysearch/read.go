@@ -95,9 +95,12 @@ type readers[T any] struct {
 // may be called more than once.
 type awaitFunc[T any] func(ctx context.Context) (T, error)
 
-// beginRead runs read in a new goroutine and returns a function that waits for the result. If ctx has
-// ended, a read with the same name is still running, or the number of running reads has reached limit,
-// it starts nothing, and the returned function fails with errNoAnswer.
+// beginRead calls read() in a new goroutine and returns a function that waits for the result. In the
+// following cases it starts nothing, and the returned function fails with errNoAnswer:
+//
+//   - ctx has ended.
+//   - A read with the same name is still running.
+//   - The number of running reads has reached the given limit.
 func (r *readers[T]) beginRead(ctx context.Context, name string, limit int, read func() (T, error)) awaitFunc[T] {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -14,8 +14,8 @@ import (
 // reply holds one sshd listener's answers to the keys that were offered to it.
 type reply struct {
 	accepted []bool // whether sshd accepts each key, in order; shorter if some got no answer
-	// credible is true if sshd's refusals are meaningful: it has accepted a valid key offered as a
-	// control, or no such key was available.
+	// credible is true if sshd has accepted a valid key, which shows that sshd does not simply refuse
+	// every key. The field is also true if no valid key was available for that test.
 	credible bool
 }
 
@@ -39,9 +39,10 @@ func (t target) countRefusals() int {
 	return min(max(cmp.Or(t.maxAuthTries, maxRefusals+1)-1, 1), maxRefusals)
 }
 
-// offerFirstKeys offers as many of the revoked keys as fit on one connection, followed by a valid key
-// as a control. They share the connection because connecting to sshd is the most expensive part of
-// confirming a revocation. The valid key comes last, since an accepted key ends the connection.
+// offerFirstKeys offers sshd as many of the revoked keys as fit on one connection. It then offers a
+// valid key, to detect an sshd that refuses every key. All these keys share one connection, because
+// connecting is the most expensive part of confirming a revocation. The valid key comes last, since an
+// accepted key ends the connection.
 func (t target) offerFirstKeys(ctx context.Context, keys []cluster.SSHKey) (reply, error) {
 	lost := keys[:min(len(keys), t.countRefusals())]
 	valid := t.chooseValidKey()
@@ -53,9 +54,11 @@ func (t target) offerFirstKeys(ctx context.Context, keys []cluster.SSHKey) (repl
 	return reply{accepted: answers[:n], credible: err == nil}, err
 }
 
-// completeReply offers the keys that have no answer in r yet, and adds the answers to r. If the control
-// with a valid key has not succeeded yet, it runs on a parallel connection. That way a slow sshd's
-// refusals are credible even if time runs out before the last key.
+// completeReply offers sshd the keys that have no answer in r yet, and adds the answers to r.
+//
+// sshd's refusals are meaningful only if sshd accepts a valid key. Unless that is already known, a
+// valid key is offered on a parallel connection. So the refusals of a slow sshd can be used even if
+// time runs out before the last key.
 func (t target) completeReply(ctx context.Context, keys []cluster.SSHKey, r *reply) error {
 	var control task.Fanout
 	var controlErr error

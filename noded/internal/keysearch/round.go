@@ -16,9 +16,10 @@ import (
 	"rolekey/rpc"
 )
 
-// A round tests a set of keys against all listeners of sshd. After its deadline it opens no more
-// connections. But if the first connection to a listener is still in progress, it stays open: closing
-// it would waste the work that a slow sshd has done, and the same keys would need another connection.
+// A round tests a set of keys against all listeners of sshd. No connection is opened after the round's
+// deadline. But the first connection to a listener may stay open beyond the deadline. Closing that
+// connection would waste the work that a slow sshd has done, and the same keys would need another
+// connection.
 
 // lateAnswerTime is how long a test connection to a slow sshd may stay open after the deadline, so that
 // its answers can still be collected.
@@ -67,10 +68,12 @@ func (o *Offers) offerKeys(ctx context.Context, list targetList, keys []cluster.
 	return out
 }
 
-// runExchange offers keys to this listener, and returns once it has answered or ctx has ended. If the
-// first connection is still in progress at that point, it is left open to finish later. If there have
-// been further connections, the exchange is stopped instead, because it may already have answers that
-// the report needs at once.
+// runExchange offers keys to this sshd listener, and returns once the listener has answered or ctx has
+// ended.
+//
+// If ctx ends during the first connection, that connection is left open to finish later. If there have
+// been further connections, all are closed instead. The earlier connections may have produced answers,
+// and the access report needs those at once.
 func (t target) runExchange(ctx context.Context, keys []cluster.SSHKey) *exchange {
 	open, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	e := &exchange{endpoint: t.name, cancel: cancel, done: make(chan struct{})}
@@ -125,8 +128,9 @@ func (e *exchange) isOpen() bool {
 	}
 }
 
-// combineReplies merges the listeners' answers so far into one result per key. A listener that accepted
-// a key in an earlier round is assumed to still accept it, unless it has now credibly refused it.
+// combineReplies merges the answers received so far from sshd's listeners into one result per key. If a
+// listener accepted a key in an earlier test, the key is reported as accepted until the same listener
+// refuses the key. A refusal is ignored unless reply.credible is set.
 func combineReplies(list targetList, keys []cluster.SSHKey, earlier map[string]answer, all []*exchange) outcome {
 	var offers []rpc.KeyOffer
 	for _, k := range keys {
@@ -165,8 +169,9 @@ func combineReplies(list targetList, keys []cluster.SSHKey, earlier map[string]a
 	return outcome{offers: offers, gaps: slices.Clip(gaps)}
 }
 
-// markInconclusive marks the unanswered offers as Inconclusive if gaps is not empty and all of its
-// entries have a permanent cause, such as sshd's configuration, rather than a temporary failure.
+// markInconclusive sets Inconclusive on the keys that sshd has neither accepted nor refused. The
+// argument gaps lists the tests that could not be completed. The flag is set only if there are such
+// tests and all of them have a permanent obstacle, such as sshd's configuration.
 func markInconclusive(offers []rpc.KeyOffer, gaps []unchecked.Check) {
 	hasFailure := slices.ContainsFunc(gaps, func(c unchecked.Check) bool { return !c.IsLasting() })
 	if len(gaps) == 0 || hasFailure {
