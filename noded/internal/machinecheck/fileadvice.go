@@ -63,9 +63,10 @@ func adviseOnReading(f sshkeys.File) remedies {
 	return runHere(commands...)
 }
 
-// adviseOnLinkedBlock returns commands that delete this cluster's lines from the key file at path. They
-// normally search the whole file, because merging key files may have moved lines outside the BEGIN and
-// END markers. They stay within the markers only if the file also has another cluster's block.
+// adviseOnLinkedBlock returns commands that delete this cluster's lines from the key file at path. The
+// commands normally search the whole file, because merging key files may have moved lines outside the
+// BEGIN and END markers. If the file also has another cluster's block, the commands search only between
+// this cluster's markers.
 func (m *Machine) adviseOnLinkedBlock(path string) remedies {
 	script := fmt.Sprintf(`/ ROLEKEY %s/d;/ rolekey:[^ ]*$/d`, m.Cluster)
 	text, _ := os.ReadFile(path) // if the file is unreadable, the suggested sed command will say so
@@ -151,8 +152,8 @@ func (m *Machine) openSandbox(dir string) remedies {
 		"systemctl daemon-reload", restartNoded)...)
 }
 
-// disableRestrictions returns commands that comment out the lines in noded's systemd drop-ins that
-// would override a ReadWritePaths entry for dir.
+// disableRestrictions returns commands that comment out restrictions in noded's systemd drop-ins. A
+// line is commented out if it would override a ReadWritePaths entry for dir.
 func (m *Machine) disableRestrictions(dir string) (commands []string) {
 	for _, top := range []string{"/etc", "/run"} {
 		files, _ := filepath.Glob(filepath.Join(m.Paths.In(top+dropIns), "*.conf"))

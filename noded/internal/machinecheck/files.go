@@ -64,8 +64,8 @@ func checkKeyFiles(m *Machine, set *sshd.Settings, r *result) {
 		}
 	}
 
-	// Advise deleting the cluster's keys from symlinked files only if the files that noded writes work.
-	// Otherwise those keys may be the only ones that still give access.
+	// The findings below advise deleting the cluster's keys from symlinked files. Skip that advice if
+	// noded's own key files are faulty, because the symlinked files may then be the only way to log in.
 	if !works || m.SSH.ListLinkedBlocks == nil {
 		return
 	}

@@ -77,8 +77,8 @@ func unescapeField(field string) string {
 	return b.String()
 }
 
-// findChain returns the mounts that are traversed when path is resolved, starting with the root mount.
-// The last one contains path. path must not contain symbolic links.
+// findChain returns the mounts along the given path, from the root mount to the mount that contains the
+// file. The path must be free of symbolic links.
 func (l mounts) findChain(path string) (chain mounts) {
 	known := map[string]bool{}
 	for _, m := range l {

@@ -53,9 +53,12 @@ func planMoves(conflicts []conflict, all []endpoint, table *socketTable) (moves 
 
 func (e endpoint) hasSetting(o endpoint) bool { return e.daemon == o.daemon && e.key == o.key }
 
-// adviseOnPort returns the remedy for the port conflict c, given the proposed new ports in moves. The
-// [ports] table of noded.toml takes effect only when the machine becomes a node. So only before that
-// does it suggest changing those ports, with a single command for all of them.
+// adviseOnPort returns the remedy for the port conflict c. The second argument holds the proposed new
+// ports.
+//
+// The [ports] table of noded.toml takes effect only at the moment when the machine becomes a node. So
+// the remedy edits that table only if the machine is not a node yet. A single command then changes all
+// conflicting ports in the table.
 func (m *Machine) adviseOnPort(c conflict, moves []move) remedies {
 	switch {
 	case c.key == metricsKey:

@@ -87,8 +87,8 @@ func checkPorts(ctx context.Context, m *Machine, r *result) {
 	}
 }
 
-// ratePort returns the severity of being unable to listen on e. It is fatal for a machine that is not a
-// node yet, except for a metrics port.
+// ratePort returns the severity of a failure to listen on e. The failure is an ordinary error for a
+// metrics port, or if the machine is already a node. Otherwise it is fatal.
 func (m *Machine) ratePort(e endpoint) rpc.CheckSeverity {
 	if m.isMember() || e.key == metricsKey {
 		return rpc.CheckError

@@ -78,8 +78,9 @@ func checkAccounts(ctx context.Context, m *Machine, set *sshd.Settings, path str
 			set.Account.Name)).addStep(m.restartSSHD()))
 }
 
-// checkPresenceFiles warns about the first authorized keys file for which it finds another node's
-// marker file, which shows that the two nodes share it. It reports whether it found one.
+// checkPresenceFiles reports whether this node shares an authorized keys file with another node. It
+// detects sharing by a marker file that the other node has written. It adds a warning only for the
+// first shared file.
 func checkPresenceFiles(m *Machine, set *sshd.Settings, r *result) (found bool) {
 	if !m.isMember() {
 		return false
@@ -98,9 +99,9 @@ func checkPresenceFiles(m *Machine, set *sshd.Settings, r *result) (found bool) 
 	return true
 }
 
-// checkMounts warns about the first authorized keys file that is on a mount which other machines may
-// share. It checks every file that sshd reads, not only those that noded writes, because sshd would
-// accept keys that another node writes to any of them.
+// checkMounts warns if an authorized keys file is on a mount that other machines may share. It stops at
+// the first such file. It checks every key file that sshd reads, even if noded does not write that
+// file, because another node could add keys there.
 func checkMounts(m *Machine, set *sshd.Settings, r *result) {
 	table, err := readMounts(ownMounts)
 	if err != nil {
@@ -127,8 +128,10 @@ var sharedKinds = []string{
 }
 
 // explainSharing returns the reason why other machines may see the file at path, or "" if there is
-// none. home is the account's home directory. state is the directory with the node's identity, which is
-// specific to this node, so a file from the same directory tree is considered unshared too.
+// none. The other two arguments are the account's home directory and the node's state directory.
+//
+// The state directory holds the node's identity, so it is specific to this node. A file from the same
+// directory tree is therefore considered unshared too.
 func (l mounts) explainSharing(path, home, state string) string {
 	chain := l.findChain(path)
 	// Ignore bind mounts of a directory onto itself, which systemd's sandbox creates.
@@ -159,9 +162,9 @@ func (m mount) showsSame(o mount, path string) bool {
 	return m.device == o.device && m.locatePath(path) == o.locatePath(path)
 }
 
-// sharesTree reports whether path (on mount m) and other (on mount o) come from the same directory
-// tree. That is the case if they are on the same device, at PREFIX/path and PREFIX/other for one common
-// PREFIX.
+// sharesTree reports whether two paths come from the same directory tree. The first path is on mount m,
+// and the second on mount o. For example, /a and /b share a tree if they are stored on the same device
+// as PREFIX/a and PREFIX/b, with the same PREFIX.
 func (m mount) sharesTree(path string, o mount, other string) bool {
 	top, ok := strings.CutSuffix(m.locatePath(path), path)
 	return ok && m.device == o.device && o.locatePath(other) == top+other

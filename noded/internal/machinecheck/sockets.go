@@ -73,8 +73,9 @@ func (t *socketTable) findOverlapping(e endpoint) (list []socket) {
 	return list
 }
 
-// belongsTo reports whether the socket s belongs to the named daemon. Only root can list masterd's file
-// descriptors. If that fails, belongsTo compares the socket's UID with masterd's instead.
+// belongsTo reports whether the socket s belongs to the named daemon, by looking at the daemon's file
+// descriptors. Only root can list those of masterd. If they cannot be listed, belongsTo compares the
+// socket's UID with masterd's UID instead.
 func (t *socketTable) belongsTo(s socket, daemon string) bool {
 	if daemon == "noded" {
 		has, _ := hasSocket(os.Getpid(), s)

@@ -34,8 +34,8 @@ type SSH struct {
 	NoReach   bool // nodes do not log in to each other, and noded does not configure ssh
 	// CheckSessions returns an error if sshd will not report which key authenticated each session.
 	CheckSessions func(context.Context) error
-	// ListLinkedBlocks returns the files that contain the cluster's keys and that sshd reads through a
-	// symlink. It is nil if the machine is not in a cluster.
+	// ListLinkedBlocks examines the key files that sshd reads through a symlink, and returns those with
+	// the cluster's keys. The field is nil if the machine is not in a cluster.
 	ListLinkedBlocks func(*sshd.Settings) []string
 }
 
@@ -101,8 +101,8 @@ func checkAccount(m *Machine, r *result) bool {
 	return err == nil
 }
 
-// adviseOnAccount returns a remedy that sets the SSH user in noded.toml to name, the account that noded
-// is currently managing.
+// adviseOnAccount returns a remedy that sets the SSH user in noded.toml. The argument is the account
+// that noded is currently managing.
 func (m *Machine) adviseOnAccount(name string) remedies {
 	path := m.Paths.NodedConfig()
 	text, _ := os.ReadFile(path) // if the file is missing, the suggested command creates it

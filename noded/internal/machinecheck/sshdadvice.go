@@ -36,8 +36,8 @@ type setting struct {
 	line int
 }
 
-// locateSetting returns the name of the sshd setting that causes refusal and, if known, the first file
-// and line where it is set.
+// locateSetting returns the sshd setting that causes the given fault. The result includes the file and
+// line of the setting's first occurrence, if they are known.
 func locateSetting(refusal fault.Fault) setting {
 	s := setting{name: refusal.Setting}
 	if match := settingPlace().FindStringSubmatch(refusal.Place); match != nil {
@@ -54,9 +54,9 @@ func (s setting) followsMatch() bool {
 	return slices.ContainsFunc(lines[:min(s.line, len(lines))], matchLine().MatchString)
 }
 
-// adviseOnRefusal returns the remedy for refusal, a problem that an sshd setting causes for account a.
-// The suggested commands do not affect other accounts, unless the setting is in a Match block that also
-// covers them.
+// adviseOnRefusal returns the remedy for a fault that an sshd setting causes for the given account. The
+// suggested commands normally affect only that account. If the setting is in a Match block, they affect
+// all accounts that the block covers.
 func (m *Machine) adviseOnRefusal(ctx context.Context, a sshkeys.Account, refusal fault.Fault) remedies {
 	s := locateSetting(refusal)
 	value, known := workingValues[s.name]
@@ -66,8 +66,8 @@ func (m *Machine) adviseOnRefusal(ctx context.Context, a sshkeys.Account, refusa
 	case s.name == "UsePAM":
 		return runHere("usermod -p '*' " + safetext.QuoteWord(a.Name))
 	case refusal.Code == fault.NoPlainFile:
-		// Advise adding a file instead of replacing the setting, because other keys may be found only
-		// through its wildcard patterns.
+		// Advise extending the AuthorizedKeysFile setting rather than replacing it. sshd may need the
+		// existing wildcard patterns to find other keys.
 		return giveAdvice("add a plain file, such as .ssh/authorized_keys, to the end of that setting").addStep(m.restartSSHD())
 	case refusal.Code == fault.UnusedFile:
 		return runHere(`sed -i --follow-symlinks '/^\s*authorized_keys\s*=/d' `+safetext.QuoteWord(m.Paths.NodedConfig()), restartNoded)
@@ -118,8 +118,8 @@ func (m *Machine) setForAccount(account, name, value string) string {
 }
 
 // restartSSHD returns a command that validates sshd's configuration and then restarts sshd. Open
-// sessions survive that. It avoids a reload, which would terminate an sshd that was started by
-// ssh.socket.
+// sessions survive the restart. The command does not use a reload, because a reload terminates an sshd
+// that was started by ssh.socket.
 func (m *Machine) restartSSHD() string {
 	return "sshd -t && systemctl try-restart " + cmp.Or(FindSSHDUnit(m.Paths), "sshd")
 }

@@ -10,8 +10,8 @@ import (
 // currently on disk.
 const checkStart rpc.CheckName = "start"
 
-// AddStartFiles adds the result of the "start" check to reply. report lists the problems that the
-// running daemons found in the files that they need for their next start.
+// AddStartFiles adds the result of the "start" check to the reply. In that check, the running daemons
+// examine the files needed for their next start. The given report lists the problems found.
 func AddStartFiles(reply *rpc.CheckReply, report *startfiles.Report) {
 	r := &result{name: checkStart, reply: reply}
 	for _, f := range report.Faults {
