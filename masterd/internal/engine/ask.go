@@ -31,13 +31,13 @@ type Answer[T any] struct {
 	Err   error
 }
 
-// errUnresponsive is the error that AskNodes reports for a node that it skips because the node did not
-// respond to the delivery of the map.
+// errUnresponsive is the error that AskNodes reports for a node that did not respond when the job sent
+// it the map. AskNodes does not call such a node.
 var errUnresponsive = errors.New("it does not answer")
 
-// AskNodes calls ask for the cluster's nodes in parallel, with limit as the shared timeout, and returns
-// one Answer per node, sorted by name. Nodes that are offline or did not respond to the delivery of the
-// map are not called; their Answer holds an error.
+// AskNodes runs the given function for the cluster's nodes in parallel, with one timeout for all calls.
+// It returns one Answer per node, sorted by name. A node is skipped if it is offline, or if it did not
+// respond when the job sent it the map. The Answer of a skipped node holds an error.
 func AskNodes[T any](ctx context.Context, r *Run, limit time.Duration, ask func(context.Context, cluster.NodeID) (T, error)) []Answer[T] {
 	ctx, cancel := slack.WithTimeout(ctx, limit)
 	defer cancel()
@@ -75,8 +75,9 @@ func IsNotReady(err error) bool {
 		// itself, so a retry may succeed.
 		return isFromNode(err)
 	}
-	// A StampError means that the node has an older map than the request refers to, because the node
-	// was restarted during the delivery. The master's reconciler delivers the map again.
+	// A StampError means that the node's map is older than the request requires. This happens if the
+	// node was restarted while the master was sending the map. The master sends the map again in the
+	// background.
 	return errors.As(err, new(*rpc.StampError))
 }
 
@@ -107,8 +108,8 @@ const (
 	votesPollInterval = 5 * time.Millisecond
 )
 
-// AwaitRaft polls the current set of voters until the check function wrong returns nil for it. If that
-// has not happened within limit, AwaitRaft returns the last error.
+// AwaitRaft polls the current set of voters and passes it to the given check function, until that
+// function returns nil. If the time limit expires first, AwaitRaft returns the last error.
 func (r *Run) AwaitRaft(ctx context.Context, limit time.Duration, wrong func(roles.View) error) error {
 	end := time.Now().Add(limit)
 	// Poll, because raft sends no notification when a new configuration takes effect.
@@ -125,8 +126,8 @@ func (r *Run) AwaitRaft(ctx context.Context, limit time.Duration, wrong func(rol
 	})
 }
 
-// RetryWhile retries call as long as it fails with an error for which repeats returns true. It waits
-// for pause between attempts, and stops retrying once limit has elapsed. It returns the error of the
+// RetryWhile runs call(), and retries after an error if repeats(err) is true. The two durations are the
+// total time allowed for retries and the delay between attempts. RetryWhile returns the error of the
 // last attempt, even if ctx is canceled.
 func RetryWhile(ctx context.Context, limit, pause time.Duration, repeats func(error) bool, call func() error) (last error) {
 	end := time.Now().Add(limit)

@@ -10,9 +10,10 @@ import (
 )
 
 // A job is canceled by setting its status to "canceling". The order of entries in the raft log decides
-// whether the cancellation came in time: the commit of a job's change sets the status to "running", and
-// the state refuses that commit if the status is "canceling". So a canceling job that has not committed
-// a change never will. It only has to be marked as canceled, and stopped if it is running.
+// whether the cancellation came in time. The commit of a job's change sets the status to "running", and
+// the state refuses that commit if the status is already "canceling". So if the cancellation comes
+// first, the change can never be committed. The engine then only has to mark the job as canceled, and
+// stop it if it is running.
 
 // CancelingUpdate returns the job update that requests the cancellation of job id.
 func CancelingUpdate(id int64) state.JobUpdate {

@@ -94,8 +94,9 @@ func decodeCheckpoint(j *state.Job, op int) *Checkpoint {
 	return &left
 }
 
-// resumeOperation continues an operation that committed its change before a change of master or a
-// suspension. It publishes the map again and runs the steps of the checkpoint left.
+// resumeOperation continues an operation that was interrupted after its commit, because the master
+// changed or the job was suspended. It publishes the map again and runs the steps of the given
+// checkpoint.
 func (r *Run) resumeOperation(ctx context.Context, op Operation, left *Checkpoint) (json.RawMessage, error) {
 	if op.onResume != nil {
 		if err := op.onResume(r, left); err != nil {
@@ -110,7 +111,7 @@ func (r *Run) resumeOperation(ctx context.Context, op Operation, left *Checkpoin
 	return r.RunSteps(ctx, left)
 }
 
-// RunSteps runs the steps of the checkpoint left, after the map has been published, and returns the
+// RunSteps runs the steps of the given checkpoint, after the map has been published, and returns the
 // operation's result. If a step fails, the remaining steps still run and the change stays in force.
 // Unknown steps, which a later release may have stored, are skipped.
 func (r *Run) RunSteps(ctx context.Context, left *Checkpoint) (json.RawMessage, error) {

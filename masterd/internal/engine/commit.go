@@ -23,9 +23,9 @@ func (r *Run) Change(ctx context.Context, kind string, body any) (Spread, error)
 	return r.Master.Change(ctx, kind, body, r.Job.Actor, r.Job.RequestID)
 }
 
-// Commit commits command and the checkpoint left in one raft entry, runs the checkpoint's steps, and
-// returns the result of the operation. An error does not mean that nothing has changed: publishing the
-// map or running a step may have failed after the commit.
+// Commit commits the given command and checkpoint in one raft entry, runs the checkpoint's steps, and
+// returns the result of the operation. The change may be committed even if Commit returns an error,
+// because publishing the map or running a step can fail afterwards.
 func (r *Run) Commit(ctx context.Context, left *Checkpoint, command Command) (json.RawMessage, error) {
 	if err := left.encode(); err != nil {
 		return nil, err
@@ -50,8 +50,9 @@ func (r *Run) Commit(ctx context.Context, left *Checkpoint, command Command) (js
 	return r.RunSteps(ctx, left)
 }
 
-// CommitPhase commits a further command from within a step. The function body builds the command's body
-// around the pending job update, which holds the log lines collected so far.
+// CommitPhase commits a further command from within a step. The given function builds the command's
+// body. It receives the pending job update, with the log lines collected so far, to include in the
+// body.
 func (r *Run) CommitPhase(ctx context.Context, kind string, body func(*state.JobUpdate) any) (Spread, error) {
 	return r.commitAndReport(ctx, kind, body(new(r.BuildUpdate())))
 }
@@ -104,7 +105,7 @@ func (r *Run) CommitCluster(
 }
 
 // DryRunCluster checks that the state would accept a cluster-wide command, and logs what the steps of
-// the checkpoint left would do. It returns the checkpoint's results.
+// the given checkpoint would do. It returns the checkpoint's results.
 func (r *Run) DryRunCluster(kind string, left *Checkpoint, body any) (json.RawMessage, error) {
 	if err := r.CheckCommand(kind, body); err != nil {
 		return nil, ops.AsPrereq(err)

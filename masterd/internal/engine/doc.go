@@ -15,9 +15,9 @@
 //     post hooks. If a step fails, the change stays in force.
 //
 // The change and the checkpoint are in one raft entry, so after a failover the next master finds
-// either both or neither. It either resumes the steps or plans again, and never commits the change
-// twice. It runs all steps of the stored checkpoint, even those that had already finished, so each
-// step must be safe to repeat.
+// either both or neither. If it finds neither, it plans again. If it finds both, it only runs the
+// steps, so the change is never committed twice. Even the steps that had already finished run again,
+// so each step must be safe to repeat.
 //
 // # Order and cancellation
 //

@@ -38,17 +38,20 @@ type Backend interface {
 	Now() time.Time
 	// IsClockAgreed reports whether the clocks of most nodes are known to agree with Now.
 	IsClockAgreed() bool
-	// DescribeTrust returns an entry for the job's list of unreachable nodes, for a node n whose
-	// services have not applied a change. The entry holds the times at which the node's RPC and SSH
-	// leases expire. If answers is true and n has confirmed the newest map, both are set to the time of
-	// its last confirmation, because by then it had stopped trusting older maps.
+	// DescribeTrust builds n's entry for the job's list of unreachable nodes. It is used when n's
+	// services have not applied a change. The entry holds the expiry times of n's RPC and SSH leases.
+	//
+	// The second argument is true if n responds. A responding node that has confirmed the newest map
+	// has already stopped trusting older maps. Both expiry times are then set to the time of the node's
+	// last confirmation.
 	DescribeTrust(n *state.Node, answers bool) state.Unreachable
 	// Dismiss delivers the newest map to a node that has been removed.
 	Dismiss(ctx context.Context, gone *state.Node) error
 	// Voting returns the voters according to the map and according to raft, and which nodes currently
 	// respond.
 	Voting(ctx context.Context) roles.View
-	// Verify checks the cluster, passes each line of its report to tell, and returns what it found.
+	// Verify checks the cluster and returns a report. It also calls the given function with each line
+	// of the report.
 	Verify(ctx context.Context, op json.RawMessage, tell func(line string)) (verify.Report, error)
 	// Hooks runs the administrator's hook scripts on the nodes, and returns their results.
 	Hooks(ctx context.Context, c hooks.Call) hooks.Report

@@ -16,16 +16,16 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Jobs normally run in the order of their IDs. While a revocation submitted by root on the master is
-// active, only changes submitted by root run, in their order. Another job that is already running is
-// suspended, and is later resumed in the same way as after a change of master. The order depends only
-// on the state, so every master chooses the same job.
+// Jobs normally run in the order of their IDs. But a revocation submitted by root on the master has
+// priority. Until that revocation has finished, only root's changes run, in the order of their IDs. Any
+// other running job is suspended, and is later resumed in the same way as after a change of master. The
+// order depends only on the state, so every master chooses the same job.
 //
-// A demotion by "rolekey ganeti sync" overtakes the same jobs as root's revocations do, but waits for
-// those revocations.
+// A demotion by "rolekey ganeti sync" has the same priority over other jobs, but waits for root's
+// revocations.
 //
-// Revocations also overtake key renewals that root has submitted. Root's other changes do not, because
-// they may modify what a renewal replaces.
+// Revocations also run ahead of key renewals that root has submitted. Root's other changes wait for an
+// earlier renewal, because such a change may modify what the renewal replaces.
 
 // SuspendGrace is how long a job that has committed its change may keep running before it is suspended
 // in favor of a revocation. Most jobs finish within that time, which avoids running their hooks twice.
@@ -61,9 +61,9 @@ func listQueue(s *state.State) []*state.Job {
 	return slices.DeleteFunc(slices.Collect(s.ActiveJobs()), func(j *state.Job) bool { return IsCancelPending(j) || hasLeftQueue(j) })
 }
 
-// chooseWithSyncPriority selects the next job when the queue holds no revocation by root on the master. This
-// is normally the oldest job. While a demotion by Ganeti sync is queued, only such demotions and root's
-// changes are eligible.
+// chooseWithSyncPriority selects the next job when root on the master has no revocation in the queue.
+// It normally selects the oldest job. But while a demotion by "rolekey ganeti sync" is queued, only
+// such demotions and root's changes are eligible.
 func chooseWithSyncPriority(active []*state.Job) *state.Job {
 	if !slices.ContainsFunc(active, (*state.Job).IsSyncDemotion) {
 		return active[0]
@@ -72,8 +72,9 @@ func chooseWithSyncPriority(active []*state.Job) *state.Job {
 	return overtakeRenewals(ordered, (*state.Job).IsSyncDemotion)[0]
 }
 
-// overtakeRenewals lets a revocation overtake key renewals. If revokes returns true for the first job that
-// is not a renewal, it returns queue without the renewals. Otherwise it returns queue unchanged.
+// overtakeRenewals lets a revocation run ahead of key renewals. It skips the renewals in the queue, and
+// tests the first other job with revokes(). If that job is a revocation, the result is the queue
+// without the renewals. Otherwise the queue is returned unchanged.
 func overtakeRenewals(queue []*state.Job, revokes func(*state.Job) bool) []*state.Job {
 	if others := slices.DeleteFunc(slices.Clone(queue), isRenewal); len(others) > 0 && revokes(others[0]) {
 		return others
@@ -153,9 +154,9 @@ func (r *Runner) awaitYield(ctx context.Context, id int64) error {
 
 func isSuspended(turn context.Context) bool { return errors.Is(context.Cause(turn), errSuspended) }
 
-// suspendJob sets the status of a suspended job to "waiting", and logs the reason. An earlier commit of
-// the job may still be in flight. That commit precedes this update in the raft log, so the next job
-// sees its result.
+// suspendJob sets the status of a suspended job to "waiting", and logs the reason. The job may have a
+// change whose commit is still in flight. That change precedes the status update in the raft log, so
+// the next job will see the change.
 func (r *Runner) suspendJob(ctx context.Context, run *Run) error {
 	j := run.Job
 	r.log.Info("job suspended", zap.Int64("job", j.ID), zap.Strings("summary", j.Summary))

@@ -15,9 +15,10 @@ import (
 	"rolekey/masterd/state"
 )
 
-// A revocation cancels the waiting jobs that would undo it, and the waiting jobs of a person whose
-// permission it lowers or removes. It cancels them before its commit, so that no later master runs
-// them. It does so again when it finishes, because it may have had nothing to commit.
+// A revocation cancels the waiting jobs that would restore the revoked access. If a person's permission
+// is lowered or removed, that person's waiting jobs are canceled too. The jobs are canceled before the
+// revocation is committed, so that no later master runs them. A revocation may have nothing to commit,
+// so the cancellation is repeated at the end.
 
 // cancellation is a waiting job that a revocation cancels.
 type cancellation struct {
@@ -25,8 +26,8 @@ type cancellation struct {
 	reason string
 }
 
-// planCancellations returns the waiting jobs that the job revocation must cancel. It returns nil unless
-// that job is a revocation submitted by root on the master.
+// planCancellations returns the waiting jobs that the given job must cancel. Only a revocation
+// submitted by root on the master cancels other jobs; for any other job the result is nil.
 func planCancellations(s *state.State, revocation *state.Job) (list []cancellation) {
 	if !revocation.IsRootRevocation() {
 		return nil
@@ -48,7 +49,8 @@ func planCancellations(s *state.State, revocation *state.Job) (list []cancellati
 	return list
 }
 
-// listLowered returns the people whose remote API permission op lowers or removes.
+// listLowered returns the people whose remote API permission is lowered or removed by the given
+// request.
 func listLowered(s *state.State, op opcode.Request) []string {
 	had := s.LookUpPermission(state.FormatCertificateActor(op.Name))
 	if op.IsAboutPerson() && op.Certificate != nil && had != "" && !cluster.Permission(op.Certificate.Permission).Allows(had) {
@@ -57,8 +59,8 @@ func listLowered(s *state.State, op opcode.Request) []string {
 	return op.ListRemovedPeople()
 }
 
-// mayUndo reports whether job j could restore the access that revocation removes from a node. An
-// unknown node name in j is treated as a match, because the node could be given that name later.
+// mayUndo reports whether job j could undo the given revocation of a node's access. An unknown node
+// name in j is assumed to mean the revoked node, because that node could be renamed before j runs.
 func mayUndo(s *state.State, j *state.Job, revocation opcode.Request) bool {
 	revoked := s.Find(revocation.NodeRef())
 	return revoked != nil && j.HasOp(func(op opcode.Request) bool {

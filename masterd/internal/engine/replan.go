@@ -51,9 +51,9 @@ func (r *Run) runPlans(ctx context.Context, op Operation) (json.RawMessage, erro
 // commit.
 func (r *Run) MarkOutdated() { r.outdated = true }
 
-// markIfOutdated marks the plan as outdated, so that it is retried, if err means that the precondition of
-// its command does not hold. Other conflicts fail the job, because a second attempt could undo what an
-// administrator has done in the meantime.
+// markIfOutdated requests that the operation be planned again if err means that the precondition of the
+// planned command does not hold. Other conflicts fail the job, because a second attempt could undo what
+// an administrator has done in the meantime.
 func (r *Run) markIfOutdated(err error) {
 	if errors.Is(err, state.ErrOutdated) {
 		r.MarkOutdated()

@@ -29,8 +29,9 @@ type report struct {
 	// op is the index of the operation that reported the finding, or noOperation.
 	op int
 
-	// afterCommit is true for a non-advisory finding that was reported after the operation's commit. A new
-	// master repeats the steps after the commit, and so determines again whether it applies.
+	// afterCommit is true if the finding makes the job incomplete and was reported after the
+	// operation's commit. After a failover, the new master repeats the work that follows the commit,
+	// and so determines again whether the finding applies.
 	afterCommit bool
 
 	// result is the (kind, value) pair that the finding adds to the operation's result. If it is zero,
@@ -46,8 +47,8 @@ type reportState struct {
 	reports []report
 	known   map[string]int // maps a finding's identifyFinding key to its index in reports
 
-	// advised lists the unreachable nodes for which a finding about remaining access already suggests
-	// how to bring them up to date.
+	// advised lists unreachable nodes. For each of them, a finding about remaining access already says
+	// how to bring the node up to date, so that advice need not be repeated.
 	advised []string
 }
 
@@ -58,9 +59,9 @@ type reportState struct {
 // Findings are always advisory in a dry run and for operations with the trait ops.CompletesLater.
 func (r *Run) Report(f finding.Finding) { r.ReportWithResult(f, "", "") }
 
-// ReportWithCommit reports a finding that describes an effect of the next commit. That commit also
-// stores the finding, so a change of master cannot keep the effect and lose the finding. The caller
-// must call withdraw if the commit is refused.
+// ReportWithCommit reports a finding that describes an effect of the next commit. The finding is stored
+// by that same commit, so it survives a change of master whenever the effect does. If the commit is
+// refused, the caller must call the returned function to withdraw the finding.
 func (r *Run) ReportWithCommit(f finding.Finding) (withdraw func()) {
 	r.Report(f)
 	line := textform.FormatJobLine(f, describeFinding(f))
@@ -128,10 +129,12 @@ func (r *Run) RecordFindings(list finding.List) {
 	}
 }
 
-// RecordAccess stores the entries of remaining access in list as findings of the operation with index
-// op. A pending entry makes the job incomplete if awaits returns true for it; if awaits is nil, no
-// entry does. The other entries get the severity Warning, except in a dry run or on an unreachable
-// node.
+// RecordAccess stores the given entries of remaining access (revoked access that may still work) as
+// findings of the operation with index op.
+//
+// The function argument selects the pending entries that make the job incomplete. A nil function
+// selects none. All other entries are advisory. They get the severity Warning, except in a dry run or
+// on an unreachable node.
 //
 // The findings are not logged, because older commands already print the job's list of remaining access.
 func (r *Run) RecordAccess(op int, list remaining.List, awaits func(remaining.Entry) bool) {
@@ -159,8 +162,9 @@ func (r *Run) HasReported(codes ...finding.Code) bool {
 	return slices.ContainsFunc(r.reports, func(p report) bool { return slices.Contains(codes, p.Code) })
 }
 
-// addReport stores next, and reports whether the finding is new. A duplicate replaces the stored
-// finding if that is advisory, so the finding can change from advisory to non-advisory but not back.
+// addReport stores the given finding, and reports whether it is new. If the same finding is already
+// stored as advisory, the stored copy is replaced. So a finding can change from advisory to
+// non-advisory, but not back.
 func (s *reportState) addReport(next report) bool {
 	key := identifyFinding(next.Finding)
 	if i, ok := s.known[key]; ok {
@@ -189,9 +193,10 @@ func (r *Run) restoreFindings() {
 	}
 }
 
-// listInterimFindings returns the findings to store while the job is still running. Findings from the
-// current operation's steps are marked advisory: a new master would repeat the steps, which may then
-// succeed. Such a finding makes the job incomplete only if the new master reports it again.
+// listInterimFindings returns the findings to store while the job is still running. After a failover,
+// the new master repeats the current operation's steps, and a failed step may then succeed. So the
+// findings from those steps are stored as advisory. They make the job incomplete only if the new master
+// reports them again.
 func (r *Run) listInterimFindings() (list finding.List) {
 	for _, p := range r.reports {
 		p.Advisory = p.Advisory || (p.afterCommit && p.op == r.Index)

@@ -42,8 +42,8 @@ func (r *Run) addOpenResults() {
 		for _, kind := range []string{opcode.ResultRotationWaits, opcode.ResultNotLocked, opcode.ResultIncomplete} {
 			list := slices.Compact(values[kind])
 			if kind == opcode.ResultIncomplete {
-				// Only this kind is truncated here. The code that reports the other kinds limits their
-				// number itself.
+				// Only the list for ResultIncomplete is truncated here. The other kinds of results are
+				// limited by the code that reports them.
 				slices.Sort(list)
 				list = LimitNames(slices.Compact(list), MaxNamed)
 			}
@@ -65,9 +65,9 @@ func (p report) listResults() (kind string, values []string) {
 	return opcode.ResultIncomplete, values
 }
 
-// AppendResults appends a (kind, value) pair for each of values to the result of the finished operation
-// with index op. An existing result that is not a list of pairs is replaced, because clients would
-// interpret it as a complete success.
+// AppendResults extends the result of the finished operation with index op. It appends one (kind,
+// value) pair for each given value. If the existing result is anything other than a list of pairs, it
+// is discarded, because clients would interpret such a result as a complete success.
 func (r *Run) AppendResults(op int, kind string, values []string) {
 	if len(values) == 0 {
 		return

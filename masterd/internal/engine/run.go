@@ -46,8 +46,8 @@ type operationState struct {
 	Rejoining    string              // name of the node being re-added, which need not confirm the newest map
 	AdjustSpread func(Spread) Spread // if not nil, corrects the expiry times that ReportSpread reports
 
-	// hasSkippedWork is true if the unreachable nodes have missed other work besides the map, so that a
-	// late confirmation of the map does not complete the job.
+	// hasSkippedWork is true if the unreachable nodes have missed other work besides receiving the map.
+	// The job then stays incomplete even if those nodes confirm the map later.
 	hasSkippedWork bool
 
 	// hasRecordedSpread is true once the operation has recorded which nodes have the newest map.
@@ -215,8 +215,8 @@ func (r *Run) NameNode(id cluster.NodeID) cluster.Name {
 	return cluster.Name(id.String())
 }
 
-// findStartState returns s if it is the state before the first change of job j. It returns nil if that
-// change may already have been made, for example by an earlier master.
+// findStartState returns the current state s if job j has certainly changed nothing yet. It returns nil
+// if j's first change may already have been committed, for example by an earlier master.
 func findStartState(s *state.State, j *state.Job) *state.State {
 	if (j.Status != state.JobQueued && j.Status != state.JobWaiting) || j.HasCommitted() || ops.HasTrait(j, ops.FollowsChange) {
 		return nil

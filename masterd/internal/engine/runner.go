@@ -60,8 +60,9 @@ func (r *Runner) runQueue(ctx context.Context) error {
 	}
 }
 
-// watchState returns a context that is canceled with cause as soon as holds returns true for the
-// cluster state. Calling stop terminates the watching goroutine and waits for it to exit.
+// watchState returns a context that is canceled, with the given cause, as soon as the cluster state
+// satisfies the given predicate. The returned function stops the watching goroutine and waits for it to
+// exit.
 func (r *Runner) watchState(ctx context.Context, cause error, holds func(*state.State) bool) (watched context.Context, stop func()) {
 	watched, cancel := context.WithCancelCause(ctx)
 	done := make(chan struct{})
@@ -127,8 +128,9 @@ func (r *Runner) RunJob(ctx context.Context, j *state.Job) error {
 }
 
 // finishJob runs after a job's operations: it waits for services and slow nodes, checks what access
-// remains, and records the outcome. It may instead suspend the job or move it to the background. err is
-// the error of the operations, or nil. turn is canceled when the job must be suspended.
+// remains, and records the outcome. It may instead suspend the job or move the job to the background.
+// err is the error of the operations, or nil. The second context is canceled when the job must be
+// suspended.
 func (r *Runner) finishJob(ctx, turn context.Context, run *Run, err error) error {
 	err = errors.Join(err, task.Contain(func() error {
 		r.table.Settle(turn, run, err)

@@ -21,9 +21,9 @@ const (
 	maxUnreachable = 128 << 10
 )
 
-// Findings may use the space that the other fields of a job update leave within maxUpdate. While the
-// job is running, the update shares its raft entry with a command, so findings are also limited to
-// maxInterimFindings.
+// maxUpdate is the size limit of a job update. Findings may use whatever space the update's other
+// fields leave free. While the job is running, the update shares its raft entry with a command, so
+// findings are also limited to maxInterimFindings.
 const (
 	maxUpdate          = maxLog + maxProgress + maxUnreachable
 	maxInterimFindings = 32 << 10
@@ -73,8 +73,9 @@ func keepNewestLines(log []state.LogLine) []state.LogLine {
 	return kept
 }
 
-// FindTail returns the start index of the longest suffix of list that fits two limits: most is the
-// maximum number of entries, and room is their maximum total size, as measured by size.
+// FindTail returns the start index of the longest suffix of the list that fits two limits. The first
+// limit is the maximum number of entries, and the second is their maximum total size. The given
+// function returns the size of one entry.
 func FindTail[T any](list []T, most, room int, size func(T) int) int {
 	for i, entry := range slices.Backward(list) {
 		room -= size(entry)

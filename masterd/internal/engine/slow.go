@@ -12,9 +12,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Before a job surveys the nodes for remaining access, it waits for nodes that are alive but slow to
-// confirm the map. As soon as another job is queued, it leaves the queue and continues to wait in the
-// background, as described in survey.go.
+// Before a job asks the nodes which revoked access still works, it waits for nodes that are alive but
+// slow to confirm the map. If another job is queued in the meantime, the first job leaves the queue and
+// continues to wait in the background, as described in survey.go.
 
 var errJobWaits = errors.New("another job waits")
 
@@ -32,9 +32,10 @@ func (r *Run) listAwaited() (nodes []cluster.NodeID) {
 	return nodes
 }
 
-// explainSlowNodes sets the Answer field of the unreachable nodes that are merely slow, so that clients
-// do not report them as down. It must run after the job's last step, because steps treat a node with an
-// Answer as responsive and would send requests to it.
+// explainSlowNodes marks the nodes that are merely slow in the job's list of unreachable nodes, so that
+// clients do not report them as down. It does so by setting their Answer field. Call it only after the
+// job's last step, because the steps treat a node with an Answer as responsive and would send requests
+// to that node.
 func (r *Run) explainSlowNodes() {
 	list := slices.Clone(r.ListUnreachable())
 	for i, u := range list {

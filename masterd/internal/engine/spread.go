@@ -27,11 +27,11 @@ import (
 // map or enforce only part of it; their Answer field gives the reason. The job stores that list, so
 // that its client can report where revoked access may still work, and until when.
 type Spread struct {
-	Done, All   int                 // Done of All online nodes have confirmed the change
+	Done, All   int                 // number of nodes that have confirmed the change, and of all online nodes
 	Unreachable []state.Unreachable // nodes that did not confirm the change
 	Unsaved     []string            // warnings about nodes that confirmed the map but cannot store it
 	Problems    []string            // problems on nodes that confirmed the map, each as "node: text"
-	Notes       []string            // warnings about maps that a recovery replaced without knowing them
+	Notes       []string            // warnings that a cluster recovery has overlooked and replaced a node's map
 
 	NotAskingNodes []cluster.Name // nodes whose sshd does not ask noded for keys despite ssh_authorize=command
 
@@ -55,8 +55,8 @@ type Spread struct {
 	Slow []string
 
 	// IsWorthWaiting reports, without I/O, whether a node only needs more time to confirm the map.
-	// AwaitNode waits for that confirmation, with a timeout that starts at since. Both functions may be
-	// nil.
+	// AwaitNode waits for that confirmation, with a timeout counted from the given time. Both functions
+	// may be nil.
 	IsWorthWaiting func(cluster.NodeID) bool
 	AwaitNode      func(ctx context.Context, node cluster.NodeID, since time.Time)
 }
@@ -112,8 +112,8 @@ func describeBounds(u state.Unreachable) string {
 }
 
 // describeUnconfirmed returns the finding for a node that has not confirmed the change. isSlow means
-// that the node still answers health checks, and areMostSilent that too few nodes respond for a change
-// of voters. Both affect only the suggested remedy.
+// that the node still answers health checks. areMostSilent means that too few nodes respond to allow a
+// change of the voters. These two flags affect only the suggested remedy.
 func (r *Run) describeUnconfirmed(u state.Unreachable, isSlow, areMostSilent bool) finding.Finding {
 	detail := cmp.Or(u.Answer, "it does not answer")
 	if !times.HaveExpiredTogether(u.RPCUntil, u.SSHUntil, r.Now()) { // the node may still trust an older map
@@ -181,9 +181,9 @@ func (r *Run) recordUnreachable(s Spread) {
 	}
 }
 
-// RecordLateServices replaces the job's unreachable nodes with list, which also includes the nodes
-// whose services have not applied the change. ClearConfirmed will not remove nodes from this list,
-// because a confirmed map proves nothing about services.
+// RecordLateServices replaces the job's list of unreachable nodes. The new list also includes the nodes
+// whose services have not applied the change. The nodes then stay listed even if they confirm the map
+// later (see ClearConfirmed), because a confirmed map proves nothing about services.
 func (r *Run) RecordLateServices(list []state.Unreachable) {
 	r.Update.Unreachable = &list
 	r.hasSkippedWork = true
@@ -193,9 +193,10 @@ func (r *Run) RecordLateServices(list []state.Unreachable) {
 // change needs. The job then stays incomplete even if those nodes confirm the map later.
 func (r *Run) NoteSkippedWork() { r.hasSkippedWork = r.hasSkippedWork || len(r.ListUnreachable()) > 0 }
 
-// ClearConfirmed removes a node from the job's list of unreachable nodes if it has confirmed the map in
-// the meantime and isProved reports that the change has taken effect there. It does nothing if the
-// unreachable nodes have missed other work besides the map.
+// ClearConfirmed removes the nodes that have caught up from the job's list of unreachable nodes. Such a
+// node must have confirmed the map, and isProved must report that the change has taken effect on the
+// node. If the unreachable nodes have missed other work besides receiving the map, the list stays
+// unchanged.
 func (r *Run) ClearConfirmed(isProved func(*state.Node) bool) {
 	if r.LastSpread.HasConfirmed == nil || r.hasSkippedWork {
 		return

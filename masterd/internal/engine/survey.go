@@ -19,8 +19,9 @@ import (
 // and completes the survey in the background. The state records that the job has left the queue, so a
 // new master does not repeat the job's steps after later jobs have run.
 
-// stepSurvey is the value of Job.Step for a job that has left the queue to survey the nodes for
-// remaining access in the background. A master of an earlier release ends such a job without a survey.
+// stepSurvey is the value of Job.Step for a job that has left the queue to finish in the background.
+// The job only has to ask the nodes which revoked access still works. A master of an earlier release
+// ends such a job without asking.
 const stepSurvey = "survey"
 
 // errRevocationWaits is the cause with which a job's survey of the nodes is canceled when it holds up a
@@ -31,8 +32,8 @@ func hasLeftQueue(j *state.Job) bool { return j.Step == stepSurvey }
 
 func revokesRole(op opcode.Request) bool { return op.TakesRole() && !op.DryRun }
 
-// isRevocationWaiting reports whether a queued job other than the job with ID running revokes access.
-// Dry runs are ignored.
+// isRevocationWaiting reports whether any job in the queue revokes access. It ignores dry runs and the
+// job with the given ID.
 func isRevocationWaiting(s *state.State, running int64) bool {
 	revokes := func(op opcode.Request) bool { return op.IsRevocation() && !op.DryRun }
 	return slices.ContainsFunc(listQueue(s), func(j *state.Job) bool { return j.ID != running && j.HasOp(revokes) })

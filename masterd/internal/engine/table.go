@@ -24,8 +24,9 @@ type Operation struct {
 	afterward func(ctx context.Context, r *Run)
 }
 
-// Bind returns the Operation that implements the declaration job with plan. plan is called only for
-// requests that can be decoded and whose origin the declaration allows.
+// Bind combines an operation's declaration and its Plan function into an Operation. Before the function
+// is called, the request is decoded and checked with Job.CheckOrigin. If either fails, the operation
+// fails without calling the function.
 func Bind[R any](job *ops.Job[R], plan Plan[R]) Operation {
 	return Operation{
 		Info: job.Info,
@@ -50,15 +51,16 @@ func Bind[R any](job *ops.Job[R], plan Plan[R]) Operation {
 	}
 }
 
-// OnResume returns a copy of o that calls restore when the operation is resumed after its commit. The
-// plan does not run in that case, so restore must set the fields of the Run that the plan had set.
+// OnResume returns a copy of o that calls the given callback when the operation is resumed after its
+// commit. The operation's Plan function is skipped in that case. So the callback must restore any
+// fields of the Run that the Plan function sets.
 func (o Operation) OnResume(restore func(r *Run, left *Checkpoint) error) Operation {
 	o.onResume = restore
 	return o
 }
 
-// Afterward returns a copy of o that calls do at the end of the operation, even if the operation has
-// failed or was resumed.
+// Afterward returns a copy of o that calls the given function at the end of the operation, even if the
+// operation has failed or was resumed.
 func (o Operation) Afterward(do func(ctx context.Context, r *Run)) Operation {
 	o.afterward = do
 	return o
@@ -92,8 +94,8 @@ type Table struct {
 	// The engine itself calls the following functions, in this order, before a job ends, so that no
 	// operation can forget them.
 
-	// Settle waits until the services on the nodes have applied the job's changes. failed is the error
-	// of the job's operations, or nil.
+	// Settle waits until the services on the nodes have applied the job's changes. The last argument is
+	// the error of the job's operations, or nil.
 	Settle func(ctx context.Context, r *Run, failed error)
 
 	// NeedsOnlyMap reports whether the job is complete on node n as soon as n confirms the map, however
