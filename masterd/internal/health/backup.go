@@ -15,8 +15,8 @@ import (
 )
 
 // manyAuthorityChanges is the number of changes to the voters or their keys after which a backup is
-// considered outdated. A restore can only follow fewer than candmap.MaxChain such changes, so half of
-// that leaves time for a new backup.
+// considered outdated. A restore can catch up with such changes only if there are fewer than
+// candmap.MaxChain. Reporting the backup at half that number leaves time to make a new one.
 const manyAuthorityChanges = candmap.MaxChain / 2
 
 var keyKindNames = map[readiness.KeyKind]string{
@@ -87,8 +87,9 @@ func assessBackup(s *state.State, nodes map[cluster.NodeID]readiness.Node) (b re
 		b.AuthorityChanges = len(slices.DeleteFunc(s.After(last.Version), func(e state.ChainEntry) bool { return !e.Authority }))
 	}
 
-	// A missing record proves that there is no backup only if the records are complete. Older releases
-	// do not record backups, and a recovery discards the records of the lost candidates.
+	// Candidates record the backups that they make. But a backup may exist without a record: older
+	// releases keep no records, and a cluster recovery discards the records of the lost candidates.
+	// Report a missing backup only if both cases are ruled out.
 	hasAllNotes := s.Cluster.FirstLevel >= state.LevelReadiness && s.Head().Version.Epoch == 1
 	switch {
 	case last != nil && len(b.Newer) == 0 && b.AuthorityChanges < manyAuthorityChanges:

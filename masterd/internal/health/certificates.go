@@ -8,8 +8,8 @@ import (
 	"rolekey/internal/finding"
 )
 
-// A certificate is reported with a warning if it expires within CertWarning, and with an error if it
-// expires within CertError.
+// Thresholds for a certificate's remaining lifetime. A certificate is reported with a warning if it
+// expires within CertWarning, and with an error if it expires within CertError.
 const (
 	CertWarning = 30 * 24 * time.Hour
 	CertError   = 7 * 24 * time.Hour

@@ -40,8 +40,8 @@ func (f *Facts) compareClocks() finding.List {
 	return clocks.ListFindings(readings, clocks.FindAllowance(f.State.FeatureLevel, f.readLease()), f.Now)
 }
 
-// ReportMasterLapse checks the master's clock when no other clock can be read. It returns a finding if,
-// at the time now, the master's own certificate has been expired for more than pki.Grace, which
+// ReportMasterLapse checks the master's clock when no other clock can be read. It returns a finding if
+// the given time is more than pki.Grace past the expiry of the master's own certificate. Such a time
 // suggests that the clock is wrong.
 func ReportMasterLapse(s *state.State, now time.Time) finding.List {
 	if n := s.Node(s.Master); n != nil {

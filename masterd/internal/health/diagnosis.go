@@ -48,8 +48,9 @@ func (s Silence) ListRemedies(n *state.Node) []finding.Remedy {
 	return []finding.Remedy{restart}
 }
 
-// ListAllRemedies is like ListRemedies, but unless the node is merely slow, it adds the advice from
-// AdviseSurvivor, and ifGone, the remedy for a machine that is gone for good.
+// ListAllRemedies is like ListRemedies, but adds the advice from AdviseSurvivor and the argument
+// ifGone. ifGone is the remedy for a machine that is gone for good. Nothing is added for a node that is
+// merely slow.
 func (s Silence) ListAllRemedies(st *state.State, n *state.Node, ifGone finding.Remedy) []finding.Remedy {
 	switch s {
 	case Slow:
@@ -60,9 +61,11 @@ func (s Silence) ListAllRemedies(st *state.State, n *state.Node, ifGone finding.
 	return append(slices.Concat(AdviseSurvivor(st), s.ListRemedies(n)), ifGone)
 }
 
-// AdviseSurvivor returns the remedy for an out-of-date node that may have kept its state from before
-// the cluster was restored. It returns nil unless a restore is still unconfirmed. This remedy must be
-// shown before the advice to re-add the node, because re-adding erases the node's maps.
+// AdviseSurvivor returns the remedy for an out-of-date node after the cluster was restored from a
+// backup. Such a node may still have its maps from before the restore. Re-adding the node would erase
+// those maps, so this remedy must be shown before any advice to re-add the node.
+//
+// The remedy applies only while a restore awaits confirmation. At other times the result is nil.
 func AdviseSurvivor(s *state.State) []finding.Remedy {
 	if s.Recovered == nil || s.Recovered.Unconfirmed.Epoch == 0 {
 		return nil

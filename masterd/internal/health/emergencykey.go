@@ -15,8 +15,8 @@ import (
 // assessEmergencyKey determines which nodes lack an emergency SSH key. It returns nil if Rolekey does
 // not manage SSH.
 //
-// The keys that a node reports are checked against the state, because a node does not know about keys
-// that were revoked before it joined, and its report may predate a revocation.
+// A node may mistake a revoked key for an emergency key: the key may have been revoked before the node
+// joined, or after the node's last report. So the reported keys are checked against the state.
 func assessEmergencyKey(s *state.State, nodes map[cluster.NodeID]readiness.Node, now time.Time) *readiness.EmergencyKey {
 	if !s.Params.SSHSetup {
 		return nil

@@ -68,8 +68,8 @@ func CompareGaneti(s *state.State, now time.Time) (list []GanetiDifference) {
 		case i < 0:
 			list = append(list, d)
 		case !f.Warning && list[i].Level != finding.Error:
-			// The report shows an error that the state does not: a promotion has failed, or the node
-			// that was demoted only in Rolekey is Ganeti's master.
+			// Only the stored report shows an error, so prefer the report's finding. This happens if a
+			// promotion has failed, or if Ganeti's master was demoted only in Rolekey.
 			list[i] = d
 		case d.Level.Rank() > list[i].Level.Rank():
 			// Use the report's higher severity. This happens if one of Ganeti's candidates is set
@@ -147,8 +147,8 @@ func isOutdated(s *state.State, f state.GanetiFinding) bool {
 	case f.Node == "": // f is the warning that the cluster has only one voter
 		return len(s.Voters()) > 1
 	case f.Warning:
-		// The only thing that such a warning adds to the state is whether an offline node is offline in
-		// Ganeti, too.
+		// The state already shows differences in roles. The stored warning is useful only for an
+		// offline node, because the state does not show whether that node is offline in Ganeti too.
 		return n == nil || !n.Flags.Offline || n.Ganeti.Role == ""
 	default:
 		return n != nil && n.Joined && n.MTime.After(s.Ganeti.Report.Time)

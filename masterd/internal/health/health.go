@@ -57,7 +57,7 @@ type Contact struct {
 	NoSSHKey      bool
 	Overruled     bool
 	HasFork       bool   // the node has evidence of two conflicting branches of the map
-	TooFewAnswers bool   // the node refuses voter changes until more peers answer; see rpc.MapAck
+	TooFewAnswers bool   // the node refuses changes of the voters until more peers confirm its map
 	Release       string // release of the node's noded; empty if unknown
 	Unwritable    string // why the node cannot write root's authorized_keys
 	Unenforced    string // why the node does not fully enforce its map
@@ -100,8 +100,9 @@ type Assessment struct {
 	// master.
 	Level finding.Severity
 
-	// Returned is the number of access rights, suspended or not, that a recovery has restored and that
-	// the administrator has not yet confirmed or removed.
+	// Returned counts revoked access rights that came back when the cluster was recovered from older
+	// data. A right is counted until the administrator confirms or removes it, even while it is
+	// suspended.
 	Returned int
 
 	Nodes []Node // sorted by name
@@ -176,9 +177,10 @@ func (f *Facts) rateLeadership() finding.Severity {
 	return finding.Unknown
 }
 
-// RateRemaining returns the overall severity of entries from the list of remaining access. Entries
-// about removed machines alone are rated OK: access to such a machine gives no access to the cluster,
-// and the master cannot observe when it ends.
+// RateRemaining returns the overall severity of entries from the list of remaining access. The result
+// is OK if all entries are about machines that were removed from the cluster. Access to such a machine
+// gives no access to the cluster, and the master has no way to see that the machine has stopped
+// accepting a key.
 func RateRemaining(entries ...remaining.Entry) finding.Severity {
 	switch {
 	case !slices.ContainsFunc(entries, func(e remaining.Entry) bool { return e.Reason != remaining.RemovedMachine }):

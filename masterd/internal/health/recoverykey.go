@@ -68,8 +68,8 @@ func adviseRecording(s *state.State) finding.Remedy {
 }
 
 // describeRevokedRecipients returns a notice that revoked keys can decrypt the recovery key. The notice
-// lists their owners, and states whether any other key can decrypt it. what is the phrase that
-// describes such a key in the text.
+// lists the owners of the revoked keys, and states whether any other key can decrypt the recovery key.
+// The last argument is the phrase to use for a revoked key in the notice.
 func describeRevokedRecipients(s *state.State, k readiness.RecoveryKey, what string) finding.Finding {
 	var about []finding.Subject
 	for _, r := range k.Recipients {
@@ -85,9 +85,9 @@ func describeRevokedRecipients(s *state.State, k readiness.RecoveryKey, what str
 	return makeNotice("recovery-recipient-revoked", about, what+" can open the recovery key, and "+others, AdviseNewRecoveryKey(s).WithCondition(condition))
 }
 
-// WarnOfRecoveryKey returns an advisory finding if the change from before to after revokes a key that
-// can decrypt the recovery key, or makes it expire sooner. If it is unknown which keys can decrypt the
-// recovery key, any such change of a key produces a notice.
+// WarnOfRecoveryKey compares two states to find the keys that are revoked or get an earlier expiry. It
+// returns an advisory finding if one of those keys can decrypt the recovery key. If it is unknown
+// whether they can, it returns a notice that says so.
 func WarnOfRecoveryKey(before, after *state.State, now time.Time) finding.List {
 	k := assessRecoveryKey(after, now)
 	ending := listEndingKeys(before, after)
@@ -113,8 +113,9 @@ func WarnOfRecoveryKey(before, after *state.State, now time.Time) finding.List {
 	return finding.List{f}
 }
 
-// listEndingKeys returns the keys that the change from before to after removes or makes expire sooner,
-// as a map from fingerprint to owner. A key that merely moves to another person is not included.
+// listEndingKeys compares two states, and returns the keys that are removed or get an earlier expiry.
+// The result maps each key's fingerprint to its owner. A key that merely moves to another person is not
+// included.
 func listEndingKeys(before, after *state.State) map[string]string {
 	ending := map[string]string{}
 	for _, was := range before.Admins {

@@ -11,9 +11,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// FormatOfflineCommand returns the command that sets n offline. For a candidate it includes
-// --auto-promote, without which the master refuses the command if another node could replace the
-// candidate.
+// FormatOfflineCommand returns the command that sets n offline. For a candidate, the command includes
+// --auto-promote. The master requires that option if another node could replace the candidate.
 func FormatOfflineCommand(n *state.Node) string {
 	name := safetext.QuoteWord(string(n.Name))
 	if n.Flags.MasterCandidate {
@@ -22,9 +21,9 @@ func FormatOfflineCommand(n *state.Node) string {
 	return "gnt-node modify --offline=yes " + name
 }
 
-// AdviseOffline returns the remedy that sets n offline; condition tells the user when to apply it. For
-// a candidate, the remedy warns that another node may be promoted, because a promoted node gains root
-// access to the others.
+// AdviseOffline returns the remedy that sets n offline. The second argument tells the user when to
+// apply the remedy. If n is a candidate, the remedy warns that another node may be promoted. That
+// matters because a promoted node gains root access to the other nodes.
 func AdviseOffline(n *state.Node, condition string) finding.Remedy {
 	if n.Flags.MasterCandidate {
 		condition += " (this may promote another node to master candidate)"
@@ -32,12 +31,13 @@ func AdviseOffline(n *state.Node, condition string) finding.Remedy {
 	return finding.RunInCluster(FormatOfflineCommand(n)).WithCondition(condition)
 }
 
-// AdviseIfGone returns the remedy for an unresponsive node whose machine may be gone, which is normally
-// to set it offline.
+// AdviseIfGone returns the remedy for an unresponsive node whose machine may be gone. The usual remedy
+// is to set the node offline.
 //
-// tooFewAnswers means that too few nodes have responded since an outage. The nodes would then refuse a
-// map that drops a voter, and all later maps. So if n is a voter, the advice is to set the unresponsive
-// non-voters offline first.
+// After an outage, nodes accept a change of the voters only if enough of the online nodes respond.
+// tooFewAnswers means that this condition is not met. If a voter were set offline then, the nodes would
+// refuse the resulting map and all later maps. So if n is a voter, the advice is to set the
+// unresponsive non-voters offline first.
 func AdviseIfGone(n *state.Node, tooFewAnswers bool) finding.Remedy {
 	if n.Voter && tooFewAnswers {
 		return finding.GiveAdvice("set the silent regular nodes and candidates without a vote offline first: " +
@@ -148,12 +148,12 @@ func (c Condition) ListRemediesIn(s *state.State, n *state.Node) []finding.Remed
 	return append(steps, c.ListRemedies(n)...)
 }
 
-// AdviseNewCopy returns the commands that demote candidate n and promote it again, which replaces its
-// copy of the state. The commands promote no other node.
+// AdviseNewCopy returns commands that replace candidate n's copy of the state, by demoting n and
+// promoting it again. The commands promote no other node.
 //
-// The master refuses a demotion if another node could fill the vacancy in the candidate pool, so the
-// commands temporarily shrink the pool where necessary. They use size 1, which also works when the
-// findings of several nodes are grouped and all their demotions come first.
+// The master refuses a demotion if another node could fill the vacancy in the candidate pool. So, where
+// necessary, the commands temporarily shrink the pool to size 1. That size allows any number of
+// demotions, which matters when the advice for several nodes is merged and lists all demotions first.
 func AdviseNewCopy(s *state.State, n *state.Node, condition string) []finding.Remedy {
 	name := safetext.QuoteWord(string(n.Name))
 	demote := "gnt-node demote " + name
