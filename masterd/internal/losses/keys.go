@@ -44,8 +44,8 @@ type comparison struct {
 	scopes        map[[2]string]bool // caches the result of losesNodes for each pair of old and new scope
 }
 
-// compareKey returns the ways in which SSH key k loses access, given the records of its old owner (was)
-// and its new owner (is).
+// compareKey returns the ways in which SSH key k loses access. The other two arguments describe the
+// key's owner before and after the change.
 func (c comparison) compareKey(k cluster.SSHKey, was, is *state.Admin) (kind Kind) {
 	if was.Name != is.Name {
 		kind = Owner
@@ -71,8 +71,8 @@ func (c comparison) compareKey(k cluster.SSHKey, was, is *state.Admin) (kind Kin
 	return kind
 }
 
-// losesNodes reports whether the old record (was) gave access to a node that the new record (is) does
-// not. Nodes that have left the cluster are ignored.
+// losesNodes reports whether an SSH key loses access to at least one node. The arguments describe the
+// key's owner before and after the change. Nodes that have left the cluster are ignored.
 func (c comparison) losesNodes(was, is *state.Admin) bool {
 	if c.after.LogsIn(is, c.now) {
 		return false
@@ -91,9 +91,9 @@ func (c comparison) losesNodes(was, is *state.Admin) bool {
 	return lost
 }
 
-// identifyNodes returns a cache key for the set of nodes that person a can log in to. Two people get
-// the same key only if their sets are equal. Caching pays off because resolving a scope reads all
-// nodes, and many people share a scope.
+// identifyNodes returns a cache key for the set of nodes that the given person can log in to. Two
+// people get the same cache key only if their sets are equal. Caching pays off because computing a set
+// reads all nodes, and many people have the same set.
 func identifyNodes(s *state.State, a *state.Admin, now time.Time) string {
 	if !s.HasLogin(a, now) || s.IsSuspended(state.ReturnedScope, a.Name) {
 		return "person " + a.Name

@@ -48,9 +48,10 @@ type Change struct {
 	LastRecipient bool
 }
 
-// Compare returns the access that people lose if the state changes from before to after at time now.
-// Losing access to a node that leaves the cluster is not a loss, but losing that node as a permitted
-// login source is.
+// Compare returns the access that people lose between two states, evaluated at the given time.
+//
+// If a node leaves the cluster, the access to that node is ignored. But if a person was allowed to log
+// in from that node, the removal of that source address is reported as a loss.
 func Compare(before, after *state.State, now time.Time) Change {
 	return Change{
 		Losses:        slices.Concat(compareKeys(before, after, now), compareOthers(before, after)),
@@ -62,7 +63,8 @@ func Compare(before, after *state.State, now time.Time) Change {
 // Revokes reports whether anybody loses any access.
 func (c Change) Revokes() bool { return len(c.Losses) > 0 }
 
-// SumTaken returns the combined losses of all credentials that person owned before the change.
+// SumTaken returns the combined losses of all credentials that the named person owned before the
+// change.
 func (c Change) SumTaken(person string) (sum Kind) {
 	for _, l := range c.Losses {
 		if l.Person == person {
@@ -72,8 +74,8 @@ func (c Change) SumTaken(person string) (sum Kind) {
 	return sum
 }
 
-// SumKept returns the combined losses of the SSH keys that person owns after the change, regardless of
-// who owned them before. The result never includes Owner.
+// SumKept returns the combined losses of the SSH keys that the named person owns after the change,
+// regardless of who owned the keys before. The Owner bit is never set in the result.
 func (c Change) SumKept(person string) (sum Kind) {
 	for _, l := range c.Losses {
 		if l.NextOwner == person {
@@ -101,9 +103,9 @@ func CanAnybodyLogIn(s *state.State, at time.Time) bool {
 	return slices.ContainsFunc(s.Admins, func(a state.Admin) bool { return CanLogIn(s, &a, at) })
 }
 
-// CanLogIn reports whether person a can log in to the master at the given time. A person with a scope
-// cannot, because no scope includes the master. An offline node is still considered a possible login
-// source, because its machine may be running.
+// CanLogIn reports whether the given person can log in to the master at the given time. A person who is
+// limited to a set of nodes (a scope) cannot, because such a set never includes the master. Permission
+// to log in from an offline node is sufficient, because that node's machine may still be running.
 func CanLogIn(s *state.State, a *state.Admin, at time.Time) bool {
 	return s.LogsIn(a, at) && HasPlace(s, a)
 }
@@ -137,6 +139,6 @@ func compareOthers(before, after *state.State) (list []Loss) {
 	return list
 }
 
-// expiresEarlier reports whether the new expiry time (is) comes before the old one (was). The zero time
-// means no expiry.
+// expiresEarlier reports whether the second expiry time comes before the first. The zero time means no
+// expiry.
 func expiresEarlier(was, is time.Time) bool { return !is.IsZero() && (was.IsZero() || is.Before(was)) }

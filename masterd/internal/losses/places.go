@@ -21,7 +21,7 @@ var neverSources = []netip.Prefix{
 // CanBeSource reports whether network p can be the source of a TCP connection.
 func CanBeSource(p netip.Prefix) bool { return !coversNetwork(neverSources, p) }
 
-// HasPlace reports whether there is any address from which the SSH keys of a person can be used.
+// HasPlace reports whether the given person may log in over SSH from at least one source address.
 func HasPlace(s *state.State, a *state.Admin) bool { return len(listSourceNetworks(s, a)) > 0 }
 
 // listSourceNetworks returns the networks from which the SSH keys of a person can be used.

@@ -17,8 +17,9 @@ import (
 // Compare.
 func PreviewPeople(s *state.State, c state.AdminsChange, now time.Time) *state.State {
 	if len(s.ListReturned()) > 0 {
-		// A recovery has restored revoked access. Apply the real command, because only package state
-		// can determine which suspensions of that access the change ends.
+		// The cluster was recovered from older data, so some revoked access has come back and may be
+		// suspended. The change may lift such a suspension. Only package state can determine that, so
+		// apply the real command.
 		c.Was = s.AdminsVersion()
 		if command, err := state.Propose(s, state.KindAdmins, c, state.Meta{Time: now}); err == nil {
 			next, _ := s.Apply(command, 0, s.MasterTerm) // Propose has already validated the command
@@ -32,8 +33,8 @@ func PreviewPeople(s *state.State, c state.AdminsChange, now time.Time) *state.S
 	return &next
 }
 
-// PreviewPerson returns a copy of s, for use with Compare, in which next replaces the record of the
-// named person. If next is nil, the person is removed.
+// PreviewPerson returns a copy of s, for use with Compare, in which the named person has the given
+// record. If the record is nil, the person is removed.
 func PreviewPerson(s *state.State, name string, next *state.Admin, now time.Time) *state.State {
 	if next == nil {
 		return PreviewPeople(s, state.AdminsChange{Remove: []string{name}}, now)
@@ -41,8 +42,8 @@ func PreviewPerson(s *state.State, name string, next *state.Admin, now time.Time
 	return PreviewPeople(s, state.AdminsChange{Set: []state.Admin{*next}}, now)
 }
 
-// PreviewNode returns a copy of s, for use with Compare, in which next replaces the record of node id.
-// If next is nil, the node is removed.
+// PreviewNode returns a copy of s, for use with Compare, in which one node's record is replaced by the
+// given record. If that record is nil, the node is removed.
 func PreviewNode(s *state.State, id cluster.NodeID, next *state.Node) *state.State {
 	with := *s
 	with.Nodes = maps.Clone(s.Nodes)
