@@ -66,7 +66,8 @@ func (r AdminRequest) ToAdminRequest() roles.AdminRequest {
 }
 
 // LockRequest is a request either to switch autolock on or off (On) or to replace the cluster's unlock
-// key (Shared). Unlike wire.LockSet, it has no proof code, so that the code is not stored in the job.
+// key (Shared). The API request, wire.LockSet, also has a code that proves that the user could unlock
+// the candidates. That code is omitted here, to keep it out of the stored job.
 type LockRequest struct {
 	On     *bool   `json:"on,omitempty"`
 	Shared *string `json:"shared,omitempty"` // the public half of the cluster's next unlock key
@@ -74,8 +75,9 @@ type LockRequest struct {
 	repeated bool // true if the master itself submits the request; see RepeatLock
 }
 
-// RepeatLock is the request that the master submits after a candidate has locked its data late. The job
-// renews the keys that were readable on that candidate's disk.
+// RepeatLock is a request to run the autolock job again. The master submits it if a candidate has
+// locked its data only after the original job. The new job renews the keys that were readable on that
+// candidate's disk.
 var RepeatLock = LockRequest{On: new(true), repeated: true}
 
 // ClusterLock is the job that switches autolock of the candidates' data on or off, or replaces the

@@ -13,7 +13,7 @@ import (
 )
 
 // ResolveAddresses validates the addresses in the request, and returns the addresses that n will have
-// once it is applied.
+// after the change.
 func (r NodeModifyRequest) ResolveAddresses(n *state.Node) ([]netip.Addr, error) {
 	addrs := slices.Clone(n.Addresses)
 	if len(r.Addresses) > 0 {
@@ -44,8 +44,8 @@ func (r NodeModifyRequest) ResolveAddresses(n *state.Node) ([]netip.Addr, error)
 	return addrs, nil
 }
 
-// replaceSecondAddress returns a copy of addrs with second as the secondary address. If second equals
-// the primary address, the old secondary address is removed without replacement.
+// replaceSecondAddress returns a copy of addrs with the given secondary address. If the given address
+// equals the primary address, the old secondary address is removed without replacement.
 func replaceSecondAddress(addrs []netip.Addr, second netip.Addr) []netip.Addr {
 	rest := addrs[min(2, len(addrs)):]
 	out := []netip.Addr{addrs[0]}

@@ -61,7 +61,8 @@ func ReadWishes(r wire.Admit) pki.Wishes {
 // candidate if it is master capable and the candidate pool has room.
 func checkRemoteAdmission(s *state.State, body wire.Admit) error {
 	if s.IsMarked(body.Name) {
-		// A node that is or was in a person's scope is never admitted as master capable.
+		// The node is marked because a person with access to only some nodes is or was root on it. Such
+		// a node is never admitted as master capable.
 		return nil
 	}
 

@@ -126,9 +126,9 @@ var MasterFailover = declareCall(Call[wire.Failover]{
 	},
 })
 
-// LockProof is the operation that issues the encrypted code that is needed to switch on autolock with
-// ClusterLock. It has the same access requirements as ClusterLock. Only the master that issued a code
-// accepts it.
+// LockProof is the operation that issues an encrypted code. The user must decrypt the code in order to
+// switch on autolock with ClusterLock. Both operations have the same access requirements. A code is
+// valid only on the master that issued it.
 var LockProof = declareCall(Call[NoRequest]{
 	Info: Info{ID: "LOCK_PROOF", Needs: ClusterLock.Needs, Forbidden: ClusterLock.Forbidden, Traits: ChangesNothing},
 })

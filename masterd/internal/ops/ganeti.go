@@ -10,8 +10,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// describeGanetiChange returns the Info for an operation that changes the stored data about the adopted
-// Ganeti cluster. Remote API users may not request it. If forSync is true, "rolekey ganeti sync" may.
+// describeGanetiChange returns the Info for an operation that changes Rolekey's stored data about the
+// Ganeti cluster on the same machines. The operation is forbidden to remote API users. forSync allows
+// it for "rolekey ganeti sync".
 func describeGanetiChange(id string, forSync bool) Info {
 	return Info{
 		ID:            id,

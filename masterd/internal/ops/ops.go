@@ -30,7 +30,7 @@ type Needs struct {
 	Permission cluster.Permission // minimum permission of a remote API caller
 }
 
-// raise combines n and by, returning the higher feature level and the higher permission.
+// raise combines two Needs, returning the higher feature level and the higher permission.
 func (n Needs) raise(by Needs) Needs {
 	if by.Permission != "" && !n.Permission.Allows(by.Permission) {
 		n.Permission = by.Permission
@@ -76,8 +76,8 @@ type Info struct {
 	Traits Trait
 
 	// Kind is the kind of raft command that a request commits, and Act is the action recorded in the
-	// audit log. They are filled in by declare or record.attachTo, except for operations that commit
-	// nothing themselves.
+	// audit log. The functions declare and record.attachTo set both fields, except for operations that
+	// commit nothing themselves.
 	Kind string
 	Act  audit.Act
 }
@@ -130,8 +130,8 @@ type Job[R any] struct {
 	Raise func(R) Needs
 
 	// Preview returns the state that req would produce, so that losses.Compare can determine whether a
-	// person loses access. It returns s if req would be refused. Preview is nil for operations where
-	// the request alone shows any such loss.
+	// person loses access. It returns s if req would be refused. Preview is nil if a loss of access is
+	// always evident from the request alone.
 	Preview func(s *state.State, req R, now time.Time) *state.State
 
 	// About returns the subject of a request, such as a node name, for the job's summary. It is nil if

@@ -30,9 +30,9 @@ func IndexRevokedKeys(r *state.Revocations, now time.Time) map[string]wire.Revoc
 	return index
 }
 
-// ListRemovedPeople returns the removed administrators, sorted by name. A person who had only a
-// certificate leaves no revoked key behind, and so is listed only while the state still holds the job
-// that removed them.
+// ListRemovedPeople returns the removed administrators, sorted by name. It finds them through their
+// revoked keys and through the jobs that removed them. A person who had only a certificate has no
+// revoked key, and so drops off the list when the job is removed from the state.
 func ListRemovedPeople(s *state.State, r *state.Revocations) []wire.Revocation {
 	last := map[string]time.Time{}
 	note := func(h remaining.Holder, at time.Time) {

@@ -10,14 +10,14 @@ import (
 	"rolekey/masterd/state"
 )
 
-// DescribePresentScope returns the nodes and grants that the scope of person a currently covers, and
-// the nodes that are excluded from it. The lists are not truncated.
+// DescribePresentScope returns the nodes and grants that the given person can currently access, and the
+// nodes that are excluded from the person's access. The lists are not truncated.
 func DescribePresentScope(s *state.State, a *state.Admin, now time.Time) wire.Scope {
 	return DescribeScope(roles.CompareNodeAccess(s, a, a, now), math.MaxInt)
 }
 
-// DescribeScope converts c, which describes the nodes that a person can access, to its API
-// representation. Each list is truncated to limit entries.
+// DescribeScope converts a description of a person's access to nodes into its API representation. Each
+// list is truncated to the given length.
 func DescribeScope(c roles.NodeAccess, limit int) wire.Scope {
 	out := wire.Scope{
 		NodeCount:     c.After,

@@ -56,8 +56,8 @@ func ExportTeam(s *state.State) wire.Team {
 	return wire.Team{People: roles.ExportTeam(s), Version: s.AdminsVersion()}
 }
 
-// PlanTeam compares the team file in body with the cluster's list of administrators. It returns the
-// plan to show to the caller, and the request for the job that applies it. If the file refers to a node
+// PlanTeam compares the submitted team file with the cluster's list of administrators. It returns a
+// plan to show to the caller, and the job request that applies the plan. If the file refers to a node
 // that exists only in body.AssumeNodes, the plan cannot be applied, and the returned request is zero.
 func PlanTeam(s *state.State, body wire.TeamApply, force bool, now time.Time) (wire.TeamPlan, TeamRequest, error) {
 	if len(body.People) == 0 {
@@ -109,8 +109,8 @@ func RecallTeamPlan(s *state.State, job int64) wire.TeamPlan {
 // team file.
 const teamReserve = 64 << 10
 
-// checkTeamCommand returns an error if the state would refuse change, or if change is too large for one
-// raft entry.
+// checkTeamCommand returns an error if the state would refuse the given change, or if the change is too
+// large for one raft entry.
 func checkTeamCommand(s *state.State, change state.AdminsChange, p roles.TeamPlan, now time.Time) error {
 	c, err := state.Propose(s, state.KindAdmins, change, state.Meta{Time: now})
 	encoded, _ := state.EncodeCommand(c) // Propose has already checked the encoding
@@ -193,9 +193,9 @@ func describeTeamChange(m roles.MemberPlan) wire.TeamChange {
 	return c
 }
 
-// AddOpenSubjects extends the options UnmanagedToo and KillProcesses to people whose keys were revoked
-// earlier. It marks a person as Open in r.Subjects if list has an unmanaged key line or a leftover
-// process of theirs that the requested options would remove.
+// AddOpenSubjects extends the cleanup options UnmanagedToo and KillProcesses to people whose keys were
+// revoked earlier. It searches the given list of remaining access for authorized_keys lines and
+// processes that the requested options would remove. The owner of each is marked as Open in r.Subjects.
 func (r *TeamRequest) AddOpenSubjects(list remaining.List) {
 	for _, e := range list {
 		closes := (r.UnmanagedToo && e.Reason == remaining.UnmanagedLine) || (r.KillProcesses && e.Reason == remaining.LeftRunning)

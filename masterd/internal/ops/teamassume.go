@@ -19,9 +19,10 @@ const maxAssumedNodes = 4096
 // address, the node could not serve as a person's login source.
 var assumedAddress = netip.MustParseAddr("192.0.2.1")
 
-// assumeNodes returns a copy of s with a placeholder node for each of names that does not exist yet.
-// The placeholders can be selected by scopes, and the copy is only suitable for planning. If they
-// affect no node reference in people, assumeNodes returns s itself.
+// assumeNodes returns a copy of s in which all the named nodes exist. Missing nodes are added as
+// placeholders, so that people can be given access to them. The copy is only suitable for planning. If
+// the given people's node references resolve the same way without the placeholders, assumeNodes returns
+// s itself.
 func assumeNodes(s *state.State, names []string, people []teamfile.Person) (*state.State, error) {
 	if len(names) > maxAssumedNodes {
 		return nil, RefuseInput("A plan can assume %d nodes at most", maxAssumedNodes)
@@ -50,8 +51,9 @@ func assumeNodes(s *state.State, names []string, people []teamfile.Person) (*sta
 	return s, nil
 }
 
-// dropAssumedNodes removes from c the references to placeholder nodes, which exist in assumed but not
-// in s. The rest of the change can then be validated against s.
+// dropAssumedNodes removes the references to placeholder nodes from the change c, so that c can be
+// validated against the real state s. The last argument is the state with the placeholders, as returned
+// by assumeNodes.
 func dropAssumedNodes(s *state.State, c state.AdminsChange, assumed *state.State) state.AdminsChange {
 	keepReal := func(ids []cluster.NodeID) (kept []cluster.NodeID) {
 		for _, id := range ids {
