@@ -38,12 +38,13 @@ var Steps = []engine.Step{
 
 // accessNote is the data that this package's steps read from the job's checkpoint.
 type accessNote struct {
-	Person string        `json:"person,omitempty"` // whose recipient keys were revoked, for stepRelock; empty if none were
+	Person string        `json:"person,omitempty"` // owners of the revoked recipient keys, if any; read by stepRelock
 	Admin  *formerAccess `json:"admin,omitempty"`  // the person's previous access; set only by ops.ClusterAdmin
 }
 
-// makeAdminStep returns a step of ops.ClusterAdmin that decodes the request and the person's previous
-// access, and passes them to do. If decoding fails, the step is skipped with a warning.
+// makeAdminStep returns a step of ops.ClusterAdmin. The step decodes the request and the person's
+// previous access, and passes both to the given function. If decoding fails, the step is skipped with a
+// warning.
 func makeAdminStep(kind roles.StepKind, do func(context.Context, *engine.Run, *adminRequest, *engine.Checkpoint)) engine.Step {
 	return engine.Step{Kind: kind, Run: func(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error {
 		req, err := ops.ClusterAdmin.Decode(r.Body())

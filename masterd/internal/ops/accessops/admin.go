@@ -98,8 +98,8 @@ func announceLastKeys(r *engine.Run, lost losses.Change) (results [][2]string) {
 	return results
 }
 
-// hasRecipientExpired reports whether the master removed the named person's expired recipient key
-// between the states before and after, while the person's certificate stayed the same.
+// hasRecipientExpired compares the named person in two states. It reports whether the person's
+// recipient key was removed after expiring, and the person's certificate is unchanged.
 func hasRecipientExpired(before, after *state.State, name string, now time.Time) bool {
 	was, is := before.Admin(name), after.Admin(name)
 	had, has := before.RAPI.AdminNamed(name), after.RAPI.AdminNamed(name)
@@ -126,8 +126,8 @@ func (op *adminRequest) closesAccess() bool { return op.Closing != opcode.Closin
 // repeatAdmin handles a request that does not change the person's record, such as a repeated command.
 // It still checks that the nodes have the newest map, and runs the follow-up steps.
 func repeatAdmin(ctx context.Context, r *engine.Run, op *adminRequest, p *roles.AdminPlan) (json.RawMessage, error) {
-	// Deliver the map first, because a node removes a key's lines and processes only if its own map has
-	// revoked the key.
+	// Send the map first. The steps may ask nodes to disable a key's authorized_keys lines and to kill
+	// its processes. A node does so only after receiving the map that revokes the key.
 	if err := r.ConfirmMap(ctx); err != nil {
 		return nil, err
 	}
@@ -184,8 +184,8 @@ func planAdminSteps(r *engine.Run, op *adminRequest, p *roles.AdminPlan) *engine
 		left.AddStep(stepRelock)
 		note.Person = op.Name
 	} else if p.GotRecipient() && r.State().Lock.On && !r.DryRun {
-		// Wait until the new recipient key can unlock the candidates, because the other people's keys
-		// may be revoked next.
+		// Wait until this person's new recipient key can unlock the candidates. The next job may revoke
+		// all other keys that can unlock them.
 		left.AddStep(stepRelock)
 	}
 	if op.touchesSSH() {
@@ -196,9 +196,9 @@ func planAdminSteps(r *engine.Run, op *adminRequest, p *roles.AdminPlan) *engine
 	return left
 }
 
-// issueCertificate issues a person's remote API certificate, which expires no later than the person's
-// access, and adds it to p.Results. If c has no CSR, only the permission of the existing certificate
-// changes. It returns the change to commit.
+// issueCertificate issues a person's remote API certificate, adds it to p.Results, and returns the
+// change to commit. The certificate expires no later than the person's access. If c has no CSR, only
+// the permission of the existing certificate changes.
 func issueCertificate(s *state.State, c *wire.AdministratorSet, p *roles.AdminPlan, now time.Time) (*state.RAPIAdminChange, error) {
 	name := p.Next.Name
 	old := s.RAPI.AdminNamed(p.Next.Name)
@@ -248,9 +248,9 @@ func recordFormerAccess(name string, p roles.AdminPlan, lost losses.Change) *for
 	return f
 }
 
-// adjustExpiry returns a copy of s in which the SSHUntil of each unreachable node is the time at which
-// the person's keys expire there. The original times apply to the candidates' keys, which expire
-// differently. If f is nil, s is returned unchanged.
+// adjustExpiry corrects the SSHUntil times of the unreachable nodes, in a copy of s. In s, these times
+// say when the candidates' keys expire on each node. In the copy, they say when the person's keys
+// expire. If f is nil, s is returned unchanged.
 func (f *formerAccess) adjustExpiry(s engine.Spread) engine.Spread {
 	if f == nil {
 		return s

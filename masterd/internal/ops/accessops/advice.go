@@ -42,7 +42,8 @@ func adviseAfterRemoval(r *engine.Run, op *adminRequest, hadSSH bool) {
 	}
 }
 
-// WarnOfRecoveryKey reports a warning if command revokes a key that can decrypt the recovery key.
+// WarnOfRecoveryKey reports a warning if the given command revokes a key that can decrypt the recovery
+// key.
 func WarnOfRecoveryKey(r *engine.Run, command func() (kind string, body any)) {
 	if kind, body := command(); kind == state.KindAdmin || kind == state.KindAdmins {
 		for _, f := range health.WarnOfRecoveryKey(r.State(), r.SimulateCommand(kind, body), r.Now()) {
@@ -51,8 +52,8 @@ func WarnOfRecoveryKey(r *engine.Run, command func() (kind string, body any)) {
 	}
 }
 
-// warnOfAdmissions reports a warning for each join token that person has created and that is still
-// usable.
+// warnOfAdmissions reports a warning for each still usable join token that the named person has
+// created.
 func warnOfAdmissions(r *engine.Run, person string) {
 	for _, a := range slices.SortedFunc(maps.Values(r.State().Admissions), func(a, b pki.Record) int { return a.Created.Compare(b.Created) }) {
 		if a.Person == person && a.State == pki.RecordOpen && r.Now().Before(a.Expires) {
@@ -68,8 +69,9 @@ func warnOfAdmissions(r *engine.Run, person string) {
 	}
 }
 
-// warnOfKeySources warns about the nodes whose sshd also accepts keys that Rolekey cannot see. Unlike
-// the list of remaining access, it includes nodes whose sshd does not report its configuration.
+// warnOfKeySources warns about the nodes on which sshd also gets keys from sources that Rolekey cannot
+// see. The warning also covers nodes whose sshd configuration is unknown, although the list of
+// remaining access omits such nodes.
 func warnOfKeySources(r *engine.Run) {
 	var nodes []string
 	for _, name := range r.Master.ListKeySources() {

@@ -42,8 +42,8 @@ func applyTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest) (json.Ra
 	case r.DryRun:
 		return dryRunTeam(ctx, r, req, &p, left)
 	case len(p.People) == 0:
-		// Deliver the map first, because a node removes a key's lines and processes only if its own map
-		// has revoked the key.
+		// Send the map first. The steps may ask nodes to disable a key's authorized_keys lines and to
+		// kill its processes. A node does so only after receiving the map that revokes the key.
 		if err := r.ConfirmMap(ctx); err != nil {
 			return nil, err
 		}
@@ -62,8 +62,8 @@ func resumeTeam(r *engine.Run, _ *engine.Checkpoint) error {
 }
 
 // planTeamSteps returns the checkpoint with the steps to run after a new list of administrators has
-// been committed. The steps read the affected people from the request, because they would not all fit
-// into a checkpoint.
+// been committed. The list of affected people could be too large for a checkpoint, so the steps read
+// that list from the request.
 func planTeamSteps(r *engine.Run, p *roles.TeamPlan) *engine.Checkpoint {
 	left := r.NewCheckpoint(stepTeam)
 	left.Results = append(left.Results, [2]string{opcode.ResultPeopleChanged, strconv.Itoa(len(p.People))})
@@ -118,12 +118,13 @@ func runTeamStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) er
 	return err
 }
 
-// followUpOnTeam does the follow-up work for each person in req, and returns pairs for the job's result. It
-// removes key lines and processes left by revoked keys if requested, gives advice, and warns about
-// unmanaged key lines.
+// followUpOnTeam does the follow-up work for each person in req, and returns (kind, value) pairs for
+// the job's result. If requested, it disables the authorized_keys lines and kills the processes of
+// revoked keys. It also gives advice, and warns about authorized_keys lines that Rolekey did not write.
 //
-// next is the state with the change applied. In a dry run, lost maps each person to the fingerprints of
-// the keys that would be revoked, which the current state does not record.
+// The state argument must have the change applied. The last argument is for a dry run, in which the
+// current state does not record the revocations. It maps each person to the fingerprints of the keys
+// that would be revoked.
 func followUpOnTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest, next *state.State, lost map[string][]string) [][2]string {
 	var items [][][2]string
 	var keyed []keyedPerson
@@ -145,8 +146,8 @@ func followUpOnTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest, nex
 	return limitItems(items)
 }
 
-// leftNodes reports whether the change revokes access from person p, and s records keys of p that are
-// revoked on only some nodes.
+// leftNodes reports whether person p has lost access to some of the nodes. This requires that p.Revokes
+// is set, and that s records one of p's keys as revoked on only some nodes.
 func leftNodes(s *state.State, p opcode.Subject) bool {
 	return p.Revokes && slices.ContainsFunc(s.Revocations.Partial, func(k state.RevokedKey) bool { return k.Holder == MakePersonHolder(p.Name) })
 }

@@ -49,9 +49,9 @@ type closingResult struct {
 	problems []string
 }
 
-// closeAccess carries out the options --unmanaged-too and --kill-processes, if op has them, for the
-// person's revoked SSH keys. lost holds the fingerprints of the keys that op itself revokes. It returns
-// pairs for the job's result.
+// closeAccess applies the options --unmanaged-too and --kill-processes, if requested, to the person's
+// revoked SSH keys. It returns (kind, value) pairs for the job's result. The last argument holds the
+// fingerprints of the keys that op itself revokes.
 func closeAccess(ctx context.Context, r *engine.Run, op *adminRequest, lost []string) (results [][2]string) {
 	if !op.closesAccess() {
 		return nil
@@ -97,8 +97,8 @@ func closeOnNodes(ctx context.Context, r *engine.Run, c closingOption, person st
 		return c.order(ctx, node)
 	}
 
-	// A node removes a key's lines and processes only if its own map has revoked the key, so nodes that
-	// lack the new map miss this step.
+	// A node cleans up after a key only once it has the map that revokes the key. So record that the
+	// nodes without the new map miss this step.
 	r.NoteSkippedWork()
 	for _, a := range engine.AskNodes(ctx, r, closeTimeout, order) {
 		if a.Err != nil && !keys.wereOn(a.Node.UUID) {

@@ -123,9 +123,11 @@ func keepInMemory(ctx context.Context, r *engine.Run) error {
 	return err
 }
 
-// renewExposed renews the cluster's keys if they were readable on the disk of a candidate that has
-// since locked its data. missed holds the candidates that have not locked theirs. They are recorded as
-// exposed, because the new keys may be readable on their disks, too.
+// renewExposed renews the cluster's keys after a candidate has locked its data, if the keys were
+// readable on that candidate's disk until then.
+//
+// The last argument holds the candidates that have not locked their data yet. The new keys may be
+// readable on their disks too, so these candidates are recorded in the state's Lock.Exposed.
 func renewExposed(ctx context.Context, r *engine.Run, left *engine.Checkpoint, missed map[cluster.NodeID]error) error {
 	s := r.State()
 	exposed := []cluster.NodeID{}

@@ -8,9 +8,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// WarnOfMapFormat warns about offline nodes if command is the first to require map format 4, which
-// those nodes may not understand. The feature level can rise without offline nodes, and the state does
-// not record which release they run.
+// WarnOfMapFormat warns about offline nodes if the given command is the first to require map format 4.
+// An offline node may run a release that is too old for that format. The master ignores offline nodes
+// when it raises the feature level, and the state does not record their releases.
 func WarnOfMapFormat(r *engine.Run, command func() (kind string, body any)) {
 	s := r.State()
 	if s.FeatureLevel < state.LevelScopes || s.HeadMap().NeedsFormat4() {

@@ -16,8 +16,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-// stepOtherLines is the step that warns about authorized_keys lines that Rolekey did not write and that
-// undermine a change of a person's access. Older releases that do not have this step skip it.
+// stepOtherLines is the step that checks the authorized_keys lines added outside Rolekey. It warns if
+// such a line undermines the change of a person's access. Older releases skip this step.
 const stepOtherLines roles.StepKind = "other-lines"
 
 // touchesSSH reports whether the request sets or adds SSH keys, or sets their login sources, expiry or
@@ -68,8 +68,9 @@ func warnOfOtherLinesOf(ctx context.Context, r *engine.Run, people []keyedPerson
 	}
 
 	if len(silent) > 0 && slices.ContainsFunc(people, func(p keyedPerson) bool { return p.narrowed || p.repeated }) {
-		// The skipped check keeps the job incomplete only if access was restricted. Otherwise,
-		// unmanaged lines would merely cause a warning.
+		// Some nodes did not list their authorized_keys lines. That keeps the job incomplete only if
+		// the job restricts a person's access. For other changes, a conflicting line would merely cause
+		// a warning.
 		r.NoteSkippedWork()
 	}
 	if len(silent) > 0 && slices.ContainsFunc(people, func(p keyedPerson) bool { return p.IsLimited() || p.Scope != nil }) {
@@ -78,8 +79,8 @@ func warnOfOtherLinesOf(ctx context.Context, r *engine.Run, people []keyedPerson
 	}
 }
 
-// judgeOtherLines reports the unmanaged authorized_keys lines in one node's answer a that contain a key
-// of p and interfere with p's intended access.
+// judgeOtherLines examines one node's list of the authorized_keys lines that Rolekey did not write. It
+// reports a line if the line contains a key of person p and interferes with p's intended access.
 func judgeOtherLines(r *engine.Run, p keyedPerson, a engine.Answer[rpc.RootKeysReply]) {
 	inScope := r.State().IsInScope(p.Admin, a.Node)
 	if p.narrowed && inScope && errors.Is(a.Err, engine.ErrOffline) {
@@ -112,9 +113,9 @@ func judgeOtherLines(r *engine.Run, p keyedPerson, a engine.Answer[rpc.RootKeysR
 	}
 }
 
-// judgeOtherLine describes the problem caused by k, an unmanaged authorized_keys line with a key of p,
-// and gives advice on fixing it. text is empty if it finds no problem. inScope is true if p may log in
-// to the node that has the line.
+// judgeOtherLine examines k, an authorized_keys line that was added outside Rolekey and contains a key
+// of person p. It returns a description of the resulting problem, or "" if there is none, and advice on
+// fixing the line. inScope is true if p may log in to the node that has the line.
 func judgeOtherLine(p *state.Admin, inScope bool, k rpc.RootKey) (text, advice string) {
 	switch {
 	case !inScope && k.Refuses:

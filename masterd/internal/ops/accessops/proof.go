@@ -12,9 +12,9 @@ import (
 	"rolekey/masterd/opcode"
 )
 
-// SurveyNodes finds the nodes whose role the job has revoked, and asks all other nodes what is left of
-// their access. The revoked nodes themselves are not queried: they may be down, and their answers would
-// prove nothing. The master keeps the answers for recordProof.
+// SurveyNodes finds the nodes whose role the job has revoked, and asks all other nodes what access the
+// revoked nodes still have. The revoked nodes themselves are not queried: they may be down, and their
+// answers would prove nothing. The master keeps the collected answers for recordProof.
 func SurveyNodes(ctx context.Context, r *engine.Run) {
 	var lost []cluster.NodeID
 	for i, raw := range r.Job.Ops {
@@ -42,7 +42,8 @@ func recordProof(r *engine.Run, op int) remaining.List {
 	isUnrelated := func(e remaining.Entry) bool { return !concernsNode(e) && !proof.IsHeld(e) }
 	entries := slices.DeleteFunc(slices.Clone(r.Master.Remaining()), isUnrelated)
 
-	// A shared SSH key that the node knows gets its own warning instead of the general finding.
+	// The node may still know the SSH key that all candidates share. Omit those entries here, because
+	// WarnOfSharedKey reports that case below.
 	r.RecordAccess(op, entries.OmitReason(remaining.KnownSharedKey), proof.OpensRoot)
 	isSharedKey := func(e remaining.Entry) bool { return e.Reason == remaining.KnownSharedKey }
 	if slices.ContainsFunc(entries, isSharedKey) {

@@ -11,9 +11,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// RecordRemaining records in the job's final update which of the access that the job revoked may still
-// work, and where its operations are incomplete. It also runs for a failed job, which may have
-// committed changes before it failed.
+// RecordRemaining adds two things to the job's final update: the revoked access that may still work,
+// and the places where the job's operations are incomplete. It also runs for a failed job, because the
+// job may have committed changes before failing.
 func RecordRemaining(ctx context.Context, r *engine.Run) error {
 	list := slices.Concat(r.Preview, grantops.ReportExposed(ctx, r))
 	// Omit the entries about exposed CA keys, which package grantops has already reported.
@@ -58,16 +58,17 @@ func NeedsOnlyMap(r *engine.Run, n *state.Node) bool {
 	return true
 }
 
-// isRoleChangeDone reports whether request only promotes or demotes a node, and the node has installed
-// or destroyed its keys. It returns false for other changes to a node, because their steps are skipped
-// while the node lacks the new map.
+// isRoleChangeDone reports whether the request is a plain promotion or demotion, and the node has
+// installed or destroyed its keys accordingly. Other changes to a node need follow-up steps that are
+// skipped while the node lacks the new map. So the result is false for those changes.
 func isRoleChangeDone(r *engine.Run, request opcode.Request) bool {
 	changesMore := request.Capable != nil || request.Offline != nil || request.SetsAddresses()
 	return request.ID == opcode.NodeSetParams && !changesMore && !r.HasReported("candidate-not-ready", "cleanup-failed")
 }
 
-// isProvedOn reports whether list, the remaining access, proves that the job is complete on node n. The
-// job must need nothing from n except applying the map, and list must have no pending entry for n.
+// isProvedOn reports whether the given list of remaining access proves that the job is complete on node
+// n. Applying the map must be n's only part in the job, and the list must be free of pending entries
+// for n.
 func isProvedOn(r *engine.Run, n *state.Node, list remaining.List) bool {
 	isOpen := func(e remaining.Entry) bool { return e.Node == n.Name && e.Severity != remaining.Listed }
 	return NeedsOnlyMap(r, n) && !slices.ContainsFunc(list, isOpen)
@@ -80,7 +81,8 @@ func isInEffect(r *engine.Run, op int) bool {
 	return hasRun && !opcode.ParseOptions(r.Job.Ops[op]).DryRun
 }
 
-// mergeEntries appends to list the entries of further whose IDs it does not contain yet.
+// mergeEntries appends the second list to the first, skipping entries whose ID is already in the first
+// list.
 func mergeEntries(list, further remaining.List) remaining.List {
 	known := map[string]bool{}
 	for _, e := range list {
@@ -109,7 +111,8 @@ func recordSelection(ctx context.Context, r *engine.Run, op int) (entries remain
 	return entries
 }
 
-// listRevokedPeople returns the people whom request removes, or whose SSH keys it has revoked.
+// listRevokedPeople returns the people who are removed, or have lost SSH keys, through the given
+// request.
 func listRevokedPeople(r *engine.Run, request opcode.Request) []string {
 	if !opcode.ChangesPeople(request.ID) {
 		return nil

@@ -10,9 +10,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// makeReturnSelection selects the remaining access of the SSH keys that the request raw gives to a
-// person and that had wider access in earlier maps, possibly under another person's name. It returns
-// nil if there are no such keys.
+// makeReturnSelection handles a request that gives SSH keys to a person. Some of those keys may have
+// had wider access in earlier maps, possibly under another person's name. The result selects the
+// entries of remaining access for such keys. It is nil if there are no such keys.
 func makeReturnSelection(s *state.State, raw json.RawMessage) *selection {
 	op, err := ops.ClusterAdmin.Decode(raw)
 	if err != nil {

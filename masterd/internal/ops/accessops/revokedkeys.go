@@ -11,14 +11,15 @@ import (
 // revokedKeys holds a person's revoked SSH keys. A key is revoked either on all nodes, or only on the
 // nodes that have left the person's scope.
 type revokedKeys struct {
-	all     []string           // sorted fingerprints of the keys in removed and partial
+	all     []string           // sorted fingerprints of the keys in the next two fields
 	removed []state.RevokedKey // keys that are revoked on all nodes
 	partial []state.RevokedKey
 	places  state.NodePlaces
 }
 
-// listRevokedKeys returns the SSH keys of the named person that s records as revoked, plus the keys in
-// lost, which holds the fingerprints that the current operation revokes.
+// listRevokedKeys returns the named person's revoked SSH keys. It combines the keys that s records as
+// revoked with the given fingerprints. These fingerprints identify the keys that the current operation
+// revokes.
 func listRevokedKeys(s *state.State, name string, lost []string, now time.Time) revokedKeys {
 	r := s.ListRevocations()
 	keys := revokedKeys{removed: r.FindPersonKeys(name, now), places: r.Nodes.IndexPlaces()}

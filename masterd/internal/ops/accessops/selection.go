@@ -17,18 +17,18 @@ import (
 type selection struct {
 	covers func(remaining.Entry) bool
 
-	// awaits reports whether a pending entry makes the operation incomplete. If awaits is nil, no entry
-	// does.
+	// awaits is a predicate that selects the pending entries that make the operation incomplete. A nil
+	// predicate selects none.
 	awaits func(remaining.Entry) bool
 
 	// fresh is true if new reports must be fetched from the nodes before the entries are selected.
 	fresh bool
 }
 
-// makeSelection returns a filter for the remaining access that concerns the request raw, or nil if the
-// request revokes no access. The filter depends on the request and on the recorded revocations, so a
-// repeated command shows the same entries. The credentials of a node that loses its role are handled by
-// recordProof instead.
+// makeSelection returns a filter for the remaining access that concerns the given request, or nil if
+// the request revokes no access. The filter depends on the request and on the recorded revocations, so
+// a repeated command shows the same entries. If a node loses its role, recordProof handles that node's
+// credentials instead.
 func makeSelection(s *state.State, raw json.RawMessage) *selection {
 	renew, err := ops.ClusterRenewCrypto.Decode(raw)
 	request := opcode.ParseRequest(raw)
@@ -69,8 +69,9 @@ func makePeopleSelection(names ...string) *selection {
 	return &selection{covers: holds, awaits: holds, fresh: true}
 }
 
-// makeBastionSelection selects the remaining access of the people who have node ref as a login source,
-// and whose access has been restricted or who have no source address left.
+// makeBastionSelection considers the people who log in from the given node, using it as a bastion host.
+// It selects a person's entries of remaining access if the person's access has been restricted, or if
+// the person has no permitted source address left.
 func makeBastionSelection(s *state.State, ref string) *selection {
 	var names []string
 	for _, a := range nodeops.ListBastionUsers(s, ref) {
@@ -94,9 +95,9 @@ func addsWithLess(s *state.State, r opcode.Request) bool {
 	return r.New && (((r.SSH != nil || len(r.From) > 0) && isNarrowed(s, r.Name)) || (r.SetsScope() && slices.ContainsFunc(s.Revocations.Partial, hasLostNodes)))
 }
 
-// repeatsOptions reports whether the request raw adds a key whose options are stricter than in an
-// earlier map. It consults the recorded revocations, because the request alone does not show that a key
-// loses the option no-touch-required.
+// repeatsOptions reports whether the given request adds a key with stricter options than the key had in
+// an earlier map. It consults the recorded revocations, because the request alone does not show that a
+// key loses the option no-touch-required.
 func repeatsOptions(s *state.State, raw json.RawMessage) bool {
 	op, err := ops.ClusterAdmin.Decode(raw)
 	return err == nil && slices.ContainsFunc(s.Revocations.Narrowed, func(p state.NarrowedPerson) bool {
@@ -107,8 +108,9 @@ func repeatsOptions(s *state.State, raw json.RawMessage) bool {
 	})
 }
 
-// makeScopeSelection selects the remaining access of the keys that were revoked on node ref because it
-// left people's scopes. It returns nil if there are no such keys.
+// makeScopeSelection handles a node that was taken out of people's scopes (the sets of nodes that they
+// may access). Their keys are then revoked on that node. The result selects the entries of remaining
+// access for those keys, and is nil if there are no such keys.
 func makeScopeSelection(s *state.State, ref string) *selection {
 	covers := nodeops.MatchLostKeys(s, s.Find(ref))
 	if covers == nil {
@@ -132,10 +134,13 @@ func resolveNode(s *state.State, ref string) (cluster.NodeID, cluster.Name) {
 	return removed.UUID, removed.Name
 }
 
-// matchNode returns a predicate for the remaining access that concerns the named node. It matches the
-// credentials that the node held, except for entries that only state that a report is missing. It also
-// matches credentials that still work on the node because it receives no maps or has not re-encrypted
-// its data.
+// matchNode returns a predicate for the entries of remaining access that concern the named node. It
+// matches two kinds of entries:
+//
+//   - Entries about credentials that the node held. An entry is skipped if it only says that a report
+//     is missing.
+//   - Entries about credentials that still work on the node, because the node is removed or offline,
+//     or has not re-encrypted its data.
 func matchNode(name cluster.Name) func(remaining.Entry) bool {
 	reasons := []remaining.Reason{remaining.RemovedMachine, remaining.Offline, remaining.OldLock}
 	return func(e remaining.Entry) bool {
@@ -144,9 +149,9 @@ func matchNode(name cluster.Name) func(remaining.Entry) bool {
 	}
 }
 
-// makeRenewalSelection selects the remaining access that concerns a key renewal: the replaced keys of
-// nodes, and the disks that a revoked key can decrypt. The renewal of the cluster CA is incomplete
-// while such a disk exists, because the disk holds the old CA key.
+// makeRenewalSelection selects the entries of remaining access that concern a key renewal. They are
+// about the nodes' replaced keys, and about disks that a revoked key can decrypt. Such a disk holds the
+// old CA key, so it makes a renewal of the cluster CA incomplete.
 func makeRenewalSelection(s *state.State, op ops.RenewRequest) *selection {
 	if op.Node != "" {
 		_, name := resolveNode(s, op.Node)

@@ -71,9 +71,9 @@ func describeLines(reply rpc.DisableLinesReply) closingResult {
 	return c
 }
 
-// findProofs returns, for each fingerprint in keys, the maps that prove the key's revocation: the
-// payload of the newest map that lists the key, followed by the payloads of all later maps. A key is
-// omitted if chain lacks any of these maps.
+// findProofs returns a proof of revocation for each given key fingerprint. A proof is a list of encoded
+// maps: the newest map that lists the key, followed by all later maps. A key is omitted if the given
+// chain lacks any of these maps.
 func findProofs(chain []state.ChainEntry, keys []string) map[string][][]byte {
 	proofs := map[string][][]byte{}
 	var payloads [][]byte
