@@ -71,8 +71,8 @@ func repairFindings(ctx context.Context, r *engine.Run, op wire.Verify, report v
 	return whole, found, r.FlushLog(ctx)
 }
 
-// summarizeRepairs returns the summary line of a repair run. put is the number of repaired problems,
-// and all is the total. hasQueued is true if some repairs were queued as jobs.
+// summarizeRepairs returns the summary line for the repairs, given the number of repaired problems and
+// the total number of problems. hasQueued is true if some repairs were queued as jobs.
 func summarizeRepairs(put, all int, hasQueued bool) string {
 	switch {
 	case put == all:

@@ -12,8 +12,8 @@ import (
 )
 
 // errInterrupted is the error for a verification that was interrupted by a change of master. The new
-// master does not restart it: verifying puts load on all nodes, and if that load cost the old master
-// its leadership, it could do the same to the new one.
+// master does not restart the verification. Verifying puts load on all nodes. That load may have caused
+// the change of master, and could cause another one.
 var errInterrupted = errors.New("the master changed while it verified the cluster, and the new one does not repeat that automatically; " +
 	"nothing was changed: run the command again")
 
