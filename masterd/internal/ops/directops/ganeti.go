@@ -60,9 +60,11 @@ func limitFindings(list []state.GanetiFinding) []state.GanetiFinding {
 	})
 }
 
-// TakesGrants reports whether a node loses its grants because it is missing from the new Ganeti roles.
-// If the request is a retry (repeated), any node already marked as removed also qualifies, because the
-// first attempt may have revoked its grants.
+// TakesGrants reports whether any node loses its grants by being absent from the given Ganeti roles.
+//
+// The last argument is true if the request is a retry. The first attempt may already have revoked a
+// node's grants. So for a retry, an absent node also qualifies if it is already marked as removed from
+// Ganeti.
 func TakesGrants(s *state.State, roles wire.GanetiRoles, repeated bool) bool {
 	return s.Grants != nil && slices.ContainsFunc(s.SortedNodes(), func(n *state.Node) bool {
 		isListed := slices.Contains(roles.Candidates, n.Name) || slices.Contains(roles.Regular, n.Name)

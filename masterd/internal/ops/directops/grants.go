@@ -61,8 +61,9 @@ func revokesCertificates(s, next *state.State) bool {
 	})
 }
 
-// listWarnings returns the warnings for the change from s to next. A change to the grants file gets all
-// warnings that apply to next. Any other change gets only the warnings that it introduces.
+// listWarnings returns the warnings for c, given the states before and after the change. For a change
+// to the grants file, it returns all warnings that apply to the new state. For any other change, it
+// returns only the new warnings.
 func (c GrantsChange) listWarnings(s, next *state.State, now time.Time) []string {
 	if c.Kind() != state.KindGrants {
 		known := listAllWarnings(s, now)
@@ -140,9 +141,10 @@ func generateRoots(s *state.State, names []string, now time.Time) (roots []state
 	return roots, nil
 }
 
-// PlanConfirmation returns the change for "gnt-cluster grants confirm". It gives the requested nodes
-// the grants that were withheld because the nodes were changed over the remote API rather than by root
-// on the master. It also covers nodes whose grants await confirmation after a recovery.
+// PlanConfirmation returns the change for "gnt-cluster grants confirm". If a node is changed over the
+// remote API, the resulting grants are withheld until root on the master runs that command. The
+// returned change releases those grants for the requested nodes. It also covers nodes whose grants
+// await confirmation after a cluster recovery.
 func PlanConfirmation(s *state.State, req wire.GrantsConfirm) (GrantsChange, error) {
 	nodes, err := FindNodes(s, req.Nodes)
 	if err != nil {
@@ -214,13 +216,13 @@ func PlanUnconfirmed(s *state.State, now time.Time) wire.GrantsPlan {
 	if err != nil { // report no changes; a real confirmation will return this error
 		return compareGrants(s, s)
 	}
-	// Nodes that keep their files after a recovery do not appear in the result, because confirming them
-	// does not change their lists of grants.
+	// After a cluster recovery, some nodes keep their old files until they are confirmed. The result
+	// omits those nodes, because the confirmation leaves their lists of grants unchanged.
 	return compareGrants(s, next)
 }
 
-// listUnconfirmed returns the IDs of the nodes in among whose grants await the administrator's
-// confirmation. If among is nil, it checks all nodes.
+// listUnconfirmed checks the given nodes, and returns the IDs of those whose grants await the
+// administrator's confirmation. A nil slice means all nodes.
 func listUnconfirmed(s *state.State, among []*state.Node) (ids []cluster.NodeID) {
 	if among == nil {
 		among = s.SortedNodes()

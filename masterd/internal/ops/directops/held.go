@@ -13,9 +13,10 @@ import (
 	"rolekey/rpc"
 )
 
-// After a recovery, a held node keeps its grant files unchanged until the administrator confirms it.
-// The state does not record which files those are, and they may include the only copy of a newer
-// secret. The functions in this file therefore query held nodes to find out what a change would do.
+// A cluster recovery may be unable to determine a node's grants. The node is then "held": it keeps its
+// grant files unchanged until the administrator runs "gnt-cluster grants confirm". The state does not
+// record which files the node has, and they may include the only copy of a newer secret. The functions
+// in this file therefore query held nodes to find out what a change would do.
 
 // AskNode fetches a node's report on the grants that are installed on it.
 type AskNode func(cluster.NodeID) (rpc.GrantsReport, error)
@@ -30,9 +31,12 @@ type heldPlan struct {
 	losses []string // descriptions of the changes that cannot be undone
 }
 
-// planForNodes is like compareGrants, but uses ask to compare against the actual files of held nodes,
-// which have kept their files since a recovery. If explain is true, it adds a warning for each node
-// that stays held, describing what confirming the node would do.
+// planForNodes is like compareGrants, but also handles held nodes. A held node keeps its files from
+// before a cluster recovery until the administrator confirms the node. planForNodes queries such nodes
+// and compares against their actual files.
+//
+// If the last argument is true, each node that stays held gets a warning that describes what a
+// confirmation would do.
 func planForNodes(ask AskNode, before, after *state.State, explain bool) wire.GrantsPlan {
 	plan := compareGrants(before, after)
 	held := slices.DeleteFunc(before.SortedNodes(), func(n *state.Node) bool { return n.HeldGrants.IsZero() || !before.HasUnknownFiles(n) })
@@ -60,9 +64,9 @@ func planForNodes(ask AskNode, before, after *state.State, explain bool) wire.Gr
 	return plan
 }
 
-// describeUnheardLosses returns a warning for each node whose grants change and that has not been in
-// contact since the recovery. When such a node returns, it overwrites its files without waiting for a
-// confirmation.
+// describeUnheardLosses considers the nodes that have been out of contact since a cluster recovery. It
+// returns a warning for each such node whose grants change. When the node comes back, it overwrites its
+// files without waiting for the administrator's confirmation.
 func describeUnheardLosses(before, after *state.State) (losses []string) {
 	for _, n := range before.ListLosingFiles(after) {
 		if n.HeldGrants.IsZero() {
@@ -82,8 +86,8 @@ func (p *heldPlan) describeWaiting() string {
 	return text
 }
 
-// planHeld fetches the grants that are installed on n, and compares them with gets, the grants that n
-// should have. If the query fails, all grants are reported as changed.
+// planHeld asks node n which grants it has installed, and compares them with the given list of intended
+// grants. If the query fails, all grants are reported as changed.
 func planHeld(ask AskNode, n *state.Node, gets *grants.List) heldPlan {
 	if report, err := ask(n.UUID); err == nil {
 		return compareHeld(n.Name, &report, gets)
@@ -128,8 +132,9 @@ func compareHeld(node cluster.Name, report *rpc.GrantsReport, gets *grants.List)
 // size of a plan.
 const maxHeldGrants = 4096
 
-// planRemoval records that the node will delete its files of the named grant, unless they are replaced.
-// item is the replacement, or nil; an item whose secret or file is not set replaces nothing.
+// planRemoval records in p that the node will delete its files of the named grant, unless there is a
+// replacement. The second argument is the replacement, or nil. A replacement is ignored if its secret
+// or file has not been set.
 func (p *heldPlan) planRemoval(name string, item *grants.Item) {
 	if item == nil || item.LacksValue() {
 		p.Removed = append(p.Removed, name)
@@ -137,9 +142,9 @@ func (p *heldPlan) planRemoval(name string, item *grants.Item) {
 	}
 }
 
-// planChange compares an installed grant (has) with its new definition (item), and records in p whether
-// the files change and whether a secret or file is overwritten. Older releases do not report which
-// value they have, so their values are treated as different.
+// planChange compares a node's report of an installed grant with the grant's new definition. It records
+// in p whether the files change, and whether a secret or file is overwritten. A node with an older
+// release does not report which secret or file it has, so the content is assumed to differ.
 func (p *heldPlan) planChange(has *rpc.GrantReport, item *grants.Item) {
 	if item.Authority() == "" && has.Value == item.Value {
 		return

@@ -13,8 +13,8 @@ import (
 )
 
 // IssueAdminCertificate issues a person's remote API certificate. It returns the state change that
-// makes the API accept the certificate, and the certificate in DER. If until, the expiry of the
-// person's access, is not zero, it caps the certificate's lifetime.
+// makes the API accept the certificate, and the certificate in DER. The argument "until" is the expiry
+// of the person's access, and caps the certificate's lifetime. The zero time means no cap.
 func IssueAdminCertificate(s *state.State, name string, req wire.AdministratorSet, until, now time.Time) (change state.RAPIAdminChange, der []byte, err error) {
 	csr, err := pki.ParseCSR(req.CSR)
 	if err != nil {

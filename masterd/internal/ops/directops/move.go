@@ -63,8 +63,9 @@ func (e *Effect) WarnOfMove(ctx context.Context, ask AskUnits, s *state.State) {
 		"so their services may be cut off until they have loaded their files", e.listUnloaded(ctx, ask, s, m.Prepared))
 }
 
-// listUnloaded returns the grants in names for which at least one node does not confirm that its
-// service has loaded the current files. If ask is nil, it returns all of names.
+// listUnloaded asks the nodes whether their services have loaded the current files of the named grants.
+// It returns the grants that lack a confirmation from at least one node. If the AskUnits function is
+// nil, it returns all the names.
 func (e *Effect) listUnloaded(ctx context.Context, ask AskUnits, s *state.State, names []string) []string {
 	if ask == nil || len(names) == 0 {
 		return names

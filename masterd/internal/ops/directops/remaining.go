@@ -13,9 +13,11 @@ import (
 	"rolekey/masterd/state"
 )
 
-// ResolveHolder finds the holder that ref refers to among those whose access a recovery has restored,
-// and returns the command body that confirms this access. ref has the form NAME or HOLDER:NAME, where
-// HOLDER is the kind of holder. It must match exactly one holder.
+// ResolveHolder returns the command body that confirms the access of one holder, such as a person or a
+// node. A confirmation is needed when a recovery from older data has brought revoked access back.
+//
+// ref has the form NAME or KIND:NAME, where KIND is the kind of holder. ref must match exactly one of
+// the holders that await confirmation.
 func ResolveHolder(s *state.State, ref string) (state.ReturnedConfirm, error) {
 	var found []state.ReturnedConfirm
 	var words []string
@@ -40,9 +42,11 @@ func ResolveHolder(s *state.State, ref string) (state.ReturnedConfirm, error) {
 		WithHint("give one of %s", strings.Join(words, ", "))
 }
 
-// PlanDismissal returns the command that dismisses entries from list, the remaining access, and also
-// the affected entries. Each ID in ids identifies either an entry or a cause of entries. IDs that are
-// already dismissed are skipped; if none is left, the command is zero.
+// PlanDismissal plans the dismissal of entries from the given list of remaining access. It returns the
+// command to commit and the affected entries.
+//
+// Each ID identifies either an entry, or something that causes entries, such as a session or an
+// account. IDs that are already dismissed are skipped. If all IDs are skipped, the command is zero.
 func PlanDismissal(s *state.State, list remaining.List, ids []string) (ops.Command, remaining.List, error) {
 	var change state.RemainingDismiss
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
@@ -83,9 +87,11 @@ func describeCauses(e remaining.Entry, isDismissed func(string) bool) string {
 	return safetext.Line(strings.Join(slices.Compact(details), "; "))
 }
 
-// resolveDismissal returns the IDs to store in the state in order to dismiss id, or nil if id is
-// already dismissed. For an entry about a session or an account, it includes the entry's causes,
-// because the administrator's decision applies to the session or account itself.
+// resolveDismissal returns the IDs to store in the state when the administrator dismisses the given ID
+// from the list of remaining access. It returns nil if the ID is already dismissed.
+//
+// Dismissing an entry about a session or an account applies to the session or account itself. So the
+// result then also includes the IDs in the entry's Causes.
 func resolveDismissal(s *state.State, list remaining.List, id string) ([]string, error) {
 	i := slices.IndexFunc(list, func(e remaining.Entry) bool { return e.ID == id || slices.Contains(e.Causes, id) })
 	isMachine := func(t state.Tombstone) bool { return remaining.IdentifyMachine(t.UUID) == id && s.Node(t.UUID) == nil }
@@ -94,8 +100,8 @@ func resolveDismissal(s *state.State, list remaining.List, id string) ([]string,
 	case i < 0 && slices.Contains(s.Revocations.Dismissed, id):
 		return nil, nil
 	case i < 0 && slices.ContainsFunc(s.Removed, isMachine):
-		// A removed machine can be dismissed even if it has no entries, because later revocations would
-		// add some.
+		// Accept the ID of a removed machine even though the list has no entry for it yet. Later
+		// revocations would add entries for that machine.
 	case i < 0:
 		return nil, cluster.Errorf(cluster.CodeNotFound, "the list of remaining access has no entry %.64q", id).WithHint("%s", adviseOnUnknownID(s, id))
 	case list[i].ID != id:
@@ -111,9 +117,9 @@ func resolveDismissal(s *state.State, list remaining.List, id string) ([]string,
 
 // adviseOnUnknownID returns the error hint for an ID that is not in the list of remaining access.
 //
-// On a machine that has been replaced, "noded leave" prints the ID of its node. That ID must not
-// dismiss anything, because the node's current machine prints the same ID. In this case the hint gives
-// the command that dismisses the old machine.
+// One case gets a special hint. If a node's machine has been replaced, "noded leave" prints the same ID
+// on the old and on the new machine. That ID is ambiguous, so it must not dismiss anything. The hint
+// then gives the command that dismisses the old machine.
 func adviseOnUnknownID(s *state.State, id string) string {
 	for _, m := range slices.Backward(s.Revocations.Machines) {
 		n := s.NodeByName(m.Name)

@@ -9,8 +9,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// addScopedPeople adds to plan, for each node that the change confirms, the people whose scopes then
-// give them root access to that node.
+// addScopedPeople adds the people who gain root access to the given plan. After a node was changed over
+// the remote API, people's new access to it is withheld until the administrator confirms the node. So
+// the people are listed for each node that is confirmed between the two states.
 func addScopedPeople(plan *wire.GrantsPlan, before, after *state.State) {
 	for _, n := range before.SortedNodes() {
 		people := before.ListWithheldPeople(n)
@@ -29,8 +30,8 @@ func addScopedPeople(plan *wire.GrantsPlan, before, after *state.State) {
 	slices.SortFunc(plan.Nodes, func(x, y wire.GrantsNodePlan) int { return strings.Compare(x.Node, y.Node) })
 }
 
-// DescribeWithheldScopes returns a message for each of the nodes that will enter a person's scope once
-// the administrator confirms the node. The messages contain no names of people.
+// DescribeWithheldScopes returns a message for each given node on which a person's access is withheld
+// until the administrator runs "gnt-cluster grants confirm". The messages contain no names of people.
 func DescribeWithheldScopes(s *state.State, nodes []*state.Node) (lines []string) {
 	for _, n := range nodes {
 		if selectors := s.ListWithheldSelectors(n); len(selectors) > 0 {

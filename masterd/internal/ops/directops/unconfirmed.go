@@ -16,9 +16,9 @@ import (
 	"rolekey/rpc"
 )
 
-// DescribeUnconfirmed returns messages about the systemd units for which Rolekey will be unable to
-// confirm that they use their new files, with advice on how to fix that. unchanged is the subset of
-// lines that concern only grants that the change does not modify.
+// DescribeUnconfirmed predicts whether Rolekey will be able to confirm that each systemd unit uses its
+// new files. Where that will be impossible, it returns a message with advice. The first result has all
+// messages. The second repeats those that are only about unmodified grants.
 func (c GrantsChange) DescribeUnconfirmed(ctx context.Context, ask AskUnits, s, next *state.State, observed []restarts.Observed) (lines, unchanged []string) {
 	ctx, cancel := slack.WithTimeout(ctx, reloadCheckTimeout)
 	defer cancel()
@@ -63,9 +63,9 @@ func (c GrantsChange) DescribeUnconfirmed(ctx context.Context, ask AskUnits, s, 
 	return lines, unchanged
 }
 
-// listItemsWithUnits returns the grants of node n that have a systemd unit and that c concerns. A new
-// grants file concerns all of them. changed is the subset whose definition or files differ between s
-// and next.
+// listItemsWithUnits returns the grants of node n that have a systemd unit and are affected by the
+// change c. A new grants file is considered to affect every grant. The second result is the subset
+// whose definition or files differ between the two states.
 func (c GrantsChange) listItemsWithUnits(s, next *state.State, n *state.Node) (items, changed []*grants.Item) {
 	had, gets := s.GrantsOf(n.UUID), next.GrantsOf(n.UUID)
 	items = slices.DeleteFunc(slices.Clone(gets.Items), func(i *grants.Item) bool { return i.Unit() == "" })
@@ -106,8 +106,8 @@ func fetchUnits(ctx context.Context, ask AskUnits, node cluster.NodeID, items []
 	return all
 }
 
-// listUnprovable returns the parts of grant i, such as its certificate or CA roots, that the change
-// affects and for which Rolekey cannot verify that a running unit has loaded them.
+// listUnprovable considers the parts of grant i that the change affects, such as the certificate or the
+// CA roots. It returns a part if Rolekey has no way to verify that a running unit has loaded that part.
 func (c GrantsChange) listUnprovable(i *grants.Item, observed []restarts.Observed) []grants.Part {
 	parts, provable := restarts.ListParts(i), restarts.ExpectProvable(i)
 	if c.Kind() == state.KindGrantRenewal {

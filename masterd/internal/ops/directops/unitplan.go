@@ -9,8 +9,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// planUnits returns the systemd units that the change from s to next reloads, followed by the units
-// that it restarts.
+// planUnits returns the systemd units that are affected by the change between two states: first the
+// units to reload, and then the units to restart.
 func planUnits(s, next *state.State) (plan []wire.GrantsUnitPlan) {
 	// nodes[restart][unit] lists the nodes on which the unit is restarted (true) or reloaded (false).
 	nodes := map[bool]map[string][]string{false: {}, true: {}}
@@ -30,9 +30,9 @@ func planUnits(s, next *state.State) (plan []wire.GrantsUnitPlan) {
 	return plan
 }
 
-// listTouchedItems returns the grants of node n whose units must be reloaded or restarted after the
-// change from s to next. Removed files, a changed file group and a new certificate revocation list
-// trigger only reloads, not restarts.
+// listTouchedItems compares two states, and returns the grants of node n whose units must be reloaded
+// or restarted. Removed files, a changed file group and a new certificate revocation list trigger only
+// reloads, not restarts.
 func listTouchedItems(s, next *state.State, n *state.Node) (items []*grants.Item) {
 	had := s.GrantsOf(n.UUID)
 	gets := next.GrantsOf(n.UUID)

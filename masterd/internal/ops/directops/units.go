@@ -81,8 +81,9 @@ type reloadCheck struct {
 	silent bool
 }
 
-// WarnOfReloads returns a warning for each unit that a grant is configured to reload but that does not
-// support reloading. If unknown is true, it also warns about the nodes that did not respond.
+// WarnOfReloads checks the systemd units that grants are configured to reload, and returns a warning
+// for each unit that does not support reloading. If the last argument is true, it also warns about the
+// nodes that did not respond.
 func WarnOfReloads(ctx context.Context, askUnits AskUnits, s *state.State, unknown bool) (warnings []string) {
 	if askUnits == nil {
 		return []string{"this daemon cannot ask the nodes whether their units can reload"}

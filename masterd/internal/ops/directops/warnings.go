@@ -115,8 +115,9 @@ func explainNoFetch(s *state.State, person string) string {
 	return "there is no administrator " + person + "; gnt-cluster admin list shows them"
 }
 
-// explainEmptySelector returns the reason why a grant's selector (to) has no effect, or "" if it has
-// one. all holds the facts of every node.
+// explainEmptySelector checks one selector of a grant, passed as the last argument. It returns "" if
+// the selector gives the grant to a node or a person, and otherwise explains what is wrong. The slice
+// of Facts describes all nodes.
 func explainEmptySelector(s *state.State, all []grants.Facts, to string) string {
 	if person, ok := strings.CutPrefix(to, grants.ToAdmin); ok {
 		return explainNoFetch(s, person)
