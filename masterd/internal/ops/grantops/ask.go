@@ -19,10 +19,12 @@ import (
 
 // Timeouts for waiting until a node's services have applied a change. The default is servicesTimeout.
 //
-// ServicesFailed applies to a node that has tried and failed. It also limits the wait for new
-// certificates while another job is queued, because that job may revoke the role of the very node that
-// is slow. servicesOffline applies to an offline node, which may not respond at all, and to a node that
-// this job has already given up on once.
+// ServicesFailed applies if the node has tried to apply the change and failed. It also limits the wait
+// for new certificates while another job is queued, because the queued job may revoke the slow node's
+// role.
+//
+// servicesOffline applies to an offline node, which may not respond at all. It also applies if this job
+// has already given up waiting for the node once.
 const (
 	servicesTimeout = 10 * time.Second
 	ServicesFailed  = 2 * time.Second
@@ -81,8 +83,9 @@ func (g *servicesWait) awaitNodes(ctx context.Context, nodes []*state.Node) {
 	}
 }
 
-// awaitNode polls n until its services are up to date, and returns the node's last report. If it gives
-// up, ok is false and why lists the problems. why is empty if the node does not respond.
+// awaitNode polls n until its services are up to date, and returns the node's last report. If awaitNode
+// gives up, ok is false and the second result lists the problems. That list is empty if the node does
+// not respond.
 func (g *servicesWait) awaitNode(ctx context.Context, n *state.Node) (report *rpc.GrantsReport, why []string, ok bool) {
 	limit := g.limit
 	if n.Flags.Offline || slices.Contains(g.Late, n.UUID) {
@@ -140,8 +143,8 @@ func MakeSettleRequest(s *state.State, id cluster.NodeID) (want rpc.GrantsSettle
 	return want
 }
 
-// FindList returns the grants of node id. It returns nil if the node has kept its files since a
-// recovery, so that the master does not know which grants it has.
+// FindList returns the grants of the given node, or nil if the master does not know them. They are
+// unknown while the node keeps its files from before a cluster recovery.
 func FindList(s *state.State, id cluster.NodeID) *grants.List {
 	if n := s.Node(id); n != nil && !n.HeldGrants.IsZero() {
 		return nil
@@ -149,9 +152,9 @@ func FindList(s *state.State, id cluster.NodeID) *grants.List {
 	return s.GrantsOf(id)
 }
 
-// listProblems returns the ways in which a node's services, according to its report r, are not up to
-// date. failed is true if each problem is a failed attempt rather than work in progress. list holds the
-// node's grants, or is nil if they are unknown because the node has kept its files since a recovery.
+// listProblems examines a node's report r, and returns the ways in which the node's services are out of
+// date. The boolean result is true if every problem is a failed attempt rather than work in progress.
+// The given list holds the node's grants, and is nil if they are unknown (see FindList).
 func listProblems(want rpc.GrantsSettleRequest, list *grants.List, r rpc.GrantsReport) (why []string, failed bool) {
 	failed = true
 	add := func(text, problem string) {
@@ -194,9 +197,9 @@ func listProblems(want rpc.GrantsSettleRequest, list *grants.List, r rpc.GrantsR
 	return why, failed
 }
 
-// judgeGrant describes how the installed grant g deviates from list, the grants that the node should
-// have. It returns "" if there is no relevant problem. Missing and outdated files matter only if full
-// is true.
+// judgeGrant compares the installed grant g with the list of grants that the node should have. It
+// returns a description of the problem, or "" if there is none. Missing and outdated files are reported
+// only if the first argument is true.
 func judgeGrant(full bool, list *grants.List, g rpc.GrantReport) string {
 	if list == nil {
 		return ""

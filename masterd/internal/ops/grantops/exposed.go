@@ -15,9 +15,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// A master candidate knows the private keys of the service CAs, so they must be rotated when it loses
-// its role. The job that revokes the role reports what the rotation is waiting for, but does not wait
-// for the rotation itself.
+// A master candidate knows the private keys of the service CAs. So those keys must be rotated when a
+// candidate loses its role. The job that revokes the role reports what the rotation is waiting for, but
+// does not wait for the rotation to finish.
 
 // rotationQueryTimeout is the timeout for asking the nodes about the progress of CA rotations. It is short
 // because the answers only add detail to the job's messages.
@@ -132,8 +132,8 @@ func warnOfKnownSecrets(r *engine.Run, s *state.State) {
 }
 
 // adviseManual reports the service CAs whose rotation proceeds automatically, without waiting for
-// clients outside the cluster. The finding is a warning, so that scripts see it too, unless the
-// administrator has explicitly chosen that mode for each of the CAs.
+// clients outside the cluster. If the administrator has explicitly chosen automatic rotation for all
+// these CAs, the finding is only informational. Otherwise it is a warning, so that scripts see it too.
 func adviseManual(r *engine.Run, config *grants.Config, rotations []grants.Rotation) {
 	var names []string
 	severity := finding.OK

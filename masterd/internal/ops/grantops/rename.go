@@ -10,9 +10,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// WarnOfGrantsByName warns about the grants that n loses or gains by being renamed to name. A rename
-// does not update node:NAME selectors, because administrators maintain the grants in a file of their
-// own.
+// WarnOfGrantsByName warns about the grants that node n loses or gains by getting the given new name. A
+// rename does not update node:NAME selectors, because administrators maintain their own copy of the
+// grants file.
 func WarnOfGrantsByName(r *engine.Run, n *state.Node, name cluster.Name) {
 	s := r.State()
 	if s.Grants == nil {

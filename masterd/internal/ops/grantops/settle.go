@@ -25,8 +25,8 @@ func mustServicesFollow(r *engine.Run) bool {
 	return !r.DryRun && ops.HasTrait(r.Job, ops.InForce|ops.ServicesFollow)
 }
 
-// listAffectedNodes returns the nodes whose services are affected by the changes between the two states.
-// If before is nil, it returns all nodes that are not offline.
+// listAffectedNodes returns the nodes whose services are affected by the changes between the two
+// states. If the first state is nil, it returns all online nodes.
 func listAffectedNodes(before, after *state.State) (nodes []*state.Node) {
 	for _, n := range after.SortedNodes() {
 		if before == nil {
@@ -45,8 +45,9 @@ func listAffectedNodes(before, after *state.State) (nodes []*state.Node) {
 }
 
 // SettleGrants waits until the nodes have removed the files of revoked grants and have the newest
-// certificate revocation lists, and reports the nodes that have not. failed is the job's error, or nil.
-// The wait also applies to a failed job, which may have committed changes.
+// certificate revocation lists. It reports the nodes that are still out of date. The last argument is
+// the job's error, or nil. SettleGrants waits even if the job has failed, because the job may have
+// committed changes.
 func SettleGrants(ctx context.Context, r *engine.Run, failed error) {
 	before := r.Began
 	s := r.State()
@@ -82,9 +83,9 @@ func SettleGrants(ctx context.Context, r *engine.Run, failed error) {
 	}
 }
 
-// warnOfUnpublished reports the nodes that still accept certificates that the job has revoked, because
-// no revocation list is being published. This happens after a recovery, if the recovered state is older
-// than the CA data that the nodes trust.
+// warnOfUnpublished reports the nodes that keep accepting the certificates revoked by this job. After a
+// cluster recovery, the recovered state may be older than the CA data on the nodes. The master then
+// publishes no revocation lists, so the nodes do not learn of the revocation.
 func warnOfUnpublished(r *engine.Run, before, s *state.State) {
 	until := FindRevokedExpiry(before, s)
 	now := r.Now()
@@ -108,9 +109,9 @@ func warnOfUnpublished(r *engine.Run, before, s *state.State) {
 	})
 }
 
-// reportManual reports the services that the administrator must reload by hand because their nodes do
-// not run systemd, as in containers. The job does not wait for them. The finding is a warning if the
-// job has revoked certificates (revoked).
+// reportManual reports the services that the administrator must reload by hand. Their nodes run without
+// systemd, for example in containers. The job does not wait for these reloads. The argument is true if
+// the job has revoked certificates; the finding is then a warning.
 func (g *servicesWait) reportManual(revoked bool) {
 	var manual []string
 	for _, n := range g.State().SortedNodes() {
@@ -171,9 +172,9 @@ func (g *servicesWait) reportMissed(nodes []*state.Node) {
 	}
 }
 
-// addUnreachable records in list that the services of n are not up to date, by adding or updating the
-// node's entry. why is the reason, or empty if the node does not respond. until is when the node's
-// service certificates expire.
+// addUnreachable adds or updates n's entry in the given list, to record that n's services are out of
+// date. The string argument is the reason, and is empty if the node does not respond. The time argument
+// is the expiry of the node's service certificates.
 func addUnreachable(r *engine.Run, list []state.Unreachable, n *state.Node, why string, until *time.Time) []state.Unreachable {
 	at := slices.IndexFunc(list, func(u state.Unreachable) bool { return u.Node == string(n.Name) })
 	if at < 0 {
@@ -236,7 +237,7 @@ func (g *servicesWait) warnOfAccepting(before *state.State) {
 }
 
 // FindRevokedExpiry returns the latest expiry time of the certificates that were revoked between the
-// two states, or the zero time if there are none. If before is nil, it considers all revoked
+// two states, or the zero time if there are none. If the first state is nil, it considers all revoked
 // certificates.
 func FindRevokedExpiry(before, after *state.State) (last time.Time) {
 	if after.Grants == nil {
@@ -266,9 +267,9 @@ func FindRevokedExpiry(before, after *state.State) (last time.Time) {
 // compareSerials compares by serial number, which is how the lists of revoked certificates are sorted.
 func compareSerials(a, b state.Revoked) int { return slices.Compare(a.Serial[:], b.Serial[:]) }
 
-// warnOfWithheld warns about grants that are withheld from nodes until the administrator confirms them,
-// because the nodes were changed over the remote API. A job by root on the master also gets the warning
-// for the node that it changes, because such a job does not confirm earlier remote changes.
+// warnOfWithheld warns about withheld grants. If a node is changed over the remote API, the resulting
+// grants are withheld until the administrator confirms them. The warning is repeated when root on the
+// master later changes that node, because root's change does not confirm the earlier remote change.
 func warnOfWithheld(r *engine.Run, before, s *state.State) {
 	for _, n := range s.SortedNodes() {
 		names, renamed := s.Withheld(n.UUID)

@@ -20,8 +20,9 @@ import (
 // such restarts.
 func isRestartWaiting(u rpc.UnitReport) bool { return u.Restart && u.Pending }
 
-// reportUnits reports the services that have died or have a pending restart. If the job has revoked
-// certificates (revoked), it also reports the services that still use an older revocation list.
+// reportUnits reports the services that have died or have a pending restart. The argument is true if
+// the job has revoked certificates. In that case, services that still use an older revocation list are
+// reported too.
 func (g *servicesWait) reportUnits(revoked bool) {
 	s := g.State()
 	var dead, stale []string
@@ -73,9 +74,9 @@ func (g *servicesWait) reportUnits(revoked bool) {
 	}
 }
 
-// reportBlocked warns about pending restarts that are blocked, and returns the other services, which
-// are only waiting for their turn to restart. due maps each unit to the nodes on which its restart is
-// pending.
+// reportBlocked warns about the services whose pending restart is blocked. It returns the other
+// services, which are only waiting for the master's permission to restart. The last argument maps each
+// unit to the nodes on which its restart is pending.
 func (g *servicesWait) reportBlocked(s *state.State, due map[string][]*state.Node) (waiting []string) {
 	for _, unit := range slices.Sorted(maps.Keys(due)) {
 		var services []string
@@ -99,10 +100,12 @@ func (g *servicesWait) reportBlocked(s *state.State, due map[string][]*state.Nod
 	return waiting
 }
 
-// describeBlock returns the reason why the restart of unit on node is blocked, or "" if it is not known
-// to be blocked. The node may not have requested permission to restart yet. So if the job has results
-// for all nodes with the unit, it derives the answer from them rather than from this node's report
-// alone.
+// describeBlock returns the reason why the given unit's restart is blocked on the given node, or "" if
+// no such reason is known.
+//
+// The node's own report may not show the block, because the node may not have requested permission to
+// restart yet. So describeBlock prefers to use the job's results for all nodes with the unit. If some
+// results are missing, it falls back to the node's own report.
 func (g *servicesWait) describeBlock(s *state.State, unit string, node cluster.NodeID) string {
 	found := restarts.Situation{State: s, Unit: unit, Seen: map[cluster.NodeID]restarts.Status{}, Now: g.Now()}
 	for _, id := range found.ListNodes() {
@@ -202,9 +205,9 @@ func reportServices(r *engine.Run, services []string, f finding.Finding) {
 // deathDelay is how long a program may take to exit after a reload signal that it does not handle.
 const deathDelay = time.Second
 
-// recheckReloads waits for deathDelay and then polls the nodes that reload units once more, because
-// systemctl returns before a program that is killed by its reload has exited. The check is skipped if
-// other jobs are waiting.
+// recheckReloads detects programs that were killed by a reload. systemctl returns before such a program
+// has exited. So recheckReloads waits for deathDelay, and then polls the affected nodes again. The
+// check is skipped if other jobs are waiting.
 func (g *servicesWait) recheckReloads(ctx context.Context, nodes []*state.Node) {
 	s := g.State()
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n *state.Node) bool {
