@@ -29,8 +29,8 @@ const (
 // yet.
 const behindRetryInterval = 50 * time.Millisecond
 
-// WithRetry wraps nodes so that KeyCreate is retried, for up to RetryLimit, as long as repeats returns
-// true for its error.
+// WithRetry returns a Nodes whose KeyCreate retries failed calls for up to RetryLimit. The given
+// function decides which errors are retried.
 func WithRetry(nodes Nodes, repeats func(error) bool) Nodes { return retrying{nodes, repeats} }
 
 type retrying struct {
@@ -52,8 +52,8 @@ func (p retrying) KeyCreate(ctx context.Context, id cluster.NodeID, req rpc.KeyC
 	return keys, err
 }
 
-// RetryWhileBehind retries call for up to RetryLimit while its error indicates that the node is busy or
-// does not have the newest map.
+// RetryWhileBehind runs the given call to a node. It retries for up to RetryLimit while the error
+// indicates that the node is busy or lacks the newest map.
 func RetryWhileBehind(ctx context.Context, call func() error) error {
 	isBehind := func(err error) bool { return engine.IsNotReady(err) || cluster.CodeOf(err) == cluster.CodeConflict }
 	return engine.RetryWhile(ctx, RetryLimit, behindRetryInterval, isBehind, call)
