@@ -78,8 +78,9 @@ var outcomes = map[rpc.HookStatus]audit.Outcome{
 // their directory is unsafe or unreadable.
 func (h *Runner) Has(hook, phase string) bool { return len(h.find(hook+"-"+phase+".d")) > 0 }
 
-// run runs the scripts for req, if there are any, one after another. Each script is started through
-// effect, which checks that the caller is still authorized. An error from effect aborts the run.
+// run runs the scripts for req, if there are any, one after another. The start of each script is
+// wrapped in a call of effect(), which checks that the caller is still authorized. If that check fails,
+// no further script is started.
 func (h *Runner) run(ctx context.Context, req rpc.HooksRequest, effect func(func() error) error) (rpc.HooksReply, error) {
 	folder := req.Hook + "-" + req.Phase + ".d"
 	found := h.find(folder)
@@ -132,9 +133,9 @@ func (h *Runner) run(ctx context.Context, req rpc.HooksRequest, effect func(func
 // processes may still write.
 const drainDelay = 500 * time.Millisecond
 
-// runScript runs a single script and returns the reason why it failed, or "" if it succeeded. A non-nil err
-// means that the master's call was cancelled or has lost its authorization. If reason is set as well,
-// the script had already started and was killed.
+// runScript runs a single script. It returns the reason why the script failed, or "" on success. A
+// non-nil err means that the master's call was cancelled or has lost its authorization. If both results
+// are set, the script had already started and was killed.
 func (h *Runner) runScript(
 	ctx context.Context, path string, env []string, out *output, limit time.Duration, effect func(func() error) error,
 ) (reason string, err error) {

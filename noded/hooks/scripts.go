@@ -73,8 +73,9 @@ func (h *Runner) find(folder string) []script {
 	return found
 }
 
-// unsafe returns the reason why path cannot be trusted (wrong type, owner or mode), or "" if it can.
-// kind tests for the expected file type, and want names that type in the message.
+// unsafe checks the type, owner and mode of the file at path. It returns the reason for distrusting the
+// file, or "" if the file is safe. The last two arguments are a test for the expected file type, and
+// the name of that type for the message.
 func (h *Runner) unsafe(path string, kind func(fs.FileMode) bool, want string) string {
 	info, err := os.Lstat(path)
 	if err != nil {

@@ -18,8 +18,8 @@ import (
 // scriptTimeout is how long a test waits for a script.
 const scriptTimeout = 20 * time.Second
 
-// PreModify is a request to run the pre phase of the node-modify hook, whose script directory Dir
-// creates.
+// PreModify is a request to run the pre phase of the node-modify hook. Use [Dir] to create the
+// directory for its scripts.
 var PreModify = rpc.HooksRequest{Hook: rpc.HookNodeModify, Phase: rpc.HooksPre, Vars: map[string]string{"NODE_NAME": "node2.example"}}
 
 // Dir creates the script directory for the pre phase of the node-modify hook, and returns its path.
