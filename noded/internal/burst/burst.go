@@ -1,6 +1,6 @@
-// Package burst rate-limits background work that each new map triggers, but that the map's
-// acknowledgement does not wait for. When maps arrive in a burst, for example while many nodes join,
-// the work then runs for only a few of them.
+// Package burst rate-limits the background work that follows each new map. The node acknowledges a map
+// without waiting for this work. When maps arrive in a burst, for example while many nodes join, the
+// work runs for only a few of the maps.
 package burst
 
 import (
@@ -27,9 +27,9 @@ func ChooseInterval(nodes int) time.Duration {
 // ready to use.
 type Pacer struct{ last time.Time }
 
-// ChoosePause returns how long the loop should wait before it handles the new view v. After a quiet
-// period the delay equals least. During a burst of maps it grows as needed to keep iterations
-// ChooseInterval apart.
+// ChoosePause returns how long the calling loop should wait before it handles the new view v. The
+// second argument is the minimum delay, which applies after a quiet period. During a burst of maps, the
+// delay grows so that iterations are separated by the interval from ChooseInterval.
 func (p *Pacer) ChoosePause(v *candmap.View, least time.Duration) time.Duration {
 	if v.Roster == nil {
 		return least

@@ -1,10 +1,10 @@
 // Package deny keeps the list of people whom the local administrator has blocked on this node,
-// regardless of the map. It is meant for a cluster that cannot remove them because it has lost the
-// majority of its voters.
+// regardless of the map. Such a block is called a denial. Denials are meant for a cluster that has lost
+// the majority of its voters, and therefore cannot remove a person.
 //
-// A denial applies to SSH keys, so using another name does not evade it. Only the local administrator
-// can lift it. If a map could end a denial, whoever controls the master could bypass it by removing the
-// person and adding them again.
+// A denial applies to SSH keys, so a person cannot evade it by using another name. Only the local
+// administrator can lift a denial. If a map could do so, whoever controls the master could restore the
+// access by removing and re-adding the person.
 package deny
 
 import (
@@ -43,7 +43,7 @@ type Denials struct {
 	path    string
 	cluster cluster.UUID
 
-	mu   sync.Mutex // serializes changes; readers use held without locking
+	mu   sync.Mutex // serializes changes; reading Denials.held needs no lock
 	held atomic.Pointer[[]rpc.Denial]
 }
 
@@ -83,8 +83,8 @@ func findName(list []rpc.Denial, name string) int {
 	return slices.IndexFunc(list, func(x rpc.Denial) bool { return x.Name == name })
 }
 
-// Filter returns people with the denied keys removed, omitting anyone who is left without a key. It
-// does not modify its argument.
+// Filter returns the given list of people without the denied keys. A person who is left without a key
+// is omitted. Filter does not modify its argument.
 func (d *Denials) Filter(people []sshkeys.Person) []sshkeys.Person {
 	denials := d.List()
 	if len(denials) == 0 {

@@ -41,7 +41,7 @@ type Watcher struct {
 
 	mu    sync.Mutex
 	files []string
-	quiet map[string]bool // files that have had no event since PopChanged asked about them
+	quiet map[string]bool // files without an event since they were last passed to PopChanged
 }
 
 // New returns a Watcher that watches no files until Set is called.
@@ -65,7 +65,8 @@ func (w *Watcher) Set(files []string) {
 // into one signal. Changes made by this process are reported, too.
 func (w *Watcher) News() <-chan struct{} { return w.news }
 
-// PopChanged reports whether any of files may have changed since it was last passed to PopChanged.
+// PopChanged reports whether any of the given files may have changed since the last PopChanged call for
+// that file.
 func (w *Watcher) PopChanged(files ...string) (changed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -76,8 +77,8 @@ func (w *Watcher) PopChanged(files ...string) (changed bool) {
 	return changed
 }
 
-// reportChange marks the file at path, or all files below that directory, as changed, and signals the
-// News channel. An empty path marks all files.
+// reportChange marks the file at path as changed, and signals the News channel. If path is a directory,
+// all files below it are marked. An empty path marks all files.
 func (w *Watcher) reportChange(path string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -214,9 +215,9 @@ type session struct {
 	folders map[string]id // watched directories, keyed by path
 }
 
-// happened drops the watch on a directory that the event e reports as created, removed or renamed, so
-// that follow sets it up again. Comparing inode numbers would not be enough, because a new directory
-// may reuse the number of the old one.
+// happened drops the watch on a directory if the event e says that the directory was created, removed
+// or renamed. session.follow then sets up a new watch. A replaced directory cannot be detected by its
+// inode number alone, because the new directory may reuse the old number.
 func (s *session) happened(e fsnotify.Event) {
 	if _, ok := s.folders[e.Name]; ok && e.Op&(fsnotify.Create|fsnotify.Remove|fsnotify.Rename) != 0 {
 		s.forget(e.Name)

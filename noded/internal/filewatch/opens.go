@@ -73,9 +73,9 @@ func (o *Opens) removeWatch(name string) {
 // IsWatching reports whether the directory passed to SetFolders under this name is being watched.
 func (o *Opens) IsWatching(name string) bool { return o.watches[name].path != "" }
 
-// TakeOpens returns the files opened since the previous call, keyed by the name that their directory
-// was given in SetFolders. It omits hidden files, and drops a directory's events if its path has since
-// come to resolve to a different directory.
+// TakeOpens returns the files opened since the previous call, except for hidden files. The result is
+// keyed by the directory names that were passed to SetFolders. If a watched path has started to resolve
+// to a different directory, the events from the old directory are dropped.
 func (o *Opens) TakeOpens() map[string][]string {
 	if len(o.watches) == 0 {
 		return nil

@@ -9,17 +9,19 @@ import (
 	"rolekey/cluster"
 )
 
-// ListEarlierKeys returns the people's SSH keys that are listed in maps older than the verified map
-// own. payloads holds consecutive encoded maps, oldest first. They need no signatures, because a map is
-// used only if the chain of Previous hashes leads from own back to it. On error, keys still holds the
-// keys of the maps that were linked in this way.
+// ListEarlierKeys returns the people's SSH keys from the predecessors of the given verified map. The
+// argument payloads holds consecutive encoded maps, oldest first.
+//
+// The encoded maps need no signatures. Each map contains the hash of its predecessor, and
+// ListEarlierKeys follows these hashes back from the verified map. On error, it still returns the keys
+// of the maps that it has reached.
 func ListEarlierKeys(own *candmap.Verified, payloads [][]byte) (keys []cluster.SSHKey, err error) {
 	want, linked := own.Previous, false
 	for _, payload := range slices.Backward(payloads) {
 		digest := cluster.DigestOf(payload)
 		linked = digest == want || digest == own.Hash
 		if digest != want {
-			continue // not the next link of the chain; this map may be newer than own
+			continue // not the wanted predecessor; this map may be newer than the verified map
 		}
 
 		m, err := candmap.DecodeMap(payload)

@@ -30,9 +30,11 @@ func (h *History) recordGiven(keys []cluster.SSHKey, at cluster.Version) {
 	}
 }
 
-// recordHolders records which of m's candidates hold which SSH keys. It marks a key as Exposed if one of
-// its holders is not a candidate in m. If m forbids all logins between nodes, it also marks the node
-// keys that earlier maps authorized.
+// recordHolders records which SSH keys each candidate in m holds. It also sets a key's Exposed flag in
+// two cases:
+//
+//   - A node has held the key, but is not a candidate in m.
+//   - An earlier map authorized the key for a node, but m forbids all logins between nodes.
 func (h *History) recordHolders(m *candmap.Map) {
 	isCandidate := map[cluster.NodeID]bool{}
 	givesKeys := m.SSHReach != cluster.ReachNone
@@ -92,9 +94,9 @@ func (h *History) ListGivenKeys() (ofPeople, ofNodes []cluster.SSHKey) {
 	return ofPeople, ofNodes
 }
 
-// limitPublicKeys keeps the history file small. Once the records at the front of list have used up
-// publicBudgets, it strips the full public key and the holders from the remaining ones. It modifies
-// list in place.
+// limitPublicKeys keeps the history file small. It goes through the given records in order, and keeps
+// their full public keys until publicBudgets is used up. The remaining records lose their public key
+// and their list of holders. The slice is modified in place.
 func limitPublicKeys(list []record) []record {
 	used := map[origin]budget{}
 	for i, r := range list {

@@ -39,11 +39,15 @@ type Run[B comparable, T any] struct {
 	err   error
 }
 
-// Begin starts check in the background and returns its Run, unless an earlier run missed its deadline.
+// Begin starts the given check function in the background and returns its Run. There are two
+// exceptions, both after an earlier Run has missed its deadline.
 //
-// If that late run is still going, Begin starts nothing and returns a Run that fails at once with
-// ErrLate. If it has finished, Begin returns it instead of starting a new one, provided that it has the
-// same basis, it is younger than maxAge, and mustBeFresh is false.
+// If the earlier Run is still going, Begin starts nothing and returns a Run that fails at once with
+// ErrLate.
+//
+// If the earlier Run has finished, Begin may return that Run instead of starting a new one. For that,
+// the Run must be younger than maxAge and have been started with the same basis argument, and
+// mustBeFresh must be false.
 func (c *Check[B, T]) Begin(ctx context.Context, basis B, mustBeFresh bool, check func(context.Context) T) *Run[B, T] {
 	c.mu.Lock()
 	defer c.mu.Unlock()

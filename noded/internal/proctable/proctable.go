@@ -24,8 +24,8 @@ const oldEnough = 10 * time.Second
 // Look specifies how recent the cached information about a process must be for a listing to use it. New
 // processes are always read from /proc.
 type Look struct {
-	// Cache entries that were read before these times, measured since boot, are read again. bystanders
-	// applies to processes unrelated to SSH, and others to the rest.
+	// These are cutoff times, measured since boot: older cache entries are read again. The first cutoff
+	// applies to processes unrelated to SSH, and the second to all other processes.
 	bystanders, others time.Duration
 }
 
@@ -42,8 +42,9 @@ var (
 // the returned Look, each process unrelated to SSH is reread only once.
 func BeginFull() Look { return Look{processes.SinceBoot(), math.MaxInt64} }
 
-// IsCurrent reports whether cached information about a process is recent enough for l. read is the time
-// since boot at which it was read. isBystander is true for a process unrelated to SSH.
+// IsCurrent reports whether cached information about a process is recent enough for l. The first
+// argument is the time at which the information was read, measured since boot. isBystander is true for
+// a process unrelated to SSH.
 func (l Look) IsCurrent(read time.Duration, isBystander bool) bool {
 	if isBystander {
 		return read >= l.bystanders
@@ -164,12 +165,12 @@ func (l *List) findServing() map[int]bool {
 	return serving
 }
 
-// readEntry reads the process id from /proc, and returns nil if it has exited. last is its cached
-// entry, or nil.
+// readEntry reads the given process from /proc, and returns nil if the process has exited. The second
+// argument is the cached entry of the process, or nil.
 func (t *Table) readEntry(id processes.ID, last *Entry, now time.Duration) *Entry {
 	if last != nil && !last.IsBystander && last.BelongsToSSHD() {
-		// Skip recomputing Image for a known sshd process, because nothing that is cached about such
-		// processes depends on it.
+		// Reuse the old Image hash for a known sshd process. No cached data about sshd processes
+		// depends on that hash.
 		if p := t.Dir.Describe(id); p.BelongsToSSHD() {
 			return &Entry{Process: p, Image: last.Image, IsOld: true, read: now}
 		}
@@ -198,9 +199,9 @@ func (t *Table) readEntry(id processes.ID, last *Entry, now time.Duration) *Entr
 	return e
 }
 
-// involveRelatives reclassifies two kinds of processes in list as related to SSH (not bystanders): the
-// descendants of SSH connections, and the parents of sshd processes, which may have executed sshd
-// themselves.
+// involveRelatives marks two more kinds of listed processes as related to SSH: the descendants of SSH
+// connections, and the parents of sshd processes. A parent is included because it may itself have
+// executed sshd.
 func (t *Table) involveRelatives(list *List, now time.Duration) {
 	connections, parents := map[int]bool{}, map[int]bool{}
 	for _, e := range list.Entries {
