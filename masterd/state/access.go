@@ -58,9 +58,10 @@ func (s *State) setAccess(out *candmap.Settings) {
 	}
 }
 
-// adoptAccess updates the access in an outdated state during a recovery. m is the newest map, and set
-// holds the settings of its roster. Access that neither of them confirms is removed, and the people
-// whom m lists are added. A map of format 1 lists no people, and confirms nothing.
+// adoptAccess updates the access in an outdated state during a recovery. The argument m is the newest
+// map, and the argument set holds the settings from that map's roster. Existing access is kept only if
+// the map lists it or the roster has its hash. People who appear only in the map are added. A map of
+// format 1 lists no people, and confirms no access.
 func (d *draft) adoptAccess(m *candmap.Map, set *candmap.Settings) {
 	if m.People == nil || set == nil {
 		d.Admins = nil
@@ -99,8 +100,9 @@ func (d *draft) makeAdmin(p *candmap.Person, scope *Scope) Admin {
 	return Admin{Name: p.Name, SSH: p.SSH, From: notEmpty(p.From), Until: p.Until, Changed: d.now, Scope: scope, Options: p.Options}
 }
 
-// adoptPerson copies a person's access from an outdated state to the recovered one. It keeps only the
-// parts that are confirmed by m, the newest map, or by known, the access hashes in that map's roster.
+// adoptPerson copies a person's access from an outdated state to the recovered state. It copies only
+// the parts that were still valid in m, the newest map. A part was valid if m lists it, or if m's
+// roster has its hash. The argument known holds the roster's hashes.
 func (d *draft) adoptPerson(p personAccess, m *candmap.Map, known hashSet) {
 	old := p.whole.Admin
 	certified := p.whole.Cert != nil && known.has(p.whole, p.cert)
@@ -132,10 +134,13 @@ func (d *draft) adoptPerson(p personAccess, m *candmap.Map, known hashSet) {
 	}
 }
 
-// adoptLock takes over the autolock setting of the newest roster during a recovery; nil means off. It
-// makes the candidates create new lock keys, because some recipient keys may have been removed. The
-// candidates are listed in Lock.Exposed, because the old state contains old keys of the cluster. If
-// nobody is left who could unlock the candidates, autolock is turned off.
+// adoptLock takes over the autolock setting of the newest roster during a recovery. A nil argument
+// means that autolock is off. Autolock is also turned off if nobody is left who could unlock the
+// candidates.
+//
+// The candidates must then create new lock keys, because the old lock keys may be encrypted to somebody
+// who has since been removed. If autolock is on, all candidates are listed in Lock.Exposed, because the
+// recovered state contains old keys of the cluster.
 func (d *draft) adoptLock(newest *candmap.Lock) {
 	if newest == nil {
 		newest = new(candmap.Lock)

@@ -9,12 +9,13 @@ import (
 	"rolekey/cluster"
 )
 
-// The roster contains a short hash of each item of access, so that a recovery can check which items of
-// an older state were still valid. See "Access hashes" in the package comment.
+// The roster contains a short hash of each item of access, such as a password or a certificate. When
+// the cluster is recovered from an older state, these hashes show which items of that state are still
+// valid. See "Access hashes" in the package comment.
 //
-// Up to feature level 6, one hash covers all access of a person. From level 7 on, the person's record,
-// scope, recipient key and certificate are hashed separately. There is then also a hash for each
-// setting that the map does not contain, and for each node that waits to become a candidate again.
+// Up to feature level 6, one hash covers all access of a person. From level 7 on, the person's Admin
+// record, scope, recipient key and certificate are hashed separately. Level 7 also adds a hash for each
+// setting that is absent from the map, and for each former candidate that is due to be promoted again.
 
 // accessItem is one item of access, such as a user or a certificate, in the form that is hashed for the
 // roster. Its encoding contains no secret.
@@ -75,13 +76,14 @@ func joinHashes(all ...accessItem) (list []byte) {
 	return list
 }
 
-// personAccess holds the items that a roster may contain hashes of for one person: whole covers all of
-// the person's access, and each other field covers one part of it.
+// personAccess holds one person's access in the forms that may be hashed for the roster. The first
+// field covers all of the person's access, and each other field covers one part.
 type personAccess struct{ whole, record, recipient, cert accessItem }
 
-// describeAccess returns the hashable items for the access of the named person. listed says whether the
-// map lists the person, and so states when the access expires. If it does not, the expiry is included
-// in the items for the recipient key and the certificate.
+// describeAccess returns the named person's access in the forms that are hashed for the roster. The
+// argument listed says whether the map lists the person. The map contains the expiry of listed people
+// only. For any other person, the expiry is therefore hashed with the recipient key and with the
+// certificate.
 func (s *State) describeAccess(name string, listed bool) personAccess {
 	a := s.Admin(name)
 	c := s.RAPI.AdminNamed(name)

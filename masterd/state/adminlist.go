@@ -50,12 +50,12 @@ func originText(p netip.Prefix) string {
 	return p.String()
 }
 
-// LogsIn reports whether the SSH keys of a give access to all nodes at the given time.
+// LogsIn reports whether the person's SSH keys give access to all nodes at the given time.
 func (s *State) LogsIn(a *Admin, at time.Time) bool { return !s.isScoped(a) && s.HasLogin(a, at) }
 
-// LastKeys returns the kinds of keys ("SSH key", "recipient key") of which the cluster would lose its
-// last usable one if the record of the named person were replaced by next. A nil next means that the
-// person is removed.
+// LastKeys checks whether a change to the named person would take away the cluster's last usable key of
+// some kind. It returns the affected kinds: "SSH key", "recipient key", or both. The argument next is
+// the person's new record, or nil if the person is being removed.
 func (s *State) LastKeys(name string, next *Admin, now time.Time) (kinds []string) {
 	admins := slices.DeleteFunc(slices.Clone(s.Admins), func(a Admin) bool { return a.Name == name })
 	if next != nil {
@@ -64,8 +64,8 @@ func (s *State) LastKeys(name string, next *Admin, now time.Time) (kinds []strin
 	return s.ListLostKinds(admins, now)
 }
 
-// ListLostKinds returns the kinds of keys ("SSH key", "recipient key") of which the cluster would lose
-// its last usable one if s.Admins were replaced by admins.
+// ListLostKinds checks whether replacing s.Admins with the given list would take away the cluster's
+// last usable key of some kind. It returns the affected kinds: "SSH key", "recipient key", or both.
 func (s *State) ListLostKinds(admins []Admin, now time.Time) (kinds []string) {
 	after := *s
 	after.Admins = admins

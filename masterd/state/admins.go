@@ -113,8 +113,9 @@ func (s *State) AdminChanged(name string) (last time.Time) {
 
 func (c *AdminChange) apply(d *draft) error {
 	old := d.Admin(c.Name)
-	// Record which of this person's keys decrypt the recovery key. That may not be recorded yet if a
-	// recovery added the person.
+	// Before the person's keys change, record the person as the owner of any of them that can decrypt
+	// the recovery key. The owner may still be unrecorded if the person was added by a cluster
+	// recovery.
 	d.recordRecipientOwner(old)
 	if !c.Was.IsZero() && !d.AdminChanged(c.Name).Equal(c.Was) {
 		return conflict("the access of %s was changed meanwhile", c.Name).WithHint("gnt-cluster admin list shows it; then repeat the command")
@@ -144,8 +145,9 @@ func (c *AdminChange) apply(d *draft) error {
 	return d.linkJob(c.Job)
 }
 
-// removeAdmin removes the remote API certificate of a person who is being removed. known says whether
-// the person has a record in Admins; if so, a missing certificate is not an error.
+// removeAdmin removes the remote API certificate of a person who is being removed. The argument known
+// says whether the person has a record in d.Admins. A missing certificate is an error only for a person
+// without such a record.
 func (d *draft) removeAdmin(c *AdminChange, known bool) error {
 	err := (&RAPIAdminChange{Name: c.Name}).apply(d)
 	if known && cluster.CodeOf(err) == cluster.CodeNotFound {
@@ -184,8 +186,8 @@ func (d *draft) setAdmin(c *AdminChange, others []Admin) ([]Admin, error) {
 	return others, nil
 }
 
-// keysAreFree returns an error if an SSH key of a also belongs to a person in others or to a master
-// candidate. Nodes could not tell whose session such a key has opened.
+// keysAreFree returns an error if the person shares an SSH key with one of the other given people or
+// with a master candidate. With a shared key, nodes could not tell whom a session belongs to.
 func (d *draft) keysAreFree(a Admin, others []Admin) error {
 	has := func(keys []cluster.SSHKey) bool {
 		return slices.ContainsFunc(keys, func(k cluster.SSHKey) bool { return slices.ContainsFunc(a.SSH, k.Equal) })
@@ -295,9 +297,10 @@ func (s *State) person(a *Admin) (p candmap.Person, ok bool) {
 	return p, ok && !s.isScoped(a)
 }
 
-// makeEntry returns the candidate map's entry for a, with any suspensions applied. ok is false if no
-// SSH key is left, or if a is restricted to certain sources and none of them is left. The entry must
-// not be used then, because an empty list of networks means "from anywhere".
+// makeEntry returns the person's entry for the candidate map, without any suspended access. The result
+// ok is false if no SSH key is left. It is also false if the person may log in only from certain
+// networks or nodes, and none of those is left. The entry must not be used then, because its empty list
+// of networks would mean "from anywhere".
 func (s *State) makeEntry(a *Admin) (p candmap.Person, ok bool) {
 	from := slices.Clone(a.From)
 	for _, id := range a.FromNodes {

@@ -103,9 +103,9 @@ func (c *AdminsChange) apply(d *draft) (err error) {
 	return d.linkJob(c.Job)
 }
 
-// limitOp returns the maximum size of the operation op, in bytes. An "admin apply" operation contains
-// the keys of all people, and may be as large as a whole command, because dropPeople shortens it when
-// its job ends.
+// limitOp returns the maximum size of the given job operation, in bytes. An "admin apply" operation
+// contains the keys of all people, so it may be as large as a whole command. The state does not keep
+// that much data for long, because dropPeople removes the keys when the job ends.
 func limitOp(op json.RawMessage) int {
 	if len(op) > MaxOp && opcode.ID(op) == opcode.ClusterAdminApply {
 		return MaxCommand

@@ -16,14 +16,17 @@ const (
 	ScopeNone = "none" // an empty scope, which selects no node
 )
 
-// MaxScopeTags is the maximum number of tags in one scope. It does not limit the nodes that a scope
-// lists individually, which may be all of them.
+// MaxScopeTags is the maximum number of tags in one scope. There is no such limit on individual nodes:
+// a scope may list every node of the cluster.
 const MaxScopeTags = 64
 
-// CheckScopedPowers returns an error if a is limited to a scope but would still have power over the
-// whole cluster, either through a recipient key, which decrypts backups and the disks of candidates, or
-// through a permission above "read", which allows changing roles. permission is the permission of the
-// person's certificate, or empty if there is none. a may be nil.
+// CheckScopedPowers returns an error if the person is limited to certain nodes by a scope, but would
+// still have power over the whole cluster. A recipient key gives such power, because it decrypts
+// backups and the disks of candidates. So does a remote API permission above "read", because it allows
+// changing roles.
+//
+// The argument is the permission of the person's certificate, or empty if the person has no
+// certificate. The receiver may be nil.
 func (a *Admin) CheckScopedPowers(permission cluster.Permission) error {
 	switch {
 	case a == nil || a.Scope == nil:
@@ -79,8 +82,9 @@ func (s *State) ListOpenNodes(a *Admin, at time.Time) (nodes []cluster.NodeID) {
 	return nodes
 }
 
-// IsInScope reports whether a has no scope, or has a scope that gives access to n. If a suspension
-// after a recovery limits the person to certain nodes, that limit is treated as a scope.
+// IsInScope reports whether the person's scope gives access to node n. It returns true for a person who
+// is not limited to certain nodes. If the person's access to some nodes has been suspended after a
+// recovery, the remaining nodes are treated as the person's scope.
 func (s *State) IsInScope(a *Admin, n *Node) bool {
 	if s.IsSuspended(ReturnedScope, a.Name) {
 		nodes, _ := s.ResolveNodes(a)

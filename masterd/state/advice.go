@@ -12,10 +12,10 @@ import (
 // needsNewToken lists the error codes of a refused join whose hint advises creating a new join token.
 var needsNewToken = []cluster.Code{cluster.CodeTokenUnknown, cluster.CodeTokenUsed, cluster.CodeTokenExpired, cluster.CodeTokenNodeMismatch}
 
-// Advise takes refused, the error for a join with the token of r, and adapts its hint so that the
-// suggested commands work in this state. A member of the cluster can only be added with --readd, which
-// revokes its keys. A node that is not a member cannot be removed. The master can be neither readded
-// nor removed.
+// Advise adapts the hint in the error for a refused join, so that the suggested commands work in the
+// current state. r is the record of the join token that was used. The hint takes three rules into
+// account. A member of the cluster can be added only with --readd, and that revokes the member's keys.
+// Only a member can be removed. The master can be neither readded nor removed.
 func (s *State) Advise(r pki.Record, refused error) error {
 	var e *cluster.Error
 	if !errors.As(refused, &e) || !slices.Contains(needsNewToken, e.Code) {

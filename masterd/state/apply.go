@@ -166,8 +166,8 @@ type draft struct {
 }
 
 // deriveMap updates the parts of the state that depend on what the command has changed, and checks the
-// result. It then derives the next candidate map and stores it in d, if its content differs from the
-// current map or d.anew is set.
+// result. It then derives the next candidate map. The new map is stored in d only if it differs in
+// content from the current map, or if d.anew is set.
 func (d *draft) deriveMap(before *State) error {
 	if !d.mapMayChange {
 		return nil
@@ -208,11 +208,11 @@ func (d *draft) deriveMap(before *State) error {
 			return err
 		}
 
-		// If the previous map is dated slightly ahead of the new one, reuse its date, so that small
-		// differences between clocks do not make the dates of maps decrease. A larger difference means
-		// that a wrong clock dated the previous map. That date is not reused, because no voter would
-		// sign the new map until then. With d.anew the purpose of the new map is to correct the date,
-		// so only candmap.MaxSkew is tolerated.
+		// If the previous map is dated slightly ahead of the new map, give the new map the same date.
+		// Small differences between clocks then do not make the dates decrease. A larger difference
+		// means that the previous date came from a wrong clock. Such a date is not reused, because no
+		// voter would sign the new map before that date. If d.anew is set, the new map is meant to
+		// correct the date, so only candmap.MaxSkew is tolerated.
 		slight := clocks.FindAllowance(before.FeatureLevel, m.Lease())
 		if d.anew {
 			slight = candmap.MaxSkew

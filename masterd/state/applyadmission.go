@@ -216,8 +216,9 @@ func (d *draft) admit(c *NodeAdmit, r pki.Record, old *Node) error {
 		n.HeldGrants = old.HeldGrants
 		n.Ganeti = old.Ganeti
 		if !r.Remote {
-			// When root on the master adds the node again, its maintenance is over. If only the
-			// maintenance kept the Ganeti sync from promoting the node, lift that hold.
+			// Root on the master is adding the node again, so the node's maintenance (being drained or
+			// offline) is over. Let "rolekey ganeti sync" promote the node again if the maintenance was
+			// the only reason to forbid that.
 			n.Ganeti.setHold(false, true)
 		}
 	}
@@ -254,8 +255,8 @@ func (s *State) NextIncarnation(id cluster.NodeID) uint64 {
 	return (&draft{State: s}).nextIncarnation(id)
 }
 
-// ByIdentity returns the node whose identity key has this pin. If the node was removed,
-// it returns its tombstone.
+// ByIdentity returns the node whose identity key has the given hash. For a removed node, ByIdentity
+// returns the Tombstone instead.
 func (s *State) ByIdentity(pin cluster.Digest) (*Node, *Tombstone) {
 	for _, n := range s.Nodes {
 		if slices.Contains(n.Identity, pin) {

@@ -104,9 +104,10 @@ func (c *FeatureLevel) apply(d *draft) error {
 	return nil
 }
 
-// markOpenTokensRemote marks all unused join tokens as requested over the remote API. It is called when the
-// cluster reaches LevelGrants, because records from lower feature levels do not store how the token was
-// requested. The administrator must then confirm the grants of the nodes that join with these tokens.
+// markOpenTokensRemote marks all unused join tokens as requested over the remote API. It is called when
+// the cluster reaches LevelGrants. Lower feature levels do not record how a token was requested, so any
+// existing token may have come from the remote API. If a node joins with a marked token, the
+// administrator must confirm the node's grants.
 func (d *draft) markOpenTokensRemote() {
 	table := maps.Clone(d.Admissions)
 	for id, r := range table {

@@ -111,8 +111,9 @@ func (s *State) lastCertificateExpiry() time.Time {
 	return last
 }
 
-// moveGrants records in Grants.Moved the previous CA of each grant that next assigns to a different CA.
-// A record is kept until the certificates issued so far have expired.
+// moveGrants finds the grants that the new configuration assigns to a different CA, and records each
+// one's previous CA in Grants.Moved. A record is kept until the certificates issued so far have
+// expired.
 func (d *draft) moveGrants(next *grants.Config) {
 	g := d.Grants
 	until := d.lastCertificateExpiry()
@@ -133,13 +134,13 @@ func (d *draft) moveGrants(next *grants.Config) {
 	g.Moved = slices.DeleteFunc(moved, func(m MovedGrant) bool { return d.mayPrune(m.Until, m.Keep, d.now) })
 }
 
-// followAuthorities makes g.Authorities match the service CAs that g.Config lists. It keeps the listed
-// CAs that exist, drops the others, and creates the missing ones with their root certificates from
-// fresh.
+// followAuthorities makes g.Authorities match the list of service CAs in g.Config. It drops the CAs
+// that are not listed, and creates the listed CAs that are missing. The argument fresh supplies the
+// root certificates for the new CAs.
 func (g *Grants) followAuthorities(fresh []newRootWire, now time.Time) error {
 	var out []GrantAuthority
-	// Keep g.Held only if an existing CA stays. A new CA has no revocations that a recovery could have
-	// missed.
+	// g.Held is set if the state was recovered from old data and may lack revocations. Keep g.Held only
+	// if an existing CA stays, because a new CA has no revocations that could be missing.
 	held := cluster.Digest{}
 	for _, name := range g.Config.Authorities {
 		if a := g.Authority(name); a != nil {
@@ -258,9 +259,10 @@ const (
 	// maxSpans is the maximum length of Issued.Live. Beyond it, neighboring spans are merged.
 	maxSpans = 32
 
-	// maxLive is the maximum number of certificate batches that may still be valid. It is higher than
-	// what masterd/keyserver allows. When the node loses a grant, the grant's certificate is revoked
-	// for each of these batches.
+	// maxLive is the maximum number of a node's certificate batches that may be valid at the same time.
+	// A batch holds the certificates that the node requested at once. Package masterd/keyserver
+	// enforces a lower limit. When the node loses a grant, one certificate is revoked for each valid
+	// batch.
 	maxLive = 5000
 )
 
@@ -305,9 +307,10 @@ func (c *GrantIssue) apply(d *draft) error {
 	return nil
 }
 
-// add appends the span s to i.Live. If that exceeds maxSpans, it merges the two neighboring spans whose
-// expiry times lie closest together. So a span expires soon after its certificates, however many are
-// issued later, and the revocation lists stay short.
+// add appends s, a range of certificate batches, to i.Live. If the list then has more than maxSpans
+// ranges, add merges the two neighbors whose expiry times are closest. With this choice, a range
+// expires soon after the certificates in it, no matter how many batches follow. That keeps the
+// revocation lists short.
 func (i *Issued) add(s IssuedSpan) {
 	i.Live = append(i.Live, s)
 	if len(i.Live) <= maxSpans {

@@ -83,9 +83,9 @@ func checkResume(step string, data json.RawMessage) error {
 
 func (u *JobUpdate) apply(d *draft) error { return d.linkJob(u) }
 
-// linkJob applies u, a job update that may be part of another command. It does nothing if u is nil. If
-// the job has already ended, it returns an error that refuses the whole command, so a canceled job
-// cannot change anything.
+// linkJob applies the job update u, or does nothing if u is nil. The update may be part of a command
+// that also makes another change. If the job has already ended, linkJob returns an error and the whole
+// command is refused. A canceled job therefore cannot change anything.
 func (d *draft) linkJob(u *JobUpdate) error {
 	if u == nil {
 		return nil

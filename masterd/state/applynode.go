@@ -97,7 +97,8 @@ func (c *NodeAddress) apply(d *draft) error {
 	}
 
 	if c.Name != nil && *c.Name != n.Name && d.FeatureLevel >= LevelSettings {
-		d.revokeAdmissions(n) // a join with an earlier token would restore the old name
+		// Revoke the node's join tokens, because joining with one of them would restore the old name.
+		d.revokeAdmissions(n)
 	}
 
 	former := n.Name

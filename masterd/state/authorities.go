@@ -30,8 +30,9 @@ type AuthoritiesChange struct {
 	// The following fields need feature level LevelServices.
 	Only *OneAuthority // limits the step to one CA; nil means all CAs
 
-	// Newest holds the root certificates and revocations that the nodes have, for AuthoritiesAdopt. New
-	// must contain a root certificate for each CA that Newest lacks.
+	// Newest is used by the step AuthoritiesAdopt. It holds the root certificates and revocations that
+	// the nodes have. If a CA is missing from Newest, the field New must supply a root certificate for
+	// that CA.
 	Newest *grants.Trust
 }
 
@@ -101,12 +102,12 @@ func (c *authoritiesWire) changeAll(d *draft) error {
 	return nil
 }
 
-// change applies the rotation step c.Step to the CA a. last is when the last certificate issued so far
-// expires.
+// change applies the rotation step c.Step to the given CA. The argument last is the time by which all
+// certificates issued so far expire.
 //
 // If the CA has no room for another root certificate, AuthoritiesPrepare drops the oldest one. The
-// master does not request that, but feature level LevelGrants defined the step this way, and logs
-// written at that level are still replayed.
+// master does not request this step for a full CA. But feature level LevelGrants defined the step this
+// way, and raft logs written at that level are still replayed.
 func (c *authoritiesWire) change(d *draft, a *GrantAuthority, last time.Time) error {
 	a.Roots = slices.Clone(a.Roots)
 	switch c.Step {

@@ -19,8 +19,9 @@ const (
 	KindSetVoters    = "set-voters"
 	KindParamsChange = "params-change"
 
-	// KindFeatureLevel is unknown to releases of feature level 1, so their replicas stop at this
-	// command instead of falling behind.
+	// KindFeatureLevel raises the cluster's feature level. A release that supports only level 1 does
+	// not know this kind. A replica with such a release therefore stops at this command, instead of
+	// running on with an outdated state.
 	KindFeatureLevel       = "feature-raise"
 	KindGossipChange       = "gossip-change"
 	KindRecoveryChange     = "recovery-change"
@@ -229,7 +230,7 @@ type NodeAdmit struct {
 	Addresses     []netip.Addr     `json:"addresses"`
 	Ports         cluster.Ports    `json:"ports"`
 	HostKeys      []cluster.SSHKey `json:"host_keys"`
-	Server        cluster.Digest   `json:"server"` // pin of the server key, as Identity is of the identity key
+	Server        cluster.Digest   `json:"server"` // hash of the node's server key
 	Identity      cluster.Digest   `json:"identity"`
 	ServerCert    []byte           `json:"server_cert"` // DER
 	IdentityCert  []byte           `json:"identity_cert"`
@@ -249,8 +250,8 @@ type NodeChange struct {
 	DelTags   []string          `json:"del_tags,omitempty"`
 	StaysOut  *bool             `json:"stays_out,omitempty"`
 
-	// Isolate means that the administrator confirms master_capable=no, which a node needs before it can
-	// be in a scope.
+	// Isolate means that the administrator confirms master_capable=no for the node. This confirmation
+	// is required before a person with a scope (access to selected nodes only) can be root on the node.
 	Isolate bool `json:"isolate,omitempty"`
 
 	// Unmark means that the administrator lets the node become master capable although it has been in a
@@ -262,8 +263,9 @@ type NodeChange struct {
 	Held *bool      `json:"held,omitempty"`
 	Job  *JobUpdate `json:"job,omitempty"`
 
-	// Maintenance means that Held is set or cleared because the node enters or leaves maintenance
-	// (drained or offline). A hold that has another cause then stays as it is.
+	// Maintenance means that the field Held is changed because the node enters or leaves maintenance
+	// (drained or offline). Such a change has no effect if the node is already barred from promotion
+	// for another reason.
 	Maintenance bool `json:"maintenance,omitempty"`
 
 	Premise *Premise `json:"-"` // precondition of the change; may be nil
@@ -288,10 +290,11 @@ const (
 	CertSigning   = "signing" // the candidate's signing key
 )
 
-// NodeCerts is one phase in the renewal of a node's key or certificate. Pins is the new list of
-// accepted keys; for the kind CertSSH, that list is SSH. The list has two entries while both the old
-// and the new key are valid, and one after the old key is retired. It must have an entry in common with
-// the previous list, so that no phase locks a node out. A signing key is replaced in one phase.
+// NodeCerts is one phase in the renewal of a node's key or certificate. The new list of accepted keys
+// is in the field Pins, or in the field SSH if Kind is CertSSH. The list has two entries while both the
+// old and the new key are valid, and one entry after the old key is retired. The new list must have an
+// entry in common with the previous list, so that no phase locks a node out. A signing key is replaced
+// in a single phase.
 type NodeCerts struct {
 	Node    cluster.NodeID     `json:"node"`
 	Kind    string             `json:"kind"`
@@ -301,8 +304,8 @@ type NodeCerts struct {
 	Signing candmap.SigningKey `json:"signing,omitempty"`
 	Job     *JobUpdate         `json:"job,omitempty"`
 
-	// Was holds the node's pins at the time when the change was computed. Current refuses the change if
-	// they have changed since. Nil skips this check.
+	// Was holds the hashes of the node's accepted keys at the time when this change was computed. The
+	// method Current refuses the change if the node's hashes differ from Was. Nil skips this check.
 	Was []cluster.Digest `json:"-"`
 }
 

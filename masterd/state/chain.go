@@ -50,10 +50,11 @@ func (s *State) After(v cluster.Version) []ChainEntry {
 	return slices.Clone(s.Chain[i:])
 }
 
-// Replaced reports whether a map that follows e in the chain has an earlier date than e. In that case e
-// was dated by a wrong clock, the voters may have refused to sign it, and nodes may skip it. It returns
-// false for a map that begins an epoch or changes the recovery keys, because only the recovery keys can
-// sign such a change.
+// Replaced reports whether map e is followed in the chain by a map with an earlier date. If so, the
+// date of e came from a wrong clock. The voters may then have refused to sign e, and nodes may skip e.
+//
+// A map that begins an epoch or changes the recovery keys cannot be skipped, because only the recovery
+// keys can sign such a change. Replaced returns false for such a map.
 func (s *State) Replaced(e ChainEntry) bool {
 	later := s.After(e.Version)
 	i := len(s.Chain) - len(later) - 1
@@ -72,8 +73,9 @@ func issuedAt(e ChainEntry) time.Time {
 	return m.Issued
 }
 
-// extend returns chain with e appended. Of the entries without the Authority flag, it drops the oldest,
-// so that at most ChainRecent remain. It returns a new slice, because older states share chain.
+// extend appends e to a copy of the given chain of maps, and returns the copy. The original is shared
+// with older states and stays unchanged. All entries with the Authority flag are kept. Of the other
+// entries, at most the newest ChainRecent are kept.
 func extend(chain []ChainEntry, e ChainEntry) []ChainEntry {
 	out := make([]ChainEntry, 0, len(chain)+1)
 	surplus := 1 - ChainRecent // becomes the number of old entries to drop

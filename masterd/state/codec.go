@@ -19,9 +19,9 @@ func marshal(v any) ([]byte, error) {
 	return b, nil
 }
 
-// unmarshal accepts only the output of marshal. The comparison at the end refuses
-// duplicate members, other spellings of names, white space, trailing bytes and loose
-// escapes, which encoding/json would accept.
+// unmarshal decodes b into v, and accepts only the canonical JSON that marshal produces. To check this,
+// it encodes v again and compares the result with b. On its own, encoding/json would accept duplicate
+// members, other spellings of names, white space, trailing bytes and unnecessary escapes.
 func unmarshal(b []byte, v any) error {
 	if err := checkDepth(b); err != nil {
 		return err

@@ -8,8 +8,9 @@
 // commands have identical snapshots.
 //
 // Each command that changes the candidate map or the roster contains the payload of the resulting map.
-// Apply derives this payload again, and refuses the command if it differs, which means that the command
-// was made for another state. So a voter can sign every map at the head of its own chain.
+// Apply derives this payload again, and refuses the command if the two payloads differ. Such a command
+// was made for another state. A voter has thus derived the newest map in its chain itself, and can sign
+// that map.
 //
 // A *State is immutable after Apply has returned it, and so is everything reachable from it. It may be
 // read concurrently and kept for any time. Only the results of EncodeCommand and EncodeSnapshot contain
@@ -21,18 +22,19 @@
 //
 // # Revocation records
 //
-// A map lists who has access. It does not list who has lost access, but the master needs that to report
-// where a removed key may still work. [Revocations] records it. Whenever a command yields a new map,
-// Apply compares the states before and after the command, and records each credential that was removed
-// or restricted, with the version of the map that made the change. No command writes such a record
-// itself, so a new kind of command cannot omit one.
+// A map lists who has access. It does not list who has lost access, but the master needs this
+// information to report where a removed key may still work. [Revocations] records the lost access.
+// Whenever a command yields a new map, Apply compares the states before and after the command, and
+// records each credential that was removed or restricted, with the version of the map that made the
+// change. No command writes such a record itself, so a new kind of command cannot omit one.
 //
-// A record shows that a credential must be refused, not that the nodes do refuse it. The evidence for
-// that is a [Clearance]: a node refuses all keys that were revoked up to some map, and has reported no
-// other authorized_keys line, connection or process of these keys. The master commits clearances, so
-// that its successor can treat old revocations as complete even on a node that is down. It also commits
-// sightings, which are reports of remaining access from the nodes. Package masterd/internal/access
-// computes the list of remaining access from the records, the clearances and the nodes' reports.
+// A record shows that a credential must be refused, not that the nodes do refuse it. A [Clearance]
+// supplies that evidence. It records that a node refuses all keys that were revoked up to some map, and
+// has reported no other authorized_keys line, connection or process of these keys. The master commits
+// clearances, so that its successor can treat old revocations as complete even on a node that is down.
+// It also commits sightings, which are reports of remaining access from the nodes. Package
+// masterd/internal/access computes the list of remaining access from the records, the clearances and
+// the nodes' reports.
 //
 // A revocation never fails for lack of room for its record. A full list drops its oldest record. If
 // that record could still matter, Revocations.Forgotten counts it, and the count is itself reported as
@@ -45,33 +47,34 @@
 // The map lists the SSH keys of people. For all other access, such as passwords, certificates and
 // recipient keys, the roster has only a short hash of each item. A hash cannot create access. It lets
 // an older state check each of its own items against a newer map: if the hash is there, the item was
-// still valid, and if not, it was removed or changed in between. The encoding of a hashed item is
+// still valid, and if not, the item was removed or changed in between. The encoding of a hashed item is
 // therefore a stored format, and must not change.
 //
 // # Suspensions
 //
 // A recovery continues from the newest map that it finds, in a new epoch. A node that the recovery did
 // not reach may hold a later map of the old epoch. Such a map is called overruled: the recovery
-// replaces it, and so undoes the revocations in it. To detect this, [Recovered] lists all access that
-// the recovery restored, and all "unheard" nodes, which have yet to report which map they held. When
-// such a node presents an overruled map, the master compares the list with that map and its access
-// hashes. Access that the map had revoked is recorded as [Returned], and is suspended: it stays in the
-// state, but does not work.
+// replaces the map, and so undoes the map's revocations. To detect this, [Recovered] lists all access
+// that the recovery restored, and all "unheard" nodes, which have yet to report which map they held.
+// When such a node presents an overruled map, the master compares the restored access with that map and
+// its access hashes. Access that the map had revoked is recorded as [Returned], and is suspended: it
+// stays in the state, but does not work.
 //
-// Three rules limit this. First, an overruled map only takes access away, and only if its signatures
-// verify; a claim without proof is reported, and suspends nothing. Second, a suspension must not itself
-// cause harm. It leaves at least one person who can log in, and does not touch lock keys, roles,
-// settings, or what the administrator has granted since the recovery. Such access is exempt, and
+// Three rules apply to suspensions. First, an overruled map only takes access away, and only if its
+// signatures verify; a claim without proof is reported, and suspends nothing. Second, a suspension must
+// not itself cause harm. It leaves at least one person who can log in, and does not touch lock keys,
+// roles, settings, or what the administrator has granted since the recovery. Such access is exempt, and
 // Returned.Spared has the reason. Third, returned access is reported, whether suspended or exempt,
-// until the administrator confirms or removes it. That also holds across another recovery.
+// until the administrator confirms or removes it. The reports continue after another recovery.
 //
 // # Marks
 //
-// A node has the scope mark (Node.WasScoped) from the moment it is in a scope. A person with that scope
-// is root there, and whatever that person leaves behind would be root everywhere if the node became a
-// candidate. So a marked node is not master capable. The mark outlasts the scope, passes to the next
-// node of the same name, and is taken over from an overruled map. Only root on the master clears it,
-// and the node must confirm that the sessions of scoped people have ended before it is promoted.
+// A scope limits a person's root access to selected nodes, which are then "in" the scope. A node gets
+// the scope mark (Node.WasScoped) as soon as it is in a scope. The person is root on the node, and
+// whatever that person leaves behind would be root everywhere if the node became a candidate. So a
+// marked node is not master capable. The mark outlasts the scope, passes to the next node of the same
+// name, and is taken over from an overruled map. Only root on the master clears the mark. Before the
+// node is promoted, it must confirm that the sessions of people with a scope have ended.
 //
 // Before a node can be in a scope, it must complete its [Isolation]: the administrator sets
 // master_capable=no, and the node reports that it has none of a candidate's keys and data.
@@ -79,8 +82,8 @@
 // # Holds and turns
 //
 // A node can be held in two ways. After a recovery, its grants can be on hold (Node.HeldGrants): the
-// node keeps the files that it has until the administrator confirms its grants. Beside Ganeti, a hold
-// (GanetiNode.Held) keeps "rolekey ganeti sync" from promoting the node.
+// node keeps the files that it has until the administrator confirms its grants. If the roles come from
+// a Ganeti cluster, a hold (GanetiNode.Held) keeps "rolekey ganeti sync" from promoting the node.
 //
 // A [RestartTurn] is the master's permission for one node to restart a systemd unit.
 //

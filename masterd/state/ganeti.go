@@ -20,17 +20,18 @@ const LevelOlderGaneti = 9
 // records that a node is barred from promotion only because it was drained or set offline.
 const levelMaintenance = 11
 
-// Ganeti describes the adopted Ganeti cluster, which runs on the same machines. It is immutable. Data
-// about a single node is in Node.Ganeti instead, so that it stays with the node when the node is
-// renamed, added again or removed.
+// Ganeti describes the Ganeti cluster that runs on the same machines and supplies the nodes' roles. The
+// value is immutable. Data about a single node is in Node.Ganeti instead, so that the data follows the
+// node when the node is renamed, added again or removed.
 type Ganeti struct {
 	Mode   cluster.GanetiMode `json:"mode"`
 	UUID   string             `json:"uuid"`
 	Serial int64              `json:"serial,omitempty"` // serial number of the Ganeti configuration that the stored roles come from
 	Report GanetiReport       `json:"report,omitzero"`
 
-	// Recovered is set by a recovery, and cleared when Ganeti's roles are next stored. Until then,
-	// GanetiNode.Held may be missing on nodes that had been demoted.
+	// Recovered is set when the cluster is recovered from a saved state, and cleared when Ganeti's
+	// roles are next stored. The saved state may lack recent demotions. So while Recovered is set, a
+	// demoted node may lack the flag GanetiNode.Held, which prevents automatic promotion.
 	Recovered bool `json:"recovered,omitempty"`
 }
 
@@ -75,8 +76,8 @@ func (n *Node) IsInGanetiCluster() bool {
 }
 
 // IsHeldFromSync reports whether "rolekey ganeti sync" must not promote the node to master candidate.
-// That includes a node that was a candidate before a recovery: the master promotes such a node itself,
-// because it can tell whether that is safe.
+// The result is also true for a node that lost the candidate role through a cluster recovery. Promoting
+// such a node is left to the master, because the master can tell whether the promotion is safe.
 func (n *Node) IsHeldFromSync() bool {
 	return n.Ganeti.Held || n.Flags.Drained || n.Flags.Offline || !n.Flags.MasterCapable || n.WasCandidate
 }
@@ -96,10 +97,12 @@ func (c *GanetiChange) apply(d *draft) error {
 	return d.changeGanetiMode(c)
 }
 
-// beginAdoption records the adoption of a Ganeti cluster, and refuses it if this cluster's
-// configuration conflicts with Ganeti. It sets GanetiNode.Held on the nodes that an administrator has
-// demoted, drained or set offline, so that releasing Ganeti and adopting it again does not let the sync
-// promote them.
+// beginAdoption records that this cluster starts to copy its node roles from a Ganeti cluster. It
+// returns an error if this cluster's configuration conflicts with Ganeti.
+//
+// It sets GanetiNode.Held on the nodes that an administrator has demoted, drained or set offline.
+// Otherwise, ending the adoption and beginning it again would let "rolekey ganeti sync" promote these
+// nodes.
 func (d *draft) beginAdoption(c *GanetiChange) error {
 	d.Ganeti = &Ganeti{Mode: c.Mode, UUID: c.UUID}
 	for _, n := range d.SortedNodes() {
@@ -111,9 +114,10 @@ func (d *draft) beginAdoption(c *GanetiChange) error {
 	return refuseAdoption(d.ListGanetiConflicts())
 }
 
-// changeGanetiMode switches the adoption to c.Mode, unless the configuration conflicts with that mode.
-// It does not check the setting ssh_reach, because no value suits both modes. That setting is changed
-// afterwards.
+// changeGanetiMode switches to c.Mode, which determines how much Rolekey takes over from Ganeti. It
+// returns an error if this cluster's configuration conflicts with the new mode. The setting ssh_reach
+// is exempt from this check, because none of its values suits both modes. That setting is changed after
+// the switch.
 func (d *draft) changeGanetiMode(c *GanetiChange) error {
 	if err := d.Ganeti.checkUUID(c.UUID); err != nil {
 		return err
@@ -127,9 +131,9 @@ func (d *draft) changeGanetiMode(c *GanetiChange) error {
 	return refuseAdoption(d.listConflictsButReach())
 }
 
-// endAdoption deletes all records of the adopted Ganeti cluster. It treats the change as one made over
-// the remote API, so that a node that Ganeti has removed gets no grant back until the administrator
-// confirms it.
+// endAdoption deletes all data about the Ganeti cluster that has supplied the nodes' roles. A node that
+// was removed from Ganeti would thereby get its grants back. To prevent that, the change is treated as
+// if it came over the remote API, so the administrator must first confirm the node's grants.
 func (d *draft) endAdoption() {
 	d.Ganeti = nil
 	d.remote = true
@@ -146,11 +150,13 @@ func (d *draft) setGanetiNode(n *Node, to GanetiNode) {
 	}
 }
 
-// recoverGanetiRecord adjusts the records of Ganeti during a recovery, because the recovered state may
-// lack recent demotions. It drops the status report, and sets Ganeti.Recovered, so that the next
-// GanetiRoles command bars the nodes that may have been demoted from promotion. It also clears each
-// node's Maintenance flag: the node may have been demoted during its maintenance, so the end of the
-// maintenance must not clear Held.
+// recoverGanetiRecord adjusts the data about Ganeti when the cluster is recovered from a saved state.
+// That state may lack recent demotions. The method makes three changes:
+//   - It drops the stored status report.
+//   - It sets Ganeti.Recovered. The next GanetiRoles command then forbids automatic promotion of
+//     any node that may have been demoted.
+//   - It clears GanetiNode.Maintenance on each node. A node may have been demoted during its
+//     maintenance, so the end of the maintenance must not allow automatic promotion again.
 func (d *draft) recoverGanetiRecord() {
 	if d.Ganeti != nil {
 		next := *d.Ganeti

@@ -101,9 +101,9 @@ func refuseAdoption(list []GanetiConflict) error {
 	return conflict("this cluster cannot run beside Ganeti with %s", strings.Join(texts, ", or with ")).WithHint("first: %s", strings.Join(remedies, "; "))
 }
 
-// checkGanetiConflicts returns an error if the draft has a conflict with the adopted Ganeti cluster
-// that the state before did not have. It checks nothing if the adoption begins, ends or changes its
-// mode.
+// checkGanetiConflicts returns an error if the command adds a conflict with the Ganeti cluster on the
+// same machines. Conflicts that existed before the command are tolerated. Nothing is checked if the
+// command turns the integration with Ganeti on or off, or changes its mode.
 func (d *draft) checkGanetiConflicts(before *State) error {
 	if before.Ganeti == nil || before.GanetiMode() != d.GanetiMode() {
 		return nil

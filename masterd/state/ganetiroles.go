@@ -51,15 +51,16 @@ func (c *GanetiRoles) apply(d *draft) error {
 	next.Serial = c.Serial
 	next.Recovered = false
 	d.Ganeti = &next
-	// The roles come from Ganeti, whoever sends them. Treat the change as remote, so that it is not
-	// taken as the administrator's confirmation of any grant.
+	// The roles come from Ganeti, even if the administrator sends them. A local change would count as
+	// the administrator's approval of the grants that nodes gain by it, so treat this change as one
+	// over the remote API.
 	d.remote = true
 	return nil
 }
 
-// checkSource checks that the roles come from the adopted Ganeti cluster, and that their configuration
-// is not older than the stored one, unless c.Replaces allows that. The same serial number is accepted
-// again, because nodes may have joined this cluster since it was stored.
+// checkSource checks that the roles come from the right Ganeti cluster. It also refuses a Ganeti
+// configuration with a lower serial number than the stored one, unless c.Replaces allows that. The same
+// configuration may be sent twice, because nodes may have joined this cluster in between.
 func (c *GanetiRoles) checkSource(s *State) error {
 	if err := s.CheckAdopted(); err != nil {
 		return err
@@ -92,9 +93,11 @@ func (c *GanetiRoles) indexRoles() (map[cluster.Name]cluster.GanetiRole, error) 
 }
 
 // storeGanetiRole records the role that n has in Ganeti. An empty role means that Ganeti's
-// configuration does not contain the node. mayLackDemotion says that the state or the configuration is
-// old, and may have missed a demotion. In that case, a node that is a candidate in Ganeti but was not
-// one here is barred from promotion by the sync.
+// configuration does not contain the node.
+//
+// mayLackDemotion says that this state or Ganeti's configuration is old, and may lack a demotion. A
+// node that is a candidate only in Ganeti may then have been demoted on purpose, so "rolekey ganeti
+// sync" is forbidden to promote that node.
 func (d *draft) storeGanetiRole(n *Node, role cluster.GanetiRole, mayLackDemotion bool) {
 	if role == "" && n.Ganeti.Role != "" {
 		role = cluster.GanetiRemoved
@@ -128,8 +131,9 @@ func (s *State) CheckSyncRole(n *Node, candidate bool) error {
 	return nil
 }
 
-// FormatHeldRemedy returns a hint with the commands by which the administrator promotes n, a node that
-// the Ganeti sync is barred from promoting. They also lift that bar.
+// FormatHeldRemedy returns a hint for a node that "rolekey ganeti sync" is forbidden to promote. The
+// hint lists the commands with which the administrator can promote the node. These commands also clear
+// GanetiNode.Held.
 func FormatHeldRemedy(n *Node) string {
 	promote := "rolekey node modify --master-candidate=yes " + string(n.Name)
 	if !n.Flags.MasterCapable {
@@ -138,9 +142,11 @@ func FormatHeldRemedy(n *Node) string {
 	return "on Rolekey's master, as root: " + promote
 }
 
-// followGanetiHold applies c.Held to n, a modifiable copy of the node as it was before the change. If
-// the Ganeti sync changes the node's flags, it instead checks that the change is still allowed, because
-// the stored roles may have changed since the sync's job was planned.
+// followGanetiHold applies c.Held, the flag that forbids "rolekey ganeti sync" to promote a node. n is
+// a modifiable copy of the node as it was before the change.
+//
+// If c is a change of flags that the sync itself requested, followGanetiHold instead checks that the
+// change is still allowed. The stored Ganeti roles may have changed since the sync's job was planned.
 func (c *NodeChange) followGanetiHold(d *draft, n *Node) error {
 	if d.actor == GanetiSyncActor && c.Flags != nil {
 		return d.CheckSyncRole(n, c.Flags.Apply(n.Flags).MasterCandidate)
@@ -151,8 +157,9 @@ func (c *NodeChange) followGanetiHold(d *draft, n *Node) error {
 	return nil
 }
 
-// setHold sets or clears g.Held. byMaintenance says that the cause is the start or the end of a
-// maintenance; such a call does nothing if the node is already held for another reason.
+// setHold sets or clears g.Held, which forbids "rolekey ganeti sync" to promote the node. byMaintenance
+// says that the node is entering or leaving maintenance (drained or offline). Such a call does nothing
+// if g.Held is already set for another reason.
 func (g *GanetiNode) setHold(held, byMaintenance bool) {
 	if byMaintenance && g.Held && !g.Maintenance {
 		return
@@ -162,9 +169,10 @@ func (g *GanetiNode) setHold(held, byMaintenance bool) {
 	g.Maintenance = held && byMaintenance
 }
 
-// IsSyncDemotion reports whether ops, requested by actor, is a demotion by "rolekey ganeti sync".
-// Ganeti has already made that decision, so the job is accepted even if the queue is drained, and only
-// changes by root on the master run before it.
+// IsSyncDemotion reports whether a job with the given requester and operations is a demotion by
+// "rolekey ganeti sync". Ganeti has already demoted the node, so such a job is accepted even if the
+// queue is drained. The job waits only for earlier demotions of this kind, and for changes by root on
+// the master.
 func IsSyncDemotion(actor string, ops []opcode.Request) bool {
 	return actor == GanetiSyncActor && len(ops) == 1 && ops[0].TakesRole() && !ops[0].DryRun
 }

@@ -9,10 +9,13 @@ import (
 	"rolekey/internal/grants"
 )
 
-// adoptGrants keeps a recovery from an outdated state from restoring removed grants or accepting
-// revoked certificates. It compares each node's grants with their digest in newest, the newest roster.
-// If they differ, the node keeps the files that it has until the administrator confirms its grants. If
-// the service CAs or their revocations differ, it sets Grants.Held.
+// adoptGrants is called when the cluster is recovered from an outdated state. It keeps removed grants
+// and revoked certificates from becoming valid again.
+//
+// The argument is the newest roster, which has a digest of each node's grants. If the state's grants
+// for a node do not match that digest, the node keeps its current files until the administrator
+// confirms the node's grants. If the service CAs or their revocations do not match the roster,
+// adoptGrants sets Grants.Held.
 func (d *draft) adoptGrants(newest *candmap.Roster) {
 	var trust cluster.Digest
 	if set := newest.Settings(); set != nil {
@@ -35,13 +38,14 @@ func (d *draft) adoptGrants(newest *candmap.Roster) {
 		n.HeldGrants = cluster.Digest{}
 		n.KeepsRevoked = !r.Grants.IsZero() && (n.KeepsRevoked || r.Flags.Offline)
 		if r.Grants == keepFiles && len(d.GrantsOf(n.UUID).Items) == 0 && d.FeatureLevel >= LevelVerbatim && !wasHeld {
-			// An earlier recovery told the node to keep its files. This recovery does the same, until
-			// the node reports which map it held.
+			// The roster stems from an earlier recovery, and tells the node to keep the files of its
+			// grants. This recovery gives the same instruction, until the node reports the last map
+			// that it had received.
 			continue
 		}
 		if d.rosterGrants(n) == r.Grants && (d.Grants == nil || !r.Flags.Offline) {
-			// The grants match the roster. That is not enough for an offline node, because the roster
-			// does not show what it would receive when online.
+			// The node's grants match the roster. Such a match proves nothing for an offline node,
+			// because the roster does not show which grants the node would receive when online.
 			continue
 		}
 
@@ -70,14 +74,16 @@ func (d *draft) adoptGrants(newest *candmap.Roster) {
 	}
 }
 
-// unknownIssues is the number of certificate batches that a recovery assumes were issued to each node
-// after the recovered state was saved. The real number is unknown, because issuing certificates creates
-// no new map. The master replaces the service CAs soon after a recovery, because the other candidates
-// had their keys.
+// unknownIssues is used when the cluster is recovered from a saved state. It is the number of
+// certificate batches that each node is assumed to have received since the state was saved. The real
+// number is unknown, because issuing certificates creates no new map. The estimate is needed only until
+// the master replaces the service CAs. That happens soon after a recovery, because the former
+// candidates had the CA keys.
 const unknownIssues = 8
 
-// assumeUnknownIssues returns s with records for the service certificates that may have been issued after s was
-// saved, so that they are revoked if their node loses the grant. It does not modify s.
+// assumeUnknownIssues prepares the saved state s for a recovery. Service certificates may have been
+// issued after s was saved. The returned state has records for such certificates, so that they can be
+// revoked when a node loses a grant. s itself is not modified.
 func (s *State) assumeUnknownIssues(now time.Time) *State {
 	if s.Grants == nil || len(s.Grants.Authorities) == 0 {
 		return s

@@ -25,7 +25,8 @@ func (d *draft) followFacts(before *State) {
 		return
 	}
 	for id, n := range d.Nodes {
-		if old := before.Nodes[id]; old != n { // then n is the draft's own copy, and may be modified
+		if old := before.Nodes[id]; old != n {
+			// The pointers differ, so n is the draft's own copy and may be modified.
 			n.followFacts(old, !d.remote, d.FeatureLevel)
 		}
 	}
@@ -60,9 +61,11 @@ func (n *Node) followFacts(old *Node, byRoot bool, level int) {
 	}
 }
 
-// confirmTags adds tags to n.Confirmed if root on the master is setting them, even if the node already
-// has them. It does nothing for a node that somebody else added, because such a node must be confirmed
-// as a whole. Call it after linkJob, which finds out whether the request is remote.
+// confirmTags records the given tags as approved in n.Confirmed if root on the master is setting them.
+// This includes tags that the node already has. A node that somebody else added to the cluster is
+// skipped, because that node must first be confirmed as a whole.
+//
+// Call confirmTags after linkJob, which determines whether the request came over the remote API.
 func (d *draft) confirmTags(n *Node, tags []string) {
 	if d.FeatureLevel < LevelScopes || d.isRemote() || n.Confirmed == nil || !slices.Contains(n.Confirmed.Selectors, grants.ToAll) {
 		return
@@ -76,9 +79,9 @@ func (d *draft) confirmTags(n *Node, tags []string) {
 	n.Confirmed = &next
 }
 
-// certifies reports whether the service certificates of n still contain the name or an address of
-// other. That happens if n had that name or address earlier, and the administrator has not yet
-// confirmed the change.
+// certifies reports whether the first node's service certificates contain the name or an address of the
+// second node. That happens if the name or address used to belong to the first node, and the
+// administrator has not yet confirmed the change.
 func (s *State) certifies(n, other *Node) bool {
 	c := n.Confirmed
 	return c != nil && len(s.GrantsOf(n.UUID).Items) > 0 &&

@@ -64,8 +64,9 @@ func (g *Grants) item(c *grants.Grant) *grants.Item {
 	return item.Sealed()
 }
 
-// deriveGrants computes the grants that each node receives, and stores them in s.lists. It reuses the
-// results from the state before for nodes whose grants cannot have changed. before may be nil.
+// deriveGrants computes the grants that each node receives, and stores them in s.lists. The argument is
+// the previous state, or nil. If a node's grants cannot have changed, the result from the previous
+// state is reused.
 func (s *State) deriveGrants(before *State) {
 	s.lists = nil
 	if s.Grants == nil {
@@ -119,9 +120,9 @@ func (d *draft) ownGrants() {
 	d.ownsGrants = true
 }
 
-// Withheld returns the names of the grants that the node id does not receive until the administrator
-// confirms it. renamed reports whether the node has grants and also a new name or new addresses that
-// await confirmation.
+// Withheld returns the names of the grants that the given node will receive only after the
+// administrator has confirmed the node. The second result is true if the node has grants, and a change
+// of its name or addresses awaits confirmation.
 func (s *State) Withheld(id cluster.NodeID) (names []string, renamed bool) {
 	n := s.Nodes[id]
 	if n == nil || n.Confirmed == nil || s.Grants == nil {

@@ -10,8 +10,8 @@ import (
 )
 
 // PersonCertificate records a certificate that was issued to a person under a grant. The state keeps
-// the record until the certificate expires, even if it is revoked, because programs that read no
-// revocation list accept it that long.
+// the record until the certificate expires. This also applies to a revoked certificate, because
+// programs that read no revocation list still accept the certificate.
 type PersonCertificate struct {
 	Person    string `json:"person"`
 	Grant     string `json:"grant"`
@@ -23,7 +23,7 @@ type PersonCertificate struct {
 
 	Root    cluster.Digest `json:"root"`  // digest of the CA certificate that signed it
 	Login   cluster.Digest `json:"login"` // digest of the client certificate with which the person requested it
-	Terms   cluster.Digest `json:"terms"` // digest of its CA and subject; see PersonGrant.DigestTerms
+	Terms   cluster.Digest `json:"terms"` // digest of the certificate's CA and subject; see PersonGrant.DigestTerms
 	Issued  time.Time      `json:"issued"`
 	Until   time.Time      `json:"until"`
 	Keep    time.Duration  `json:"keep,omitempty"` // the expiry as a value of RunningTime.Total, the cluster's running time

@@ -52,8 +52,8 @@ func (c *PersonIssue) apply(d *draft) error {
 	return nil
 }
 
-// addKeep returns c, the record of a certificate that is being issued, with Keep set to its expiry in
-// the cluster's running time.
+// addKeep fills in c.Keep for a certificate that is being issued, and returns c. The field holds the
+// certificate's expiry as a value of RunningTime.Total, which does not depend on the wall clock.
 func (s *State) addKeep(c PersonCertificate) PersonCertificate {
 	c.Keep = s.computeKeep(c.Until.Sub(c.Issued))
 	return c
@@ -64,8 +64,9 @@ func (d *draft) prunePeople() []PersonCertificate {
 	return selectRecords(d.Grants.People, func(c PersonCertificate) bool { return !d.mayPrune(c.Until, c.Keep, d.now) })
 }
 
-// CheckRevocable returns an error if a new certificate could not be revoked. That is the case while
-// g.Held is set after a recovery, because new revocation lists do not reach the nodes then.
+// CheckRevocable returns an error if a newly issued certificate could not be revoked later. That is the
+// case while g.Held is set: the state was recovered from old data, and the nodes keep their current
+// revocation lists instead of receiving new ones.
 func (g *Grants) CheckRevocable() error {
 	if g.Held.IsZero() {
 		return nil
@@ -157,9 +158,9 @@ func (d *draft) followPeople() error {
 	return nil
 }
 
-// mayHold reports whether the holder of c is still entitled to it. If c has expired according to the
-// command's clock, the entitlement is evaluated at the time of issue instead, so that a wrong clock
-// does not cause a revocation.
+// mayHold reports whether the holder of certificate c is still entitled to the certificate. The check
+// normally uses the command's timestamp. If c has expired by that timestamp, the check uses the time at
+// which c was issued. This keeps a clock that is far ahead from causing a revocation.
 func (d *draft) mayHold(c *PersonCertificate) bool {
 	at := d.now
 	if !at.Before(c.Until) {
@@ -169,8 +170,8 @@ func (d *draft) mayHold(c *PersonCertificate) bool {
 	return err == nil && e.allows(c)
 }
 
-// ListRevokedSince returns the certificates of people that are revoked in s, but were recorded as not
-// revoked in the earlier state before.
+// ListRevokedSince returns the certificates of people that were revoked between the given earlier state
+// and s. It considers only certificates that both states record.
 func (s *State) ListRevokedSince(before *State) []PersonCertificate {
 	valid := map[PersonCertificate]bool{}
 	for _, c := range before.ListPersonCertificates() {

@@ -54,8 +54,9 @@ func (s *State) listRestoredGrants() (out []Returned) {
 	return out
 }
 
-// identifyPersonGrant returns the string that currently identifies the person's grant that r refers to,
-// for comparison with r.Value. It returns "" if the person does not exist or does not have the grant.
+// identifyPersonGrant looks up the person and the grant that r refers to. It returns a string that
+// identifies the grant's current terms, for comparison with r.Value. It returns "" if the person does
+// not exist or does not have the grant.
 func (s *State) identifyPersonGrant(r *Returned) string {
 	p, named := s.findPersonGrant(r.Name, r.nameGrant())
 	if !named || (s.Admin(r.Name) == nil && s.RAPI.AdminNamed(r.Name) == nil) {
@@ -72,8 +73,9 @@ func (r *Returned) describePersonGrant() string {
 	return fmt.Sprintf("map %s did not give the grant %s, or with another subject or authority; the recovery undid that, and %s", r.Map, r.nameGrant(), status)
 }
 
-// suspendUnconfirmedGrants suspends, during a recovery, each grant for a person whose hash is missing
-// from known, the access hashes in the newest map's roster.
+// suspendUnconfirmedGrants is called when the cluster is recovered from an outdated state. It suspends
+// people's grants that have been removed or changed since that state was saved. The newest roster has
+// no hash for such a grant. The argument known holds that roster's hashes.
 func (d *draft) suspendUnconfirmedGrants(newest *candmap.Map, known hashSet) {
 	open := indexReturned(d.ListReturned())
 	for _, r := range d.listRestoredGrants() {

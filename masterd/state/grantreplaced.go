@@ -19,9 +19,10 @@ type ReplacedSecret struct {
 	KnownTo []LostRole `json:"known_to,omitempty"`
 }
 
-// followReplacedSecrets adds a ReplacedSecret for each systemd unit that stops receiving a secret value
-// known to a former candidate, either because the secret has a new value or because no grant gives it
-// to the unit any more. before holds the grants before the command, and is nil if there were none.
+// followReplacedSecrets tracks secret values that a former master candidate knows. It adds a
+// ReplacedSecret for each systemd unit that stops receiving such a value. That happens when the secret
+// gets a new value, or when no grant delivers the secret to the unit any more. The argument holds the
+// grants as they were before the command, and is nil if there were none.
 func (d *draft) followReplacedSecrets(before *Grants) {
 	if before == nil || d.FeatureLevel < remaining.LevelReplacedSecrets {
 		return
@@ -82,16 +83,17 @@ func (g *Grants) addReplaced(next ReplacedSecret) {
 		next.Nodes = slices.Compact(next.Nodes)
 		next.Changed = old.Changed
 		if !old.Exposed.Equal(next.Exposed) {
-			// Other machines may know the older value. Clear KnownTo, so that the record is not dropped
-			// when the nodes listed there become candidates again.
+			// The secret's older value may be known to machines that KnownTo does not list. The record
+			// would be dropped once all nodes in KnownTo are candidates again, so clear KnownTo to
+			// prevent that.
 			next.KnownTo = nil
 		}
 	}
 	g.Replaced = append(kept, next)
 }
 
-// endSecretUses records that the nodes in ended have stopped using the old value of a secret. It
-// removes them from the matching records in Grants.Replaced, and drops the records that have no node
+// endSecretUses records that the given nodes have stopped using the old value of a secret. It removes
+// these nodes from the matching records in Grants.Replaced, and drops the records that have no node
 // left.
 func (d *draft) endSecretUses(ended []remaining.SecretUse) {
 	if d.Grants == nil || len(ended) == 0 {

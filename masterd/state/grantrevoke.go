@@ -11,8 +11,8 @@ import (
 	"rolekey/internal/times"
 )
 
-// followGrants recomputes which grants each node receives, and revokes the certificates of the grants
-// that nodes and people have lost since the state before.
+// followGrants recomputes which grants each node receives. If a node or a person has lost a grant since
+// the given earlier state, the certificates issued to that holder under the grant are revoked.
 func (d *draft) followGrants(before *State) error {
 	d.deriveGrants(before)
 	if d.Grants == nil {
@@ -105,8 +105,8 @@ func (d *draft) forgetRequest(id cluster.NodeID) {
 	d.putNode(&n)
 }
 
-// issuersOf returns the names of the CAs that may have issued certificates for the grant i: its own CA,
-// and the CAs from which it was moved.
+// issuersOf returns the names of the CAs that may have issued certificates for the given grant. These
+// are the grant's current CA and its previous CAs in g.Moved.
 func (g *Grants) issuersOf(i *grants.Item) []string {
 	names := []string{i.Certificate.Authority}
 	for _, m := range g.Moved {
@@ -181,8 +181,8 @@ func (d *draft) bumpList(a *GrantAuthority) {
 	a.Updated = date.Truncate(time.Second)
 }
 
-// listSerials returns a revocation entry for each certificate that node may have received under grant
-// and that may still be valid.
+// listSerials returns a revocation entry for each certificate that the given node may have received
+// under the named grant. It leaves out certificates that have certainly expired.
 func (d *draft) listSerials(node *Node, grant string) (out []Revoked) {
 	for _, span := range node.Issued.Live {
 		for n := span.From; n <= span.To && !d.mayPrune(span.Until, span.Keep, d.now); n++ {

@@ -22,15 +22,15 @@ type GrantRotation struct {
 	// root certificate.
 	Requested bool `json:"requested,omitempty"`
 
-	// Vouched is set if the administrator has confirmed all phases of the rotation on behalf of the
-	// services that cannot confirm them.
+	// Vouched concerns services that cannot confirm that they have loaded new files. It is set if the
+	// administrator has given this confirmation on their behalf, for all phases of the rotation.
 	Vouched bool `json:"vouched,omitempty"`
 
 	// Lost lists the nodes that made the rotation necessary by losing the candidate role.
 	Lost []LostRole `json:"lost,omitempty"`
 
-	// Losses counts the changes that left the CA's keys known to somebody other than a candidate.
-	// Unlike Lost, it also covers removed nodes.
+	// Losses counts the events, such as demotions, after which somebody other than a candidate knew the
+	// CA's keys. Unlike the field Lost, the count includes the removal of a candidate from the cluster.
 	Losses uint64 `json:"losses,omitempty"`
 }
 
@@ -41,7 +41,8 @@ type LostRole struct {
 	Time        time.Time      `json:"time"`
 }
 
-// WithRequest returns r updated for a request to renew the CA. order holds the options of the request.
+// WithRequest returns a copy of r that records a request to renew the CA. The argument supplies the
+// request's options, Vouched and Exposed.
 func (r GrantRotation) WithRequest(order GrantRotation) GrantRotation {
 	r.Requested = true
 	r.Vouched = order.Vouched
@@ -49,9 +50,10 @@ func (r GrantRotation) WithRequest(order GrantRotation) GrantRotation {
 	return r
 }
 
-// WithLoss returns r updated for the event that all keys of the CA are known to somebody other than a
-// candidate, such as the nodes in lost. It clears Vouched, because the administrator's confirmation
-// does not cover the further root certificate that is then needed.
+// WithLoss returns a copy of r that records that somebody other than a candidate knows all keys of the
+// CA. The argument lists the demoted nodes that know the keys, if any. The CA then needs another root
+// certificate. The administrator's earlier confirmation does not cover that certificate, so Vouched is
+// cleared.
 func (r GrantRotation) WithLoss(lost []LostRole) GrantRotation {
 	earlier := slices.DeleteFunc(slices.Clone(r.Lost), func(old LostRole) bool {
 		return slices.ContainsFunc(lost, func(l LostRole) bool { return l.Node == old.Node })
@@ -148,9 +150,9 @@ func (c *authoritiesWire) changeOne(d *draft) error {
 	return c.change(d, a, d.lastCertificateExpiry())
 }
 
-// makeRoom checks that the CA a can take the new root certificate in c. If a already has a next root
-// certificate, that one is removed, since it has issued nothing. The others are never removed here,
-// because services may still use them.
+// makeRoom checks that the given CA has room for the new root certificate in c. If the CA has already
+// prepared a root certificate to issue next, makeRoom removes that certificate, since it has issued
+// nothing. Other root certificates are never removed here, because services may still use them.
 func (c *authoritiesWire) makeRoom(a *GrantAuthority) error {
 	switch {
 	case len(c.New) != 1 || c.New[0].Authority != a.Name:
@@ -184,8 +186,9 @@ func (a *GrantAuthority) clearRequest() {
 	}
 }
 
-// followLostRoles marks all service CAs and secrets as exposed if a node that was a candidate in the
-// state before has lost that role, or its machine was removed or replaced.
+// followLostRoles checks whether a master candidate of the given earlier state has been demoted,
+// removed or replaced by a new incarnation. Candidates know all secrets and the keys of all service
+// CAs, so these are then marked as known to a former candidate.
 func (d *draft) followLostRoles(before *State) {
 	if !d.ownNodes {
 		return
@@ -200,8 +203,8 @@ func (d *draft) followLostRoles(before *State) {
 			known = true
 		case n.listed():
 		case n.WasCandidate && !n.Flags.Offline:
-			// A recovery has demoted the node, but only until it answers again, so do not add it to
-			// lost.
+			// A cluster recovery has demoted the node. The node is promoted again when it answers, so
+			// do not record a LostRole for it.
 			known = true
 		default:
 			known = true
@@ -215,8 +218,8 @@ func (d *draft) followLostRoles(before *State) {
 	d.followReturnedRoles()
 }
 
-// recordExposure marks the keys of all service CAs and all secrets as known to somebody who is not a
-// master candidate. lost lists the demoted nodes that cause this, and may be empty.
+// recordExposure records that somebody other than a master candidate knows all secrets and the keys of
+// all service CAs. The arguments, if any, are the demoted nodes that have this knowledge.
 func (d *draft) recordExposure(lost ...LostRole) {
 	if d.Grants == nil {
 		return

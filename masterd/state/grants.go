@@ -32,9 +32,10 @@ type Grants struct {
 	// still be using. It is recorded from feature level 12 on.
 	Replaced []ReplacedSecret `json:"replaced,omitempty"`
 
-	// Held is nonzero after a recovery from a state that lacked the newest revocations. It is the
-	// digest of the root certificates and revocations that the nodes have. The nodes keep those until
-	// the master has obtained them, or has replaced the CAs.
+	// Held is nonzero if the cluster was recovered from a state that lacked the newest revocations. The
+	// nodes then have newer root certificates or revocations than the master, and Held is the digest of
+	// the nodes' data. The nodes keep their data until the master has obtained a copy, or has replaced
+	// the CAs.
 	Held cluster.Digest `json:"held,omitzero"`
 
 	// These are derived from the other fields.
@@ -52,8 +53,9 @@ type GrantAuthority struct {
 	Updated time.Time   `json:"updated"`        // when the revocation list last changed
 	Revoked []Revoked   `json:"revoked,omitempty"`
 
-	// LastRevoked is when a certificate was last added to Revoked. It is zero if that was below feature
-	// level 10, or is not known after a recovery.
+	// LastRevoked is when the CA last revoked a certificate. It is zero if the time is unknown. The
+	// time is not recorded below feature level 10, and may be lost when the cluster is recovered from
+	// an older state.
 	LastRevoked time.Time `json:"last_revoked,omitzero"`
 
 	// Known is set while a former master candidate knows the keys of all root certificates in Roots.
@@ -99,8 +101,11 @@ type GrantValue struct {
 
 	// KnownTo lists the nodes that knew the secret when they lost the candidate role, oldest first. It
 	// is recorded from feature level 10 on. An entry is dropped when its node becomes a candidate
-	// again. An entry with a zero Node represents an earlier exposure that no promotion can undo, such
-	// as one to a removed machine. If the latest exposure is of that kind, KnownTo is empty.
+	// again.
+	//
+	// Some disclosures cannot be undone by a promotion, for example if a removed machine knows the
+	// secret. If the latest disclosure is of this kind, KnownTo is empty. An earlier disclosure of this
+	// kind is represented by an entry with a zero Node.
 	KnownTo []LostRole `json:"known_to,omitempty"`
 }
 
@@ -181,8 +186,9 @@ func (g *Grants) Trust() *grants.Trust {
 	return t
 }
 
-// trustDigest returns the digest of the service CAs' root certificates and revocations, as it is
-// published in the roster. While g.Held is set, it returns that digest instead.
+// trustDigest returns the digest of the service CAs' root certificates and revocations, for publication
+// in the roster. If g.Held is set, the result is g.Held, so that the nodes keep the data that they
+// already have.
 func (g *Grants) trustDigest() cluster.Digest {
 	switch {
 	case g == nil:

@@ -10,8 +10,8 @@ import (
 // maxKnownTo limits GrantValue.KnownTo.
 const maxKnownTo = 16
 
-// exposeSecret records that the secret v is known to the former candidates in lost. An empty lost means
-// that it is known to somebody who cannot become a candidate again, such as a removed machine.
+// exposeSecret records that the given former candidates know the secret v. An empty list means that the
+// secret is known to somebody who cannot become a candidate again, such as a removed machine.
 func (d *draft) exposeSecret(v *GrantValue, lost []LostRole) {
 	switch {
 	case d.FeatureLevel < remaining.LevelMachines:
@@ -25,10 +25,10 @@ func (d *draft) exposeSecret(v *GrantValue, lost []LostRole) {
 	v.Exposed = d.now
 }
 
-// followReturnedRoles undoes exposeSecret for the nodes that are candidates again in the same
-// incarnation, since candidates are allowed to know all secrets. Each secret's Exposed time returns to
-// its earlier value, so that if the administrator had dismissed the earlier exposure, it stays
-// dismissed.
+// followReturnedRoles handles demoted nodes that have become candidates again in the same incarnation.
+// Candidates may know all secrets, so it deletes the records that a secret is known to these nodes.
+// Each secret's Exposed time returns to the time of the previous disclosure, if there was one. If the
+// administrator had dismissed the report of that disclosure, the report therefore stays dismissed.
 func (d *draft) followReturnedRoles() {
 	if d.Grants == nil {
 		return

@@ -23,9 +23,9 @@ func (a *GrantAuthority) Issuer() (*services.Root, error) {
 	return services.ParseRoot(a.Roots[0].Cert, a.Roots[0].Key)
 }
 
-// SignLists returns the CA's revocation list in DER, signed once with each of its root certificates.
-// Equal states give equal bytes. The lists expire at until or, if until is zero, together with their
-// root certificate.
+// SignLists returns one DER copy of the CA's revocation list for each of the CA's root certificates,
+// signed with that certificate's key. Equal states give equal bytes. The lists expire at the given
+// time. If that time is zero, each list expires together with its root certificate.
 func (a *GrantAuthority) SignLists(until time.Time) ([][]byte, error) {
 	rev := a.revocations()
 	lists := make([][]byte, len(a.Roots))
@@ -46,10 +46,10 @@ func (a *GrantAuthority) SignLists(until time.Time) ([][]byte, error) {
 // certificate's lifetime.
 const dailyLists = 9999
 
-// DailyList returns a copy of the CA a with the number and the date for today's revocation list, which
-// is served to clients outside the cluster. A program that has two lists uses the one with the higher
-// number (RFC 5280, 5.2.3), so the number is chosen between the numbers of the nodes' current list and
-// their next list.
+// DailyList returns a copy of the given CA, with the sequence number and the date for today's
+// revocation list. That list is served to clients outside the cluster; the nodes get separate lists. A
+// program that has two lists uses the one with the higher number (RFC 5280, 5.2.3). So today's number
+// is above that of the nodes' current list, and below that of their next list.
 func (s *State) DailyList(a GrantAuthority, now time.Time) *GrantAuthority {
 	const day = 24 * time.Hour
 	today := now.UTC().Truncate(day)

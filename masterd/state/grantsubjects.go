@@ -18,8 +18,9 @@ type Unissuable struct {
 	Reason error
 }
 
-// CheckIssuable returns an error if no certificate can be issued for the grant i to the node that list
-// belongs to, because the subject would be too long or a name would collide with another node's.
+// CheckIssuable checks that a node can get a certificate for grant i. The first argument is the node's
+// list of grants. The check fails if the certificate's subject would be too long, or if a name in the
+// certificate would collide with another node's.
 func (s *State) CheckIssuable(list *grants.List, i *grants.Item) error {
 	var others []*Node
 	if i.HasShortIdentity() {
@@ -69,9 +70,9 @@ func (s *State) ListUnissuable() (out []Unissuable) {
 	return out
 }
 
-// checkSubjects refuses a new grants file if it adds a certificate that cannot be issued. A certificate
-// that could not be issued in the state before either is tolerated, so that it does not keep the
-// administrator from removing other grants.
+// checkSubjects refuses a new grants file if the file adds a certificate that cannot be issued. A
+// certificate that already had this problem in the given earlier state is tolerated. Otherwise the old
+// problem would keep the administrator from removing other grants.
 func (d *draft) checkSubjects(before *State) error {
 	if !d.Grants.Config.IsExtended() {
 		return nil

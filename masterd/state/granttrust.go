@@ -13,10 +13,10 @@ import (
 // catch up from the root certificates and revocations that the nodes have. The roster contains a digest
 // of this data, so any node can supply it, and no node can forge it.
 
-// CanAdopt reports whether a recovered state can take over the root certificates and revocations in
-// newest. newest must match g.Held, the digest of what the nodes trust, and the state must have the
-// keys of the issuing root certificates in it. Without those keys, it could not sign revocation lists
-// that the services accept.
+// CanAdopt reports whether a recovered state can take over the given root certificates and revocations.
+// They must match g.Held, the digest of what the nodes trust. The state must also have the key of each
+// CA's issuing root certificate. Without these keys, the master could not sign revocation lists that
+// the services accept.
 func (g *Grants) CanAdopt(newest *grants.Trust) bool {
 	if newest == nil || g.Held.IsZero() || newest.Digest() != g.Held {
 		return false
@@ -58,10 +58,12 @@ func (c *authoritiesWire) adoptTrust(d *draft) error {
 	return nil
 }
 
-// adoptRoots sets a.Roots to the root certificates in trusted, of which the first one issues. The
-// others get ends as the expiry of their last certificate. It leaves out a root certificate that is
-// only prepared to issue next, since that has issued nothing and must be replaced anyway. Root
-// certificates that the state lacks are of this kind too, because they are newer than the issuing one.
+// adoptRoots sets a.Roots to the given root certificates. The first of them issues new certificates.
+// For each of the others, GrantRoot.Ends is set to the given time.
+//
+// A root certificate that is only prepared to issue next is left out, because it has issued nothing and
+// must be replaced anyway. A root certificate that is unknown to the state is left out too: it is newer
+// than the issuing one, so it can only be a prepared one.
 func (a *GrantAuthority) adoptRoots(trusted [][]byte, ends time.Time) {
 	var roots []GrantRoot
 	for i, cert := range trusted {
@@ -82,8 +84,8 @@ func (a *GrantAuthority) adoptRoots(trusted [][]byte, ends time.Time) {
 	a.Known = true
 }
 
-// adoptRevoked adds the serial numbers in theirs, the nodes' revocation list, to the CA's own list. The
-// added entries get until and keep as their expiry.
+// adoptRevoked merges the revocation list that the nodes have into the CA's own list. The last two
+// arguments give the expiry of the added entries, as a date and as a value of RunningTime.Total.
 func (a *GrantAuthority) adoptRevoked(theirs grants.Revocations, until time.Time, keep time.Duration) {
 	bySerial := func(x, y Revoked) int { return slices.Compare(x.Serial[:], y.Serial[:]) }
 	all := slices.Clone(a.Revoked)

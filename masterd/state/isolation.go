@@ -6,9 +6,10 @@ import (
 	"rolekey/cluster"
 )
 
-// NodeIsolation records the answer that a node's Isolation is waiting for, and advances it. In the
-// phase IsolationConfirmed, the node has reported that it holds none of a candidate's keys and data. In
-// IsolationEnding, it has acknowledged a map that does not mark it as a node in a scope.
+// NodeIsolation is the command that moves Node.Isolation to its next phase after the node has sent the
+// required report. In the phase IsolationConfirmed, the node must report that it holds none of a
+// candidate's keys and data. In the phase IsolationEnding, the node must acknowledge a map in which no
+// scope gives access to the node and the node's scope mark (Node.WasScoped) is cleared.
 type NodeIsolation struct {
 	Node   cluster.NodeID `json:"node"`
 	Serial int            `json:"serial"` // the node's Serial before the master queried it
@@ -42,9 +43,9 @@ func (i Isolation) IsPending() bool { return i == IsolationConfirmed || i == Iso
 // origin of the command's job into account.
 func (d *draft) isRemote() bool { return d.remote || IsRemoteActor(d.actor) }
 
-// followIsolation updates n.Isolation and n.WasScoped for the change c, whose flags must already be
-// applied to n. It refuses to make a node that has been in a scope master capable, unless root on the
-// master has set c.Unmark.
+// followIsolation updates n.Isolation and n.WasScoped for the change c. The new flags must already be
+// applied to n. If a person's scope has given access to the node, the node may become master capable
+// only if root on the master has set c.Unmark.
 func (c *NodeChange) followIsolation(d *draft, n *Node) error {
 	capable := n.Flags.MasterCapable
 	switch {
@@ -70,8 +71,8 @@ func (c *NodeChange) followIsolation(d *draft, n *Node) error {
 	return nil
 }
 
-// confirmIsolation records that root on the master has set master_capable=no, which is the first step
-// before the node can be in a scope.
+// confirmIsolation records that root on the master has set master_capable=no for the node. This is the
+// first step before a person with a scope (access to selected nodes only) can be root on the node.
 func (n *Node) confirmIsolation() {
 	n.WasScoped = n.mayHaveScopedPeople()
 	if n.Isolation != IsolationComplete {
@@ -106,9 +107,13 @@ func (s *State) checkCapableOption(name cluster.Name, capable *bool) error {
 	return nil
 }
 
-// checkRename refuses a rename over the remote API if n is marked as having been in a scope. The mark
-// is tied to the name, so after a rename and a removal, the administrator could add the machine under
-// its usual name without the mark. former is the node's previous name. Call it after linkJob.
+// checkRename refuses a rename over the remote API if a person's scope has given access to node n. Such
+// a node has a mark that bars it from becoming a candidate, and after a removal the mark stays with the
+// node's last name. If a remote user renamed and then removed the node, the administrator could add the
+// machine under its usual name without the mark.
+//
+// The second argument is the node's previous name. Call checkRename after linkJob, which determines
+// whether the request is remote.
 func (d *draft) checkRename(n *Node, former cluster.Name) error {
 	if n.Name == former || !n.mayHaveScopedPeople() || !d.isRemote() {
 		return nil
@@ -117,10 +122,13 @@ func (d *draft) checkRename(n *Node, former cluster.Name) error {
 		WithHint("on the master, as root: gnt-node rename %s %s", former, n.Name)
 }
 
-// admitIsolation sets WasScoped and Isolation on the joining node n. The node inherits the scope mark
-// of any earlier node with its name. The administrator's confirmation of master_capable=no applies if
-// confirmed is set or if old had it, but the machine must report again that it holds no candidate's
-// data. old is the previous incarnation, or nil for a new node.
+// admitIsolation sets WasScoped and Isolation on the joining node n. The node inherits WasScoped from
+// any earlier node with the same name. The argument old is the node's previous incarnation, or nil for
+// a new node.
+//
+// The argument confirmed says that the administrator has confirmed master_capable=no. A confirmation
+// for the previous incarnation stays valid too. In both cases, the machine must still report that it
+// holds none of a candidate's data.
 func (d *draft) admitIsolation(n, old *Node, confirmed bool) {
 	n.WasScoped = d.IsMarked(n.Name)
 	if n.WasScoped {

@@ -105,9 +105,9 @@ type Progress struct {
 	Text string    `json:"text"`
 }
 
-// Unreachable describes a node that has not confirmed a change. RPCUntil and SSHUntil are the times at
-// which it stops trusting the old map and the old SSH keys; nil means that there is no limit. If the
-// node answered, Answer holds its reason, and Code is set if it refused the change.
+// Unreachable describes a node that has not confirmed a change. The node stops trusting the old map at
+// RPCUntil, and the old SSH keys at SSHUntil; nil means never. If the node did respond, Answer holds
+// the reason that the node gave. Code is set if the node refused the change.
 type Unreachable struct {
 	Node     string     `json:"node"`
 	RPCUntil *time.Time `json:"rpc_until"`

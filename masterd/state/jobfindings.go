@@ -14,9 +14,10 @@ const (
 	maxFindings = 128 << 10
 )
 
-// SetFindings puts list, the complete findings of job j, into the update, in a form that the state
-// accepts whatever their content. It shortens them to about room bytes. It does nothing if j was
-// submitted at a feature level that stores no findings.
+// SetFindings stores the complete list of job j's findings in the update. It converts the findings to a
+// form that the state always accepts, and shortens them if necessary. The argument room is the
+// approximate size limit in bytes. SetFindings does nothing if j was submitted at a feature level that
+// stores no findings.
 func (u *JobUpdate) SetFindings(j *Job, list finding.List, room int) {
 	if j.Findings == nil {
 		return

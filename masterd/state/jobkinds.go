@@ -66,10 +66,11 @@ func (s *State) ListWaitingJobs(actor string) (list []*Job) {
 	return list
 }
 
-// mayUseReserve reports whether a job with ops may use the reserved slots of a full queue. They are for
-// revocations, and for the key renewals that complete them. Below feature level LevelVerbatim, requests
-// over the remote API may not use these slots, because replicas at those levels do not set any of them
-// aside for root on the master.
+// mayUseReserve reports whether a job with the given operations may use the reserved slots of a full
+// queue. These slots are for revocations, and for the key renewals that complete a revocation.
+//
+// Below feature level LevelVerbatim, requests over the remote API may not use the slots. At those
+// levels no slot is set aside for root on the master, so remote users could take them all.
 func (s *State) mayUseReserve(ops []json.RawMessage) bool {
 	return s.FeatureLevel >= LevelAnswers && len(ops) > 0 && !slices.ContainsFunc(ParseRequests(ops), func(op opcode.Request) bool {
 		return (!op.IsRevocation() && !op.AfterRemoval) || (op.RAPI && s.FeatureLevel < LevelVerbatim)

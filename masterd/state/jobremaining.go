@@ -13,9 +13,10 @@ import (
 // MaxRemaining is the largest encoded size of a job's list of remaining access, in bytes.
 const MaxRemaining = 128 << 10
 
-// stepRemaining, as the Step of an ended job, means that Job.Data holds the job's list of remaining
-// access. This form is used below feature level LevelVerbatim, where Job.Remaining does not exist,
-// because every release stores Data without interpreting it.
+// stepRemaining is a value of Job.Step for a job that has ended. It means that Job.Data lists the
+// revoked access that may still work. This form is used below feature level LevelVerbatim, where
+// Job.Remaining cannot be stored. Job.Data is safe to use there, because every release stores that
+// field without interpreting it.
 const stepRemaining = "remaining"
 
 // summaryRoom is the number of bytes that a shortened list of remaining access reserves for the final
@@ -47,8 +48,8 @@ func (u *JobUpdate) SetRemaining(list remaining.List, level int) error {
 	return err
 }
 
-// ListRemaining returns the access that the job revoked and that might still have worked when the job
-// ended. The result is never nil.
+// ListRemaining returns the revoked access that might still have worked when the job ended. It covers
+// only this job's revocations. The result is never nil.
 func (j *Job) ListRemaining() remaining.List {
 	list := append(remaining.List{}, j.Remaining...)
 	if j.Step == stepRemaining && json.Unmarshal(j.Data, &list) != nil {

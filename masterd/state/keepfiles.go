@@ -8,18 +8,20 @@ import (
 	"rolekey/internal/grants"
 )
 
-// A node deletes the files of all its grants when its entry in the roster has no grants digest. After a
-// recovery, those files may be the only copy of a secret that is newer than the recovered state. So if
-// a node that may have such files loses a grant, the state and the revocation lists change at once, but
-// the files stay until the administrator confirms the node's grants. See Node.KeepsRevoked.
+// A node deletes the files of all its grants when its entry in the roster has no grants digest. That is
+// dangerous after the cluster has been recovered from an older state: the files may hold the only copy
+// of a newer secret. Nodes that may have such files are therefore treated specially when they lose a
+// grant. The state and the revocation lists change at once, but the files stay until the administrator
+// confirms the node's grants. See Node.KeepsRevoked.
 
 // keepFiles is a special digest that matches no list of grants. A node that finds it in its roster
 // entry keeps the files that it has.
 var keepFiles = cluster.DigestOf([]byte(ReturnedGrants))
 
-// recordEmptyNodes records in next the nodes that have no grants in the recovered state and have not
-// yet reported which map they held. They keep their files until the master has found out what a newer
-// map gave them. It skips offline nodes, and nodes that have HeldGrants set.
+// recordEmptyNodes records in next.Empty the nodes that have no grants in the recovered state. A newer
+// map may have given grants to such a node. So the node keeps its files until the master has learned
+// which map the node had before the recovery. A node is skipped if that map is already known, if the
+// node is offline, or if its HeldGrants is set.
 func (d *draft) recordEmptyNodes(next *Recovered) {
 	next.Empty = map[cluster.NodeID]bool{}
 	for _, n := range d.SortedNodes() {
@@ -32,8 +34,9 @@ func (d *draft) recordEmptyNodes(next *Recovered) {
 	}
 }
 
-// keepsUnknownFiles reports whether n, a node without grants, must keep its files anyway, because it
-// has not yet reported which map it held before the recovery.
+// keepsUnknownFiles reports whether n must keep its grant files although the state has no grants for n.
+// This can happen after the cluster was recovered from an older state, until the node has reported the
+// last map that it had received.
 func (s *State) keepsUnknownFiles(n *Node) bool {
 	return s.IsUnheard(n.UUID) && (n.KeepsRevoked || (s.Recovered.Empty[n.UUID] && !n.Flags.Offline))
 }
@@ -66,10 +69,13 @@ func (d *draft) followKeptFiles(before *State) {
 	}
 }
 
-// decideKeepsRevoked returns the new value of n.KeepsRevoked. old is the same node in the state before,
-// or nil. If the administrator gives a new or changed grant to an online node that has not reported
-// since the recovery, the result is false, unless n.HeldGrants is set. Such a node's files must not be
-// frozen, because a suspension must not withhold what the administrator has given.
+// decideKeepsRevoked returns the new value of n.KeepsRevoked. After a cluster recovery, this flag
+// freezes the files of a node that has lost grants. The argument old is the same node in the previous
+// state, or nil.
+//
+// The administrator may give a new or changed grant to an online node that has not reported since the
+// recovery. Frozen files would withhold that grant, so the result is then false. This exception applies
+// only while n.HeldGrants is zero.
 func (d *draft) decideKeepsRevoked(before *State, old, n *Node) bool {
 	switch {
 	case old == nil || old.Incarnation != n.Incarnation:
@@ -84,9 +90,11 @@ func (d *draft) decideKeepsRevoked(before *State, old, n *Node) bool {
 	return n.KeepsRevoked || (!old.Flags.Offline && d.mayLoseGrants(before, old, n) && before.hasRestoredGrants(n.UUID))
 }
 
-// mayLoseGrants reports whether the change from old to n may take a grant from the node. Any selector
-// that stops matching the node is treated as such a loss, because a grant that the recovered state
-// lacks may use that selector.
+// mayLoseGrants reports whether a change to a node may take a grant from the node. The last two
+// arguments are the node before and after the change.
+//
+// A state that was recovered from old data may lack some grants, and their node selectors are unknown.
+// So the result is also true if any possible selector, such as a tag, stops matching the node.
 func (d *draft) mayLoseGrants(before *State, old, n *Node) bool {
 	from := old.facts()
 	now := n.facts()
@@ -95,8 +103,9 @@ func (d *draft) mayLoseGrants(before *State, old, n *Node) bool {
 	return !from.Within(&now) || slices.ContainsFunc(before.GrantsOf(n.UUID).Items, isLost)
 }
 
-// hasMore reports whether list contains a grant that is missing or different in before. It ignores
-// changes of the issuing root certificate, because the master replaces those after a recovery.
+// hasMore reports whether the first list has a grant that is new or changed compared with the second
+// list. A different issuing root certificate does not count as a change, because the master replaces
+// the root certificates by itself after a cluster recovery.
 func hasMore(list, before *grants.List) bool {
 	return list != before && slices.ContainsFunc(list.Items, func(i *grants.Item) bool {
 		old := before.Item(i.Name)
@@ -117,9 +126,12 @@ func (s *State) hasRestoredGrants(id cluster.NodeID) bool {
 	})
 }
 
-// ListLosingFiles returns the nodes that may have files of grants unknown to s, and that would delete
-// or overwrite these files in the state next. A node that next removes is left out unless its grants
-// are on hold: it has not reported since the recovery, and the administrator has given it up.
+// ListLosingFiles returns the nodes that could lose unknown files if s were replaced by the given
+// state. After a recovery from old data, a node may have files of grants that s does not contain. The
+// node is listed if the change would make it delete or overwrite these files.
+//
+// A node that is being removed is listed only if its HeldGrants is set. Any other such node has not
+// reported since the recovery, and its removal shows that the administrator has given up on it.
 func (s *State) ListLosingFiles(next *State) []*Node {
 	return slices.DeleteFunc(s.SortedNodes(), func(n *Node) bool { return !s.HasUnknownFiles(n) || !s.losesFiles(n, next) })
 }

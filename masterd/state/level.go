@@ -53,7 +53,8 @@ const LevelVerbatim = 7
 const LevelServices = 7
 
 // LevelKeyLimits is the feature level from which Revocations tracks new restrictions, such as fewer
-// source networks, for each SSH key instead of each person, regardless of who had the key before.
+// source networks, for each SSH key instead of each person. A restriction is then detected even if the
+// key has moved to another person.
 const LevelKeyLimits = 8
 
 // LevelFindings is the feature level from which jobs store their findings.

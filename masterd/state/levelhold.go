@@ -7,9 +7,9 @@ import (
 	"rolekey/cluster"
 )
 
-// HoldTag is the tag of a node that had the file hold-feature-level when it last answered the master.
-// That file keeps the feature level from rising. The fact is replicated so that the next master has it
-// too, and it is stored as a tag because all releases can replicate tags.
+// HoldTag is the tag for nodes that keep the feature level from rising. A node has the tag if the file
+// hold-feature-level existed on the node at its last response to the master. This information is
+// replicated so that the next master has it too. A tag is used because all releases can replicate tags.
 const HoldTag = "rolekey:hold-feature-level"
 
 // HoldsLevel reports whether the node keeps the feature level from rising.

@@ -20,8 +20,8 @@ type Lock struct {
 	// safe.
 	Shared string `json:"shared,omitempty"`
 
-	// Exposed lists candidates whose disks may hold keys of the cluster that anybody can
-	// read, because they had not locked their data when these keys were made.
+	// Exposed lists the candidates whose disks may reveal the cluster's keys to anybody who has the
+	// disk. Autolock did not yet protect these candidates when the keys were created.
 	Exposed []cluster.NodeID `json:"exposed,omitempty"`
 }
 

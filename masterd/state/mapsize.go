@@ -12,9 +12,10 @@ import (
 	"rolekey/cluster"
 )
 
-// roomForNarrowing is the number of bytes in the candidate map that changes which add access must leave
-// free. Restricting access can also enlarge the map, by a further scope, source networks or key
-// options, and these are too large to reserve space for with every person.
+// roomForNarrowing is the number of bytes that must stay free in the candidate map when access is
+// added. The space is kept for later restrictions of access. A restriction can enlarge the map by
+// adding a scope, source networks or key options. All people share this space, because a separate
+// reserve for each person would be too large.
 const roomForNarrowing = 8 << 10
 
 // Bytes that measureFullMap adds to the size of a map from which it has stripped all scopes and expiry
@@ -24,10 +25,10 @@ const (
 	roomForOthers = 2 << 10 // covers the JSON field names for scopes, recovery keys, and longer numbers
 )
 
-// CheckRoomForAccess refuses a change of people or scopes that would exceed the number of distinct
-// scopes or the size limit of the candidate map. The size includes the space that measureFullMap
-// reserves for later changes. As a result, it never refuses a removal, a demotion, a promotion, an
-// expiry date, or the restriction of a person to no node or to an existing scope.
+// CheckRoomForAccess refuses a change of people or scopes if the candidate map would have too many
+// distinct scopes or become too large. The size includes space that measureFullMap reserves for later
+// changes. Thanks to this reserve, the following changes always fit: a removal, a demotion, a
+// promotion, an expiry date, and limiting a person to an empty or existing scope.
 //
 // The number of people and the total size of their keys are checked separately, in every state; see
 // checkAdmins.
@@ -60,8 +61,8 @@ func refuseFullMap() *cluster.Error {
 		candmap.MaxMapPayload>>10, candmap.MaxCandidates)
 }
 
-// outgrowsMap reports whether the candidate map of after, including its reserved space, is larger than
-// both limit and the map of before.
+// outgrowsMap reports whether the change between the two states enlarges the candidate map and leaves
+// it above the given size limit. The sizes include the space that is reserved for later changes.
 func outgrowsMap(before, after *State, limit int) bool {
 	size := after.measureFullMap()
 	return size > limit && size > before.measureFullMap()
@@ -75,8 +76,8 @@ func changesPeople(before, after *State) bool {
 	return slices.ContainsFunc(after.Admins, func(a Admin) bool { return !reflect.DeepEqual(before.Admin(a.Name), &a) })
 }
 
-// addsAccess reports whether after has a person's SSH key that before lacks, or lets an existing key
-// log in to more nodes or from more sources.
+// addsAccess reports whether the change between the two states gives people more SSH access. That is
+// the case if a key is added, or if an existing key may log in to more nodes or from more sources.
 func addsAccess(before, after *State) bool {
 	owners := map[string]*Admin{}
 	for i, a := range before.Admins {
@@ -92,9 +93,10 @@ func addsAccess(before, after *State) bool {
 	})
 }
 
-// marksNode reports whether the change from before to after puts a node into a scope for the first
-// time. It ignores a scope mark that was taken over from a map that a recovery missed, because such a
-// mark gives nobody access.
+// marksNode reports whether the change between the two states makes a node accessible through a
+// person's scope for the first time. Such a change sets Node.WasScoped. The flag can also be set to
+// restore it after a cluster recovery has lost it. That case is ignored, because it gives nobody
+// access.
 func marksNode(before, after *State) bool {
 	for id, n := range after.Nodes {
 		if n.WasScoped && n.Isolation == IsolationComplete && before.Nodes[id] != nil && !before.Nodes[id].WasScoped && !after.hasReturnedMark(id) {
@@ -104,7 +106,7 @@ func marksNode(before, after *State) bool {
 	return false
 }
 
-// widensScope reports whether the scope next gives access to a node that the scope old does not. A nil
+// widensScope reports whether the second scope gives access to any node outside the first scope. A nil
 // scope means all nodes.
 func (s *State) widensScope(old, next *Scope) bool {
 	if old == nil || old.Equal(next) {
@@ -113,8 +115,9 @@ func (s *State) widensScope(old, next *Scope) bool {
 	return next == nil || slices.ContainsFunc(s.ResolveScope(next), func(id cluster.NodeID) bool { return !old.covers(s.Nodes[id]) })
 }
 
-// widensOrigins reports whether old is restricted to certain login sources, and next lists a source
-// network or node that old does not allow.
+// widensOrigins compares a person's old and new record, and reports whether the new record lists an
+// additional network or node to log in from. It returns false if the old record already allows logins
+// from anywhere.
 func widensOrigins(old, next *Admin) bool {
 	isNew := func(p netip.Prefix) bool {
 		return !slices.ContainsFunc(old.From, func(o netip.Prefix) bool { return o.Bits() <= p.Bits() && o.Contains(p.Addr()) })
@@ -158,9 +161,9 @@ func dropScopesAndDates(m *candmap.Map) {
 }
 
 // countBitmaps returns how many node bitmaps the candidate map may need for scopes. It counts one for
-// the empty scope, one for each scope that a suspension limits, and one for each distinct scope. Scopes
-// that currently select the same nodes are counted separately, because removing a tag may make them
-// differ.
+// the empty scope, and one for each distinct scope. It adds one for each person whose scope a cluster
+// recovery has widened, since access to the extra nodes may be suspended. Two scopes count separately
+// even if they currently select the same nodes, because removing a tag may make the scopes differ.
 func (s *State) countBitmaps() int {
 	scopes := s.indexScopes()
 	none := new(Scope)

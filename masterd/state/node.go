@@ -50,9 +50,9 @@ type Node struct {
 	// Issued records the service certificates that were issued to the node.
 	Issued *Issued `json:"issued,omitempty"`
 
-	// Confirmed holds the node's properties as the administrator last approved them. It is nil unless
-	// the node has a change, such as one over the remote API, that awaits confirmation. The node
-	// receives no grant that it would not receive with these properties.
+	// Confirmed holds the node's properties as the administrator last approved them. It is set only
+	// while a change to the node awaits confirmation, for example a change made over the remote API.
+	// Meanwhile, the node receives a grant only if the approved properties qualify for the grant too.
 	Confirmed *grants.Facts `json:"confirmed,omitempty"`
 
 	// HeldGrants is nonzero if a recovery could not determine the node's grants. The roster then
@@ -60,18 +60,21 @@ type Node struct {
 	// confirms its grants.
 	HeldGrants cluster.Digest `json:"held_grants,omitzero"`
 
-	// KeepsRevoked is set if the node lost grants after a recovery, while HeldGrants was set or before
-	// it had reported which map it held. The node keeps the files of these grants until the
-	// administrator confirms its grants, or until it has reported and HeldGrants is zero.
+	// KeepsRevoked makes the node keep the files of grants that it has lost. After the cluster was
+	// recovered from an older state, these files may hold data that the state lacks.
+	//
+	// The flag is set if the node loses a grant while HeldGrants is set, or before the node has
+	// reported its last map from before the recovery. The files stay until the administrator confirms
+	// the node's grants, or until the report has arrived and HeldGrants is zero.
 	KeepsRevoked bool `json:"keeps_revoked,omitempty"`
 
 	// Isolation tracks the steps that the node must complete before it can be in a scope. It is empty
 	// or IsolationEnding while the node is master capable.
 	Isolation Isolation `json:"isolation,omitempty"`
 
-	// WasScoped is the scope mark. It is set when the node first enters a scope, and stays until the
-	// administrator makes the node master capable, because a person with that scope may have left
-	// anything on the node.
+	// WasScoped, also called the scope mark, is set when a person's scope first gives access to the
+	// node. That person is root on the node and may leave anything behind. The flag therefore outlasts
+	// the scope, and stays until the administrator makes the node master capable.
 	WasScoped bool `json:"was_scoped,omitempty"`
 
 	// Ganeti holds the node's role in the adopted Ganeti cluster. It is zero if no Ganeti cluster is

@@ -10,8 +10,9 @@ import (
 	"rolekey/cluster"
 )
 
-// Overruled is a candidate map that a recovery missed and replaced, so that the revocations in it may
-// have been undone. Its signatures are verified, but the voters who signed it may have been hostile.
+// Overruled is a candidate map that was unknown when the cluster was recovered. The recovery continued
+// from an older map, and so may have undone this map's revocations. The map's signatures have been
+// verified, but the voters who made them may have been hostile.
 type Overruled struct {
 	Map    *candmap.Verified
 	Roster *candmap.Roster // nil if the reporting node did not have the complete roster
@@ -28,10 +29,12 @@ func (s *State) FindRecovery(epoch uint64) *candmap.Map {
 	return m
 }
 
-// findBasis returns the map from which a recovery continued; first is the map that the recovery
-// created. If the chain has dropped that basis, exact is false, and the result is the old epoch's last
-// map that changed the signing keys. That map can stand in for the basis, because the same keys must
-// sign the maps that follow either.
+// findBasis returns the map from which a cluster recovery continued. The argument is the map that the
+// recovery created.
+//
+// The chain may have dropped the wanted map. findBasis then returns false and a substitute: the last
+// map of the old epoch that changed the signing keys. The substitute lists the same signing keys, so it
+// can verify the same later maps.
 func (s *State) findBasis(first *candmap.Map) (basis ChainEntry, exact bool) {
 	for _, e := range s.Chain {
 		if e.Hash == first.Previous {
@@ -44,10 +47,13 @@ func (s *State) findBasis(first *candmap.Map) (basis ChainEntry, exact bool) {
 	return basis, false
 }
 
-// VerifyOverruled verifies a node's claim that it held a map that a recovery missed; at and hash
-// identify that map. The signed maps in envs must lead to it from the map on which the recovery was
-// based. A chain from an older map proves nothing, because former voters could sign one. docs holds the
-// parts of the map's roster.
+// VerifyOverruled verifies a node's claim to have a map that was unknown when the cluster was
+// recovered. The first two arguments are the version and the hash of the claimed map. docs holds the
+// parts of that map's roster.
+//
+// The signed maps in envs must form a chain that ends at the claimed map. The chain must start at the
+// map from which the recovery continued. An earlier start would prove nothing, because former voters
+// could sign such a chain.
 func (s *State) VerifyOverruled(at cluster.Version, hash cluster.Digest, envs []candmap.Envelope, docs [][]byte) (*Overruled, error) {
 	first := s.FindRecovery(at.Epoch)
 	if first == nil {
@@ -88,8 +94,9 @@ const (
 	exemptEarlier  = "there has been another recovery since"
 )
 
-// FindReturned returns the access that a recovery restored although o, a map that the recovery missed,
-// had revoked it. The access of people comes first.
+// FindReturned finds the revocations that a cluster recovery has undone. o is a map that was unknown at
+// the time of the recovery. The result lists the access that was revoked in o but restored by the
+// recovery. The access of people comes first.
 func (s *State) FindReturned(o *Overruled) (found []Returned) {
 	c := newComparison(o, s.indexRecoveredNodes())
 	restored, exemption := s.listComparable(o)
@@ -111,10 +118,12 @@ func (s *State) FindReturned(o *Overruled) (found []Returned) {
 	return append(found, s.findLostMarks(o)...)
 }
 
-// listComparable returns the access restored by a recovery that must be compared with o, a map that the
-// recovery missed. If none of it can be suspended, exemption gives the reason. If the state has no
-// record of the recovery, restored is all access that the administrator has not changed since the
-// recovery.
+// listComparable returns the access that a cluster recovery restored, for comparison with o. The map o
+// was unknown at the time of the recovery. If all of this access is exempt from suspension, the second
+// result gives the reason.
+//
+// The state may have no record of the recovery. The first result is then all access that has stayed
+// unchanged since the recovery.
 func (s *State) listComparable(o *Overruled) (restored []Returned, exemption string) {
 	first := s.FindRecovery(o.Map.Epoch)
 	isLater := func(r Returned) bool { return s.findChanged(&r).After(first.Issued) }
@@ -128,16 +137,16 @@ func (s *State) listComparable(o *Overruled) (restored []Returned, exemption str
 	restored = slices.Clone(s.Recovered.Carried)
 	for _, r := range s.Recovered.Returned {
 		if r.isLimit() && r.IsSuspended() {
-			// Also compare the restrictions that another missed map has already imposed, because o may
-			// have stricter ones.
+			// This restriction comes from another map that was unknown at the time of the recovery.
+			// Compare it too, because map o may be even stricter.
 			restored = slices.Insert(restored, 0, r)
 		}
 	}
 	return restored, ""
 }
 
-// comparison holds a map that a recovery missed, together with the data derived from it that is needed
-// to check restored access against it.
+// comparison holds a map that was unknown when the cluster was recovered, and data derived from that
+// map. It is used to check whether the recovery has restored revoked access.
 type comparison struct {
 	*Overruled
 	hashes   hashSet
@@ -180,7 +189,8 @@ func (c comparison) findRevoked(r *Returned) bool {
 	if r.Kind.Holder() == HolderNode {
 		return findRevokedOfNode(r, c.Roster.Node(r.Node))
 	}
-	// A map in a format without people has no access hashes, so a missing hash proves nothing there.
+	// A missing hash shows that the access was revoked. The exception is the old map format that lists
+	// no people, because that format has no hashes at all.
 	return c.Map.People != nil && !c.hashes.hasAny(r.Marks)
 }
 

@@ -31,10 +31,12 @@ func (c *NodeCerts) overtaken(s *State) bool {
 	return c.Was != nil && n != nil && !slices.Equal(c.Was, n.Pins(c.Kind))
 }
 
-// Current returns c, with ErrOvertaken if the node's pinned keys have changed since c was computed.
-// Both the node itself and jobs of the master renew the node's keys. If they do so at the same time,
-// the second change would remove the key that the first one put in use, and lock the node out. The
-// proposer must call Current with the newest state, and prevent other such changes until the commit.
+// Current returns c. It also returns ErrOvertaken if the node's pinned keys have changed since c was
+// computed.
+//
+// A node's keys are renewed both by the node itself and by jobs of the master. If two renewals ran at
+// the same time, the second could remove the key that the first has put in use, and so lock the node
+// out. The caller must pass the newest state, and must prevent other renewals until c is committed.
 func (c NodeCerts) Current(s *State) (any, error) {
 	if c.overtaken(s) {
 		return c, ErrOvertaken
@@ -42,8 +44,9 @@ func (c NodeCerts) Current(s *State) (any, error) {
 	return c, nil
 }
 
-// Current returns c without the changes for nodes whose pinned keys have changed since c was computed,
-// and ErrOvertaken if nothing is left. The caller must then compute the outstanding renewals again.
+// Current returns a copy of c without outdated changes. A change is outdated if the node's pinned keys
+// have changed since c was computed. If nothing is left, Current returns ErrOvertaken. The caller must
+// compute the omitted renewals again.
 func (c NodesCerts) Current(s *State) (any, error) {
 	c.Certs = slices.DeleteFunc(slices.Clone(c.Certs), func(one NodeCerts) bool { return one.overtaken(s) })
 	if len(c.Certs)+len(c.Stale) == 0 {

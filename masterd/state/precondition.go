@@ -10,16 +10,17 @@ import (
 var ErrOutdated = cluster.Errorf(cluster.CodeConflict, "the node, the voters or the feature level have changed since the change was planned").
 	WithHint("nothing was changed; repeat the command")
 
-// Premise is the precondition of a role change: the facts that its plan relies on, and that other
-// commands may change while the job runs. Propose refuses the command if they have changed. The
-// precondition is not written to the raft log.
+// Premise is the precondition for changing a node's role. It holds the facts on which the change was
+// planned. Other commands may alter these facts while the job runs, and Propose then refuses the role
+// change. The precondition is not written to the raft log.
 type Premise struct {
 	Node         cluster.NodeID
 	Incarnation  uint64
 	FeatureLevel int
 
-	// MapVoters and RaftVoters are the voters in the candidate map and in raft, in any order. They are
-	// set if the node loses its role. The leader checks RaftVoters, with CheckRaftVoters.
+	// MapVoters and RaftVoters are the voters in the candidate map and in raft, in any order. Both
+	// fields are set if the node is losing the candidate role. The raft leader checks RaftVoters by
+	// calling CheckRaftVoters.
 	MapVoters, RaftVoters []cluster.NodeID
 }
 

@@ -20,8 +20,8 @@ type Reach struct {
 // nowhere is the empty Reach.
 var nowhere = Reach{Scoped: true}
 
-// Has reports whether the set contains the node at index place of the NodeTable. Pass -1 for a node
-// that is not in the table.
+// Has reports whether the set contains the node with the given index in the NodeTable. Pass -1 for a
+// node that is not in the table.
 func (r Reach) Has(place int) bool { return !r.Scoped || r.Bits.Has(place) }
 
 func (r Reach) isEmpty() bool { return r.Scoped && len(r.Bits) == 0 }
@@ -43,7 +43,8 @@ func (r Reach) intersect(o Reach) Reach {
 	return combineBits(r, o, func(a, b byte) byte { return a & b })
 }
 
-// subtract returns the nodes of r that are not in o. r may be the set of all nodes only if o is too.
+// subtract returns the nodes of r that are not in o. If r is the zero Reach, which means all nodes,
+// then o must be the zero Reach too.
 func (r Reach) subtract(o Reach) Reach {
 	if !o.Scoped {
 		return nowhere
@@ -115,9 +116,9 @@ func (p NodePlaces) makeReach(nodes []cluster.NodeID) Reach {
 	return r
 }
 
-// addNodes returns a table that also contains the given nodes, without modifying t. Before it appends,
-// it reuses the indexes of nodes for which isUsed returns false. No bitmap may still contain such a
-// node.
+// addNodes returns a table that also contains the given nodes, without modifying t. A new node takes
+// the index of an unused node if possible, and is appended otherwise. A node is unused if isUsed
+// returns false for it. The caller must ensure that no bitmap contains an unused node.
 func (t NodeTable) addNodes(nodes []cluster.NodeID, isUsed func(cluster.NodeID) bool) NodeTable {
 	places := t.IndexPlaces()
 	missing := selectRecords(nodes, func(id cluster.NodeID) bool { return places.Find(id) < 0 })

@@ -21,9 +21,9 @@ type Revival struct {
 	// Self will be the only candidate, the only voter and the master.
 	Self cluster.NodeID
 
-	// Maps holds the payloads of verified candidate maps, oldest first. The last one is the newest
-	// known map. If the state does not contain that map, the map overrides the state, and Roster must
-	// be the map's roster.
+	// Maps holds the payloads of verified candidate maps, oldest first. The last entry is the newest
+	// known map. If the saved state does not contain the newest map, the map's content takes precedence
+	// over the state's. The field Roster must then hold that map's roster.
 	Maps   [][]byte
 	Roster *candmap.Roster
 
@@ -50,14 +50,15 @@ type Revival struct {
 }
 
 // Recover returns a state that continues from s in the next epoch, with r.Self as the only candidate.
-// The head of its chain is a new map, which must be signed by r.Self and by the recovery keys that the
-// newest map in r.Maps lists.
+// The returned state's chain ends in a new map. That map must be signed by r.Self and by the recovery
+// keys. The valid recovery keys are listed in the newest known map, which is the last entry of r.Maps.
 //
-// If s does not contain that newest map, s is outdated, or comes from the losing side of an election.
-// Then nodes that are not in the roster are removed, and the roster and the map override the nodes and
-// parameters of s. Data that they do not contain, such as tags of new nodes or newer jobs, is lost.
-// Apart from the new machine in r.Replace, no node becomes a candidate unless the newest map lists it.
-// Nobody regains access that had been revoked as of that map.
+// s may lack the newest known map, because s is outdated or comes from the losing side of an election.
+// That map and its roster then override the nodes and parameters of s, and nodes that are missing from
+// the roster are removed. Other recent data, such as the tags of new nodes or newer jobs, is lost.
+//
+// A node becomes a candidate only if the newest known map lists it, or if it is the new machine in
+// r.Replace. Access that was revoked in that map or earlier stays revoked.
 func Recover(s *State, r Revival) (*State, error) {
 	s = s.assumeUnknownIssues(candmap.Stamp(r.Issued))
 	d, newest, err := revive(s, r)
@@ -157,9 +158,9 @@ func revive(s *State, r Revival) (*draft, *candmap.Map, error) {
 	return d, newest, err
 }
 
-// joinChain appends r.Maps to chain after the last map that both have in common. If chain already
-// contains the newest of r.Maps, contained is true, and chain is returned unchanged, including any
-// later maps that this replica has committed.
+// joinChain continues the given chain of maps with r.Maps, starting after the last map that both have
+// in common. If the chain already has the newest map of r.Maps, the second result is true and the chain
+// is returned unchanged. It then also keeps any later maps that this replica has committed.
 func joinChain(chain []ChainEntry, r Revival) (joined []ChainEntry, contained bool, err error) {
 	links := make([]ChainEntry, len(r.Maps))
 	var prev *candmap.Map
@@ -223,10 +224,10 @@ func (d *draft) adopt(m *candmap.Map, roster *candmap.Roster) {
 	d.adoptDemotions(old)
 }
 
-// adoptDemotions keeps the nodes that have lost the candidate role since the state was saved from being
-// promoted automatically. old holds the nodes of the saved state. A roster does not show why a node was
-// demoted, so the administrator may have distrusted any of them. If a Ganeti cluster is adopted,
-// storeGanetiRole bars them from promotion instead.
+// adoptDemotions is called when the cluster is recovered from an outdated state. The argument holds the
+// nodes of that state. Nodes that have been demoted since then are barred from automatic promotion. The
+// administrator may have distrusted any of these nodes, and a roster does not show why a node was
+// demoted. If the roles come from a Ganeti cluster, storeGanetiRole bars the nodes instead.
 func (d *draft) adoptDemotions(old map[cluster.NodeID]*Node) {
 	recordsDemotions := d.FeatureLevel >= LevelAnswers && d.Ganeti == nil
 
@@ -263,9 +264,10 @@ func (d *draft) removeNode(n *Node) {
 	d.revokeAdmissions(n)
 }
 
-// adoptNode creates or updates a node from its roster entry r and the map m during a recovery. It drops
-// the stored certificates of keys that have been replaced. They are only copies, kept so that a lost
-// reply can be sent again.
+// adoptNode creates or updates a node during a cluster recovery, using the node's roster entry r and
+// the map m. If the node's keys have been replaced, their stored certificates are dropped. That is
+// harmless: the state stores certificates only so that the master can send them to the node again after
+// a lost reply.
 func (d *draft) adoptNode(r candmap.RosterNode, m *candmap.Map) {
 	n := &Node{CTime: d.now, Tags: []string{}, Joined: true}
 	if old := d.Nodes[r.UUID]; old != nil {

@@ -21,9 +21,10 @@ func hasCert(list [][]byte, der []byte) bool {
 	return slices.ContainsFunc(list, func(c []byte) bool { return bytes.Equal(c, der) })
 }
 
-// IsCAReplaced reports whether the cluster's CA was replaced after s was saved: s does not contain the
-// map newest, and that map's roster has a different issuing CA. The key of the state's CA may then have
-// leaked, and the key of the newer CA is lost.
+// IsCAReplaced reports whether the cluster's CA was replaced after s was saved. The arguments are the
+// newest known map and its roster. The result is true if s lacks that map, and the roster has a
+// different issuing CA than s. In that case the CA key in s may have leaked, and the key of the newer
+// CA is lost.
 func (s *State) IsCAReplaced(newest *candmap.Verified, roster *candmap.Roster) bool {
 	e, ok := s.Entry(newest.At())
 	contained := ok && e.Hash == newest.Hash
@@ -31,9 +32,9 @@ func (s *State) IsCAReplaced(newest *candmap.Verified, roster *candmap.Roster) b
 	return !contained && len(trusted) > 0 && !bytes.Equal(trusted[0], s.CA.Cert)
 }
 
-// adoptCAs chooses the cluster CAs that a recovered state trusts. The CAs of the newest roster stay
-// trusted until the certificates that they issued are renewed, and CAs that had been retired are
-// dropped. Trusting a CA gives nobody access, because the map and the roster pin every key.
+// adoptCAs chooses the cluster CAs that a recovered state trusts. Each CA in the newest roster stays
+// trusted until the certificates from that CA have been renewed. Retired CAs are dropped. Trusting a CA
+// gives nobody access, because a key is accepted only if the map or the roster pins it.
 func (d *draft) adoptCAs(r Revival) {
 	trusted := listRosterCAs(r.Roster)
 	own := d.CA.Cert
@@ -42,8 +43,8 @@ func (d *draft) adoptCAs(r Revival) {
 	}
 
 	replaced := !bytes.Equal(trusted[0], own)
-	// Unless r.Self is on a new machine, it keeps its certificates, so the state's own CA must stay
-	// trusted.
+	// If the cluster is recovered on an existing node, that node keeps its certificates. The CA of the
+	// saved state must then stay trusted.
 	needsOwn := r.Replace == nil
 	switch {
 	case !replaced:
@@ -58,8 +59,8 @@ func (d *draft) adoptCAs(r Revival) {
 	}
 
 	for _, n := range d.Nodes { // the nodes may be modified, because adoptNode has copied them
-		// If a renewal was in progress and the state lacks the node's certificates, the master can
-		// finish the renewal only by repeating it for this node.
+		// A renewal may have been in progress. If the state lacks this node's certificates, the master
+		// can finish that renewal only by renewing them again.
 		inRenewal := len(d.CA.Old) > 0 || len(n.Server) > 1 || len(n.Identity) > 1
 		if replaced || (inRenewal && n.Certs.Server == nil) {
 			n.RenewBefore = d.now
@@ -67,8 +68,8 @@ func (d *draft) adoptCAs(r Revival) {
 	}
 }
 
-// ListCAWarnings returns warnings for the administrator about the cluster CA after a recovery. next is
-// the state that was recovered from s, using the map newest and its roster.
+// ListCAWarnings returns warnings for the administrator about the cluster CA after a recovery from s.
+// The arguments are the recovered state, the newest map that the recovery used, and that map's roster.
 func (s *State) ListCAWarnings(next *State, newest *candmap.Verified, roster *candmap.Roster) (lines []string) {
 	if !s.IsCAReplaced(newest, roster) {
 		return nil

@@ -25,16 +25,18 @@ type Recovered struct {
 	// becomes empty.
 	Empty map[cluster.NodeID]bool `json:"empty,omitempty"`
 
-	// Carried lists the access that the recovery restored, except what has since been found to be
-	// revoked in a map that the recovery missed. It is dropped when Unheard becomes empty.
+	// Carried lists the access that the recovery restored. An entry moves to the field Returned if a
+	// node presents a newer map in which the access was revoked. The whole list is dropped once no node
+	// is left in the field Unheard.
 	Carried []Returned `json:"carried,omitempty"`
 
-	// Returned lists the access that the recovery restored although a map that it missed had revoked
-	// it. An entry stays until the administrator confirms or removes the access.
+	// Returned lists revoked access that the recovery has restored. The revocation was in a map that
+	// was newer than the recovered data. An entry stays until the administrator confirms or removes the
+	// access.
 	Returned []Returned `json:"returned,omitempty"`
 
-	// Examined holds the hashes of the maps that the recovery missed and that have already been
-	// compared with the restored access.
+	// Examined holds the hashes of the maps that have already been compared with the restored access.
+	// These maps were unknown at the time of the recovery, and nodes have presented them since.
 	Examined []cluster.Digest `json:"examined,omitempty"`
 
 	// Issuers maps the name of each service CA to the digest of its issuing root certificate at the
@@ -46,8 +48,9 @@ type Recovered struct {
 	// to this table.
 	Nodes NodeTable `json:"nodes,omitempty"`
 
-	// Unconfirmed describes the last restore from a backup whose map no node confirmed. It is kept
-	// across later recoveries, and is recorded from feature level levelUnconfirmed on.
+	// Unconfirmed is set if a backup was restored and no node confirmed that the backup's map was the
+	// newest. It describes the last such restore, and is kept across later recoveries. It is recorded
+	// from feature level levelUnconfirmed on.
 	Unconfirmed unconfirmedRestore `json:"unconfirmed,omitzero"`
 }
 
@@ -55,8 +58,9 @@ type Recovered struct {
 // any node confirming its map.
 const levelUnconfirmed = 9
 
-// unconfirmedRestore describes a restore from a backup whose map no node confirmed. Revocations made
-// after the date Backup may have been undone.
+// unconfirmedRestore records that a backup was restored and no node confirmed that the backup's map was
+// the newest. The field Backup is the date of the backup. Revocations made after that date may have
+// been undone.
 type unconfirmedRestore struct {
 	Epoch  uint64    `json:"epoch"` // the epoch that the restore began; 0 if there was no such restore
 	Backup time.Time `json:"backup"`
@@ -69,7 +73,7 @@ type ReturnedKind string
 const (
 	ReturnedSSHKey      ReturnedKind = "ssh-key"
 	ReturnedFrom        ReturnedKind = "from"        // logins from more source networks
-	ReturnedUntil       ReturnedKind = "until"       // access with a later expiry, or none
+	ReturnedUntil       ReturnedKind = "until"       // access that expires later, or never expires
 	ReturnedScope       ReturnedKind = "scope"       // logins to more nodes
 	ReturnedOptions     ReturnedKind = "key-options" // logins with a security key without touch or verification
 	ReturnedMark        ReturnedKind = "scope-mark"  // the recovery lost the record that a node was in a scope
@@ -80,7 +84,7 @@ const (
 	ReturnedGrants      ReturnedKind = "grants"
 	ReturnedMember      ReturnedKind = "member"
 	ReturnedCandidate   ReturnedKind = "candidate"
-	ReturnedClaim       ReturnedKind = "claim" // a node claims a map that the recovery missed, but cannot prove it
+	ReturnedClaim       ReturnedKind = "claim" // a node claims, without proof, to have a map newer than the recovered data
 	ReturnedUnlockKey   ReturnedKind = "unlock-key"
 	ReturnedRecoveryKey ReturnedKind = "recovery-key"
 	ReturnedSetting     ReturnedKind = "setting"
@@ -129,13 +133,14 @@ type Returned struct {
 	// contains any of them, the access was valid in that roster's map.
 	Marks []byte `json:"marks,omitempty"`
 
-	// Regiven is set if the administrator has removed or changed this access since the recovery. If the
-	// access exists nevertheless, the administrator has granted it again.
+	// Regiven is set if the administrator has removed or changed this access since the cluster was
+	// recovered. If the same access exists later, it therefore stems from the administrator and not
+	// from the recovery.
 	Regiven bool `json:"regiven,omitempty"`
 
-	// The following fields hold the restrictions on the access. In Recovered.Carried, they have the
-	// values at the time of the recovery. In Recovered.Returned, they have the values from the map that
-	// the recovery missed.
+	// The following fields hold the restrictions on the access. In an entry of Recovered.Carried, they
+	// are the restrictions that the recovery restored. In an entry of Recovered.Returned, they come
+	// from the newer map that had revoked or restricted the access.
 	From    []netip.Prefix     `json:"from,omitempty"`
 	Until   time.Time          `json:"until,omitzero"`
 	Grants  cluster.Digest     `json:"grants,omitzero"`
@@ -144,7 +149,7 @@ type Returned struct {
 	Options cluster.KeyOptions `json:"options,omitzero"`
 	Reach
 
-	Map cluster.Version `json:"map,omitzero"` // the map that had revoked the access, and that the recovery missed
+	Map cluster.Version `json:"map,omitzero"` // the map that revoked the access; it was unknown during the recovery
 
 	// Listed is set if the map with version Map still lists the person.
 	Listed bool `json:"listed,omitempty"`
@@ -179,8 +184,8 @@ func (s *State) NameHolder(r *Returned) string {
 	return r.Name
 }
 
-// ListReturned returns the access that a recovery restored although it had been revoked, and that the
-// administrator has not yet confirmed or removed. Do not modify the list.
+// ListReturned returns the revoked access that came back when the cluster was recovered from older
+// data. An entry stays until the administrator confirms or removes the access. Do not modify the list.
 func (s *State) ListReturned() []Returned {
 	if s.Recovered == nil {
 		return nil
@@ -229,8 +234,9 @@ func (s *State) ListUnheard() []string {
 	return names
 }
 
-// HasRecoveryRecord reports whether the state has a record of the last recovery. It has none if
-// that took place below feature level 7. Then nothing can be suspended.
+// HasRecoveryRecord reports whether s.Recovered describes the cluster's last recovery. Recoveries below
+// feature level 7 leave no record. Without a record, revoked access that the recovery has restored
+// cannot be suspended.
 func (s *State) HasRecoveryRecord() bool {
 	return s.Recovered != nil && s.Recovered.Epoch == s.Head().Version.Epoch
 }

@@ -14,10 +14,13 @@ import (
 // contains neither the scope's selectors nor the nodes' tags. So the selectors from an older state are
 // kept only if they select exactly the nodes that the newest map lists.
 
-// adoptMarks sets each node's WasScoped and Isolation from m, the newest map, during a recovery. old
-// holds the nodes of the outdated state. That state does not prove that a node is still isolated, so a
-// node is treated as isolated only if m has it in a scope, or marks the same incarnation as having been
-// in one.
+// adoptMarks sets each node's WasScoped and Isolation when the cluster is recovered from an outdated
+// state. The arguments are the newest map and the nodes of the outdated state.
+//
+// An isolated node has none of a candidate's keys or data. The outdated state cannot prove that this is
+// still true, so a node counts as isolated in only two cases:
+//   - in the map, a person's scope gives access to the node;
+//   - the map records such access in the past, and the node's incarnation is unchanged.
 func (d *draft) adoptMarks(m *candmap.Map, old map[cluster.NodeID]*Node) {
 	inScope := map[cluster.NodeID]bool{}
 	for i := range m.ScopedPeople {
@@ -43,9 +46,10 @@ func (d *draft) adoptMarks(m *candmap.Map, old map[cluster.NodeID]*Node) {
 	}
 }
 
-// dropPendingIsolation resets, during a recovery, the nodes that were about to become eligible for
-// scopes (IsolationConfirmed), so that the administrator must confirm them again. No map shows whether
-// the administrator has since removed the tags by which they would enter a scope.
+// dropPendingIsolation is called during a cluster recovery. It resets the nodes in the phase
+// IsolationConfirmed, so that the administrator must confirm them again. These nodes were about to
+// become accessible to the people whose scopes select them. The administrator may since have removed
+// the selecting tags, and no map would show that.
 func (d *draft) dropPendingIsolation() {
 	for _, old := range d.selectNodesByID(func(n *Node) bool { return n.Isolation == IsolationConfirmed }) {
 		n := *old
@@ -54,8 +58,9 @@ func (d *draft) dropPendingIsolation() {
 	}
 }
 
-// markRemoved returns a copy of n, a node that a recovery is about to remove. The copy has WasScoped
-// set if n has, or if any map in later marks the node as having been in a scope.
+// markRemoved returns a copy of n, a node that a cluster recovery is about to remove. It sets WasScoped
+// in the copy if one of the given maps records that a person's scope has given access to the node.
+// Otherwise the flag is unchanged.
 func markRemoved(n *Node, later []*candmap.Map) *Node {
 	c := *n
 	c.WasScoped = n.WasScoped || slices.ContainsFunc(later, func(m *candmap.Map) bool { return m.IsScopeNode(n.UUID) })
@@ -73,10 +78,12 @@ func (d *draft) listLaterMaps() (list []*candmap.Map) {
 	return list
 }
 
-// adoptScope returns the scope that a recovery gives to the named person, whose record has changed
-// since the state was saved. old is the saved record, or nil. The saved scope is kept if its hash is in
-// known; otherwise the scope lists the nodes from m, the newest map. The result is nil only if m gives
-// the person access to all nodes.
+// adoptScope chooses the named person's scope when the cluster is recovered from a saved state. It is
+// used if the person has changed since the state was saved. m is the newest map, and the argument known
+// holds the hashes from m's roster. The argument old is the person's saved record, or nil.
+//
+// The result is nil only if m gives the person access to all nodes. The saved scope is kept if the
+// roster has its hash. Otherwise the result lists the person's nodes from m individually.
 func adoptScope(m *candmap.Map, name string, old *Admin, known hashSet) *Scope {
 	p := m.FindScopedPerson(name)
 	switch {
@@ -88,9 +95,10 @@ func adoptScope(m *candmap.Map, name string, old *Admin, known hashSet) *Scope {
 	return &Scope{Nodes: m.ListNodesOf(p)}
 }
 
-// adoptUnlistedScope returns the scope that a recovery gives to a person whom the newest map does not
-// list. If the hashes in known show that old.Scope has changed, it returns an empty scope rather than
-// nil, because the scope also limits any keys that the administrator adds later.
+// adoptUnlistedScope chooses a person's scope during a cluster recovery if the newest map does not list
+// the person. The arguments are the person's saved record and the hashes from the newest roster. If the
+// hashes show that the saved scope has changed, the result is an empty scope. A nil scope would give
+// access to all nodes as soon as the administrator adds a key for the person.
 func adoptUnlistedScope(old *Admin, known hashSet) *Scope {
 	if old.Scope == nil || known.has(describeScopeAccess(old)) {
 		return old.Scope
@@ -99,8 +107,11 @@ func adoptUnlistedScope(old *Admin, known hashSet) *Scope {
 }
 
 // dropScopedPowers removes what people with a scope must not have: recipient keys, and certificates
-// with more than read permission. The newest map can confirm such access for a person whose scope came
-// only from a suspension. d.Admins and d.RAPI.Admins are modified in place, so they must be copies.
+// with more than read permission. A cluster recovery can produce this combination. A suspension may
+// have limited a person to certain nodes in the newest map, and the recovery turns that limit into a
+// scope.
+//
+// d.Admins and d.RAPI.Admins are modified in place, so they must be copies.
 func (d *draft) dropScopedPowers() {
 	for i := range d.Admins {
 		if a := &d.Admins[i]; a.Scope != nil {
@@ -126,8 +137,8 @@ func (d *draft) pinScopes(m *candmap.Map) {
 	}
 }
 
-// ListScopeWarnings returns warnings for the administrator about people's scopes after a recovery. next
-// is the state that was recovered from s, using the map newest.
+// ListScopeWarnings returns warnings for the administrator about people's scopes after a recovery from
+// s. The arguments are the recovered state and the newest map that the recovery used.
 func (s *State) ListScopeWarnings(next *State, newest *candmap.Map) (lines []string) {
 	if name, ok := s.findMarkedMachine(next, newest); ok {
 		lines = append(lines, fmt.Sprintf("This machine may be the former %s, on which a scoped person was root. If it is, "+
@@ -141,10 +152,13 @@ func (s *State) ListScopeWarnings(next *State, newest *candmap.Map) (lines []str
 	return append(lines, next.listExcludedSince(s, newest)...)
 }
 
-// findMarkedMachine checks whether the master of the recovered state next may be a machine that has
-// been in a scope under another name, and returns that name. It compares the master's host keys with
-// those of such nodes, and its addresses with those of such removed nodes. Names need no comparison,
-// because a recovery refuses the name of a node that has been in a scope.
+// findMarkedMachine checks whether the cluster is being recovered on a machine on which a person with a
+// scope may have been root. If so, it returns the machine's former node name. The arguments are the
+// recovered state and the newest map.
+//
+// Such nodes are marked with WasScoped. The new master's host keys are compared with those of marked
+// nodes, and its addresses with those of marked nodes that were removed. Names need no comparison,
+// because a recovery refuses the name of a marked node.
 func (s *State) findMarkedMachine(next *State, newest *candmap.Map) (_ cluster.Name, ok bool) {
 	master := next.Nodes[next.Master]
 	isMaster := func(c candmap.Candidate) bool { return c.UUID == master.UUID && c.Incarnation == master.Incarnation }
@@ -167,9 +181,9 @@ func (s *State) findMarkedMachine(next *State, newest *candmap.Map) (_ cluster.N
 	return "", false
 }
 
-// describePinned returns a warning that a recovery has replaced the scope of a with an explicit list of
-// nodes, and explains how to set selectors again. old is the person's record before the recovery, or
-// nil.
+// describePinned returns a warning that a cluster recovery has replaced a person's scope with an
+// explicit list of nodes. The warning explains how to set selectors again. The first two arguments are
+// the person's records after and before the recovery; the second may be nil.
 func (s *State) describePinned(a, old *Admin, newest *candmap.Map) string {
 	why := "the older state does not have the selectors"
 	selectors := []string{"SELECTOR"}
@@ -185,8 +199,9 @@ func (s *State) describePinned(a, old *Admin, newest *candmap.Map) string {
 		a.Name, len(a.Scope.Nodes), newest.At(), why, strings.Join(selectors, " --on "))
 }
 
-// listExcludedSince returns warnings that list the nodes which stay out of scopes until the
-// administrator confirms them, because s was recovered from the outdated state older.
+// listExcludedSince returns warnings for s, a state that was recovered from the given outdated state.
+// The warnings list the nodes that the administrator must confirm before people's scopes give access to
+// these nodes.
 func (s *State) listExcludedSince(older *State, newest *candmap.Map) (lines []string) {
 	var unconfirmed, notIsolated []string
 	for _, n := range s.SortedNodes() {

@@ -64,9 +64,9 @@ func (d *draft) setRecoveryRecipients(fingerprints []string) error {
 	return nil
 }
 
-// recordRecipientOwner records a as the owner of those keys in d.RecoveryRecipients that belong to a.
-// It does nothing if a is nil. The name stays even after the person is removed and the record of that
-// revocation is dropped.
+// recordRecipientOwner finds the given person's keys in d.RecoveryRecipients, and stores the person's
+// name with each of them. It does nothing if the argument is nil. The name stays even after the person
+// has been removed and the state has dropped its record of the removal.
 func (d *draft) recordRecipientOwner(a *Admin) {
 	if a == nil || len(d.RecoveryRecipients.Keys) == 0 {
 		return

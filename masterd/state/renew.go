@@ -125,17 +125,18 @@ func (s *State) checkCA() error {
 	return nil
 }
 
-// NodesCerts applies one phase of a key renewal to many nodes in a single map version. It applies Certs
-// first, and then records which nodes have missed the renewal, from Stale.
+// NodesCerts applies one phase of a key renewal to many nodes in a single map version. The changes in
+// the field Certs are applied first. The field Stale is applied next, and records which nodes have
+// missed the renewal.
 type NodesCerts struct {
 	Certs []NodeCerts `json:"certs,omitempty"` // the Job field of each entry must be nil
 	Stale []StaleNode `json:"stale,omitempty"`
 	Job   *JobUpdate  `json:"job,omitempty"`
 }
 
-// StaleNode identifies a node that has missed a renewal. If Signing is set, its signing key must be
-// replaced. Otherwise its certificates issued before Since must be replaced, and a zero Since means
-// that the node has caught up.
+// StaleNode identifies a node that has missed a renewal. If the field Signing is set, the node's
+// signing key must be replaced. Otherwise the field Since is a cutoff time, and the node's older
+// certificates must be replaced. A zero cutoff means that the node has caught up.
 type StaleNode struct {
 	Node    cluster.NodeID `json:"node"`
 	Since   time.Time      `json:"since,omitzero"`

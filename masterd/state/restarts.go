@@ -10,10 +10,10 @@ import (
 	"rolekey/internal/grants"
 )
 
-// UnitRestarts makes the nodes take turns in restarting one systemd unit. There is no command that ends
-// a turn. Instead, when the next node asks for a turn, the master decides from the current holder's
-// report whether the last one is over. So a record from a backup, or one that refers to a removed node,
-// does no harm.
+// UnitRestarts makes the nodes restart a systemd unit one at a time. The permission to restart is
+// called a turn. No command ends a turn. Instead, when another node requests a turn, the master checks
+// the report of the node that got the previous turn, and decides whether that restart is over. An
+// outdated record therefore does no harm, even if it comes from a backup or refers to a removed node.
 type UnitRestarts struct {
 	Unit     string          `json:"unit"`
 	Turn     RestartTurn     `json:"turn,omitzero"` // the most recently granted turn
@@ -62,7 +62,8 @@ func (s *State) RestartsUnit(unit string) bool {
 	return unit != "" && s.Grants != nil && slices.ContainsFunc(s.Grants.Config.Grants, func(g grants.Grant) bool { return g.Restart == unit })
 }
 
-// CheckRestart returns an error unless one of the grants of node is configured to restart unit.
+// CheckRestart checks that the given node has a grant that is configured to restart the given systemd
+// unit.
 func (s *State) CheckRestart(node cluster.NodeID, unit string) error {
 	if unit != "" && slices.ContainsFunc(s.GrantsOf(node).Items, func(i *grants.Item) bool { return i.Restart == unit }) {
 		return nil

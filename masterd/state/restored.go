@@ -39,8 +39,9 @@ func (d *draft) recordRecovery(r Revival, newest *candmap.Map) {
 	open := indexReturned(next.Returned)
 	next.Carried = slices.DeleteFunc(d.listRestored(next.Nodes.IndexPlaces()), func(c Returned) bool {
 		_, alreadyReturned := open[c.id()]
-		// If this node is restored on a new machine, its keys are new. A map from before the recovery
-		// cannot list them, and that must not be taken for a revocation.
+		// If the cluster is restored on a new machine, leave out that machine's entries. Its keys are
+		// new, so no map from before the recovery lists them. Their absence would be mistaken for a
+		// revocation.
 		onNewMachine := r.Replace != nil && c.Node == r.Self
 		return alreadyReturned || onNewMachine
 	})
@@ -51,10 +52,13 @@ func (d *draft) recordRecovery(r Revival, newest *candmap.Map) {
 	d.pruneRecovered()
 }
 
-// requireListing clears Marks in the restored candidate roles of the nodes that were candidates until
-// this recovery, so that only a map that lists such a node confirms its role. Marks would also accept a
-// map in which the node waits to be promoted again. But these nodes wait only because of the recovery,
-// so an earlier map in which they wait had revoked their role.
+// requireListing tightens the check of the candidate roles that a cluster recovery restores. Each role
+// is later compared with any newer map that a node presents. Normally the role counts as valid if that
+// map lists the node as a candidate, or if a hash in Returned.Marks shows that the node was due to be
+// promoted again.
+//
+// requireListing clears Marks for the nodes that were candidates until this recovery. If a map from
+// before the recovery shows such a node as due for promotion, that map had taken the node's role away.
 func (d *draft) requireListing(restored []Returned, newest *candmap.Map) {
 	for i, c := range restored {
 		listed := slices.ContainsFunc(newest.Candidates, func(e candmap.Candidate) bool { return e.UUID == c.Node })
@@ -105,9 +109,9 @@ func (s *State) listRestored(places NodePlaces) (out []Returned) {
 	return slices.DeleteFunc(out, func(r Returned) bool { return r.Value == "" })
 }
 
-// describeRole returns the entry for n's candidate role in the list of access that a recovery restores.
-// If the node waits to be promoted again, no map lists it, so the entry gets the hash by which a roster
-// confirms that the node is waiting.
+// describeRole returns an entry for n's candidate role, for the list of access that a cluster recovery
+// restores. A former candidate that is due to be promoted again does not appear in the map, but the
+// roster has a hash for it. The entry for such a node contains that hash.
 func describeRole(n *Node) Returned {
 	r := Returned{Kind: ReturnedCandidate, Node: n.UUID}
 	if n.WasCandidate {
@@ -136,9 +140,8 @@ func (s *State) listRestoredOf(name string, places NodePlaces) (out []Returned) 
 		Returned{Kind: ReturnedCertificate, Name: name, Marks: joinHashes(listed.whole, listed.cert, unlisted.cert)})
 }
 
-// identify looks up the current credential of the kind and holder that r specifies, and returns a
-// string that identifies it, for use as r.Value or for comparison with it. It returns "" if there is no
-// such credential.
+// identify looks up the current credential that has r's kind and holder. It returns an identifier of
+// the credential in the format of r.Value, or "" if there is no such credential.
 func (s *State) identify(r *Returned) string {
 	switch r.Kind {
 	case ReturnedPassword:

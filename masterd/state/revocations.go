@@ -131,8 +131,9 @@ func (m *RemovedMachine) FindExpiry(k *RevokedKey) time.Time {
 	return times.PickEarlierExpiry(m.Expiry.SelectTime(k), m.Ends[k.Fingerprint])
 }
 
-// Disk tracks a disk that holds the cluster's secrets, in a cluster that uses autolock. It belongs to a
-// candidate, or to a former candidate that has not confirmed that it has destroyed its keys.
+// Disk tracks a disk that holds the cluster's secrets, in a cluster that uses autolock. Every master
+// candidate has such a disk. After a demotion, the disk is tracked until the node confirms that its
+// keys are destroyed.
 type Disk struct {
 	Node       cluster.NodeID  `json:"node"`
 	Name       cluster.Name    `json:"name"`

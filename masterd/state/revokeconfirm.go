@@ -52,9 +52,10 @@ func (r *Revocations) isClearedEverywhere(k *RevokedKey) bool {
 	return len(r.Cleared) > 0 && !slices.ContainsFunc(r.Cleared, func(g ClearedNodes) bool { return !g.Covers(k) })
 }
 
-// limitClearances resets Clearance.Time to the current time if it lies so far in the future that a
-// wrong clock must have set it. This withdraws the nodes' confirmations for keys that had expired only
-// by that clock, since the nodes accept those keys again.
+// limitClearances repairs the nodes' confirmations of revocations after a clock has been far ahead. By
+// such a clock, keys expire too early, and nodes confirm that they refuse these keys. Once the clock is
+// corrected, the nodes accept the keys again. So any Clearance.Time that is far in the future is reset
+// to the current time, which withdraws these confirmations.
 func (d *draft) limitClearances() {
 	r := &d.Revocations
 	for i, g := range r.Cleared {
@@ -120,9 +121,8 @@ func (c *RevocationsConfirm) apply(d *draft) error {
 	return d.storeRootKeys(c.RootKeys)
 }
 
-// storeRootKeys merges proved, the SSH keys of the root account on some machines, into
-// Revocations.RootKeys. It also drops the entries of machines that are neither in the cluster nor have
-// a tombstone.
+// storeRootKeys merges the given SSH keys of machines' root accounts into Revocations.RootKeys. It
+// keeps only the entries of current nodes, and of removed nodes that still have a Tombstone.
 func (d *draft) storeRootKeys(proved map[cluster.NodeID]remaining.RootKeys) error {
 	if len(proved) == 0 {
 		return nil

@@ -103,9 +103,10 @@ func (j *adminJob) listResults(name string) (values []string) {
 	return values
 }
 
-// deriveJobKeys adds revocation records for the SSH keys that appear in the results of changes, but in
-// none of the stored maps in chain. The map that revoked such a key is unknown, so it assumes the
-// latest possible one: the first map of the unbroken run of versions at the end of chain.
+// deriveJobKeys adds revocation records for SSH keys that are known only from the results of the given
+// jobs. None of the stored maps lists such a key, so it is unknown which map revoked the key. The
+// latest possible map is assumed. That is the first stored map after the last gap in the version
+// numbers.
 func (r *Revocations) deriveJobKeys(s *State, changes []adminJob, chain []*candmap.Map) {
 	first := len(chain) - 1
 	for first > 0 && chain[first-1].Version+1 == chain[first].Version {
@@ -157,9 +158,12 @@ func (r *Revocations) deriveGrants(s *State) {
 	}
 }
 
-// deriveRecipients adds a record for each person whose recipient key may have been revoked: people for
-// whom a job in changes reports a change of that key, and removed people for whose removal no job is
-// stored. If there is no such person, it assumes that the cluster's unlock key was replaced.
+// deriveRecipients adds a record for each person whose recipient key may have been revoked. There are
+// two cases:
+//   - one of the given jobs reports a change of the person's recipient key;
+//   - the person was removed, and the job of the removal is not stored.
+//
+// If there is no such person, deriveRecipients assumes that the cluster's unlock key was replaced.
 func (r *Revocations) deriveRecipients(s *State, changes []adminJob) {
 	found, removed := map[string]RevokedRecipient{}, map[string]bool{}
 	for _, j := range changes {

@@ -18,9 +18,10 @@ type Expiry struct {
 	Calls  time.Time `json:"calls,omitzero"`  // client certificates of candidates
 }
 
-// computeExpiry returns when a node that stays on map m stops accepting its credentials, given that the
-// cluster replaced m at the time replaced. The last beacon for m keeps the map valid for one more
-// lease, and until then the node may keep extending the expiry of the SSH keys.
+// computeExpiry returns when a node stops accepting the credentials in map m if the node never receives
+// a newer map. The second argument is the time at which the cluster replaced m. The last beacon for m
+// keeps m valid for one more lease. During that lease, the node may keep extending the expiry of the
+// SSH keys.
 func computeExpiry(m *candmap.Map, replaced time.Time, authorize cluster.SSHAuthorize) Expiry {
 	calls := replaced.Add(m.Lease())
 	e := Expiry{People: calls.Add(m.PeopleLease()), Nodes: calls.Add(m.SSHLease()), Calls: calls}
@@ -48,8 +49,8 @@ func (e Expiry) extend(o Expiry) Expiry {
 	return Expiry{times.PickLaterExpiry(e.People, o.People), times.PickLaterExpiry(e.Nodes, o.Nodes), times.PickLaterExpiry(e.Calls, o.Calls)}
 }
 
-// FindExpiry returns when a node stops accepting the revoked key k, assuming that held is the newest
-// map version that the node is known to have received. Zero means never.
+// FindExpiry returns when a node stops accepting the revoked key k. Zero means never. The second
+// argument is the newest map version that the node is known to have received.
 func (r *Revocations) FindExpiry(k *RevokedKey, held cluster.Version) time.Time {
 	end := k.Expires
 	for _, l := range r.Leases {
@@ -60,8 +61,9 @@ func (r *Revocations) FindExpiry(k *RevokedKey, held cluster.Version) time.Time 
 	return end
 }
 
-// ListLongerLeases returns an Expiry for each time that a lease was shortened after map version held. A
-// node that has confirmed no newer map may still apply the longer leases.
+// ListLongerLeases returns one Expiry for each map after the given version that has shortened a lease.
+// Each Expiry is based on the previous, longer lease. A node that is still at the given version may
+// apply that lease.
 func (r *Revocations) ListLongerLeases(held cluster.Version) (list []Expiry) {
 	for _, l := range r.Leases {
 		if l.Version.Newer(held) {
@@ -71,8 +73,8 @@ func (r *Revocations) ListLongerLeases(held cluster.Version) (list []Expiry) {
 	return list
 }
 
-// recordLeases adds an EarlierLease if the map with the given version has shortened a lease. earlier and
-// present are the expiry times under the old and the new leases.
+// recordLeases adds an EarlierLease if the map with the given version has shortened a lease. The last
+// two arguments are the expiry times under the old and the new leases.
 func (r *Revocations) recordLeases(version cluster.Version, earlier, present Expiry) {
 	if present.extend(earlier) == present {
 		return

@@ -12,8 +12,8 @@ import (
 	"rolekey/internal/times"
 )
 
-// recordRevocations records in d.Revocations the credentials that have been revoked since the state
-// before. The new map must already be in the draft's chain.
+// recordRevocations records in d.Revocations the credentials that have been revoked since the given
+// earlier state. The new map must already be in d.Chain.
 func (d *draft) recordRevocations(before *State) {
 	if d.FeatureLevel < LevelVerbatim || !before.Founded() {
 		return
@@ -43,8 +43,8 @@ func (d *draft) recordRevocations(before *State) {
 	r.followGrants(d.lostGrants, d.State)
 }
 
-// listNewMaps returns the maps in the draft's chain that the state before lacks. There is more than one
-// only after a recovery.
+// listNewMaps returns the maps that have been added to d.Chain since the given earlier state. Only a
+// cluster recovery adds more than one map at a time.
 func (d *draft) listNewMaps(before *State) (list []*candmap.Map) {
 	for _, e := range d.Chain[:len(d.Chain)-1] {
 		if old, ok := before.Entry(e.Version); ok && old.same(e) {
@@ -68,8 +68,9 @@ func (r *Revocations) followMachines(before, after *State) {
 	}
 }
 
-// recordMachine adds the machine of n, a node of the state before, to the removed machines. It returns
-// the new record, or nil if no record is needed because the machine accepts no key.
+// recordMachine adds the machine of node n to r.Machines, the list of removed machines. n must come
+// from the earlier of the two states. The result is the new record. It is nil if the machine accepts no
+// key and therefore needs no record.
 func (r *Revocations) recordMachine(n *Node, before, after *State) *RemovedMachine {
 	m := RemovedMachine{Node: n.UUID, Name: n.Name, Addresses: n.Addresses, Version: after.headMap.At()}
 	m.Expiry = computeExpiry(before.headMap, after.headMap.Issued, before.Params.SSH().Authorize)
@@ -87,9 +88,9 @@ func (r *Revocations) recordMachine(n *Node, before, after *State) *RemovedMachi
 	return &r.Machines[last]
 }
 
-// recordKeyExpiries fills in m.Ends for a newly removed machine, with the expiry dates that the machine's last
-// map sets for individual keys. It removes a key from m.Keys if the key has expired and the machine has
-// confirmed that no access by it remains.
+// recordKeyExpiries fills in m.Ends for a newly removed machine, using the keys' expiry dates from the
+// machine's last map. It removes an expired key from m.Keys if the machine has confirmed that the key
+// gives no access any more.
 func (r *Revocations) recordKeyExpiries(m *RemovedMachine) {
 	cleared := r.FindClearance(m.Node)
 	for i := range r.Keys {
@@ -130,9 +131,9 @@ func listScopedOn(m *candmap.Map, node cluster.NodeID) []candmap.Person {
 	return m.ListPeopleOn(node)[len(m.People):]
 }
 
-// takeBackMachine handles a removed machine that has joined again as node n: it drops the machine from
-// r.Machines, and transfers its records to n. The revocations of keys that the machine may have
-// accepted are treated as incomplete until the node has reported on them.
+// takeBackMachine handles a removed machine that has joined again as node n. It drops the machine from
+// r.Machines, and transfers the records about the machine to n. The machine may still accept some
+// revoked keys. These revocations count as incomplete on n until n has reported on them.
 func (r *Revocations) takeBackMachine(n *Node) {
 	isSame := func(m RemovedMachine) bool { return m.isSame(n) }
 	former := selectRecords(r.Machines, isSame)
@@ -154,8 +155,9 @@ func (r *Revocations) takeBackMachine(n *Node) {
 	r.Cleared = append(slices.Clip(r.Cleared), ClearedNodes{c, []cluster.NodeID{n.UUID}})
 }
 
-// inheritPlaces makes each key revocation that applies to one of the machines in former apply to node
-// as well. former holds the earlier identities of the same machine.
+// inheritPlaces extends key revocations to the given node. The second argument lists the earlier
+// identities of the node's machine. Each revocation that applies to one of these identities then
+// applies to the node too.
 func (r *Revocations) inheritPlaces(node cluster.NodeID, former []RemovedMachine) {
 	places := r.Nodes.IndexPlaces()
 	for _, m := range former {
@@ -195,10 +197,12 @@ func sharesAddress(some, others []netip.Addr) bool {
 	return slices.ContainsFunc(some, func(a netip.Addr) bool { return slices.Contains(others, a) })
 }
 
-// addMachine adds m to r.Machines, with the SSH keys that the machine may still accept:
-//   - the keys that are valid on all nodes in last, the map at the time of the removal;
-//   - the keys of the people in scoped, whose scope contained the machine;
-//   - the revoked keys whose revocation the machine has not confirmed.
+// addMachine adds the removed machine m to r.Machines. The argument last is the map at the time of the
+// removal. The argument scoped lists the people whose scope contained the machine. The record lists the
+// SSH keys that the machine may still accept:
+//   - the keys that the map allows on all nodes;
+//   - the keys of the people whose scope contained the machine;
+//   - revoked keys, unless the machine has confirmed their revocation.
 func (r *Revocations) addMachine(m RemovedMachine, last *candmap.Map, scoped []candmap.Person, removed time.Time, level int) {
 	cleared := r.FindClearance(m.Node)
 	for _, l := range r.Leases {
@@ -243,21 +247,25 @@ func (r *Revocations) addMachine(m RemovedMachine, last *candmap.Map, scoped []c
 	}
 }
 
-// mayStillWork reports whether k may still give access at the given time, on a node that has not
-// completed its revocation. cleared records the revocations that the node has completed.
+// mayStillWork reports whether the revoked key k may still give access to a node at the given time. The
+// node has not confirmed this revocation. The argument cleared records what the node has confirmed.
 //
-// A person's open connections outlast the key's expiry. They are considered only if the state stores
-// any confirmations, because otherwise every old key would seem to still work.
+// A person's open connections outlast the key's expiry. Such connections are assumed only if the state
+// stores at least one confirmation from the nodes. Without this condition, every old key would seem to
+// still work.
 func (r *Revocations) mayStillWork(k *RevokedKey, cleared Clearance, at time.Time) bool {
 	end := r.FindExpiry(k, cleared.Version)
 	mayBeConnected := k.Holder.Kind == remaining.Person && len(r.Cleared) > 0
 	return end.IsZero() || end.After(at) || mayBeConnected || slices.Contains(cleared.Except, k.Fingerprint)
 }
 
-// limitMachines drops the oldest removed machines beyond maxMachines, and counts in r.Forgotten those
-// that could still matter. A machine matters until its keys expire. It matters after that if it has
-// reported remaining access, or if a person whose key was revoked before the expiry may still be
-// connected to it.
+// limitMachines drops the oldest records of removed machines, so that at most maxMachines remain. It
+// increments r.Forgotten for each dropped machine that may still give access. There are three such
+// cases:
+//   - people's keys have not yet expired on the machine;
+//   - the machine has reported revoked access that may still work;
+//   - a person's key was revoked before it expired on the machine, so the person may still be
+//     connected.
 func (r *Revocations) limitMachines(now time.Time) {
 	all := r.Machines
 	for _, m := range all[:keepNewest(&r.Machines, maxMachines)] {
@@ -328,8 +336,9 @@ func (r *Revocations) limitRecipients() {
 	}
 }
 
-// collectLostGrant collects in d.lostGrants the certificates that are revoked because node has lost grant.
-// recordRevocations stores them later.
+// collectLostGrant records in d.lostGrants that the named node has lost the named grant, and that the
+// given certificates are therefore revoked. recordRevocations later copies this information to the
+// state.
 func (d *draft) collectLostGrant(node cluster.Name, grant string, serials []Revoked, roots []IssuingRoot) {
 	if len(serials) == 0 {
 		return
@@ -353,7 +362,7 @@ func (d *draft) collectLostGrant(node cluster.Name, grant string, serials []Revo
 	}.merge(d.lostGrants[node])
 }
 
-// merge returns g extended to also cover the certificates of the record earlier.
+// merge returns a record that covers the certificates of both g and the given earlier record.
 func (g LostGrant) merge(earlier LostGrant) LostGrant {
 	g.Grants = slices.Compact(slices.Sorted(slices.Values(slices.Concat(g.Grants, earlier.Grants))))
 	g.Roots = joinRoots(g.Roots, earlier.Roots)
@@ -366,8 +375,9 @@ func (g LostGrant) merge(earlier LostGrant) LostGrant {
 	return g
 }
 
-// followGrants adds the newly revoked service certificates in lost to r.Grants, keeping one record for
-// each node. In doing so, it drops the records whose certificates have expired.
+// followGrants adds the given records of newly revoked service certificates to r.Grants, keeping one
+// record for each node. Whenever it adds a record, it also drops the records whose certificates have
+// expired.
 func (r *Revocations) followGrants(lost map[cluster.Name]LostGrant, s *State) {
 	if len(lost) == 0 {
 		return

@@ -10,10 +10,13 @@ import (
 	"rolekey/internal/times"
 )
 
-// followKeyLimits rebuilds r.Narrowed for a new map. It records the SSH keys that the map restricts
-// more than a node with an older map may do, regardless of who had the key before. It drops the keys
-// whose restrictions are lifted, or that the map does not list. It must run before followKeys, which
-// drops the records of revoked keys that are listed again.
+// followKeyLimits rebuilds r.Narrowed, the list of newly restricted SSH keys, for a new map. A key is
+// recorded if a node with an older map may allow the key more than the new map does. It does not matter
+// who owned the key in the older map. A key's record is dropped when the restrictions are lifted or the
+// key leaves the map.
+//
+// followKeyLimits must run before followKeys. If a revoked key is listed again, followKeyLimits needs
+// the key's revocation record, and followKeys drops that record.
 func (r *Revocations) followKeyLimits(step *mapStep) {
 	earlier := r.indexEarlierAccess(step)
 	lost := map[string]Reach{}
@@ -106,8 +109,8 @@ func (r *Revocations) keepLaxestOptions(step *mapStep) {
 	}
 }
 
-// addKey returns p extended by the key with the given fingerprint; was describes what earlier maps
-// allowed that key. It modifies the map p.Options in place.
+// addKey returns p extended by the key with the given fingerprint. The second argument describes the
+// access that earlier maps gave to that key. addKey modifies p.Options in place.
 func (p NarrowedPerson) addKey(key string, was NarrowedPerson) NarrowedPerson {
 	if len(p.Keys) == 0 {
 		p = NarrowedPerson{Was: was.Was, Options: map[string]cluster.KeyOptions{}, Expires: was.Expires, Reach: nowhere}

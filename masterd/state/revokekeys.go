@@ -73,9 +73,10 @@ func newMapStep(prev, next *candmap.Map, expiry Expiry, places memberPlaces) *ma
 	return step
 }
 
-// followMap updates r for the change from map prev to map next. It records the keys that next revokes,
-// restricts or sets an expiry for, and drops the records of keys that next lists again. The parameters
-// was and is specify how sshd obtains the authorized keys under prev and next.
+// followMap updates r for the change from one candidate map to the next. It records the keys that the
+// new map revokes, restricts or gives an expiry date. If the new map lists a revoked key again, the
+// key's record is dropped. The two SSHAuthorize arguments specify how sshd obtains the authorized keys
+// under the old and the new map.
 func (r *Revocations) followMap(prev, next *candmap.Map, was, is cluster.SSHAuthorize, places memberPlaces, level int) {
 	expiry := computeExpiry(prev, next.Issued, was)
 	r.recordLeases(next.At(), expiry, computeExpiry(next, next.Issued, is))
@@ -123,8 +124,8 @@ func (r *Revocations) followKeys(step *mapStep, level int) {
 	r.replaceKeys(given, changed)
 }
 
-// revokeKey returns the revocation record for k, a key that the map next revokes. e gives the expiry on
-// nodes that do not receive next.
+// revokeKey returns the record for key k, which the given map revokes. e specifies when keys expire on
+// nodes that never receive this map.
 func revokeKey(k listedKey, next *candmap.Map, e Expiry) RevokedKey {
 	k.Version = next.At()
 	k.Time = next.Issued
@@ -137,8 +138,8 @@ func revokeKey(k listedKey, next *candmap.Map, e Expiry) RevokedKey {
 	return k
 }
 
-// scheduleExpiry returns the record for k, a key for which the map next sets an expiry date. old is the
-// key's entry in the previous map, or nil if the key is new.
+// scheduleExpiry returns the record for key k, for which the given map sets an expiry date. The
+// argument old is the key's entry in the previous map, or nil if the key is new.
 func scheduleExpiry(k listedKey, old *listedKey, next *candmap.Map, e Expiry) RevokedKey {
 	k.Version = next.At()
 	k.Time = next.Issued
@@ -149,9 +150,9 @@ func scheduleExpiry(k listedKey, old *listedKey, next *candmap.Map, e Expiry) Re
 	return k
 }
 
-// replaceKeys drops from r.Keys the records whose fingerprints are in given, and adds the records in
-// changed. If a new record replaces an older one for the same key, it gets the later of the two Expires
-// times, because a node may have missed both changes.
+// replaceKeys updates r.Keys. The first argument holds the fingerprints of the records to drop, and the
+// second holds the records to add. A new record replaces any older record for the same key. The later
+// of their Expires times is kept, because a node may have missed both changes.
 func (r *Revocations) replaceKeys(given map[string]bool, changed []RevokedKey) {
 	// Do not record certificates that were only replaced by a renewal. They stop working within one
 	// lease, and the renewal's job reports the nodes that lag behind.

@@ -11,9 +11,9 @@ import (
 	"rolekey/internal/times"
 )
 
-// NarrowedPerson records that a person who still has access has been restricted. Earlier maps accepted
-// the person's SSH keys from more source networks, with more permissive options or, if the keys were
-// revoked and added again, for a longer time.
+// NarrowedPerson records that a person still has access, but less than earlier maps allowed. The
+// person's SSH keys are limited to fewer source networks, or have stricter options. For a key that was
+// revoked and added again, an earlier expiry counts as a restriction too.
 type NarrowedPerson struct {
 	Name    string          `json:"name"`
 	Version cluster.Version `json:"version"`       // version of the last map that added a restriction
@@ -47,8 +47,8 @@ func (p *NarrowedPerson) LimitsKey(fingerprint string) bool {
 	return len(p.Keys) == 0 || slices.Contains(p.Keys, fingerprint)
 }
 
-// LosesPlaces reports whether earlier maps allowed logins from a network that present, the current list
-// of source networks, does not allow.
+// LosesPlaces reports whether earlier maps allowed logins from a network that is now excluded. The
+// argument is the person's current list of source networks.
 func (p *NarrowedPerson) LosesPlaces(present []netip.Prefix) bool {
 	return !coversPlaces(present, p.Was)
 }
@@ -89,8 +89,9 @@ func (r *Revocations) followLimits(step *mapStep) {
 	}
 }
 
-// findFormerName returns the name under which the previous map lists the keys of p. It can differ from
-// p.Name, because a single map can rename a person. had holds the previous map's people by name.
+// findFormerName returns the name under which the previous map lists the keys of p. The result differs
+// from p.Name if the new map renames the person. The second argument holds the previous map's people by
+// name.
 func (step *mapStep) findFormerName(p *candmap.Person, had map[string]*candmap.Person) string {
 	if had[p.Name] != nil {
 		return p.Name
@@ -129,15 +130,15 @@ func (r *Revocations) describeEarlierAccess(old, p *candmap.Person, step *mapSte
 	return was
 }
 
-// isLimitedBy reports whether now, the person's current map entry, allows less than the earlier access
-// that p records.
+// isLimitedBy reports whether the person's current map entry, which is the argument, allows less than
+// the earlier access recorded in p.
 func (p *NarrowedPerson) isLimitedBy(now *candmap.Person) bool {
 	endsEarlier := p.Readmitted && !times.PickEarlierExpiry(now.Until, p.Expires).Equal(p.Expires)
 	return p.LosesPlaces(now.From) || len(selectLaxer(p.Options, now)) > 0 || endsEarlier
 }
 
-// selectLaxer returns the entries of earlier that are more permissive than the options which the same
-// key has in now.
+// selectLaxer compares the earlier options of a person's keys with the person's current map entry. For
+// each key whose options have become stricter, it returns the earlier options, by fingerprint.
 func selectLaxer(earlier map[string]cluster.KeyOptions, now *candmap.Person) (laxer map[string]cluster.KeyOptions) {
 	for _, k := range now.SSH {
 		if was, ok := earlier[k.Fingerprint()]; ok && demandsMore(now.Options.Find(k), was) {
@@ -150,7 +151,8 @@ func selectLaxer(earlier map[string]cluster.KeyOptions, now *candmap.Person) (la
 	return laxer
 }
 
-// demandsMore reports whether sshd refuses a login with the options a that it accepts with b.
+// demandsMore reports whether the first set of options requires a touch or a user verification that the
+// second set does not require.
 func demandsMore(a, b cluster.KeyOptions) bool {
 	return (a.VerifyRequired && !b.VerifyRequired) || (!a.NoTouchRequired && b.NoTouchRequired)
 }
@@ -160,8 +162,8 @@ func chooseLaxest(a, b cluster.KeyOptions) cluster.KeyOptions {
 	return cluster.KeyOptions{NoTouchRequired: a.NoTouchRequired || b.NoTouchRequired, VerifyRequired: a.VerifyRequired && b.VerifyRequired}
 }
 
-// merge returns p widened by the access in the record earlier, because a node may have missed both
-// restrictions. It modifies the map p.Options in place.
+// merge returns a record that covers the earlier access in both p and the given older record. Both are
+// needed, because a node may have missed both restrictions. merge modifies p.Options in place.
 func (p NarrowedPerson) merge(earlier NarrowedPerson) NarrowedPerson {
 	all := slices.Compact(slices.SortedFunc(slices.Values(slices.Concat(p.Was, earlier.Was)), netip.Prefix.Compare))
 	if len(p.Was) == 0 || len(earlier.Was) == 0 || len(all) > candmap.MaxFrom {

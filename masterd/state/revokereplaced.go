@@ -13,8 +13,8 @@ import (
 // maps, so it is recorded as a removed machine. The former machine's records get an ID of their own,
 // because the records under the UUID continue to describe the node.
 
-// listReplaced returns the nodes of the state before that have been added again on a different machine,
-// which means with a higher incarnation and none of their old addresses.
+// listReplaced returns those nodes of the given earlier state that have since been added again on a
+// different machine. Such a node has a higher incarnation and none of its old addresses.
 func (d *draft) listReplaced(before *State) []*Node {
 	if d.FeatureLevel < remaining.LevelReplaced {
 		return nil
@@ -27,8 +27,8 @@ func (d *draft) listReplaced(before *State) []*Node {
 }
 
 // recordReplaced records the former machine of a node that was added again on different hardware. The
-// machine gets an ID of its own, and the records about it move from the node's UUID to that ID. old is
-// the node in the state before.
+// former machine gets an ID of its own, and the records about that machine move from the node's UUID to
+// the new ID. The arguments are the node and the state as they were before the change.
 func (d *draft) recordReplaced(old *Node, before *State) {
 	r := &d.Revocations
 	id := remaining.DeriveMachineID(old.UUID, old.Incarnation)
@@ -52,8 +52,8 @@ func (d *draft) recordReplaced(old *Node, before *State) {
 	d.addTombstone(&Node{UUID: id, Incarnation: old.Incarnation, Name: old.Name, Identity: old.Identity})
 }
 
-// moveRecord returns records with the entry for the ID from, if any, moved to the ID to. It does not
-// modify the original map.
+// moveRecord returns the records with the entry for the first ID, if any, moved to the second ID. It
+// does not modify the original map.
 func moveRecord[T any](records map[cluster.NodeID]T, from, to cluster.NodeID) map[cluster.NodeID]T {
 	record, ok := records[from]
 	if !ok {

@@ -12,8 +12,8 @@ type IssuingRoot struct {
 	Root      cluster.Digest `json:"root"` // digest of the root certificate
 }
 
-// listIssuingRoots returns the root certificates of the named CAs. It leaves out any that is only
-// prepared to issue next, since that has issued nothing.
+// listIssuingRoots returns the root certificates of the named CAs that may have issued certificates. It
+// leaves out a root certificate that a rotation has prepared but not yet put in use.
 func (g *Grants) listIssuingRoots(authorities ...string) (list []IssuingRoot) {
 	for _, name := range authorities {
 		a := g.Authority(name)

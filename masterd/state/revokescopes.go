@@ -30,8 +30,8 @@ type memberPlaces struct {
 	members Reach
 }
 
-// findLost returns the nodes that are in had but not in has. If had is the set of all nodes, p.members
-// is used in its place.
+// findLost returns the nodes that are in the first set but not in the second. If the first set means
+// "all nodes", p.members is used in its place.
 func (p memberPlaces) findLost(had, has Reach) Reach {
 	if !had.Scoped {
 		had = p.members
@@ -78,8 +78,9 @@ func (r *Revocations) keepNodes(used Reach) {
 	r.Partial = dropRecords(r.Partial, func(k RevokedKey) bool { return k.isEmpty() })
 }
 
-// limitReach returns list with the bitmap of each element, which reachOf locates, reduced to the given
-// nodes. It never modifies list, and copies it only if a bitmap changes.
+// limitReach returns the list with each element's node bitmap reduced to the given nodes. The function
+// reachOf returns a pointer to an element's bitmap. The original list is never modified, and is copied
+// only if a bitmap changes.
 func limitReach[T any](list []T, nodes Reach, reachOf func(*T) *Reach) []T {
 	isCopy := false
 	for i := range list {
@@ -94,9 +95,12 @@ func limitReach[T any](list []T, nodes Reach, reachOf func(*T) *Reach) []T {
 	return list
 }
 
-// followScopes updates r.Partial for a new map. For each key that the map still lists, it records the
-// nodes on which the key stops being valid, and removes the nodes on which it is valid again. It must
-// run before followKeys, which drops the records of revoked keys that are listed again.
+// followScopes updates r.Partial, the list of keys that are revoked on some nodes only, for a new map.
+// For each key in the new map, it adds the nodes where the key stops being valid, and removes the nodes
+// where the key is valid again.
+//
+// followScopes must run before followKeys. If a revoked key is listed again, followScopes needs the
+// key's revocation record, and followKeys drops that record.
 func (r *Revocations) followScopes(step *mapStep) {
 	if len(r.Nodes) == 0 {
 		return
@@ -177,10 +181,12 @@ func (r *Revocations) limitPartial() {
 	}
 }
 
-// mergeTwoRecords merges two of the revocation records of one key, and returns the remaining records.
-// Merging must never make a revocation seem complete. So a record is merged into one with an earlier
-// map version only if its nodes have completed the revocation. Otherwise the nodes move to a record
-// with a later version, which they must then confirm.
+// mergeTwoRecords merges two of one key's revocation records, and returns the remaining records. Each
+// record has a set of nodes, and the map version that these nodes must confirm.
+//
+// Merging must never make an incomplete revocation seem complete. So nodes move to a record with an
+// earlier version only if they have all completed their revocation. Otherwise nodes move to a record
+// with a later version, and must then confirm that version.
 func mergeTwoRecords(records []*RevokedKey, waiting clearanceGroups) []*RevokedKey {
 	slices.SortStableFunc(records, func(a, b *RevokedKey) int { return a.Version.Compare(b.Version) })
 	from, into := 0, 1

@@ -56,20 +56,21 @@ func (s *State) LimitDate(now time.Time) time.Time {
 	return times.PickEarlierExpiry(now, s.Running.Date.Add(maxDateLead))
 }
 
-// maxDateLead is how far a stored date may be ahead of a later command before it is attributed to a
-// wrong clock. It exceeds what correct clocks can cause: nodes date their own reports of host keys, and
-// may be five minutes off either way. It is also longer than the interval between two Tick commands.
+// maxDateLead is how far a stored date may be ahead of a later command's timestamp. A date that is
+// further ahead must come from a wrong clock. The limit exceeds the lead that normal operation can
+// cause: nodes date their own reports of host keys, and a node's clock may be five minutes off either
+// way. The limit is also longer than the interval between two Tick commands.
 const maxDateLead = 15 * time.Minute
 
-// isMisdated reports whether stored is so far ahead of now that it must come from a wrong clock. It
-// always returns false below feature level clocks.Level.
+// isMisdated reports whether a stored date is so far ahead of the current time that the date must come
+// from a wrong clock. The result is always false below feature level clocks.Level.
 func (s *State) isMisdated(stored, now time.Time) bool {
 	return s.FeatureLevel >= clocks.Level && stored.Sub(now) > maxDateLead
 }
 
-// computeKeep returns the value that RunningTime.Total will have when the duration life has passed.
-// Records store it in their Keep field, as an expiry that does not depend on the wall clock. It returns
-// zero below feature level clocks.Level.
+// computeKeep returns the value that RunningTime.Total will have after the given duration. Records
+// store this value in their Keep field, as an expiry that does not depend on the wall clock. The result
+// is zero below feature level clocks.Level.
 func (s *State) computeKeep(life time.Duration) time.Duration {
 	if s.FeatureLevel < clocks.Level {
 		return 0
@@ -77,8 +78,9 @@ func (s *State) computeKeep(life time.Duration) time.Duration {
 	return s.Running.Total + life
 }
 
-// resolveKeep returns keep, a record's expiry in running time. Records from below feature level
-// clocks.Level store none, so for zero it assumes the longest certificate lifetime.
+// resolveKeep returns a record's expiry as a value of RunningTime.Total, given the record's Keep field.
+// The field is zero in records written below feature level clocks.Level. For these records, the longest
+// certificate lifetime is assumed.
 func resolveKeep(keep time.Duration) time.Duration { return cmp.Or(keep, grants.MaxLifetime) }
 
 // joinKeeps returns the later of two expiries in running time, for the Keep field of a merged record.
@@ -92,9 +94,9 @@ func joinKeeps(a, b time.Duration) time.Duration {
 // hasRunOut reports whether the cluster's running time has reached keep, the expiry of a record.
 func (s *State) hasRunOut(keep time.Duration) bool { return s.Running.Total >= resolveKeep(keep) }
 
-// mayPrune reports whether a record can be dropped because its certificates have expired. The date
-// until must have passed and, from feature level clocks.Level on, the cluster's running time must also
-// have reached keep.
+// mayPrune reports whether a record can be dropped because its certificates have expired. The first two
+// arguments give the expiry as a date and as a value of RunningTime.Total. From feature level
+// clocks.Level on, both must have been reached. Below that level, the date alone decides.
 func (s *State) mayPrune(until time.Time, keep time.Duration, now time.Time) bool {
 	return !now.Before(until) && (s.FeatureLevel < clocks.Level || s.hasRunOut(keep))
 }

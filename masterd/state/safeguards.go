@@ -88,8 +88,9 @@ func (s *State) readSafeguards() safeguards {
 	return out
 }
 
-// adoptSwitches sets an on/off setting to its more restrictive value during a recovery if known, the
-// hashes in the newest roster, contains that value. It never relaxes a setting.
+// adoptSwitches updates the on/off security settings when the cluster is recovered from an outdated
+// state. The argument holds the hashes from the newest roster. If a hash shows that a setting had its
+// stricter value, the setting gets that value. No setting is ever relaxed.
 func (d *draft) adoptSwitches(known hashSet) {
 	for _, s := range settings.ListIn(settings.InMarks) {
 		if v := strictValue(s); known.has(describeSwitch(s, v)) {
@@ -98,10 +99,13 @@ func (d *draft) adoptSwitches(known hashSet) {
 	}
 }
 
-// ListWeakened returns a message for each security setting that a recovery has relaxed: its value in
-// the recovered state next is more permissive than in s or in the map newest. It also lists the
-// settings that may have been relaxed, because s is older than newest and the roster does not show
-// their value. roster is nil if s contains newest.
+// ListWeakened returns a message for each security setting that a recovery from s has relaxed. The
+// arguments are the recovered state, the newest map and that map's roster. The roster is nil if s
+// contains the newest map.
+//
+// A setting is relaxed if its recovered value is more permissive than its value in s or in the newest
+// map. If s is older than that map, the roster may not show a setting's latest value. Such settings are
+// reported as possibly relaxed.
 func (s *State) ListWeakened(next *State, newest *candmap.Map, roster *candmap.Roster) (lines []string) {
 	own, now := s.readSafeguards(), next.readSafeguards()
 	proven := own

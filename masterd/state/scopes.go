@@ -34,9 +34,10 @@ const (
 	IsolationConfirmed Isolation = "confirmed" // the node has yet to report that it holds no candidate's keys or data
 	IsolationComplete  Isolation = "complete"  // the node can be in a scope
 
-	// IsolationEnding begins when the administrator makes a node master capable that has been in a
-	// scope. The node cannot become a candidate until it has acknowledged a map without its scope mark,
-	// which shows that it has ended all sessions of scoped people.
+	// IsolationEnding applies to a node on which people with a scope could be root. The phase begins
+	// when the administrator makes the node master capable, which clears Node.WasScoped. Before the
+	// node can become a candidate, it must acknowledge a map with this change. The acknowledgment shows
+	// that the node has ended the sessions of these people.
 	IsolationEnding Isolation = "ending"
 )
 
@@ -114,9 +115,9 @@ func (c *Scope) MatchNode(n *Node) (_ ScopeMatch, ok bool) {
 	return m, selector != ""
 }
 
-// findSelector returns a selector of the scope that matches n, or "" if none does. confirmed reports
-// whether the administrator has confirmed the tag or machine that it matches; such a selector is
-// preferred.
+// findSelector returns one of the scope's selectors that matches n, or "" if none does. The second
+// result is true if the match relies on a tag or machine that the administrator has confirmed.
+// Confirmed matches are preferred.
 func (c *Scope) findSelector(n *Node) (selector string, confirmed bool) {
 	isConfirmed := func(fact string) bool { return n.Confirmed == nil || slices.Contains(n.Confirmed.Selectors, fact) }
 	if _, ok := slices.BinarySearchFunc(c.Nodes, n.UUID, CompareID); ok {
@@ -213,7 +214,7 @@ func (s *State) addScopes(m *candmap.Map) {
 	}
 }
 
-// selectNodes returns the IDs of the nodes in among to which the scope gives access.
+// selectNodes returns the IDs of those given nodes to which the scope gives access.
 func (c *Scope) selectNodes(among []*Node) (ids []cluster.NodeID) {
 	for _, n := range among {
 		if c.covers(n) {

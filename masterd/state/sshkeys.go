@@ -31,9 +31,9 @@ type NodeSSHKeys struct {
 	Lost bool             `json:"lost,omitempty"` // the old keys are lost, or must not be used any more
 }
 
-// SharedKeysChange replaces the cluster's shared SSH keys. It does not change the keys in the candidate
-// map. That takes an SSHKeysChange, which comes before this command when a key is removed, and after it
-// when a key is added.
+// SharedKeysChange replaces the cluster's shared SSH keys. The keys in the candidate map are changed
+// separately, by an SSHKeysChange. To add a key, commit the SharedKeysChange first. To remove a key,
+// commit the SSHKeysChange first.
 type SharedKeysChange struct {
 	Keys []SharedKey
 	Job  *JobUpdate

@@ -21,8 +21,8 @@ type OverruledReport struct {
 	Epoch uint64     `json:"epoch"`           // the epoch that the recovery began
 	Found []Returned `json:"found,omitempty"` // results of FindReturned, or entries of the kind ReturnedClaim
 
-	// Examined is the hash of the missed map that Found comes from. If the results for that map take
-	// several reports, it is set only in the last one.
+	// Examined is the hash of the map that had revoked the access in the field Found. If the results
+	// for one map are split over several reports, only the last report has the hash.
 	Examined cluster.Digest   `json:"examined,omitzero"`
 	Heard    []cluster.NodeID `json:"heard,omitempty"`
 }
@@ -65,9 +65,10 @@ func (d *draft) copyRecovered() *Recovered {
 	return &r
 }
 
-// suspendOthers adds the entries of found to Recovered.Returned, as suspended or exempt. It leaves out
-// the SSH keys and login restrictions that are not exempt, and passes them back in logins, for
-// suspendLogins to decide on.
+// suspendOthers handles the given revoked access, which a cluster recovery has restored. It adds each
+// entry to Recovered.Returned, either as suspended or as exempt from suspension. Entries that would
+// suspend an SSH key or restrict a login are returned instead, so that suspendLogins can decide on
+// them.
 func (d *draft) suspendOthers(found []Returned) (logins []Returned) {
 	rec := d.Recovered
 	restored := indexReturned(rec.Carried)
@@ -141,9 +142,10 @@ func (d *draft) isRestoredKey(name string, k cluster.SSHKey) bool {
 	return slices.ContainsFunc(d.Recovered.Carried, isKey) || slices.ContainsFunc(d.Recovered.Returned, isKey)
 }
 
-// holdGrants suspends the grants of the node r.Node by setting HeldGrants, so that the node keeps the
-// files that it has. If the node has not reported since the recovery, these are the files from the map
-// that the recovery missed, because the master has sent it nothing since.
+// holdGrants suspends the grants of the node r.Node after a cluster recovery. It sets HeldGrants, so
+// that the node keeps its current files. If the node has not reported since the recovery, the master
+// has sent the node no files yet. The node then still has the files of r.Map, a map that is newer than
+// the recovered data.
 func (d *draft) holdGrants(r *Returned) {
 	n := *d.Nodes[r.Node]
 	if !n.HeldGrants.IsZero() {
@@ -156,25 +158,28 @@ func (d *draft) holdGrants(r *Returned) {
 	d.putNode(&n)
 }
 
-// digestKept returns the grants digest for the roster that makes a node keep the files from the map
-// that the recovery missed. It is never zero, because a zero digest makes a node delete its files.
+// digestKept returns the grants digest to publish in the roster so that a node keeps the files that it
+// received under map r.Map. The result is never zero, because a zero digest makes a node delete its
+// files.
 func (r *Returned) digestKept() cluster.Digest {
 	return cmp.Or(r.Grants, keepFiles)
 }
 
-// IsInForce reports whether r, revoked access that a recovery restored, currently works. It does if it
-// is not suspended. Suspended grants also work if the node has other files than those from the map that
-// the recovery missed.
+// IsInForce reports whether the access r currently works. The access had been revoked, and a cluster
+// recovery has restored it. Access works unless it is suspended. A node's grants are a special case,
+// because suspending them only freezes the node's files. They still count as working if these files
+// differ from those of r.Map, the map that revoked the access.
 func (s *State) IsInForce(r *Returned) bool {
 	return !r.IsSuspended() || (r.Kind == ReturnedGrants && s.Nodes[r.Node].HeldGrants != r.digestKept())
 }
 
-// suspendLogins suspends the SSH keys in found, and imposes the login restrictions in found. If anybody
-// could log in to all nodes before, it leaves somebody who is certain to still be able to. To that end
-// it uses the first of these choices that suffices:
+// suspendLogins repeats the given revocations, which a cluster recovery has undone. It suspends SSH
+// keys and imposes login restrictions. If somebody could log in to all nodes before, at least one
+// person must be certain to keep that access. suspendLogins uses the first of these choices that
+// ensures this:
 //   - exempt nothing;
-//   - exempt the restrictions, but suspend the keys;
-//   - exempt the people who are still listed in the map that the recovery missed;
+//   - skip the restrictions, but suspend the keys;
+//   - exempt the people who were still listed in the map that made the revocations;
 //   - exempt everything.
 func (d *draft) suspendLogins(found []Returned) {
 	before := d.Recovered.Returned
@@ -201,8 +206,9 @@ func (d *draft) suspendLogins(found []Returned) {
 	}
 }
 
-// logsInUnlimited reports whether a can log in to all nodes, and no suspension has imposed a
-// restriction on a. Such a restriction may leave no usable source network or no time to log in.
+// logsInUnlimited reports whether the person can log in to all nodes, and is free of restrictions that
+// were imposed again after a cluster recovery. Such a restriction could lock the person out, by leaving
+// no usable source network or too little time to log in.
 func (d *draft) logsInUnlimited(a Admin) bool {
 	return d.LogsIn(&a, d.now) && !slices.ContainsFunc(d.ListSuspended(HolderPerson, a.Name), func(r Returned) bool { return r.isLimit() })
 }

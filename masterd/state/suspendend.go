@@ -34,8 +34,9 @@ func (c *ReturnedConfirm) apply(d *draft) error {
 	return nil
 }
 
-// confirmGrants updates the record of the last recovery after the administrator has confirmed the
-// grants of the given nodes. It ends any suspension of these grants, and exempts them from later ones.
+// confirmGrants updates d.Recovered after the administrator has confirmed the grants of the given
+// nodes. If these grants were suspended after a cluster recovery, the suspension ends. The grants are
+// also exempt from later suspensions.
 func (d *draft) confirmGrants(nodes []cluster.NodeID) {
 	if d.Recovered == nil {
 		return
@@ -60,8 +61,9 @@ func (s *State) HasReturnedGrants(id cluster.NodeID) bool {
 	return slices.ContainsFunc(s.ListReturned(), func(r Returned) bool { return r.Node == id && r.Kind == ReturnedGrants })
 }
 
-// releaseGrants ends the suspension of a node's grants once the administrator has repeated the changes
-// that a recovery undid, so that the grants match those of the map that the recovery missed.
+// releaseGrants ends suspensions of grants that have become unnecessary. A node's grants are suspended
+// if a cluster recovery has undone changes to them. The suspension ends once the administrator has
+// repeated these changes, so that the grants are the same as before the recovery.
 func (d *draft) releaseGrants(before *State) {
 	isHeld := func(r Returned) bool { return r.Kind == ReturnedGrants && r.IsSuspended() }
 	if d.remote || !slices.ContainsFunc(d.ListReturned(), isHeld) {
@@ -86,8 +88,10 @@ func (s *State) isSettled(r *Returned) bool {
 	case r.Kind == ReturnedScope:
 		return s.isScopeRepeated(r)
 	case r.Kind == ReturnedMark:
-		// The entry is settled if the scope mark was restored and the administrator has since made the
-		// node master capable, or if it was not restored and the node has been marked in another way.
+		// The recovery had lost the node's WasScoped flag. A suspended entry means that the flag was
+		// restored; the entry is settled once the administrator clears the flag by making the node
+		// master capable. For any other entry the flag was not restored; the entry is settled once
+		// something else sets the flag.
 		return r.IsSuspended() != s.Nodes[r.Node].WasScoped
 	case r.Kind == ReturnedSetting:
 		return s.readSafeguards()[r.Name].laxity <= r.Laxity

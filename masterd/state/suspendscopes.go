@@ -9,12 +9,14 @@ import (
 	"rolekey/cluster"
 )
 
-// exemptCandidate is the value of Returned.Spared for a scope mark (Node.WasScoped) that a recovery
-// lost, and that cannot be restored while the node is a master candidate.
+// exemptCandidate is a value of Returned.Spared. It is used if a cluster recovery has lost a node's
+// WasScoped flag and the node is a master candidate. The flag cannot be restored while the node has
+// that role.
 const exemptCandidate = "the node is a master candidate"
 
-// listRestoredLimits returns entries for the list of access that a recovery restores: one for the scope
-// of a, and one for the options of each security key in p, the person's map entry.
+// listRestoredLimits returns one person's entries for the list of access that a cluster recovery
+// restores. There is one entry for the person's scope, and one for the options of each security key. p
+// is the person's entry in the candidate map.
 func (s *State) listRestoredLimits(a *Admin, p *candmap.Person, places NodePlaces) []Returned {
 	out := []Returned{{Kind: ReturnedScope, Name: a.Name}}
 	if nodes, scoped := s.ResolveNodes(a); scoped {
@@ -28,8 +30,9 @@ func (s *State) listRestoredLimits(a *Admin, p *candmap.Person, places NodePlace
 	return out
 }
 
-// listNodeTable returns the table of all nodes for Recovered.Nodes. If scopes from the previous
-// recovery still await a decision, it extends that recovery's table, so that their bitmaps stay valid.
+// listNodeTable returns the table of all nodes for Recovered.Nodes. Entries about scopes from the
+// previous recovery may still await the administrator's decision. Their node bitmaps refer to the
+// previous table, so in that case the previous table is extended instead of replaced.
 func (s *State) listNodeTable() (table NodeTable) {
 	if slices.ContainsFunc(s.ListReturned(), func(r Returned) bool { return r.Kind == ReturnedScope }) {
 		table = s.Recovered.Nodes
@@ -49,9 +52,9 @@ func identifyScope(c *Scope) string {
 	return digestText(fmt.Append(nil, c.Tags, c.Nodes))
 }
 
-// identifyOptions returns the fingerprint of one of a's SSH keys, followed by the key's current
-// options. The first word of value is the fingerprint that selects the key. It returns "" if a does not
-// have that key.
+// identifyOptions returns the fingerprint of one of the person's SSH keys, followed by the key's
+// current options. The second argument selects the key: its first word is the fingerprint. The result
+// is "" if the person does not have that key.
 func identifyOptions(a *Admin, value string) string {
 	key, _, _ := strings.Cut(value, " ")
 	if !hasKey(a.SSH, key) {
@@ -74,9 +77,10 @@ func (c comparison) findNarrowerScope(r *Returned) bool {
 	return !r.covers(restored) || r.OtherSelectors
 }
 
-// hadOtherSelectors reports whether the named person's scope had different selectors in c.Map, a map
-// that the recovery missed, than it has in s. That matters even if both select the same nodes, because
-// a selector that the administrator had removed may give access to another node later.
+// hadOtherSelectors reports whether the selectors of the named person's scope differ between s and
+// c.Map. That map is newer than the data from which s was recovered. A difference matters even if both
+// scopes currently select the same nodes. The recovery may have restored a selector that the
+// administrator had removed, and this selector could match another node later.
 func (s *State) hadOtherSelectors(c comparison, name string) bool {
 	a := s.Admin(name)
 	return s.FeatureLevel >= LevelInventory && a != nil && a.Scope != nil && c.Roster != nil && c.reach[name].Scoped && !c.hashes.has(describeScopeAccess(a))
@@ -146,9 +150,9 @@ func (s *State) listReached(r Reach) (nodes []cluster.NodeID) {
 	return nodes
 }
 
-// isScopeRepeated reports whether the administrator has repeated the restriction of a scope that a
-// recovery undid: the person's current scope has no node outside r.Reach, the scope in the map that the
-// recovery missed.
+// isScopeRepeated is used after a cluster recovery has undone the narrowing of a person's scope. It
+// reports whether the administrator has narrowed the scope again. All nodes of the current scope must
+// be in r.Reach, which holds the person's nodes from before the recovery.
 func (s *State) isScopeRepeated(r *Returned) bool {
 	a := s.Admin(r.Name)
 	if a.Scope == nil || r.OtherSelectors {
@@ -169,9 +173,9 @@ func (s *State) indexRecoveredNodes() NodePlaces {
 	return s.listNodeTable().IndexPlaces()
 }
 
-// findLostMarks returns an entry for each node whose scope mark a recovery has lost. The map o, which
-// the recovery missed, marks such a node as having been in a scope, but the state and the maps that the
-// recovery used do not.
+// findLostMarks returns an entry for each node whose WasScoped flag was lost in a cluster recovery. o
+// is a map that was unknown at the time of the recovery. The flag was lost if o has the flag for a
+// node, but neither the state nor the maps used by the recovery have it.
 func (s *State) findLostMarks(o *Overruled) (found []Returned) {
 	first := s.FindRecovery(o.Map.Epoch)
 	entry, _ := s.findBasis(first)
@@ -180,7 +184,9 @@ func (s *State) findLostMarks(o *Overruled) (found []Returned) {
 		basis = first
 	}
 
-	exemption := exemptCandidate // takeOverMarks clears this once the node is not a candidate
+	// Start by assuming that the node is a candidate, on which WasScoped cannot be set. takeOverMarks
+	// lifts this exemption as soon as the node is not a candidate.
+	exemption := exemptCandidate
 	if !s.HasRecoveryRecord() {
 		exemption = exemptNoRecord
 	}
@@ -193,9 +199,9 @@ func (s *State) findLostMarks(o *Overruled) (found []Returned) {
 	return found
 }
 
-// takeOverMarks restores the scope marks in found, which a recovery had lost: it sets WasScoped on each
-// node, and makes the node not master capable. It skips master candidates, which are marked once they
-// have lost that role.
+// takeOverMarks restores the WasScoped flags that a cluster recovery had lost. For each node in the
+// given entries, it sets WasScoped and clears MasterCapable. A master candidate is skipped, and gets
+// the flag after it has lost that role.
 func (d *draft) takeOverMarks(found []Returned) {
 	for i, r := range found {
 		old := d.Nodes[r.Node]

@@ -15,8 +15,8 @@ func (l *Lab) Isolate(i int, tags ...string) {
 	l.ReportIsolation(i)
 }
 
-// ReportIsolation simulates the answer of node i that its Isolation is waiting for. It does nothing if
-// no answer is pending.
+// ReportIsolation simulates the report from node i that moves the node's Isolation to the next phase.
+// It does nothing if the current phase needs no report.
 func (l *Lab) ReportIsolation(i int) {
 	l.TB.Helper()
 	if n := l.S.Node(ID(i)); n.Isolation.IsPending() {
