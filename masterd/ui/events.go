@@ -22,8 +22,8 @@ type auditLine struct {
 	After     map[string]string `json:"after"`
 }
 
-// listEvents converts lines, the audit log of the node self, to events for the page, newest first. It
-// leaves out routine work.
+// listEvents converts lines of this node's audit log to events for the status page, newest first. It
+// leaves out routine work. The last argument is this node's name.
 func listEvents(lines []json.RawMessage, s *state.State, self cluster.Name) []Event {
 	out := []Event{}
 	for _, text := range slices.Backward(lines) {

@@ -10,9 +10,9 @@ import (
 	"rolekey/cluster"
 )
 
-// Intervals of the Feed. It rebuilds the data at most every buildEvery. The page shows when the nodes'
-// leases expire, and nodes renew them constantly, so data in which only the leases have changed is sent
-// only every leasesEvery.
+// Intervals of the Feed. buildEvery is the minimum time between two builds of the page's data. The data
+// includes the expiry of the nodes' leases, which changes constantly. If nothing else has changed,
+// updates are sent at the longer interval leasesEvery.
 const (
 	buildEvery  = 400 * time.Millisecond
 	leasesEvery = 5 * time.Second
@@ -26,12 +26,13 @@ type Feed struct {
 
 	mu     sync.Mutex
 	built  time.Time
-	sent   time.Time // when news was last updated with data
+	sent   time.Time // when the field news last received new data
 	steady string    // the last data without its constantly changing times, to detect changes
 	news   News
 }
 
-// NewFeed returns a Feed that calls facts to collect the input each time it rebuilds the data.
+// NewFeed returns a Feed. Each time the Feed rebuilds the page's data, it calls the given function to
+// collect the input.
 func NewFeed(facts func() (*Facts, error)) *Feed { return &Feed{facts: facts, now: time.Now} }
 
 // News holds one version of the status page's data, encoded as JSON. It must not be modified.

@@ -12,8 +12,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// listJobs returns the jobs to show on the page: unfinished jobs, and finished jobs whose change has
-// not reached a node that may still trust the old map or keys.
+// listJobs returns the jobs to show on the page. Unfinished jobs are shown. A finished job is shown
+// while some node lacks the job's change and may still trust the old map or keys.
 func listJobs(h *health.Assessment) []Job {
 	out := []Job{}
 	progress := confirmations{h, map[string]time.Time{}}
@@ -37,8 +37,8 @@ func describeJob(j *state.Job, waiting []Waiting) Job {
 	return out
 }
 
-// confirmations determines whether the nodes that a job could not reach have received its change since
-// the job ended.
+// confirmations is used for jobs that ended without reaching all nodes. It determines whether these
+// nodes have received the job's change in the meantime.
 type confirmations struct {
 	*health.Assessment
 	lacksFrom map[string]time.Time // cached results of findFirstLack, by node name
@@ -80,7 +80,7 @@ func (c confirmations) isUnconfirmed(j *state.Job, node string) bool {
 }
 
 // findFirstLack returns the issue time of the oldest map that the named node has not yet enforced. If
-// the node is up to date, it returns never, a time in the far future.
+// the node is up to date, the result is a time in the far future.
 func (c confirmations) findFirstLack(node string) time.Time {
 	n := c.State.NodeByName(cluster.Name(node))
 	if n == nil {

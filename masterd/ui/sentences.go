@@ -109,8 +109,8 @@ func (l *auditLine) chooseSentence(j *state.Job) string {
 	return unknownAct
 }
 
-// reportOutcome turns the verb phrase action into a sentence template that says that the actor did it,
-// or could not do it.
+// reportOutcome turns a verb phrase into a sentence template that gives the event's outcome. For
+// example, "remove {target}" becomes "{who} removed {target}" or "{who} could not remove {target}".
 func (l *auditLine) reportOutcome(action string) string {
 	if !l.hasSucceeded() {
 		return "{who} could not " + action
@@ -118,8 +118,8 @@ func (l *auditLine) reportOutcome(action string) string {
 	return l.addSubject(putInPast(action))
 }
 
-// addSubject puts the placeholder for the actor before rest. It adds "automatically" if the master
-// acted on its own initiative.
+// addSubject prefixes the given text with "{who}", the placeholder for whoever caused the event. It
+// adds "automatically" if the master acted on its own initiative.
 func (l *auditLine) addSubject(rest string) string {
 	if l.Actor == state.SelfActor {
 		return "{who} automatically " + rest
@@ -223,7 +223,8 @@ func (l *auditLine) chooseEndSentence(j *state.Job) string {
 	case !l.hasSucceeded():
 		return l.addSubject("submitted a job to {do}, which failed")
 	case j == nil:
-		// Without the job, do not report a success, because it may have been a dry run.
+		// The state does not have the job any more. Do not report a success, because the job may have
+		// been a dry run.
 		return routine
 	}
 	return l.chooseSuccessSentence(j)

@@ -53,8 +53,8 @@ type Page struct {
 	allow func(*http.Request) cluster.Permission
 }
 
-// New returns a Page that serves the data from feed. allow returns the permission of a request's
-// caller, who must already be known to have at least read access.
+// New returns a Page that serves the data of the given Feed. The function allow returns the permission
+// of a request's sender. Requests must reach the Page only if the sender has at least read access.
 func New(feed *Feed, allow func(*http.Request) cluster.Permission) *Page {
 	return &Page{feed: feed, slots: make(chan struct{}, mostListeners), allow: allow}
 }
@@ -151,8 +151,8 @@ type stream struct {
 	wrote            time.Time
 }
 
-// sendUpdate sends news to the browser unless it has already been sent. In that case it sends a keep-alive
-// event once per heartbeat interval.
+// sendUpdate sends the given data to the browser. If the browser already has this data, sendUpdate
+// instead sends a keep-alive event, at most once per heartbeat interval.
 func (s *stream) sendUpdate(news *News) error {
 	if news.Serial == s.seen && time.Since(s.wrote) < heartbeat {
 		return nil

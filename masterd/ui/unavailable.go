@@ -14,8 +14,8 @@ import (
 //go:embed page/unavailable.html
 var unavailablePage string
 
-// renderUnavailable returns the error page with why filled in. HTML escaping is sufficient, because the
-// texts appear only as the content of elements.
+// renderUnavailable returns the error page with the given message and hint filled in. HTML escaping is
+// sufficient, because these texts appear only as the content of elements.
 func renderUnavailable(why Trouble) string {
 	problem := html.EscapeString(why.Message)
 	if why.Hint != "" {
@@ -24,9 +24,9 @@ func renderUnavailable(why Trouble) string {
 	return strings.Replace(unavailablePage, "<!-- problem -->", problem, 1)
 }
 
-// ServeUnavailable responds to a browser while this candidate cannot check logins because it does not
-// have the cluster's state. It serves an error page that shows why and reloads itself. For a request
-// for data, it writes no response and returns false.
+// ServeUnavailable responds to a browser while this candidate lacks the cluster's state and therefore
+// cannot check logins. It serves an error page that shows the given reason and reloads itself. If the
+// request is for data, ServeUnavailable writes no response and returns false.
 func ServeUnavailable(w http.ResponseWriter, r *http.Request, why Trouble) bool {
 	switch name := strings.TrimPrefix(r.URL.Path, Prefix); name {
 	case "":

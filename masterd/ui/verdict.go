@@ -26,8 +26,8 @@ type shownFinding struct {
 	Remedies []shownRemedy `json:"remedies,omitempty"`
 }
 
-// shownRemedy is one step of a finding's remedy. It is a type of this package, rather than finding.Step
-// itself, because it is reachable from Status, which is part of the released API.
+// shownRemedy is one step of a finding's remedy. Status is part of the released API and contains such
+// steps. This separate type keeps finding.Step itself out of that API.
 type shownRemedy finding.Step
 
 // showVerdict sets the fields of s that come from v, the overall assessment of the cluster: the level,

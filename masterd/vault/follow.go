@@ -11,17 +11,19 @@ import (
 	"rolekey/seal"
 )
 
-// maxUnfinished is the number of data keys at which Follow first completes earlier, interrupted key
-// changes before it starts another. A keyring can hold only a limited number of keys.
+// maxUnfinished keeps the keyring from filling up. Each interrupted key change leaves an extra data key
+// in the keyring. Once there are this many keys, Follow completes the interrupted changes before it
+// starts another.
 const maxUnfinished = 8
 
-// Follow locks or unlocks the keyring, as the autolock settings returned by newest require. After a
-// change, it encrypts everything again with the new data key, and drops the old data keys. The callback
-// reseal must re-encrypt raft's data. After an error or a crash, the keys can be decrypted as before,
-// and the next call completes the change.
+// Follow locks or unlocks the keyring according to the autolock settings. The first callback returns
+// the newest settings, and the second must re-encrypt raft's data. After a change, Follow encrypts
+// everything again with the new data key, and drops the old data keys. After an error or a crash, the
+// keys can be decrypted as before, and the next call completes the change.
 //
-// Follow waits for any other call of Follow to finish before it calls newest. Otherwise it could
-// encrypt the next lock key to somebody who was removed while it waited.
+// Calls of Follow run one at a time, and each call reads the settings only after the previous call has
+// finished. With settings from before the wait, Follow could encrypt the next lock key to somebody who
+// has been removed in the meantime.
 func (v *Vault) Follow(newest func() (rpc.LockOrder, error), reseal func() error) error {
 	v.following.Lock()
 	defer v.following.Unlock()

@@ -11,9 +11,10 @@ import (
 	"rolekey/seal"
 )
 
-// ringLocked returns the keyring, opening or creating it if necessary. If o turns autolock on and
-// nothing has been encrypted with the keyring yet, it also locks the keyring, so that no private key is
-// ever on disk under an unlocked keyring. o may be nil.
+// ringLocked returns the keyring, opening or creating it if necessary. o holds the autolock settings,
+// and may be nil. If autolock is on and the keyring is still unused, ringLocked also encrypts the
+// keyring with a lock key. Private keys are then protected from the moment they are first written to
+// disk.
 func (v *Vault) ringLocked(ctx seal.Context, o *rpc.LockOrder) (*seal.Keyring, error) {
 	if o != nil && o.On && v.hasUnlockedLeftovers() {
 		if reply := v.destroyLocked(); len(reply.Problems) > 0 {
@@ -37,9 +38,9 @@ func (v *Vault) ringLocked(ctx seal.Context, o *rpc.LockOrder) (*seal.Keyring, e
 	return ring, nil
 }
 
-// hasUnlockedLeftovers reports whether an interrupted promotion has left keys under an unlocked keyring, where
-// anybody with the disk can read them. No map lists such keys: they have no certificate yet, and raft
-// has never run with them.
+// hasUnlockedLeftovers reports whether an interrupted promotion to master candidate has left private
+// keys on disk while the keyring is unencrypted. Anybody with the disk can read such keys. No map lists
+// the keys: they have no certificate yet, and this node has never run raft with them.
 func (v *Vault) hasUnlockedLeftovers() bool {
 	if _, locked, err := seal.LockID(v.at.Keyring()); err != nil || locked {
 		return false

@@ -19,11 +19,11 @@ import (
 	"rolekey/seal"
 )
 
-// During a renewal, a candidate has two signing keys: the current one and the next one, which is
-// written to disk before it is reported to the master. A map or beacon is accepted as signed by this
-// node if the signature was made with the key that the map lists. The map that introduces the next key
-// is signed with both keys. The old key is destroyed once the master requests that and this node holds
-// that map. Destroying it earlier would leave the voter unable to help publish the map.
+// During a renewal, a candidate has two signing keys: the old key and the new key. The new key is
+// written to disk before it is reported to the master. A signature on a map or beacon counts as this
+// node's if it was made with the key that the map lists. The map that introduces the new key is signed
+// with both keys. The old key is destroyed on the master's request, but only after this node has
+// received that map. Until then, this node needs the old key to sign the map.
 
 // readNextSigning reads the signing key that was prepared for a renewal. It returns nil and no error if
 // there is none.
@@ -35,8 +35,8 @@ func readNextSigning(ring *seal.Keyring, at paths.Layout) (ed25519.PrivateKey, e
 	return key, err
 }
 
-// Settle tells the vault which signing key the map lists for this node. If that is the vault's second
-// key during a renewal, it becomes the current one.
+// Settle tells the vault which signing key the map lists for this node. During a renewal the vault has
+// two signing keys, and Settle makes the listed key the current one.
 func (v *Vault) Settle(listed candmap.SigningKey) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -74,9 +74,9 @@ func (v *Vault) newestLocked() ed25519.PrivateKey {
 	return v.signing
 }
 
-// orderLocked carries out o, the master's request about signing keys. It destroys the previous key if
-// o.Keep equals listed, the key in this node's map. It creates a new key if the newest one is in
-// o.Avoid.
+// orderLocked carries out o, the master's request about signing keys. The second argument is the
+// signing key that this node's map lists. If o.Keep is that key, the previous key is destroyed. If this
+// node's newest key is in o.Avoid, a new key is created.
 func (v *Vault) orderLocked(o *rpc.SigningOrder, listed candmap.SigningKey) error {
 	v.settleLocked(listed)
 	if len(listed) > 0 && bytes.Equal(o.Keep, listed) {
@@ -96,8 +96,8 @@ func (v *Vault) orderLocked(o *rpc.SigningOrder, listed candmap.SigningKey) erro
 		return v.refreshLocked(o, listed)
 	}
 
-	// A new key is needed. If the map lists the key from an earlier renewal that this node has not
-	// completed, first complete that renewal.
+	// A new key is needed. An earlier renewal may still be unfinished on this node although the map
+	// already lists its key. Complete that renewal first.
 	if err := v.retireLocked(); err != nil {
 		return err
 	}
@@ -113,9 +113,9 @@ func (v *Vault) orderLocked(o *rpc.SigningOrder, listed candmap.SigningKey) erro
 	return err
 }
 
-// refreshLocked replaces the next signing key if it was prepared long ago, for a renewal that was
-// abandoned. No committed map lists that key, because otherwise the master would have put it in
-// o.Avoid.
+// refreshLocked replaces the next signing key if that key was prepared long ago, for a renewal that was
+// abandoned. Replacing the key is safe. If a committed map listed the key, the master would have put
+// the key in o.Avoid, and refreshLocked would not be called.
 func (v *Vault) refreshLocked(o *rpc.SigningOrder, listed candmap.SigningKey) error {
 	if len(o.Avoid) == 0 || v.other == nil || !bytes.Equal(candmap.PublicHalf(v.signing), listed) || !pki.LiesLong(v.at.NextSigningKey(), time.Now()) {
 		return nil

@@ -329,9 +329,10 @@ func (v *Vault) Keyring() *seal.Keyring {
 	return v.ring
 }
 
-// GossipAfter derives the new gossip key for a recovery that continues from the given map payloads. The
-// key must be the same each time, because the roster contains its hash, and the roster may be computed
-// again after a crash. Only the holder of this node's signing key can compute the gossip key.
+// GossipAfter derives the new gossip key for a cluster recovery that continues from the given map
+// payloads. The result must be reproducible: the roster contains a hash of the gossip key, and may have
+// to be computed again after a crash. Only the holder of this node's signing key can compute the
+// result.
 func (v *Vault) GossipAfter(maps [][]byte) cluster.Secret {
 	m := hmac.New(sha256.New, v.Signer().Seed())
 	m.Write([]byte("rolekey gossip key after a recovery\x00"))
