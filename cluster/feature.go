@@ -1,8 +1,8 @@
 package cluster
 
 // FeatureLevel is the highest feature level, or generation of data formats, that this build supports. A
-// cluster's own level, kept in its replicated state, is the lowest that any of its nodes reports, so no
-// format is written before all nodes can read it. Each level adds:
+// cluster keeps its own level in the replicated state. That level is the lowest that any node reports,
+// so no format is written before all nodes can read it. Each level adds:
 //
 //	1  the first release
 //	2  settings in the roster's index; the cluster address; changes to the

@@ -7,8 +7,8 @@ import "fmt"
 type Policy string
 
 // Values of Policy. With PolicyStrict, a node refuses calls while its candidate map is stale. With
-// PolicyBestEffort, it serves them and reports that it does so; a node that is cut off from the cluster
-// may then trust a revoked node indefinitely.
+// PolicyBestEffort, the node keeps serving calls, and reports that it is using a stale map. A node that
+// is cut off from the cluster may then trust a revoked node indefinitely.
 const (
 	PolicyStrict     Policy = "strict"
 	PolicyBestEffort Policy = "best_effort"

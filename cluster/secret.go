@@ -5,9 +5,10 @@ import "fmt"
 // Secret holds bytes that must never be printed. Formatting it in any way, including as JSON, yields
 // "[redacted]"; only Reveal returns the bytes. Secrets cannot be compared with == or reflect.DeepEqual.
 type Secret struct {
-	// reveal returns the secret bytes. It is a closure so that package fmt cannot print them. When a
-	// Secret is in an unexported field of another struct, fmt does not call its Format method, and
-	// would print a byte slice or, for some verbs, the target of a pointer.
+	// reveal returns the secret bytes. It is a closure so that package fmt cannot print the bytes.
+	// Secret.Format is not enough, because fmt does not call that method for a Secret in an unexported
+	// field of another struct. fmt would then print a byte slice in full, and for some verbs would
+	// follow a pointer too.
 	reveal func() []byte
 }
 

@@ -18,8 +18,8 @@ const (
 type SSHKeyStorage string
 
 // Values of SSHKeyStorage. With StorageFile, the private key is in a file that only root can read. With
-// StorageAgent, noded keeps the key in memory and serves it over the ssh-agent(1) protocol, so it needs
-// a new key after each restart.
+// StorageAgent, the node daemon keeps the key only in memory, and serves it over the ssh-agent(1)
+// protocol. The node then needs a new key after each restart of the daemon.
 const (
 	StorageFile  SSHKeyStorage = "file"
 	StorageAgent SSHKeyStorage = "agent"

@@ -36,8 +36,9 @@ func indexPieces(base []byte) map[string]int {
 	return offsets
 }
 
-// writer builds a delta in out, merging copies of adjacent ranges of the base text into one
-// instruction. from and to delimit the range whose copy instruction has not been written yet.
+// writer builds a delta. It merges copies of adjacent ranges of the base text into one instruction. The
+// field out holds the instructions written so far. The other two fields delimit the range that still
+// needs a copy instruction.
 type writer struct {
 	out      []byte
 	from, to int
@@ -51,7 +52,7 @@ func (w *writer) flushCopy() {
 	w.from = w.to
 }
 
-// Make returns the delta that turns base into next.
+// Make returns the delta that turns the first text into the second.
 func Make(base, next []byte) []byte {
 	offsets := indexPieces(base)
 	w := writer{}
