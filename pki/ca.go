@@ -34,8 +34,9 @@ func NewCA(id cluster.UUID, name cluster.Name, now time.Time) (*CA, error) {
 	return NewNextCA(id, name, now, nil)
 }
 
-// NewNextCA is like NewCA, but creates the successor of an existing CA, whose DER certificate is passed
-// as previous. The new CA does not expire before the old CA; see Request.Previous for the reason.
+// NewNextCA is like NewCA, but creates the successor of an existing CA. The last argument is the old
+// CA's certificate in DER. The new CA is valid at least as long as the old CA, so that a clock that is
+// far behind cannot make it expire early.
 func NewNextCA(id cluster.UUID, name cluster.Name, now time.Time, previous []byte) (*CA, error) {
 	if err := name.Check(); err != nil || id.IsZero() {
 		return nil, fmt.Errorf("make CA: cluster %s %q: want a UUID and a host name", id, name)
@@ -136,8 +137,8 @@ func subject(name cluster.Name) pkix.Name {
 }
 
 // Organizational units used in certificate subjects. They keep a node's subject distinct from the CA's
-// even if the node and the cluster have the same name. OpenSSL would treat a certificate whose subject
-// equals its issuer as self-signed.
+// subject, even if the node and the cluster have the same name. If the two subjects were equal, OpenSSL
+// would treat the node's certificate as self-signed.
 const (
 	authorityUnit = "Cluster CA"
 	rapiUnit      = "Remote API"

@@ -29,9 +29,9 @@ func NewCSR(key crypto.Signer) ([]byte, error) {
 	return der, nil
 }
 
-// ParseCSR parses a DER certificate request and verifies its signature, which proves that the sender
-// has the private key. It checks the key type first, so that a sender cannot force an expensive
-// verification with a huge key.
+// ParseCSR parses a DER certificate request and verifies the request's signature. A valid signature
+// proves that the sender has the private key. The key type is checked first, so that a sender cannot
+// force an expensive verification with a huge key.
 func ParseCSR(der []byte) (CSR, error) {
 	if len(der) > maxCSR {
 		return CSR{}, cluster.Errorf(cluster.CodeTooLarge, "certificate request: over %d bytes", maxCSR)

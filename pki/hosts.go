@@ -119,8 +119,8 @@ func verifies(pub crypto.PublicKey, message, sig []byte) bool {
 	return false
 }
 
-// parseHosts decodes and validates a host key statement. It accepts only the canonical JSON that
-// SignHosts writes, which it checks by re-encoding the result and comparing it with b.
+// parseHosts decodes and validates a node's statement of its SSH host keys. It accepts only the
+// canonical JSON that SignHosts writes: encoding the result again must yield exactly b.
 func parseHosts(b []byte) (Hosts, error) {
 	var w wireHosts
 	d := json.NewDecoder(bytes.NewReader(b))

@@ -138,8 +138,8 @@ func (r Request) template(now, latest time.Time) *x509.Certificate {
 	}
 }
 
-// extendExpiry returns the later of end and the expiry of the DER certificate previous. It returns end if
-// previous is empty or cannot be parsed.
+// extendExpiry returns the given time or the expiry of the given DER certificate, whichever is later. A
+// certificate that is empty or cannot be parsed is ignored.
 func extendExpiry(end time.Time, previous []byte) time.Time {
 	if cert, err := ParseCertDER(previous); err == nil && cert.NotAfter.After(end) {
 		return cert.NotAfter

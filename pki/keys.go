@@ -125,8 +125,8 @@ func ParseCert(text []byte) (*x509.Certificate, error) {
 	return certs[0], nil
 }
 
-// parseCerts parses the PEM certificates in text. There must be at least one and at most limit of them,
-// and no other PEM blocks or trailing text.
+// parseCerts parses one or more PEM certificates. It returns an error if their number exceeds the given
+// limit, or if the input has other PEM blocks or trailing text.
 func parseCerts(text []byte, limit int) ([]*x509.Certificate, error) {
 	var certs []*x509.Certificate
 	for rest := bytes.TrimSpace(text); len(rest) > 0; rest = bytes.TrimSpace(rest) {

@@ -27,13 +27,13 @@ const (
 	MaxHostKeys = 8
 )
 
-// Lifetimes of certificates.
+// Lifetimes of certificates. A long lifetime is safe for node certificates, because a certificate is
+// trusted only while the signed map lists its hash. A long lifetime is also necessary: the cluster must
+// survive a year with every machine switched off (guarantee G7 in docs/security.rst). Renewal is due
+// when a third of the lifetime is left, so that third must exceed a year.
 //
-// Node certificates can be long-lived, because trust in them comes from their hashes being listed in
-// the signed map, not from their dates. They also have to be: the third of the lifetime that is left
-// when renewal is due must outlast a year with every machine switched off (guarantee G7 in
-// docs/security.rst). The remote API's certificate is short-lived, because its clients have no map to
-// check it against.
+// The remote API's certificate is short-lived, because API clients have no map against which to check
+// the certificate.
 const (
 	LifetimeCA   = 20 * 365 * day
 	LifetimeNode = 4 * 365 * day
@@ -43,10 +43,10 @@ const (
 	LifetimeAdmin    = 365 * day
 	MaxLifetimeAdmin = 5 * 365 * day
 
-	// Grace is how long after its certificates have expired a node may still request new ones. Such a
-	// request is authorized by the hash of the node's key in the roster, so a removed node cannot make
-	// it. Grace only limits how long a forgotten key stays usable. It is one year because the cluster
-	// must survive a year with every machine switched off.
+	// Grace is how long a node may still request new certificates after its old ones have expired. The
+	// period is one year, because the cluster must survive a year with every machine switched off. A
+	// removed node cannot use this period, because the roster must list the hash of the requesting
+	// node's key. The limit only keeps a forgotten key from staying usable forever.
 	Grace = 365 * day
 
 	day      = 24 * time.Hour

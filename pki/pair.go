@@ -55,10 +55,10 @@ func (p Pair) TLS() tls.Certificate {
 	return tls.Certificate{Certificate: [][]byte{p.Cert.Raw}, PrivateKey: p.Key(), Leaf: p.Cert}
 }
 
-// Files locates a certificate and its private key on disk, in Dir/Name.pem and Dir/Name.key. While they
-// are being replaced, the new key is in Dir/Name.key.next. Renaming the new certificate into place
-// commits the replacement. After a crash beyond that point, the next Load completes it (see "Files of a
-// pair" in pki/README.rst).
+// Files locates a certificate and its private key on disk, in Dir/Name.pem and Dir/Name.key. While the
+// pair is being replaced, the new key is in Dir/Name.key.next. Renaming the new certificate into place
+// commits the replacement. If the process crashes after that rename, the next Load completes the
+// replacement (see "Files of a pair" in pki/README.rst).
 type Files struct {
 	Dir  string
 	Name string
@@ -110,8 +110,9 @@ func (f Files) load() (Pair, error) {
 // first call. It returns the same key until Install or Discard is called, even across restarts, because
 // a join token can be retried only with the key that first used it.
 func (f Files) Prepare() (crypto.Signer, error) {
-	// Call load to complete an interrupted Install, whose key would otherwise be reused. Ignore the
-	// error, because a node with a damaged certificate or key must still be able to request new ones.
+	// Call load to complete an interrupted Install. Otherwise the key of that installation would still
+	// be in the .next file, and would be used again. Ignore the error, because a node with a damaged
+	// certificate or key must still be able to request new ones.
 	_, _ = f.load()
 
 	key, err := ReadKey(f.next())
@@ -132,8 +133,8 @@ func (f Files) Prepare() (crypto.Signer, error) {
 }
 
 // PrepareAnew is like Prepare, but replaces a prepared key that is older than preparedLife. It is for
-// renewals that the master drives. In those, the certificate is requested at once, so an old prepared
-// key must be left over from an abandoned renewal.
+// renewals that the master initiates. Such a renewal requests the certificate right after preparing the
+// key, so an old prepared key must be left over from an abandoned renewal.
 func (f Files) PrepareAnew(now time.Time) (crypto.Signer, error) {
 	if LiesLong(f.next(), now) {
 		if err := f.Discard(); err != nil {
@@ -155,8 +156,9 @@ func LiesLong(path string, now time.Time) bool {
 	return err == nil && now.Sub(info.ModTime()) > preparedLife
 }
 
-// Install makes cert the current certificate. The caller must have verified it. cert must match either
-// the current key or the key from Prepare, which then becomes the current key.
+// Install makes cert the current certificate. The caller must have verified the certificate. It must
+// match either the current key or the key from Prepare. In the second case, the prepared key becomes
+// the current key.
 func (f Files) Install(cert *x509.Certificate) error {
 	steps, err := f.installSteps(cert)
 	for i := 0; err == nil && i < len(steps); i++ {

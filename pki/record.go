@@ -54,8 +54,9 @@ type Record struct {
 	Person string `json:"person,omitempty"`
 }
 
-// Wishes holds the optional settings that the administrator chose for a new node when creating its join
-// token. Fields that are set override the node's own values; for the others, the node decides.
+// Wishes holds the optional settings that the administrator chose for a new node when creating the
+// node's join token. A field that is set overrides the value that the node reports. For an unset field,
+// the node's own value applies.
 type Wishes struct {
 	Secondary     netip.Addr `json:"secondary,omitzero"` // the node's secondary IP address
 	SSHPort       uint16     `json:"ssh_port,omitempty"`
@@ -184,10 +185,10 @@ func (r Record) validateState() error {
 	return fmt.Errorf("the state %s and the bound key do not match", r.State)
 }
 
-// Check returns an error unless the record allows a node with the given name and key to join from the
-// address remote at time now. The caller must already have verified the proof of the join token (see
-// CheckProof), so that only the token's holder sees the detailed errors. Check changes nothing; Bind
-// repeats the check and updates the record.
+// Check returns nil if the record allows a node to join at the given time, with the given name, source
+// address and key. The caller must first verify with CheckProof that the node holds the join token, so
+// that nobody else sees the detailed errors. Check changes nothing; Bind repeats the check and updates
+// the record.
 func (r Record) Check(now time.Time, name cluster.Name, remote netip.Addr, key cluster.Digest) error {
 	switch {
 	case key.IsZero():
@@ -213,8 +214,8 @@ func (r Record) Check(now time.Time, name cluster.Name, remote netip.Addr, key c
 	return nil
 }
 
-// allows reports whether a join request may come from remote. It unmaps the address first, because a
-// dual-stack listener reports IPv4 peers as IPv4-mapped IPv6 addresses.
+// allows reports whether a join request may come from the given address. It unmaps the address first,
+// because a dual-stack listener reports IPv4 peers as IPv4-mapped IPv6 addresses.
 func (r Record) allows(remote netip.Addr) bool { return r.Allows(remote.Unmap().WithZone("")) }
 
 // Allows reports whether the joining node may use address a. Any address is allowed if r.Addresses is
@@ -245,10 +246,11 @@ func (r Record) Bind(now time.Time, name cluster.Name, remote netip.Addr, key cl
 }
 
 // Spend returns a copy of r that marks the join token as used up. It is called when the new node first
-// uses its identity certificate; key is the hash of that certificate's public key.
+// uses its identity certificate. The argument is the hash of that certificate's public key.
 //
-// A record that is already spent is returned without checking key, because the node may have renewed
-// its key since. An expired record can still be spent, because the certificate has already been issued.
+// If the token is already used up, the hash is not checked, because the node may have renewed its key
+// in the meantime. Spend also accepts an expired token, because the certificate has already been
+// issued.
 func (r Record) Spend(key cluster.Digest) (Record, error) {
 	switch {
 	case r.State == RecordSpent:

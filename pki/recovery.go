@@ -24,8 +24,9 @@ type Recovery struct {
 	Ciphertext []byte
 }
 
-// NewRecovery generates a recovery key for the cluster id. The private key is returned only in
-// encrypted form. to lists the public keys of the recipients, any one of whom can decrypt it.
+// NewRecovery generates a recovery key for the given cluster. The private key is returned only in
+// encrypted form. The second argument lists the public keys of the recipients. Each recipient can
+// decrypt the recovery key alone.
 func NewRecovery(id cluster.UUID, to []string) (Recovery, error) {
 	keys, err := parseRecipients(to)
 	if err != nil {

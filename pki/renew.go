@@ -13,9 +13,10 @@ import (
 const renewSpread = 20
 
 // RenewAt returns when to renew a certificate: after two thirds of its lifetime, minus a jitter of up
-// to a twentieth of the lifetime. At least a third of the lifetime therefore remains. The jitter is
-// derived from seed, the certificate's digest, so nodes that joined together do not renew together, and
-// a restart does not change the result.
+// to a twentieth of the lifetime. At least a third of the lifetime therefore remains.
+//
+// The argument seed is the certificate's digest, and determines the jitter. So nodes that joined
+// together do not renew together, and a restart does not change the result.
 func RenewAt(notBefore, notAfter time.Time, seed cluster.Digest) time.Time {
 	life := notAfter.Sub(notBefore)
 	if life <= 0 {

@@ -101,10 +101,10 @@ func (t Table) update(id cluster.UUID, change func(Record) (Record, error)) (Rec
 	return r, nil
 }
 
-// Binding returns the newest record of a join token that node has used with the given key, and whether
-// there is one. The record may be in any state; Spend decides whether the node's identity certificate
-// is accepted at its first use. A node that has neither such a record nor a key in the roster is
-// unknown to the cluster.
+// Binding finds the join tokens that the given node has used with the given key. It returns the newest
+// token's record, or false if there is none. The record may be in any state, even revoked. Spend checks
+// the state when the node first uses its identity certificate. The cluster recognizes a node only by
+// such a record or by a key in the roster.
 func (t Table) Binding(node cluster.NodeID, key cluster.Digest) (Record, bool) {
 	for _, r := range slices.Backward(t.List()) {
 		if r.Node == node && r.Bound == key && !key.IsZero() {

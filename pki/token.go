@@ -67,8 +67,8 @@ func (t Token) String() string { return "[redacted]" }
 // MarshalText returns "[redacted]", so that a token that is marshaled by mistake does not leak.
 func (t Token) MarshalText() ([]byte, error) { return []byte("[redacted]"), nil }
 
-// check validates the fields. Its errors never quote a field's value, because ParseToken passes them on
-// and must not reveal any part of a token.
+// check validates the fields. Its errors never quote a field's value, because ParseToken returns these
+// errors and must not reveal any part of a token.
 func (f TokenFields) check() error {
 	seed := f.Seed.Reveal()
 	switch {
@@ -220,8 +220,8 @@ func parsePayload(b []byte) (TokenFields, error) {
 	return f, nil
 }
 
-// reader consumes bytes from the front of b. After an attempt to read past the end, it sets bad and
-// returns only zero values.
+// reader consumes bytes from the front of b. An attempt to read past the end sets the field bad, and
+// from then on all reads return zero values.
 type reader struct {
 	b   []byte
 	bad bool

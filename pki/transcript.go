@@ -27,8 +27,9 @@ func transcript(domain string, fields ...[]byte) []byte {
 	return t
 }
 
-// checkSignature verifies the Ed25519 signature sig of message, and also rejects a key that
-// CheckPublicKey would reject. Error messages are prefixed with the description in what.
+// checkSignature verifies the Ed25519 signature of a message. It also rejects any key that
+// CheckPublicKey would reject. The first argument describes the signed data, and is used as the prefix
+// of error messages.
 func checkSignature(what string, pub ed25519.PublicKey, message, sig []byte) error {
 	if err := checkEd25519(pub); err != nil {
 		return cluster.Errorf(cluster.CodeBadSignature, "%s: %v", what, err)

@@ -18,9 +18,9 @@ import (
 // Deprecated: Rolekey does not use it.
 func ParseIdentities(text []byte) ([]age.Identity, error) { return recipients.Identities(text, nil) }
 
-// OpenRecovery returns the private recovery key in file. file is either the age file that "gnt-cluster
-// init" wrote, which is decrypted with ids, or the already decrypted text. The caller should zero the
-// key after use.
+// OpenRecovery extracts the private recovery key from the given file content. The content is either the
+// encrypted age file that "gnt-cluster init" wrote, or the already decrypted text. An encrypted file is
+// decrypted with ids. The caller should zero the key after use.
 func OpenRecovery(file []byte, ids []age.Identity) (ed25519.PrivateKey, error) {
 	text, err := openRecovery(file, ids)
 	if err != nil {

@@ -38,8 +38,8 @@ func (ca *CA) IssueRAPI(r RAPIRequest, now time.Time) ([]byte, error) {
 	}
 
 	tmpl := req.template(now, ca.Cert.NotAfter)
-	// Add an organizational unit, so that the subject differs from the issuer even if the CA
-	// certificate is an older one without a unit.
+	// Add an organizational unit, so that this certificate's subject differs from the CA's subject.
+	// Older CA certificates have no organizational unit of their own to ensure that.
 	tmpl.Subject = unit(tmpl.Subject, rapiUnit)
 	for _, name := range r.Names[1:] {
 		if err := name.Check(); err != nil {

@@ -13,10 +13,10 @@ import (
 	"rolekey/pki"
 )
 
-// Check verifies the DER certificate cert before it is handed to a service. The certificate must be
-// signed by root, be issued for key, be valid at time now, and have the names, key usages and lifetime
-// that q specifies. If q.Serial is zero, any serial number is accepted, because nodes do not know the
-// number in advance.
+// Check verifies a DER certificate before the certificate is handed to a service. The certificate must
+// be signed by the given root certificate, contain the given public key, and be valid at the given
+// time. It must also have the names, key usages and lifetime that q specifies. If q.Serial is zero, any
+// serial number is accepted, because nodes do not know the number in advance.
 func Check(cert, root []byte, key crypto.PublicKey, q Request, now time.Time) error {
 	issuer, err := parseRoot(root)
 	if err != nil {
@@ -78,13 +78,14 @@ func RenewAt(cert *x509.Certificate) time.Time {
 	return pki.RenewAt(cert.NotBefore.Add(backdate), cert.NotAfter, pki.DigestOf(cert))
 }
 
-// renewAhead is the divisor for early renewal: a certificate may be renewed 1/renewAhead of its
-// lifetime before it is due. This covers the jitter that RenewAt adds to certificates issued together.
+// renewAhead determines how early a certificate may be renewed: by up to 1/renewAhead of its lifetime.
+// This margin equals the maximum jitter in RenewAt, so certificates that were issued together can be
+// renewed together.
 const renewAhead = 20
 
-// RenewWith returns the time from which cert is renewed early if its node has to request another
-// certificate anyway. This way, certificates that were issued together are renewed together, in a
-// single raft commit.
+// RenewWith returns the earliest time at which cert may be renewed. From this time on, a node that has
+// to request another certificate renews cert too. This way, certificates that were issued together are
+// renewed together, in a single raft commit.
 func RenewWith(cert *x509.Certificate) time.Time {
 	return RenewAt(cert).Add(-cert.NotAfter.Sub(cert.NotBefore) / renewAhead)
 }

@@ -11,10 +11,10 @@ import (
 	"rolekey/internal/times"
 )
 
-// CRL signs a certificate revocation list with the contents of rev and returns it in DER. The list
-// expires at until, or together with the root certificate if until is zero. The lists installed on
-// nodes last as long as the root, because servers such as nginx refuse all clients once a list has
-// expired.
+// CRL signs a certificate revocation list with the contents of rev, and returns the list in DER. The
+// list expires at the given time. If that time is zero, the list expires together with the root
+// certificate. The lists on the nodes have this long lifetime, because servers such as nginx refuse all
+// clients once a list has expired.
 func (r *Root) CRL(rev grants.Revocations, until time.Time) ([]byte, error) {
 	if until.IsZero() {
 		until = r.Cert.NotAfter
@@ -49,7 +49,8 @@ const crlExtensions = 2
 var errCRL = errors.New("list of revoked certificates: its content is not what the cluster says")
 
 // CheckCRL verifies a DER certificate revocation list that is meant for a node. The list must be signed
-// by the CA certificate root, have exactly the contents of rev, and expire together with root.
+// by the given root certificate, expire together with that certificate, and have exactly the contents
+// of rev.
 func CheckCRL(der, root []byte, rev grants.Revocations) error {
 	issuer, err := parseRoot(root)
 	if err != nil {

@@ -17,9 +17,9 @@ const (
 	pemKey         = "PRIVATE KEY"
 )
 
-// PKCS12Password is the password of the files that PKCS12 creates. It offers no protection; as with PEM
-// keys, that is left to the file's group and mode. It exists because Java refuses key files without a
-// password, and Java must be given it to read the key.
+// PKCS12Password is the password of the files that PKCS12 creates. The password exists only because
+// Java refuses key files without one, and Java programs need it to read the key. It is not a secret.
+// Like PEM keys, the files are protected by their group and mode.
 const PKCS12Password = pkcs12.DefaultPassword
 
 // PEM encodes each of ders as a PEM block of type kind and returns the concatenated blocks.

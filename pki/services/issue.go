@@ -35,8 +35,8 @@ type Request struct {
 	Organizations []string
 }
 
-// RequestFor describes the certificate that a node should have for grant i in its list of grants, l.
-// Both the master and the node call it. The master then fills in Serial and PublicKey.
+// RequestFor describes the certificate that a node should have for grant i. l is the node's list of
+// grants. Both the master and the node call RequestFor. The master then fills in Serial and PublicKey.
 func RequestFor(l *grants.List, i *grants.Item) Request {
 	dns, ips := i.Certificate.Resolve(l)
 	q := newRequest(i.Certificate, i.Certificate.ResolveNodeSubject(l))
@@ -63,8 +63,8 @@ var usages = map[string]x509.ExtKeyUsage{
 }
 
 // signingUsage is a non-critical key usage extension for "digital signature". It is encoded here
-// because package x509 would mark it as critical, and libvirt rejects a critical key usage without "key
-// encipherment", which an ECDSA key cannot have.
+// because package x509 would mark the extension as critical. libvirt accepts a critical key usage only
+// if it includes "key encipherment", and an ECDSA key cannot have that usage.
 var signingUsage = pkix.Extension{Id: asn1.ObjectIdentifier{2, 5, 29, 15}, Value: []byte{asn1.TagBitString, 2, 7, 0x80}}
 
 func (q *Request) usages() (out []x509.ExtKeyUsage, err error) {
