@@ -54,8 +54,8 @@ type KeyInfo struct {
 	State State
 }
 
-// dataKey is one encryption key in a keyring, with the ID and cipher derived from it. Other types hold
-// it only by pointer, because package fmt prints a nested pointer as an address and so does not reveal
+// dataKey is one encryption key in a keyring, together with the key's ID and cipher. Other types hold a
+// dataKey only by pointer. Package fmt prints a nested pointer as an address, and so does not reveal
 // the key.
 type dataKey struct {
 	KeyInfo
@@ -114,8 +114,8 @@ type keySet struct {
 	lock   LockKey // encrypts the keys in the keyring file; zero if they are in plaintext
 }
 
-// newKeySet builds a keySet from keys. It fails if there are too many keys, if a key appears twice, or
-// unless exactly one key is active.
+// newKeySet builds a keySet from the given keys. There must be at most maxKeys keys, without
+// duplicates, and exactly one of them must be active.
 func newKeySet(keys []*dataKey, lock LockKey) (*keySet, error) {
 	s := &keySet{all: keys, lock: lock}
 	if len(keys) > maxKeys {

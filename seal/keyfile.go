@@ -22,7 +22,7 @@ const (
 const (
 	keyringTitle = "rolekey keyring "
 	unlockedHead = "1\nkek none\n" // follows the title if the keys are in plaintext
-	lockedHead   = "2\nkek "       // follows the title if they are encrypted; the lock key's ID comes next
+	lockedHead   = "2\nkek "       // follows the title if the keys are encrypted; the lock key's ID comes next
 	sealedWord   = "keys "
 	sumWord      = "sum "
 	sumLine      = len(sumWord) + 2*sha256.Size + 1
@@ -37,9 +37,9 @@ type keyringText struct {
 	keys string // one line per key, or a single encrypted line if the keyring is locked
 }
 
-// encodeKeyring returns the contents of the keyring file. If set has a lock key, the data keys are
-// encrypted with it using nonce; otherwise nonce is unused. The output is deterministic for a given
-// nonce.
+// encodeKeyring returns the contents of the keyring file. If set.lock is nonzero, the data keys are
+// encrypted with that key and the given nonce. Otherwise the nonce is unused. The output is
+// deterministic for a given nonce.
 func encodeKeyring(ctx Context, set *keySet, nonce [nonceSize]byte) []byte {
 	head := encodeHead(ctx, set.lock.ID())
 	keys := encodeKeys(set.all)
@@ -68,8 +68,8 @@ func encodeKeys(keys []*dataKey) []byte {
 	return b.Bytes()
 }
 
-// splitKeyring splits a keyring file into header and keys, and validates the header and checksum, which
-// needs no decryption. Its errors never quote a line, because the line may contain a key.
+// splitKeyring splits a keyring file into header and keys, and validates the header and the checksum.
+// It decrypts nothing. Its errors never quote a line, because the line may contain a key.
 func splitKeyring(text []byte) (t keyringText, err error) {
 	if t.lock, err = checkFrame(text); err != nil {
 		return t, err
@@ -93,9 +93,10 @@ func splitKeyring(text []byte) (t keyringText, err error) {
 	return t, nil
 }
 
-// checkFrame checks a keyring file's format version, "kek" line and checksum. It returns the ID of the
-// lock key, or zero if the file is not encrypted. The checksum is checked last, because a file in a
-// newer format may not end in one.
+// checkFrame checks a keyring file's format version, its "kek" (key-encryption key) line and its
+// checksum. It returns the ID of the LockKey that encrypts the file, or zero if the file is not
+// encrypted. The checksum is checked last, because a file in a newer format might not end in a
+// checksum.
 func checkFrame(text []byte) (lock KeyID, err error) {
 	rest, ok := bytes.CutPrefix(text, []byte(keyringTitle))
 	if !ok {
@@ -119,9 +120,9 @@ func checkFrame(text []byte) (lock KeyID, err error) {
 	return lock, nil
 }
 
-// open parses the data keys, first decrypting them with lock if the file is locked. It accepts only the
-// canonical form that encodeKeyring writes. If the file is not locked, lock is ignored and the result
-// has no lock key.
+// open parses the data keys of a keyring file. It accepts only the canonical form that encodeKeyring
+// writes. An encrypted file is first decrypted with the given LockKey. For a plaintext file, the
+// argument is ignored and the result has no LockKey.
 func (t keyringText) open(lock LockKey) (*keySet, error) {
 	plain, err := []byte(t.keys), error(nil)
 	switch {

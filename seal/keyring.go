@@ -125,10 +125,11 @@ func readKeyring(path string) (keyringText, error) {
 	return splitKeyring(text)
 }
 
-// Ensure opens the keyring at path, or creates it if neither the keyring nor any encrypted data exists
-// yet. sealed must list all files and directories that hold encrypted data. If the keyring is missing
-// but one of those files exists or one of those directories is not empty, Ensure returns
-// ErrKeyringMissing, because a new keyring could not decrypt that data.
+// Ensure opens the keyring at path, or creates the keyring if it is missing. The final arguments must
+// list all files and directories that hold encrypted data.
+//
+// A new keyring could not decrypt existing data. So if one of these files exists, or one of these
+// directories has entries, Ensure returns ErrKeyringMissing instead of creating a keyring.
 func Ensure(path string, ctx Context, sealed ...string) (*Keyring, error) {
 	unlock, err := lockDir(path)
 	if err != nil {
@@ -161,8 +162,9 @@ func (k *Keyring) Rotate() (KeyID, error) {
 	return id, nil
 }
 
-// renew adds a new active key, marks all existing keys as Retiring, and rewrites the keyring file,
-// encrypted with lock unless lock is zero. It returns the new key's ID.
+// renew adds a new active key, marks all existing keys as Retiring, and returns the new key's ID. It
+// rewrites the keyring file, encrypted with the given LockKey. With a zero LockKey, the file is written
+// in plaintext.
 func (k *Keyring) renew(lock LockKey) (KeyID, error) {
 	key, err := randomKey()
 	if err != nil {
@@ -192,8 +194,8 @@ func (k *Keyring) Format(f fmt.State, _ rune) {
 	_, _ = fmt.Fprintf(f, "keyring %s [redacted]", k.path)
 }
 
-// replace makes keys the contents of the keyring. It writes the file before it updates memory, so that
-// nothing is encrypted with a key that is not yet on disk.
+// replace sets the keyring's contents to the given keys. It writes the file before it updates memory,
+// so that every key is on disk before it encrypts anything.
 func (k *Keyring) replace(keys []*dataKey, lock LockKey) error {
 	set, err := newKeySet(keys, lock)
 	if err != nil {
@@ -218,8 +220,8 @@ func randomKey() (*dataKey, error) {
 	return newDataKey(secret, Active)
 }
 
-// refuseOrphans returns ErrKeyringMissing if any of the paths in sealed holds data. It is called when
-// there is no keyring, since a new one could not decrypt that data.
+// refuseOrphans returns ErrKeyringMissing if any of the given paths holds data. It is called before a
+// missing keyring is created, because a new keyring could not decrypt existing data.
 func refuseOrphans(sealed []string) error {
 	for _, path := range sealed {
 		there, err := holdsData(path)

@@ -23,8 +23,9 @@ var (
 	ErrLockShort = errors.New("it is too short")
 )
 
-// The text form of a LockKey consists of lockTitle, a prefix of the node's UUID in hex, and the key and
-// a checksum in hyphen-separated groups of base32 characters. The alphabet omits i, l, o and u.
+// The text form of a LockKey begins with lockTitle and the first bytes of the node's UUID in hex. The
+// key and a checksum follow, in hyphen-separated groups of base32 characters. The alphabet omits i, l,
+// o and u.
 const (
 	lockTitle    = "rklock1"
 	lockAlphabet = "0123456789abcdefghjkmnpqrstvwxyz"
@@ -79,7 +80,7 @@ func ParseLockKey(text []byte, ctx Context) (LockKey, error) {
 }
 
 // describeOther returns a hint for a user who entered something other than a lock key, such as a
-// private key or a file that is still encrypted. The hint never quotes text.
+// private key or a file that is still encrypted. The hint never quotes the input.
 func describeOther(text []byte) string {
 	switch upper := bytes.ToUpper(text); {
 	case bytes.Contains(upper, []byte("AGE-SECRET-KEY-")), bytes.Contains(upper, []byte("PRIVATE KEY")):

@@ -19,12 +19,12 @@ func (k *Keyring) Locked() (KeyID, bool) {
 	return lock.ID(), !lock.IsZero()
 }
 
-// Relock rewrites the keyring file encrypted with key, or in plaintext if key is zero. The same write
-// adds a new active data key, because anyone who can read an old copy of the file knows the old data
-// keys. The old keys are kept in state Retiring.
+// Relock rewrites the keyring file, encrypted with the given LockKey. With a zero LockKey, the file is
+// written in plaintext. The same write adds a new active data key, because anyone who can read an old
+// copy of the file knows the old data keys. The old data keys are kept in state Retiring.
 //
-// Relock does nothing if the keyring is already locked with key, so it can be repeated after a crash.
-// After an error, the file may be in the old or the new form; use LockID to find out which.
+// Relock does nothing if the keyring already uses the given LockKey, so the call can be repeated after
+// a crash. After an error, the file may be in the old or the new form; use LockID to find out which.
 func (k *Keyring) Relock(key LockKey) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()

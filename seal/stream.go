@@ -133,12 +133,12 @@ type streamReader struct {
 	box   []byte // buffer for one encrypted chunk
 	plain []byte // verified plaintext that Read has not returned yet
 	n     uint64 // number of the next chunk
-	err   error  // once set, returned whenever plain is empty; io.EOF after the final chunk
+	err   error  // returned once the buffered plaintext is used up; io.EOF after the final chunk
 }
 
 // NewStreamReader returns a reader that decrypts the stream in r. No data may follow the stream in r.
-// The reader returns only verified bytes, but the stream is known to be complete only once it returns
-// io.EOF. The errors are the same as for Keyring.Open.
+// The reader returns only verified bytes, but only io.EOF from the reader shows that the stream was
+// complete. The errors are the same as for Keyring.Open.
 func (k *Keyring) NewStreamReader(r io.Reader, purpose string, index uint64) (io.Reader, error) {
 	s, err := k.newStreamReader(bufio.NewReaderSize(r, boxSize), purpose, index)
 	if err != nil {
@@ -227,9 +227,10 @@ func (s *streamReader) next() error {
 	return nil
 }
 
-// diagnose returns the error for a chunk that failed to decrypt. It retries with the opposite value of
-// final. If that succeeds, the chunk is intact and the stream is either truncated or followed by extra
-// bytes. Otherwise the chunk is damaged.
+// diagnose returns the error for a chunk that failed to decrypt. The argument final says whether the
+// chunk was assumed to be the last one. diagnose tries again with the opposite assumption. If the chunk
+// then decrypts, the stream is either truncated or followed by extra bytes. Otherwise the chunk is
+// damaged.
 func (s *streamReader) diagnose(box []byte, final bool) error {
 	if _, err := s.aead.Open(nil, chunkNonce(s.n, !final), box, nil); err != nil {
 		return ErrTampered
