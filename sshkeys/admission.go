@@ -26,8 +26,8 @@ type Visitor struct {
 	Keys   []cluster.SSHKey
 }
 
-// Refusals returns a message for each setting that makes sshd refuse all public key logins to account
-// a, regardless of their origin and of the contents of authorized_keys.
+// Refusals returns a message for each setting that makes sshd refuse all public key logins to the given
+// account. Such a setting applies wherever the login comes from, and whatever authorized_keys contains.
 func (c Config) Refusals(a Account) []string { return c.listGeneralFaults(a).ListTexts() }
 
 func (c Config) listGeneralFaults(a Account) (list fault.List) {
@@ -40,8 +40,9 @@ func (c Config) listGeneralFaults(a Account) (list fault.List) {
 	return list
 }
 
-// Judge returns the reasons why sshd's configuration would refuse the login v to account a even if v's
-// keys were in authorized_keys. c must be the effective configuration for that login (see SSHD.Ask).
+// Judge returns the reasons why sshd's configuration would refuse login v to the given account. It
+// assumes that v's keys are in authorized_keys. c must be the effective configuration for that login
+// (see SSHD.Ask).
 func (c Config) Judge(a Account, v Visitor) []string { return c.ListFaults(a, v).ListTexts() }
 
 // ListFaults is like Judge, but returns each reason for refusing the login as a fault that identifies
@@ -88,8 +89,9 @@ func (c Config) accountRefusals(a Account, v Visitor) (list fault.List) {
 	return list
 }
 
-// methodRefusals returns a fault for each of AuthenticationMethods, RefuseConnection and MaxSessions
-// that prevents a session with a key alone, whichever key is used.
+// methodRefusals checks the sshd settings AuthenticationMethods, RefuseConnection and MaxSessions. It
+// returns a fault for each setting that keeps a client from opening a session with only a key. These
+// faults apply to all keys.
 func (c Config) methodRefusals() (list fault.List) {
 	alone := func(methods string) bool { return methods == "any" || methods == "publickey" }
 	if methods := strings.Fields(c.readValue("AuthenticationMethods")); len(methods) > 0 && !slices.ContainsFunc(methods, alone) {
@@ -122,9 +124,9 @@ func (c Config) keyRefusals(keys []cluster.SSHKey) (list fault.List) {
 	return slices.Compact(list)
 }
 
-// listRevocationFiles returns the paths in sshd's RevokedKeys setting. From OpenSSH 10.3 on there may
-// be several, and sshd's output does not distinguish them from one path with spaces. The value is
-// therefore split only if no file has that name.
+// listRevocationFiles returns the paths in sshd's RevokedKeys setting. From OpenSSH 10.3 on, the
+// setting may have several paths. In sshd's output, they look like a single path with spaces. So the
+// whole value is treated as one path if such a file exists, and is split at the spaces otherwise.
 func (c Config) listRevocationFiles() []string {
 	value := c.readValue("RevokedKeys")
 	switch {
@@ -176,8 +178,8 @@ func (c Config) Forced() string {
 	return ""
 }
 
-// Unread returns an error if sshd is configured to read no authorized_keys file for account a. It
-// returns nil if sshd reads such a file or did not report the setting.
+// Unread returns an error if sshd's configuration disables authorized_keys files for the given account.
+// If sshd did not report the AuthorizedKeysFile setting, the result is nil.
 func (c Config) Unread(a Account) error {
 	if _, err := c.AllAuthorizedKeys(a); !errors.Is(err, ErrNoAuthorizedKeysFile) || len(c.AuthorizedKeysFile) == 0 {
 		return nil
@@ -194,8 +196,8 @@ func (c Config) Answered() bool { return len(c.values) > 0 }
 // UseDNS reports whether sshd resolves its clients' addresses to host names.
 func (c Config) UseDNS() bool { return c.readValue("UseDNS") == "yes" }
 
-// blameSetting returns a LoginRefused fault that describes effect and cites the sshd setting with the
-// given name and value as the cause.
+// blameSetting returns a LoginRefused fault that is caused by the sshd setting with the given name and
+// value. The first argument describes the setting's effect, and begins the fault's message.
 func (c Config) blameSetting(effect, name, value string) fault.Fault {
 	return fault.Fault{Code: fault.LoginRefused, Text: effect + ": " + c.quoteSetting(name, value), Setting: name, Place: c.At(name)}
 }

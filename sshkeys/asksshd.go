@@ -50,10 +50,10 @@ type SSHD struct {
 
 // Ask runs sshd -T and returns the effective configuration for login l.
 //
-// From OpenSSH 9.3 on it adds -G, which works in any state of the machine. Older versions need their
-// host keys and, when run as root, the privilege separation directory that sshd's systemd unit creates.
-// With socket activation that directory does not exist until the first login, so Ask creates it if
-// necessary.
+// Before OpenSSH 9.3, this query needs sshd's host keys. When run as root, it also needs sshd's
+// privilege separation directory. sshd's systemd unit creates that directory, but with socket
+// activation only at the first login, so Ask creates the directory if necessary. From 9.3 on, Ask adds
+// the option -G, with which sshd needs neither the keys nor the directory.
 func (s SSHD) Ask(ctx context.Context, l Login) (Config, error) {
 	// -ddd makes sshd log the file and line number of each setting.
 	args := append(s.Args[:len(s.Args):len(s.Args)], "-ddd", "-T", "-C", l.formatSpec())

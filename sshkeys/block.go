@@ -36,13 +36,13 @@ type Host struct {
 // A block is always complete and replaces all of the cluster's existing lines. A revoked key therefore
 // disappears even if the node has missed some updates, and there is no need to track what to delete.
 type Block struct {
-	// Former lists the keys of former master candidates. If a line that Rolekey did not write contains
-	// one of them, or one of the block's own keys, Splice reports that line.
+	// Former lists the keys of former master candidates. Splice reports these keys if they appear in a
+	// line that Rolekey did not write. It does the same for the block's own keys.
 	Former []cluster.SSHKey
 
-	// Listed reports whether a candidate map of the cluster has listed a key; see Owner.Listed. If it
-	// is set, Splice also replaces the cluster's lines that have been moved outside the BEGIN and END
-	// markers.
+	// Listed reports whether any candidate map of the cluster has listed a key; see Owner.Listed. If
+	// this function is not nil, Splice also replaces those of the cluster's lines that have been moved
+	// outside the BEGIN and END markers.
 	Listed func(cluster.SSHKey) bool
 
 	cluster cluster.UUID
@@ -55,15 +55,15 @@ type blockLine struct {
 	key  string // the line's public key in SSH wire encoding
 }
 
-// AuthorizedBlock builds the authorized_keys block of cluster id. Each key in list gets a line of this
-// form:
+// AuthorizedBlock builds the authorized_keys block of the given cluster. Each key of the listed nodes
+// gets a line of this form:
 //
 //	from="<addresses>",expiry-time="<YYYYMMDDHHMMSSZ>" <type> <blob> rolekey:<node>
 //
 // Invalid entries are skipped and reported in the error. The returned block is still valid and must be
 // applied, because a missing key does less harm than a missed revocation. The zero Block is returned
-// only if id or expires is missing or invalid. If list is empty, the block is empty and expires may be
-// zero.
+// only if the cluster's ID or the expiry time is missing or invalid. An empty list yields an empty
+// block, and needs no expiry time.
 func AuthorizedBlock(id cluster.UUID, list []Authorized, expires time.Time, o Options) (Block, error) {
 	if id.IsZero() {
 		return Block{}, fmt.Errorf("make key block: no cluster id")

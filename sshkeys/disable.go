@@ -6,21 +6,22 @@ import (
 	"fmt"
 )
 
-// DisabledPrefix comments out an authorized_keys line that Rolekey did not write but was asked to
-// disable. The original line follows unchanged, so removing the prefix restores it.
+// DisabledPrefix comments out a line of authorized_keys. It is used when the administrator asks Rolekey
+// to disable a line that somebody else wrote. The original text follows unchanged, so removing the
+// prefix restores the line.
 const DisabledPrefix = "# revoked by Rolekey: "
 
-// CommentOut disables lines of the file by prepending DisabledPrefix. choose receives the file's
+// CommentOut disables lines of the file by prepending DisabledPrefix. The callback receives the file's
 // content and returns the 1-based numbers of the lines to disable. The file is replaced atomically and
-// keeps its owner, mode and SELinux label. If another process modifies it in the meantime, choose is
-// called again.
+// keeps its owner, mode and SELinux label. If another process modifies the file in the meantime, the
+// callback is called again.
 func (f File) CommentOut(choose func(content []byte) []int) error {
 	return f.Edit(func(content []byte) ([]byte, error) { return prefixLines(content, choose(content)), nil })
 }
 
-// Edit passes the content of an authorized_keys file to change and replaces the file with the result.
-// Like CommentOut, it is atomic, preserves the file's metadata and retries after a concurrent
-// modification. If change fails, the file is left untouched.
+// Edit passes the content of an authorized_keys file to the callback, and replaces the file with the
+// result. Like CommentOut, Edit is atomic, preserves the file's metadata and retries after a concurrent
+// modification. If the callback fails, the file is left untouched.
 func (f File) Edit(change func(content []byte) ([]byte, error)) error {
 	for range tries {
 		if err := f.edit(change); !errors.Is(err, errChanged) {

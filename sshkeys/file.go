@@ -145,10 +145,12 @@ func (f File) discardTemp() {
 	}
 }
 
-// syncUnchanged fsyncs an authorized_keys file that needed no update, in case the call that wrote it
-// was interrupted before its last sync. This costs almost nothing if the file is already on disk.
-// known_hosts is skipped, because reverting to its previous version would neither lose the
-// administrator's lines nor give anyone access.
+// syncUnchanged fsyncs an authorized_keys file whose content is already correct. An earlier update may
+// have written the file and then been interrupted before the last fsync. The extra fsync costs almost
+// nothing if the file is already on disk.
+//
+// known_hosts is skipped. If a power failure brought back its previous version, the administrator's
+// lines would still be there and nobody would gain access.
 func (f File) syncUnchanged(old state, kind fileKind) error {
 	if kind != authorizedKeys || old.info == nil {
 		return nil
@@ -258,8 +260,8 @@ func (f File) checkParentDirs() error {
 	return nil
 }
 
-// write atomically replaces the file with data. It fails with errChanged if the file differs from the
-// snapshot old.
+// write atomically replaces the file's content. It fails with errChanged if the file has changed since
+// the given snapshot was taken.
 func (f File) write(old state, data []byte, kind fileKind) error {
 	o := f.chooseWriteOptions(old)
 	if old.info == nil {
@@ -304,10 +306,12 @@ func (f File) chooseWriteOptions(old state) atomicfile.Options {
 	return o
 }
 
-// isKeptByRoot reports whether this process runs as root and the file is for a non-root account but
-// outside that account's home. Such an authorized_keys file is created root-owned and world-readable.
-// Root's own file is excluded, because if it were readable, sshd would accept its keys for every
-// account whose AuthorizedKeysFile includes it.
+// isKeptByRoot reports whether a new authorized_keys file must be owned by root and world-readable.
+// That is the case if this process runs as root, the file is for another account, and the file is
+// outside that account's home directory.
+//
+// The root account's own file must not be world-readable. If another account's AuthorizedKeysFile
+// setting included the same path, sshd would accept root's keys for that account too.
 func (f File) isKeptByRoot() bool {
 	_, below := f.listParentDirs()
 	return !below && os.Geteuid() == 0 && f.Account.UID != 0
@@ -350,7 +354,8 @@ func (f File) makeParentDirs() error {
 	return nil
 }
 
-// checkUnchanged rereads the file and returns errChanged if it differs from the snapshot old.
+// checkUnchanged rereads the file, and returns errChanged if the content differs from the given
+// snapshot.
 func (f File) checkUnchanged(old state) error {
 	h, _, err := f.open()
 	if err != nil || (h == nil && old.info == nil) {

@@ -2,8 +2,9 @@ package sshkeys
 
 import "errors"
 
-// errNeedsLinux is returned on macOS by the checks that precede any change to a key file, since they
-// require Linux. The package builds on macOS because the command-line client uses its formats.
+// errNeedsLinux is returned on macOS for any attempt to change a key file, because the safety checks
+// before such a change require Linux. The package must still build on macOS, since the command-line
+// client uses the formats defined here.
 var errNeedsLinux = errors.New("key files can be managed only on Linux")
 
 type writers struct{}

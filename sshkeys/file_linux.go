@@ -10,10 +10,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// writers detects whether another process has a file open for writing. It does so by taking a read
-// lease (F_SETLEASE in fcntl(2)), which the kernel refuses while there is a writer. Many editors and
-// configuration managers write in place; if the file were replaced under them, their writes would go to
-// the unlinked old file and be lost. Where leases do not work, such as on NFS, nothing is detected.
+// writers detects whether another process has a file open for writing. Many editors and configuration
+// managers write in place. If Rolekey replaced the file meanwhile, their writes would go to the
+// unlinked old file and be lost.
+//
+// The detection takes a read lease (F_SETLEASE in fcntl(2)), which the kernel refuses while there is a
+// writer. Where leases do not work, such as on NFS, nothing is detected.
 type writers struct {
 	path string
 	h    *os.File
@@ -51,8 +53,8 @@ func (w *writers) begin() error {
 	return nil
 }
 
-// check returns ErrWriting if a process has tried to open the file for writing
-// since begin.
+// check returns ErrWriting if a process has tried to open the file for writing since w.begin was
+// called.
 func (w *writers) check() error {
 	if w.h == nil {
 		return nil

@@ -11,10 +11,11 @@ import (
 	"rolekey/cluster"
 )
 
-// findForeign finds cluster keys in the lines of content that are outside block b. It reports a line if
-// its key is in b, in b.Former, or in taken, the keys of the block that b just replaced. It also
-// reports lines with a "rolekey:" comment, unless they are in another cluster's block. known_hosts is
-// not searched, since a host key gives no access.
+// findForeign searches the content of an authorized_keys file for cluster keys outside block b. The
+// last argument holds the keys of the block that b has just replaced. A line is reported if it has one
+// of these keys, a key of b, or a key in b.Former. A line with a "rolekey:" comment is reported too,
+// unless the line is in another cluster's block. known_hosts is not searched, since a host key gives no
+// access.
 func findForeign(content []byte, b Block, taken []string) []Foreign {
 	if b.file != authorizedKeys {
 		return nil
@@ -31,7 +32,7 @@ func findForeign(content []byte, b Block, taken []string) []Foreign {
 		s.former[key] = true
 	}
 
-	// content has already been updated, so the only lines marked in mine are those of block b.
+	// The file content has already been updated, so mine[i] is true only for the lines of block b.
 	lines, mine, _ := b.owner().claimFile(content, b.file)
 	holds := s.findLines(lines, mine)
 
@@ -60,10 +61,10 @@ func findForeign(content []byte, b Block, taken []string) []Foreign {
 
 type searcher struct{ current, former map[string]bool }
 
-// search returns the first key in the line raw that is in s.current or s.former. If byComment is true,
-// any key matches in a line that ends in a Rolekey comment. Commented-out lines are skipped. In other
-// lines search checks every word, which is more than sshd does, so that an unusual line is reported
-// rather than missed.
+// search looks in the given line for a key from s.current or s.former, and returns the first match. If
+// byComment is true and the line ends in a Rolekey comment, any key matches. Commented-out lines are
+// skipped. Unlike sshd, search tries every word of the line as a key, so that an unusual line is
+// reported rather than missed.
 func (s searcher) search(raw []byte, byComment bool) (cluster.SSHKey, bool) {
 	text, _, _ := bytes.Cut(raw, []byte{0}) // sshd ignores the rest of a line after a NUL byte
 	words := strings.Fields(string(text))
@@ -102,8 +103,8 @@ type keyIndex struct {
 // manage rarely change, but are searched again for every new candidate map.
 var lastIndex atomic.Pointer[keyIndex]
 
-// findLines returns the indexes of the lines that may contain a key from s.current or s.former,
-// skipping the lines marked in mine. It compares checksums, so there can be false positives.
+// findLines returns the indexes of the lines that may contain a key from s.current or s.former. It
+// skips line i if mine[i] is true. It compares checksums, so there can be false positives.
 func (s searcher) findLines(lines []line, mine []bool) map[int]bool {
 	const manyKeys = 100
 	foreign := make([]int, 0, len(lines))

@@ -38,8 +38,8 @@ func (f File) patchInPlace(old []byte, b Block, r *Report) error {
 	return nil
 }
 
-// patch is an in-place edit of one authorized_keys line, from was to text. If text is empty, the line
-// is commented out.
+// patch is an in-place edit of one authorized_keys line. The field "was" holds the old line, and the
+// field "text" holds the new line. If the new line is empty, the old line is commented out.
 type patch struct {
 	at      int64 // byte offset of the line in the file
 	was     string
@@ -47,9 +47,9 @@ type patch struct {
 	revoked bool // true if the key in the old line must be disabled
 }
 
-// planPatches computes the in-place edits that apply block b to the file content old, in the order in
-// which they must be made. off is the number of managed lines that are already commented out and stay
-// so.
+// planPatches computes the in-place edits that apply block b to the given file content. The edits must
+// be made in the returned order. The second result counts the cluster's lines that are already
+// commented out and need no edit.
 func planPatches(old []byte, b Block) (patches []patch, off int) {
 	p := planner{wanted: map[string]bool{}, current: map[string]bool{}}
 	needsPIN := map[string]bool{}
@@ -141,8 +141,8 @@ func (p *planner) findSlot(l blockLine) {
 	}
 }
 
-// patch applies patches to the file in place, provided that it still has the content old. If one patch
-// fails, the remaining ones are still attempted.
+// patch edits the file in place. The first argument is the expected content; if the file differs, patch
+// returns errChanged. If one edit fails, the remaining edits are still attempted.
 func (f File) patch(old []byte, patches []patch, r *Report) (err error) {
 	h, err := f.chooseFS().OpenFile(f.Path, os.O_RDWR|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	if err != nil {

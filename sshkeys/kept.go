@@ -52,8 +52,8 @@ func (o Owner) ListPersonLines(content []byte, zone *time.Location) (found []Per
 	return found
 }
 
-// parseExpiry parses an expiry-time value in the format that expiryOption writes. Without a Z suffix,
-// the value is read as standard time in zone.
+// parseExpiry parses an expiry-time value in the format that expiryOption writes. A value without a Z
+// suffix is read in the given time zone, ignoring daylight saving time.
 func parseExpiry(text string, zone *time.Location) (time.Time, bool) {
 	text, utc := strings.CutSuffix(text, "Z")
 	if utc {

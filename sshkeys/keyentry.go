@@ -126,8 +126,8 @@ func (e keyEntry) findExpiry(zone *time.Location) (first time.Time) {
 // expiryLayouts maps the number of digits in an expiry-time value to the layout for parsing it.
 var expiryLayouts = map[int]string{8: "20060102", 12: "200601021504", 14: "20060102150405"}
 
-// parseAnyExpiry parses an expiry-time value in any of the formats that sshd accepts. Without a Z or
-// UTC suffix, the value is read as standard time in zone.
+// parseAnyExpiry parses an expiry-time value in any of the formats that sshd accepts. A value without a
+// Z or UTC suffix is read in the given time zone, ignoring daylight saving time.
 func parseAnyExpiry(text string, zone *time.Location) (time.Time, bool) {
 	for _, suffix := range []string{"Z", "UTC"} {
 		if digits, ok := strings.CutSuffix(strings.ToUpper(text), suffix); ok {

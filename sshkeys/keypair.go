@@ -23,7 +23,7 @@ const (
 	publicName  = "id.pub"
 	nextName    = "id.next"
 	otherName   = "id.other"  // replacement keys alternate between this name and id.next
-	agentPublic = "agent.pub" // this file and agentNext hold the public keys by which ssh selects agent keys
+	agentPublic = "agent.pub" // like agentNext, holds a public key that tells ssh which agent key to use
 	agentNext   = "agent.next.pub"
 )
 

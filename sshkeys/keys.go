@@ -37,8 +37,8 @@ func ParseKey(k cluster.SSHKey) (ssh.PublicKey, error) {
 	return parseKey(k, func(pub ssh.PublicKey) error { return checkStrength(pub, minRSABits) })
 }
 
-// ParsePersonKey is like ParseKey, but also accepts FIDO security keys. Those are allowed only for
-// people, because a node could not touch the token at each login.
+// ParsePersonKey is like ParseKey, but also accepts FIDO security keys. Only people may use such keys,
+// because somebody has to touch the device at each login.
 func ParsePersonKey(k cluster.SSHKey) (ssh.PublicKey, error) {
 	return parsePersonKey(k, cluster.DefaultMinRSABits)
 }

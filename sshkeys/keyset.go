@@ -40,7 +40,9 @@ func (d KeyDir) Held() ([]Held, error) {
 
 		h := Held{Path: filepath.Join(d.Path, name), Key: KeyOf(signer.PublicKey()), Signer: signer}
 		if len(list) > 0 && list[0].Key.Equal(h.Key) {
-			continue // same key as the first, under the name it had before it became "id"
+			// This is the key from the file "id" again. A replacement key also stays under its old file
+			// name after it has become the current key.
+			continue
 		}
 		if info, err := os.Lstat(h.Path); err == nil {
 			h.Changed = info.ModTime()
@@ -85,9 +87,9 @@ func (d KeyDir) Add(private cluster.Secret, node cluster.NodeID) error {
 	return d.write(name, private, key, node)
 }
 
-// write stores a key pair in the files name and name.pub. It removes the old .pub file first, so that
-// the two files never hold different keys. ssh would otherwise offer a public key for which it cannot
-// sign.
+// write stores a private key in the named file, and the public key in the corresponding .pub file. It
+// removes the old .pub file first, so that the two files never hold different keys. ssh would otherwise
+// offer a public key without having the matching private key.
 func (d KeyDir) write(name string, private cluster.Secret, key cluster.SSHKey, node cluster.NodeID) error {
 	if err := errors.Join(d.erase(name+".pub"), d.removeBlockingDir(name)); err != nil {
 		return err
@@ -135,9 +137,9 @@ func (d KeyDir) listOtherNames(h Held) (names []string) {
 	return names
 }
 
-// Keep destroys all keys in the directory except those in keep. If the key in the file "id" is
-// destroyed, its replacement takes over that name. Keep returns the paths that it removed, and one
-// error for each file that it could not remove.
+// Keep destroys all keys in the directory except the given ones. If the key in the file "id" is
+// destroyed, the remaining key takes over that file name. Keep returns the paths that it removed, and
+// one error for each file that it could not remove.
 func (d KeyDir) Keep(keep []cluster.SSHKey, node cluster.NodeID) (removed []string, remains []error) {
 	list, err := d.Held()
 	if err != nil {
@@ -157,7 +159,7 @@ func (d KeyDir) Keep(keep []cluster.SSHKey, node cluster.NodeID) (removed []stri
 		names := d.listOtherNames(h)
 		if filepath.Base(h.Path) != privateName || len(list) < 2 || !wanted(list[1]) {
 			names = append(names, filepath.Base(h.Path), filepath.Base(h.Path)+".pub")
-		} // otherwise d.promote below overwrites "id" with the replacement key
+		} // otherwise h is in the file "id", which d.promote overwrites below
 
 		if err := d.reportStep("ssh key is removed"); err != nil {
 			return removed, append(remains, err)
@@ -181,11 +183,12 @@ func (d KeyDir) Keep(keep []cluster.SSHKey, node cluster.NodeID) (removed []stri
 	return removed, remains
 }
 
-// promote makes h the current key by renaming a hard link to it over the file "id". The rename also
-// destroys the previous key, whose .pub file is removed first.
+// promote makes h the current key. It creates a hard link to h's file, and renames the link to "id".
+// The rename destroys the previous key; that key's .pub file is removed first.
 //
-// h also stays at its old path until that name is needed for a new key. ssh reads a private key only
-// once the server has accepted the public key, so a login in progress must still find it there.
+// h also stays at its old path until that file name is needed for a new key. A login in progress may
+// still need the old path, because ssh reads a private key only after the server has accepted the
+// public key.
 func (d KeyDir) promote(h Held, node cluster.NodeID) error {
 	if err := d.reportStep("public half of the old ssh key is removed"); err != nil {
 		return err
@@ -245,12 +248,12 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// Publish writes the public keys of up to two keys that are held by the in-memory agent, and returns
-// the files' paths in the same order.
+// Publish writes public key files for up to two keys of the in-memory SSH agent. It returns the paths
+// in the order of the keys.
 //
-// A key that already has a file keeps it, because ssh reads these files after its configuration, and a
-// login in progress must still find the same key there. The files have mode 0600, because without the
-// agent ssh treats them as private keys and complains if others can read them.
+// A key that already has a file stays in that file. A login in progress may have read the path from
+// ssh's configuration, and must still find the same key there. The files have mode 0600: if the agent
+// is unavailable, ssh treats the files as private keys, and complains if they are readable by others.
 func (d KeyDir) Publish(keys []cluster.SSHKey, node cluster.NodeID) ([]string, error) {
 	names := d.agentNames(keys)
 	var errs []error

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// SampleLogins returns representative logins by user to the server addresses in ends, from any origin.
-// There is one login for each case that the Match lines in sshd's configuration distinguish.
+// SampleLogins returns representative logins by the given user to the given server addresses, from any
+// origin. There is one login for each case that the Match lines in sshd's configuration distinguish.
 func (c Config) SampleLogins(user string, ends []netip.AddrPort) (list []Login) {
 	origins, hosts := c.sampleWildcards()
 
@@ -57,10 +57,11 @@ func fillAddress(pattern string) (netip.Addr, bool) {
 	return netip.Addr{}, false
 }
 
-// FindKeyFiles returns the files from which sshd may read authorized keys for account a. It extends
-// AllAuthorizedKeys with two kinds of existing files: those with spaces in their names, which are
-// ambiguous because sshd -T prints them unquoted, and those that match a glob pattern, which sshd
-// expands from version 10.0 on.
+// FindKeyFiles returns the files from which sshd may read authorized keys for the given account. It
+// adds two kinds of existing files to the result of AllAuthorizedKeys:
+//   - Files with spaces in their names. sshd -T prints paths unquoted, so such a path looks like
+//     several paths.
+//   - Files that match a glob pattern. sshd expands patterns from version 10.0 on.
 func (c Config) FindKeyFiles(a Account, v Version) []string {
 	paths, _ := c.AllAuthorizedKeys(a) // the code that writes the cluster's keys reports this error
 	paths = append(paths, c.findNamesWithBlanks(a)...)

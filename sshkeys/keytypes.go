@@ -46,9 +46,11 @@ func (c Config) AcceptedKeySpec() (spec cluster.SSHKeySpec, ok bool) {
 }
 
 // JudgePerson returns the reasons why sshd would refuse a person's login. Unlike Judge, it ignores
-// settings such as AuthenticationMethods and MaxSessions, because a person can complete further
-// authentication steps and may not need a session. It also skips the checks of the account, such as
-// AllowUsers, if the configuration selects clients by host name or wildcard pattern.
+// AuthenticationMethods and MaxSessions, because a person can complete further authentication steps and
+// may not need a session. It does not check RefuseConnection either.
+//
+// If the configuration selects clients by host name or by a wildcard pattern, JudgePerson also skips
+// the checks of the account, such as AllowUsers. A lone "*" does not count as such a pattern.
 func (c Config) JudgePerson(a Account, v Visitor) []string {
 	list := slices.Concat(c.keyRefusals(v.Keys), c.listGeneralFaults(a))
 	if _, complete := c.namedNetworks(); complete {
@@ -61,8 +63,8 @@ func (c Config) JudgePerson(a Account, v Visitor) []string {
 // reserved for documentation, so no sshd_config is expected to treat them specially.
 var sampleNetworks = []netip.Prefix{netip.MustParsePrefix("203.0.113.0/24"), netip.MustParsePrefix("2001:db8::/32")}
 
-// SampleOrigins returns sample client addresses within networks, one for each case that sshd's
-// configuration distinguishes. An empty networks list allows any address.
+// SampleOrigins returns sample client addresses within the given networks, one for each case that
+// sshd's configuration distinguishes. An empty list of networks allows any address.
 func (c Config) SampleOrigins(networks []netip.Prefix) (list []netip.Addr) {
 	named, _ := c.namedNetworks()
 	for _, p := range slices.Concat(networks, sampleNetworks, named) {

@@ -69,9 +69,9 @@ func mayBeOurs(raw []byte) bool {
 	return bytes.Contains(raw, []byte(commentPrefix)) || bytes.IndexByte(raw, '#') >= 0 || !bytes.HasSuffix(raw, []byte("\n"))
 }
 
-// collapseForeignLines returns content with each run of lines that cannot be Rolekey's reduced to its
-// first line. This saves memory for callers that need only Rolekey's lines, and does not change which
-// lines are recognized as Rolekey's.
+// collapseForeignLines shortens the content of a key file, to save memory for callers that need only
+// Rolekey's lines. Where several consecutive lines are certainly not Rolekey's, only the first of them
+// is kept. This does not change which lines are recognized as Rolekey's.
 func collapseForeignLines(content []byte) (out []byte) {
 	followsForeign := false
 	for raw := range bytes.Lines(content) {
@@ -108,7 +108,9 @@ func parseLine(raw []byte, ours cluster.UUID, kind fileKind) line {
 	}
 
 	if text == keptComment {
-		l.kind = keyLine // so that this comment is removed together with its block
+		// Treat the keptComment line like a key line, so that it is removed together with the rest of
+		// the block.
+		l.kind = keyLine
 	} else if key, ok := parseOwn(text, kind); ok {
 		l.kind, l.key = keyLine, key
 	} else if key, ok := parseCut(raw); ok && kind == authorizedKeys {
@@ -133,9 +135,10 @@ func parseCut(raw []byte) (key string, ok bool) {
 		return "", false
 	}
 
-	// Identify the line by its options. A node's line has two, starting with from=. A line with one
-	// option may be an administrator's key that Rolekey wrote, or an unrelated line. Accept it if the
-	// option is an expiry with seconds, which only Rolekey writes.
+	// The line's comment is truncated, so recognize the line by its options. Rolekey's line for a node
+	// has two options, of which from= is the first. Rolekey's line for a person may have a single
+	// option, but so may an unrelated line. Accept a single option only if it is an expiry with
+	// seconds, a form that only Rolekey writes.
 	options = slices.DeleteFunc(options, isSecurityKeyOption)
 	node := len(options) == 2 && strings.HasPrefix(text, `from="`)
 	if !node && (len(options) != 1 || !exactExpiry().MatchString(options[0])) {
@@ -184,10 +187,10 @@ func parseOwn(text string, kind fileKind) (key string, ok bool) {
 	return parseOwnAuthorized(text)
 }
 
-// isDisabled reports whether text, which ends in a Rolekey comment, has been commented out by
-// overwriting its beginning with offPrefix. A power failure may have left only part of the prefix. If
-// that part is too short to be conclusive, isDisabled checks whether restoring the overwritten
-// characters would yield a valid Rolekey line.
+// isDisabled reports whether the given line has been commented out by overwriting its beginning with
+// offPrefix. The line must end in a Rolekey comment. A power failure may have left only part of the
+// prefix. If that part is too short to be conclusive, isDisabled checks whether restoring the
+// overwritten characters would yield a valid Rolekey line.
 func isDisabled(text string) bool {
 	n := 0
 	for n < min(len(text), len(offPrefix)) && text[n] == offPrefix[n] {

@@ -15,8 +15,9 @@ type Options struct {
 	// Otherwise it is in local time, which older servers assume.
 	ExpiryZ bool
 
-	// NoExpiry omits expiry-time, which sshd before 7.7 does not support. sshd then keeps accepting the
-	// keys even after the candidate map has gone stale, which "gnt-cluster verify" must report.
+	// NoExpiry omits the option expiry-time, which sshd supports only from version 7.7 on. Without the
+	// option, sshd keeps accepting the keys even after the candidate map has gone stale. "gnt-cluster
+	// verify" must report this risk.
 	NoExpiry bool
 
 	// Location is sshd's time zone, used when ExpiryZ is false. nil means this process's local zone.

@@ -42,7 +42,8 @@ func (o Owner) claimFile(content []byte, kind fileKind) (lines []line, mine []bo
 }
 
 // releaseUnlisted clears mine[i] for each line whose key o.Listed does not recognize. It is used when
-// BEGIN or END markers have been moved or lost, since they may then enclose another cluster's lines.
+// BEGIN or END markers have been moved or lost, because the remaining markers may then enclose another
+// cluster's lines.
 func (o Owner) releaseUnlisted(lines []line, mine []bool) {
 	for i, l := range lines {
 		mine[i] = mine[i] && (l.key == "" || o.Listed(keyOfBlob(l.key)))

@@ -62,8 +62,8 @@ func (c caller) matchesList(patterns string) bool {
 	return found
 }
 
-// isUser reports whether a login as user from this client matches pattern, an AllowUsers or DenyUsers
-// entry of the form "user" or "user@host".
+// isUser reports whether an AllowUsers or DenyUsers pattern matches a login from this client under the
+// given user name. The pattern has the form "user" or "user@host".
 func (c caller) isUser(pattern, user string) bool {
 	name, hosts, limited := strings.Cut(pattern, "@")
 	return matchGlob(name, user) && (!limited || c.matchesList(hosts))

@@ -40,14 +40,15 @@ func PersonOf(comment string) string {
 	return name
 }
 
-// WithPeople returns a copy of the authorized_keys block b with a line added for each key of the people
-// in list:
+// WithPeople returns a copy of the authorized_keys block b, with a line added for each key of the given
+// people:
 //
 //	from="<prefixes>",expiry-time="<YYYYMMDDHHMMSSZ>" <type> <blob> rolekey:person:<name>
 //
-// from= is omitted for a person who may log in from anywhere. Security key options are appended after
-// expiry-time= regardless of sshd's version, so an sshd that does not support them refuses the line.
-// Invalid entries are skipped and reported in the error, and the returned block is still valid.
+// The option from= is omitted for a person who may log in from anywhere. Options for security keys
+// follow expiry-time=, regardless of sshd's version. An sshd that is too old for these options refuses
+// the line. Invalid entries are skipped and reported in the error, and the returned block is still
+// valid.
 func (b Block) WithPeople(list []Person, o Options) (Block, error) {
 	b.lines = slices.Clone(b.lines)
 	var errs []error

@@ -12,12 +12,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// repair fixes owners and modes that sshd's StrictModes would reject. A path is rejected if it is owned
-// by neither root nor the account, or is writable by others.
+// repair fixes owners and modes that sshd's StrictModes would reject. sshd requires each path to be
+// owned by root or the account, and to be writable only by its owner.
 //
-// repair changes only the file and its parent directories below the account's home, and changes nothing
+// repair changes only the file and its parent directories below the account's home. It changes nothing
 // inside a directory of another account. Problems with the home directory or with directories elsewhere
-// are only added to r, as are failed repairs, which do not stop the others.
+// are only reported in r. If one repair fails, the failure is reported in r and the remaining repairs
+// are still attempted.
 func (f File) repair(r *Report, old *state) {
 	dirs, below := f.listParentDirs()
 	isForeign := slices.ContainsFunc(f.listUnrepairableDirs(), f.belongsToOther)

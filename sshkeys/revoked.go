@@ -75,8 +75,8 @@ func readKRL(s cryptobyte.String, into map[string]bool) bool {
 	return true
 }
 
-// readString reads a length-prefixed string in SSH wire format from s into out, and reports whether it
-// succeeded.
+// readString reads a length-prefixed string in SSH wire format from s, and stores the string in *out.
+// It reports whether the read succeeded.
 func readString(s, out *cryptobyte.String) bool {
 	var n uint32
 	var b []byte

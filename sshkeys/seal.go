@@ -71,8 +71,9 @@ func (r *Recipient) Open(sealed []byte, c SealContext) (cluster.Secret, error) {
 	return secret, nil
 }
 
-// Seal encrypts a private SSH key to the public key recipient, binding it to c. It uses HPKE (RFC 9180)
-// in base mode with X25519, HKDF-SHA256 and ChaCha20-Poly1305.
+// Seal encrypts a private SSH key to the recipient's public key. The result can be decrypted only with
+// the same context c. Seal uses HPKE (RFC 9180) in base mode with X25519, HKDF-SHA256 and
+// ChaCha20-Poly1305.
 func Seal(private cluster.Secret, recipient []byte, c SealContext) ([]byte, error) {
 	to, err := kem().NewPublicKey(recipient)
 	if err != nil {

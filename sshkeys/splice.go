@@ -45,9 +45,9 @@ type Foreign struct {
 	Current bool // true if the cluster also authorizes the key; if false, the key should have no access
 }
 
-// Splice returns the file content old with the cluster's block replaced by b, or removed if b is empty.
-// All other lines are preserved byte for byte and in order. The package comment explains which lines
-// belong to the cluster. Splice is idempotent.
+// Splice replaces the cluster's block in the given file content with b, and returns the new content. If
+// b is empty, the block is removed. All other lines are preserved byte for byte and in order. The
+// package comment explains which lines belong to the cluster. Splice is idempotent.
 func Splice(old []byte, b Block) ([]byte, Report, error) {
 	if b.cluster.IsZero() {
 		return nil, Report{}, fmt.Errorf("splice key block: no cluster id")
@@ -75,8 +75,8 @@ func Splice(old []byte, b Block) ([]byte, Report, error) {
 	return out, report, nil
 }
 
-// findBlockStart returns the line index at which to insert the new block: that of the first line marked
-// in drop, or 0 if none is marked.
+// findBlockStart returns the line index at which to insert the new block. drop[i] is true if line i is
+// being replaced. The result is the index of the first such line, or 0 if there is none.
 func findBlockStart(drop []bool) int {
 	for i, d := range drop {
 		if d {
@@ -168,8 +168,8 @@ func (c *claimer) readBegin(i int) {
 	}
 }
 
-// overlaps reports whether the block of cluster c.other ends between this cluster's BEGIN marker at
-// line i and its END marker. If so, the lines in the overlap could belong to either cluster.
+// overlaps reports whether the block of cluster c.other ends inside this cluster's block, which begins
+// at line i. If so, the lines in the overlap could belong to either cluster.
 func (c *claimer) overlaps(i int) bool {
 	for _, l := range c.lines[i+1:] {
 		if l.kind == endOurs {
@@ -195,8 +195,8 @@ func (c *claimer) readEnd(i int) {
 	c.outer = cluster.UUID{}
 }
 
-// claimRun handles an END marker at index end that has no BEGIN. It marks the unbroken run of Rolekey
-// key lines directly above it as this cluster's.
+// claimRun handles an END marker without a matching BEGIN. The argument is the marker's line index. The
+// consecutive Rolekey key lines directly above the marker are treated as this cluster's.
 func (c *claimer) claimRun(end int) {
 	if !c.other.IsZero() {
 		return

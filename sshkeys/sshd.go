@@ -64,8 +64,9 @@ type Config struct {
 	from   sources
 }
 
-// ParseConfig parses the output of sshd -T. sshd does not quote values there, so a path that contains a
-// space looks like two paths. Such a path must therefore also be set in noded's own configuration.
+// ParseConfig parses the output of sshd -T. Values are not quoted in that output, so a path with a
+// space looks like two paths. Such a path cannot be detected reliably, and the administrator must also
+// set it in noded's own configuration.
 func ParseConfig(sshdT string) Config {
 	c := Config{Source: parseKeySource(sshdT), values: map[string][]string{}}
 	for text := range strings.Lines(sshdT) {

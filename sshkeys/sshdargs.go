@@ -25,7 +25,7 @@ func FindConfigFile(cmdline string) string {
 // another option in one argument, as in -Dp22.
 const sshdSwitches = "46DdeGiqTtV"
 
-// selectOptions extracts from sshd's command line the options whose letter is in letters. It returns
+// selectOptions extracts the options with the given letters from sshd's command line. It returns
 // alternating options and values, such as "-p", "22".
 func selectOptions(cmdline, letters string) (args []string) {
 	text := strings.TrimSpace(strings.ReplaceAll(cmdline, "\x00", " "))
@@ -60,9 +60,9 @@ func selectOptions(cmdline, letters string) (args []string) {
 // argument.
 const onCommandLine = "sshd's command line"
 
-// readArgs records the command line as the origin of the settings given by -o and -p in args. Arguments
-// override configuration files but not Match blocks, so the settings in matched, which come from Match
-// blocks, keep their origin.
+// readArgs records the command line as the origin of the settings that sshd's options -o and -p
+// specify. The second argument holds the settings that come from Match blocks. Their origin stays
+// unchanged, because Match blocks, unlike the rest of the configuration, override the command line.
 func (c *Config) readArgs(args []string, matched map[string][]string) {
 	for i := 0; i+1 < len(args); i++ {
 		key := "port"

@@ -15,9 +15,9 @@ import (
 	"rolekey/internal/atomicfile"
 )
 
-// excludedAddr is an address from which no real connection can come. Rolekey's AuthorizedKeysCommand drop-in
-// file excludes it, so querying sshd about a login from this address shows the configuration without
-// that file.
+// excludedAddr is an address from which no real connection can come. Rolekey's drop-in file for
+// AuthorizedKeysCommand does not apply to logins from this address. Querying sshd about such a login
+// therefore shows what the configuration would be without the drop-in file.
 const excludedAddr = "0.0.0.0"
 
 // KeyCommand describes the program that sshd runs to look up an account's keys (AuthorizedKeysCommand

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Zone loads the machine's current time zone from the file localtime, such as /etc/localtime. This is
+// Zone loads the machine's current time zone from the given file, such as /etc/localtime. The result is
 // the zone that a newly started program would use. time.Local may be out of date, because Go reads the
 // file only once per process.
 func Zone(localtime string) (*time.Location, error) {
@@ -66,7 +66,7 @@ func findStandardZone(t time.Time) *time.Location {
 	return time.FixedZone(t.Zone())
 }
 
-// parseStandardTime parses text as standard time in zone, ignoring daylight saving time as sshd does.
+// parseStandardTime parses a local time in the given zone. Like sshd, it ignores daylight saving time.
 func parseStandardTime(layout, text string, zone *time.Location) (time.Time, error) {
 	near, err := time.ParseInLocation(layout, text, zone)
 	if err != nil || zone == time.UTC {
@@ -76,8 +76,9 @@ func parseStandardTime(layout, text string, zone *time.Location) (time.Time, err
 	return t.In(zone), err
 }
 
-// Unrepeated returns the nearest times at or before t, and at or after t, whose local time in zone is
-// unambiguous. Both equal t, unless t falls in the hour that occurs twice when clocks are set back.
+// Unrepeated avoids the hour that occurs twice in the given zone when clocks are set back. If t falls
+// in that hour, Unrepeated returns the nearest unambiguous times before and after t. Otherwise both
+// results equal t.
 //
 // Deprecated: Expiry times are written in standard time, in which no hour repeats.
 func Unrepeated(t time.Time, zone *time.Location) (before, after time.Time) {
