@@ -41,9 +41,10 @@ func (a *archive) makeReport(next *state.State) *restoreplan.Report {
 	return r
 }
 
-// findObstacle explains why a node cannot accept the restored map, judging by the node's answer n. It
-// returns "" if the node can accept the map, or did not answer. It also returns "" for the node that
-// this machine replaces, because that node is not meant to accept the map.
+// findObstacle explains why a node cannot accept the map of a cluster that is restored from a backup. n
+// is the node's reply to the query for its current map. The result is "" if the node can accept the
+// restored map, or did not reply. It is also "" for the node that this machine replaces, because that
+// node is not meant to accept the map.
 func (a *archive) findObstacle(n answer, next *state.State) string {
 	readd := "add it again with gnt-node add --readd " + string(n.node.Name)
 	switch {

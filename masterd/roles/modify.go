@@ -213,7 +213,8 @@ func (m *modification) ignoreUnset() {
 // offline is promoted even if the pool is full.
 //
 // The node must end up master capable, online and undrained, and the same request must not demote it.
-// Ganeti lacks these conditions (Ganeti's issue 1682).
+// Ganeti lacks these conditions (Ganeti's issue 1682). In addition, the caller must be allowed to
+// promote nodes, and the node must not be barred from automatic promotion.
 func (m *modification) promoteIfWanted() {
 	r := &m.req
 	f := m.n.Flags

@@ -75,11 +75,14 @@ type Plan struct {
 	StaysOut *bool // whether the node must not be promoted automatically; nil if unchanged
 	Held     *bool // whether Ganeti sync must not promote the node; nil if unchanged
 
-	// Isolate is true if root on the master sets master_capable=no. This prepares the node for access
-	// by people who are limited to some nodes.
+	// Isolate is true if root on the master sets master_capable=no, which prepares the node for access
+	// by people who are limited to some nodes. It is false if the node has already completed that
+	// preparation.
 	Isolate bool
 
-	Unmark   bool // true if the plan makes the node master capable and so clears its WasScoped flag
+	// Unmark is true if the plan clears the node's WasScoped flag by making the node master capable.
+	// The flag means that a person who is limited to some nodes has or had root access there.
+	Unmark   bool
 	Steps    []Step
 	Messages []Message // messages for the job's log
 	Results  []Flag

@@ -97,7 +97,8 @@ func (c *GanetiRoles) indexRoles() (map[cluster.Name]cluster.GanetiRole, error) 
 //
 // mayLackDemotion says that this state or Ganeti's configuration is old, and may lack a demotion. A
 // node that is a candidate only in Ganeti may then have been demoted on purpose, so "rolekey ganeti
-// sync" is forbidden to promote that node.
+// sync" is forbidden to promote that node. The exception is a node that is already due to be promoted
+// again (Node.WasCandidate).
 func (d *draft) storeGanetiRole(n *Node, role cluster.GanetiRole, mayLackDemotion bool) {
 	if role == "" && n.Ganeti.Role != "" {
 		role = cluster.GanetiRemoved

@@ -21,13 +21,16 @@ type PersonCertificate struct {
 	// adds for certificates that may have been issued after the recovered state was saved.
 	Serial grants.Serial `json:"serial,omitzero"`
 
-	Root    cluster.Digest `json:"root"`  // digest of the CA certificate that signed it
-	Login   cluster.Digest `json:"login"` // digest of the client certificate with which the person requested it
-	Terms   cluster.Digest `json:"terms"` // digest of the certificate's CA and subject; see PersonGrant.DigestTerms
-	Issued  time.Time      `json:"issued"`
-	Until   time.Time      `json:"until"`
-	Keep    time.Duration  `json:"keep,omitempty"` // the expiry as a value of RunningTime.Total, the cluster's running time
-	Revoked time.Time      `json:"revoked,omitzero"`
+	Root   cluster.Digest `json:"root"`  // digest of the CA certificate that signed it
+	Login  cluster.Digest `json:"login"` // digest of the client certificate with which the person requested it
+	Terms  cluster.Digest `json:"terms"` // digest of the certificate's CA and subject; see PersonGrant.DigestTerms
+	Issued time.Time      `json:"issued"`
+	Until  time.Time      `json:"until"`
+
+	// Keep is the certificate's expiry on a clock that a wrong date cannot affect. It is compared with
+	// RunningTime.Total, the time for which the cluster has had a master.
+	Keep    time.Duration `json:"keep,omitempty"`
+	Revoked time.Time     `json:"revoked,omitzero"`
 }
 
 // IsAssumed reports whether c is a placeholder that a recovery added for certificates whose serial

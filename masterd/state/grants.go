@@ -84,7 +84,10 @@ type GrantRoot struct {
 type Revoked struct {
 	Serial grants.Serial `json:"serial"`
 	Until  time.Time     `json:"until"`
-	Keep   time.Duration `json:"keep,omitempty"` // the expiry as a value of RunningTime.Total, the cluster's running time
+
+	// Keep is the certificate's expiry on a clock that a wrong date cannot affect. It is compared with
+	// RunningTime.Total, the time for which the cluster has had a master.
+	Keep time.Duration `json:"keep,omitempty"`
 }
 
 // GrantValue is a secret or a file that grants can deliver to nodes.
@@ -117,10 +120,13 @@ const (
 
 // MovedGrant records the CA that a grant used before it was assigned to a different one.
 type MovedGrant struct {
-	Grant     string        `json:"grant"`
-	Authority string        `json:"authority"`
-	Until     time.Time     `json:"until"`
-	Keep      time.Duration `json:"keep,omitempty"` // Until as a value of RunningTime.Total, the cluster's running time
+	Grant     string    `json:"grant"`
+	Authority string    `json:"authority"`
+	Until     time.Time `json:"until"`
+
+	// Keep is when the previous CA's certificates have expired, on a clock that a wrong date cannot
+	// affect. It is compared with RunningTime.Total, the time for which the cluster has had a master.
+	Keep time.Duration `json:"keep,omitempty"`
 }
 
 // Issued records the service certificates that were issued to one incarnation of a node. They are
@@ -138,11 +144,14 @@ type Issued struct {
 // IssuedSpan is a range of certificate batches that were issued to a node, numbered From through To,
 // with the times at which they expire.
 type IssuedSpan struct {
-	From  uint64        `json:"from"`
-	To    uint64        `json:"to"`
-	First time.Time     `json:"first"`          // earliest expiry of a batch in the range
-	Until time.Time     `json:"until"`          // latest expiry of a batch in the range
-	Keep  time.Duration `json:"keep,omitempty"` // Until as a value of RunningTime.Total, the cluster's running time
+	From  uint64    `json:"from"`
+	To    uint64    `json:"to"`
+	First time.Time `json:"first"` // earliest expiry of a batch in the range
+	Until time.Time `json:"until"` // latest expiry of a batch in the range
+
+	// Keep is the latest expiry in the range, on a clock that a wrong date cannot affect. It is
+	// compared with RunningTime.Total, the time for which the cluster has had a master.
+	Keep time.Duration `json:"keep,omitempty"`
 }
 
 // Value returns the secret or file with the given kind and name, or nil if there is none.

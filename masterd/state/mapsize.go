@@ -77,7 +77,8 @@ func changesPeople(before, after *State) bool {
 }
 
 // addsAccess reports whether the change between the two states gives people more SSH access. That is
-// the case if a key is added, or if an existing key may log in to more nodes or from more sources.
+// the case if a key is added, if an existing key may log in to more nodes, or if a key's list of
+// allowed sources is widened. Dropping that list altogether does not count.
 func addsAccess(before, after *State) bool {
 	owners := map[string]*Admin{}
 	for i, a := range before.Admins {

@@ -32,9 +32,10 @@ func (s *State) IsCAReplaced(newest *candmap.Verified, roster *candmap.Roster) b
 	return !contained && len(trusted) > 0 && !bytes.Equal(trusted[0], s.CA.Cert)
 }
 
-// adoptCAs chooses the cluster CAs that a recovered state trusts. Each CA in the newest roster stays
-// trusted until the certificates from that CA have been renewed. Retired CAs are dropped. Trusting a CA
-// gives nobody access, because a key is accepted only if the map or the roster pins it.
+// adoptCAs chooses the cluster CAs that a recovered state trusts. CAs from the newest roster stay
+// trusted while their certificates are being renewed. Some may be left out, because the number of
+// trusted CAs is limited. Retired CAs are dropped, unless this node still needs the saved state's CA.
+// Trusting a CA gives nobody access, because a key is accepted only if the map or the roster pins it.
 func (d *draft) adoptCAs(r Revival) {
 	trusted := listRosterCAs(r.Roster)
 	own := d.CA.Cert

@@ -25,9 +25,13 @@ type Recovered struct {
 	// becomes empty.
 	Empty map[cluster.NodeID]bool `json:"empty,omitempty"`
 
-	// Carried lists the access that the recovery restored. An entry moves to the field Returned if a
-	// node presents a newer map in which the access was revoked. The whole list is dropped once no node
-	// is left in the field Unheard.
+	// Carried lists all access, such as keys and passwords, that was in the state when the cluster was
+	// recovered. That state may have been outdated, so some of the access may in fact have been
+	// revoked.
+	//
+	// To find out, the master asks each node for its last map from before the recovery. If such a map
+	// shows a revocation, the entry moves to the field Returned. Carried is emptied when no node is
+	// left to ask.
 	Carried []Returned `json:"carried,omitempty"`
 
 	// Returned lists revoked access that the recovery has restored. The revocation was in a map that
@@ -39,9 +43,12 @@ type Recovered struct {
 	// These maps were unknown at the time of the recovery, and nodes have presented them since.
 	Examined []cluster.Digest `json:"examined,omitempty"`
 
-	// Issuers maps the name of each service CA to the digest of its issuing root certificate at the
-	// time of the recovery. It is needed to compare grants later, because the master replaces these
-	// certificates after a recovery, which changes the digests of the nodes' grants.
+	// Issuers records which root certificate each service CA was using when the cluster was recovered.
+	// It maps the CA's name to the certificate's digest.
+	//
+	// The master replaces the root certificates after a recovery. That changes the digest of a node's
+	// grants even if the grants stay the same. Issuers lets digestGrantsAsRecovered leave this effect
+	// out.
 	Issuers map[string]cluster.Digest `json:"issuers,omitempty"`
 
 	// Nodes lists the nodes at the time of the recovery. The node bitmaps in Carried and Returned refer
@@ -151,11 +158,12 @@ type Returned struct {
 
 	Map cluster.Version `json:"map,omitzero"` // the map that revoked the access; it was unknown during the recovery
 
-	// Listed is set if the map with version Map still lists the person.
+	// Listed is set if the access belongs to a person who was not removed entirely: the revoking map
+	// still lists the person.
 	Listed bool `json:"listed,omitempty"`
 
-	// OtherSelectors is set if the roster of Map proves that the person's scope had different selectors
-	// than the restored scope.
+	// OtherSelectors applies to a person who is limited to some nodes by selectors such as tag:TAG. It
+	// is set if the revoking map's roster proves that the recovery has changed these selectors.
 	OtherSelectors bool `json:"other_selectors,omitempty"`
 
 	// Spared is the reason why the access is exempt from suspension. If it is empty, the access is

@@ -67,8 +67,9 @@ func markRemoved(n *Node, later []*candmap.Map) *Node {
 	return &c
 }
 
-// listLaterMaps returns, during a recovery, the maps in the chain that are newer than the last map of
-// the outdated state.
+// listLaterMaps returns the maps that the cluster issued after this state was saved, as far as they are
+// known. It is called while the cluster is being recovered from the saved state. At that point d.Chain
+// already has the newer maps, but d.headMap is still the last saved map.
 func (d *draft) listLaterMaps() (list []*candmap.Map) {
 	for _, e := range d.After(d.headMap.At()) {
 		if m, err := candmap.DecodeMap(e.Payload); err == nil { // cannot fail: the chain has been validated
@@ -123,9 +124,9 @@ func (d *draft) dropScopedPowers() {
 	}
 }
 
-// pinScopes compares each person's scope with m, the newest map, during a recovery. If the scope
-// selects different nodes than m lists for the person, it is replaced by an explicit list of the nodes
-// from m.
+// pinScopes is called when the cluster is recovered from an outdated state. It ensures that people who
+// are limited to some nodes get the nodes that m, the newest map, lists for them. If a person's saved
+// scope selects different nodes, the scope is replaced by an explicit list of the nodes from m.
 func (d *draft) pinScopes(m *candmap.Map) {
 	d.Admins = slices.Clone(d.Admins)
 	for i, a := range d.Admins {

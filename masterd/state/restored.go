@@ -242,9 +242,10 @@ func (s *State) listIssuers() map[string]cluster.Digest {
 	return issuers
 }
 
-// digestGrantsAsRecovered returns the digest of the node's current grants, computed with the root
-// certificates that were issuing at the time of the recovery. The result can be compared with digests
-// from that time even after the CAs have been rotated.
+// digestGrantsAsRecovered returns a digest of the node's current grants that can be compared with
+// digests from the time of the last cluster recovery. A digest of grants depends on the CAs' root
+// certificates, which may have been replaced since. So the result is computed with the root
+// certificates of that time.
 func (s *State) digestGrantsAsRecovered(id cluster.NodeID) cluster.Digest {
 	now := s.GrantsOf(id)
 	then := grants.List{Node: now.Node, Incarnation: now.Incarnation, Name: now.Name, Addresses: now.Addresses}

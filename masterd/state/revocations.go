@@ -103,7 +103,10 @@ type LostGrant struct {
 	Grants  []string         `json:"grants,omitempty"` // sorted names of the grants; empty if unknown
 	Version cluster.Version  `json:"version"`
 	Expires time.Time        `json:"expires"`
-	Keep    time.Duration    `json:"keep,omitempty"` // Expires as a value of RunningTime.Total, the cluster's running time
+
+	// Keep is when the last of the certificates expires, on a clock that a wrong date cannot affect. It
+	// is compared with RunningTime.Total, the time for which the cluster has had a master.
+	Keep time.Duration `json:"keep,omitempty"`
 
 	// Roots lists the root certificates that may have issued the revoked certificates, and that
 	// services may still trust. It is empty if they are unknown.

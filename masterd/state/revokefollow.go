@@ -202,7 +202,8 @@ func sharesAddress(some, others []netip.Addr) bool {
 // SSH keys that the machine may still accept:
 //   - the keys that the map allows on all nodes;
 //   - the keys of the people whose scope contained the machine;
-//   - revoked keys, unless the machine has confirmed their revocation.
+//   - revoked keys, unless the machine has confirmed their revocation or they have certainly stopped
+//     working there.
 func (r *Revocations) addMachine(m RemovedMachine, last *candmap.Map, scoped []candmap.Person, removed time.Time, level int) {
 	cleared := r.FindClearance(m.Node)
 	for _, l := range r.Leases {

@@ -12,8 +12,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// listJobs returns the jobs to show on the page. Unfinished jobs are shown. A finished job is shown
-// while some node lacks the job's change and may still trust the old map or keys.
+// listJobs returns the jobs to show on the page, at most mostJobs of them. Unfinished jobs are shown.
+// On the master, a finished job is also shown while some node lacks the job's change and may still
+// trust the old map or keys.
 func listJobs(h *health.Assessment) []Job {
 	out := []Job{}
 	progress := confirmations{h, map[string]time.Time{}}

@@ -38,7 +38,7 @@ type NodeDetails struct {
 	Isolation string `json:"isolation,omitempty"`
 
 	// WasScoped is true if an administrator who is limited to some nodes has or had access to this
-	// node.
+	// node. Making the node master capable clears the flag.
 	WasScoped bool `json:"was_scoped,omitempty"`
 }
 

@@ -40,7 +40,9 @@ type GanetiNode struct {
 	Role cluster.GanetiRole `json:"role"`
 
 	// Held is true if "rolekey ganeti sync" must not promote the node. It is set when the node is
-	// demoted, drained, set offline or given master_capable=no in Rolekey rather than in Ganeti.
+	// demoted, drained, set offline or given master_capable=no in Rolekey rather than in Ganeti. It can
+	// also be set after a cluster recovery, or after the administrator has accepted an older Ganeti
+	// configuration.
 	Held bool `json:"held"`
 }
 

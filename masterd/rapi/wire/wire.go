@@ -149,8 +149,8 @@ type Node struct {
 	Isolation   string        `json:"isolation,omitempty"`    // see NodeDetails.Isolation
 	SecondaryIP *netip.Addr   `json:"secondary_ip,omitempty"` // omitted in responses that list nodes
 
-	// UnconfirmedTags is a subset of Tags. These tags were added over the remote API, and still await
-	// confirmation by root on the master.
+	// UnconfirmedTags lists the node's tags that still await confirmation by root on the master. A tag
+	// needs confirmation if, for example, the tag or the node was added over the remote API.
 	UnconfirmedTags []string `json:"unconfirmed_tags,omitempty"`
 }
 
