@@ -21,9 +21,11 @@ type cause struct {
 	dismissal string // the Condition of the finding's dismiss command, if it has one
 }
 
-// GroupByCause merges the findings that differ only in subjects, people, expiry and remedies. A merged
-// finding has the subjects and people of all its members, and expires when the last member does. It has
-// the remedies that mergeRemedies selects, and dismiss commands that cover all members.
+// GroupByCause merges the findings that differ only in subjects, people, expiry and remedies. Findings
+// stay separate if their dismiss commands (see DismissCommand) have different conditions.
+//
+// A merged finding has the subjects and people of all its members, and expires when the last member
+// does. It has the remedies that mergeRemedies selects, and dismiss commands that cover all members.
 //
 // The result is sorted with advisory findings last, and otherwise by decreasing severity.
 func (l List) GroupByCause() List {

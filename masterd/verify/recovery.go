@@ -76,7 +76,8 @@ func (c *check) fetchClaims(ctx context.Context) map[cluster.NodeID]rpc.Overrule
 }
 
 // examineClaims returns the revoked access that came back when the cluster was recovered from old data.
-// It compares the state with the newer maps that nodes claim to have held.
+// It compares the state with the newer maps that nodes claim to have held. Undone removals and
+// demotions of nodes are left out, because checkMaps reports them.
 //
 // The function is used if the state has no record of the recovery. Without that record, the
 // administrator cannot accept individual entries of the result. Instead, a node's entries are dropped

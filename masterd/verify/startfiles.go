@@ -75,7 +75,8 @@ func (c *check) findIntactCandidate(n *state.Node) (intact *state.Node) {
 // the state, so it is advised only if another candidate is intact.
 //
 // Rekeying is normally offered as an automatic repair. It is left to the administrator if autolock is
-// on. The same applies if n is the master, because n would lose that role.
+// on, or if masterd's directory has to be created again first. The same applies if n is the master,
+// because n would lose that role.
 func (c *check) setRekeyRemedy(f *Finding, n *state.Node) {
 	intact := c.findIntactCandidate(n)
 	switch {

@@ -139,8 +139,9 @@ const (
 )
 
 // Run verifies the cluster and returns the findings. It also passes each line of the report to the
-// callback in its last argument. op holds the job's options as JSON. If the Asker lacks any of this
-// package's optional interfaces, a warning lists what could not be checked.
+// callback in its last argument. op holds the job's options as JSON. Some checks need optional
+// interfaces of the Asker, such as ClockReader. If such an interface is missing, a warning lists what
+// could not be checked.
 func Run(ctx context.Context, ask Asker, view View, op json.RawMessage, now func() time.Time, tell func(line string)) (Report, error) {
 	full, missing := completeAsker(ask, view, now)
 	c := &check{ask: full, view: view, clock: now, out: tell, id: rpc.NewRequestID(), reported: reported{counts: map[string]int{}}}

@@ -170,9 +170,9 @@ func IsUnitDue(problem string) bool { return problem == UnitDue }
 
 // The following formats are used in the logs and results of jobs.
 
-// FormatJobLine formats finding f as a line of a job's log, with the given text as the description. The
-// line is marked as a notice or a warning. Commands keep warnings on the screen, and print them even to
-// a pipe.
+// FormatJobLine formats finding f as a line of a job's log. The line is marked as a notice or a
+// warning. Commands keep warnings on the screen, and print them even to a pipe. The given text normally
+// serves as the description, but findings about promotions and lost files have a fixed wording.
 //
 // If f mentions people, their names come first. That lets MentionsPerson recognize the line in every
 // release, even if the line is truncated or the job stores no findings.

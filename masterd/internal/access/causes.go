@@ -8,10 +8,12 @@ import (
 	"rolekey/rpc"
 )
 
-// The ID of a remaining-access entry changes with each revocation, so dismissing an entry does not hide
-// the entry of the next revocation. Some things need the administrator's judgement only once, though: a
-// session, a source of keys, a removed machine, or a key in an account. These are called causes. Each
-// cause has an ID of its own, which can be dismissed and stored in the state like the ID of an entry.
+// The administrator can hide (dismiss) an entry in the list of remaining access by giving the entry's
+// ID. That ID changes with each revocation, so the entry reappears after the next revocation.
+//
+// Some things need the administrator's judgement only once, though: a session, a source of keys, a
+// removed machine, or a key in an account. These are called causes. Each cause has an ID of its own,
+// which can be dismissed and stored in the state like the ID of an entry.
 
 // causeKind is the prefix of the ID by which the administrator can dismiss a cause of remaining access,
 // such as a session.

@@ -125,7 +125,8 @@ func (a *assessment) addUnrecordedKeys() {
 }
 
 // findKnownSharedKeys applies to clusters whose master candidates share their SSH keys. It returns the
-// fingerprints of the current shared keys that the former candidate f also had.
+// fingerprints of the current shared keys that the former candidate f also had. With ssh_reach=none,
+// these keys give no access, and the result is empty.
 //
 // If the master cannot tell which keys f had, the result depends on whether a candidate key has been
 // replaced since f lost its role. After a replacement, the result is empty. Otherwise it contains all

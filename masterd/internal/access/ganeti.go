@@ -9,12 +9,13 @@ import (
 	"rolekey/masterd/state"
 )
 
-// addIgnoredDemotions reports, as remaining access, the nodes that Ganeti has demoted but that are
-// still master candidates in Rolekey.
+// addIgnoredDemotions adds an entry to the list of remaining access for each node that Ganeti has
+// demoted, but that is still a master candidate in Rolekey.
 //
-// Normally the state's copy of Ganeti's roles shows these nodes. That copy is not updated if Ganeti
-// goes back to an older configuration. Demotions in such a configuration are taken from the findings in
-// State.Ganeti.Report instead.
+// The function finds these nodes in two ways. Normally, "rolekey ganeti sync" copies each node's Ganeti
+// role into Rolekey's state, and the two roles can be compared. However, that command ignores a Ganeti
+// configuration that is older than one seen before. It then reports each skipped demotion as a finding,
+// so the function also reads the findings in State.Ganeti.Report.
 func (in Input) addIgnoredDemotions(out entries) {
 	if in.State.Ganeti == nil {
 		return

@@ -214,8 +214,10 @@ func (m *member) mustRefuse(k *state.RevokedKey) bool {
 	return isForeignSSHKey && (m.hadKey(m.node.UUID, k) || m.byFingerprint[k.Fingerprint] == k)
 }
 
-// noteGaps records in p.unchecked which checks produced no result on node m. The checks are meant to
-// show that m refuses the keys of another node, the demoted or removed node in p.Loss.
+// noteGaps adds the checks that failed or did not run on node m to p.unchecked.
+//
+// When a node is demoted or removed, all other nodes check whether its SSH keys still work. m is one of
+// the nodes that do the checking.
 func (p *prover) noteGaps(m *member) {
 	note := func(g gap, applies bool) { p.unchecked.noteNode(m, g, applies) }
 	if !p.State.Params.SSHSetup {
@@ -245,9 +247,11 @@ func (p *prover) noteGaps(m *member) {
 	}))
 }
 
-// mayBeOwnLeftover reports whether the demoted or removed node in p.Loss may have opened session l with
-// the candidates' shared SSH key. l is an SSH session that has left processes running. The list of
-// remaining access omits such processes, because any candidate may have started them.
+// mayBeOwnLeftover examines an SSH session l that has left processes running. It reports whether the
+// session may belong to the demoted or removed node (p.Loss).
+//
+// This matters if all master candidates share one SSH key. Any candidate may have opened a session with
+// that key, so the list of remaining access omits the session's processes.
 func (p *prover) mayBeOwnLeftover(l rpc.Leftover) bool {
 	k := p.byFingerprint[l.Key]
 	if k == nil {

@@ -8,10 +8,16 @@ import (
 	"rolekey/rpc"
 )
 
-// The master learns about hand-written lines in root's authorized_keys from access reports, but also
-// from its queries for verify, "admin add" and "admin found", and from map acknowledgements. Any of
-// these sources can put a line on the list of remaining access. Only an access report can take it off
-// again, because only a report also shows the connections that were opened through the line.
+// A revoked SSH key keeps working if somebody has added it to root's authorized_keys by hand. The
+// master normally finds such lines in a node's access report, which lists key files and open
+// connections. This file adds two further sources:
+//
+//   - The master reads the key files for the commands "verify", "admin add" and "admin found".
+//   - A node lists some hand-added keys whenever it acknowledges a map.
+//
+// These two sources can reveal further lines, but never cancel a line that an access report has shown.
+// The reason is that they do not list connections. A connection may still be open after its line was
+// deleted.
 
 // LimitKeyFiles applies the size limits of an access report to a node's reply about root's
 // authorized_keys files, so that it can be kept in [Node.KeyFiles]. It drops the fields Private and

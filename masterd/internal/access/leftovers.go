@@ -104,16 +104,20 @@ func (m *member) addLeftover(
 	m.add(f)
 }
 
-// isOfCandidate reports whether the node that held the revoked key k is currently a master candidate,
-// and has not been added again since (it has the same incarnation). Such a node could start the same
-// processes again anyway. A record without an incarnation is treated as incarnation 1.
+// isOfCandidate reports whether the revoked key k belonged to a node that is currently a master
+// candidate. Processes that were started with such a key need no warning, because the candidate could
+// start them again anyway.
+//
+// The result is false if the node has been added to the cluster again since it had the key. Adding a
+// node again increases its incarnation number. If k has no such number, 1 is assumed.
 func (a *assessment) isOfCandidate(k *state.RevokedKey) bool {
 	n := a.State.Node(k.Node)
 	return n != nil && n.Flags.MasterCandidate && n.Incarnation == max(k.Incarnation, 1)
 }
 
-// hasAccess reports whether the holder of a revoked key is a candidate, or a person who may log in to
-// the node with another key.
+// hasAccess reports whether the owner of the revoked key k still has legitimate access to node m. The
+// owner is either a node or a person. A node has access if it is currently a master candidate. A person
+// has access if the newest map lists the person for m, and that permission has not expired.
 func (m *member) hasAccess(k *state.RevokedKey) bool {
 	head := m.State.HeadMap()
 	if k.Holder.Kind != remaining.Person {

@@ -28,7 +28,7 @@ type member struct {
 	reported state.Clearance
 
 	pending  []*state.RevokedKey // revocations that are not yet recorded as complete on the node
-	narrowed []*narrowedKey      // likewise, for restrictions of a key's source addresses (--from)
+	narrowed []*narrowedKey      // restrictions of a key's source addresses (--from) that are still pending on the node
 
 	// The next two fields hold the ways in which revoked keys may still work on the node. Access in the
 	// first field keeps the revocation from being recorded as complete, and makes the master query the
@@ -119,9 +119,15 @@ func (m *member) hasEnforced(k *state.RevokedKey) bool {
 	return acknowledged || !k.Version.Newer(m.cleared.Version) || !k.Version.Newer(m.reported.Version)
 }
 
-// isJudgedByReport reports whether the node's last access report is valid evidence about the revoked
-// key k. The result is false if the report may predate the revocation. checkUnreported or
-// checkNarrowedKeys then handles the key.
+// isJudgedByReport reports whether the node's last access report may be used as evidence about the
+// revoked key k. That is so in three cases:
+//
+//   - The node was already enforcing the revocation when the report was requested.
+//   - The replicated state records the revocation as complete on the node.
+//   - The node does not have to confirm the revocation; see hasNothingToConfirm.
+//
+// Otherwise the report may predate the revocation, and checkUnreported or checkNarrowedKeys handles the
+// key.
 func (m *member) isJudgedByReport(k *state.RevokedKey) bool {
 	return m.cleared.Covers(k) || m.reported.Covers(k) || m.hasNothingToConfirm(k)
 }

@@ -11,8 +11,9 @@ import (
 // AssumeEnforced predicts the Input that would result if the given state replaced the current one.
 //
 // The prediction is optimistic about nodes that respond and enforce the current map. Each such node is
-// assumed to enforce the new map, and to close the connections that are known to use revoked keys. With
-// autolock, the node is also assumed to lock its disk with the new state's keys.
+// assumed to enforce the new map, and to close the affected connections that it can identify. With
+// autolock, the node is also assumed to lock its disk with the new state's keys, unless its masterd is
+// still waiting to be unlocked.
 func (in Input) AssumeEnforced(next *state.State) Input {
 	out := Input{
 		State:       next,

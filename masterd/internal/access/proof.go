@@ -107,8 +107,10 @@ func (p *prover) wasCandidate() bool { return p.former.certificate != nil }
 
 // ProveLoss determines what access remains to a node that has lost its role. The summary is an
 // unqualified "none" only if the list of remaining access has no entry for the node, the node knows no
-// key that is still in use, and every check ran on every other node. If the node is currently a
-// candidate, the result has no findings.
+// key that is still in use, and every check ran on every other node.
+//
+// The result has no findings if the node has lost nothing. That applies to a current master candidate.
+// It also applies to a regular node that is in service and has no recorded demotion.
 func ProveLoss(in Input, loss Loss) Proof {
 	p := &prover{assessment: newAssessment(in), Loss: loss, Proof: Proof{name: loss.Name}, unchecked: gaps{}}
 	p.findCredentials()
@@ -234,7 +236,7 @@ func (p *prover) listKnownSecrets() (known []string) {
 //
 // A rotation of the CA's key lists the former candidates that made the rotation necessary, and
 // knowsCAKey looks for the node in that list. The list omits removed nodes, so a removed node is always
-// assumed to know the key.
+// assumed to know the key. If the list is missing or empty, every node is assumed to know the key.
 func (p *prover) knowsCAKey(authority string) bool {
 	authorities := p.State.Grants.Authorities
 	i := slices.IndexFunc(authorities, func(a state.GrantAuthority) bool { return a.Name == authority })

@@ -86,9 +86,10 @@ func (m *member) planReport(newest state.Clearance) (q Questions) {
 	q.IsRetry = !q.Fresh && !hasEntry && mayRetry && (m.heard.MissedReport || r.IsIncomplete())
 	q.Report = q.Fresh || hasEntry || q.IsRetry
 
-	// If the last request for a report failed, make the node repeat its search for other machines' SSH
-	// keys. The node would otherwise answer from its cache, because it cannot tell that a machine has
-	// lost its role in the meantime.
+	// A demoted or removed machine may have SSH keys of its own, such as /root/.ssh/id_ed25519. This
+	// node searches its accounts for such keys, and caches the result. The node cannot tell by itself
+	// when another machine's demotion calls for a new search. So if the node has missed the master's
+	// last request for a report, tell it to bypass the cache.
 	q.Search.Again = m.heard.MissedReport && len(m.getRootKeySearch().lost) > 0
 
 	// Explicitly request a new test of the keys that sshd accepted earlier. After a restart, a node

@@ -29,8 +29,9 @@ func (a *assessment) addRemovedMachine(out entries, m *state.RemovedMachine) {
 			a.addKeyOnMachine(out, m, k)
 		}
 		if k := a.findPartialOn(m.Node, fingerprint); k != nil {
-			// Use the version of the machine's removal instead of k.Version, so that the entry's ID
-			// stays the same if the state merges k with other partial revocations.
+			// The key was revoked on some nodes only. The state may later merge several such records,
+			// which can change k.Version. The ID of the list entry depends on the version, and must
+			// stay the same. So use the version of the machine's removal instead.
 			a.addKeyOnMachine(out, m, &state.RevokedKey{
 				Holder:      k.Holder,
 				Credential:  k.Credential,

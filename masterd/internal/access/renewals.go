@@ -10,9 +10,11 @@ import (
 	"rolekey/rpc"
 )
 
-// indexRoutineKeys returns a map that is true for the keys which were replaced by a routine renewal,
-// meaning that no former candidate has had them. RevokedKey.Renewed alone does not imply that: a shared
-// key is also renewed at a demotion, and a node may be demoted after its key was renewed.
+// indexRoutineKeys finds the revoked keys that were merely replaced by a routine renewal. The returned
+// map is true for these keys. A renewal is routine if no former master candidate had the old key.
+//
+// The flag RevokedKey.Renewed is not enough to tell, for two reasons. A key that all candidates share
+// is also renewed when one of them is demoted. And a node may be demoted after its own key was renewed.
 func (a *assessment) indexRoutineKeys() map[*state.RevokedKey]bool {
 	var lastLoss cluster.Version // the latest map in which any node lost the candidate role
 	lossOf := map[cluster.NodeID]cluster.Version{}

@@ -60,9 +60,10 @@ func (n Node) lacksScopes() bool {
 // also holds what the master knew at the time of the request. Create a Report with [NewReport], and do
 // not modify a Report that is stored in a [Node].
 //
-// Each report is compared with the previous report. A newly listed connection must have begun after the
-// previous report. So the connection cannot use a key that sshd was already refusing at the time of
-// that report. This reasoning does not rely on the start time that the node gives for the connection.
+// Each report is compared with the previous report. If the previous report was complete, a newly listed
+// connection must have begun later. So the connection cannot use a key that sshd was already refusing
+// at the time of that report. This reasoning does not rely on the start time that the node gives for
+// the connection.
 type Report struct {
 	rpc.AccessReport
 	Time time.Time // when the master requested the report
@@ -141,8 +142,8 @@ func NewReport(before Node, reply rpc.AccessReport, asked time.Time) *Report {
 // the time of r.
 //
 // A session that r does not list is assumed to have begun after r, so the refused keys are ruled out.
-// This does not apply if r has a connection with an unknown key, because the session may stem from that
-// connection.
+// This does not apply if r has an unfinished login or a connection with an unknown key, because the
+// session may stem from either. Nor does it apply if r.Search is nil.
 func (r *Report) followUnknownSessions(next []rpc.Leftover, since state.Clearance) map[string]state.Clearance {
 	isInexact := func(c rpc.SSHConnection) bool { return c.Key == "" && c.Method == "" }
 	mayMissKeys := r.Search == nil ||

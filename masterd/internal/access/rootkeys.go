@@ -51,9 +51,9 @@ func SelectUnstored(s *state.State, all map[cluster.NodeID]RootKeys) (some map[c
 
 // AddReply returns a copy of r, extended with the keys in a node's reply. id is the cluster's UUID.
 //
-// The node must prove with a signature that it has each new key. A key without a valid signature is
-// left out, and the result's Complete field is then false. Keys that are already in r are not verified
-// again.
+// The node must prove with a signature that it has each new key. Keys that are already in r are not
+// verified again. A key is left out if its signature is invalid, or if there are too many keys. The
+// result's Complete field is false if a key was left out, or if the node reported a problem.
 func (r RootKeys) AddReply(id cluster.UUID, node cluster.NodeID, reply rpc.MachineKeysReply) RootKeys {
 	isComplete := reply.Problem == "" && len(reply.Keys) <= maxClaims
 	out := RootKeys{Files: map[string]string{}, Complete: isComplete}
