@@ -29,9 +29,9 @@ func ShiftTicks() {
 }
 
 // Align shortens the delay d by less than a second. Measured from the time of the call, the shortened
-// delay ends at one of the wake-up times that the process's loops share. Delays of less than a second
-// are returned unchanged. Use Align for the maximum interval between two checks, not for a delay that
-// must last at least d.
+// delay ends at one of the wake-up times that the process's loops share. Align returns d unchanged if d
+// is less than a second, or if StartTicks has not been called. Use Align for the maximum interval
+// between two checks, not for a delay that must last at least d.
 func Align(d time.Duration) time.Duration {
 	first := origin.Load()
 	if first == nil || d < tick {

@@ -72,11 +72,13 @@ func (l *Leader) makeBeacon(ctx context.Context, limit time.Duration) (env candm
 	return env, err
 }
 
-// listTimesToConfirm returns the possible values of the current time, in the order in which the voters
-// are asked to accept them. After a jump of the wall clock there are two: normally first the time
-// without the jump, then the wall clock's time. If the jump is so small that a voter may accept both,
-// the wall clock comes first. Without this exception, the master would never adopt a small correction
-// of its clock.
+// listTimesToConfirm returns the timestamps to try for the next beacon, in order. A voter signs a
+// beacon only if the timestamp is close to the voter's own clock.
+//
+// Normally there is one timestamp, the time on the master's wall clock. If that clock has jumped,
+// either the old or the new setting may be right, so there is a timestamp for each. After a large jump,
+// the old setting comes first. After a small jump, a voter may accept both settings. The new setting
+// then comes first, because the master would otherwise never adopt a small correction of its clock.
 func (l *Leader) listTimesToConfirm() []time.Time {
 	times := l.clock.listTimes()
 	small := 2 * clocks.FindMaxAge(l.cfg.Raft.State().FeatureLevel, l.getPublishedMap().Lease())

@@ -87,9 +87,9 @@ func (e keyConfirmation) hasUnlistedKeys(n *state.Node) bool {
 // certificate if necessary. A certificate can be missing because a master died while it was promoting
 // the node to candidate, or because the candidate's disk lost its latest writes.
 //
-// If a candidate has lost its keys, ensureKeys queues a job that gives the candidate new keys, unless
-// autolock is on. An SSH key that all candidates share is restored immediately, without a job. Nothing
-// changes on a candidate that has everything.
+// If a candidate has lost its keys, ensureKeys normally queues a job that gives the candidate new keys;
+// see queueRekey for the exceptions, such as autolock. An SSH key that all candidates share is restored
+// immediately, without a job. Nothing changes on a candidate that has everything.
 func (l *Leader) ensureKeys(ctx context.Context) {
 	st := l.cfg.Raft.State()
 	for _, n := range st.Candidates() {

@@ -34,8 +34,9 @@ func (r *contactTable) findLeaseExpiry(
 		return now.Add(lease), now.Add(lease).Add(sshLease)
 	}
 
-	// Start with the time of the node's last answer. That time is returned as the expiry if the node's
-	// lease had already expired by then, or had never begun.
+	// Take the latest of three times: when the node last answered, the lease expiry in that answer, and
+	// the expiry of the newest published lease. The time of the answer is the lower bound for a node
+	// whose lease had already expired, or had never begun.
 	rpcUntil = c.At
 	for _, t := range []time.Time{c.Ack.LeaseUntil, r.until} {
 		if t.After(rpcUntil) {

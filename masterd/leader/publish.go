@@ -76,8 +76,9 @@ func (l *Leader) checkClock(ctx context.Context) error {
 }
 
 // publishMap collects the missing signatures for all committed maps up to v, and delivers the newest
-// map to all nodes. It returns when every node that answers holds the map. If ctx is done earlier, it
-// returns and the publication continues in the background.
+// map to all nodes. It returns when the online nodes have answered or failed, but normally does not
+// wait for nodes that keep failing or answering slowly. If ctx is done earlier, it returns and the
+// publication continues in the background.
 //
 // The argument request is the request ID to send with the map. The flag admission is true if the map
 // only adds a new node. The argument before is the roster as it was prior to that change.

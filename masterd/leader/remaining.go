@@ -54,9 +54,10 @@ type accessWatch struct {
 
 // accessAnswers holds the answers about remaining access from one incarnation (installation) of a node.
 //
-// Requests are numbered because they may overlap. The counters "stored" and "ended" never exceed the
-// counter "number". If "ended" is greater than "stored", a request has failed since the stored report
-// was fetched, so that report may be outdated.
+// The master's requests to a node may overlap, so each request gets a sequence number. The fields
+// "number", "stored" and "ended" hold such numbers, and "number" is the highest so far. If "ended" is
+// greater than "stored", a request has failed since the stored report was fetched, so that report may
+// be outdated.
 type accessAnswers struct {
 	incarnation uint64
 	report      *access.Report
@@ -66,11 +67,14 @@ type accessAnswers struct {
 	services    access.Services
 	features    int
 
-	// keyFiles holds the lines in root's authorized keys that Rolekey did not write, if they are more
-	// recent than the stored report; see access.Node.KeyFiles.
+	// keyFiles holds the lines in root's authorized keys files that Rolekey did not write. A node's
+	// access report lists these lines too, but the master can also fetch them separately. keyFiles
+	// keeps the result of the separate call until a newer report covers all the files; see
+	// access.Node.KeyFiles.
 	keyFiles *rpc.RootKeysReply
-	// keyFilesAfter is the number of the last request that had been started when keyFiles was
-	// requested.
+	// keyFilesAfter is used to tell whether an access report is newer than the field keyFiles. The
+	// master numbers its requests for reports. keyFilesAfter is the highest number in use when the
+	// master began to fetch keyFiles. A report with a higher number is therefore newer.
 	keyFilesAfter int
 
 	number int             // number of the last request that was started

@@ -87,8 +87,8 @@ func (w worker) SurveyNodes(ctx context.Context, except []cluster.NodeID) {
 	var all task.Fanout
 	all.Go(func() { l.askNodes(briefly, in, offline) })
 	for _, id := range except {
-		// This node is not asked for an access report, but fetch its default SSH keys for root again.
-		// Root on the node may have created a key since the last routine poll.
+		// An excluded node is not asked for an access report. But fetch the default SSH keys of its
+		// root account again, because root may have created a key since the last routine poll.
 		if in.Nodes[id].Answers {
 			all.Go(func() { _ = l.askRootKeys(briefly, id) })
 		}

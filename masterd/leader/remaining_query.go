@@ -350,9 +350,10 @@ func (w worker) RefreshScopedAccess(ctx context.Context, n *state.Node) (remaini
 	return list, nil
 }
 
-// hasScopedAccess reports whether an administrator may still be root on n although n was taken out of
-// that person's scope (the set of nodes that the person may access). It judges by the nodes' last
-// access reports.
+// hasScopedAccess checks node n for access left behind by administrators who are limited to selected
+// nodes. Such a person loses access to n when n leaves the selection, or when the person's key is
+// revoked. The result is true if that has happened, but one of these administrators may still be root
+// on n. hasScopedAccess judges by the nodes' last access reports.
 func (l *Leader) hasScopedAccess(st *state.State, n *state.Node) bool {
 	return access.HasLeftScope(st, n) && len(access.ListScopedAccess(l.observeAccess(), n)) > 0
 }

@@ -48,9 +48,9 @@ type rootKeyWatch struct {
 	problems map[cluster.NodeID]string // why a key was missing from a node's last reply; kept only in memory
 	requests map[cluster.NodeID]rootKeyRequest
 
-	// incarnations is used to notice that a node has been added to the cluster again, which increases
-	// the node's incarnation counter. It holds each node's counter as of the last update or check of
-	// the node's stored keys.
+	// incarnations is used to notice that a node has been added to the cluster again. Each node has an
+	// incarnation counter, which increases whenever the node is added. This map holds the value that
+	// followReplacement last saw for each node.
 	incarnations map[cluster.NodeID]uint64
 }
 

@@ -91,8 +91,8 @@ func (l *Leader) endSilence(ctx context.Context, beacon candmap.Envelope) {
 
 // keepSigned puts env, a signed map from this node's own raft log, into the local map store. After a
 // long outage, the store normally refuses a map with new signing keys, until the administrator confirms
-// the map's hash with "noded trust". keepSigned bypasses this rule. Without the map there would be no
-// master, and the administrator needs the master to look up that hash.
+// the map's hash with "noded trust". keepSigned bypasses this rule. The administrator gets that hash
+// from the master, and without the map there would be no master.
 func (l *Leader) keepSigned(ctx context.Context, env candmap.Envelope) error {
 	docs := l.cfg.Raft.State().Roster().DocList()
 	_, err := l.cfg.Keeper.Deliver(ctx, []candmap.Envelope{env}, docs)

@@ -110,8 +110,8 @@ func (r Request) asksToRevoke() bool {
 		return r.NodeRef() != ""
 	}
 	// Making a node master capable locks out the administrators who are limited to selected nodes. If
-	// the node was ever selected for such a person, only a forced, local request can make this change.
-	// So only such a request counts as a revocation.
+	// the node is marked as having admitted such a person, only a forced, local request can make this
+	// change. So only such a request counts as a revocation.
 	return r.TakesRole() || (r.EndsScopes() && r.Force && !r.RAPI)
 }
 

@@ -114,8 +114,8 @@ func (p *Peers) votes(c *candmap.Candidate) bool {
 }
 
 // confirmed records that follower id has acknowledged the log entry with the given term and index. The
-// record is used to detect that the follower's disk was restored from an older copy. Acknowledgements
-// are the only evidence for that, because a follower sends no requests of its own.
+// record is used to detect that the follower's disk was restored from an older copy. The follower's
+// position in the log is taken from acknowledgements, because a follower only answers raft's requests.
 func (p *Peers) confirmed(id raft.ServerID, term, index uint64) {
 	if c := p.candidate(id); c != nil {
 		p.seen.note(candidacyOf(c), rpc.Seen{Term: term, Index: index})

@@ -13,7 +13,8 @@ import (
 // Backend does not implement it, the health of the cluster and of its nodes is "unknown".
 type Assessor interface {
 	AssessHealth(*state.State) *health.Assessment
-	// AssessNodes is like AssessHealth, but does not evaluate which revoked access remains.
+	// AssessNodes is like AssessHealth, but does not examine CA rotations, services, or which revoked
+	// credentials may still work.
 	AssessNodes(*state.State) *health.Assessment
 	// RecallSessions returns root's SSH connections as the nodes last reported them, and the time
 	// of the oldest report. ok is false unless this node is the master.

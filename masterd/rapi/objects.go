@@ -241,8 +241,9 @@ func admissionObject(r pki.Record) wire.Admission {
 }
 
 // predictVoters returns the number of candidates that the cluster will have once the given node has
-// joined. It also returns the current voters. The node becomes a candidate if it is master capable and
-// the candidate pool has room.
+// joined. It also returns the current voters. The node normally becomes a candidate if it is master
+// capable and the candidate pool has room. There are two exceptions: a node with the flag StaysOut, and
+// a node that was open to administrators with limited access (see state.State.IsMarked).
 func predictVoters(s *state.State, joining wire.Admit) wire.VoterOutlook {
 	n := len(s.Candidates())
 	capable := joining.MasterCapable

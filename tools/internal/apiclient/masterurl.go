@@ -56,7 +56,7 @@ func (c *Client) followMasterURL(ctx context.Context) error {
 
 // probeMaster returns nil if the current server is the active master. Otherwise it provokes an error
 // response, because the field master_url of that response locates the master. To do so, it requests the
-// status of grants. No other read both needs the master and is open to every caller.
+// status of grants. Every caller may make that request, but only the master serves it.
 func (c *Client) probeMaster(ctx context.Context) error {
 	var info wire.Info
 	err := c.send(ctx, &Request{Method: http.MethodGet, Path: "/2/info", Out: &info, ID: rpc.NewRequestID()})

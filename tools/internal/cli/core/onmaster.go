@@ -78,8 +78,9 @@ func (a *App) linkVia(at paths.Layout, via string) (_ *apiclient.Client, err err
 }
 
 // ListSessionKeys returns the fingerprints of the SSH keys on which this command depends. If the
-// command runs in an SSH session on a node, that session's key is included. So is the key with which
-// the command has logged in to the master.
+// command runs in an SSH session on a node, that session's key is included, unless --rapi, --via or a
+// profile selects the cluster. If the command has logged in to the master, the key of that login is
+// included.
 func (a *App) ListSessionKeys(ctx context.Context) (keys []string) {
 	if server, err := a.Remote.SelectServer(); server == nil && err == nil {
 		local := (&http.Request{Header: http.Header{}}).WithContext(ctx)

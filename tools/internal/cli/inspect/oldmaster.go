@@ -98,8 +98,8 @@ func (p *oldPage) convertToStatus() wire.Status {
 }
 
 // listFindings converts the problems on an older master's status page to findings. It adds two things
-// that the page's overall status ignores. One is the warnings of the last successful verify. The other
-// is a finding if the master's release does not track remaining access.
+// that the page's overall status ignores. One is the warnings of the last verify, if that verify
+// passed. The other is a finding if the master's release does not track remaining access.
 func (p *oldPage) listFindings() finding.List {
 	problems := p.Problems
 	list := finding.List{}

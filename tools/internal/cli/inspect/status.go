@@ -71,8 +71,9 @@ func fetchStatus(ctx context.Context, a *core.App) (s wire.Status, err error) {
 		err = errNoMajority
 	}
 	// If nodes are stale and the master reports no clock problem, ask the local noded to compare the
-	// clocks. The master may have missed a clock problem, because it gets clock readings only while it
-	// sends beacons. Nodes of release 0.4.0 supply no readings at all.
+	// clocks. The master may have missed a clock problem. Its regular clock readings come from the
+	// replies to beacons, so the readings stop when the beacons do. The replies of release 0.4.0
+	// contain no reading at all.
 	isStaleUnexplained := len(s.Findings.SelectCode("stale")) > 0 && len(clocks.SelectFindings(s.Findings)) == 0
 	if err == nil && isStaleUnexplained {
 		s.Findings = append(a.Client.CompareClocks(ctx), s.Findings...)

@@ -48,8 +48,9 @@ func newUnlockKey(ctx context.Context, a *core.App, dryRun bool) error {
 	var usable wire.LockProof
 	err := a.Client.Get(ctx, "/2/info", &info)
 	if err == nil {
-		// The master refuses this request in the cases in which it would refuse to replace the unlock
-		// key. The request only serves to fail early, before a new key is printed.
+		// This request only serves to fail early, before a new key is printed. Like the replacement of
+		// the unlock key, it is refused over the remote API, on a node other than the master, and at
+		// too low a feature level.
 		err = a.Client.Call(ctx, "POST", "/2/lock/proof", nil, &usable)
 	}
 	if err != nil {
