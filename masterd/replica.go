@@ -19,9 +19,9 @@ import (
 // after a restart it is only the newest snapshot, and on a node that is cut off it stops changing.
 //
 // So all readers go through candidate.known. That method requires the state to be at least as new as
-// every map that this node has shown, signed or verified. A state that may be older is called
-// unconfirmed. Only root, on the local socket, can read such a state, and the reply is marked as
-// unconfirmed.
+// every map that this node has shown, signed or verified. It also requires recent contact with a
+// master. Without such contact, the state is called unconfirmed. Only root, on the local socket, can
+// read an unconfirmed state, and the reply is marked as unconfirmed.
 const (
 	// contactTimeout is how long a candidate may go without contact with a master before it assumes that it is
 	// cut off. A shorter gap may just be due to an election or a restart.

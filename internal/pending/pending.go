@@ -54,10 +54,12 @@ const (
 	Voters        Kind = "voters"         // add or remove voters
 	CandidateKeys Kind = "candidate-keys" // confirm or replace the keys of candidates
 	FeatureLevel  Kind = "feature-level"  // raise the feature level, or record that a node holds it back
-	Isolation     Kind = "isolation"      // get a node to confirm a step in barring it from being a candidate, or in lifting the bar
-	Recovery      Kind = "recovery"       // query or promote a node after a cluster recovery
-	Access        Kind = "access"         // ask a node which revoked credentials may still work
-	Rotation      Kind = "rotation"       // rotate the key of a service CA
+	// Isolation is the wait for a node to confirm a change of its isolation. An isolated node cannot
+	// become a master candidate, so people whose access is limited to certain nodes may be root there.
+	Isolation Kind = "isolation"
+	Recovery  Kind = "recovery" // query or promote a node after a cluster recovery
+	Access    Kind = "access"   // ask a node which revoked credentials may still work
+	Rotation  Kind = "rotation" // rotate the key of a service CA
 )
 
 // Work is one piece of pending work.

@@ -10,8 +10,9 @@ import (
 // records.
 const LevelReplacedSecrets = 12
 
-// SecretUse describes a secret whose value has been replaced. It records the nodes on which a systemd
-// unit had received the old value.
+// SecretUse describes an old value of a secret that a systemd unit may still use. Either the secret has
+// a new value, or the cluster has stopped delivering the secret to the unit. The field Nodes lists the
+// nodes on which the unit was given the old value.
 type SecretUse struct {
 	Secret   string           `json:"secret"`
 	Unit     string           `json:"unit"`

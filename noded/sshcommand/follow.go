@@ -40,8 +40,8 @@ var errUnderWay error = fault.Fault{Code: fault.SSHDTrial, Text: textform.NodeSS
 // directs. If Follow returns true, the answer of Replaces has changed, and the caller must write the
 // file again.
 //
-// If reconfiguring sshd is slow, the work continues in the background, and a later call of Follow
-// completes it; see Watch.
+// After configuring sshd to ask noded, Follow tests the result with a login. A slow test continues in
+// the background, and a later call of Follow acts on the outcome; see Watch.
 func (c *Command) Follow(ctx context.Context, v *candmap.View, node cluster.NodeID) (changed bool) {
 	want := c.wanted(v)
 	c.mu.Lock()

@@ -13,8 +13,10 @@ import (
 // verdict records whether sshd would accept the logins of one candidate.
 type verdict struct {
 	peer
-	queried bool       // sshd was queried for at least one of the peer's addresses
-	refused fault.List // why sshd refuses the peer; empty if one of its source addresses works
+	queried bool // sshd was queried for at least one of the peer's addresses
+	// refused lists the reasons why sshd refuses the peer. It is empty if sshd accepts at least one of
+	// the source addresses that the peer's ssh client would use.
+	refused fault.List
 	unread  fault.List // reasons why sshd reads no key file for the peer's login
 	forced  string     // the forced command that sshd runs instead of the requested one, if any
 }

@@ -210,8 +210,11 @@ func (f *Files) recordSSHDState(set *sshd.Settings) {
 	}
 }
 
-// chooseExpiry returns the expiry time for the nodes' keys, and the options for formatting their lines.
-// changed is true if the keys differ from those of the last attempt to write them.
+// chooseExpiry decides when sshd should stop accepting the nodes' keys in authorized_keys. It returns
+// that time, and the options for formatting the keys' lines.
+//
+// The last argument is true if the nodes' entries have changed since the last attempt to write the
+// file. The lines must then be rewritten anyway, so a fresh map also renews their expiry time.
 func (f *Files) chooseExpiry(v *candmap.View, set *sshd.Settings, t Trust, changed bool) (time.Time, sshkeys.Options) {
 	now := f.cfg.Now()
 	options := set.Options

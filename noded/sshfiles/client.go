@@ -124,9 +124,11 @@ func (f *Files) clientFacts(set *sshd.Settings, v *candmap.View) (clientFacts, e
 	return clientFacts{Hosts(v.Roster), c, SourcesOf(f.cfg.Addresses, v.Roster, f.cfg.Node).own}, err
 }
 
-// noteClient records the text that was written to path, unless err is set. It also counts a repair if
-// writing the same text as last time has changed the file, because another program must have edited the
-// file in between.
+// noteClient records the result of writing one of the ssh client's files. If err is nil, it stores the
+// text that was written.
+//
+// Writing the same text twice should leave the file as it is. If the second write changes the file,
+// another program must have edited the file in between. noteClient then counts a repair.
 func (f *Files) noteClient(path, text string, changed bool, err error) {
 	if changed && f.client.wrote[path] == text {
 		f.repairs.count(path, 1)

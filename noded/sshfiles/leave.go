@@ -20,8 +20,10 @@ func (f *Files) Remove(ctx context.Context) error {
 	return err
 }
 
-// Leave removes the cluster's entries from the SSH files. Root may have no unrestricted key outside
-// Rolekey's lines. In that case the administrators' lines are kept until they expire. With
+// Leave removes the cluster's entries from the SSH files.
+//
+// That could lock everybody out, unless root has an unrestricted key outside Rolekey's lines. So if
+// Leave cannot be sure of such a key, it keeps the administrators' lines until they expire. With
 // deleteAdminKeys, these lines are always deleted.
 func (f *Files) Leave(ctx context.Context, deleteAdminKeys bool) (rpc.LeaveReply, error) {
 	f.mu.Lock()

@@ -101,7 +101,9 @@ func (f *Files) listEarlier(set *sshd.Settings) []string {
 func (f *Files) listDefaultFiles(a sshkeys.Account) []string {
 	paths := []string{filepath.Join(a.Home, ".ssh/authorized_keys"), filepath.Join(a.Home, ".ssh/authorized_keys2")}
 	return slices.DeleteFunc(paths, func(path string) bool {
-		nodes, _ := listOtherWriters(path, f.cfg.Cluster, f.cfg.Node) // on error, the key file itself is unreadable, too
+		// Ignore a failure to list the key file's directory. The key file is then normally unreadable,
+		// too.
+		nodes, _ := listOtherWriters(path, f.cfg.Cluster, f.cfg.Node)
 		return len(nodes) > 0
 	})
 }

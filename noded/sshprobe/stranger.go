@@ -83,8 +83,11 @@ type strangeLogin struct {
 	out rpc.LoginOutcome // the login's outcome; empty while the attempt is running
 }
 
-// Attempt runs the callback, which makes a test login to the given node, and returns the outcome. If
-// that node refused such a login less than loginPause ago, Attempt returns the cached outcome instead.
+// Attempt runs the callback, which makes a test login to the given node, and returns the outcome.
+//
+// It skips the callback in two cases. If the node refused such a login less than loginPause ago,
+// Attempt returns the cached outcome. If another attempt for the node is still running, the outcome is
+// LoginUndecided.
 func (s *Strangers) Attempt(id cluster.NodeID, now time.Time, attempt func() (rpc.LoginOutcome, error)) rpc.ProbedLogin {
 	if p, known := s.begin(id, now); known {
 		return p

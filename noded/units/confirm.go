@@ -31,8 +31,8 @@ func (g *grant) findLastChange(part grants.Part) time.Duration {
 	return at
 }
 
-// dateChange records that the parts of the grant's files that c has written last changed at the given
-// time.
+// dateChange records that the change c happened at the given time. The parts of the grant's files that
+// c did not write keep their earlier times.
 func (g *grant) dateChange(c Change, at time.Duration) {
 	if c.Content {
 		older := map[grants.Part]time.Duration{}
@@ -48,10 +48,12 @@ func (g *grant) dateChange(c Change, at time.Duration) {
 	}
 }
 
-// listConfirmed returns, by grant name, the parts of the grant's files that the unit u certainly uses.
-// These are the parts that last changed before systemd began to start the unit's running main process.
-// The beginning of the start counts, because ExecStartPre or a forking parent may already read the
-// files.
+// listConfirmed finds out which of its current files the unit u certainly uses. For each of the unit's
+// grants, the result lists the confirmed kinds of file, such as the certificate or the CRL. The result
+// is nil unless the unit has a working main process.
+//
+// A file is confirmed if it last changed before systemd began to start the unit. A change during
+// startup is too late, because ExecStartPre or a forking parent may already have read the file.
 func (r *Reloader) listConfirmed(u *unit) (confirmed map[string][]grants.Part) {
 	s := u.status
 	isDated := s.Started != 0 && s.Started <= r.readClock()

@@ -13,8 +13,10 @@ import (
 )
 
 const (
-	attempts        = 3                // maximum number of reloads in a row of a unit that is always busy
-	recheckInterval = 10 * time.Second // longest retry delay for a unit that needs a restart
+	attempts = 3 // maximum number of reloads in a row of a unit that is always busy
+	// recheckInterval is the interval between checks of a unit that has died or failed. It also limits
+	// the retry delay after a failed restart, and for a unit that cannot be reloaded.
+	recheckInterval = 10 * time.Second
 )
 
 // reloadIfRunning reloads a unit unless the unit is stopped. The unit must read its files after this

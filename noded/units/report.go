@@ -25,9 +25,12 @@ func (r *Reloader) State() []rpc.UnitReport {
 	return r.listUnloaded()
 }
 
-// CountBehind returns the number of units that have not loaded their current files, or that have died
-// or failed. A reload that must be done by hand, because systemd is not running, is not counted. It
-// does not query systemd.
+// CountBehind returns the number of units that need attention. Such a unit has not loaded its current
+// files, has died after a reload or restart, or fails to start properly. CountBehind uses the stored
+// state, and does not query systemd.
+//
+// On a machine without systemd, the administrator has to reload and restart services by hand. Units
+// that only wait for the administrator in this way are not counted.
 func (r *Reloader) CountBehind() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -121,7 +121,8 @@ func (r *Reloader) failRestart(u *unit, err error) {
 // unit's status before the restart, and the time at which that status was queried. Changes older than
 // that time are removed from the unit's backlog.
 //
-// The restart counts as in progress (u.Turn) until watchUnit sees that the unit works.
+// Afterwards the restart still counts as in progress, normally until watchUnit sees that the unit
+// works; see isInTurn.
 func (r *Reloader) restartUnit(ctx context.Context, u *unit, before unitctl.Status, began time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()

@@ -128,8 +128,9 @@ func (r *Reloader) update(do func()) {
 	do()
 }
 
-// Tried waits until every pending reload has either succeeded or failed at least once. It does not wait
-// for restarts. Run must be running.
+// Tried waits until each unit that needs a reload has had at least one attempt, successful or not. It
+// does not wait for restarts. The attempts are made by [Reloader.Run], so another goroutine must be
+// executing that method.
 func (r *Reloader) Tried(ctx context.Context) error {
 	for {
 		news := r.news.Wait()

@@ -249,9 +249,11 @@ func (r *Reloader) saveNewReloads() error {
 	return nil
 }
 
-// saveRecords writes the records of units and grants if they have changed. It syncs the file only if
-// the old or new records list a dead unit. That fact must survive a power failure, which can leave an
-// unsynced file empty.
+// saveRecords writes the state of the units and grants to disk, if that state has changed.
+//
+// The file is normally not synced, so a power failure can leave it empty. Only one fact must survive a
+// power failure: that a unit died after noded had reloaded or restarted it. So the file is synced if
+// this write or the previous one lists such a unit.
 func (r *Reloader) saveRecords() error {
 	all := records{Boot: r.files.boot, Grants: r.grants, Former: r.former, Lost: r.lost, Units: map[string]record{}}
 	deaths := 0

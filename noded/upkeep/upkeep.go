@@ -252,8 +252,8 @@ func chooseRound(v *candmap.View) time.Duration {
 }
 
 // followKeys brings authorized_keys and the SSH sessions up to date with v. Normally it skips a file
-// that was already written for v. It checks the file anyway if the last argument is true, or if the
-// wall clock has jumped.
+// that was already written for v. It checks the file anyway if the last argument is true, if the map
+// has become fresh or stale, or if the wall clock has jumped.
 func (u *Upkeep) followKeys(ctx context.Context, v *candmap.View, check bool) (keysErr error) {
 	last := u.followed.Load()
 
