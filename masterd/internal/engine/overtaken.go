@@ -15,10 +15,12 @@ import (
 	"rolekey/masterd/state"
 )
 
-// A revocation cancels the waiting jobs that would restore the revoked access. If a person's permission
-// is lowered or removed, that person's waiting jobs are canceled too. The jobs are canceled before the
-// revocation is committed, so that no later master runs them. A revocation may have nothing to commit,
-// so the cancellation is repeated at the end.
+// A revocation by root on the master runs ahead of other users' jobs. If it revokes a node's access, it
+// cancels the overtaken jobs that could restore that access. If it lowers or removes a person's
+// permission, it cancels that person's waiting jobs.
+//
+// The jobs are canceled before the revocation is committed, so that no later master runs them. A
+// revocation may have nothing to commit, so the cancellation is repeated at the end.
 
 // cancellation is a waiting job that a revocation cancels.
 type cancellation struct {

@@ -51,9 +51,10 @@ func (r *Run) runPlans(ctx context.Context, op Operation) (json.RawMessage, erro
 // commit.
 func (r *Run) MarkOutdated() { r.outdated = true }
 
-// markIfOutdated requests that the operation be planned again if err means that the precondition of the
-// planned command does not hold. Other conflicts fail the job, because a second attempt could undo what
-// an administrator has done in the meantime.
+// markIfOutdated examines err, the error with which the state has refused a planned command. If the
+// command's precondition does not hold, markIfOutdated requests that the operation be planned again.
+// Other conflicts fail the job, because a second attempt could undo what an administrator has done in
+// the meantime.
 func (r *Run) markIfOutdated(err error) {
 	if errors.Is(err, state.ErrOutdated) {
 		r.MarkOutdated()

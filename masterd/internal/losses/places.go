@@ -21,7 +21,9 @@ var neverSources = []netip.Prefix{
 // CanBeSource reports whether network p can be the source of a TCP connection.
 func CanBeSource(p netip.Prefix) bool { return !coversNetwork(neverSources, p) }
 
-// HasPlace reports whether the given person may log in over SSH from at least one source address.
+// HasPlace reports whether the given person's restriction on source addresses (--from) allows at least
+// one usable address. The result is true if there is no restriction. The person's keys and expiry are
+// not checked.
 func HasPlace(s *state.State, a *state.Admin) bool { return len(listSourceNetworks(s, a)) > 0 }
 
 // listSourceNetworks returns the networks from which the SSH keys of a person can be used.

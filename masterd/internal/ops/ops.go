@@ -76,8 +76,8 @@ type Info struct {
 	Traits Trait
 
 	// Kind is the kind of raft command that a request commits, and Act is the action recorded in the
-	// audit log. The functions declare and record.attachTo set both fields, except for operations that
-	// commit nothing themselves.
+	// audit log. For most operations, the function declare or record.attachTo sets both fields. Kind is
+	// empty for an operation that commits nothing itself.
 	Kind string
 	Act  audit.Act
 }

@@ -10,8 +10,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// DescribePresentScope returns the nodes and grants that the given person can currently access, and the
-// nodes that are excluded from the person's access. The lists are not truncated.
+// DescribePresentScope describes the access of a person who is limited to some nodes (a scope). It
+// returns the nodes and grants that the person can currently access, and the nodes that match the scope
+// but are excluded. The lists are not truncated. They are empty for a person without a scope.
 func DescribePresentScope(s *state.State, a *state.Admin, now time.Time) wire.Scope {
 	return DescribeScope(roles.CompareNodeAccess(s, a, a, now), math.MaxInt)
 }

@@ -205,8 +205,8 @@ func execOn(ctx context.Context, dir string, cmd lab.Cmd) (int, error) {
 		cmd.Args = cmd.Args[1:]
 	}
 
-	// The child process decides for itself how to react to signals. So forward all termination signals
-	// to the child, and do not kill the child when ctx is cancelled.
+	// The child process decides for itself how to react to signals. So forward the signals below to the
+	// child, and do not kill the child when ctx is cancelled.
 	signals := make(chan os.Signal, 8)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
 	defer close(signals) // stops the forwarding goroutine below

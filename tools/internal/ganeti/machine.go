@@ -151,7 +151,8 @@ type Facts struct {
 	KnownHosts     []string   `json:"known_hosts"` // lines of Ganeti's known_hosts; set only on Ganeti's master
 
 	// Unproved lists root's private key files for which the node failed to sign a proof of possession.
-	// Keys with a passphrase are not listed. Rolekey releases before 0.7.0 do not send this field.
+	// A key is not listed if it has a passphrase, or if it is on a security token or in an agent.
+	// Rolekey releases before 0.7.0 do not send this field.
 	Unproved []string `json:"unproved,omitempty"`
 }
 

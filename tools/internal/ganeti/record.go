@@ -36,7 +36,8 @@ type Record struct {
 
 	// MachineKeys holds each node's own SSH keys, limited to the keys that gave access to another node
 	// at the last check. It is the fallback for nodes that cannot be asked, because they are
-	// unresponsive or Ganeti has removed them.
+	// unresponsive or Ganeti has removed them. It is also used if a node still has a key file but fails
+	// to sign with the key.
 	MachineKeys map[cluster.Name][]Identity `json:"machine_keys,omitempty"`
 
 	// Dismissed holds the fingerprints of the nodes' own keys that the administrator has accepted with

@@ -38,8 +38,11 @@ var Steps = []engine.Step{
 
 // accessNote is the data that this package's steps read from the job's checkpoint.
 type accessNote struct {
-	Person string        `json:"person,omitempty"` // owners of the revoked recipient keys, if any; read by stepRelock
-	Admin  *formerAccess `json:"admin,omitempty"`  // the person's previous access; set only by ops.ClusterAdmin
+	// Person tells stepRelock whose recipient keys were revoked. It holds the names of people, or
+	// state.SharedRecipient for the cluster's unlock key. It is empty if no such key was revoked.
+	Person string `json:"person,omitempty"`
+
+	Admin *formerAccess `json:"admin,omitempty"` // the person's previous access; set only by ops.ClusterAdmin
 }
 
 // makeAdminStep returns a step of ops.ClusterAdmin. The step decodes the request and the person's

@@ -98,8 +98,11 @@ func announceLastKeys(r *engine.Run, lost losses.Change) (results [][2]string) {
 	return results
 }
 
-// hasRecipientExpired compares the named person in two states. It reports whether the person's
-// recipient key was removed after expiring, and the person's certificate is unchanged.
+// hasRecipientExpired detects a harmless concurrent change to the named person.
+//
+// A person may have a recipient key, to which backups and disk keys are encrypted. When the person's
+// access expires, the master removes that key automatically. hasRecipientExpired reports whether this
+// has happened between the two states. The result is false if the person's certificate has changed too.
 func hasRecipientExpired(before, after *state.State, name string, now time.Time) bool {
 	was, is := before.Admin(name), after.Admin(name)
 	had, has := before.RAPI.AdminNamed(name), after.RAPI.AdminNamed(name)

@@ -66,9 +66,11 @@ func isRoleChangeDone(r *engine.Run, request opcode.Request) bool {
 	return request.ID == opcode.NodeSetParams && !changesMore && !r.HasReported("candidate-not-ready", "cleanup-failed")
 }
 
-// isProvedOn reports whether the given list of remaining access proves that the job is complete on node
-// n. Applying the map must be n's only part in the job, and the list must be free of pending entries
-// for n.
+// isProvedOn reports whether the job is complete on node n, given that n has confirmed the new map. The
+// list argument describes the revoked access that may still work. Two conditions must hold:
+//
+//   - The job needs nothing from n except that n applies the map.
+//   - Any entries for n in the list are merely informational (severity remaining.Listed).
 func isProvedOn(r *engine.Run, n *state.Node, list remaining.List) bool {
 	isOpen := func(e remaining.Entry) bool { return e.Node == n.Name && e.Severity != remaining.Listed }
 	return NeedsOnlyMap(r, n) && !slices.ContainsFunc(list, isOpen)
@@ -144,13 +146,15 @@ func reportReceipt(r *engine.Run, people []string) {
 
 	for _, f := range r.Master.DescribeSearch(people) {
 		if f.Code == remaining.CodeSummary && r.State().FeatureLevel < state.LevelFindings {
-			// Skip the summary, which at this feature level would be stored only as a log line.
-			// Commands would not recognize that line, and would print a second summary.
+			// f is a one-line summary of the access that the people still have. At this feature level,
+			// jobs cannot store findings, so f would become a plain log line. The command-line client
+			// would then find no summary among the findings, and would print its own as well. Skip f,
+			// so that the user sees only one summary.
 			continue
 		}
 		if f.Code == remaining.CodeNotSearched {
-			// Mark the finding as mentioning people, because the account names in it are people's
-			// names.
+			// This finding may name Unix accounts, and account names are people's names. So mark the
+			// finding as mentioning people.
 			f.People = people
 		}
 		r.Report(f)

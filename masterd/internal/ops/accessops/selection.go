@@ -17,8 +17,9 @@ import (
 type selection struct {
 	covers func(remaining.Entry) bool
 
-	// awaits is a predicate that selects the pending entries that make the operation incomplete. A nil
-	// predicate selects none.
+	// awaits decides whether the operation is incomplete while the revoked access in a given entry may
+	// still work. It is not applied to purely informational entries. If awaits is nil, no entry makes
+	// the operation incomplete.
 	awaits func(remaining.Entry) bool
 
 	// fresh is true if new reports must be fetched from the nodes before the entries are selected.
@@ -69,9 +70,11 @@ func makePeopleSelection(names ...string) *selection {
 	return &selection{covers: holds, awaits: holds, fresh: true}
 }
 
-// makeBastionSelection considers the people who log in from the given node, using it as a bastion host.
-// It selects a person's entries of remaining access if the person's access has been restricted, or if
-// the person has no permitted source address left.
+// makeBastionSelection handles a node that is removed or gets new addresses. Some people may be allowed
+// to log in from that node (a bastion host), and so may lose access.
+//
+// The result selects the entries of remaining access for these people. A person is included only if the
+// person's access has been restricted, or if no permitted source address is left.
 func makeBastionSelection(s *state.State, ref string) *selection {
 	var names []string
 	for _, a := range nodeops.ListBastionUsers(s, ref) {
@@ -134,13 +137,14 @@ func resolveNode(s *state.State, ref string) (cluster.NodeID, cluster.Name) {
 	return removed.UUID, removed.Name
 }
 
-// matchNode returns a predicate for the entries of remaining access that concern the named node. It
-// matches two kinds of entries:
+// matchNode returns a filter for the list of revoked credentials that may still work. The filter
+// selects the entries that involve the named node, in one of two ways:
 //
-//   - Entries about credentials that the node held. An entry is skipped if it only says that a report
-//     is missing.
-//   - Entries about credentials that still work on the node, because the node is removed or offline,
-//     or has not re-encrypted its data.
+//   - The node held the credential. The candidates' shared SSH key counts as such a credential.
+//     Entries with the reason remaining.Unknown are left out, since they only mean that the master
+//     lacks a report from some node.
+//   - The credential still gives access to the node. The cause must be that the node is removed,
+//     is offline, or has not re-encrypted its disk data.
 func matchNode(name cluster.Name) func(remaining.Entry) bool {
 	reasons := []remaining.Reason{remaining.RemovedMachine, remaining.Offline, remaining.OldLock}
 	return func(e remaining.Entry) bool {

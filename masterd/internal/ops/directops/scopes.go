@@ -9,9 +9,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// addScopedPeople adds the people who gain root access to the given plan. After a node was changed over
-// the remote API, people's new access to it is withheld until the administrator confirms the node. So
-// the people are listed for each node that is confirmed between the two states.
+// addScopedPeople records in the given plan which people gain root access to each node. After a node
+// was changed over the remote API, people's new access to it is withheld until the administrator
+// confirms the node. So the people are listed for each node that is confirmed between the two states.
 func addScopedPeople(plan *wire.GrantsPlan, before, after *state.State) {
 	for _, n := range before.SortedNodes() {
 		people := before.ListWithheldPeople(n)

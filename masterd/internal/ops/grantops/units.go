@@ -206,8 +206,8 @@ func reportServices(r *engine.Run, services []string, f finding.Finding) {
 const deathDelay = time.Second
 
 // recheckReloads detects programs that were killed by a reload. systemctl returns before such a program
-// has exited. So recheckReloads waits for deathDelay, and then polls the affected nodes again. The
-// check is skipped if other jobs are waiting.
+// has exited. So recheckReloads waits for deathDelay, and then polls the nodes again whose grants
+// reload a unit. The check is skipped if other jobs are waiting.
 func (g *servicesWait) recheckReloads(ctx context.Context, nodes []*state.Node) {
 	s := g.State()
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n *state.Node) bool {

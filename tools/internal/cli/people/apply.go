@@ -104,9 +104,9 @@ func readTeamFile(a *core.App, path string) (*teamfile.File, error) {
 }
 
 // applyTeam submits a team file to the master and reports the result. The master plans the changes, and
-// applies them in a job. If another job changes the list of administrators between these two steps,
-// applyTeam starts over. endsConnection is true if the change will close this command's own SSH
-// connection.
+// applies them in a job. Another job may change the list of administrators between these two steps.
+// applyTeam then starts over, unless --if-version was given. endsConnection is true if the change will
+// close this command's own SSH connection.
 func applyTeam(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.File, endsConnection bool) error {
 	submit := submitTeam
 	if f.revokeOnly {

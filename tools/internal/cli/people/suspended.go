@@ -121,8 +121,8 @@ func confirmSuspended(ctx context.Context, a *core.App, name string, s jobrun.Su
 }
 
 // warnOfSuspension warns that the given kinds of access of the named person or API user are suspended.
-// Access is suspended if it had been revoked, but came back when the cluster was recovered from older
-// data. Nothing is printed if no kinds are given.
+// Suspended access had been revoked, but came back when the cluster was recovered from older data.
+// Nothing is printed if no kinds are given.
 func warnOfSuspension(a *core.App, name string, kinds ...string) {
 	if len(kinds) > 0 {
 		a.PrintWarning("%s is suspended since a recovery (%s): see gnt-cluster suspended", name, strings.Join(kinds, ", "))

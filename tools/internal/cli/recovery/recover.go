@@ -116,9 +116,9 @@ func finishDryRecovery(a *core.App, plan rpc.RecoverReply, keys []ed25519.Privat
 	return nil
 }
 
-// awaitMasterRole finishes a cluster recovery. It waits until this node is the master, and then until
-// the other nodes have accepted the new map. Nodes that were unreachable when the recovery was planned
-// are not waited for. Finally it prints the recovery's result r.
+// awaitMasterRole finishes a cluster recovery. It waits until this node is the master. Then it waits up
+// to followTimeout for the other nodes to accept the new map. Nodes that were unreachable when the
+// recovery was planned are not waited for. Finally it prints the recovery's result r.
 func awaitMasterRole(ctx context.Context, a *core.App, plan, r rpc.RecoverReply) error {
 	for _, p := range r.Problems {
 		a.PrintWarning("problem: %s", p)

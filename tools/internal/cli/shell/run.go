@@ -89,9 +89,10 @@ func collectSSH(ctx context.Context, results []chan sshResult, report func(sshRe
 // buildSSHArgs returns the ssh(1) arguments for the task w. Normally noded supplies all connection
 // settings. ssh is then told to ignore its configuration files, which could contradict these settings.
 //
-// If noded supplies no settings, ssh uses its configuration files, and the returned error gives the
-// reason. That happens if the cluster does not manage SSH, if noded does not answer, and with
-// ssh_reach=none. With ssh_reach=none, a non-default SSH port of the node is still passed to ssh.
+// If the request to noded fails, ssh uses its configuration files, and the returned error gives the
+// reason. For example, the cluster may not manage SSH, noded may not answer, or the ssh_reach setting
+// may forbid logins from this node. With ssh_reach=none, a non-default SSH port of the target node is
+// still passed to ssh.
 func buildSSHArgs(ctx context.Context, w sshTask) (args []string, refusal error) {
 	args = []string{
 		"-o", "BatchMode=yes", "-o", fmt.Sprintf("ConnectTimeout=%d", int(sshConnect.Seconds())),

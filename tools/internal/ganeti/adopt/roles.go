@@ -52,7 +52,8 @@ func (r *run) copyRolesOnce(ctx context.Context) (err error) {
 // A candidate whose role was copied from Ganeti normally needs the administrator's separate
 // confirmation. Here the decision to adopt the cluster serves as that confirmation. The step is skipped
 // if any grants are already defined, because the candidates would receive those grants without the
-// administrator's review.
+// administrator's review. It is also skipped once an adoption has set up this machine or has taken over
+// the SSH keys.
 func (s *survey) describeConfirmation() string {
 	return describeIf(s.state.Grants.Text == "" && s.findNode(s.self).facts.Installed == "" && !s.hasTakenOver(), "Confirm these candidates for later grants")
 }

@@ -23,9 +23,9 @@ type Result struct {
 	PeopleLeaseSeconds uint32             `json:"people_lease_seconds"`
 	Open               []string           `json:"open"` // problems left after copying the roles, and errors from "cluster verify"
 	Warnings           []string           `json:"warnings"`
-	// DemotionEndsSSH is true if a demoted node really loses its SSH access to other nodes. This
-	// requires that all nodes could be checked, and that no node can log in to another with a key
-	// outside Rolekey's control.
+	// DemotionEndsSSH is true if a demoted node really loses its SSH access to other nodes. Root's ssh
+	// on a node may offer other keys besides Rolekey's. The field is true only if all nodes could be
+	// checked, and none of these keys gives access to another node.
 	DemotionEndsSSH bool              `json:"demotion_ends_ssh"`
 	MachineKeys     []machinekeys.Key `json:"machine_keys,omitempty"`
 	Advice          []string          `json:"advice,omitempty"` // human-readable advice for the administrator
