@@ -154,8 +154,8 @@ func adviseStop(l rpc.Leftover) string {
 //
 // If the connection's key or a set of possible keys is known, it is compared with the denied keys. This
 // applies even to a connection made after the denial, because another authorized_keys line may still
-// accept the key. If nothing is known about the key, every connection from before the denial is
-// suspect.
+// accept the key. The result is false for a connection that is known to have used no key. If the way of
+// authentication is unknown, every connection from before the denial is suspect.
 func mayBeDenied(c rpc.SSHConnection, d rpc.Denial) bool {
 	switch {
 	case c.Key != "" || c.Method != "":

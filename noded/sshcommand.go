@@ -117,7 +117,8 @@ func (m *member) sshUntil() time.Time {
 }
 
 // expiredGrace is a grace period after startup in which a stale map does not cause noded to close SSH
-// sessions. It leaves time for a new map or beacon to arrive.
+// sessions. It leaves time for a new map or beacon to arrive. It applies only if sshd queries noded for
+// keys through its AuthorizedKeysCommand.
 const expiredGrace = 10 * time.Second
 
 // sessionsUntil returns the time at which noded will close the SSH sessions opened with the cluster's

@@ -209,8 +209,8 @@ func (m *member) rewriteEvictions() error {
 func (m *member) compareMap() error {
 	used := m.view().Map
 	if used == nil || !m.keeper.Ack().Durable {
-		// There is no saved map to compare yet. If saving the map has failed, m.keeper reports that
-		// failure.
+		// There is no saved map to compare yet. m.keeper may still be saving the map, and reports any
+		// failure itself.
 		return nil
 	}
 

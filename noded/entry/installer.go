@@ -39,8 +39,9 @@ type Config struct {
 	// Check returns an error if this machine cannot work as a node. It is called before anything is
 	// changed. If Check is nil, the machine is not checked.
 	Check func(context.Context) error
-	// DestroyKeys is called after a restore was refused, to destroy the candidate keys created for that
-	// restore. If DestroyKeys is nil, the restore's files are left in place.
+	// DestroyKeys destroys the candidate keys that were created for a restore. It is called to clean up
+	// after a restore was refused, or has failed during its preparation. If DestroyKeys is nil, the
+	// restore's files are left in place.
 	DestroyKeys func(context.Context) error
 	// Step is called before each named step. Tests return an error from it to simulate a crash.
 	Step func(name string) error

@@ -35,8 +35,8 @@ type verdict struct {
 }
 
 // endRevoked applies a revocation to the snapshot v, and ends the affected logins. A login with an
-// uncertain key may stay open. The revoked keys are then recorded for that login, in case it later
-// turns out to have used one of them.
+// uncertain key may stay open. If that login began while sshd may still have accepted the revoked keys,
+// these keys are recorded for the login, in case it later turns out to have used one of them.
 //
 // endRevoked returns the number of logins that need to be checked again: those that it has ended, those
 // that are still exiting, and those whose key sshd may be about to reveal.

@@ -45,8 +45,8 @@ const (
 	// so any further entries are forged.
 	maxEntriesPerPID = 8
 
-	// pruneFrom is the minimum for the threshold that loginTable sets after removing exited processes.
-	// The table removes such processes again when its number of PIDs exceeds the threshold.
+	// pruneFrom keeps a small loginTable from being cleaned up too often. After the table has dropped
+	// the entries of exited processes, it must grow beyond this number of PIDs before the next cleanup.
 	pruneFrom = 256
 )
 

@@ -71,9 +71,9 @@ func (s *Sessions) findLoginsOfOthers(d SSHD, all []processes.Process) map[int][
 			l.serves = []processes.Process{monitor, p}
 		}
 
-		// Any user can imitate sshd's process title. So accept the process in only two cases: its owner
-		// is trusted (root or noded's user), or the account in its title is the account that runs the
-		// process.
+		// Any user can imitate sshd's process title. So accept the login in only two cases. Either its
+		// topmost process belongs to root or to noded's user, or the account in the title is the
+		// account that runs the process p.
 		first := l.serves[0]
 		uid, runs := s.proc.User(p.PID)
 		if runs && s.proc.SharesRoot(first) && (s.proc.IsTrusted(first.PID) || hasUserID(first.TitledAccount(), uid)) {

@@ -75,8 +75,9 @@ func (r *record) load() {
 }
 
 func (r *record) readFile(path string) (stored recordFile, found bool) {
-	// A power failure can leave the file empty. Treat it as the record of an earlier boot rather than
-	// as missing, so that the logins since this boot are audited.
+	// The file is written without fsync, so it can be empty after a power failure. Report an empty file
+	// as found. Otherwise noded would assume that it is running for the first time, and would omit from
+	// the audit log the SSH logins between the reboot and noded's start.
 	if info, err := os.Stat(path); err == nil && info.Size() == 0 {
 		return recordFile{}, true
 	}
@@ -95,8 +96,9 @@ func (r *record) mergeDetails(copies map[string]knownLogin) {
 	for name, complete := range copies {
 		k, ok := r.data.Logins[name]
 		if !ok {
-			// Restore the whole login. An older release drops a login from the main file if it cannot
-			// trace the login's processes.
+			// The main file lacks this login, so take the whole login from the details file. This can
+			// happen after a rollback: an older release deletes a login from the main file if it cannot
+			// tell which processes the login has started.
 			k = complete
 		}
 
@@ -143,8 +145,9 @@ func (r *record) writeChanges() {
 		r.unsaved = false
 
 		r.mu.Unlock()
-		// Write the details file first. Release 0.5.0 keeps the details in the main file, so in the
-		// other order a crash between the writes would lose them.
+		// Write the details file before the main file. A main file from release 0.5.0 holds the only
+		// copy of the fields Logged, Certified and From. If the main file were replaced first, a crash
+		// between the two writes would lose these fields.
 		err = errors.Join(r.writeDetails(data), r.writeWithoutDetails(data))
 		r.mu.Lock()
 

@@ -60,7 +60,8 @@ func (s *Sessions) selectServing(v survey) (list []processes.Process) {
 		// journal shows only the last method.
 		hasKnownKey := known[p.PID] != nil && !v.sshd.SeveralMethods
 		if p.ServesConnection() && !hasKnownKey {
-			// Include the connection regardless of the account in its process title.
+			// The connection may have used a revoked key, so track its start time. Do so whichever
+			// account the process title shows.
 			oldest = min(oldest, p.Began)
 		}
 

@@ -13,13 +13,19 @@ import (
 
 // survey is a snapshot of the SSH connections to the managed account.
 type survey struct {
-	sshd    SSHD
-	logins  []*login            // logins to this node, identified as far as possible
-	dying   int                 // number of logins that were killed but still have processes
-	others  []*login            // logins to other nodes that share this machine, and perhaps its /tmp
-	list    []processes.Process // the processes returned by listProcesses
-	taken   time.Duration       // time since boot, from shortly before the logins were listed
-	started time.Duration       // start of the snapshot, on CLOCK_MONOTONIC
+	sshd   SSHD
+	logins []*login // logins to this node, identified as far as possible
+	dying  int      // number of logins that were killed but still have processes
+	// If several nodes run on this machine, the field "others" holds the logins to the other nodes.
+	// sshd may write the auth files of all nodes' logins to the same /tmp.
+	others []*login
+	list   []processes.Process // sshd's processes, their descendants, and all new processes
+	// The field "taken" is when the snapshot began, measured since boot like the start time of a
+	// process. It is set slightly early, because the kernel rounds start times to clock ticks.
+	taken time.Duration
+	// The field "started" is when the snapshot began, measured on CLOCK_MONOTONIC like the start time
+	// of a logind session.
+	started time.Duration
 	hangups hangups
 }
 
@@ -143,8 +149,11 @@ func (s *Sessions) findEntries(v survey) {
 }
 
 // recallIdentity returns how l authenticated. It prefers what noded recorded when it first identified
-// the login, so that later changes to the auth files have no effect. The exception is when the journal
-// or the session's own auth file contradicts the recorded keys.
+// the login, so that later changes to the auth files have no effect.
+//
+// There are two exceptions. If the journal shows a key that was not recorded, the recorded keys are
+// ignored. If the login has no journal entry and its own auth file shows different keys, the login is
+// treated as unidentified.
 func (s *Sessions) recallIdentity(l *login) identity {
 	id := l.deriveIdentity()
 	k, ok := s.record.findLogin(l.name())

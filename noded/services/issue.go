@@ -133,8 +133,8 @@ func (f *Follower) receive(k *known, due []*grants.Item, ders [][]byte) (out []c
 	return out, errors.Join(errs...)
 }
 
-// errNotIssued means that the master's reply has no certificate for a grant. The master gives the
-// reason only when that grant is the only one in a request.
+// errNotIssued means that the master's reply has no certificate for a grant. The master gives a reason
+// only if it can issue none of the certificates in a request.
 var errNotIssued = errors.New("the master could not issue it")
 
 func (p *pending) accept(k *known, i *grants.Item, der []byte, now time.Time, urgent bool) (map[string][]byte, error) {

@@ -89,10 +89,10 @@ func (h *held) ofOtherKind(i *grants.Item) bool {
 	return readPair(h.files) != nil || h.hasTrustOnly()
 }
 
-// revise returns the files of the grant i with current root certificates and CRLs, keeping the
-// certificate and key that are on disk. It also handles a grant that has only root certificates and
-// CRLs on disk, for example while waiting for its first certificate. Otherwise it returns nil if the
-// certificate and key are unusable, or if no CA is found for them.
+// revise returns the files of the grant i with current root certificates and CRLs. Some grants have
+// only these files on disk, for example while waiting for their first certificate. Any other grant
+// keeps the certificate and key that are on disk. If that certificate and key are unusable, or no CA is
+// found for them, revise returns nil.
 //
 // While a grant moves to another CA, it keeps the old CA's root certificates and CRLs along with the
 // old certificate. But a deleted CA must not be trusted. So if the old CA has been deleted, the new

@@ -129,8 +129,8 @@ func (e *exchange) isOpen() bool {
 }
 
 // combineReplies merges the answers received so far from sshd's listeners into one result per key. If a
-// listener accepted a key in an earlier test, the key is reported as accepted until the same listener
-// refuses the key. A refusal is ignored unless reply.credible is set.
+// listener accepted a key in an earlier test, the key is reported as accepted until that listener
+// refuses the key or is known to be gone. A refusal is ignored unless reply.credible is set.
 func combineReplies(list targetList, keys []cluster.SSHKey, earlier map[string]answer, all []*exchange) outcome {
 	var offers []rpc.KeyOffer
 	for _, k := range keys {

@@ -198,7 +198,8 @@ const maxLookBack = 24 * time.Hour
 // started. The argument "began" is the start time of that process.
 //
 // Clients reuse their ports, so several logins may match. The search therefore first covers only the
-// last minutes before the process started. ok is false if the matching logins differ in key or account.
+// last minutes before the process started. ok is false if no login matches, or if the matching logins
+// differ in key or account.
 func (h *Host) findLoginFrom(ctx context.Context, from netip.AddrPort, began time.Duration) (l Login, ok bool, err error) {
 	if !from.IsValid() {
 		return Login{}, false, nil
