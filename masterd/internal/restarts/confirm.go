@@ -244,8 +244,9 @@ type Observed struct {
 	Refuted  bool          // true if a TLS handshake showed outdated files; see Service.IsRefuted
 }
 
-// AppliesTo reports whether the observation is still valid for grant i, because i has the same name,
-// unit and check address as the observed grant.
+// AppliesTo reports whether o describes the service of grant i. The administrator may have edited the
+// grants since o was recorded. The result is true if i and o.Item have the same name, and the same
+// "reload", "restart" and "check" settings.
 func (o Observed) AppliesTo(i *grants.Item) bool {
 	return o.Item.Name == i.Name && o.Item.Reload == i.Reload && o.Item.Restart == i.Restart && o.Item.Check == i.Check
 }

@@ -243,9 +243,10 @@ func (s Service) isBehindSince(g *state.Grants, at time.Time) bool {
 	return slices.ContainsFunc(s.Report.Units, func(u rpc.UnitReport) bool { return u.Unit == s.Item.Unit() && !u.Manual && u.Since.Before(at) })
 }
 
-// CheckDates returns an error if grant i's certificate or revocation lists are not valid according to
-// the master's clock. The argument ends is the certificate's expiry time. The master makes this check
-// because a node with a wrong clock or an older release would not report the problem.
+// CheckDates checks grant i against the master's clock. It returns an error if the grant's certificate
+// has expired or is not valid yet, or if a revocation list is not valid yet. The argument ends is the
+// certificate's expiry time. The master makes this check because a node with a wrong clock or an older
+// release would not report the problem.
 func CheckDates(g *state.Grants, i *grants.Item, ends, now time.Time) error {
 	for _, name := range i.ListAuthorities() {
 		if a := g.Authority(name); a != nil && a.Updated.Sub(now) > grants.Backdate {

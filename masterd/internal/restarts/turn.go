@@ -34,8 +34,11 @@ type Situation struct {
 
 // Request is a node's request for the restart turn, the permission to restart a unit.
 type Request struct {
-	Node   cluster.NodeID
-	Urgent bool // true if the certificate that the node's service has loaded is about to expire
+	Node cluster.NodeID
+	// Urgent lets the node restart the unit even if the unit is down on other nodes. It is set if the
+	// service's loaded certificate is about to expire. The master also sets it for a demoted node whose
+	// service a CA rotation would otherwise cut off.
+	Urgent bool
 
 	// Contested is set if one node holds the permission to restart the unit, and has kept an urgent
 	// request waiting for at least TurnLimit. The holder is then refused a new permission, so that it
@@ -128,8 +131,8 @@ func (s Situation) DescribeBlock(node cluster.NodeID) string {
 	return s.describeObstacles(s.listObstaclesOf(node))
 }
 
-// IsBlocked reports whether the given node must wait with its restart because of the unit's state on
-// other nodes.
+// IsBlocked reports whether the unit's state on other nodes is a reason to delay a restart on the given
+// node. Unlike Decide, it allows for no exceptions, such as an administrator's override.
 func (s Situation) IsBlocked(node cluster.NodeID) bool {
 	return slices.ContainsFunc(s.listObstacles(), func(id cluster.NodeID) bool { return id != node })
 }

@@ -63,9 +63,9 @@ func newCARotation(in *Input, a *state.GrantAuthority, record state.GrantRotatio
 // older feature levels.
 func (in *Input) isShared() bool { return in.State.FeatureLevel < state.LevelServices }
 
-// canPrepare reports whether the CA needs a next root certificate and can get one now. Below
-// state.LevelServices, a next root that is already prepared cannot be replaced; it must become the
-// issuing root first.
+// canPrepare reports whether the CA needs a next root certificate and can get one now. The CA may
+// already have a next root that does not issue certificates yet. If the cluster's feature level is
+// below state.LevelServices, that root cannot be replaced until it has become the issuing root.
 func (c *caRotation) canPrepare() bool {
 	if c.Next {
 		return c.wantsRoot && !c.in.isShared()

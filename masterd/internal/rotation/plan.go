@@ -76,9 +76,10 @@ func (c *caRotation) planStep() *Change {
 	return nil
 }
 
-// planShared returns the next rotation step for a cluster that has only the raft commands of
-// state.LevelGrants. These commands act on all CAs together: one switches every CA to its next root
-// certificate, and another retires all previous roots once no CA has a next root.
+// planShared returns the next rotation step for a cluster whose feature level is too low to rotate each
+// service CA separately. Such a cluster has only the raft commands of state.LevelGrants, which act on
+// all CAs together. One command switches every CA to its next root certificate. Another retires all
+// previous roots once no CA has a next root.
 func planShared(in *Input, courses []*caRotation) *Change {
 	for _, c := range courses {
 		if c.phase == grants.PhaseDrop && c.isReady() {

@@ -15,16 +15,23 @@ import (
 	"rolekey/rpc"
 )
 
-// progress describes how far a service has got in the current phase of a CA rotation.
+// progress describes how far a service has got in the current phase of a CA rotation. In each phase,
+// the service gets new certificate files. It confirms the phase by loading those files.
 type progress int
 
 const (
-	confirmed   progress = iota
-	unconfirmed          // the service is stopped or gives no evidence; the rotation does not wait for it
-	unprovable           // the service has its files, but only the administrator can tell if it loaded them
-	pending              // the service has not confirmed the phase yet, but nothing has failed
-	queued               // the service's restart is queued or running
-	failed               // the service has a problem, or its node does not answer
+	confirmed progress = iota
+	// unconfirmed means that the service is stopped, or that nothing shows which files it has loaded.
+	// The CA rotation does not wait for such a service.
+	unconfirmed
+	// unprovable means that the service has its new files, but Rolekey has no systemd unit to reload.
+	// Only the administrator can tell whether the service has loaded the files.
+	unprovable
+	pending // the service has yet to load its new files, and nothing has failed
+	queued  // the service's restart is queued or running
+	// failed means that a problem keeps the service from confirming its new certificate files. For
+	// example, the service's reload has failed, or its node does not answer the master.
+	failed
 )
 
 // service tracks the user of one grant on one node during a CA rotation.

@@ -66,8 +66,12 @@ func (d *Driver) takeStep(ctx context.Context, order rotation.Order, commit Comm
 	return p, err
 }
 
-// Request starts a rotation of the given CA by requesting a new root certificate. Below
-// state.LevelServices, the request exists only in this master's memory until it is carried out.
+// Request records that the given service CA needs a new root certificate. A later step of the CA's
+// rotation creates that certificate.
+//
+// The request is normally committed to the replicated state. A cluster whose feature level is below
+// state.LevelServices cannot store such a request. The master then keeps the request in memory, and
+// loses it if another node takes over before the certificate is created.
 func (d *Driver) Request(ctx context.Context, authority string, order state.GrantRotation, commit Commit) error {
 	return d.withStepLock(ctx, func(in rotation.Input) error {
 		a := in.State.Grants.Authority(authority)
@@ -84,8 +88,11 @@ func (d *Driver) Request(ctx context.Context, authority string, order state.Gran
 }
 
 // Replace replaces all root certificates of the given CA with a new one, without a transition. An empty
-// authority means all service CAs. Only that form works below state.LevelServices, or after a recovery
-// from data that is older than what the nodes have.
+// CA name means all service CAs.
+//
+// In two cases the CAs can only be replaced together, so the name must be empty. One is a cluster whose
+// feature level is below state.LevelServices. The other is a cluster that was recovered from old data,
+// so that the nodes have newer CA data than the master.
 func (d *Driver) Replace(ctx context.Context, authority string, commit Commit) error {
 	return d.withStepLock(ctx, func(in rotation.Input) error {
 		if in.Overheard {

@@ -103,8 +103,9 @@ func (j *Job) SelectResults(kind string) (values []string) {
 	return values
 }
 
-// ListIncomplete returns the nodes on which part of the job's work is not done. Unreachable nodes are
-// listed separately, in j.Unreachable.
+// ListIncomplete returns the places where part of the job's work is not done. Most values are node
+// names; see textform.ParseIncomplete for the other kinds. Unreachable nodes are listed separately, in
+// j.Unreachable.
 func (j *Job) ListIncomplete() []string { return j.SelectResults(opcode.ResultIncomplete) }
 
 // ListWaiting returns a description of each CA rotation that the job has left unfinished.

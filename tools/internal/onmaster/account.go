@@ -25,9 +25,10 @@ func FormatAsRoot(account, command string) string {
 // ListAccounts returns the SSH user names to try on a host, in order, when the user has not specified
 // one. The last argument is an account that has already worked in this cluster, or "".
 //
-// If ssh's configuration sets a user name specifically for this host, that name comes first. ssh's
-// default user name is often a personal account, and sshd penalizes failed logins, so that name comes
-// after root.
+// If ssh's configuration sets a user name specifically for this host, that name comes first. The
+// account that has worked comes next, and then root. If there is neither such a name nor such an
+// account, ssh's default user name is tried after root. It comes last because it is often a personal
+// account, and sshd penalizes failed logins.
 func ListAccounts(ctx context.Context, host, proven string) []string {
 	configured := readSSHConfig(ctx, "--", host)["user"]
 	general := readSSHConfig(ctx, "-o", "CanonicalizeHostname=no", "--", "any.invalid")["user"]

@@ -39,9 +39,13 @@ type greeting struct {
 	// Candidates lists the master candidates. It is set only if this node is one of them.
 	Candidates []cluster.Name `json:"candidates,omitempty"`
 
-	// InOffice is true if the node accepts the caller's requests. Normally that means that the
-	// candidate map lists it as the master and that it is the raft leader. It is also true on a
-	// candidate that will explain why no master can be elected (see isElectionUseless).
+	// InOffice is true if the caller should send its API requests to this node. Normally that means
+	// that this node is the working master: it is the raft leader, and the candidate map lists it as
+	// the master.
+	//
+	// There is one other case. Problems with the voters' clocks or disks can leave the cluster without
+	// a master. A candidate then sets InOffice too, so that it can answer the requests with an error
+	// that explains the problem (see isElectionUseless).
 	InOffice bool `json:"in_office"`
 
 	// Problem is the error that prevented the node from filling in the greeting, if any.

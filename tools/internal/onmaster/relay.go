@@ -29,10 +29,13 @@ type Relay struct {
 	ListsHosts bool           // only report the nodes' SSH addresses and host keys
 }
 
-// Serve first writes a greeting that identifies this node. If the node is the master of the expected
-// cluster, Serve then forwards requests from the reader to masterd, and masterd's responses to the
-// writer, until either side closes. On any other node, Serve returns an error with the code
-// cluster.CodeNotMaster.
+// Serve first writes a greeting that identifies this node. If r.ListsHosts is set, it does nothing
+// more.
+//
+// If the node is the master of the expected cluster, Serve then forwards requests from the reader to
+// masterd, and masterd's responses to the writer, until either side closes. A candidate does the same
+// if clock or disk problems have left the cluster without a master. In all other cases, Serve returns
+// an error with the code cluster.CodeNotMaster.
 //
 // A read may still be pending when Serve returns, because reading standard input cannot be interrupted.
 func (r Relay) Serve(ctx context.Context, in io.Reader, out io.Writer) error {

@@ -24,7 +24,7 @@ type Screen struct {
 }
 
 // NewScreen returns a Screen for the given writer. The Screen has a status line if the writer is a
-// terminal.
+// terminal, unless TERM is "dumb".
 func NewScreen(out io.Writer) *Screen {
 	if f, ok := safetext.Raw(out).(*os.File); ok && os.Getenv("TERM") != "dumb" && terminalWidth(f) > 0 {
 		return NewTerminal(out, func() int { return terminalWidth(f) })
@@ -60,7 +60,7 @@ func terminalWidth(f *os.File) int {
 	return int(size.Col)
 }
 
-// IsTerminal reports whether the output is a terminal.
+// IsTerminal reports whether the output is a terminal that can show a status line.
 func (s *Screen) IsTerminal() bool { return s.width != nil }
 
 // PrintLine clears the status line and prints text as a normal line, which stays on the screen.

@@ -54,10 +54,9 @@ func completeIsolation(ctx context.Context, r *engine.Run, n *state.Node) {
 	logScopedAccess(r, n, r.State().ListScopedAccess(n))
 }
 
-// endIsolation runs when an isolated node is made master capable again. Isolation had barred the node
-// from becoming a candidate, so that people whose access is limited to certain nodes could be root
-// there. Once those people have lost all access to the node, endIsolation promotes it if the candidate
-// pool has room.
+// endIsolation runs when a node is made master capable after having been in a scope. A scope limits a
+// person's access to certain nodes, and those nodes are barred from becoming candidates. Once such
+// people have lost all access to the node, endIsolation promotes it if the candidate pool has room.
 func endIsolation(ctx context.Context, r *engine.Run, n *state.Node) {
 	err := confirmIsolation(ctx, r, n, confirmMap)
 	n = r.State().Node(n.UUID)
@@ -89,8 +88,8 @@ func warnOfEnding(r *engine.Run, n *state.Node, why error) {
 }
 
 // reportIsolation reports who has access to a node through a scope, which limits a person to certain
-// nodes. It is for requests that set master_capable without running runIsolationStep. Such a request
-// either repeats an earlier one or came over the remote API.
+// nodes. It is for requests that set master_capable without running runIsolationStep, such as a
+// repeated request or a request over the remote API.
 func reportIsolation(r *engine.Run, p roles.Plan) {
 	switch n := r.State().Node(p.Node); {
 	case n == nil || n.Flags.MasterCapable != p.NewFlags.MasterCapable:

@@ -95,8 +95,8 @@ func NoteExposedKeys(r *engine.Run, left *engine.Checkpoint) {
 	left.AddNote(rotationNote{Renew: exposed})
 }
 
-// RenewExposedKeys replaces the keys that existed before autolock was turned on. Until then, those keys
-// could be read from a candidate's disk.
+// RenewExposedKeys replaces the keys that NoteExposedKeys has recorded. It runs after autolock has
+// encrypted a candidate's data, because until then those keys could be read from that candidate's disk.
 func RenewExposedKeys(ctx context.Context, r *engine.Run, stored *engine.Checkpoint) error {
 	s := r.State()
 	left, err := readCheckpoint(stored)

@@ -18,13 +18,16 @@ import (
 	"rolekey/rpc"
 )
 
-// renewSigning replaces the keys with which candidates sign maps. Each candidate creates a new key
-// while keeping its current one, and a single map introduces all the new keys. That map must be signed
-// by a majority of the old keys and a majority of the new ones. Each voter signs with both of its keys,
-// so any majority of the voters is enough, even if the others keep their old keys.
+// renewSigning replaces the keys with which candidates sign maps. Each candidate creates a new key, and
+// keeps its old key for the moment. The master then publishes a single map that lists all the new keys.
+// After that, the candidates destroy their old keys.
 //
-// The old keys are destroyed once the map is published. A candidate that does not answer is marked for
-// a later renewal, and gets its new key when it is back.
+// That map needs the signatures of a majority of the voters twice: with the keys in the previous map,
+// and with the keys in the new map. A voter that has created a new key signs with both of its keys, and
+// so counts towards both majorities. It is therefore enough that a majority of the voters takes part.
+//
+// A candidate that does not answer keeps its old key. It is marked for a later renewal, and gets a new
+// key when it is back.
 func renewSigning(ctx context.Context, r *engine.Run, left *checkpoint) error {
 	if err := replaceSigning(ctx, r, left, areOthersRenewed(r, left)); err != nil {
 		return err
@@ -35,8 +38,9 @@ func renewSigning(ctx context.Context, r *engine.Run, left *checkpoint) error {
 	return nil
 }
 
-// areOthersRenewed reports whether a resumed renewal has already replaced some signing keys, and has
-// marked every candidate that still has an old key for a later renewal.
+// areOthersRenewed reports whether a resumed renewal has already committed its new signing keys. That
+// is the case if some candidates have a new key, and all candidates with an old key are marked for a
+// later renewal.
 func areOthersRenewed(r *engine.Run, left *checkpoint) bool {
 	old := listOldSigners(r, left)
 	isRenewed := func(n *state.Node) bool {
@@ -60,8 +64,8 @@ func renewMissedSigning(ctx context.Context, r *engine.Run) error {
 	return replaceSigning(ctx, r, left, true)
 }
 
-// replaceSigning replaces the signing keys that are listed in left.Renew.Signing. marked is true if the
-// candidates that own them are already marked as having missed a renewal.
+// replaceSigning replaces the signing keys that are listed in left.Renew.Signing. The last argument is
+// true if the state already records that the owners of these keys have missed a renewal.
 func replaceSigning(ctx context.Context, r *engine.Run, left *checkpoint, marked bool) error {
 	if len(listOldSigners(r, left)) > 0 {
 		if r.IsCanceling() {

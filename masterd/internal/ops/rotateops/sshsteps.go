@@ -18,8 +18,10 @@ func isSharing(r *engine.Run) bool {
 	return s.Params.SSHSetup && (s.Params.SSHKeyMode == cluster.KeyShared || len(s.Shared) > 0)
 }
 
-// AddSharedKeyStep adds a job step that replaces the candidates' shared SSH key after a demotion. The
-// demoted node knows the old key, and the other nodes still accept that key from any candidate's
+// AddSharedKeyStep adds a job step that replaces the candidates' shared SSH key, if there is one, after
+// a demotion. With --no-rotate, it only reports a warning.
+//
+// The demoted node knows the old key, and the other nodes still accept that key from any candidate's
 // address. The new step therefore runs first, before any step that waits for the demoted node.
 func AddSharedKeyStep(r *engine.Run, left *engine.Checkpoint) {
 	switch {

@@ -60,8 +60,8 @@ type Pass struct {
 }
 
 // Run performs the sync: it takes the machine's lock, reads Ganeti's configuration, and copies the
-// roles to Rolekey. It does not contact the master if this node's masterd shows that the roles already
-// match and there is nothing to report about p.Target.
+// roles to Rolekey. It normally does not contact the master if this node's masterd shows that the roles
+// already match and there is nothing to report about p.Target.
 //
 // A sync that runs as a Ganeti hook waits only briefly for the lock, and then continues unlocked. The
 // holder of the lock may be working from an older configuration. To make the master refuse such

@@ -39,9 +39,9 @@ func (r *run) reportJobs(jobs []endedJob) {
 }
 
 // reportTarget is used instead of reportJobs when the sync runs as Ganeti's hook for one node,
-// r.target. Revocations of other nodes are left to the hooks for those nodes. To find out where the
-// target's revoked keys may still work, reportTarget asks the master rather than relying on the jobs'
-// results.
+// r.target. Revocations of other nodes are normally left to the hooks for those nodes (see
+// takeTargetJobs). To find out where the target's revoked keys may still work, reportTarget asks the
+// master rather than relying on the jobs' results.
 func (r *run) reportTarget(ctx context.Context) {
 	jobs, others := r.takeTargetJobs()
 	r.reportJobs(others)
@@ -113,8 +113,9 @@ func isRemainingAccess(f finding.Finding) bool {
 // concernsTarget reports whether e belongs in the report about the node r.target. The entry e describes
 // a revoked credential that may still work.
 //
-// An entry about the target's own credential is always included. An entry about a shared credential, or
-// about the target's disk, is included only if one of the given jobs has a finding with the same code.
+// An entry about the target's own credential is always included. Two more kinds are included if one of
+// the given jobs has a finding with the same code: entries about a shared credential, and entries about
+// access that remains on the target, for example to its disk.
 func (r *run) concernsTarget(e remaining.Entry, jobs []endedJob) bool {
 	if e.Holder == (remaining.Holder{Kind: remaining.Node, Name: string(r.target.Name)}) {
 		return true

@@ -36,8 +36,9 @@ func (t Target) ownsJob(cfg ganeti.Config, job syncJob) bool {
 }
 
 // hasChanged reports whether another sync may have begun to copy a role change of the target node. That
-// is so if the node still awaits promotion, or if one of the given jobs concerns the node. The hook
-// then retries any failed steps, so that their errors appear in the output of Ganeti's command.
+// is so if the node still awaits promotion, or if that change may have caused one of the given jobs
+// (see ownsJob). The hook then retries any failed steps, so that their errors appear in the output of
+// Ganeti's command.
 func (t Target) hasChanged(cfg ganeti.Config, plan Plan, noted []syncJob) bool {
 	awaitsPromotion := slices.Contains(plan.Promote, t.Name) || slices.Contains(plan.PromoteLast, t.Name)
 	return awaitsPromotion || slices.ContainsFunc(noted, func(job syncJob) bool { return t.ownsJob(cfg, job) })
