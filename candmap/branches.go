@@ -58,9 +58,10 @@ func (v *Verdict) Doubt() Doubt {
 func (v *Verdict) isContradicted() bool { return 2*v.Strange > v.Answers }
 
 // Weigh decides which branch of the map history this node adopts. The argument is this node's current
-// map. Each polled node with a newer map votes for its own branch, and a branch needs a majority of
-// these votes. The other nodes do not vote, because either they were out of contact too, or no newer
-// map exists.
+// map. Each polled node with a newer map votes for its own branch, provided that this node can verify
+// the branch. A branch needs a majority of these votes. If most of the answering nodes hold an
+// unverifiable newer map, no branch is adopted. Nodes without a newer map do not vote, because either
+// they were out of contact too, or no newer map exists.
 //
 // There can be several branches because removed voters can still sign successors of this node's map.
 // They cannot sign a successor of the map that removed them, so their maps and the genuine ones form

@@ -61,8 +61,9 @@ type Keeper struct {
 	running atomic.Bool   // true while Run is active and can take over non-urgent writes
 	later   chan struct{} // notifies Run that non-urgent writes are waiting
 
-	// news is the lock for the field newest, which holds the newest verified beacon. The lock also
-	// keeps the view from being replaced while a beacon is being recorded. It is never held during I/O.
+	// The field newest holds the newest verified beacon, and the mutex news guards that field. The same
+	// mutex must be held to replace the current map or the lease. So the map cannot change while a
+	// beacon is being recorded. The mutex is never held during I/O.
 	news   sync.Mutex
 	newest *receivedBeacon
 

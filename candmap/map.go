@@ -23,9 +23,9 @@ const (
 // Map is one version of the candidate map. It lists every certificate and key that gives access to
 // other nodes, so leaving one out revokes it.
 //
-// Each version is complete in itself, so a node that has missed some versions needs only the newest one
-// and those that changed the voters. Signatures cover the JSON encoding, whose members are in the same
-// order as these fields; see candmap/README.rst.
+// Each version is complete in itself. So a node that has missed some versions needs only the newest
+// one, and those that changed who may sign maps. Signatures cover the JSON encoding, whose members are
+// in the same order as these fields; see candmap/README.rst.
 type Map struct {
 	Cluster         cluster.UUID     `json:"cluster"`
 	Epoch           uint64           `json:"epoch"`
@@ -54,7 +54,8 @@ type Map struct {
 	MinRSABits int `json:"min_rsa_bits,omitzero"`
 
 	// ScopeNodes lists the nodes to which a ScopedPerson may log in, or could in the past. The list is
-	// sorted by UUID.
+	// sorted by UUID. Each element of Scopes is a subset of this list: the nodes to which a particular
+	// person may log in.
 	ScopeNodes   []cluster.NodeID `json:"scope_nodes,omitempty"`
 	Scopes       []NodeSet        `json:"scopes,omitempty"`
 	ScopedPeople []ScopedPerson   `json:"scoped_people,omitempty"` // sorted by name

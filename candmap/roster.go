@@ -17,10 +17,13 @@ type Settings struct {
 	CA     [][]byte             `json:"ca,omitempty"`     // DER certificates of the trusted CAs, the issuing CA first
 	Gossip []cluster.Digest     `json:"gossip,omitempty"` // SHA-256 hashes of the gossip keys; nodes send with the first key
 
-	// Access and Lock can be set at feature level 4 or higher. Only a recovery of the cluster reads
-	// them.
-	Access []byte `json:"access,omitempty"` // hashes of people's and API users' access, concatenated, MarkSize bytes each
-	Lock   *Lock  `json:"lock,omitempty"`   // nil if autolock was never turned on
+	// Access and Lock can be set at feature level 4 or higher. They are needed only when the cluster is
+	// recovered.
+	//
+	// Access describes the access rights of people and API users. It is a concatenation of hashes of
+	// these rights, with MarkSize bytes for each hash.
+	Access []byte `json:"access,omitempty"`
+	Lock   *Lock  `json:"lock,omitempty"` // nil if autolock was never turned on
 
 	// Grants is the hash of the data that nodes receive about the service CAs. It is zero if there are
 	// no service CAs, or if the feature level is below 5.

@@ -44,8 +44,9 @@ func (p wirePins) applyTo(n RosterNode) RosterNode {
 	return n
 }
 
-// ChangeTo returns a delta document that turns r into the given roster. It returns nil if r is nil, or
-// if the delta would be at least as large as the changed roster documents.
+// ChangeTo returns a delta document that turns r into the given roster. It returns nil if r is nil, if
+// the two rosters are equal, or if the given roster has no Settings. It also returns nil if the delta
+// would exceed MaxBucket bytes, or would be at least as large as the changed roster documents.
 func (r *Roster) ChangeTo(next *Roster) []byte {
 	if r == nil || r.hash == next.hash || next.settings == nil {
 		return nil

@@ -6,9 +6,9 @@ import "fmt"
 // stale, meaning that the map's lease has expired.
 type Policy string
 
-// Values of Policy. With PolicyStrict, a node refuses calls while its candidate map is stale. With
-// PolicyBestEffort, the node keeps serving calls, and reports that it is using a stale map. A node that
-// is cut off from the cluster may then trust a revoked node indefinitely.
+// Values of Policy. With PolicyStrict, a node refuses privileged calls while its candidate map is
+// stale. With PolicyBestEffort, the node keeps serving these calls, and reports that it is using a
+// stale map. A node that is cut off from the cluster may then trust a revoked node indefinitely.
 const (
 	PolicyStrict     Policy = "strict"
 	PolicyBestEffort Policy = "best_effort"

@@ -28,9 +28,10 @@ const (
 )
 
 // Lifetimes of certificates. A long lifetime is safe for node certificates, because a certificate is
-// trusted only while the signed map lists its hash. A long lifetime is also necessary: the cluster must
-// survive a year with every machine switched off (guarantee G7 in docs/security.rst). Renewal is due
-// when a third of the lifetime is left, so that third must exceed a year.
+// trusted only while the signed map or the roster lists a hash of the certificate or of its key. A long
+// lifetime is also necessary: the cluster must survive a year with every machine switched off
+// (guarantee G7 in docs/security.rst). Renewal is due when a third of the lifetime is left, so that
+// third must exceed a year.
 //
 // The remote API's certificate is short-lived, because API clients have no map against which to check
 // the certificate.

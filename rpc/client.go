@@ -217,7 +217,8 @@ func (c *Client) findPeer(key peerKey) *peer {
 //
 // An error from the node carries an error code and the node's name. If the node cannot be reached, the
 // code is CodeUnavailable. If the connection turns out to be dead, Call retries once; all methods are
-// safe to repeat.
+// safe to repeat. There is no such retry if req is an io.Reader, or if the server is given by
+// Target.Addr.
 func (c *Client) Call(ctx context.Context, to Target, m Method, arg string, req, resp any) error {
 	// Turn a panic into an error, so that a malformed reply from one node fails only this call.
 	return task.Contain(func() error { return c.call(ctx, to, m, arg, req, resp) })

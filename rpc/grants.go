@@ -220,7 +220,8 @@ type ServiceReport struct {
 	// has loaded its files.
 
 	// Confirmed lists the parts of a grant (certificate, roots and so on) that the service is known to
-	// have loaded. It has an entry for each grant that reloads or restarts the unit.
+	// have loaded. It is set only while the unit is active, has a main process and has not failed. The
+	// keys are the names of the grants that have files on the node and that reload or restart the unit.
 	//
 	// A part is listed if its last change was before the start of the service's main process. Parts
 	// that the grant does not have are listed, too. For any other part, the master can find proof only

@@ -38,9 +38,9 @@ const (
 type LeaveRequest struct {
 	Certain bool `json:"certain,omitempty"`
 
-	// DeleteAdminKeys deletes the administrators' SSH keys. By default they are kept if root has no
-	// other authorized key. The option also deletes keys that were kept when the machine left an
-	// earlier cluster.
+	// DeleteAdminKeys deletes the administrators' SSH keys. By default, these keys are deleted only if
+	// another key is certain to give access to the account. The option also deletes keys that were kept
+	// when the machine left an earlier cluster.
 	DeleteAdminKeys bool `json:"delete_admin_keys,omitempty"`
 }
 

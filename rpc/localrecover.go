@@ -209,9 +209,9 @@ type Revived struct {
 	// Settings lists all security-related settings, with the values that they have after the recovery.
 	Settings []string `json:"settings,omitempty"`
 
-	// Suspends is true if the master will suspend access that the recovery turns out to have restored
-	// wrongly. The master learns of such access when a node comes back with a map that had revoked the
-	// access.
+	// Suspends is true if the master will suspend access that the recovery restores by mistake. A
+	// recovery may miss the map that revoked somebody's access. The master notices the mistake when a
+	// node with that map comes back.
 	Suspends bool `json:"suspends,omitempty"`
 
 	// Copies compares this node's stored state with that of the other candidates. It is set only when a

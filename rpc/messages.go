@@ -141,7 +141,8 @@ type MapAck struct {
 	MasterdLocked bool `json:"masterd_locked,omitempty"`
 
 	// Overruled describes a former map of the node that a cluster recovery discarded. The recovery did
-	// not know of that map, and continued from an older one. The field is nil if there is no such map.
+	// not know of that map, and continued from an older one. The field is nil if there is no such map,
+	// or if the local administrator has since confirmed the current map with "noded trust".
 	Overruled *Overruled `json:"overruled,omitempty"`
 
 	// PeopleUntil is when sshd stops accepting people's keys unless the node receives another map or
@@ -295,8 +296,11 @@ const MaxSSHProbeTime = 30 * time.Second
 type SSHProbeRequest struct {
 	Targets []SSHTarget `json:"targets"`
 
-	// OwnKeysOnly skips the login attempts that sshd is expected to refuse. Set it only for nodes that
-	// report NodeState.ProbesOwnSSHD, because other nodes reject a request with this field.
+	// OwnKeysOnly makes the probing node offer only its own SSH keys. By default, the node first offers
+	// an unauthorized key, to test that sshd refuses that key.
+	//
+	// Nodes of older releases reject a request with this field. A node that supports the field says so
+	// in NodeState.ProbesOwnSSHD.
 	OwnKeysOnly bool `json:"own_keys_only,omitempty"`
 }
 

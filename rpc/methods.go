@@ -39,7 +39,7 @@ type Method struct {
 	Path     string // may hold one variable, such as /v1/roster/{hash}
 	Query    string // the query parameter that carries the argument when Path has no variable
 	Tier     Tier
-	Stale    bool          // whether the method is served even after the map's lease has expired
+	Stale    bool          // whether candidates' calls are served even after the map's lease has expired
 	Ended    bool          // whether the caller or server may be a member with an expired, renewable certificate
 	Mutating bool          // whether the call changes the node; it then needs a Stamp and must use Effect
 	Delivers bool          // whether the call may install a map, and so revoke the caller's connection

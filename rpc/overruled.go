@@ -19,8 +19,9 @@ type Overruled struct {
 	// Candidates lists the master candidates in the map that the recovery discarded.
 	Candidates []NodeRef `json:"candidates"`
 
-	// Unlisted holds the current nodes that are missing from the map that the recovery discarded. Each
-	// of them either had been removed from the cluster in that map, or was added later.
+	// Unlisted holds current nodes that are missing from the roster of the map that the recovery
+	// discarded. Each of them either had been removed from the cluster in that map, or was added later.
+	// A long list is truncated.
 	Unlisted []NodeRef `json:"unlisted"`
 }
 

@@ -21,8 +21,8 @@ type ProbeRequest struct {
 	// afterwards, so nobody can have authorized it.
 	Logins []cluster.NodeID `json:"logins"`
 
-	// OwnSSHD asks the node to test its own sshd. Set it only for nodes that report
-	// NodeState.ProbesOwnSSHD, because other nodes reject a request with this field.
+	// OwnSSHD asks the node to test its own sshd. Nodes of older releases reject a request with this
+	// field. A node that supports the field says so in NodeState.ProbesOwnSSHD.
 	OwnSSHD *OwnSSHDProbe `json:"own_sshd,omitempty"`
 
 	// Masterd, if set, asks the node to check that it can connect to the masterd of this candidate. It

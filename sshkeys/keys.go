@@ -38,7 +38,7 @@ func ParseKey(k cluster.SSHKey) (ssh.PublicKey, error) {
 }
 
 // ParsePersonKey is like ParseKey, but also accepts FIDO security keys. Only people may use such keys,
-// because somebody has to touch the device at each login.
+// because the device normally has to be touched at each login.
 func ParsePersonKey(k cluster.SSHKey) (ssh.PublicKey, error) {
 	return parsePersonKey(k, cluster.DefaultMinRSABits)
 }

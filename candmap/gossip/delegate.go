@@ -54,9 +54,11 @@ func (d delegate) NotifyUpdate(n *memberlist.Node) { d.members.set(n, StateAlive
 // NotifyLeave implements memberlist.EventDelegate.
 func (d delegate) NotifyLeave(n *memberlist.Node) { d.members.set(n, StateGone) }
 
-// NotifyAlive implements memberlist.AliveDelegate. It rejects a member whose name and address do not
+// NotifyAlive implements memberlist.AliveDelegate. It rejects a member whose UUID and address do not
 // match the roster. Anybody with the gossip key can announce members. Without this check, they could
 // fill this node's memory, or make this node send packets to machines outside the cluster.
+//
+// While this node has no roster, it admits up to maxMembers members at any address.
 func (d delegate) NotifyAlive(n *memberlist.Node) error {
 	v := d.g.cfg.Holder.View()
 	err := d.admit(n, v.Roster)
@@ -77,7 +79,8 @@ var errRosterBehind = errors.New("a newer roster may list it")
 
 // mayBeListedLater reports whether this node's roster may just be too old to list the member n, as when
 // n has just joined or changed its address. The result is true if n claims to hold a newer map, or if
-// this node still lacks the roster for its current map.
+// this node's roster belongs to an earlier map than the current one. The result is always false if this
+// node has no roster, or if n's name or metadata is malformed.
 func mayBeListedLater(n *memberlist.Node, v *candmap.View) bool {
 	id, err := cluster.ParseUUID(n.Name)
 	if err != nil || v.Roster == nil {

@@ -13,7 +13,8 @@
 //
 // Delivery is not guaranteed. Whoever has the gossip key can send announcements, flood other nodes, and
 // lie about which nodes are alive. So the key authorizes nothing, and Members is for display only. Even
-// with the key, a node is admitted only if its name and address match the roster.
+// with the key, a peer is admitted only if its UUID and address match the roster. Only a node that has
+// no roster skips this check.
 //
 // candmap/gossip/README.rst specifies the protocol. All methods of Gossip are safe for concurrent use.
 // The package never resolves host names.

@@ -83,9 +83,9 @@ func RenewAt(cert *x509.Certificate) time.Time {
 // renewed together.
 const renewAhead = 20
 
-// RenewWith returns the earliest time at which cert may be renewed. From this time on, a node that has
-// to request another certificate renews cert too. This way, certificates that were issued together are
-// renewed together, in a single raft commit.
+// RenewWith returns the time from which cert may be renewed ahead of schedule. From this time on, a
+// node that has to request another certificate renews cert too. This way, certificates that were issued
+// together are renewed together, in a single raft commit.
 func RenewWith(cert *x509.Certificate) time.Time {
 	return RenewAt(cert).Add(-cert.NotAfter.Sub(cert.NotBefore) / renewAhead)
 }

@@ -12,9 +12,9 @@ import (
 )
 
 // CRL signs a certificate revocation list with the contents of rev, and returns the list in DER. The
-// list expires at the given time. If that time is zero, the list expires together with the root
-// certificate. The lists on the nodes have this long lifetime, because servers such as nginx refuse all
-// clients once a list has expired.
+// list expires at the given time, but no later than the root certificate. If the given time is zero,
+// the list expires together with the root certificate. The lists on the nodes have this long lifetime,
+// because servers such as nginx refuse all clients once a list has expired.
 func (r *Root) CRL(rev grants.Revocations, until time.Time) ([]byte, error) {
 	if until.IsZero() {
 		until = r.Cert.NotAfter
