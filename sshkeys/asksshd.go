@@ -131,14 +131,17 @@ func run(ctx context.Context, path string, args ...string) (out, log []byte, err
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	cmd.WaitDelay = slack.Add(time.Second)
 	err = cmd.Run()
-	return stdout.Bytes(), stderr.Bytes(), err
+	return stdout.kept.Bytes(), stderr.kept.Bytes(), err
 }
 
 // bounded is a buffer whose Write method keeps the first probeOutput bytes and discards the rest.
-type bounded struct{ bytes.Buffer }
+type bounded struct {
+	// kept is not embedded, because io.Copy would then call its ReadFrom method and bypass Write.
+	kept bytes.Buffer
+}
 
 func (b *bounded) Write(p []byte) (int, error) {
-	b.Buffer.Write(p[:min(len(p), probeOutput-b.Len())])
+	b.kept.Write(p[:min(len(p), probeOutput-b.kept.Len())])
 	return len(p), nil
 }
 
