@@ -98,9 +98,7 @@ func (c Config) methodRefusals() (list fault.List) {
 		list = append(list, c.blameSetting("sshd asks for more than a key", "AuthenticationMethods", strings.Join(methods, " ")))
 	}
 
-	if c.readValue("RefuseConnection") == "yes" {
-		list = append(list, c.blameSetting("sshd refuses the connection", "RefuseConnection", "yes"))
-	}
+	list = append(list, c.listConnectionFaults()...)
 
 	if c.readValue("MaxSessions") == "0" {
 		f := c.blameSetting("sshd allows no sessions", "MaxSessions", "0")
@@ -109,6 +107,14 @@ func (c Config) methodRefusals() (list fault.List) {
 	}
 
 	return list
+}
+
+// listConnectionFaults returns a fault if RefuseConnection is set, which prevents every login.
+func (c Config) listConnectionFaults() fault.List {
+	if c.readValue("RefuseConnection") != "yes" {
+		return nil
+	}
+	return fault.List{c.blameSetting("sshd refuses the connection", "RefuseConnection", "yes")}
 }
 
 // keyRefusals returns the reasons why sshd would refuse any of the given keys because of its type, its

@@ -52,7 +52,7 @@ func (c Config) AcceptedKeySpec() (spec cluster.SSHKeySpec, ok bool) {
 // If the configuration selects clients by host name or by a wildcard pattern, JudgePerson also skips
 // the checks of the account, such as AllowUsers. A lone "*" does not count as such a pattern.
 func (c Config) JudgePerson(a Account, v Visitor) []string {
-	list := slices.Concat(c.keyRefusals(v.Keys), c.listGeneralFaults(a))
+	list := slices.Concat(c.keyRefusals(v.Keys), c.listGeneralFaults(a), c.listConnectionFaults())
 	if _, complete := c.namedNetworks(); complete {
 		list = append(list, c.accountRefusals(a, v)...)
 	}
