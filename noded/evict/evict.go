@@ -113,6 +113,10 @@ func (e *Evictions) enforce(ctx context.Context, changed bool) rpc.EvictReply {
 // findCandidate returns the candidate whose name or UUID is ref, or nil. ref may also be a short name
 // (the part before the first dot), if that is unambiguous.
 func findCandidate(v *candmap.View, ref string) *candmap.Candidate {
+	if v.Map == nil {
+		return nil
+	}
+
 	var short []*candmap.Candidate
 	for i := range v.Map.Candidates {
 		c := &v.Map.Candidates[i]

@@ -1,6 +1,7 @@
 package evict
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"testing"
@@ -60,5 +61,26 @@ func TestEvictionEndsWithTheIncarnation(t *testing.T) {
 	evicted.Incarnation++
 	if e.Follow(&candmap.View{Map: ct.Verified(m, 1, 2)}); e.Has(evicted.UUID) {
 		t.Error("a node that was added again is still evicted")
+	}
+}
+
+func TestUndoWithoutMap(t *testing.T) {
+	e, err := Open(Config{
+		Dir:     t.TempDir(),
+		Self:    identity.Identity{Cluster: ct.Cluster},
+		Log:     zap.NewNop(),
+		View:    func() *candmap.View { return &candmap.View{} },
+		Enforce: func(context.Context) error { return nil },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	evicted := cluster.NewUUID()
+	if _, err := e.add(rpc.Eviction{Node: evicted, Incarnation: 1}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := e.Undo(t.Context(), evicted.String()); err != nil || e.Has(evicted) {
+		t.Errorf("got the error %v and the evictions %v, want neither", err, e.List())
 	}
 }
