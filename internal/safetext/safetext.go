@@ -9,14 +9,15 @@
 // The package also quotes words for a shell (QuoteWord), and limits the length of lists (JoinNames) and
 // texts (CutText, Shorten). These functions do not replace unsafe characters.
 //
-// All functions may be used concurrently. Concurrent writes to a Writer need synchronization by the
-// caller.
+// All functions may be used concurrently. A Writer may be used concurrently if its fields Out and Edit
+// allow that.
 package safetext
 
 import (
 	"fmt"
 	"io"
 	"strings"
+	"sync/atomic"
 	"unicode"
 	"unicode/utf16"
 	"unicode/utf8"
@@ -114,7 +115,7 @@ type Writer struct {
 	Out  io.Writer
 	Edit func(string) string // if not nil, transforms the text before it is escaped
 
-	lost error // first error from writing to Out; see Lost
+	lost atomic.Pointer[error] // first error from writing to Out; see Lost
 }
 
 // Write implements io.Writer.
@@ -135,8 +136,8 @@ type plain struct{ w *Writer }
 // Write implements io.Writer.
 func (p plain) Write(b []byte) (int, error) {
 	n, err := p.w.Out.Write(b)
-	if p.w.lost == nil {
-		p.w.lost = err
+	if err != nil {
+		p.w.lost.CompareAndSwap(nil, new(err))
 	}
 	return n, err
 }
@@ -154,8 +155,8 @@ func Plain(w io.Writer) io.Writer {
 // once instead of checking each print call. It then does not report success if its output was lost, for
 // example to a full disk.
 func Lost(w io.Writer) error {
-	if safe, ok := w.(*Writer); ok && safe.lost != nil {
-		return fmt.Errorf("print: %w", safe.lost)
+	if safe, ok := w.(*Writer); ok && safe.lost.Load() != nil {
+		return fmt.Errorf("print: %w", *safe.lost.Load())
 	}
 	return nil
 }
