@@ -55,6 +55,12 @@ func TestRepair(t *testing.T) {
 			[]string{"redistribute"},
 			[]string{"  - REPAIRED: node " + name(2) + ": map and roster were delivered anew"},
 		},
+		"a push misses one node": {
+			[]*verify.Finding{makeFault(4, "ERROR", verify.RepairPush), makeFault(2, "ERROR", verify.RepairPush)},
+			func(w *world) { w.at(4).up = false }, `false`,
+			[]string{"redistribute"},
+			[]string{name(4) + ": not repaired", "  - REPAIRED: node " + name(2)},
+		},
 		"node": {
 			[]*verify.Finding{makeFault(2, "ERROR", verify.RepairNode), makeFault(2, "ERROR", verify.RepairNode), makeFault(3, "WARNING", verify.RepairNode)},
 			nil, `true`,

@@ -91,6 +91,7 @@ type repairer struct {
 	done     map[string]error // result of each attempted repair, keyed by identifyRepair
 	op       wire.Verify
 	lines    map[string]int // number of log lines for each level and finding text
+	pushed   *engine.Spread // result of the delivery that serves all nodes; nil until it has run
 	outcomes finding.List
 
 	loggedLines map[string]bool // lines that logOnce has written, keyed by object name and text
@@ -124,7 +125,7 @@ func (m *repairer) addOutcome(level string, f *verify.Finding, text string, reme
 // identifyRepair returns a key that is equal for findings that need the same repair. It consists of the
 // kind of repair and, unless the repair is cluster-wide, the node's name.
 func identifyRepair(f *verify.Finding) string {
-	if slices.Contains([]verify.Repair{verify.RepairPush, verify.RepairPool, verify.RepairSSHKeys, verify.RepairLock}, f.Repair) {
+	if slices.Contains([]verify.Repair{verify.RepairPool, verify.RepairSSHKeys, verify.RepairLock}, f.Repair) {
 		return string(f.Repair)
 	}
 	return string(f.Repair) + " " + f.Name
@@ -269,18 +270,26 @@ func (m *repairer) planRepair(f *verify.Finding) (string, func(context.Context) 
 	return string(f.Repair), func(context.Context) error { return errors.New("this repair is not known") }
 }
 
-// pushMap delivers the map and the roster to all nodes, and returns an error if nodes report faults or
-// the node of finding f does not respond. Other unresponsive nodes are ignored, because they have
-// findings of their own.
+// pushMap delivers the map and the roster to all nodes, unless an earlier call has done so. It returns an
+// error if the node of finding f reports a fault or does not respond. If f is about the whole cluster,
+// a fault of any node is an error.
 func (m *repairer) pushMap(ctx context.Context, f *verify.Finding) error {
-	spread, err := m.r.Master.Redistribute(ctx)
-	if err != nil {
-		return err
+	if m.pushed == nil {
+		spread, err := m.r.Master.Redistribute(ctx)
+		if err != nil {
+			return err
+		}
+		m.r.ReportSpread(spread)
+		m.pushed = &spread
 	}
-	m.r.ReportSpread(spread)
 
+	spread := m.pushed
 	var problems []string
 	for _, node := range slices.Sorted(maps.Keys(spread.Faults)) {
+		if f.Name != "" && f.Name != string(node) {
+			continue
+		}
+
 		// Ignore SSHDRefuses faults, which are reported as separate findings.
 		if faults := spread.Faults[node].OmitCode(fault.SSHDRefuses); len(faults) > 0 {
 			problems = append(problems, string(node)+": "+faults.JoinTexts())
