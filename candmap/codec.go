@@ -108,7 +108,6 @@ func DecodeMap(payload []byte) (*Map, error) {
 		}
 		return m.Encode()
 	})
-
 	if err != nil {
 		return nil, wrapCode("decode map", err)
 	}

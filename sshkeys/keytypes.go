@@ -47,7 +47,7 @@ func (c Config) AcceptedKeySpec() (spec cluster.SSHKeySpec, ok bool) {
 
 // JudgePerson returns the reasons why sshd would refuse a person's login. Unlike Judge, it ignores
 // AuthenticationMethods and MaxSessions, because a person can complete further authentication steps and
-// may not need a session. It does not check RefuseConnection either.
+// may not need a session.
 //
 // If the configuration selects clients by host name or by a wildcard pattern, JudgePerson also skips
 // the checks of the account, such as AllowUsers. A lone "*" does not count as such a pattern.

@@ -233,7 +233,6 @@ func (c *Cluster) converge(ctx context.Context, on Node, nodes, candidates int) 
 		}
 		return err == nil, nil
 	})
-
 	if err != nil {
 		return nil, fmt.Errorf("wait for one map on all nodes: %w: last answer: %v", ctx.Err(), last)
 	}
