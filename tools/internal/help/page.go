@@ -23,7 +23,7 @@ func FormatPage(cmd *cobra.Command) string {
 		description = "Prints the script to standard output. Load it from your shell's startup file, or save it in the shell's directory for completions."
 	}
 	if strings.Contains(description, "docs/") {
-		description = strings.TrimRight(description, "\n") + "\n\nThe nodes have the pages of docs/ in /usr/share/doc/rolekey."
+		description = strings.TrimRight(description, "\n") + "\n\nThe files in docs/ are installed under /usr/share/doc/rolekey on each node."
 	}
 
 	parts := []string{

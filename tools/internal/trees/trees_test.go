@@ -78,3 +78,28 @@ func TestExitCodesAreExplained(t *testing.T) {
 		t.Errorf("%v, want %v", help.ExitCodes, want)
 	}
 }
+
+func TestHelpNamesEffectsOutsideTheCluster(t *testing.T) {
+	pages := map[string]string{}
+	for _, c := range listCommands() {
+		pages[c.CommandPath()] = strings.Join(strings.Fields(help.FormatPage(c)), " ")
+	}
+
+	for command, want := range map[string]string{
+		"gnt-cluster rename": "NEWNAME.known_hosts",
+		"gnt-cluster modify": "Give the new CA certificate",
+	} {
+		if !strings.Contains(pages[command], want) {
+			t.Errorf("the help of %s lacks %q", command, want)
+		}
+	}
+}
+
+func TestHelpSaysWhereTheDocsAre(t *testing.T) {
+	for _, c := range listCommands() {
+		if c.CommandPath() == "gnt-node" && strings.Contains(help.FormatPage(c), "installed under /usr/share/doc/rolekey") {
+			return
+		}
+	}
+	t.Error("the help of gnt-node does not say where docs/ is installed")
+}
