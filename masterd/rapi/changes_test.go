@@ -299,3 +299,10 @@ func TestUnquotedRoleGetsAHint(t *testing.T) {
 	}
 	b.want("PUT", path, quoted, new(int64))
 }
+
+func TestUnknownRoleGetsAHint(t *testing.T) {
+	e := newBench(t, 2).refuse("PUT", "/2/nodes/node2/role", `"candidate"`, 400)
+	if e.Message != "Can&#x27;t set &#x27;candidate&#x27; role" || e.Reason != cluster.CodeBadFormat || !strings.Contains(e.Hint, "master-candidate") {
+		t.Errorf("got %+v, want Ganeti's message and a hint that lists the roles", e)
+	}
+}

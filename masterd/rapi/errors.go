@@ -29,6 +29,12 @@ type unsureError struct{ error }
 // Unwrap returns the cause for errors.As.
 func (e unsureError) Unwrap() error { return e.error }
 
+// roleError wraps the statusError for a role that cannot be set, so that the response lists the roles.
+type roleError struct{ error }
+
+// Unwrap returns the cause for errors.As.
+func (e roleError) Unwrap() error { return e.error }
+
 func badRequest(message string) error { return &statusError{http.StatusBadRequest, message} }
 
 var errNotJSON = &statusError{http.StatusBadRequest, "Unable to parse JSON data"}
@@ -78,6 +84,9 @@ func errorBody(err error) wire.Error {
 		}
 		if plain == errNotJSON {
 			body.Hint = `a JSON string needs double quotes, which the shell must not remove: curl -d '"regular"'`
+		}
+		if errors.As(err, new(roleError)) {
+			body.Hint = "the roles that can be set are master-candidate, regular, drained and offline"
 		}
 	case errors.As(err, &coded):
 		body.Code = coded.Code.HTTPStatus()

@@ -93,7 +93,7 @@ func (a *api) setRole(r *http.Request) (any, error) {
 	role, err := cluster.ParseRole(word)
 	switch {
 	case err != nil || role == cluster.RoleMaster:
-		return nil, badRequest(fmt.Sprintf("Can't set '%.64s' role", word))
+		return nil, roleError{badRequest(fmt.Sprintf("Can't set '%.64s' role", word))}
 	case role == cluster.RoleCandidate:
 		m.MasterCandidate = &on
 	case role == cluster.RoleDrained:
