@@ -271,6 +271,16 @@ func (f *failover) awaitMasterRole(ctx context.Context, self *state.Node) error 
 	return err
 }
 
+// advisePromotion returns the hint for a failover to a node n that is not a master candidate.
+func advisePromotion(n *state.Node) string {
+	promote := "gnt-node modify --master-candidate=yes " + string(n.Name)
+	if n.Flags.MasterCapable {
+		return promote
+	}
+	return fmt.Sprintf("the node is not master capable; if you trust it with the cluster's keys: gnt-node modify --master-capable=yes %s; then: %s",
+		n.Name, promote)
+}
+
 // handOver transfers leadership from this node to the candidate that ref identifies. If that candidate
 // is not a voter, it is made one first.
 func (f *failover) handOver(ctx context.Context, ref string) error {
@@ -290,7 +300,7 @@ func (f *failover) handOver(ctx context.Context, ref string) error {
 	}
 	if !to.Flags.MasterCandidate {
 		return cluster.Errorf(cluster.CodeConflict, "Node %s is not among the nodes marked as master candidates; only these can become master", to.Name).
-			WithHint("gnt-node modify --master-candidate=yes %s", to.Name)
+			WithHint("%s", advisePromotion(to))
 	}
 	if err := f.m.checkSuccessorClock(ctx, to); err != nil {
 		return err
