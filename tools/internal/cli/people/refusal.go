@@ -57,6 +57,11 @@ func explainRefusedTeam(ctx context.Context, a *core.App, file *teamfile.File, c
 		a.AddAdvice("These tables cannot be read, and may take access away, too: %s", safetext.Line(strings.Join(out.Unread, ", ")))
 	}
 
+	suggestsCommand := out.NotRevoked == nil || len(out.NotRevoked) > 0
+	if suggestsCommand && a.Remote.Profile != "" && cluster.CodeOf(cause) == cluster.CodeForbidden {
+		a.AddAdvice("If this profile may not change administrators, omit --profile and run the command as root on the master.")
+	}
+
 	return reportTeamError(a, out, cause)
 }
 
