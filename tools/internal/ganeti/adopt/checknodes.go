@@ -95,10 +95,13 @@ func canPin(version string) bool {
 func (s *survey) checkIdentity(n node) []Problem {
 	const newKey = "make one there with ssh-keygen -t ed25519 -N '' -f /etc/ssh/ssh_host_ed25519_key, and reload sshd"
 	l := problemList{node: n.Name}
-	l.addIf(n.facts.Name != n.Name || n.facts.ClusterName != s.cfg.Name,
+	hasNames := n.facts.Name != "" && n.facts.ClusterName != ""
+	l.addIf(!hasNames, "the machine at its address lacks Ganeti's ssconf files",
+		"if the address is right, run /usr/sbin/gnt-cluster redist-conf on Ganeti's master")
+	l.addIf(hasNames && (n.facts.Name != n.Name || n.facts.ClusterName != s.cfg.Name),
 		fmt.Sprintf("the machine at its address is %s of Ganeti's cluster %s", n.facts.Name, n.facts.ClusterName),
 		"correct its name or address; see /usr/sbin/gnt-cluster verify")
-	l.addIf(n.facts.Master != s.cfg.Master, fmt.Sprintf("it takes %s for Ganeti's master", n.facts.Master),
+	l.addIf(hasNames && n.facts.Master != s.cfg.Master, fmt.Sprintf("it takes %s for Ganeti's master", n.facts.Master),
 		"find out which node is the master; there, run /usr/sbin/gnt-cluster redist-conf and this command")
 	l.addIf(n.facts.HostKey == "", "it has no Ed25519 host key", newKey)
 	twins := s.selectNodes(func(o node) bool { return o.Name != n.Name && o.facts.HostKey == n.facts.HostKey })

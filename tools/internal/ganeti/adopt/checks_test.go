@@ -34,6 +34,7 @@ var newFaults = faults{
 	"no Ed25519 host key":                       func(w *world, _ *Adopter) { w.node(3).Facts.HostKey = "" },
 	"is also that of node2":                     func(w *world, _ *Adopter) { w.node(3).Facts.HostKey = w.node(2).Facts.HostKey },
 	"the machine at its address is node2":       func(w *world, _ *Adopter) { w.node(3).Facts.Name = nameNode(2) },
+	"lacks Ganeti's ssconf files":               func(w *world, _ *Adopter) { w.node(3).Facts.ClusterName = "" },
 	"takes node3.example.com for Ganeti's":      func(w *world, _ *Adopter) { w.node(3).Facts.Master = nameNode(3) },
 	"and this machine is not":                   func(w *world, _ *Adopter) { w.setStatus(4, stateMember) },
 	"begun to found":                            func(w *world, _ *Adopter) { w.setStatus(4, stateInitializing) },
@@ -142,5 +143,13 @@ func TestCanPin(t *testing.T) {
 		if canPin(version) != want {
 			t.Errorf("%q: want %t", version, want)
 		}
+	}
+}
+
+// The master refuses a request that turns on two flags of a node, so the remedy needs two commands.
+func TestPromotionRemedyHasTwoCommands(t *testing.T) {
+	const want = "--master-capable=yes node3; then: rolekey node promote node3"
+	if got := explainUnpromoted("node3", "").Remedy; !strings.Contains(got, want) {
+		t.Errorf("got the remedy %q, want one with %q", got, want)
 	}
 }

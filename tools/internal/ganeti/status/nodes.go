@@ -31,11 +31,18 @@ func (c *comparison) checkNodes() {
 }
 
 func (c *comparison) checkMembership(n ganeti.Node) {
-	if !c.View.FindMember(n.Name).Joined {
-		c.addError(wire.GanetiRoleDiffers, finding.AboutNode(n.Name, ""), "it is a node of Ganeti, but not of Rolekey",
-			finding.RunInCluster("rolekey node add "+safetext.QuoteWord(string(n.Name))),
-			finding.RunOnNode(n.Name, "rolekey noded join -").WithCondition("then, with the token that this prints"))
+	if c.View.FindMember(n.Name).Joined {
+		return
 	}
+
+	remedies := []finding.Remedy{
+		finding.RunInCluster("rolekey node add " + safetext.QuoteWord(string(n.Name))),
+		finding.RunOnNode(n.Name, "rolekey noded join -").WithCondition("then, with the token that this prints"),
+	}
+	if c.View.Record.Mode == cluster.GanetiPeopleOnly {
+		remedies = []finding.Remedy{c.runOnMaster("rolekey ganeti adopt --people-only")}
+	}
+	c.addError(wire.GanetiRoleDiffers, finding.AboutNode(n.Name, ""), "it is a node of Ganeti, but not of Rolekey", remedies...)
 }
 
 func (c *comparison) addUnknown(n ganeti.Node) {

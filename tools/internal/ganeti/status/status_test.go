@@ -119,6 +119,13 @@ func TestFindings(t *testing.T) {
 				w.Machine(name).Authorized, w.Machine(name).Facts.Installed = lines, cluster.GanetiPeopleOnly
 			}
 		}, nil},
+		"only in Ganeti, with people only": {func(w *world) {
+			w.view.Record.Mode, w.Config.ModifySSHSetup = cluster.GanetiPeopleOnly, true
+			for name := range w.retired {
+				w.Machine(name).Facts.Installed = cluster.GanetiPeopleOnly
+			}
+			w.AddNode(5, false)
+		}, []string{"error EGANETIROLE node5: rolekey ganeti adopt --people-only"}},
 		"stale list": {func(w *world) { w.addStaleCert(2) }, []string{"error EGANETICERTS node2: withdrawn certificate of node4"}},
 		"short list": {func(w *world) {
 			w.findMachine(2).Facts.CandidateCerts = maps.Clone(w.Config.CandidateCerts)
