@@ -162,9 +162,9 @@ func without(r *candmap.Roster, list []cluster.NodeID) (others []cluster.NodeID)
 	return others
 }
 
-// keyCopies searches this machine for stray copies of the private keys that match the given public
-// keys. If this node is a candidate, the search skips the directory of the node's own SSH keys. On any
-// other node, that directory is searched too.
+// keyCopies searches a few likely directories for stray copies of the private keys that match the given
+// public keys. If this node is a candidate, the search skips the directory of the node's own SSH keys.
+// On any other node, that directory is searched too.
 func (m *member) keyCopies(keys []cluster.SSHKey) (copies []rpc.KeyCopy, unsearched []string) {
 	account, err := m.sshd.Account()
 	if err != nil && len(keys) > 0 {

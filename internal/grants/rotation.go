@@ -43,7 +43,7 @@ type Rotation struct {
 }
 
 // IsStuck reports whether the administrator must repair a service or a node before the rotation can
-// continue.
+// continue by itself.
 func (r Rotation) IsStuck() bool { return len(r.Repairs) > 0 }
 
 // String describes the rotation in one line: the CA, what the rotation is waiting for, and the command

@@ -59,7 +59,7 @@ type Hooks struct {
 	Map func() (cluster.Version, cluster.Digest)
 
 	// Rules returns the additional restrictions on which servers this node follows and votes for. If
-	// Rules is nil, only raft's own rules apply.
+	// Rules is nil, these restrictions are off. The other checks of raft's messages still apply.
 	Rules func() Rules
 
 	// Voters and Master return the voters and the master that the signed map lists.

@@ -126,7 +126,8 @@ func (r Request) narrowsPerson() bool {
 		r.Closing != Closing{} || (c != nil && (c.CSR != "" || c.Permission != "admin")) || r.SetsScope() || r.requiresVerification()
 }
 
-// SetsScope reports whether the operation limits a person's access to selected nodes.
+// SetsScope reports whether the operation gives node selectors for a person's access. The selector
+// "all" counts too, although it sets no limit.
 func (r Request) SetsScope() bool {
 	var selectors []string
 	return json.Unmarshal(r.On, &selectors) == nil && len(selectors) > 0

@@ -31,7 +31,7 @@ func ParseUsers(text []byte) (users []state.RAPIUser, problems []string) {
 }
 
 // ReadUsers parses Ganeti's users file and hashes the passwords, which is slow if there are many users.
-// Warnings and problems identify the line or the user, and never contain a password.
+// Warnings and problems never contain a password. Those about one entry identify the line or the user.
 func ReadUsers(text []byte) (users []state.RAPIUser, warnings, problems []string) {
 	lines, warnings, problems := rapiusers.ReadLines(text)
 	for _, l := range lines {

@@ -10,8 +10,9 @@ import (
 
 // A node keeps its UUID when it is added again. If it joins without any of its recorded addresses, it
 // is assumed to be on different hardware. The former machine may still be running, and receives no more
-// maps, so it is recorded as a removed machine. The former machine's records get an ID of their own,
-// because the records under the UUID continue to describe the node.
+// maps, so it is recorded as a removed machine (from feature level remaining.LevelReplaced on). The
+// former machine's records get an ID of their own, because the records under the UUID continue to
+// describe the node.
 
 // listReplaced returns those nodes of the given earlier state that have since been added again on a
 // different machine. Such a node has a higher incarnation and none of its old addresses.

@@ -44,9 +44,9 @@ func (l *Logins) Refusals(asksNoded bool) []string {
 	return textform.FormatBlockProblems(l.ListFaults(asksNoded))
 }
 
-// ListFaults returns the reasons why sshd refuses logins of candidates, each reason once. asksNoded is
-// true if sshd gets the keys from noded through AuthorizedKeysCommand. In that case, a configuration
-// without a key file is acceptable.
+// ListFaults returns the reasons why sshd refuses logins of candidates, each reason once. It adds
+// faults for key file settings that noded cannot use. asksNoded is true if sshd gets the keys from
+// noded through AuthorizedKeysCommand. In that case, a configuration without a key file is acceptable.
 func (l *Logins) ListFaults(asksNoded bool) fault.List {
 	names := map[string][]string{}
 	var faults fault.List

@@ -38,7 +38,7 @@ type Change struct {
 type grant struct {
 	Unit    string        `json:"unit,omitempty"`
 	Restart bool          `json:"restart,omitempty"`
-	Changed time.Duration `json:"changed"`           // time of the last Change with Content set, or noFiles
+	Changed time.Duration `json:"changed"`           // known or assumed time of the last content change, or noFiles
 	Revised time.Duration `json:"revised"`           // time of the last Change with CRL set
 	Writing *Change       `json:"writing,omitempty"` // the change that is announced but not finished, if any
 	// Older has an entry for each part of the grant's files that the most recent change left untouched.

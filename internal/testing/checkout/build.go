@@ -51,7 +51,7 @@ var (
 
 // ListRaceFlags returns the go command's flags for building with the race detector. To save time, they
 // exclude purely computational libraries from instrumentation, and disable the checks of unsafe
-// pointers, which Rolekey does not use.
+// pointers, which Rolekey uses only in test code.
 func ListRaceFlags() []string {
 	flags := []string{"-race", "-gcflags=all=-d=checkptr=0"}
 	for _, library := range []string{

@@ -39,7 +39,7 @@ type Node struct {
 
 	// The following fields hold the results of other calls to the node.
 	Services   Services
-	Features   int             // highest feature level that noded supported when last queried; 0 if unknown
+	Features   int             // highest feature level that noded last reported; 0 if unknown
 	Generation uint64          // generation of the disk lock that the node has confirmed
 	Erased     cluster.Version // a map version at which the node confirmed having no candidate keys
 }

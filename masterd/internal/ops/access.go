@@ -9,7 +9,7 @@ import (
 	"rolekey/rpc"
 )
 
-// AdminRequest is a request to change a person's access or to remove the person.
+// AdminRequest is a request to add or remove a person, or to change a person's access.
 type AdminRequest struct {
 	Name   string `json:"name"`
 	Remove bool   `json:"remove,omitempty"`

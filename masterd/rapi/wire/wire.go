@@ -264,7 +264,7 @@ type NodeModify struct {
 	Force           bool  `json:"force"`
 
 	// The following fields change how the node is reached on the network. They cannot be combined with
-	// the flags above in one request.
+	// the role and capability flags above in one request.
 	SecondaryIP *string        `json:"secondary_ip,omitempty"`
 	NDParams    map[string]any `json:"ndparams,omitempty"`
 	Addresses   []string       `json:"addresses,omitempty"` // all addresses of the node, primary first; a Rolekey extension

@@ -102,9 +102,9 @@ func (c *Client) HasNoMap() bool {
 	return errors.Is(err, os.ErrNotExist)
 }
 
-// CheckRelease returns an error if noded reports that this machine's state was written by a newer
-// release of Rolekey. Such a state would explain why masterd refuses requests or does not answer, and
-// no other advice would help the user.
+// CheckRelease returns an error if noded reports that this machine's state, or a map or roster that it
+// has received, was written by a newer release of Rolekey. That would explain why masterd refuses
+// requests or does not answer, and no other advice would help the user.
 func (c *Client) CheckRelease(ctx context.Context) error {
 	if c.mayBeOutsideCluster() {
 		return nil

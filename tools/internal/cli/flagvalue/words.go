@@ -69,7 +69,8 @@ func (v Word) Set(s string) error {
 	return nil
 }
 
-// checkWord returns an error if the flag's value is not one of the allowed words.
+// checkWord returns an error if the flag's value is not one of the allowed words. An empty value is
+// accepted if v.Empty is set.
 func (v Word) checkWord() error {
 	words := strings.Split(v.Words, "|")
 	if slices.Contains(words, *v.To) || (*v.To == "" && v.Empty) {

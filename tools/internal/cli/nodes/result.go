@@ -32,7 +32,8 @@ type roleChanged struct {
 	ModifyReport
 	Remaining remaining.List `json:"remaining"`
 
-	// Incomplete lists the nodes on which part of the change is not done. Unreachable nodes are listed
+	// Incomplete lists the nodes on which part of the change is not done. A value may also be something
+	// else, such as "the cluster"; see textform.ParseIncomplete. Unreachable nodes are listed
 	// separately.
 	Incomplete []string `json:"incomplete,omitempty"`
 	jobrun.LastKeys
@@ -50,7 +51,7 @@ func decodeNodeChange(job jobend.Job, node string) (ModifyReport, error) {
 // describeModification reports the result of a successful job of modifyNode. With --json, the output is
 // JSON. On a terminal, it is a sentence such as "Demoted node2". Otherwise it is Ganeti's list of
 // changed flags, which scripts parse. A terminal also gets that list for a dry run, and if no single
-// sentence describes the changes.
+// sentence describes the changes. If nothing changed, a note replaces the sentence or the list.
 func describeModification(
 	ctx context.Context, a *core.App, s jobrun.Submission, e *jobend.Ending, node string, m wire.NodeModify,
 ) error {
