@@ -30,6 +30,8 @@ const (
 	failoverLimit   = 30 * time.Second
 	failoverCommits = 15 // on slow disks, the timeout grows to the duration of this many commits
 	campaignTries   = 5
+	// handoverRetry is the interval at which a request for a handover is repeated while the leader is busy.
+	handoverRetry = 500 * time.Millisecond
 	// electionPoll is the interval for polling the state of an election. Polling is needed because raft
 	// sends no notification when an election is lost.
 	electionPoll = 5 * time.Millisecond
@@ -170,8 +172,8 @@ func (f *failover) campaign(ctx context.Context) (bool, error) {
 		return err == nil, err
 	}
 
-	if f.ask(ctx, leader) {
-		return true, nil
+	if leads, err := f.ask(ctx, leader); leads || err != nil {
+		return leads, err
 	}
 
 	if problem := n.Disk(); problem != "" {
@@ -182,6 +184,9 @@ func (f *failover) campaign(ctx context.Context) (bool, error) {
 		return false, err
 	}
 
+	if err := ctx.Err(); err != nil {
+		return false, err
+	}
 	if err := n.Campaign(ctx); err != nil && !n.Leads() {
 		return false, err
 	}
@@ -213,16 +218,36 @@ func (f *failover) notePrevious(since cluster.Version) {
 
 // ask asks the current leader to transfer leadership to this node, and reports whether this node became
 // the leader.
-func (f *failover) ask(ctx context.Context, leader raft.ServerID) bool {
+//
+// After this node has lost elections, the voters refuse its vote requests for a while. ask waits for the
+// end of that back-off, and returns an error if ctx ends first. An election of this node would fail in
+// the meantime, and its higher term would cut this node off from the leader's log.
+func (f *failover) ask(ctx context.Context, leader raft.ServerID) (bool, error) {
 	n := f.m.node
-	ctx, cancel := context.WithTimeout(ctx, 2*n.Timing().Election)
-	defer cancel()
-	if err := n.AskLeader(ctx, leader); err != nil {
-		f.did("the master did not hand over: %v", err)
-		return false
+	timeout := 2 * n.Timing().Election
+	request := func() error {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		return n.AskLeader(ctx, leader)
 	}
+
+	err := request()
+	for cluster.CodeOf(err) == cluster.CodeBusy && n.Disk() == "" {
+		if task.Pause(ctx, handoverRetry) != nil {
+			return false, cluster.Errorf(cluster.CodeNoQuorum, "the master does not hand over yet: %v", err).
+				WithHint("try again later, or run on the master, %s: gnt-cluster master-failover --to %s", f.reply.Previous, f.reply.Master)
+		}
+		err = request()
+	}
+	if err != nil {
+		f.did("the master did not hand over: %v", err)
+		return false, nil
+	}
+
 	f.did("asked the master to hand over")
-	return task.Until(ctx, electionPoll, func() (bool, error) { return n.Leads(), nil }) == nil
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return task.Until(ctx, electionPoll, func() (bool, error) { return n.Leads(), nil }) == nil, nil
 }
 
 // awaitLeader waits until raft has a leader and this node is not campaigning, and returns that leader.

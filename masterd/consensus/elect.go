@@ -124,7 +124,13 @@ func (n *Node) checkVoteRequest(ctx context.Context, b ballot) error {
 	}
 
 	n.noteRefusal(b.from, votes.Paused)
-	return cluster.Errorf(cluster.CodeConflict, "this server has asked for votes too often, and did not become master")
+
+	// The code "busy" tells a voter that has asked this leader for a handover to ask again later.
+	code := cluster.CodeConflict
+	if leader == n.cfg.ID {
+		code = cluster.CodeBusy
+	}
+	return cluster.Errorf(code, "this server has asked for votes too often, and did not become master")
 }
 
 // isLeaderLeaving queries the given leader. It returns true if that leader is gone, or is transferring
