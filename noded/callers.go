@@ -92,8 +92,9 @@ func (c *callers) awaitReached(ctx context.Context, within time.Duration) bool {
 	return ok || wake.Pause(ctx, time.Hour, called) == nil
 }
 
-// instance identifies one noded process. It distinguishes two machines that have the same node
-// identity.
+// instance identifies one run of noded as a member of the cluster. It distinguishes two machines that
+// have the same node identity. The time before a join does not count, because noded on a spare machine
+// may have been running while the machine that it replaces was still in use.
 type instance struct {
 	id    cluster.UUID
 	began time.Time

@@ -3,12 +3,10 @@ package noded
 import (
 	"fmt"
 	"path/filepath"
-	"time"
 
 	"go.uber.org/zap"
 	"golang.org/x/sys/unix"
 
-	"rolekey/cluster"
 	"rolekey/internal/audit"
 	"rolekey/noded/identity"
 	"rolekey/noded/localmasterd"
@@ -20,19 +18,17 @@ import (
 
 // machine holds the local resources that noded uses whether or not the machine is in a cluster.
 type machine struct {
-	cfg      *Config
-	log      *zap.Logger
-	sshd     *sshd.Server
-	command  *sshcommand.Command
-	keys     *rootkey.Set // root's SSH keys for logging in to other nodes
-	masterd  *localmasterd.Masterd
-	crash    func(step string) error // test hook that injects a failure before the named step; normally nil
-	instance instance
+	cfg     *Config
+	log     *zap.Logger
+	sshd    *sshd.Server
+	command *sshcommand.Command
+	keys    *rootkey.Set // root's SSH keys for logging in to other nodes
+	masterd *localmasterd.Masterd
+	crash   func(step string) error // test hook that injects a failure before the named step; normally nil
 }
 
 func newMachine(cfg *Config) *machine {
 	m := &machine{cfg: cfg, log: cfg.Log, sshd: sshd.New(cfg.sshd()), masterd: localmasterd.New(cfg.Paths, cfg.DialLocal)}
-	m.instance = instance{cluster.NewUUID(), time.Now()}
 
 	m.command = sshcommand.New(sshcommand.Config{
 		SSHD:    m.sshd,

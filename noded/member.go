@@ -75,6 +75,7 @@ type member struct {
 	offers   keysearch.Offers
 	accounts keysearch.Accounts
 	callers  callers
+	instance instance
 
 	// awaitsMasterd holds the last applied view while noded has finished its own part of the work and
 	// lacks only masterd's confirmation. At all other times it is nil.
@@ -85,6 +86,7 @@ type member struct {
 // call either member.close or member.run. The run method closes the member before returning.
 func (d *Daemon) newMember(ctx context.Context, id identity.Identity) (*member, error) {
 	m := &member{machine: d.machine, standing: standing{id: id, began: d.cfg.now()}, callers: callers{self: id.Node}}
+	m.instance = instance{cluster.NewUUID(), time.Now()}
 	m.audit = d.audit.With(func() string { return string(m.name()) }, func() cluster.Version { return m.view().At() })
 
 	if err := m.openDenials(); err != nil {

@@ -15,7 +15,7 @@ const MaxCallers = 16
 // may differ.
 type Instance struct {
 	Node  cluster.NodeID `json:"node"`
-	ID    cluster.UUID   `json:"id"` // chosen at random when noded starts
+	ID    cluster.UUID   `json:"id"` // chosen at random when noded starts or joins
 	AgeMS int64          `json:"age_ms"`
 }
 

@@ -175,8 +175,8 @@ type MapAck struct {
 	// emergency key. It is sent only to candidates.
 	Readiness readiness.Node `json:"readiness,omitzero"`
 
-	// Instance identifies this noded process, with the time since it started. If this node is a
-	// candidate, Callers lists the noded processes that recently called it, each with the time since
+	// Instance identifies this noded process, with the time since it started or joined. If this node is
+	// a candidate, Callers lists the noded processes that recently called it, each with the time since
 	// its last call. The master uses both to detect cloned machines. They are sent only to candidates.
 	Instance Instance   `json:"instance,omitzero"`
 	Callers  []Instance `json:"callers,omitempty"`

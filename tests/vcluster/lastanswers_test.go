@@ -130,3 +130,29 @@ func TestG4ReplacedMachine(t *testing.T) {
 		c.wantRemaining("dismissed", ownKey)
 	})
 }
+
+// TestSpareMachineIsNoCopy replaces a machine by a spare one whose noded has been running, outside the
+// cluster, while the former machine still called the candidates.
+func TestSpareMachineIsNoCopy(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	Run(t, 4, Options{Pool: 3}, func(t *testing.T, c *Cluster) {
+		newCrowd(c, "alice")
+		former, spare := c.Node(4), c.newNode(9)
+		spare.Name, spare.ID = former.Name, former.ID
+		spare.Start()
+		c.Pass(time.Minute)
+
+		// A noded calls the candidates when it starts.
+		former.Crash()
+		former.Start()
+		c.Settle()
+		former.Crash()
+		defer former.local.Close()
+
+		c.Nodes[3] = spare
+		join := rpc.JoinRequest{Token: c.readdToken(spare)}
+		c.Await(Limit, func() error { return spare.local.Do(t.Context(), http.MethodPost, rpc.LocalJoin, join, &rpc.JoinReply{}) })
+		c.Settle()
+		c.wantRemaining("the spare machine has joined", "node4 ssh-key node4 removed-machine listed")
+	})
+}
