@@ -1,10 +1,13 @@
 package chaos
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -229,6 +232,9 @@ func (s *plantedSite) endAbsence() {
 	s.awaitIdle()
 }
 
+// machineID matches the ID in a remedy that dismisses all present and future entries of a removed machine.
+var machineID = regexp.MustCompile(`machine-[0-9a-f]{12}`)
+
 // dismissMachine dismisses the entries on a removed machine, whose end the master cannot see.
 func (s *plantedSite) dismissMachine(node int) {
 	var list struct{ Remaining []entryJSON }
@@ -239,9 +245,12 @@ func (s *plantedSite) dismissMachine(node int) {
 	var ids []string
 	for _, e := range list.Remaining {
 		if e.Node == formatNode(node) {
-			ids = append(ids, e.ID)
+			ids = append(ids, cmp.Or(machineID.FindString(e.Remedy), e.ID))
 		}
 	}
+
+	slices.Sort(ids)
+	ids = slices.Compact(ids)
 	if len(ids) > 0 {
 		s.change("gnt-cluster remaining dismiss " + strings.Join(ids, " "))
 	}
