@@ -229,7 +229,7 @@ func TestG10RAPIGivesNoGrant(t *testing.T) {
 	w := newWorld(t, 4, 3)
 	w.grant()
 	j := w.finish(w.submit(tagNode(opcode.TagsSet, 4, `,"rapi":true`)))
-	want := "node node4.lab.test: gets this only after root on the master has confirmed it: grants db. Remedy: if the change is intended, on Rolekey's master: gnt-cluster grants confirm node4.lab.test"
+	want := "node node4.lab.test: gets this only after root on the master has confirmed it: grants db. Remedy: if the change is intended, on node1.lab.test: gnt-cluster grants confirm node4.lab.test"
 	if !strings.Contains(logOf(j), want) || w.State().GrantsOf(statetest.ID(4)).Item("db") != nil {
 		t.Errorf("log %q", logOf(j))
 	}

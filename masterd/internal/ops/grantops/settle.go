@@ -296,7 +296,6 @@ func warnOfWithheld(r *engine.Run, before, s *state.State) {
 			what = append(what, "its new name and addresses in certificates")
 		}
 		r.ReportWarning("grants-withheld", finding.AboutNode(n.Name, strings.Join(what, "; ")), "gets this only after root on the master has confirmed it",
-			// The remedy names no node, because the master may change before the administrator reads it.
-			finding.RunOnNode("", "gnt-cluster grants confirm "+string(n.Name)).WithCondition("if the change is intended, on Rolekey's master"))
+			finding.RunOnNode(s.NameOf(s.Master), "gnt-cluster grants confirm "+string(n.Name)).WithCondition("if the change is intended"))
 	}
 }
