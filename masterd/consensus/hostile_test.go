@@ -124,9 +124,10 @@ func TestG3VoterCannotUseLeadersAddress(t *testing.T) {
 		hostile3(t, Rules{Majority: true, Master: true}, func(t *testing.T, lead, b *box, hostile raft.ServerID) {
 			term := lead.node.Term()
 			m := &raft.RequestVoteRequest{RPCHeader: head(hostile), Term: term + 1, LastLogIndex: 1 << 40, LastLogTerm: term}
+			//lint:ignore SA1019 raft still reads this field, so a hostile voter can use it.
 			m.Addr, m.Candidate = nil, []byte(lead.id)
 			if inHeader {
-				m.Addr = m.Candidate
+				m.Addr = []byte(lead.id)
 			}
 
 			err := b.tells(hostile, MessageRequestVote, m, nil)
