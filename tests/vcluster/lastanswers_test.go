@@ -151,7 +151,9 @@ func TestSpareMachineIsNoCopy(t *testing.T) {
 
 		c.Nodes[3] = spare
 		join := rpc.JoinRequest{Token: c.readdToken(spare)}
-		c.Await(Limit, func() error { return spare.local.Do(t.Context(), http.MethodPost, rpc.LocalJoin, join, &rpc.JoinReply{}) })
+		c.Await(Limit, func() error {
+			return spare.local.Do(t.Context(), http.MethodPost, rpc.LocalJoin, join, &rpc.JoinReply{})
+		})
 		c.Settle()
 		c.wantRemaining("the spare machine has joined", "node4 ssh-key node4 removed-machine listed")
 	})
