@@ -25,7 +25,9 @@ func (c *check) diagnoseStaleMap(ctx context.Context, n *state.Node) {
 	case cluster.CodeMapFork:
 		c.reportOtherMap(n, "enforces another candidate map %s: %s", c.held.At(), extractMessage(err))
 		c.reportForkEvidence(n, "signed maps")
-	case cluster.CodeTrustExpired, cluster.CodeMapUnconfirmed, cluster.CodeBadSignature, cluster.CodeMapOlder:
+	case cluster.CodeMapOlder:
+		c.reportNewerMap(n, extractMessage(err))
+	case cluster.CodeTrustExpired, cluster.CodeMapUnconfirmed, cluster.CodeBadSignature:
 		c.reportNode(n, CodeNodeMap, "its candidate map is stale, because it refuses map %s: %s", c.held.At(), extractMessage(err)).
 			setCause("its candidate map is stale, because it refuses the newest one", extractMessage(err)).
 			setRemedies(RepairNone, runOnNode(n.Name, "noded trust %s", c.held.Hash))
@@ -52,6 +54,18 @@ func (c *check) reportStaleMap(n *state.Node) {
 		setCondition(health.Stale).
 		setRemedies(RepairPush, append(health.AdviseSurvivor(c.s),
 			pushRemedy, giveAdvice("check firewalls, and run noded status on the node").WithCondition("if the map stays stale"))...)
+}
+
+// reportNewerMap reports a node that refuses the master's map as older than its own. "noded trust" would
+// not help, because it accepts no older map either.
+func (c *check) reportNewerMap(n *state.Node, refusal string) {
+	c.reportNode(n, CodeNodeMap, "its candidate map is stale, because it refuses map %s: %s", c.held.At(), refusal).
+		setCause("claims to have a newer candidate map than the master", refusal).
+		setCondition(health.Fork).
+		setRemedies(RepairNone,
+			giveAdvice("repeat the removals and demotions since then").WithCondition("if the voters were put back to an older state"),
+			giveAdvice("keep a copy of the node's directory map/ as evidence"),
+			runInCluster("gnt-node add --readd %s", n.Name).WithCondition("then, to add the node again (this revokes its present keys)"))
 }
 
 // reportOtherMap reports a node whose map has the same version as the master's, but different content.

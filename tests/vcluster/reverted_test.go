@@ -2,6 +2,7 @@ package vcluster
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -12,6 +13,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
+	"rolekey/tests/internal/agreement"
 )
 
 // checkStoppedAsCopy returns an error unless masterd runs, and refuses to work because its disk is outdated.
@@ -144,4 +146,32 @@ func TestForkBehindSkippedMaps(t *testing.T) {
 			}))
 		})
 	}
+}
+
+// TestNewerMapOnIsolatedNode reverts the only candidate. The node with the newest map has lost its roster
+// in a power failure, so it cannot pass that map on, and the master does not notice its own revert.
+func TestNewerMapOnIsolatedNode(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	Run(t, 2, Options{Pool: 1}, func(_ *testing.T, c *Cluster) {
+		master, witness := c.Node(1), c.Node(2)
+		c.Settle()
+		snapshot := master.Backup("snapshot")
+		newCrowd(c, "alice", "bob", "carol")
+		c.Settle()
+
+		master.PowerOff()
+		witness.PowerOff()
+		master.PutBack(snapshot)
+		c.must(os.RemoveAll(witness.at.RosterDir()))
+
+		c.Heal()
+		master.Start()
+		witness.Start()
+		c.Pass(time.Minute)
+		c.WantAgreement(agreement.Failure{Code: "fork", Node: witness.Short()})
+		c.wantVerifySays("repeat the removals", "gnt-node add --readd")
+
+		c.joinAgain(witness)
+		c.Settle()
+	})
 }

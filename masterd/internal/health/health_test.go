@@ -45,6 +45,9 @@ func TestConditionsOfANode(t *testing.T) {
 			c.Version.Version--
 			f.Now = f.State.HeadMap().Issued.Add(time.Second)
 		}, []Condition{Updating}, finding.Busy},
+		"newer map": {func(_ *Facts, _ *state.Node, c *Contact) {
+			c.Failed, c.Code = true, cluster.CodeMapOlder
+		}, []Condition{Fork}, finding.Error},
 		"stale and locked": {func(_ *Facts, _ *state.Node, c *Contact) { c.Fresh, c.Locked = false, true }, []Condition{Stale, Locked}, finding.Error},
 		"locked": {func(_ *Facts, _ *state.Node, c *Contact) {
 			c.Locked, c.NoSSHKey, c.Masterd = true, true, MasterdSilent

@@ -77,6 +77,9 @@ func (f *Facts) examineNode(n *state.Node, c *Contact) (list symptoms) {
 		return symptoms{{Condition: Evicted}}
 	case c.Failed && c.Code == cluster.CodeMapFork:
 		list = symptoms{{Fork, "it refuses the master's maps"}}
+	case c.Failed && c.Code == cluster.CodeMapOlder && !f.isMapRecent():
+		// Right after a change, this refusal only means that the new map has overtaken a beacon.
+		list = symptoms{{Fork, "it claims to have a newer map than the master"}}
 	case c.Failed && (c.Code == cluster.CodeMapUnconfirmed || c.Code == cluster.CodeTrustExpired):
 		list = symptoms{{Condition: NeedsTrust}}
 	case c.Failed && c.Silence == Slow:
@@ -92,10 +95,15 @@ func (f *Facts) examineNode(n *state.Node, c *Contact) (list symptoms) {
 	return slices.Concat(list, f.examineGrants(n), f.examineHostKeys(n))
 }
 
+// isMapRecent reports whether the newest map may still be on its way to the nodes.
+func (f *Facts) isMapRecent() bool {
+	head := f.State.HeadMap()
+	return head != nil && f.Now.Sub(head.Issued) < mapGracePeriod
+}
+
 func (f *Facts) examineMap(c *Contact) (list symptoms) {
 	behind := f.State.Head().Version.Newer(c.Version) || c.Applying
-	head := f.State.HeadMap()
-	recent := head != nil && f.Now.Sub(head.Issued) < mapGracePeriod
+	recent := f.isMapRecent()
 	list.addIf(behind && recent, Updating, "")
 	list.addIf(behind && !recent, Behind, "")
 	list.addIf(!c.Fresh, Stale, "")
