@@ -63,6 +63,12 @@ var falseClaims = []struct {
 		script:  newTrialScript(handWrittenLine, regular, plantWay, stopNode, replaceNode, revoke),
 		broken:  []string{judge.RuleNone},
 	},
+	{
+		name:    "replaced candidate",
+		release: "0.7.0",
+		script:  newTrialScript(handWrittenLine, standby, plantWay, stopNode, replaceNode, revoke),
+		broken:  []string{judge.RuleNone},
+	},
 }
 
 // runTrial plays a script as a subtest, in which no rule may be broken.

@@ -77,7 +77,19 @@ func (s *plantedSite) joinNode(node int) {
 // replaceMachine adds a node again on the spare machine. The former machine keeps running.
 func (s *plantedSite) replaceMachine(node int) {
 	token := s.nodes[s.master].Must(s.t, "gnt-node add --readd "+formatNode(node))
-	s.t.Log(s.spare.Must(s.t, "noded join --node-name "+formatNode(node)+" - 2>&1", token))
+	warning := s.spare.Must(s.t, "noded join --node-name "+formatNode(node)+" - 2>&1", token)
+
+	// The advice for the former machine must do no harm if it is pasted where it was printed.
+	advice := regexp.MustCompile(`noded leave.*`).FindString(warning)
+	if advice == "" {
+		return // release 0.7.0 prints none
+	}
+
+	pasted := siteRunner.RunCommand(s.t, s.spare, advice+" 2>&1")
+	s.t.Log(warning, pasted.Stdout)
+	if pasted.Code == 0 {
+		s.t.Fatalf("%q succeeds on the new machine, want a refusal", advice)
+	}
 }
 
 func (s *plantedSite) restoreRole(node int) {
@@ -213,8 +225,9 @@ func (s *plantedSite) endAbsence() {
 	}
 
 	if a.replaced {
+		m.Must(s.t, "noded leave --yes --delete-admin-keys") // as the join has advised
 		s.change("gnt-node remove " + formatNode(a.node))
-		s.spare.Must(s.t, "noded leave --yes --delete-admin-keys")
+		m = s.spare
 	}
 
 	switch {

@@ -151,10 +151,13 @@ func warnOfReplaced(w io.Writer, r rpc.JoinReply) {
 		return
 	}
 
+	// The advised command lacks --yes. This text appears on the new machine, where pasting a command that
+	// takes effect would delete the administrators' keys.
 	const text = "WARNING: %s has joined without its former address %s, so the machine at that address counts as removed. " +
-		"It still accepts the cluster's SSH keys, and gets no revocations.\n" +
+		"It may still accept the cluster's SSH keys, and gets no revocations.\n" +
 		"  If that is another machine than this one, and root has another way to log in, run there:\n" +
-		"    noded leave --yes --delete-admin-keys\n" +
+		"    noded leave --delete-admin-keys\n" +
+		"  That changes nothing until you repeat it with --yes. Do not repeat it on this machine.\n" +
 		"  When it has left or is erased, or if only the address has changed, run on the master:\n" +
 		"    %s\n"
 	address := safetext.Line(r.Replaced.Addresses[0].String())
