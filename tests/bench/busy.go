@@ -112,9 +112,6 @@ func compareUnderLoad(t testing.TB, pair []*busyCluster, size string, from, to, 
 		}
 		pause(t, busyRest)
 		for _, step := range steps {
-			if isLogin := step == shortLogins || step == longLogins; isLogin && round < rounds-1 { // ten logins are ten rounds
-				continue
-			}
 			for _, c := range order {
 				c.measureStep(t, step)
 			}
