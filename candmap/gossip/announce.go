@@ -3,22 +3,12 @@ package gossip
 import (
 	"errors"
 	"fmt"
-	"sync"
 
-	"github.com/hashicorp/memberlist"
 	"go.uber.org/zap"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
 )
-
-// announcer holds the newest announcement and spreads it.
-type announcer struct {
-	queue memberlist.TransmitLimitedQueue
-
-	mu     sync.Mutex
-	newest announcement
-}
 
 // announcement is a beacon that is ready to be sent. The zero announcement is older than
 // all others.
@@ -88,20 +78,6 @@ func (g *Gossip) Announce(env candmap.Envelope) {
 	}
 }
 
-// offer queues the given announcement if it is the newest so far, and reports whether it was queued.
-// All announcements have the same broadcast name, so the new one replaces the older one in memberlist's
-// queue.
-func (o *announcer) offer(a announcement) bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if !a.newerThan(&o.newest) {
-		return false
-	}
-	o.newest = a
-	o.queue.QueueBroadcast(broadcast(a.msg))
-	return true
-}
-
 // current returns this node's newest beacon, encoded as a gossip message, or nil if there is none to
 // send.
 func (g *Gossip) current() []byte {
@@ -125,24 +101,3 @@ func (g *Gossip) current() []byte {
 	}
 	return a.msg
 }
-
-// broadcast is a message in memberlist's queue.
-type broadcast []byte
-
-var _ memberlist.NamedBroadcast = broadcast(nil)
-
-// Name implements memberlist.NamedBroadcast. The name is constant, so that a newer beacon replaces the
-// older one in the queue.
-func (broadcast) Name() string { return "beacon" }
-
-// Invalidates implements memberlist.Broadcast.
-func (b broadcast) Invalidates(o memberlist.Broadcast) bool {
-	named, ok := o.(memberlist.NamedBroadcast)
-	return ok && named.Name() == b.Name()
-}
-
-// Message implements memberlist.Broadcast.
-func (b broadcast) Message() []byte { return b }
-
-// Finished implements memberlist.Broadcast.
-func (broadcast) Finished() {}

@@ -31,3 +31,20 @@ func TestAnnouncementsPassMetadata(t *testing.T) {
 		}
 	})
 }
+
+// Each removal of a node replaces the gossip key, and all nodes then restart memberlist. They tell each
+// other about every member again, which fills memberlist's packets for a time that grows with the
+// cluster. Announcements must not wait for that.
+func TestAnnouncementsPassMembersAfterRestart(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	inBubble(t, 100, func(fl *fleet) {
+		fl.startAll()
+
+		b := fl.beacon(time.Second, 1, 2)
+		fl.nodes[0].announce(t, b)
+		took := fl.until("all have heard", time.Minute, func() bool { return all(fl.nodes, holding(b)) })
+		if took > 5*time.Second {
+			t.Errorf("an announcement took %v to reach all nodes, want at most 5 s", took)
+		}
+	})
+}

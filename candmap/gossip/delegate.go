@@ -33,10 +33,9 @@ func (d delegate) NodeMeta(limit int) []byte {
 // NotifyMsg implements memberlist.Delegate.
 func (d delegate) NotifyMsg(msg []byte) { d.g.receive(msg) }
 
-// GetBroadcasts implements memberlist.Delegate.
-func (d delegate) GetBroadcasts(overhead, limit int) [][]byte {
-	return d.g.out.queue.GetBroadcasts(overhead, limit)
-}
+// GetBroadcasts implements memberlist.Delegate. It returns nothing, because announcements are sent in
+// packets of their own; see spread.go.
+func (d delegate) GetBroadcasts(int, int) [][]byte { return nil }
 
 // LocalState implements memberlist.Delegate. It returns the data for a push/pull
 // exchange.

@@ -7,9 +7,9 @@
 //
 // An announcement without the signatures of a majority of the voters changes nothing and is not passed
 // on; it is counted in Stats. If it refers to a newer map, the caller is notified, because the voters
-// may have changed. Nothing larger than a packet is queued, because memberlist would keep it for ever
-// and never send it. The number of signature checks per second is limited, even during a flood. A
-// stopped peer, a blocked port or a wrong key does not delay other nodes.
+// may have changed. An announcement is sent only if it fits into one packet. The number of signature
+// checks per second is limited, even during a flood. A stopped peer, a blocked port or a wrong key does
+// not delay other nodes.
 //
 // Delivery is not guaranteed. Whoever has the gossip key can send announcements, flood other nodes, and
 // lie about which nodes are alive. So the key authorizes nothing, and Members is for display only. Even

@@ -1,5 +1,7 @@
 package gossip
 
+import "net/netip"
+
 // Receive is the function that memberlist calls with a message.
 func Receive(g *Gossip, msg []byte) { g.receive(msg) }
 
@@ -10,8 +12,14 @@ func Waiting(g *Gossip) int {
 	return len(g.in.msgs)
 }
 
-// Enqueue queues any message, whatever its size.
-func Enqueue(g *Gossip, msg []byte) { g.out.queue.QueueBroadcast(broadcast(msg)) }
+// Send sends any message to a member, as it would send an announcement.
+func Send(g *Gossip, to netip.AddrPort, msg []byte) {
+	g.activeInstance.Load().sendAnnouncement(to, msg)
+}
 
-// Queued counts the messages that memberlist has still to send.
-func Queued(g *Gossip) int { return g.out.queue.NumQueued() }
+// Limits for the tests of the largest cluster.
+const (
+	MaxMembers = maxMembers
+	MaxStream  = maxStream
+	MetaSize   = metaSize
+)

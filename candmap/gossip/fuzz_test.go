@@ -33,8 +33,6 @@ func FuzzReceive(f *testing.F) {
 				t.Errorf("news without a proof: %s", msg)
 			}
 		}
-		g.out.queue.NumNodes = func() int { return 1 }
-		g.out.queue.RetransmitMult = retransmits
 		g.receive(msg)
 		if waiting := g.in.pop(); waiting != nil {
 			g.processMessage(waiting)

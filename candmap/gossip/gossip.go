@@ -42,8 +42,7 @@ func New(cfg Config) (*Gossip, error) {
 		return nil, fmt.Errorf("make gossip: %w", err)
 	}
 	g := &Gossip{cfg: cfg, log: cfg.Log, in: newMailbox(), keys: keys, rekeyed: make(chan struct{}, 1)}
-	g.out.queue.RetransmitMult = retransmits
-	g.out.queue.NumNodes = func() int { return max(1, g.alive()) }
+	g.out.offered = make(chan struct{}, 1)
 	return g, nil
 }
 
@@ -53,6 +52,7 @@ func New(cfg Config) (*Gossip, error) {
 func (g *Gossip) Run(ctx context.Context) error {
 	group := task.New(ctx)
 	group.Go("judge announcements", g.processMessages)
+	group.Go("spread announcements", g.spreadAnnouncements)
 	group.Go("keep membership", g.runMemberlist)
 	return group.Wait()
 }

@@ -31,7 +31,6 @@ func newListener(h Holder) (*Gossip, *observer.ObservedLogs) {
 	core, warnings := observer.New(zap.WarnLevel)
 	g := &Gossip{cfg: Config{Holder: h}, log: zap.New(core), in: newMailbox()}
 	g.cfg.fill()
-	g.out.queue.NumNodes = func() int { return 1 }
 	return g, warnings
 }
 

@@ -143,15 +143,15 @@ func (i *instance) tick() {
 }
 
 // metaInterval returns the minimum interval between two updates of a node's metadata, which grows with the
-// number of members. After each new map, every node updates its metadata, and every update is
-// retransmitted several times. If the updates filled the packets, announcements would be delayed.
+// number of members. After each new map, every node updates its metadata, and every node passes each
+// update on several times. The interval keeps a node's traffic from growing with the cluster.
 func metaInterval(members int) time.Duration {
 	return max(metaEvery, time.Duration(members)*metaShare)
 }
 
 // publishVersion publishes the version of this node's map in its memberlist metadata, if the version has
 // changed. It is deliberately called only at long intervals: all nodes get a new map at about the same
-// time, and their metadata competes with announcements for space in packets.
+// time, and every node has to pass on the metadata of all others.
 func (i *instance) publishVersion() {
 	at := i.g.cfg.Holder.View().At()
 	if at == i.shown || !i.showing.CompareAndSwap(false, true) {

@@ -3,32 +3,38 @@ package gossip_test
 import (
 	"bytes"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	ct "rolekey/candmap/candmaptest"
 	"rolekey/candmap/gossip"
 	"rolekey/internal/testing/suite"
 )
 
-// MaxMessage is computed from constants of memberlist. This test checks it: a message of
-// that size arrives, and a message one byte longer is silently never sent.
+// A message of MaxMessage bytes fits into a packet and is read. The receiver refuses a message that is
+// one byte longer.
 func TestMaxMessageIsExact(t *testing.T) {
 	if gossip.MaxMessage != 1363 {
 		t.Errorf("MaxMessage is %d, the documents say 1363", gossip.MaxMessage)
 	}
-	inBubble(t, 3, func(fl *fleet) {
+
+	inBubble(t, 2, func(fl *fleet) {
 		fl.startAll()
 		from, to := fl.nodes[0], fl.nodes[1]
-		time.Sleep(time.Minute) // the membership has settled and takes no space
-		gossip.Enqueue(from.Gossip, bytes.Repeat([]byte("x"), gossip.MaxMessage))
-		fl.until("the largest arrived", 10*time.Second, func() bool { return to.Stats().Malformed > 0 })
-		fl.until("it was sent often enough", 10*time.Second, func() bool { return gossip.Queued(from.Gossip) == 0 })
-		time.Sleep(time.Second) // the last one is on its way
-		before := to.Stats().Received
-		gossip.Enqueue(from.Gossip, bytes.Repeat([]byte("x"), gossip.MaxMessage+1))
-		time.Sleep(5 * time.Minute)
-		if to.Stats().Received != before || gossip.Queued(from.Gossip) != 1 {
-			t.Errorf("a larger one: received %d, still queued %d", to.Stats().Received-before, gossip.Queued(from.Gossip))
+		host := fl.net.Host(ct.Addr(from.n))
+		malformed := to.Stats().Malformed
+
+		synctest.Wait()
+		before := host.Traffic().SentBytes
+		gossip.Send(from.Gossip, gossipAddr(to.n), bytes.Repeat([]byte("x"), gossip.MaxMessage))
+		const headers = 52 // what memnet counts for the headers of a packet
+		if size := int(host.Traffic().SentBytes-before) - headers; size < gossip.MaxMessage || size > 1400 {
+			t.Errorf("the largest message makes a packet of %d bytes, want at most 1400", size)
 		}
+		fl.until("the largest is read", time.Second, func() bool { return to.Stats().Malformed > malformed })
+
+		gossip.Send(from.Gossip, gossipAddr(to.n), bytes.Repeat([]byte("x"), gossip.MaxMessage+1))
+		fl.until("a larger one is refused", time.Second, func() bool { return to.Stats().TooLarge == 1 })
 	})
 }
 

@@ -7,8 +7,7 @@ import "time"
 // clusters are kept apart by their keys.
 const label = "1"
 
-// The packet size, and the overhead in bytes that memberlist v0.7.0 adds to a queued message. A message
-// that does not fit into a packet stays in memberlist's queue for ever.
+// The packet size, and the overhead in bytes that memberlist v0.7.0 adds at most to a message.
 const (
 	packetSize       = 1400 // the default of memberlist's UDPBufferSize
 	compoundOverhead = 2
@@ -46,6 +45,9 @@ const (
 	timersPerSec = 200
 	timersAtOnce = maxMembers
 )
+
+// fanout is the number of members to which a node sends an announcement in one round.
+const fanout = 3
 
 // retransmits determines how often each node sends an announcement: retransmits * log10(members) times.
 // memberlist's default is 4. With that value, in a cluster of 50 nodes, one announcement in sixty would

@@ -3,6 +3,7 @@ package gossip
 import (
 	"bytes"
 	"errors"
+	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"sync"
@@ -99,6 +100,30 @@ func (m *members) list(keep func(cluster.NodeID) bool) []Member {
 	}
 	slices.SortFunc(all, func(a, b Member) int { return bytes.Compare(a.Node[:], b.Node[:]) })
 	return all
+}
+
+// chooseAlive returns the addresses of up to n different live members other than self, chosen at
+// random.
+func (m *members) chooseAlive(n int, self cluster.NodeID) []netip.AddrPort {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	// This is reservoir sampling: each of the members seen so far is equally likely to be in chosen.
+	chosen := make([]netip.AddrPort, 0, n)
+	seen := 0
+	for id, member := range m.table {
+		if id == self || member.State != StateAlive {
+			continue
+		}
+
+		seen++
+		if len(chosen) < n {
+			chosen = append(chosen, member.Addr)
+		} else if at := rand.N(seen); at < n {
+			chosen[at] = member.Addr
+		}
+	}
+	return chosen
 }
 
 func (m *members) countAlive() int {

@@ -16,7 +16,7 @@ type Stats struct {
 	Dropped    uint64 // messages dropped because the receive queue was full
 	TooLarge   uint64 // messages larger than MaxMessage
 
-	Queued uint64 // announcements given to memberlist to spread
+	Queued uint64 // announcements that this node began to spread
 
 	// Refused counts the beacons that Announce rejected, for example because they were too large or
 	// lacked signatures. Beacons for an outdated map are not counted.
