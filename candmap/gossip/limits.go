@@ -22,15 +22,15 @@ const (
 
 // Limits on incoming traffic.
 const (
-	maxPacket     = 1536    // bytes in a packet; memberlist sends up to 1400 plus a 5-byte checksum
-	maxStream     = 1 << 20 // bytes in one stream's message; enough for the state of thousands of nodes
-	allStreams    = 3 << 19 // total bytes of all streams that are being read or processed
-	streamPiece   = 64 << 10
-	maxStreams    = 64   // concurrent incoming streams
-	maxPerPeer    = 4    // concurrent incoming streams from one address
-	maxMembers    = 4096 // members admitted while this node has no roster
-	maxWaiting    = 16   // queued received messages; when full, the oldest is dropped
-	checksPerSec  = 50   // envelopes verified per second, each with up to seven signatures
+	maxPacket     = 1536     // bytes in a packet; memberlist sends up to 1400 plus a 5-byte checksum
+	maxStream     = 1 << 20  // bytes in one stream's message; the state of 4096 members has 620 KB
+	allStreams    = 3 << 19  // total bytes that open streams may hold beyond their first piece
+	streamPiece   = 16 << 10 // bytes that are read from a stream at a time
+	maxStreams    = 64       // concurrent incoming streams
+	maxPerPeer    = 4        // concurrent incoming streams from one address
+	maxMembers    = 4096     // members admitted while this node has no roster
+	maxWaiting    = 16       // queued received messages; when full, the oldest is dropped
+	checksPerSec  = 50       // envelopes verified per second, each with up to seven signatures
 	checksAtOnce  = 20
 	linesPerSec   = 2 // memberlist log lines written per second
 	linesAtOnce   = 20

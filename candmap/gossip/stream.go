@@ -59,7 +59,30 @@ func isSuspicious(err error) bool {
 	return errors.Is(err, errForm) || errors.Is(err, errTimers) || errors.Is(err, errMemory)
 }
 
-// hold reserves n more bytes of the transport's memory budget until the stream is closed. It waits up
+// appendBody reads length bytes from the connection, and appends them to msg.
+//
+// The first piece needs no reservation of memory. So small messages never wait, and a peer cannot
+// reserve memory merely by claiming a large size. The memory for the rest is reserved in one step. If
+// it were reserved piece by piece, simultaneous streams could each hold a part and wait for more, and
+// none of them would finish.
+func (s *stream) appendBody(msg []byte, length int) ([]byte, error) {
+	for done := 0; done < length; done += streamPiece {
+		if done == streamPiece {
+			if err := s.hold(int64(length - done)); err != nil {
+				return nil, err
+			}
+		}
+
+		at := len(msg)
+		msg = append(msg, make([]byte, min(length-done, streamPiece))...)
+		if _, err := io.ReadFull(s.Conn, msg[at:]); err != nil {
+			return nil, err
+		}
+	}
+	return msg, nil
+}
+
+// hold reserves n bytes of the transport's memory budget until the stream is closed. It waits up
 // to streamTimeout for them to become available.
 func (s *stream) hold(n int64) error {
 	ctx, cancel := context.WithTimeout(s.t.ctx, streamTimeout)

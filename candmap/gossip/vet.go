@@ -199,8 +199,7 @@ func vetPushPull(b []byte) (timers int, ok bool) {
 }
 
 // receive reads and validates the stream's only message, which consists of a header, a size and the
-// encrypted data. It reserves memory piece by piece as the data arrives, so that a peer cannot tie up
-// memory by claiming a large size.
+// encrypted data.
 func (s *stream) receive() ([]byte, error) {
 	msg, err := s.readHead()
 	if err != nil {
@@ -211,25 +210,15 @@ func (s *stream) receive() ([]byte, error) {
 	if _, err := io.ReadFull(s.Conn, size[:]); err != nil {
 		return nil, err
 	}
-	left := int(binary.BigEndian.Uint32(size[:]))
-	if left == 0 || left > maxStream {
-		return nil, fmt.Errorf("read from %s: a length of %d bytes: %w", s.RemoteAddr(), left, errForm)
+	length := binary.BigEndian.Uint32(size[:])
+	if length == 0 || length > maxStream {
+		return nil, fmt.Errorf("read from %s: a length of %d bytes: %w", s.RemoteAddr(), length, errForm)
 	}
 
 	msg = append(msg, size[:]...)
 	body := len(msg)
-	for left > 0 {
-		n := min(left, streamPiece)
-		if err := s.hold(int64(n)); err != nil {
-			return nil, err
-		}
-
-		at := len(msg)
-		msg = append(msg, make([]byte, n)...)
-		if _, err := io.ReadFull(s.Conn, msg[at:]); err != nil {
-			return nil, err
-		}
-		left -= n
+	if msg, err = s.appendBody(msg, int(length)); err != nil {
+		return nil, err
 	}
 
 	return msg, s.t.vetMessage(msg[body:], slices.Concat([]byte{typeEncrypt}, size[:], []byte(label)), vetStreamForm)
