@@ -291,7 +291,7 @@ func TestBackoff(t *testing.T) {
 	j, now, id := joins{}, ct.Epoch0, ct.NodeID(1)
 	var tries []time.Duration
 	for at := now; at.Sub(now) < 10*time.Minute; at = at.Add(tickEvery) {
-		if j.due(id, at) {
+		if j.due(id, at, 1) {
 			tries = append(tries, at.Sub(now))
 		}
 	}
@@ -302,6 +302,32 @@ func TestBackoff(t *testing.T) {
 	for i := 7; i < len(tries); i++ {
 		if gap := tries[i] - tries[i-1]; gap < maxBackoff || gap > 2*maxBackoff {
 			t.Errorf("tries %v apart", gap)
+		}
+	}
+}
+
+// All live members try to join a node that is down. When the node returns, each attempt makes it read
+// and send the whole member list, and it accepts only maxStreams at a time.
+func TestMissingNodeGetsFewAttempts(t *testing.T) {
+	const seconds = 1800
+	for _, alive := range []int{50, 1000, maxMembers - 1} {
+		attempts := make([]int, seconds)
+		for range alive {
+			j := joins{}
+			for second := range attempts {
+				if j.due(ct.NodeID(1), ct.Epoch0.Add(time.Duration(second)*time.Second), alive) {
+					attempts[second]++
+				}
+			}
+		}
+
+		total := 0
+		for _, n := range attempts {
+			total += n
+		}
+		if most := slices.Max(attempts); most > maxStreams*2/3 || total < seconds || total > 10*seconds {
+			t.Errorf("%d members made %d attempts in %d s, and up to %d in one second; want 1 to 10 a second",
+				alive, total, seconds, most)
 		}
 	}
 }

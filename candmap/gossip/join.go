@@ -15,8 +15,8 @@ import (
 )
 
 // joins records, for each node that is missing from the gossip membership, when this node may next try
-// to join it. memberlist forgets a dead node within a minute, so these attempts are what reconnects the
-// cluster after a partition.
+// to join it. memberlist stops sending to a dead node within a minute, so these attempts are what
+// reconnects the cluster after a partition.
 type joins map[cluster.NodeID]attempt
 
 type attempt struct {
@@ -24,27 +24,28 @@ type attempt struct {
 	wait time.Duration
 }
 
-// due reports whether it is time for another attempt to join the node id. If so, it schedules the
-// following attempt with a longer backoff.
-func (j joins) due(id cluster.NodeID, now time.Time) bool {
-	a, tried := j[id]
-	if tried && now.Before(a.next) {
+// due reports whether it is time for an attempt to join the node id. If so, it schedules the following
+// attempt with a longer backoff. alive is the number of live members.
+//
+// All members notice a missing node at the same moment, and each attempt exchanges the whole member
+// list. So the first attempt has a random delay that grows with alive, and later attempts are at least
+// that far apart. The missing node then gets only a few attempts a second, in a cluster of any size.
+func (j joins) due(id cluster.NodeID, now time.Time, alive int) bool {
+	period := time.Duration(alive) * joinShare
+	a, known := j[id]
+	if !known {
+		a.next = now.Add(jitter(period) - tickEvery)
+		j[id] = a
+	}
+	if now.Before(a.next) {
 		return false
 	}
+
 	a.wait = task.Backoff{First: minBackoff, Max: maxBackoff}.Next(a.wait)
-	a.next = now.Add(a.wait + jitter(a.wait/2))
+	delay := max(a.wait, period)
+	a.next = now.Add(delay + jitter(delay/2))
 	j[id] = a
 	return true
-}
-
-// spreadFirst schedules the first attempt to join the given node, after a random delay. The delay grows
-// with the number of live members, the argument alive. All members notice a new node at the same
-// moment, and each attempt exchanges the whole member list. With the delay, only a few members have to
-// try.
-func (j joins) spreadFirst(id cluster.NodeID, now time.Time, alive int) {
-	if _, known := j[id]; !known {
-		j[id] = attempt{next: now.Add(jitter(min(maxBackoff, time.Duration(alive)*joinShare)) - tickEvery)}
-	}
 }
 
 // joinMissing tries to join up to joinsAtOnce nodes that are in the roster but are not live gossip
@@ -61,8 +62,7 @@ func (i *instance) joinMissing(now time.Time) (others int) {
 		if tries == joinsAtOnce {
 			break
 		}
-		i.joins.spreadFirst(node.UUID, now, others+1-len(missing))
-		if i.joins.due(node.UUID, now) {
+		if i.joins.due(node.UUID, now, others+1-len(missing)) {
 			tries++
 			i.work.Go(func() { i.join(node) })
 		}
@@ -77,21 +77,23 @@ func (i *instance) joinMissing(now time.Time) (others int) {
 // node joins by itself when it returns.
 func (i *instance) missing(roster *candmap.Roster, others *int) []candmap.RosterNode {
 	var missing []candmap.RosterNode
+	kept := joins{}
 	for _, node := range roster.Nodes() {
 		if node.UUID == i.g.cfg.Self || node.Flags.Offline {
 			continue
 		}
-		*others++
-		if !i.members.isAlive(node.UUID) {
-			missing = append(missing, node)
-		}
-	}
 
-	for id := range i.joins {
-		if !slices.ContainsFunc(missing, func(n candmap.RosterNode) bool { return n.UUID == id }) {
-			delete(i.joins, id)
+		*others++
+		if i.members.isAlive(node.UUID) {
+			continue
+		}
+
+		missing = append(missing, node)
+		if a, known := i.joins[node.UUID]; known {
+			kept[node.UUID] = a
 		}
 	}
+	i.joins = kept
 
 	rand.Shuffle(len(missing), func(a, b int) { missing[a], missing[b] = missing[b], missing[a] })
 	return missing

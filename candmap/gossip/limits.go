@@ -61,9 +61,9 @@ const (
 	maxBackoff  = 30 * time.Second
 	joinsAtOnce = 3
 
-	// joinShare spreads out the members' first attempts to join a missing node. The attempts fall
-	// within a period of joinShare times the number of live members, so about eight members try in the
-	// first tick.
+	// joinShare spreads out the members' attempts to join a missing node. Each member tries at most
+	// once in a period of joinShare times the number of live members, so about eight members try in
+	// a tick.
 	joinShare = tickEvery / 8
 
 	// metaEvery is the minimum interval between updates of this node's metadata. A random delay of up
