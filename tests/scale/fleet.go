@@ -3,8 +3,6 @@ package scale
 import (
 	"context"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"testing"
@@ -34,9 +32,6 @@ const whole = 4
 
 // patience is the virtual time in which everything must happen.
 const patience = 10 * time.Minute
-
-// calm is the virtual time after which nodes have stopped to tell each other who is there.
-const calm = 2 * time.Minute
 
 // fleet is a cluster of whole and light nodes.
 type fleet struct {
@@ -90,11 +85,9 @@ func (f *fleet) found(c *crowd) {
 // of all.
 func (f *fleet) start(c *crowd, gossips bool) {
 	f.t.Helper()
-	dir := f.t.TempDir()
-	f.must(os.WriteFile(filepath.Join(dir, "gossip.key"), c.gossip.Reveal(), 0o600))
 	v, err := f.Master().View()
 	f.must(err)
-	f.env = &env{net: f.Net, roots: c.roots, all: newRosters(), dir: dir, start: time.Now(), first: v.Map, docs: v.Docs}
+	f.env = &env{net: f.Net, roots: c.roots, all: newRosters(), dir: f.t.TempDir(), gossipKey: c.gossip, start: time.Now(), first: v.Map, docs: v.Docs}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	for _, m := range c.members {
@@ -111,7 +104,7 @@ func (f *fleet) start(c *crowd, gossips bool) {
 	f.steady()
 	if gossips {
 		f.Await(patience, f.acquainted)
-		f.Pass(calm)
+		f.awaitRest()
 	}
 }
 

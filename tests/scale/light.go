@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -46,10 +47,12 @@ type env struct {
 	net   *memnet.Network
 	roots *pki.Roots
 	all   *rosters
-	dir   string // has the gossip key
+	dir   string // has a file with the gossip keys of each node
 	start time.Time
 	first candmap.Envelope // the map with which they begin
 	docs  [][]byte
+
+	gossipKey cluster.Secret // the key with which they begin
 }
 
 func (e *env) clocks() candmap.Clocks {
@@ -99,6 +102,11 @@ func newLight(ctx context.Context, e *env, m *member) (*light, error) {
 
 // connect makes the client and the feed.
 func (n *light) connect(e *env, roots func() *pki.Roots, st candmap.Store) (err error) {
+	keyFile := filepath.Join(e.dir, n.id.String()+".key")
+	if err := os.WriteFile(keyFile, e.gossipKey.Reveal(), 0o600); err != nil {
+		return err
+	}
+
 	hints := news.OpenHints(e.dir, zap.NewNop())
 	client := func(view func() *candmap.View) (*rpc.Client, error) {
 		return rpc.NewClient(rpc.ClientConfig{
@@ -116,7 +124,7 @@ func (n *light) connect(e *env, roots func() *pki.Roots, st candmap.Store) (err 
 		Connect: func(known *candmap.View) (news.Client, error) {
 			return client(func() *candmap.View { return known })
 		},
-		KeyFile: filepath.Join(e.dir, "gossip.key"),
+		KeyFile: keyFile,
 		Gossip:  gossip.Config{BindAddr: n.addr, AdvertiseAddr: n.addr, Port: cluster.DefaultPorts.Gossip, Network: n.host},
 		Changes: &n.changes, Changed: n.changes.Ring, Log: zap.NewNop(),
 	})

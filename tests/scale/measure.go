@@ -15,6 +15,7 @@ import (
 // Results is what `make scale` writes, for tools/curves.
 type Results struct {
 	Revocations []Revocation `json:"revocations"`
+	Gossip      []Gossip     `json:"gossip"`
 	Sizes       []Size       `json:"sizes"`
 	Removals    []Removal    `json:"removals"`
 	Renewals    []Renewal    `json:"renewals"`
@@ -59,9 +60,7 @@ var ways = []string{byPush, byGossip, byBoth} // in the order of the results
 func (f *fleet) revocation(way string, loss float64, seed uint64) Revocation {
 	f.t.Helper()
 	f.promote()
-	for _, n := range f.lights {
-		n.deaf.Store(way == byGossip)
-	}
+	f.refuseDeliveries(way == byGossip)
 	f.Net.SetLoss(loss, seed)
 	master := f.Master()
 	cpu := filepath.Join(f.t.TempDir(), "cpu")
@@ -80,9 +79,7 @@ func (f *fleet) revocation(way string, loss float64, seed uint64) Revocation {
 	took, err := processorTime(cpu, master.Short())
 	f.must(err)
 	r.Processor = took.Seconds()
-	for _, n := range f.lights {
-		n.deaf.Store(false)
-	}
+	f.refuseDeliveries(false)
 	f.steady()
 	return r
 }

@@ -24,9 +24,9 @@ const seed = 1
 // losses are the shares of lost packets that are measured.
 var losses = []float64{0, 0.01, 0.1}
 
-// gossips is the largest cluster whose light nodes gossip. Each of them then talks to all
-// others, which one process cannot do for thousands.
-const gossips = 200
+// gossips is the largest cluster whose light nodes gossip. Each of them tells the others about every
+// member, so the memory and the time of the simulation grow with the square of the size.
+const gossips = 1000
 
 // scopedNodes is the size of the cluster in which people are removed.
 const scopedNodes = 1000
@@ -36,7 +36,7 @@ const scopedNodes = 1000
 func TestScale(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	var r Results
-	r.measure(t, 100, []string{byPush}, []float64{0.01}, true)
+	r.measurePush(t, 100, []float64{0.01})
 	got, size := r.Revocations[0], r.Sizes[0]
 	for _, c := range []struct {
 		what      string
@@ -52,6 +52,19 @@ func TestScale(t *testing.T) {
 		if c.got > c.most || c.got <= 0 {
 			t.Errorf("%s: %.3f, want at most %.0f", c.what, c.got, c.most)
 		}
+	}
+}
+
+// TestGossip checks the measurement of gossip in a small cluster. A new gossip key must not delay a
+// revocation that depends on gossip.
+func TestGossip(t *testing.T) {
+	suite.Require(t, suite.Systems)
+	var r Results
+	r.measureGossip(t, 24, nil)
+
+	got := r.Gossip[0]
+	if got.RestBytes <= 0 || got.RestBytes > 2000 || got.NewKeyLast <= 0 || got.NewKeyLast > 5 {
+		t.Errorf("%s; want at most 2 KB/s at rest, and at most 5 s", got)
 	}
 }
 
@@ -78,9 +91,9 @@ func TestMeasure(t *testing.T) {
 	var all Results
 	all.read(t)
 	for _, size := range sizes {
-		all.measure(t, size, []string{byPush}, losses, true)
+		all.measurePush(t, size, losses)
 		if size <= gossips {
-			all.measure(t, size, []string{byGossip, byBoth}, losses, false)
+			all.measureGossip(t, size, losses)
 		}
 		if size == scopedNodes {
 			all.measureRemovals(t, size, losses)
@@ -114,31 +127,59 @@ func (r *Results) measureRemovals(t *testing.T, size int, losses []float64) {
 	})
 }
 
-func (r *Results) measure(t *testing.T, size int, ways []string, losses []float64, costs bool) {
+// measurePush measures a cluster whose light nodes do not gossip.
+func (r *Results) measurePush(t *testing.T, size int, losses []float64) {
 	t.Helper()
 	out := newOutside()
 	defer out.close()
+
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, fleetOptions{size: size, gossips: ways[0] != byPush})
+		f := newFleet(t, fleetOptions{size: size})
 		f.out = out
-		for _, way := range ways {
-			for _, loss := range losses {
-				got := f.revocation(way, loss, seed)
-				t.Log(got)
-				r.Revocations = slices.DeleteFunc(r.Revocations, func(old Revocation) bool {
-					return old.Nodes == got.Nodes && old.Way == got.Way && old.Loss == got.Loss
-				})
-				r.Revocations = append(r.Revocations, got)
-				r.write(t)
-			}
-		}
-		if costs {
-			s := f.size()
-			t.Log(s)
-			r.Sizes = append(slices.DeleteFunc(r.Sizes, func(old Size) bool { return old.Nodes == s.Nodes }), s)
-			r.write(t)
-		}
+		r.measureRevocations(f, byPush, losses)
+
+		s := f.size()
+		t.Log(s)
+		r.Sizes = append(slices.DeleteFunc(r.Sizes, func(old Size) bool { return old.Nodes == s.Nodes }), s)
+		r.write(t)
 	})
+}
+
+// measureGossip measures a cluster in which all nodes gossip.
+func (r *Results) measureGossip(t *testing.T, size int, losses []float64) {
+	t.Helper()
+	out := newOutside()
+	defer out.close()
+
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, fleetOptions{size: size, gossips: true})
+		f.out = out
+
+		g := Gossip{Nodes: size}
+		g.RestPackets, g.RestBytes = f.measureTraffic(restWindow)
+		r.measureRevocations(f, byGossip, losses)
+		r.measureRevocations(f, byBoth, losses)
+		f.measureNewKey(&g)
+
+		t.Log(g)
+		r.Gossip = append(slices.DeleteFunc(r.Gossip, func(old Gossip) bool { return old.Nodes == size }), g)
+		r.write(t)
+	})
+}
+
+// measureRevocations measures one demotion for each share of lost packets.
+func (r *Results) measureRevocations(f *fleet, way string, losses []float64) {
+	f.t.Helper()
+	for _, loss := range losses {
+		got := f.revocation(way, loss, seed)
+		f.t.Log(got)
+
+		r.Revocations = slices.DeleteFunc(r.Revocations, func(old Revocation) bool {
+			return old.Nodes == got.Nodes && old.Way == got.Way && old.Loss == got.Loss
+		})
+		r.Revocations = append(r.Revocations, got)
+		r.write(f.t)
+	}
 }
 
 // read reads the results of earlier runs, if there are any.
@@ -167,6 +208,7 @@ func (r *Results) write(t *testing.T) {
 		return cmp.Or(cmp.Compare(a.Nodes, b.Nodes), slices.Index(ways, a.Way)-slices.Index(ways, b.Way), cmp.Compare(a.Loss, b.Loss))
 	})
 	slices.SortFunc(r.Sizes, func(a, b Size) int { return a.Nodes - b.Nodes })
+	slices.SortFunc(r.Gossip, func(a, b Gossip) int { return a.Nodes - b.Nodes })
 	text, err := json.MarshalIndent(r, "", "  ")
 	if err == nil {
 		err = os.WriteFile(file, append(text, '\n'), 0o600)

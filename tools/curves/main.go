@@ -24,6 +24,14 @@ type results struct {
 		MasterBytes float64 `json:"master_bytes"`
 		Processor   float64 `json:"processor"`
 	} `json:"revocations"`
+	Gossip []struct {
+		Nodes         int     `json:"nodes"`
+		RestPackets   float64 `json:"rest_packets"`
+		RestBytes     float64 `json:"rest_bytes"`
+		NewKeyPackets float64 `json:"new_key_packets"`
+		NewKeyBytes   float64 `json:"new_key_bytes"`
+		NewKeyLast    float64 `json:"new_key_last"`
+	} `json:"gossip"`
 	Sizes []struct {
 		Nodes  int     `json:"nodes"`
 		Map    float64 `json:"map"`

@@ -54,7 +54,7 @@ func (t table) put(page []byte, name string) ([]byte, error) {
 func (r *results) tables() map[string]table {
 	return map[string]table{
 		"spread": r.listPropagation(), "traffic": r.traffic(), "room": r.listSizes(), "removals": r.listRemovals(),
-		"renewals": r.listRenewals(), "delays": r.listDelays(),
+		"renewals": r.listRenewals(), "delays": r.listDelays(), "gossip": r.listGossip(),
 	}
 }
 
@@ -87,6 +87,23 @@ func (r *results) traffic() table {
 				fmt.Sprintf("%.1f MB", v.MasterBytes/1e6), fmt.Sprintf("%.2f s", v.Processor), seconds(v.Job),
 			})
 		}
+	}
+	return t
+}
+
+func (r *results) listGossip() table {
+	formatRate := func(packets, bytes float64) string {
+		return fmt.Sprintf("%.1f packets, %.1f KB", packets, bytes/1e3)
+	}
+
+	t := table{{"nodes", "a second at rest", "a second after a new key", "demotion after a new key"}}
+	for _, g := range r.Gossip {
+		t = append(t, []string{
+			fmt.Sprint(g.Nodes),
+			formatRate(g.RestPackets, g.RestBytes),
+			formatRate(g.NewKeyPackets, g.NewKeyBytes),
+			seconds(g.NewKeyLast),
+		})
 	}
 	return t
 }
