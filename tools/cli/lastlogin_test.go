@@ -99,6 +99,53 @@ func TestPlacesThatExcludeTheLastPersonAsk(t *testing.T) {
 	}
 }
 
+func TestPlacesThatExcludeTheCallerWarn(t *testing.T) {
+	file, key := clitest.WriteKeyPair(t)
+	line, err := os.ReadFile(file + ".pub")
+	team := filepath.Join(t.TempDir(), "team.toml")
+	if err != nil || os.WriteFile(team, fmt.Appendf(nil, "[admin.alice]\nssh_keys = [%q]\nfrom = ['10.78.0.0/24']\n", strings.TrimSpace(string(line))), 0o600) != nil {
+		t.Fatal(err)
+	}
+
+	const typo, own = "modify alice --from 10.78.0.0/24", "10.77.0.2 40000 10.77.0.1 22"
+	const warning = "logged in as alice from 10.77.0.2, which the new places exclude, so this connection "
+	hers, bobs := key.Fingerprint(), statetest.SSHKey(1, "bob")
+	for name, c := range map[string]struct {
+		command, variable, key string
+		present                []netip.Prefix
+		warns                  bool
+	}{
+		"modify":             {command: typo, variable: own, key: hers, warns: true},
+		"forced":             {command: typo + " --yes-do-it", variable: own, key: hers, warns: true},
+		"a repeated add":     {command: "add alice --ssh-key " + file + ".pub --from node:node1", variable: own, key: hers, warns: true},
+		"a team file":        {command: "apply --submit " + team, variable: own, key: hers, warns: true},
+		"her network":        {command: typo + " --from 10.77.0.0/24", variable: own, key: hers},
+		"her node":           {command: typo + " --from node:node2", variable: own, key: hers},
+		"an unknown node":    {command: typo + " --from node:node9", variable: own, key: hers},
+		"anywhere":           {command: "modify alice --from anywhere", variable: own, key: hers},
+		"another person":     {command: "modify bob --from 10.78.0.0/24", variable: own, key: hers},
+		"another key":        {command: typo, variable: own, key: bobs.Fingerprint()},
+		"an unknown key":     {command: typo, variable: own},
+		"an unknown address": {command: typo, key: hers},
+		"already excluded":   {command: typo, variable: own, key: hers, present: []netip.Prefix{netip.MustParsePrefix("10.79.0.0/24")}},
+	} {
+		t.Setenv("SSH_CONNECTION", c.variable)
+		m := peopleMaster(t)
+		m.ends(succeeds(`[]`))
+		m.b.Do(state.KindAdmin, state.AdminChange{Name: "alice", Set: &state.Admin{Name: "alice", SSH: []cluster.SSHKey{key}, From: c.present}})
+		m.b.Do(state.KindAdmin, state.AdminChange{Name: "bob", Set: &state.Admin{Name: "bob", SSH: []cluster.SSHKey{bobs}}})
+
+		for option, want := range map[string]string{"--dry-run": warning + "would end", "": warning + "will end"} {
+			var shown strings.Builder
+			args := append([]string{"--root", m.at.Root, "admin"}, strings.Fields(c.command+" "+option)...)
+			Run(rpc.WithSessionKey(t.Context(), c.key), Cluster, args, io.Discard, &shown)
+			if got := shown.String(); strings.Contains(got, want) != c.warns || strings.Contains(got, "places exclude") != c.warns {
+				t.Errorf("%s %s: got %q, want a warning: %t", name, option, got, c.warns)
+			}
+		}
+	}
+}
+
 func TestLastLoginIsInJSON(t *testing.T) {
 	m := peopleMaster(t)
 	m.ends(succeeds(`[["last_login","True"]]`))

@@ -82,15 +82,25 @@ func (a *App) linkVia(at paths.Layout, via string) (_ *apiclient.Client, err err
 // profile selects the cluster. If the command has logged in to the master, the key of that login is
 // included.
 func (a *App) ListSessionKeys(ctx context.Context) (keys []string) {
-	if server, err := a.Remote.SelectServer(); server == nil && err == nil {
-		local := (&http.Request{Header: http.Header{}}).WithContext(ctx)
-		rpc.AddSessionKey(local)
-		keys = local.Header.Values(rpc.SessionKeyHeader)
+	if key := a.FindSessionKey(ctx); key != "" {
+		keys = append(keys, key)
 	}
 	if a.link != nil && a.link.GetLoginKey() != "" {
 		keys = append(keys, a.link.GetLoginKey())
 	}
 	return keys
+}
+
+// FindSessionKey returns the fingerprint of the key that opened the SSH session in which this command
+// runs on a node. It returns "" if the key is unknown, or if --rapi, --via or a profile selects the
+// cluster.
+func (a *App) FindSessionKey(ctx context.Context) string {
+	if server, err := a.Remote.SelectServer(); server != nil || err != nil {
+		return ""
+	}
+	local := (&http.Request{Header: http.Header{}}).WithContext(ctx)
+	rpc.AddSessionKey(local)
+	return local.Header.Get(rpc.SessionKeyHeader)
 }
 
 // FetchSSHHosts fetches the data that ssh needs to connect to the nodes. With --via, ssh may fail to

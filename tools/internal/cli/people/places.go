@@ -9,16 +9,19 @@ import (
 	"strings"
 
 	"rolekey/internal/input/teamfile"
+	"rolekey/internal/slack"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/jobrun"
 	"rolekey/tools/internal/keyboard"
 )
 
 // A typo in a person's allowed source addresses (--from, called places here) could lock all
 // administrators out of the master. The master cannot detect such a typo, so this file compares the new
 // addresses with the open SSH connections. On a terminal, the command asks for confirmation if a
-// connection would be excluded and nobody else is sure to keep access to the master.
+// connection would be excluded and nobody else is sure to keep access to the master. In all other
+// cases, it only warns if the connection in which it runs would be excluded.
 //
 // Errors during this check are ignored, so that the check cannot block a revocation. The request that
 // makes the change will report such errors.
@@ -29,7 +32,8 @@ func confirmPlaces(ctx context.Context, a *core.App, f *accessFlags, name string
 	if from == nil || len(*from) == 0 {
 		return nil
 	}
-	return confirmLogins(ctx, a, f, func(present []wire.Person) (next []wire.Person) {
+
+	warned, err := confirmLogins(ctx, a, f, func(present []wire.Person) (next []wire.Person) {
 		for _, p := range present {
 			if p.Name == name {
 				p.From = *from
@@ -38,12 +42,16 @@ func confirmPlaces(ctx context.Context, a *core.App, f *accessFlags, name string
 		}
 		return next
 	})
+	if !warned {
+		warnOfOwnPlace(ctx, a, f.s, map[string][]string{name: *from})
+	}
+	return err
 }
 
 // confirmTeamPlaces asks for confirmation if the login sources ("from") in a team file might lock all
 // administrators out of the master.
 func confirmTeamPlaces(ctx context.Context, a *core.App, f *accessFlags, people []teamfile.Person) error {
-	return confirmLogins(ctx, a, f, func([]wire.Person) (next []wire.Person) {
+	warned, err := confirmLogins(ctx, a, f, func([]wire.Person) (next []wire.Person) {
 		for _, p := range people {
 			isScoped := len(p.On) > 0 && !slices.Equal(p.On, []string{state.ScopeAll})
 			if len(p.Keys) == 0 || isScoped || (!p.Until.IsZero() && !p.Until.After(a.Now())) {
@@ -58,35 +66,80 @@ func confirmTeamPlaces(ctx context.Context, a *core.App, f *accessFlags, people 
 		}
 		return next
 	})
+
+	if !warned {
+		places := map[string][]string{}
+		for _, p := range people {
+			places[p.Name] = p.From
+		}
+		warnOfOwnPlace(ctx, a, f.s, places)
+	}
+	return err
 }
 
 // confirmLogins asks for confirmation on a terminal if a change of allowed source addresses might lock
-// all administrators out of the master. A dry run only warns.
+// all administrators out of the master. A dry run only warns. warned is true if the warning was
+// printed, with or without the question.
 //
 // The callback simulates the change. It receives the people who can currently log in to the master, and
 // returns the people who can do so afterwards.
-func confirmLogins(ctx context.Context, a *core.App, f *accessFlags, change func(present []wire.Person) []wire.Person) error {
+func confirmLogins(ctx context.Context, a *core.App, f *accessFlags, change func(present []wire.Person) []wire.Person) (warned bool, err error) {
 	var present []wire.Person
 	if _, typed := a.OpenInput().(*keyboard.Reader); !typed || !a.IsInteractive() || f.force || a.Client.Get(ctx, "/2/administrators", &present) != nil {
-		return nil
+		return false, nil
 	}
 
 	present = slices.DeleteFunc(present, func(p wire.Person) bool { return !canLogInToMaster(p) })
 	if len(present) == 0 {
-		return nil
+		return false, nil
 	}
 
 	name, addr := findExcludedConnection(ctx, a, present, change(present))
 	if name == "" {
-		return nil
+		return false, nil
 	}
 
 	a.PrintWarning("WARNING: %s is connected from %s, which the new places exclude. That connection ends, "+
 		"and no other administrator is known to be able to log in to the master.", name, addr)
 	if f.s.DryRun {
-		return nil
+		return true, nil
 	}
-	return a.RequireConfirmation("Change the places? (--yes-do-it does not ask.)")
+	return true, a.RequireConfirmation("Change the places? (--yes-do-it does not ask.)")
+}
+
+// warnOfOwnPlace warns if a change of --from excludes the SSH connection in which this command runs.
+// places maps people's names to their new login sources. Nothing is printed unless both the key and the
+// client address of the connection are known.
+func warnOfOwnPlace(ctx context.Context, a *core.App, s jobrun.Submission, places map[string][]string) {
+	key, own := a.FindSessionKey(ctx), findOwnConnection(a)
+	if key == "" || !own.IsValid() {
+		return
+	}
+
+	ctx, cancel := slack.WithTimeout(ctx, ownKeyTimeout)
+	defer cancel()
+
+	var people []wire.Person
+	_ = a.Client.Get(ctx, "/2/administrators", &people) // after an error, the list is empty
+	for _, p := range people {
+		isCaller := slices.ContainsFunc(p.SSH, func(k wire.PersonKey) bool { return k.Fingerprint == key })
+		// If the present sources already exclude the address, the login did not use Rolekey's line.
+		if isCaller && excludesAddress(ctx, a, places[p.Name], own.Addr()) && !excludesAddress(ctx, a, p.From, own.Addr()) {
+			a.PrintWarning("WARNING: You are logged in as %s from %s, which the new places exclude, so this connection %s end.",
+				p.Name, own.Addr(), s.ChooseWording("will", "would"))
+		}
+	}
+}
+
+// excludesAddress reports whether the given login sources are certain to forbid logins from addr. The
+// result is false if the list is empty, or has a source that resolves to no network, such as "anywhere"
+// or a node that cannot be looked up.
+func excludesAddress(ctx context.Context, a *core.App, places []string, addr netip.Addr) bool {
+	mayAllow := func(place string) bool {
+		networks := resolvePlaces(ctx, a, []string{place})
+		return len(networks) == 0 || slices.ContainsFunc(networks, func(n netip.Prefix) bool { return n.Contains(addr) })
+	}
+	return len(places) > 0 && !slices.ContainsFunc(places, mayAllow)
 }
 
 // canLogInToMaster reports whether p has SSH keys that are authorized on all nodes, and thus on the master.
