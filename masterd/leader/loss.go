@@ -12,6 +12,7 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/internal/wake"
 	"rolekey/masterd/internal/access"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 )
@@ -47,7 +48,8 @@ func (l *Leader) holdVoters(ctx context.Context, p *state.Premise) (release func
 func (l *Leader) collectDemotionHints(st *state.State) map[cluster.NodeID]string {
 	hints := map[cluster.NodeID]string{}
 	for _, n := range access.ListUncopiedDemotions(st) {
-		if refusal, ok := errors.AsType[*roles.PrereqError](roles.CheckLoss(l.viewVoters(), n.UUID, st.NameOf)); ok && len(st.Voters()) > 1 {
+		err := health.CheckLoss(st, l.viewVoters(), n.UUID, st.NameOf)
+		if refusal, ok := errors.AsType[*roles.PrereqError](err); ok && len(st.Voters()) > 1 {
 			hints[n.UUID] = refusal.Hint
 		}
 	}

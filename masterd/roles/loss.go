@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/textform"
 	"rolekey/masterd/state"
 )
 
@@ -82,8 +83,8 @@ func CheckLoss(v View, leaver cluster.NodeID, name func(cluster.NodeID) cluster.
 		if len(down) == 0 {
 			return e.withHint("The voters are being changed. Try again in a moment.")
 		}
-		return e.withHint("Bring %s back, or first set nodes offline that will not come back: "+
-			"gnt-node modify --offline=yes --auto-promote NODE", strings.Join(down, ", "))
+		return e.withHint("Bring %s back, or first set nodes offline that will not come back: %s",
+			strings.Join(down, ", "), textform.FormatOfflineCommand("NODE"))
 	}
 	return nil
 }

@@ -91,17 +91,18 @@ func (w *world) demoteWithNodeDown(t *testing.T) {
 // demoteWithVoterDown: the demotion waits for a majority without its node, and is remaining access until then.
 func (w *world) demoteWithVoterDown(t *testing.T) {
 	const listJobs = "rolekey job list --on-master --no-headers -o id,summary --error"
+	const offline = "/usr/sbin/gnt-node modify --offline=yes"
 	w.wantSilence(t, "gnt-node modify --master-capable=no node4")
 	held := w.takeAccess(t, w.Node(3), w.master)
 	Must(t, w.Node(2), stopRolekey)
 
 	w.runWithTimerFirst(t, func() {
-		w.wantOutput(t, 0, "gnt-node modify --drained=yes --auto-promote node3", "node3.example.com is not demoted and keeps its access", "--offline=yes")
+		w.wantOutput(t, 0, "gnt-node modify --drained=yes --auto-promote node3", "node3.example.com is not demoted and keeps its access", offline)
 	})
 	failed := w.wantOutput(t, 0, listJobs)
 	w.wantLogins(t, firstThree)
-	w.wantOutput(t, 3, listRemaining, "node3.example.com", "--offline=yes")
-	w.wantStatuses(t, 1, 1, "node3.example.com", "but not in Ganeti", "--offline=yes")
+	w.wantOutput(t, 3, listRemaining, "node3.example.com", offline)
+	w.wantStatuses(t, 1, 1, "node3.example.com", "but not in Ganeti", offline)
 	if got := Must(t, w.master, listJobs); got != failed {
 		t.Errorf("failed jobs after further passes: got\n%swant\n%s", got, failed)
 	}

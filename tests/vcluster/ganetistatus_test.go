@@ -119,7 +119,8 @@ func TestUncopiedDemotionIsRemainingAccess(t *testing.T) {
 		down.PowerOff()
 		c.mustStoreRoles(11, []*Node{master, down}, demoted)
 		c.Await(Limit, func() error {
-			got, want := c.readRemaining(), "Bring "+string(down.Name)+" back"
+			got, want := c.readRemaining(), "Bring "+string(down.Name)+" back, or first set nodes offline that will not come back: "+
+				"/usr/sbin/gnt-node modify --offline=yes --auto-promote NODE"
 			if len(got) != 1 || got[0].Holder.Name != string(demoted.Name) || got[0].Severity != remaining.Open || !strings.Contains(got[0].Remedy, want) {
 				return fmt.Errorf("got %+v, want open access of %s with the remedy %q", got, demoted.Name, want)
 			}

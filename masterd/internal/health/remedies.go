@@ -6,6 +6,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -16,7 +17,7 @@ import (
 func FormatOfflineCommand(n *state.Node) string {
 	name := safetext.QuoteWord(string(n.Name))
 	if n.Flags.MasterCandidate {
-		return "gnt-node modify --offline=yes --auto-promote " + name
+		return textform.FormatOfflineCommand(name)
 	}
 	return "gnt-node modify --offline=yes " + name
 }
@@ -32,7 +33,8 @@ func AdviseOffline(n *state.Node, condition string) finding.Remedy {
 }
 
 // AdviseIfGone returns the remedy for an unresponsive node whose machine may be gone. The usual remedy
-// is to set the node offline.
+// is to set the node offline. A node that is also a candidate in Ganeti must be set offline there first;
+// see textform.FormatGanetiOfflineCommand.
 //
 // After an outage, nodes accept a change of the voters only if enough of the online nodes respond.
 // tooFewAnswers means that this condition is not met. If a voter were set offline then, the nodes would
@@ -42,6 +44,12 @@ func AdviseIfGone(n *state.Node, tooFewAnswers bool) finding.Remedy {
 	if n.Voter && tooFewAnswers {
 		return finding.GiveAdvice("set the silent regular nodes and candidates without a vote offline first: " +
 			"after an outage, nodes accept other voters only when half of the online nodes answer").WithCondition("if a voter is gone")
+	}
+
+	if n.Flags.MasterCandidate && n.Ganeti.Role == cluster.GanetiCandidate {
+		name := safetext.QuoteWord(string(n.Name))
+		return adviseInCluster("if the machine is gone, first run Ganeti's "+textform.FormatGanetiOfflineCommand(name)+", and then",
+			"gnt-node modify --offline=yes "+name)
 	}
 	return AdviseOffline(n, "if the machine is gone")
 }
@@ -65,7 +73,7 @@ func (c Condition) ListRemedies(n *state.Node) []finding.Remedy {
 	case Evicted:
 		return adviseOnEviction(n, name)
 	case Unreachable:
-		return list{AdviseOffline(n, "if the machine is gone")}
+		return list{AdviseIfGone(n, false)}
 	case CannotWrite, NotEnforcing, SSHDRefuses:
 		return list{onNode("to find the cause", "noded check")}
 	case MasterdDown:

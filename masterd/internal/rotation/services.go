@@ -107,7 +107,7 @@ func (c *caRotation) judgeService(s service) service {
 }
 
 func adviseOnSilence(n *state.Node) []finding.Remedy {
-	return append(health.Unexplained.ListRemedies(n), health.AdviseOffline(n, "if the machine is gone"))
+	return append(health.Unexplained.ListRemedies(n), health.AdviseIfGone(n, false))
 }
 
 func (c *caRotation) judgeReport(s service, r *rpc.GrantsReport) service {

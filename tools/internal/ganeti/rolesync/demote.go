@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/textform"
 )
 
 // retryDemotions makes a new plan and retries the refused demotions, which the given issues describe.
@@ -42,7 +43,7 @@ func (r *run) predictRefusals() (refused []Issue) {
 		}
 
 		refused = append(refused, newDemotionIssue(node, "the voters have no majority without it; bring "+strings.Join(down, ", ")+
-			" back, or set nodes offline that will not come back: gnt-node modify --offline=yes --auto-promote NODE"))
+			" back, or set nodes offline that will not come back: "+textform.FormatGanetiOfflineCommand("NODE")))
 	}
 	return refused
 }

@@ -183,3 +183,25 @@ func TestHiddenTextsNameTheirJob(t *testing.T) {
 		}
 	}
 }
+
+func TestTasksKeepGanetisCommands(t *testing.T) {
+	var r run
+	r.addTasks(finding.List{{Text: "run /usr/sbin/gnt-node modify, then gnt-node modify"}})
+	if want := "run /usr/sbin/gnt-node modify, then rolekey node modify"; !slices.Equal(r.Tasks, []string{want}) {
+		t.Errorf("got %q, want %q", r.Tasks, want)
+	}
+}
+
+func TestRefusedDemotionAdvisesGanetisCommand(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	runWorld(t, 3, func(_ *testing.T, w *world) {
+		w.Node(2).PowerOff()
+		w.Pass(time.Minute)
+		w.setCandidates(1, 2)
+		// The first hook reports the master's refusal. The timer's pass then predicts the refusal.
+		for _, isHook := range []bool{true, false} {
+			r, _ := w.runPass(isHook)
+			w.expectOpen(r, true, "come back: /usr/sbin/gnt-node modify --offline=yes --auto-promote NODE")
+		}
+	})
+}

@@ -54,9 +54,10 @@ func (r *run) selectTasks(list finding.List, late []cluster.Name) (tasks finding
 }
 
 // addTasks adds each finding to r.Tasks as one line. It rewrites commands such as "gnt-cluster" to
-// "rolekey cluster", because in Ganeti's output the gnt-* names would mean Ganeti's own programs.
+// "rolekey cluster", because in Ganeti's output the gnt-* names would mean Ganeti's own programs. A name
+// with a path, such as /usr/sbin/gnt-node, does mean Ganeti's program, and is kept.
 func (r *run) addTasks(list finding.List) {
-	rename := strings.NewReplacer("gnt-cluster ", "rolekey cluster ", "gnt-node ", "rolekey node ", "gnt-job ", "rolekey job ")
+	rename := strings.NewReplacer("/gnt-", "/gnt-", "gnt-cluster ", "rolekey cluster ", "gnt-node ", "rolekey node ", "gnt-job ", "rolekey job ")
 	for _, f := range list {
 		r.addTask(rename.Replace(FormatFinding(f)))
 	}

@@ -7,6 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/ganeti"
@@ -111,7 +112,7 @@ func (c *comparison) addNotice(about []finding.Subject, text string, remedies ..
 func (c *comparison) adviseDemotion() []finding.Remedy {
 	return []finding.Remedy{
 		finding.GiveAdvice("if another candidate is down or locked, the demotion waits for it: bring it back, or set it offline with " +
-			gntNode + " modify --offline=yes --auto-promote NODE"),
+			textform.FormatGanetiOfflineCommand("NODE")),
 		c.runOnMaster(syncCommand).WithCondition("otherwise"),
 	}
 }

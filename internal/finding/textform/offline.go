@@ -1,0 +1,17 @@
+package textform
+
+import "fmt"
+
+// FormatOfflineCommand returns Rolekey's command that sets the given master candidate offline.
+func FormatOfflineCommand(candidate string) string {
+	return fmt.Sprintf("gnt-node modify --offline=yes --auto-promote %s", candidate)
+}
+
+// FormatGanetiOfflineCommand returns Ganeti's command that sets the given master candidate offline.
+// Beside Ganeti, this is how a candidate that is down gives up its role. Rolekey's command alone would
+// leave the node a candidate in Ganeti, and keep it demoted in Rolekey.
+//
+// The command has its full path, because "rolekey" prints a bare "gnt-node" as "rolekey node".
+func FormatGanetiOfflineCommand(candidate string) string {
+	return "/usr/sbin/" + FormatOfflineCommand(candidate)
+}
