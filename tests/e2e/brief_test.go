@@ -80,20 +80,20 @@ gnt-node promote node5 --cert dora.pem --key dora.key --rapi https://`+w.FindNod
 	w.wantBrief("gnt-cluster master-failover --to node2", 3, map[string]int{"Master: node2": 1})
 	w.WaitUntilIdle()
 
-	w.wantBrief("gnt-node modify --offline=yes node5", 12, map[string]int{"--step": 1, "a revoked certificate may": 1})
+	w.wantBrief("gnt-node modify --offline=yes node5", 10, map[string]int{"--step": 1, "not counted": 0, "a revoked certificate may": 1})
 	w.wantBrief("gnt-node modify --offline=no node5", 5, map[string]int{"Set node5 online": 1})
 	w.WaitUntilIdle()
-	w.wantBrief("gnt-node remove node4", 12, map[string]int{"noded leave": 1, "on a removed machine": 1, "gnt-job info": 1})
+	w.wantBrief("gnt-node remove node4", 11, map[string]int{"waits until": 0, "noded leave": 1, "on a removed machine": 1, "gnt-job info": 1})
 	w.WaitUntilIdle()
 
 	// From here on, the output also has lines for the removed machines, which never leave.
 	w.script("node5", inHome+"cat erin.pub >>"+w.FindFile("node5", "root/.ssh/authorized_keys"))
 	w.admin(3, "gnt-cluster", "admin", "remove", "erin")
-	w.wantBrief("gnt-node remove node5", 19, map[string]int{"noded leave --yes": 1, "does not expire": 1, "remaining dismiss": 1})
+	w.wantBrief("gnt-node remove node5", 18, map[string]int{"noded leave --yes": 1, "does not expire": 1, "remaining dismiss": 1})
 	w.WaitUntilIdle()
 
 	w.Check(w.Partition(w.Ctx, "node1"))
-	w.wantBrief("gnt-node modify --offline=yes --auto-promote node1", 17, map[string]int{"Set node1 offline": 1, "firewalls": 0})
+	w.wantBrief("gnt-node modify --offline=yes --auto-promote node1", 14, map[string]int{"Set node1 offline": 1, "firewalls": 0})
 	w.wantBrief("gnt-node modify --offline=no node1", 2, map[string]int{"Auto-promoting": 0, "stays offline": 1})
-	w.wantBrief("gnt-node add --readd node1", 17, map[string]int{"noded join -": 1, "--readd": 0})
+	w.wantBrief("gnt-node add --readd node1", 16, map[string]int{"noded join -": 1, "--readd": 0})
 }

@@ -82,7 +82,7 @@ type Ending struct {
 
 	AsJSON      bool // the command prints JSON, from which a script reads the findings
 	IsTerminal  bool // the text goes to a terminal, so findings may be merged and shortened
-	ChangesNode bool // the job modifies, removes or adds a node (used by abridgesFinding)
+	ChangesNode bool // the job modifies, removes or adds a node (used by mayAbridge)
 }
 
 // Line is a line for standard error.

@@ -31,14 +31,14 @@ func (j *Job) listResultLines() (lines []string) {
 
 // describeNodeCount searches the job's progress for the latest count of the nodes that have applied the
 // change. It returns that line, or "" if there is none. If omitsCount is set, the result only lists the
-// offline nodes from that line, and is "" if no node is offline.
-func (j *Job) describeNodeCount(omitsCount bool) string {
+// offline nodes from that line, and is "" if no node other than changedNode is offline.
+func (j *Job) describeNodeCount(omitsCount bool, changedNode string) string {
 	for _, p := range slices.Backward(j.Progress) {
 		switch offline, ok := textform.ParseSpread(p.Text); {
 		case !ok:
 		case !omitsCount:
 			return LocalizeTimes(p.Text)
-		case offline != "":
+		case offline != "" && offline != changedNode:
 			return "Nodes that are offline and not counted: " + offline
 		default:
 			return ""

@@ -8,11 +8,70 @@ import (
 	"rolekey/tools/internal/output"
 )
 
+// stepCommand is the command that advances the rotations of service CAs to their next phase.
+const stepCommand = "gnt-cluster renew-crypto --new-service-authorities --step"
+
+// mayAbridge reports whether f is an advisory finding of a node change that is shown on a terminal.
+func (e Ending) mayAbridge(f finding.Finding) bool {
+	return e.IsTerminal && e.ChangesNode && !e.DryRun && f.Advisory
+}
+
+// abridgeParagraphs shortens the routine consequences of a node change, and reports whether it has left
+// anything out. Consecutive one-line warnings with the same subjects and expiry time share a line.
+func (e Ending) abridgeParagraphs(paragraphs []paragraph) (list []paragraph, isAbridged bool) {
+	for _, p := range paragraphs {
+		if last := len(list) - 1; last >= 0 && e.canJoin(list[last], p) {
+			list[last].Text += "; " + p.Text
+		} else {
+			list = append(list, p)
+		}
+	}
+
+	for i, p := range list {
+		switch {
+		case e.abridgesFinding(p.Finding):
+			list[i].Finding = abridgeFinding(p.Finding)
+			isAbridged = true
+		case e.mayAbridge(p.Finding) && awaitsOnlyStep(p.Finding):
+			list[i].Finding = omitDetails(p.Finding)
+			isAbridged = true
+		}
+	}
+	return list, isAbridged
+}
+
+// canJoin reports whether a and b are both abridged to one line, and these lines differ only in their
+// text.
+func (e Ending) canJoin(a, b paragraph) bool {
+	hasDatedLine := func(p paragraph) bool {
+		return e.abridgesFinding(p.Finding) && p.Until != nil && !hasReason(p.Finding, remaining.RemovedMachine) && p.late == nil && p.Omitted == 0
+	}
+	return hasDatedLine(a) && hasDatedLine(b) && a.Severity == b.Severity && a.Until.Equal(*b.Until) &&
+		slices.Equal(omitDetails(a.Finding).Subjects, omitDetails(b.Finding).Subjects)
+}
+
+// awaitsOnlyStep reports whether f is about a CA rotation that waits for the administrator's --step, and
+// needs no repair. The details of such a finding describe the rotation's normal progress.
+func awaitsOnlyStep(f finding.Finding) bool {
+	return f.Code == "root-needs-step" && len(f.Remedies) == 1 && f.Remedies[0].Command == stepCommand
+}
+
+// findChangedNode returns the full name of the node whose role the job has revoked, if the result on a
+// terminal already says what has happened to that node. Otherwise it returns "".
+func (e Ending) findChangedNode(shown finding.List) string {
+	for _, f := range shown.SelectCode(remaining.CodeSummary) {
+		if e.mayAbridge(f) && e.Result != "" && len(f.Subjects) == 1 {
+			return f.Subjects[0].Name
+		}
+	}
+	return ""
+}
+
 // abridgesFinding reports whether f should be printed without its details and remedies. On a terminal,
 // that is done for the routine consequences of taking a node out of service, which require no action.
 // Non-advisory findings, and findings whose code this release does not know, are printed in full.
 func (e Ending) abridgesFinding(f finding.Finding) bool {
-	if !e.IsTerminal || !e.ChangesNode || e.DryRun || !f.Advisory {
+	if !e.mayAbridge(f) {
 		return false
 	}
 

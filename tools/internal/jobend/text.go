@@ -46,17 +46,10 @@ func (e Ending) formatText(shown, all finding.List, reader finding.Reader) []Lin
 		shown, isCondensed = e.Job.condenseDownNodes(shown, all)
 	}
 
-	paragraphs := listParagraphs(shown)
-	for i, p := range paragraphs {
-		if e.abridgesFinding(p.Finding) {
-			paragraphs[i].Finding = abridgeFinding(p.Finding)
-			isCondensed = true
-		}
-	}
-
+	paragraphs, isAbridged := e.abridgeParagraphs(listParagraphs(shown))
 	isCut := e.addFindings(b, paragraphs, reader)
 	switch {
-	case isCondensed:
+	case isCondensed || isAbridged:
 		e.addReference(b, "all times and remedies", reader)
 	case isCut:
 		e.addReference(b, "all of them", reader)
@@ -87,7 +80,7 @@ func (e Ending) addResult(b *textBuilder, shown, open finding.List) {
 		// success. Also omit the number if the output summarizes the remaining access. That summary
 		// comes with a CodeReceipt line, which has its own count of nodes.
 		omitsCount := len(open) > 0 || hasSummary
-		b.addLines(true, e.Job.describeNodeCount(omitsCount))
+		b.addLines(true, e.Job.describeNodeCount(omitsCount, e.findChangedNode(shown)))
 	}
 }
 
