@@ -164,7 +164,8 @@ func (c *check) askLocks(ctx context.Context) map[cluster.NodeID]lockAnswer {
 // explicitly.
 func (c *check) setLostKeysRemedy(f *Finding, n *state.Node) {
 	f.setRemedies(RepairNone,
-		runInCluster("gnt-node modify --offline=yes --auto-promote %s", n.Name).WithCondition("if the disk is new, or the machine was set up anew"),
+		runInCluster("gnt-node modify --offline=yes --auto-promote %s", n.Name).
+			WithCondition("if the disk is new or was restored from a snapshot, or the machine was set up anew"),
 		runInCluster("gnt-node modify --offline=no %s", n.Name).WithCondition("then"),
 		runInCluster("gnt-node remove %s", n.Name).WithCondition("if you do not know why, the disk may be stolen"))
 }

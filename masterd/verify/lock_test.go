@@ -122,3 +122,32 @@ func TestRecipientKeys(t *testing.T) {
 		t.Errorf("%q", f.lines)
 	}
 }
+
+// TestStoppedMasterdExplainsMissingSSHKey checks that verify blames the disk of a reverted candidate, and
+// not the SSH key that the candidate cannot get under autolock while its masterd is stopped.
+func TestStoppedMasterdExplainsMissingSSHKey(t *testing.T) {
+	const damage = "this disk is a restored or cloned copy"
+
+	for name, edit := range map[string]func(*field){
+		"no key":       func(f *field) { f.at(2).PrivateKey, f.at(2).PublicKey = false, nil },
+		"unlisted key": func(f *field) { f.at(2).PublicKey = f.at(3).PublicKey },
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := lockedField(t)
+			edit(f)
+			f.at(2).MasterdDamage = damage
+			f.wantOne(damage, "restored from a snapshot", RepairNone)
+
+			f = lockedField(t)
+			edit(f)
+			f.wantOne("SSH key", "verify --repair", RepairSSHKeys)
+
+			f = newField(t)
+			edit(f)
+			f.at(2).MasterdDamage = damage
+			if _, lines := f.run(); len(lines) != 2 {
+				t.Errorf("without autolock: got %q, want the disk and the SSH key as separate errors", lines)
+			}
+		})
+	}
+}

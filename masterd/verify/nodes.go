@@ -213,11 +213,17 @@ func (c *check) checkKeys() {
 		if !c.s.Params.SSHSetup || !a.SSHSetup {
 			return
 		}
+
+		hasListedKey := entry != nil && a.PublicKey != nil && slices.ContainsFunc(entry.SSH, a.PublicKey.Equal)
 		switch {
 		case entry == nil && a.PrivateKey && len(a.KeyFiles) == 0: // a key listed in KeyFiles was reported above
 			c.reportNode(n, CodeNodeKey, "Node '%s' is not a master candidate, but has root's private cluster key", n.Name).
 				setCause("is no master candidate, but has root's private cluster key", "").setRemedies(RepairKeys, repairRemedy)
 		case entry != nil && !a.PrivateKey && a.MasterdLocked: // the candidate gets an SSH key once it is unlocked
+			c.keyless[n.UUID] = true
+		case entry != nil && !hasListedKey && c.s.Lock.On && a.MasterdDamage != "":
+			// Under autolock, a candidate loses its SSH key at each reboot, and gets a new one only while its
+			// masterd works. checkVoters reports the damaged or reverted disk that has stopped masterd.
 			c.keyless[n.UUID] = true
 		case entry != nil && !a.PrivateKey && c.ask.IsUnlocking(n.UUID):
 			c.keyless[n.UUID] = true
@@ -232,7 +238,7 @@ func (c *check) checkKeys() {
 			c.keyless[n.UUID] = true
 			c.reportNode(n, CodeNodeKey, "Master candidate '%s' has no readable private cluster SSH key", n.Name).
 				setCause("has no readable private cluster SSH key", "").setRemedies(RepairSSHKeys, sshKeysRemedy)
-		case entry != nil && !slices.ContainsFunc(entry.SSH, a.PublicKey.Equal):
+		case entry != nil && !hasListedKey:
 			f := c.reportNode(n, CodeNodeSSH, "The SSH key of master candidate '%s' is not the one in the candidate map", n.Name).
 				setCause("its SSH key is not the one in the candidate map", "")
 			f.setRemedies(RepairSSHKeys, sshKeysRemedy)

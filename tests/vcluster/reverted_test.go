@@ -3,6 +3,7 @@ package vcluster
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -12,6 +13,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/testing/suite"
+	"rolekey/masterd/opcode"
 	"rolekey/rpc"
 	"rolekey/tests/internal/agreement"
 )
@@ -69,6 +71,50 @@ func TestG11RevertedVoterLeavesTheMasterAlone(t *testing.T) {
 		c.Await(Limit, n.checkStoppedAsCopy)
 		if _, err := n.Recover(id); cluster.CodeOf(err) != cluster.CodeConflict || !strings.Contains(cluster.HintOf(err), "restored VM snapshot") {
 			t.Errorf("recover beside a master: %v", err)
+		}
+	})
+}
+
+// TestRevertedVoterUnderAutolock checks that status and verify lead to the reverted disk, and not to the SSH
+// key that the voter cannot get while its masterd is stopped. It then follows the advice of verify.
+func TestRevertedVoterUnderAutolock(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
+		alice := c.Hire("alice")
+		c.Must(Autolock(true))
+		n := c.Master()
+		s := revertAfterRemoval(c, n)
+		c.Master()
+		c.Heal()
+
+		n.Start()
+		c.Await(Limit, n.locked)
+		c.must(n.Unlock(alice))
+		c.Await(Limit, n.checkStoppedAsCopy)
+		c.Pass(2 * time.Minute)
+
+		status := s.readFindings().SelectCode("masterd-down", "no-ssh-key")
+		if len(status) != 1 || !slices.Contains(listAdvised(status, "gnt-cluster"), "verify") {
+			t.Errorf("status: got %v, want only masterd-down, with the advice to verify", status)
+		}
+		c.wantVerifySays("restored or cloned copy", "!SSH key of master candidate", "!no private cluster SSH key")
+
+		found := c.Do(Change{ID: opcode.ClusterVerify}).Findings.SelectCode("masterd-down")
+		if len(found) != 1 {
+			t.Fatalf("verify: got %v, want one finding masterd-down", found)
+		}
+		steps := found[0].Remedies
+		if !strings.Contains(steps[0].Condition, "snapshot") || !strings.Contains(steps[0].Command, "--offline=yes") {
+			t.Errorf("verify: got the remedies %v, want to set the node offline if it was restored from a snapshot", steps)
+		}
+
+		c.Must(Offline(n, true))
+		c.Must(Offline(n, false))
+		c.Settle()
+		c.must(s.checkBobIsOut())
+		c.wantVerifySays("!restored or cloned copy", "!SSH key of master candidate", "!no private cluster SSH key")
+		if st, err := c.State(); err != nil || !st.Node(n.ID).Voter {
+			t.Errorf("after the remedy, %s is no voter (error: %v)", n.Short(), err)
 		}
 	})
 }

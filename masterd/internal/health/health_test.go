@@ -58,14 +58,23 @@ func TestConditionsOfANode(t *testing.T) {
 		"masterd unknown": {func(_ *Facts, _ *state.Node, c *Contact) { c.Masterd = MasterdUnknown }, []Condition{Unknown}, finding.Unknown},
 		"full disk":       {func(_ *Facts, _ *state.Node, c *Contact) { c.Masterd, c.Unstored = MasterdStuck, "a" }, []Condition{CannotStore}, finding.Error},
 		"no SSH key":      {func(_ *Facts, _ *state.Node, c *Contact) { c.NoSSHKey = true }, []Condition{NoSSHKey}, finding.Error},
-		"just unlocked":   {func(_ *Facts, _ *state.Node, c *Contact) { c.NoSSHKey, c.Unlocking = true, true }, []Condition{Unlocking}, finding.Busy},
-		"sshd refuses":    {func(_ *Facts, _ *state.Node, c *Contact) { c.Refusal = "a" }, []Condition{SSHDRefuses}, finding.Error},
-		"overruled":       {func(_ *Facts, _ *state.Node, c *Contact) { c.Overruled = true }, []Condition{Overruled}, finding.Error},
-		"denying":         {func(_ *Facts, _ *state.Node, c *Contact) { c.Denied = "bob" }, []Condition{Denying}, finding.Warning},
-		"grants held":     {func(_ *Facts, n *state.Node, _ *Contact) { n.HeldGrants = cluster.DigestOf(nil) }, []Condition{GrantsHeld}, finding.Error},
-		"offline":         {func(_ *Facts, n *state.Node, c *Contact) { n.Flags.Offline, c.Failed = true, true }, []Condition{Offline}, finding.Warning},
-		"not joined":      {func(_ *Facts, n *state.Node, c *Contact) { n.Joined, c.Failed = false, true }, []Condition{NotJoined}, finding.Warning},
-		"joining":         {func(f *Facts, n *state.Node, _ *Contact) { n.Joined, n.MTime = false, f.Now }, []Condition{Joining}, finding.Busy},
+		"no SSH key and masterd down": {func(_ *Facts, _ *state.Node, c *Contact) {
+			c.NoSSHKey, c.Masterd = true, MasterdSilent
+		}, []Condition{MasterdDown, NoSSHKey}, finding.Error},
+		"no SSH key under autolock": {func(f *Facts, _ *state.Node, c *Contact) {
+			f.State.Lock.On, c.NoSSHKey = true, true
+		}, []Condition{NoSSHKey}, finding.Error},
+		"no SSH key and masterd down under autolock": {func(f *Facts, _ *state.Node, c *Contact) {
+			f.State.Lock.On, c.NoSSHKey, c.Masterd = true, true, MasterdSilent
+		}, []Condition{MasterdDown}, finding.Error},
+		"just unlocked": {func(_ *Facts, _ *state.Node, c *Contact) { c.NoSSHKey, c.Unlocking = true, true }, []Condition{Unlocking}, finding.Busy},
+		"sshd refuses":  {func(_ *Facts, _ *state.Node, c *Contact) { c.Refusal = "a" }, []Condition{SSHDRefuses}, finding.Error},
+		"overruled":     {func(_ *Facts, _ *state.Node, c *Contact) { c.Overruled = true }, []Condition{Overruled}, finding.Error},
+		"denying":       {func(_ *Facts, _ *state.Node, c *Contact) { c.Denied = "bob" }, []Condition{Denying}, finding.Warning},
+		"grants held":   {func(_ *Facts, n *state.Node, _ *Contact) { n.HeldGrants = cluster.DigestOf(nil) }, []Condition{GrantsHeld}, finding.Error},
+		"offline":       {func(_ *Facts, n *state.Node, c *Contact) { n.Flags.Offline, c.Failed = true, true }, []Condition{Offline}, finding.Warning},
+		"not joined":    {func(_ *Facts, n *state.Node, c *Contact) { n.Joined, c.Failed = false, true }, []Condition{NotJoined}, finding.Warning},
+		"joining":       {func(f *Facts, n *state.Node, _ *Contact) { n.Joined, n.MTime = false, f.Now }, []Condition{Joining}, finding.Busy},
 	} {
 		f, id := newFacts(t), statetest.ID(2)
 		c := f.Contacts[id]

@@ -89,7 +89,7 @@ func (f *Facts) examineNode(n *state.Node, c *Contact) (list symptoms) {
 	case !f.Leads || c.Version.IsZero():
 		list = symptoms{{Condition: Unknown}}
 	default:
-		list = slices.Concat(f.examineMap(c), examineMachine(c), examineCandidate(n, c))
+		list = slices.Concat(f.examineMap(c), examineMachine(c), f.examineCandidate(n, c))
 	}
 
 	return slices.Concat(list, f.examineGrants(n), f.examineHostKeys(n))
@@ -121,7 +121,7 @@ func examineMachine(c *Contact) (list symptoms) {
 	return list
 }
 
-func examineCandidate(n *state.Node, c *Contact) (list symptoms) {
+func (f *Facts) examineCandidate(n *state.Node, c *Contact) (list symptoms) {
 	switch {
 	case !n.Flags.MasterCandidate:
 		return nil
@@ -137,7 +137,11 @@ func examineCandidate(n *state.Node, c *Contact) (list symptoms) {
 	list.addIf(c.Disk != "", CannotStore, c.Disk)
 	list.addIf(c.Masterd == MasterdStuck, CannotStore, "its masterd does not store raft's log")
 	list.addIf(c.NoSSHKey && c.Unlocking, Unlocking, "")
-	list.addIf(c.NoSSHKey && !c.Unlocking, NoSSHKey, "")
+
+	// Under autolock, a candidate gets its SSH key only while its masterd works. The missing key is then
+	// a consequence of MasterdDown, and has no remedy of its own.
+	keyAwaitsMasterd := f.State.Lock.On && c.Masterd == MasterdSilent
+	list.addIf(c.NoSSHKey && !c.Unlocking && !keyAwaitsMasterd, NoSSHKey, "")
 	return list
 }
 

@@ -77,7 +77,9 @@ func (c Condition) ListRemedies(n *state.Node) []finding.Remedy {
 	case CannotWrite, NotEnforcing, SSHDRefuses:
 		return list{onNode("to find the cause", "noded check")}
 	case MasterdDown:
-		return append(AdviseMasterd(n.Name), AdviseMasterdPort(n))
+		// The routine polls do not say why masterd has stopped, but verify asks the node for the reason.
+		return append(AdviseMasterd(n.Name), AdviseMasterdPort(n),
+			adviseInCluster("if its disk is damaged or was restored from a snapshot", "gnt-cluster verify"))
 	case RefusesLog: // ListRemediesIn adds the steps for a master that was reverted to a snapshot
 		return list{finding.GiveAdvice(`follow "Runbook: hostile master" in the manual`).WithCondition("if the master was not reverted")}
 	case Behind:
