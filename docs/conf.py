@@ -8,7 +8,7 @@ sys.path.insert(0, str(here / "_site"))
 
 project = "Rolekey"
 release = (here / "VERSION").read_text().strip()
-extensions = ["plainpages", "prompts", "nojquery"]
+extensions = ["plainpages", "prompts", "wholewords", "nojquery"]
 exclude_patterns = ["_site"]
 templates_path = ["_site/templates"]
 highlight_language = "none"

@@ -20,13 +20,16 @@ func TestSiteConvertsAndChecksLinks(t *testing.T) {
 	source.write("docs/index.rst", index)
 	source.write("docs/api.yaml", "openapi\n")
 	source.write("examples/web/a.conf", "listen 443\n")
-	source.write("man/tool.8.rst", "Tool\n====\n\nadmin remove\n------------\n\n`back <../docs/index.rst#start>`__ --force\n")
+	source.write("examples/web/b.sh", "tool --dry-run <"+strings.Repeat("long-", 8)+"name\n")
+	source.write("man/tool.8.rst", "Tool\n====\n\nadmin remove\n------------\n\n`back <../docs/index.rst#start>`__ --force\n\n"+
+		"``--ssh-key=/a/path/that/is/wider/than/a/phone``\n")
 	in(t, source.dir, "tools/install/site.sh", "--strict", "sphinx-build", "cache", "html")
 	files := source.files()
 	for name, texts := range map[string][]string{
 		"index.html":               {`"man/tool.8.html#admin-remove">a<`, `"examples/web/README.html">b<`, `"examples/web/a.conf.html">c<`, "format (in the source:", `"internal/README.html#notes">n<`},
-		"man/tool.8.html":          {`"../index.html#start">back<`, "--force"},
+		"man/tool.8.html":          {`"../index.html#start">back<`, "--force", `"><span class="pre">--ssh-key</span>=/a/path`},
 		"examples/web/a.conf.html": {"listen 443"},
+		"examples/web/b.sh.html":   {`tool <span class="pre">--dry-run</span> &lt;long-long-`}, // only the long word may wrap
 		"internal/README.html":     {`"../index.html">back<`, "more (in the source:"},
 		"api.yaml":                 {"openapi"},
 		"searchindex.js":           {"listen"},
