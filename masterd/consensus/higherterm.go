@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"rolekey/internal/task"
 )
 
 // This file handles responses that claim a higher term. In raft, a single such response makes a leader
@@ -19,9 +21,10 @@ import (
 // error means that the response must be hidden from raft. The arguments own and said are the terms of
 // the request and of the response.
 //
-// While a majority still follows this leader, the response is hidden. Otherwise the response reaches
-// raft after a delay. The check is skipped if Rules.Majority is off, or if this node is transferring
-// its leadership.
+// While a majority still follows this leader, the response is hidden. A candidate hides it if the server
+// is backing off, and the election needs neither that server nor a higher term. Otherwise the response
+// reaches raft after a delay. The check is skipped if Rules.Majority is off, or if this node is
+// transferring its leadership.
 func (n *Node) checkHigherTerm(id raft.ServerID, own, said uint64) error {
 	if said <= own || !n.readRules().Majority || n.transferTarget.Load().Term == own {
 		return nil // during a leadership transfer, a higher term is expected
@@ -38,8 +41,16 @@ func (n *Node) checkHigherTerm(id raft.ServerID, own, said uint64) error {
 	if n.Campaigns() && n.Term() == own {
 		wait = voteWait * n.cfg.Timing.Election // in an election, voters must first write their votes to disk
 	}
+	delay := time.After(wait)
+
+	// A server that may not force an election must not raise the term by its responses either. It could
+	// otherwise keep one voter's term ahead of that of the only voter whose log can win.
+	if n.Campaigns() && n.isVotePaused(id) && n.canElectWithout(ctx, wait, id) {
+		return fmt.Errorf("%s claims term %d while it may not force an election, and a majority is in no later term than %d", id, said, own)
+	}
+
 	select {
-	case <-time.After(wait):
+	case <-delay:
 		return nil
 	case <-n.transport.ctx.Done():
 		return errClosed
@@ -53,6 +64,29 @@ func (n *Node) hasMajorityWithout(ctx context.Context, term uint64, without raft
 	o := Office{term, n.cfg.ID}
 	stuck := slices.DeleteFunc(n.listVoters(), func(id raft.ServerID) bool { return !n.Stuck(id) })
 	return n.findSupport(ctx, o, [][]raft.ServerID{n.listVoters()}, map[raft.ServerID]bool{n.cfg.ID: true}, append(stuck, without)...)
+}
+
+// canElectWithout reports whether an election can succeed in this node's next term without the given
+// server. That requires a majority of voters that can store their votes, and whose terms are not ahead
+// of this node's. A voter that does not answer within the timeout is not counted.
+func (n *Node) canElectWithout(ctx context.Context, timeout time.Duration, without raft.ServerID) bool {
+	if n.cfg.Hooks.Ask == nil {
+		return false
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+
+	voters := n.listVoters()
+	others := slices.DeleteFunc(slices.Clone(voters), func(id raft.ServerID) bool { return id == without || id == n.cfg.ID })
+	able := map[raft.ServerID]bool{n.cfg.ID: true}
+	for r := range task.Stream(ctx, others, n.askStance) {
+		able[r.Item] = r.Err == nil && !r.Value.Stuck && r.Value.Term <= n.Term()
+		if hasMajority([][]raft.ServerID{voters}, able) {
+			return true
+		}
+	}
+	return false
 }
 
 // adoptTerm moves this leader to the higher term that server id has claimed, and then starts an
