@@ -31,4 +31,5 @@ package cluster
 //	   can revoke
 //	12 records of the old machine of a node that was re-added on other hardware,
 //	   and of systemd units that still use a secret known to a former candidate
-const FeatureLevel = 12
+//	13 the newest finished verify stays in the job list
+const FeatureLevel = 13
