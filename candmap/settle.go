@@ -56,10 +56,14 @@ func (k *Keeper) swap(next *View) {
 	k.news.Lock()
 	defer k.news.Unlock()
 
-	if old := k.view.Swap(next); old.Map != nil && next.At().Newer(old.At()) {
+	switch old := k.view.Swap(next); {
+	case old.Map == next.Map:
+		// Only the roster has changed. That does not show that the map, which may come from the disk, is
+		// current.
+	case old.Map != nil && next.At().Newer(old.At()):
 		allowance := clocks.FindAllowance(clocks.Level, next.Map.Lease())
 		k.setLease(k.lease.Load().followMap(next.Map.Issued, allowance, k.cfg.Clocks()))
-	} else {
+	default:
 		k.renewLeaseFrom(next.Map.Issued)
 	}
 

@@ -214,12 +214,12 @@ func (m *candidate) readState(*seal.Keyring) (*state.State, consensus.Position, 
 }
 
 // mapForStaleNoded returns masterd's copy of the newest map and beacon if v shows that noded's map is
-// stale. It returns nil if noded's map is fresh, if v does not match the node that masterd knows, or if
-// masterd has no map.
+// stale, as it is just after a restart of noded. Both are signed and dated, so noded can verify them.
+// The result is nil if masterd knows no more than noded.
 //
-// noded's map may be stale just after a restart of noded. If this node is the only candidate, noded has
-// nobody but masterd to ask. masterd got the map and the beacon from noded earlier. Both are signed and
-// dated, so noded can verify them.
+// masterd knows more if it has a newer map, or if it is the master. If this node is the only candidate,
+// noded has nobody else to ask. Any other masterd has its map only from noded, which may have read it
+// from a disk that failed to store a later revocation. That copy must not renew noded's lease.
 func (d *Daemon) mapForStaleNoded(v *rpc.LocalViewReply) *rpc.MapPull {
 	self := d.noded.Node()
 	if v.Fresh || !self.Same(v) {
@@ -227,6 +227,12 @@ func (d *Daemon) mapForStaleNoded(v *rpc.LocalViewReply) *rpc.MapPull {
 	}
 	held := self.Keeper.View()
 	if held.Map == nil {
+		return nil
+	}
+
+	m := d.current()
+	isMaster := m != nil && m.office.holder() != nil
+	if held.Map.Hash == v.Map.Hash() && !isMaster {
 		return nil
 	}
 

@@ -102,6 +102,8 @@ func readPull(body io.Reader, p *MapPull) error {
 				p.Beacon = &one[0]
 			}
 			return err
+		case "stale":
+			return dec.Decode(&p.Stale)
 		}
 		return dec.Decode(new(json.RawMessage))
 	})
@@ -229,6 +231,9 @@ func writePull(to io.Writer, p *MapPull) error {
 
 	_, _ = w.WriteString(`,"beacon":`)
 	value(p.Beacon)
+	if p.Stale {
+		_, _ = w.WriteString(`,"stale":true`)
+	}
 	_ = w.WriteByte('}')
 	return w.Flush()
 }

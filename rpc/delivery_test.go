@@ -50,7 +50,7 @@ func TestDeliveryReadsBack(t *testing.T) {
 
 func TestPullReadsBack(t *testing.T) {
 	env := ct.Seal(ct.Map(1, 2, 3), 1, 2, 3)
-	for _, p := range []MapPull{{}, {Maps: []candmap.Envelope{}}, {Maps: []candmap.Envelope{env, env}}, {Maps: []candmap.Envelope{env}, Beacon: &env}} {
+	for _, p := range []MapPull{{}, {Maps: []candmap.Envelope{}}, {Maps: []candmap.Envelope{env, env}}, {Maps: []candmap.Envelope{env}, Beacon: &env, Stale: true}} {
 		text, err := json.Marshal(p)
 		if err != nil {
 			t.Fatal(err)

@@ -197,6 +197,10 @@ type Resources struct {
 type MapPull struct {
 	Maps   []candmap.Envelope `json:"maps"`
 	Beacon *candmap.Envelope  `json:"beacon"`
+
+	// Stale is true if the lease of the sender's map is not valid. The sender may have read that map
+	// from its disk, so it is no evidence that the map is current. Releases up to 0.8.0 do not send it.
+	Stale bool `json:"stale,omitempty"`
 }
 
 // MaxSSHProbeTime is the longest time that a node spends on one test login to an sshd that responds.

@@ -97,7 +97,7 @@ func (f *Feed) ServeMap(_ context.Context, q *rpc.Request) (any, error) {
 		return rpc.MapPull{Maps: f.findSuccessor(from)}, nil
 	}
 
-	pull := rpc.MapPull{Maps: f.cfg.Keeper.Since(from)}
+	pull := rpc.MapPull{Maps: f.cfg.Keeper.Since(from), Stale: !f.cfg.Keeper.Fresh()}
 	if b, ok := f.cfg.Keeper.Beacon(); ok {
 		pull.Beacon = &b
 	}

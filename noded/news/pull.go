@@ -200,8 +200,17 @@ func (f *Feed) pullSince() cluster.Version {
 
 // Take applies the maps and the beacon that the given node has sent, and then fetches any missing
 // roster documents from that node.
+//
+// Receiving the current map again renews its lease, so Take ignores a stale sender's copy of that map.
+// Otherwise two restarted nodes, which both failed to store a revocation, would confirm their outdated
+// map to each other.
 func (f *Feed) Take(ctx context.Context, from cluster.NodeID, got *rpc.MapPull) {
-	ack, err := f.deliverMaps(ctx, got.Maps, nil)
+	maps := got.Maps
+	if held := f.cfg.Keeper.View().Map; got.Stale && held != nil {
+		maps = slices.DeleteFunc(slices.Clone(maps), func(e candmap.Envelope) bool { return e.Hash() == held.Hash })
+	}
+
+	ack, err := f.deliverMaps(ctx, maps, nil)
 	f.logRefusal(from, "map", err)
 	if got.Beacon != nil {
 		news, err := f.deliverBeacon(ctx, *got.Beacon)
