@@ -17,6 +17,7 @@ import (
 	"rolekey/internal/task"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/internal/unsure"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -138,6 +139,8 @@ func (f *failover) takeOver(ctx context.Context) error {
 			WithHint("run on the master, %s: gnt-cluster master-failover --to %s; if that master hangs, run on the other voters: gnt-cluster evict %s",
 				f.reply.Previous, self.Name, f.reply.Previous)
 	}
+
+	unsure.Mark(ctx) // an election that this node starts goes on after an error
 	for range campaignTries {
 		leads, err := f.campaign(ctx)
 		if err != nil {
@@ -149,6 +152,8 @@ func (f *failover) takeOver(ctx context.Context) error {
 			return err
 		}
 	}
+
+	unsure.Clear(ctx)
 	return cluster.Errorf(cluster.CodeUnavailable, "the voters elected another node each time, which holds more of the log").
 		WithHint("gnt-cluster getmaster tells who is master; the command may be run again")
 }
@@ -346,6 +351,7 @@ func (f *failover) awaitSuccessor(ctx context.Context, to *state.Node, oldTerm u
 	return task.Until(ctx, electionPoll, func() (bool, error) {
 		switch now := f.m.keeper.View().Map.Master; {
 		case n.Term() > oldTerm && n.Leads():
+			unsure.Clear(ctx)
 			return false, cluster.Errorf(cluster.CodeUnavailable, "%s did not keep the master role, and %s was elected again", to.Name, f.reply.Previous).
 				WithHint("check the load and the network of %s; the command may be run again", to.Name)
 		case now == to.UUID:

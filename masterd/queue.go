@@ -14,6 +14,7 @@ import (
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/stall"
+	"rolekey/masterd/internal/unsure"
 	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/leader"
 	"rolekey/masterd/state"
@@ -150,6 +151,9 @@ func (m *candidate) commitJob(ctx context.Context, job state.JobSubmit, actor, r
 	}
 
 	id, unknown := m.submitted(ctx, actor, request)
+	if id != 0 || unknown != nil {
+		unsure.Mark(ctx)
+	}
 	if errors.As(unknown, new(stall.Error)) {
 		return 0, unknown
 	}
@@ -160,6 +164,7 @@ func (m *candidate) commitJob(ctx context.Context, job state.JobSubmit, actor, r
 		return id, nil
 	}
 
+	unsure.Clear(ctx)
 	if err := cmp.Or(m.checkClocks(ctx), m.Ready()); err != nil {
 		return 0, err
 	}

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"rolekey/cluster"
+	"rolekey/masterd/internal/unsure"
 	"rolekey/masterd/state"
 )
 
@@ -329,6 +330,9 @@ func (n *Node) Propose(ctx context.Context, kind string, body any, meta state.Me
 
 	f := n.raft.Apply(data, n.findEnqueueTimeout())
 	if err := n.awaitFuture(ctx, f); err != nil {
+		if mayBeInLog(err) {
+			unsure.Mark(ctx)
+		}
 		return state.Result{}, addErrorCode("commit "+kind, err)
 	}
 
@@ -339,6 +343,8 @@ func (n *Node) Propose(ctx context.Context, kind string, body any, meta state.Me
 	if result.Err != nil {
 		return result, result.Err
 	}
+
+	unsure.Mark(ctx) // the command stays committed, even if a later step of the request fails
 	return result, nil
 }
 

@@ -56,6 +56,15 @@ func (n *Node) newLaggingError() error {
 		WithHint("the change may still take effect later; gnt-cluster status names the remedies")
 }
 
+// mayBeInLog reports whether an entry may have reached raft's log, and so may still be committed,
+// although the wait for that entry has ended with err.
+func mayBeInLog(err error) bool {
+	wasRefused := errors.Is(err, raft.ErrNotLeader) ||
+		errors.Is(err, raft.ErrLeadershipTransferInProgress) ||
+		errors.Is(err, raft.ErrEnqueueTimeout)
+	return !wasRefused
+}
+
 // addErrorCode adds error codes to raft's errors, so that callers can react to them.
 func addErrorCode(what string, err error) error {
 	switch {

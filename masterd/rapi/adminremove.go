@@ -11,6 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/ops/directops"
+	"rolekey/masterd/internal/unsure"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )
@@ -62,6 +63,7 @@ func (a *api) awaitRemoval(ctx context.Context, job int64, name string) (*state.
 				WithHint("when the cluster has a master again, see gnt-job info %d there", job)
 		}
 		if done, err := judgeRemoval(s, job, name); done {
+			unsure.Clear(ctx) // an error of judgeRemoval is final
 			return s, err
 		}
 

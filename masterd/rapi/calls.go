@@ -15,7 +15,7 @@ import (
 // the state that it used for the check.
 
 func (a *api) commitDrain(r *http.Request, _ *state.State, q wire.Queue) (any, error) {
-	return nil, a.explainLostLeadership(a.b.DrainQueue(r.Context(), q.Drained, nameActor(r), requestID(r)))
+	return nil, a.explainLostLeadership(r, a.b.DrainQueue(r.Context(), q.Drained, nameActor(r), requestID(r)))
 }
 
 // commitCancellation requests the cancellation of job id. The job must exist in s, the state against
@@ -45,7 +45,7 @@ func (a *api) commitArchive(r *http.Request, s *state.State, req wire.Archive) (
 	if len(out.Archived) == 0 {
 		return out, nil
 	}
-	return out, a.explainLostLeadership(a.b.Archive(r.Context(), out.Archived, nameActor(r), requestID(r)))
+	return out, a.explainLostLeadership(r, a.b.Archive(r.Context(), out.Archived, nameActor(r), requestID(r)))
 }
 
 func (a *api) commitAdmission(r *http.Request, s *state.State, req wire.Admit) (any, error) {
@@ -62,7 +62,7 @@ func (a *api) commitAdmission(r *http.Request, s *state.State, req wire.Admit) (
 		Remote:    !getCaller(r).Local,
 	})
 	if err != nil {
-		return nil, a.explainLostLeadership(err)
+		return nil, a.explainLostLeadership(r, err)
 	}
 
 	return wire.Admitted{
@@ -74,7 +74,7 @@ func (a *api) commitAdmission(r *http.Request, s *state.State, req wire.Admit) (
 }
 
 func (a *api) commitAdmissionRevocation(r *http.Request, _ *state.State, id cluster.UUID) (any, error) {
-	return nil, a.explainLostLeadership(a.b.RevokeAdmission(r.Context(), id, nameActor(r), requestID(r)))
+	return nil, a.explainLostLeadership(r, a.b.RevokeAdmission(r.Context(), id, nameActor(r), requestID(r)))
 }
 
 func (a *api) handOverMaster(r *http.Request, _ *state.State, req wire.Failover) (any, error) {

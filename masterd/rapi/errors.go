@@ -23,12 +23,6 @@ type statusError struct {
 // Error implements error.
 func (e *statusError) Error() string { return e.message }
 
-// unsureError wraps the error of a change that may nevertheless have taken effect.
-type unsureError struct{ error }
-
-// Unwrap returns the cause for errors.As.
-func (e unsureError) Unwrap() error { return e.error }
-
 // roleError wraps the statusError for a role that cannot be set, so that the response lists the roles.
 type roleError struct{ error }
 
@@ -93,7 +87,6 @@ func errorBody(err error) wire.Error {
 		body.Message = coded.Message
 		body.Reason = coded.Code
 		body.Hint, body.Node = coded.Hint, coded.Node
-		body.Unsure = errors.As(err, new(unsureError))
 		body.ChangesStopped = errors.As(err, new(stall.Error))
 		body.ClocksDiffer = errors.As(err, new(*voterclocks.Error))
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):

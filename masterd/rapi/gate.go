@@ -11,6 +11,7 @@ import (
 	"rolekey/internal/audit"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/redact"
+	"rolekey/masterd/internal/unsure"
 	"rolekey/rpc"
 )
 
@@ -29,7 +30,7 @@ func (g *gate) protectHandler(needed cluster.Permission, h handler) http.Handler
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		id := rpc.RequestID(r.Header)
 		w.Header().Set(rpc.RequestIDHeader, id)
-		r = r.WithContext(context.WithValue(r.Context(), requestKey{}, id))
+		r = r.WithContext(context.WithValue(unsure.Track(r.Context()), requestKey{}, id))
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 
 		r, err := authorizeRequest(r, g.identify, needed)
@@ -55,7 +56,7 @@ func (g *gate) protectHandler(needed cluster.Permission, h handler) http.Handler
 
 		g.auditRequest(r, id, err)
 		if err != nil {
-			g.writeRefusal(w, err, details)
+			g.writeRefusal(w, r, err, details)
 			return
 		}
 
@@ -69,17 +70,18 @@ func (g *gate) protectHandler(needed cluster.Permission, h handler) http.Handler
 			p, err = prepareAnswer(out)
 		}
 		if err != nil {
-			g.writeRefusal(w, err, details)
+			g.writeRefusal(w, r, err, details)
 			return
 		}
 		p.writeAnswer(w, r)
 	})
 }
 
-// writeRefusal writes err as an error response. If the error is that this node is not the master, the
-// response includes the master's URL.
-func (g *gate) writeRefusal(w http.ResponseWriter, err error, details redact.Details) {
+// writeRefusal writes err as the error response to r. The response says whether r may have taken effect
+// nevertheless. If the error is that this node is not the master, it includes the master's URL.
+func (g *gate) writeRefusal(w http.ResponseWriter, r *http.Request, err error, details redact.Details) {
 	body := errorBody(err)
+	body.Unsure = body.Unsure || unsure.IsMarked(r.Context())
 	body.Message += escape.Replace(details.Text)
 	body.Hint = cmp.Or(details.Hint, body.Hint)
 	if body.Reason == cluster.CodeNotMaster {

@@ -8,6 +8,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/rapibackend"
+	"rolekey/masterd/internal/unsure"
 	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
@@ -102,7 +103,7 @@ func submitJob[R any](a *api, r *http.Request, job *ops.Job[R], req R) (int64, e
 	bodies := []json.RawMessage{encoded.Body}
 	summaries := []string{encoded.Summary}
 	id, err = a.b.Submit(r.Context(), bodies, summaries, nameActor(r), requestID(r))
-	return id, a.explainLostLeadership(err)
+	return id, a.explainLostLeadership(r, err)
 }
 
 func readOptions(r *http.Request) opcode.Options {
@@ -139,7 +140,7 @@ func (a *api) commitCommand(r *http.Request, c ops.Command) error {
 		_, err = c.Simulate(s, a.now())
 		return err
 	}
-	return a.explainLostLeadership(a.b.Change(r.Context(), c.Kind(), c.Body(), nameActor(r), requestID(r)))
+	return a.explainLostLeadership(r, a.b.Change(r.Context(), c.Kind(), c.Body(), nameActor(r), requestID(r)))
 }
 
 // callBody is the implementation of an ops.Call. It carries out req, which has passed its checks
@@ -169,7 +170,7 @@ func runCall[R any](a *api, r *http.Request, call *ops.Call[R], req R, do callBo
 
 	out, err := do(r, s, req)
 	if cluster.CodeOf(err) == cluster.CodeNotMaster { // leadership was lost midway, so the call may have had an effect
-		err = unsureError{err}
+		unsure.Mark(r.Context())
 	}
 	return out, err
 }
@@ -187,12 +188,14 @@ func decodeCall[R any](a *api, r *http.Request, call *ops.Call[R], do callBody[R
 // majority of the voters may already have the change in their raft logs. So the not_master error is
 // replaced with an error saying that the change may still take effect. Other errors are returned
 // unchanged.
-func (a *api) explainLostLeadership(err error) error {
+func (a *api) explainLostLeadership(r *http.Request, err error) error {
 	if !errors.Is(err, &cluster.Error{Code: cluster.CodeNotMaster}) {
 		return err
 	}
+
+	unsure.Mark(r.Context())
 	if now := a.b.Ready(); errors.Is(now, &cluster.Error{Code: cluster.CodeNotMaster}) {
-		return unsureError{now}
+		return now
 	}
 	return cluster.Errorf(cluster.CodeNoQuorum,
 		"this node stopped being the master while it made the change, which may still take effect").

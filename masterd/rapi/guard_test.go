@@ -13,6 +13,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/internal/unsure"
 	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
@@ -170,12 +171,15 @@ func TestOnlyRevocationsIgnoreHooks(t *testing.T) {
 func TestWriteOfDeposedMasterIsUnsure(t *testing.T) {
 	w := newGuardedWrite(state.New())
 	w.writeErr = cluster.Errorf(cluster.CodeNotMaster, "deposed")
-	if err := w.send("call"); !errors.As(err, new(unsureError)) {
-		t.Errorf("a call: got %#v, want an unsureError", err)
+	w.request = w.request.WithContext(unsure.Track(t.Context()))
+	if err := w.send("call"); !unsure.IsMarked(w.request.Context()) {
+		t.Errorf("a call: got %v, want it marked as unsure", err)
 	}
 
-	w.readyErr = w.writeErr
-	if err := (&api{b: w}).explainLostLeadership(w.writeErr); !errors.As(err, new(unsureError)) {
-		t.Errorf("a change: got %#v, want an unsureError", err)
+	for _, w.readyErr = range []error{nil, w.writeErr} {
+		r := w.request.WithContext(unsure.Track(t.Context()))
+		if err := (&api{b: w}).explainLostLeadership(r, w.writeErr); !unsure.IsMarked(r.Context()) {
+			t.Errorf("a change: got %v, want it marked as unsure", err)
+		}
 	}
 }

@@ -30,7 +30,7 @@ func (a *api) answerCancellation(r *http.Request, id int64, err error) (any, err
 	case errors.Is(err, &cluster.Error{Code: cluster.CodeConflict}):
 		return tooLate, nil
 	case err != nil:
-		return nil, a.explainLostLeadership(err)
+		return nil, a.explainLostLeadership(r, err)
 	}
 
 	switch a.awaitCancellation(r, id) {

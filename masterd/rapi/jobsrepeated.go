@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"rolekey/cluster"
+	"rolekey/masterd/internal/unsure"
 	"rolekey/masterd/rapi/wire"
 )
 
@@ -14,9 +15,16 @@ func (a *api) findSubmittedJob(r *http.Request) (int64, error) {
 	if r.Header.Get(wire.RepeatedHeader) == "" {
 		return 0, nil
 	}
+
+	unsure.Mark(r.Context()) // until the outcome of the earlier attempt is known
 	b, ok := a.b.(Rememberer)
 	if !ok {
 		return 0, cluster.Errorf(cluster.CodeConflict, "it is not known whether this request has submitted a job").WithHint("gnt-job list shows it")
 	}
-	return b.Submitted(r.Context(), nameActor(r), requestID(r))
+
+	id, err := b.Submitted(r.Context(), nameActor(r), requestID(r))
+	if id == 0 && err == nil {
+		unsure.Clear(r.Context())
+	}
+	return id, err
 }

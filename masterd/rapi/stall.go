@@ -8,6 +8,7 @@ import (
 	"rolekey/masterd/internal/rapibackend"
 	"rolekey/masterd/internal/redact"
 	"rolekey/masterd/internal/stall"
+	"rolekey/masterd/internal/unsure"
 	"rolekey/masterd/internal/voterclocks"
 )
 
@@ -21,9 +22,10 @@ func (a *api) findStall() *stall.Report {
 }
 
 // checkJobCanRun returns an error if the cluster cannot run jobs. The caller should then stop waiting
-// for the given job.
+// for the given job, which may still run later.
 func (a *api) checkJobCanRun(r *http.Request, job int64) error {
 	if report := a.findStall(); report != nil {
+		unsure.Mark(r.Context())
 		return report.RefuseWait(job)
 	}
 
@@ -33,6 +35,7 @@ func (a *api) checkJobCanRun(r *http.Request, job int64) error {
 	err := a.checkLeadership(r)
 	isElectionOverdue := cluster.CodeOf(err) == cluster.CodeUnavailable && errors.As(err, new(*redact.DetailedError))
 	if isElectionOverdue || errors.Is(err, &cluster.Error{Code: cluster.CodeNoQuorum}) {
+		unsure.Mark(r.Context())
 		return voterclocks.NameWaitingJob(err, job)
 	}
 	return nil

@@ -83,7 +83,7 @@ func (g *gate) refusePage(w http.ResponseWriter, r *http.Request, err error) {
 		writeJSON(w, body.Code, body)
 		return
 	}
-	g.writeRefusal(w, err, redact.Details{})
+	g.writeRefusal(w, r, err, redact.Details{})
 }
 
 // The status page receives at most pageConnections SSH connections and pageEvents lines of the audit

@@ -1,0 +1,37 @@
+// Package unsure records whether a request to the remote API may have changed the cluster although it
+// has failed. The API then sets "unsure" in its error response.
+//
+// The record travels in the request's context, not in the error, because many functions between raft
+// and the API replace an error by one with a better explanation. All functions are safe for concurrent
+// use, and do nothing for a context that does not come from Track.
+package unsure
+
+import (
+	"context"
+	"sync/atomic"
+)
+
+type contextKey struct{}
+
+// Track returns a context for one request, which has not changed anything yet.
+func Track(ctx context.Context) context.Context {
+	return context.WithValue(ctx, contextKey{}, new(atomic.Bool))
+}
+
+// Mark records that the request has made a change, or has begun one that may still take effect.
+func Mark(ctx context.Context) { set(ctx, true) }
+
+// Clear records that the request is known to have had no effect.
+func Clear(ctx context.Context) { set(ctx, false) }
+
+// IsMarked reports whether Mark has been called for the request, and Clear has not been called since.
+func IsMarked(ctx context.Context) bool {
+	marked, ok := ctx.Value(contextKey{}).(*atomic.Bool)
+	return ok && marked.Load()
+}
+
+func set(ctx context.Context, value bool) {
+	if marked, ok := ctx.Value(contextKey{}).(*atomic.Bool); ok {
+		marked.Store(value)
+	}
+}
