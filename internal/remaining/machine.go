@@ -17,6 +17,10 @@ const LevelMachines = 10
 // When a node moves to other hardware, the state then records the previous machine as removed.
 const LevelReplaced = 12
 
+// LevelAddresses is the lowest feature level at which the tombstone of a removed or replaced machine
+// stores the machine's addresses.
+const LevelAddresses = 13
+
 // MaxRootKeys is the maximum number of SSH keys recorded in the RootKeys of one machine.
 const MaxRootKeys = 32
 

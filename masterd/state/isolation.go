@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
+	"rolekey/internal/remaining"
 )
 
 // NodeIsolation is the command that moves Node.Isolation to its next phase after the node has sent the
@@ -151,6 +152,9 @@ func (d *draft) admitIsolation(n, old *Node, confirmed bool) {
 // addTombstone records the removal of a node.
 func (d *draft) addTombstone(n *Node) {
 	t := Tombstone{UUID: n.UUID, Incarnation: n.Incarnation, Name: n.Name, Identity: n.Identity, Removed: d.now, WasScoped: n.mayHaveScopedPeople()}
+	if d.FeatureLevel >= remaining.LevelAddresses {
+		t.Addresses = n.Addresses
+	}
 	d.Removed = d.trimTombstones(append(slices.Clip(d.Removed), t))
 }
 

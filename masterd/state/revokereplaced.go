@@ -50,7 +50,7 @@ func (d *draft) recordReplaced(old *Node, before *State) {
 	}
 
 	// Do not copy WasScoped to the tombstone, because the node that was added again keeps that flag.
-	d.addTombstone(&Node{UUID: id, Incarnation: old.Incarnation, Name: old.Name, Identity: old.Identity})
+	d.addTombstone(&Node{UUID: id, Incarnation: old.Incarnation, Name: old.Name, Identity: old.Identity, Addresses: old.Addresses})
 }
 
 // moveRecord returns the records with the entry for the first ID, if any, moved to the second ID. It

@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -104,6 +105,10 @@ type Tombstone struct {
 	Identity    []cluster.Digest `json:"identity"` // pins of its identity certificates
 	Removed     time.Time        `json:"removed"`
 	WasScoped   bool             `json:"was_scoped,omitempty"` // the node was in a scope; the next node with this name inherits the flag
+
+	// Addresses holds the machine's last addresses, which tell it apart from a later machine with the
+	// same name. They are recorded from feature level remaining.LevelAddresses on.
+	Addresses []netip.Addr `json:"addresses,omitempty"`
 }
 
 // New returns the state before the first command, without a cluster.
