@@ -18,9 +18,7 @@ func (l List) HidePeople() List {
 	for i, e := range out {
 		if e.Holder.Kind == Person {
 			e.ID, e.Holder.Name = "", HiddenName
-		} else if e.Reason != RemovedMachine {
-			// Leave other entries unchanged. The entry of a removed machine is redacted, however,
-			// because it reveals whose keys the machine accepts.
+		} else if !e.mentionsPeople() {
 			continue
 		}
 
@@ -40,6 +38,13 @@ func (l List) HidePeople() List {
 		return cmp.Or(cmp.Compare(a.Holder.Name, b.Holder.Name), cmp.Compare(a.Node, b.Node), cmp.Compare(a.Reason, b.Reason))
 	})
 	return out
+}
+
+// mentionsPeople reports whether the text of an entry whose holder is a machine reveals people. The entry
+// of a removed machine says whose keys the machine accepts. A machine key's entry without a node says
+// which administrator has the key. The field People cannot decide this, because jobs do not store it.
+func (e Entry) mentionsPeople() bool {
+	return e.Reason == RemovedMachine || (e.Reason == MachineKey && e.Node == "")
 }
 
 // HideAccounts redacts a finding about the search for revoked keys, keeping only node names as its

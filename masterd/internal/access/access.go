@@ -74,6 +74,7 @@ func ListRemaining(in Input) remaining.List {
 		a.addRemovedMachine(out, &in.Revocations.Machines[i])
 	}
 	a.addCopies(out)
+	a.addKeysOfPeople(out)
 
 	a.addServiceCertificates(out)
 	a.addPersonCertificates(out)

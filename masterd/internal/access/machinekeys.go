@@ -16,104 +16,6 @@ import (
 	"rolekey/rpc"
 )
 
-// IndexRootKeys maps the fingerprint of each key in in.RootKeys to the sorted names of the current and
-// removed nodes whose root account has that key.
-func (in Input) IndexRootKeys() map[string][]cluster.Name {
-	holders := map[string][]cluster.Name{}
-	for id, keys := range in.RootKeys {
-		name := in.State.NameOf(id)
-		if in.State.Node(id) == nil {
-			t, ok := in.State.WasRemoved(id)
-			if !ok {
-				continue
-			}
-			name = t.Name
-		}
-
-		for fingerprint := range keys.Files {
-			holders[fingerprint] = append(holders[fingerprint], name)
-		}
-	}
-
-	for fingerprint, names := range holders {
-		slices.Sort(names)
-		holders[fingerprint] = slices.Compact(names)
-	}
-	return holders
-}
-
-// rootAccountKey is one of the root account's own SSH keys, such as /root/.ssh/id_ed25519, on a machine that
-// has lost its role in the cluster or may lose it later.
-type rootAccountKey struct {
-	fingerprint, file string
-	machine           cluster.NodeID
-	name              cluster.Name // name of the machine
-	member            *state.Node  // the machine's node; nil if it is not in the cluster
-	revocation        revocation
-}
-
-// indexLostKeys returns the root account's own SSH keys on former candidates and on drained, offline
-// and removed nodes, indexed by fingerprint.
-func (in Input) indexLostKeys() map[string][]rootAccountKey {
-	return in.indexMachineKeys(func(k rootAccountKey) bool { return k.hasLostRole() && !k.isOnCandidate() })
-}
-
-// indexMachineKeys returns the keys in in.RootKeys for which isWanted returns true, indexed by
-// fingerprint.
-func (in Input) indexMachineKeys(isWanted func(rootAccountKey) bool) map[string][]rootAccountKey {
-	demoted := map[cluster.NodeID]cluster.Version{}
-	// The records are ordered oldest first, so each node ends up with its latest version.
-	for i := range in.Revocations.Keys {
-		k := &in.Revocations.Keys[i]
-		isNodeCertificate := k.Holder.Kind == remaining.Node && k.Credential == remaining.Certificate
-		if isNodeCertificate {
-			demoted[k.Node] = k.Version
-		}
-	}
-
-	index := map[string][]rootAccountKey{}
-	for _, id := range slices.SortedFunc(maps.Keys(in.RootKeys), state.CompareID) {
-		for fingerprint, file := range in.RootKeys[id].Files {
-			k := rootAccountKey{fingerprint: fingerprint, file: file, machine: id, member: in.State.Node(id)}
-			if k.member != nil {
-				k.name = k.member.Name
-				k.revocation.version = demoted[id]
-			} else if t, ok := in.State.WasRemoved(id); ok {
-				k.name = t.Name
-				k.revocation.number = t.Removed.Unix()
-				n := in.State.NodeByName(t.Name)
-				hasRejoined := n != nil && in.RootKeys[n.UUID].hasKey(fingerprint)
-				if hasRejoined {
-					k.member = n
-				}
-			}
-
-			if isWanted(k) {
-				index[fingerprint] = append(index[fingerprint], k)
-			}
-		}
-	}
-	return index
-}
-
-// belongsTo reports whether k is a key of node n's own machine. It compares UUIDs rather than names,
-// because a replaced machine has the same name as its replacement.
-func (k rootAccountKey) belongsTo(n *state.Node) bool {
-	return k.machine == n.UUID || (k.member != nil && k.member.UUID == n.UUID)
-}
-
-// hasLostRole reports whether the key's machine was demoted or removed, or is drained or offline.
-func (k rootAccountKey) hasLostRole() bool {
-	wasRevoked := k.revocation != (revocation{})
-	return wasRevoked || (k.member != nil && isOutOfService(k.member))
-}
-
-func (k rootAccountKey) isOnCandidate() bool {
-	return k.member != nil && k.member.Flags.MasterCandidate
-}
-
-func isOutOfService(n *state.Node) bool { return n.Flags.Drained || n.Flags.Offline }
-
 // checkRootKeys records the authorized_keys lines and connections through which other machines can
 // become root on this node with their own SSH keys. s specifies which machines' keys to look for.
 func (m *member) checkRootKeys(s *rootKeySearch) {
@@ -148,10 +50,14 @@ func (a *assessment) getFullKeySearch() *rootKeySearch {
 }
 
 // newRootKeySearch returns a search for the given keys, which are indexed by fingerprint. It deletes
-// from that map the keys that the cluster has revoked, because other checks already report them.
+// from that map the candidates' keys that the cluster has revoked, because other checks already report
+// them. A person's revoked key stays, because those checks list it only under the person's name.
 func (a *assessment) newRootKeySearch(keys map[string][]rootAccountKey) *rootKeySearch {
 	s := &rootKeySearch{assessment: a, lost: keys, owners: map[netip.Addr]*state.Node{}}
-	maps.DeleteFunc(s.lost, func(fingerprint string, _ []rootAccountKey) bool { return a.byFingerprint[fingerprint] != nil })
+	maps.DeleteFunc(s.lost, func(fingerprint string, _ []rootAccountKey) bool {
+		k := a.byFingerprint[fingerprint]
+		return k != nil && !isPersonalSSHKey(k)
+	})
 	if len(s.lost) == 0 {
 		return s
 	}
@@ -177,7 +83,9 @@ type rootKeySearch struct {
 func (s rootKeySearch) addLines(m *member, r *rpc.RootKeysReply) {
 	n := m.node
 	for _, line := range r.Keys {
-		admitsRoot := r.NoLogin == "" && s.isLineInForce(n.UUID, line)
+		// NoLogin is also set for "PermitRootLogin forced-commands-only", which admits a line with a command.
+		mayLogIn := r.NoLogin == "" || line.ForcesCommand()
+		admitsRoot := mayLogIn && s.isLineInForce(n.UUID, line)
 		if !admitsRoot {
 			continue
 		}
@@ -214,7 +122,7 @@ func (s rootKeySearch) describeLine(k rootAccountKey, n *state.Node, line rpc.Ro
 	f := k.placeOn(n, remaining.SSHKey, "")
 	f.setExpiry(line.Expires, s.Clocks.FindMargin(n.UUID))
 	f.detail = fmt.Sprintf("line %d of %s has the key %s, which %s had in %s",
-		line.Line, quote(line.File), k.fingerprint, k.name, k.file)
+		line.Line, quote(line.File), k.fingerprint, k.describeMachine(), k.file)
 	if line.ForcesCommand() {
 		f.detail += ", for a forced command"
 	}
@@ -226,7 +134,7 @@ func (s rootKeySearch) describeLine(k rootAccountKey, n *state.Node, line rpc.Ro
 	f.detail += s.describeOtherHolders(k)
 	f.remedies = []finding.Remedy{
 		deletion.WithCondition("if nobody needs it"),
-		adviseDismissal("or if the machine may keep this access"),
+		k.adviseDismissal(),
 	}
 	return f
 }
@@ -234,7 +142,8 @@ func (s rootKeySearch) describeLine(k rootAccountKey, n *state.Node, line rpc.Ro
 // describeOtherHolders returns a suffix for an entry's text that lists the other machines which also
 // have key k, or "" if there are none.
 func (s rootKeySearch) describeOtherHolders(k rootAccountKey) string {
-	isSameMachine := func(name cluster.Name) bool { return name == k.name }
+	namesakeHasKey := k.hasNamesake && s.RootKeys[s.State.NodeByName(k.name).UUID].hasKey(k.fingerprint)
+	isSameMachine := func(name cluster.Name) bool { return name == k.name && !namesakeHasKey }
 	others := slices.DeleteFunc(slices.Clone(s.holders[k.fingerprint]), isSameMachine)
 	if len(others) == 0 {
 		return ""
@@ -253,12 +162,12 @@ func (s rootKeySearch) addAccounts(m *member, found []rpc.AccountKey) {
 			}
 
 			credential, advice := classifyAccountKey(a)
-			f := k.placeOn(m.node, credential, a.Account)
-			f.detail = fmt.Sprintf("%s had %s in %s; %s", k.name, k.fingerprint, k.file, quote(a.Describe()))
+			f := s.placeKey(k, m.node, credential, a.Account)
+			f.detail = fmt.Sprintf("%s had %s in %s; %s", k.describeMachine(), k.fingerprint, k.file, quote(a.Describe()))
 			f.detail += s.describeOtherHolders(k)
 			f.remedies = []finding.Remedy{
 				adviseOnNode(m.node.Name, advice).WithCondition("if nobody needs it"),
-				adviseDismissal("or if the machine may keep this access"),
+				k.adviseDismissal(),
 			}
 			m.addListed(f)
 		}
@@ -282,37 +191,84 @@ func (s rootKeySearch) addConnections(m *member, connections []rpc.SSHConnection
 				continue
 			}
 
-			f := k.placeOn(n, remaining.Connection, "")
+			f := s.placeKey(k, n, remaining.Connection, "")
 			f.detail = fmt.Sprintf("the connection from %s since %s has the key %s, which %s had in %s",
-				quote(c.DescribeOrigin()), c.Since.UTC().Format(time.RFC3339), k.fingerprint, k.name, k.file)
+				quote(c.DescribeOrigin()), c.Since.UTC().Format(time.RFC3339), k.fingerprint, k.describeMachine(), k.file)
 			f.remedies = []finding.Remedy{
 				m.adviseKill(c),
-				adviseDismissal("or if the machine may keep this access"),
+				k.adviseDismissal(),
 			}
 			m.addListed(f)
 		}
 	}
 }
 
+// placeKey is like k.placeOn, but marks a connection as dismissed if the administrator has dismissed
+// the line that admits it. A machine that may keep its access would otherwise cause a warning whenever
+// it logs in.
+func (s rootKeySearch) placeKey(k rootAccountKey, n *state.Node, credential remaining.Credential, account string) exposure {
+	f := k.placeOn(n, credential, account)
+	if credential == remaining.Connection {
+		f.cause = s.findDismissedLine(k, n, account)
+	}
+	return f
+}
+
+// findDismissedLine returns the ID of a dismissed entry about a line that admits key k to account on
+// node n, or "" if there is none. The line may be Rolekey's own line for an administrator.
+func (s rootKeySearch) findDismissedLine(k rootAccountKey, n *state.Node, account string) string {
+	for _, other := range s.lost[k.fingerprint] {
+		// Machines with one name and one key share an entry, whose ID depends on the latest revocation.
+		mayGiveID := other.name == k.name && !k.revocation.replaces(other.revocation)
+		if !mayGiveID {
+			continue
+		}
+
+		if id := computeID([]exposure{other.placeOn(n, remaining.SSHKey, account)}); s.dismissed[id] {
+			return id
+		}
+
+		id := computeID([]exposure{other.placeInMap()})
+		if account == "" && s.dismissed[id] && s.State.GivesKey(n.UUID, k.fingerprint) {
+			return id
+		}
+	}
+	return ""
+}
+
+// adviseDismissal returns the remedy that dismisses an entry about key k.
+func (k rootAccountKey) adviseDismissal() finding.Remedy {
+	if k.hasNamesake {
+		return adviseDismissal("or if the machine may keep this access, is erased, or has only changed its address")
+	}
+	return adviseDismissal("or if the machine may keep this access")
+}
+
 // placeOn returns a record which states that key k gives access to the given account on node n. An
-// empty account name means root. Each pair of key and account gets its own entry in the list of
-// remaining access, so that the administrator can dismiss the pairs separately.
+// empty account name means root.
 func (k rootAccountKey) placeOn(n *state.Node, credential remaining.Credential, account string) exposure {
+	f := k.describeAccess(credential, account)
+	f.node = n.UUID
+	f.name = n.Name
+	return f
+}
+
+// describeAccess returns a record of the access that key k gives to account, without a node. Each pair
+// of key and account gets its own entry in the list of remaining access, so that the administrator can
+// dismiss the pairs separately.
+func (k rootAccountKey) describeAccess(credential remaining.Credential, account string) exposure {
 	qualifier := " " + k.fingerprint
 	if account != "" {
 		qualifier += " " + account
 	}
 
-	holder := remaining.Holder{Kind: remaining.Node, Name: string(k.name)}
 	return exposure{
 		entryKey: entryKey{
-			holder:    holder,
-			node:      n.UUID,
+			holder:    remaining.Holder{Kind: remaining.Node, Name: string(k.name)},
 			reason:    remaining.MachineKey,
 			class:     credential,
 			qualifier: qualifier,
 		},
-		name:       n.Name,
 		account:    account,
 		severity:   remaining.Listed,
 		credential: credential,

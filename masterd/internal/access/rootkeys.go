@@ -3,6 +3,7 @@ package access
 import (
 	"cmp"
 	"maps"
+	"slices"
 
 	"rolekey/cluster"
 	"rolekey/internal/machinekey"
@@ -94,13 +95,7 @@ func (a *assessment) noteRootKeyGaps(all gaps) {
 		wasCandidate[k.Node] = true
 	}
 
-	holders := map[cluster.Name]bool{}
-	for _, keys := range a.indexLostKeys() {
-		for _, k := range keys {
-			holders[k.name] = true
-		}
-	}
-
+	lost := slices.Concat(slices.Collect(maps.Values(a.indexLostKeys()))...)
 	for _, n := range a.State.SortedNodes() {
 		hasLostRole := !n.Flags.MasterCandidate && (wasCandidate[n.UUID] || isOutOfService(n))
 		if hasLostRole && !a.knowsRootKeys(n.UUID) {
@@ -108,8 +103,8 @@ func (a *assessment) noteRootKeyGaps(all gaps) {
 			all.notePlace(gapRootKeys, gapPlace{node: n.Name, reason: reason})
 		}
 
-		isOnlyHolder := len(holders) == 1 && holders[n.Name] && hasLostRole
-		if len(holders) > 0 && !isOnlyHolder {
+		isOfOtherMachine := func(k rootAccountKey) bool { return !k.belongsTo(n) }
+		if slices.ContainsFunc(lost, isOfOtherMachine) {
 			all.noteRootKeySearch(a.describeMember(n))
 		}
 	}
