@@ -42,6 +42,14 @@ func TestLevel11Vector(t *testing.T) {
 	checkReleasedLog(t, "0.7.0", `"sightings":{`, `"account":"deploy"`, `"maintenance":true`, `"incarnation":2`)
 }
 
+// TestLevel12Vector is the same for release 0.8.0.
+//
+// The log twice replaces a secret that a demoted node knows, and confirms once that the service has the new
+// value. It then replaces that node's machine, whose key of root is known.
+func TestLevel12Vector(t *testing.T) {
+	checkReleasedLog(t, "0.8.0", `"replaced":[{"secret":"token"`, `"machines":[{"node":"1507c263-`, `"root_keys":{"1507c263-`)
+}
+
 // checkReleasedLog replays the vector of a release, whose second snapshot must have the members.
 func checkReleasedLog(t *testing.T, release string, members ...string) {
 	read := func(name string) []byte {

@@ -79,6 +79,7 @@ var releasedPages = map[string][]string{
 		"remaining-access.rst#close-remaining-access",
 	},
 	"0.7.0": {"runbooks.rst"},
+	"0.8.0": {"runbooks.rst#if-no-master-is-left"},
 }
 
 func TestPagesThatReleasesNameExist(t *testing.T) {
