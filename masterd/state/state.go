@@ -10,6 +10,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/lastverify"
 	"rolekey/pki"
 )
 
@@ -67,6 +68,10 @@ type State struct {
 
 	// Ganeti describes the adopted Ganeti cluster, or is nil if there is none.
 	Ganeti *Ganeti `json:"ganeti,omitempty"`
+
+	// LastVerify is the result of the newest finished verify job; read it with FindLastVerify. It is nil
+	// below feature level lastverify.Level.
+	LastVerify *lastverify.Result `json:"last_verify,omitempty"`
 
 	// These are derived from the other fields.
 	headMap *candmap.Map

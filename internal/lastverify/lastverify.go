@@ -1,0 +1,77 @@
+// Package lastverify defines what the replicated state keeps of the newest finished run of gnt-cluster
+// verify. The status shows that run's findings and the nodes that it missed, and the next run repeats
+// its failed logins. The record is separate from the job, so that the job can be archived like any other.
+//
+// The types are a stored format. The package is pure.
+package lastverify
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+)
+
+// Level is the feature level from which the state stores a Result, and a job update may have a Coverage.
+const Level = 13
+
+// MaxLogins limits the failed logins that are stored, so that they fit into one raft entry.
+const MaxLogins = 1000
+
+// Result is the outcome of a verify job that ran to completion.
+type Result struct {
+	Job int64     `json:"job"`
+	End time.Time `json:"end"`
+	OK  bool      `json:"ok"` // the job found no error, or repaired every error
+
+	// Findings holds the job's final findings. It is empty if the job stored none.
+	Findings finding.List `json:"findings,omitempty"`
+
+	// Nodes lists the nodes that Findings name or that the job missed, sorted by name.
+	Nodes []Node `json:"nodes,omitempty"`
+
+	FailedLogins []Login `json:"failed_logins,omitempty"`
+}
+
+// Node ties a name in a Result to a member of the cluster. The member may be renamed later, and another
+// member may get the name.
+type Node struct {
+	Name cluster.Name `json:"name"`
+
+	// ID is zero if the node had already left the cluster when the Result was made.
+	ID cluster.NodeID `json:"id,omitzero"`
+
+	// Added is when the node was added to the cluster. It changes if the node is removed and added again.
+	Added time.Time `json:"added,omitzero"`
+
+	// Missed is true if the job could not check the node, or could not check its masterd.
+	Missed bool `json:"missed,omitempty"`
+}
+
+// Coverage is what a run of verify leaves for the next run to check.
+type Coverage struct {
+	// Missed lists the nodes that the run could not check, or whose masterd it could not check.
+	Missed []cluster.NodeID `json:"missed,omitempty"`
+
+	// FailedLogins lists the permitted logins whose most recent attempt failed, in this run or an
+	// earlier one. It has at most MaxLogins entries.
+	FailedLogins []Login `json:"failed_logins,omitempty"`
+}
+
+// Login is an SSH login from a master candidate to one address of a node.
+type Login struct {
+	From    cluster.NodeID `json:"from"`
+	To      cluster.NodeID `json:"to"`
+	Address netip.Addr     `json:"address"`
+}
+
+// AddLogins appends each of the logins to c.FailedLogins, unless that list has it already or is full.
+func (c *Coverage) AddLogins(logins ...Login) {
+	for _, l := range logins {
+		if len(c.FailedLogins) < MaxLogins && !slices.Contains(c.FailedLogins, l) {
+			c.FailedLogins = append(c.FailedLogins, l)
+		}
+	}
+}
