@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
+	"rolekey/internal/lastverify"
 	"rolekey/pki"
 )
 
@@ -100,6 +101,9 @@ func (c *FeatureLevel) apply(d *draft) error {
 		d.markOpenTokensRemote()
 	}
 	d.FeatureLevel = c.Level
+	if c.Level >= lastverify.Level {
+		d.LastVerify = d.FindLastVerify() // keep the result of a job that ended at a lower level
+	}
 	d.mapMayChange = true
 	return nil
 }

@@ -127,6 +127,10 @@ func (d *draft) linkJob(u *JobUpdate) error {
 		j.Data = u.Data
 	}
 
+	if err := u.storeVerify(&j, d); err != nil {
+		return err
+	}
+
 	d.putJob(&j)
 	d.res.JobID = cmp.Or(d.res.JobID, j.ID)
 	d.forgetEnded()

@@ -7,6 +7,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/lastverify"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/opcode"
 	"rolekey/pki"
@@ -350,6 +351,9 @@ type JobUpdate struct {
 	Data        json.RawMessage   `json:"data,omitempty"`
 	Remaining   remaining.List    `json:"remaining,omitempty"` // revoked access that may still work; see SetRemaining
 	Findings    finding.List      `json:"findings,omitzero"`   // replaces the job's findings; see SetFindings
+
+	// Coverage may be set in the update that ends a verify job, from feature level lastverify.Level on.
+	Coverage *lastverify.Coverage `json:"coverage,omitempty"`
 }
 
 // LogLine is a line to append to a job's log.

@@ -7,6 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/clocks"
+	"rolekey/internal/lastverify"
 	"rolekey/internal/remaining"
 )
 
@@ -64,6 +65,9 @@ func (u *JobUpdate) hasUnknownEnd() bool {
 }
 
 func (u *JobUpdate) level() int {
+	if u.Coverage != nil {
+		return lastverify.Level
+	}
 	if u.hasUnknownEnd() {
 		return clocks.Level
 	}

@@ -9,6 +9,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/lastverify"
 	"rolekey/internal/newer"
 )
 
@@ -215,6 +216,9 @@ func (s *State) checkTables() error {
 			len(j.OpStatus) != len(j.Ops) || len(j.OpResult) != len(j.Ops) || len(j.Log) != len(j.Ops) {
 			return fmt.Errorf("job %d is not well formed", id)
 		}
+	}
+	if v := s.LastVerify; v != nil && (s.FeatureLevel < lastverify.Level || v.Job < 1 || v.Job >= s.NextJob) {
+		return errors.New("the last verify is not well formed")
 	}
 	return s.Admissions.Validate()
 }

@@ -206,6 +206,7 @@ var pure = map[string]string{
 	"internal/finding":          "every display shows the same findings",
 	"internal/finding/textform": "it converts between findings and text",
 	"internal/grants":           "every replica and every node must derive the same",
+	"internal/lastverify":       "the state stores its types",
 	"internal/settings":         "every replica must check the same",
 	"masterd/state":             "every replica must compute the same",
 	"masterd/roles":             "the planner maps (state, request, now) to steps",

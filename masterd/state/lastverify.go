@@ -1,0 +1,95 @@
+package state
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/lastverify"
+	"rolekey/masterd/opcode"
+)
+
+// FindLastVerify returns the result of the newest verify job that ran to completion, or nil if there is
+// none. The caller must not modify the result.
+//
+// Below feature level lastverify.Level, the result is derived from the job list. It then disappears with
+// its job, and has neither missed nodes nor failed logins.
+func (s *State) FindLastVerify() *lastverify.Result {
+	if s.LastVerify != nil {
+		return s.LastVerify
+	}
+
+	var removed []cluster.Name // nodes that were removed after the verify job
+	for _, j := range slices.Backward(s.SortedJobs()) {
+		if s.isVerifyResult(j) {
+			return s.makeVerifyResult(j, lastverify.Coverage{}, removed)
+		}
+		if j.hasSucceededAs(opcode.NodeRemove) {
+			if op := opcode.ParseRequest(j.Ops[0]); !op.DryRun && s.NodeByName(cluster.Name(op.Node)) == nil {
+				removed = append(removed, cluster.Name(op.Node))
+			}
+		}
+	}
+	return nil
+}
+
+// hasSucceededAs reports whether the job has ended with success, and its only operation has the ID op.
+func (j *Job) hasSucceededAs(op string) bool {
+	return j.Status == JobSuccess && len(j.Ops) == 1 && opcode.ID(j.Ops[0]) == op
+}
+
+// isVerifyResult reports whether j is a verify job that replaces the result of the previous one. From
+// feature level lastverify.Level on, a dry run does not, because a dry run changes nothing.
+func (s *State) isVerifyResult(j *Job) bool {
+	return j.hasSucceededAs(opcode.ClusterVerify) && (s.FeatureLevel < lastverify.Level || !opcode.ParseOptions(j.Ops[0]).DryRun)
+}
+
+// makeVerifyResult builds the result of the finished verify job j. removed lists the nodes that have
+// left the cluster since j ended.
+func (s *State) makeVerifyResult(j *Job, c lastverify.Coverage, removed []cluster.Name) *lastverify.Result {
+	r := &lastverify.Result{Job: j.ID, End: j.End, FailedLogins: c.FailedLogins}
+	r.OK = len(j.OpResult) > 0 && json.Unmarshal(j.OpResult[0], &r.OK) == nil && r.OK
+	r.Findings, _ = j.ListFindings() // jobs store no findings below feature level LevelFindings
+
+	isNamed := map[cluster.Name]bool{}
+	for _, name := range r.Findings.ListNames(finding.KindNode) {
+		isNamed[cluster.Name(name)] = true
+		if slices.Contains(removed, cluster.Name(name)) {
+			r.Nodes = append(r.Nodes, lastverify.Node{Name: cluster.Name(name)})
+		}
+	}
+
+	isMissed := map[cluster.NodeID]bool{}
+	for _, id := range c.Missed {
+		isMissed[id] = true
+	}
+	for id, n := range s.Nodes {
+		if isNamed[n.Name] || isMissed[id] {
+			r.Nodes = append(r.Nodes, lastverify.Node{Name: n.Name, ID: id, Added: n.CTime, Missed: isMissed[id]})
+		}
+	}
+
+	slices.SortFunc(r.Nodes, func(a, b lastverify.Node) int { return cmp.Or(cmp.Compare(a.Name, b.Name), CompareID(a.ID, b.ID)) })
+	return r
+}
+
+// storeVerify makes j the last verify if the update u has completed it. j already includes the update.
+func (u *JobUpdate) storeVerify(j *Job, d *draft) error {
+	var c lastverify.Coverage
+	if u.Coverage != nil {
+		if err := d.checkCommandLevel(u); err != nil {
+			return err
+		}
+		c = *u.Coverage
+	}
+	if len(c.Missed) > MaxNodes || len(c.FailedLogins) > lastverify.MaxLogins {
+		return cluster.Errorf(cluster.CodeTooLarge, "job %d: more than %d missed nodes or %d failed logins", j.ID, MaxNodes, lastverify.MaxLogins)
+	}
+
+	if d.FeatureLevel >= lastverify.Level && d.isVerifyResult(j) {
+		d.LastVerify = d.makeVerifyResult(j, c, nil)
+	}
+	return nil
+}
