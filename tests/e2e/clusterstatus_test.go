@@ -10,8 +10,8 @@ import (
 	"rolekey/internal/testing/suite"
 )
 
-// TestClusterStatus: status names a dead node once, also after verify has found it, and forgets it
-// when it is back. Other nodes say how to ask the master.
+// TestClusterStatus: status names a dead node once, also after verify has found it, and, when it is
+// back, says that verify missed it. Other nodes say how to ask the master.
 func TestClusterStatus(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
@@ -38,6 +38,10 @@ func TestClusterStatus(t *testing.T) {
 	}
 	w.Check(w.Start(w.Ctx, "node5"))
 	awaitExit(0)
+	w.WaitUntilIdle()
+	w.expect(0, "No problem is known, but the last verify missed node5.example.", master, "", "gnt-cluster", "status")
+	w.VerifyCluster()
+	w.expect(0, "All is well", master, "", "gnt-cluster", "status")
 }
 
 // dismissLeftovers dismisses what earlier tests have left of removed machines and old certificates.

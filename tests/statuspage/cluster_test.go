@@ -176,8 +176,11 @@ END`)
 	if err := w.Start(w.ctx, "node5"); err != nil {
 		t.Fatal(err)
 	}
-	w.says("#headline", "All is well")
+	w.says("#headline", "No problem is known, but the last verify missed node5.example.")
 	w.says("#jobs", "None")
+	w.WaitUntilIdle()
+	w.RunOnMaster("gnt-cluster", "verify")
+	w.says("#headline", "All is well")
 }
 
 // TestReadersSeeNoPeople: who may only read does not learn who has access, and a user who is

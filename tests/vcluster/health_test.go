@@ -237,10 +237,9 @@ func (w *ward) checkVerify(n *Node, mark string) {
 }
 
 // verifyAndForget returns the report of verify, without the lines about sshd, because these
-// nodes have no sshd. It archives the job, so that the page does not show those lines.
+// nodes have no sshd. It asks for a dry run, so that the page does not show those lines.
 func (w *ward) verifyAndForget() string {
-	j := w.Do(Change{ID: opcode.ClusterVerify})
-	w.must(w.Master().Masterd().Archive(w.t.Context(), []int64{j.ID}, "test", rpc.NewRequestID()))
+	j := w.Do(Change{ID: opcode.ClusterVerify, DryRun: true})
 	var lines []string
 	for _, e := range slices.Concat(j.Log...) {
 		if strings.HasPrefix(e.Text, "  - ") && !strings.Contains(e.Text, "ssh communication") && !strings.Contains(e.Text, "ExposeAuthInfo") {

@@ -103,6 +103,7 @@ type Change struct {
 	AutoPromote     bool   `json:"auto_promote,omitempty"`
 	Force           bool   `json:"force,omitempty"`
 	NoRotate        bool   `json:"no_rotate,omitempty"`
+	DryRun          bool   `json:"dry_run,omitempty"`
 	NewName         string `json:"new_name,omitempty"`
 
 	Addresses []netip.Addr `json:"addresses,omitempty"`

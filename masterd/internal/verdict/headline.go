@@ -8,24 +8,16 @@ import (
 	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/remaining"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/rapi/wire"
 )
 
-func summarizeFindings(h *health.Assessment, list finding.List, doubts string) (level finding.Severity, headline string) {
+// summarizeFindings returns the level and the headline of a cluster with the findings in list. doubts
+// and reminders are clauses for the headline, and raise no warning. The doubts appear only in place of
+// "All is well". The reminders also follow a headline about other problems.
+func summarizeFindings(h *health.Assessment, list finding.List, doubts, reminders []string) (level finding.Severity, headline string) {
 	level = health.PickWorse(h.Level, list.FindWorst())
-
-	problems, jobs := 0, 0
-	for _, f := range list {
-		if f.Severity.Rank() >= finding.Warning.Rank() {
-			problems++
-		}
-	}
-	for _, j := range h.State.Jobs {
-		if !j.Status.Ended() {
-			jobs++
-		}
-	}
 
 	switch {
 	case h.Stall != nil:
@@ -34,37 +26,81 @@ func summarizeFindings(h *health.Assessment, list finding.List, doubts string) (
 		return level, "The cluster has no master. A majority of the voters must be up to elect one."
 	case !h.Leads:
 		return level, fmt.Sprintf("%s is the master. Its page says whether all nodes follow.", h.Master)
-	case problems == 1:
-		return level, "1 problem needs attention."
-	case problems > 1:
-		return level, fmt.Sprintf("%d problems need attention.", problems)
-	case level == finding.Unknown && h.Level != finding.Unknown && len(list.SelectCode(finding.Code(wire.GanetiUnchecked))) > 0:
-		return level, "No problem is known, but Ganeti was not checked."
-	case level == finding.Unknown:
-		return level, "The master does not know the state of all nodes yet."
-	case level == finding.Busy:
-		return level, "A change is on its way. It needs no action."
-	case level != finding.OK: // a service CA's key is exposed, and its rotation has not begun
-		return level, "Revoked access may still work; gnt-cluster remaining lists it."
-	case slices.ContainsFunc(h.Remaining, remaining.Entry.IsLasting):
-		return level, "Revoked access that does not expire may remain on a removed machine."
-	case doubts != "" && jobs > 0:
-		return finding.Busy, fmt.Sprintf("No problem is known, but %s. Running jobs: %d.", doubts, jobs)
-	case doubts != "":
-		return level, "No problem is known, but " + doubts + "."
+	}
+
+	if headline = describeProblems(h, list, level); headline != "" {
+		for _, clause := range reminders {
+			headline += " " + strings.ToUpper(clause[:1]) + clause[1:] + "."
+		}
+		return level, headline
+	}
+
+	jobs := 0
+	for _, j := range h.State.Jobs {
+		if !j.Status.Ended() {
+			jobs++
+		}
+	}
+
+	switch caveats := strings.Join(slices.Concat(doubts, reminders), " and "); {
+	case caveats != "" && jobs > 0:
+		return finding.Busy, fmt.Sprintf("No problem is known, but %s. Running jobs: %d.", caveats, jobs)
+	case caveats != "":
+		return level, "No problem is known, but " + caveats + "."
 	case jobs > 0:
 		return finding.Busy, fmt.Sprintf("All is well. Running jobs: %d.", jobs)
 	}
 	return level, "All is well. Every node follows the newest map."
 }
 
-// describeDoubts returns the caveats for the status headline, or "" if there are none. The caveats
+// describeProblems returns the master's headline for the findings in list and the cluster's level. It
+// returns "" if they give no reason against "All is well".
+func describeProblems(h *health.Assessment, list finding.List, level finding.Severity) string {
+	problems := 0
+	for _, f := range list {
+		if f.Severity.Rank() >= finding.Warning.Rank() {
+			problems++
+		}
+	}
+
+	switch {
+	case problems == 1:
+		return "1 problem needs attention."
+	case problems > 1:
+		return fmt.Sprintf("%d problems need attention.", problems)
+	case level == finding.Unknown && h.Level != finding.Unknown && len(list.SelectCode(finding.Code(wire.GanetiUnchecked))) > 0:
+		return "No problem is known, but Ganeti was not checked."
+	case level == finding.Unknown:
+		return "The master does not know the state of all nodes yet."
+	case level == finding.Busy:
+		return "A change is on its way. It needs no action."
+	case level != finding.OK: // a service CA's key is exposed, and its rotation has not begun
+		return "Revoked access may still work; gnt-cluster remaining lists it."
+	case slices.ContainsFunc(h.Remaining, remaining.Entry.IsLasting):
+		return "Revoked access that does not expire may remain on a removed machine."
+	}
+	return ""
+}
+
+// listReminders returns the headline's clauses about what is left for the administrator to do, although
+// nothing has failed: to verify the nodes that the last verify v missed, and to undrain the job queue.
+// v is nil if there was no verify.
+func listReminders(h *health.Assessment, v *Verify) (clauses []string) {
+	if v != nil && len(v.missed) > 0 {
+		clauses = append(clauses, "the last verify missed "+safetext.JoinNames(v.missed, finding.MaxNamed))
+	}
+	if h.State.QueueDrained {
+		clauses = append(clauses, "the job queue is drained")
+	}
+	return clauses
+}
+
+// listDoubts returns the caveats for the status headline, one clause for each. The caveats
 // count the services that are stopped, and those not confirmed to use their current files.
 //
 // Another caveat is added if some checks for revoked access gave no result. It is left out if all those
 // checks are prevented by a permanent part of the site's setup, such as LDAP.
-func describeDoubts(h *health.Assessment, c grants.ServiceCounts) string {
-	var clauses []string
+func listDoubts(h *health.Assessment, c grants.ServiceCounts) (clauses []string) {
 	add := func(count int, e grants.Evidence) {
 		if count == 1 {
 			clauses = append(clauses, fmt.Sprintf("1 service is %s", e))
@@ -78,5 +114,5 @@ func describeDoubts(h *health.Assessment, c grants.ServiceCounts) string {
 	if len(h.NotChecked) > 0 && !h.HasOnlyLastingGaps {
 		clauses = append(clauses, "revoked access was not checked everywhere")
 	}
-	return strings.Join(clauses, " and ")
+	return clauses
 }

@@ -98,7 +98,8 @@ func TestVerdict(t *testing.T) {
 		if v.Level != c.level || !slices.Equal(got, c.want) {
 			t.Errorf("%s: %s %q, want %s %q", name, v.Level, got, c.level, c.want)
 		}
-		if strings.Contains(v.Headline, "All is well") != (c.level == finding.OK) {
+		isMissed := name == "the node is back"
+		if strings.Contains(v.Headline, "All is well") != (c.level == finding.OK && !isMissed) || strings.Contains(v.Headline, "missed node3") != isMissed {
 			t.Errorf("%s: %s", name, v.Headline)
 		}
 	}

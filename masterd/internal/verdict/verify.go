@@ -1,7 +1,6 @@
 package verdict
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,7 +11,6 @@ import (
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/health"
-	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )
@@ -37,50 +35,39 @@ type Verify struct {
 	// Open lists the job's errors and warnings that may still apply. It omits problems that the master
 	// monitors continuously.
 	Open finding.List
+
+	// missed lists the nodes that the job could not check, and that the next job could.
+	missed []string
 }
 
 func findLastVerify(h *health.Assessment) *Verify {
-	var removed []string // nodes that were removed after the last verify job
-	for _, j := range slices.Backward(h.State.SortedJobs()) {
-		if j.Status != state.JobSuccess || len(j.Ops) != 1 {
-			continue
-		}
-
-		switch opcode.ID(j.Ops[0]) {
-		case opcode.ClusterVerify:
-			return readVerify(j, h, removed)
-		case opcode.NodeRemove:
-			if op := opcode.ParseRequest(j.Ops[0]); !op.DryRun && h.State.NodeByName(cluster.Name(op.Node)) == nil {
-				removed = append(removed, op.Node)
-			}
-		}
-	}
-	return nil
-}
-
-func readVerify(j *state.Job, h *health.Assessment, removed []string) *Verify {
-	showJob := fmt.Sprintf("gnt-job info %d", j.ID)
-	v := &Verify{Job: j.ID, Time: j.End, Summary: "see " + showJob}
-	found, _ := j.ListFindings() // jobs store no findings below feature level state.LevelFindings
-	if len(j.OpResult) == 0 || json.Unmarshal(j.OpResult[0], &v.OK) != nil {
-		v.OK = false
+	r := h.State.FindLastVerify()
+	if r == nil {
+		return nil
 	}
 
+	v := &Verify{Job: r.Job, Time: r.End, OK: r.OK, Summary: "its report is archived", missed: listMissed(r, h)}
+	remedies := []finding.Remedy{finding.RunInCluster("gnt-cluster verify").WithCondition("to check again")}
+	if h.State.Jobs[r.Job] != nil {
+		showJob := fmt.Sprintf("gnt-job info %d", r.Job)
+		v.Summary = "see " + showJob
+		remedies = append(remedies, finding.RunInCluster(showJob).WithCondition("to read them"))
+	}
+
+	found := r.Findings
 	if !v.OK && found.FindWorst() != finding.Error {
-		found = append(found, finding.Finding{
+		found = append(slices.Clip(found), finding.Finding{
 			Code:     codeVerifyFailed,
 			Severity: finding.Error,
 			Text:     "there were errors, which may be resolved by now",
-			Remedies: []finding.Remedy{
-				finding.RunInCluster("gnt-cluster verify").WithCondition("to check again"),
-				finding.RunInCluster(showJob).WithCondition("to read them"),
-			},
+			Remedies: remedies,
 		})
 	}
 
+	removed := listDeparted(r, h.State)
 	for _, f := range found {
 		repaired := v.OK && f.Severity == finding.Error
-		misdated := f.Code == codeClusterCert && j.End.Sub(h.Now) > maxVerifyLead
+		misdated := f.Code == codeClusterCert && r.End.Sub(h.Now) > maxVerifyLead
 		if f.Code == textform.CodeVerifySummary {
 			v.Summary = safetext.Line(f.Text) + "."
 		} else if f.Severity.Rank() > finding.Busy.Rank() && !repaired && !misdated && !isWatched(f, h) && !isOver(f, h.Now, removed) {

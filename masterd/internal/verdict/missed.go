@@ -1,0 +1,58 @@
+package verdict
+
+import (
+	"slices"
+
+	"rolekey/internal/finding"
+	"rolekey/internal/lastverify"
+	"rolekey/masterd/internal/health"
+	"rolekey/masterd/state"
+)
+
+// obstacles lists the conditions that keep verify from checking a node or its masterd.
+var obstacles = []health.Condition{
+	health.Unreachable, health.TooSlow, health.Stale, health.Locked, health.MasterdDown, health.NotJoined, health.Offline,
+}
+
+// listMissed returns the present names of the nodes that the verify job r could not check. It omits a
+// node that still has one of the obstacles, because the status has a finding about that node.
+func listMissed(r *lastverify.Result, h *health.Assessment) (names []string) {
+	// A job that ended below feature level lastverify.Level marks no node as missed, so consult its
+	// findings, too.
+	hadObstacle := map[string]bool{}
+	for _, f := range r.Findings {
+		if slices.Contains(obstacles, health.Condition(f.Code)) {
+			for _, name := range f.ListNames(finding.KindNode) {
+				hadObstacle[name] = true
+			}
+		}
+	}
+
+	for _, was := range r.Nodes {
+		n := findMember(h.State, was)
+		isMissed := n != nil && (was.Missed || hadObstacle[string(was.Name)])
+		if isMissed && !slices.ContainsFunc(obstacles, h.FindNode(n.UUID).Has) {
+			names = append(names, string(n.Name))
+		}
+	}
+	return names
+}
+
+// listDeparted returns the names in r of the nodes that have left the cluster since that verify job.
+func listDeparted(r *lastverify.Result, s *state.State) (names []string) {
+	for _, was := range r.Nodes {
+		if findMember(s, was) == nil {
+			names = append(names, string(was.Name))
+		}
+	}
+	return names
+}
+
+// findMember returns the node of s that was refers to. It returns nil if that node has been removed, even
+// if it was added again.
+func findMember(s *state.State, was lastverify.Node) *state.Node {
+	if n := s.Node(was.ID); n != nil && n.CTime.Equal(was.Added) {
+		return n
+	}
+	return nil
+}
