@@ -7,6 +7,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/textform"
+	"rolekey/internal/lastverify"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/internal/health"
 )
@@ -66,7 +67,11 @@ type Report struct {
 	Findings  []*Finding
 	Remaining remaining.List // revoked access that may still work; also reported as findings
 	Notices   finding.List   // informational messages, including the summary
-	codes     bool
+
+	// Coverage lists the nodes that the run missed, and the logins that the next run must repeat.
+	Coverage lastverify.Coverage
+
+	codes bool
 }
 
 // OK reports whether there are no errors.

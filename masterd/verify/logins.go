@@ -41,9 +41,9 @@ var runCount atomic.Uint32
 func init() { runCount.Store(rand.Uint32() >> 1) }
 
 // planLogins plans one test login to each address of each node. With the AllPairs option, it plans one
-// such login from every candidate.
+// such login from every candidate. It adds the permitted logins that failed in earlier runs.
 //
-// The argument counts the runs of verify, and rotates the choice of the source candidate. With N
+// turn counts the runs of verify, and rotates the choice of the source candidate. With N
 // candidates, every candidate has thus tried every node after N runs.
 func (c *check) planLogins(turn int) (all []*login) {
 	sources, nodes := c.listSources(), c.listAnswering()
@@ -54,15 +54,21 @@ func (c *check) planLogins(turn int) (all []*login) {
 
 	for k := range rounds {
 		for i, to := range nodes {
-			for at, a := range to.Addresses {
-				able := slices.DeleteFunc(slices.Clone(sources), func(n *state.Node) bool { return n == to || (at > 0 && !hasFamily(n, a.Is4())) })
+			for at := range to.Addresses {
+				able := slices.DeleteFunc(slices.Clone(sources), func(n *state.Node) bool { return !canTryAddress(n, to, at) })
 				if k < len(able) {
 					all = append(all, &login{from: able[(turn+i+k)%len(able)], to: to, address: at})
 				}
 			}
 		}
 	}
-	return all
+	return c.addRepeats(all)
+}
+
+// canTryAddress reports whether verify may test a login from node from to to.Addresses[at]. A further
+// address is tested only from a node that has an address of the same IP family.
+func canTryAddress(from, to *state.Node, at int) bool {
+	return from != to && (at == 0 || hasFamily(from, to.Addresses[at].Is4()))
 }
 
 // planFurtherLogins plans follow-up logins from the results of the given logins.
@@ -186,8 +192,8 @@ func (c *check) makeLoginAttempts(ctx context.Context, all []*login) []attempt {
 	return list
 }
 
-// hasFamily reports whether node n has an address of one IP family. The boolean argument is true for
-// IPv4 and false for IPv6.
+// hasFamily reports whether node n has an address of one IP family: IPv4 if four is true, and
+// otherwise IPv6.
 func hasFamily(n *state.Node, four bool) bool {
 	for _, a := range n.Addresses {
 		if a.Is4() == four {
@@ -212,11 +218,17 @@ func (c *check) listAnswering() []*state.Node {
 func (c *check) listSources() []*state.Node {
 	var list []*state.Node
 	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
-		if (a.ProbesOwnSSHD || c.opts.FailingLogins) && c.held.Candidate(n.UUID) != nil && (c.held.SSHReach != cluster.ReachMaster || n.UUID == c.held.Master) {
+		if (a.ProbesOwnSSHD || c.opts.FailingLogins) && c.isLoginSource(n) {
 			list = append(list, n)
 		}
 	})
 	return list
+}
+
+// isLoginSource reports whether n is a candidate in the map and, if the map authorizes only the master's
+// SSH key, the master.
+func (c *check) isLoginSource(n *state.Node) bool {
+	return c.held.Candidate(n.UUID) != nil && (c.held.SSHReach != cluster.ReachMaster || n.UUID == c.held.Master)
 }
 
 // tryLogin asks the source node to attempt login l, and stores the result in l. The returned verdict

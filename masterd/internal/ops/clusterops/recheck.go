@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"rolekey/internal/lastverify"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/verify"
@@ -14,6 +15,7 @@ import (
 type recheck struct {
 	before, after map[topic][]string // texts of the findings before and after the repairs
 	newErrors     []*verify.Finding  // errors whose code and object had no finding before the repairs
+	failedLogins  []lastverify.Login // logins that the second verification leaves to be repeated
 }
 
 // topic groups findings by their error code and by the kind and name of the object that they are about.
@@ -42,7 +44,7 @@ func verifyAgain(ctx context.Context, r *engine.Run, op wire.Verify, first verif
 	}
 
 	second, err := r.Master.Verify(ctx, body, func(string) {})
-	c := recheck{before: indexCauses(first), after: indexCauses(second)}
+	c := recheck{before: indexCauses(first), after: indexCauses(second), failedLogins: second.Coverage.FailedLogins}
 	for _, f := range second.Findings {
 		if f.Error() && c.before[findTopic(f)] == nil {
 			c.newErrors = append(c.newErrors, f)

@@ -26,19 +26,21 @@ import (
 
 // repairFindings repairs the findings in report that can be repaired safely, and logs what the
 // administrator must do about the others. The boolean result is true if every error is repaired or has
-// a repair job queued. The returned findings describe what is left and what was repaired.
+// a repair job queued. The returned findings describe what is left and what was repaired. Logins that
+// fail in the check after the repairs are added to report.Coverage.
 //
 // It stores no checkpoint: a new master verifies again, and every repair is safe to repeat.
-func repairFindings(ctx context.Context, r *engine.Run, op wire.Verify, report verify.Report) (bool, finding.List, error) {
+func repairFindings(ctx context.Context, r *engine.Run, op wire.Verify, report *verify.Report) (bool, finding.List, error) {
 	r.Log(textform.VerifySectionPrefix + "Repairing")
 	if err := r.FlushLog(ctx); err != nil {
 		return false, nil, err
 	}
 
-	m := repairer{r: r, op: op, report: report, done: map[string]error{}, loggedLines: map[string]bool{}, lines: map[string]int{}}
+	m := repairer{r: r, op: op, report: *report, done: map[string]error{}, loggedLines: map[string]bool{}, lines: map[string]int{}}
 	if err := m.makeRepairs(ctx); err != nil {
 		return false, nil, err
 	}
+	report.Coverage.AddLogins(m.second.failedLogins...)
 
 	var cured, left finding.List
 	whole := len(m.second.newErrors) == 0

@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"rolekey/internal/finding"
+	"rolekey/internal/lastverify"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
@@ -52,12 +53,15 @@ func verifyCluster(ctx context.Context, r *engine.Run, op wire.Verify) (json.Raw
 		if !r.DryRun {
 			r.Update.Data = noteRepairing
 		}
-		if ok, found, err = repairFindings(ctx, r, op, report); err != nil {
+		if ok, found, err = repairFindings(ctx, r, op, &report); err != nil {
 			return nil, err
 		}
 	}
 
 	r.RecordFindings(found)
+	if r.State().FeatureLevel >= lastverify.Level {
+		r.Update.Coverage = &report.Coverage
+	}
 	if err := r.Update.SetRemaining(report.Remaining, r.State().FeatureLevel); err != nil {
 		return nil, err
 	}
