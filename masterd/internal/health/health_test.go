@@ -45,6 +45,10 @@ func TestConditionsOfANode(t *testing.T) {
 			c.Version.Version--
 			f.Now = f.State.HeadMap().Issued.Add(time.Second)
 		}, []Condition{Updating}, finding.Busy},
+		"behind, and the clock was set back": {func(f *Facts, _ *state.Node, c *Contact) {
+			c.Version.Version--
+			f.Now = f.State.HeadMap().Issued.Add(-time.Minute)
+		}, []Condition{Behind}, finding.Error},
 		"newer map": {func(_ *Facts, _ *state.Node, c *Contact) {
 			c.Failed, c.Code = true, cluster.CodeMapOlder
 		}, []Condition{Fork}, finding.Error},

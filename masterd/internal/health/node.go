@@ -67,7 +67,7 @@ func (f *Facts) examineNode(n *state.Node, c *Contact) (list symptoms) {
 	switch {
 	case n.Flags.Offline:
 		return symptoms{{Condition: Offline}}
-	case !n.Joined && f.Now.Sub(n.MTime) < joinGracePeriod:
+	case !n.Joined && f.Now.Sub(n.MTime).Abs() < joinGracePeriod:
 		return symptoms{{Condition: Joining}}
 	case !n.Joined:
 		return symptoms{{Condition: NotJoined}}
@@ -95,10 +95,11 @@ func (f *Facts) examineNode(n *state.Node, c *Contact) (list symptoms) {
 	return slices.Concat(list, f.examineGrants(n), f.examineHostKeys(n))
 }
 
-// isMapRecent reports whether the newest map may still be on its way to the nodes.
+// isMapRecent reports whether the newest map may still be on its way to the nodes. A map that is dated
+// far ahead, because the clock was set back since, is not recent.
 func (f *Facts) isMapRecent() bool {
 	head := f.State.HeadMap()
-	return head != nil && f.Now.Sub(head.Issued) < mapGracePeriod
+	return head != nil && f.Now.Sub(head.Issued).Abs() < mapGracePeriod
 }
 
 func (f *Facts) examineMap(c *Contact) (list symptoms) {
