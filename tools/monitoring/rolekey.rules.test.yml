@@ -91,6 +91,15 @@ tests:
   - {expr: 'group by (alertname) (ALERTS{alertstate="firing"})', eval_time: 79m}
   - {expr: 'group by (alertname) (ALERTS{alertstate="firing"})', eval_time: 80m, exp_samples: [{labels: '{alertname="RolekeyStatusWarning"}', value: 1}]}
   - {expr: 'group by (alertname) (ALERTS{alertstate="firing"})', eval_time: 3h}
+- name: a level that alternates between warning and error raises the warning, and a lasting error only its own alert
+  interval: 1m
+  input_series:
+  - {series: 'rolekey_health{instance="m",level="warning"}', values: "1x19 0x14 1x19 0x9 1x9 0x105"}
+  - {series: 'rolekey_health{instance="m",level="error"}', values: "0x19 1x14 0x19 1x9 0x9 1x105"}
+  promql_expr_test:
+  - {expr: 'count_over_time(ALERTS{alertstate="firing"}[1h])', eval_time: 59m}
+  - {expr: 'group by (alertname) (ALERTS{alertstate="firing"})', eval_time: 60m, exp_samples: [{labels: '{alertname="RolekeyStatusWarning"}', value: 1}]}
+  - {expr: 'group by (alertname) (ALERTS{alertstate="firing"})', eval_time: 3h, exp_samples: [{labels: '{alertname="RolekeyStatusError"}', value: 1}]}
 - name: a Prometheus that is not in metrics_clients is told so, and misses the master only when maps are stale
   interval: 1m
   input_series:

@@ -43,8 +43,11 @@ groups:
     annotations:
       summary: "gnt-cluster status reports an error"
       action: "On the master: gnt-cluster status says what to do. After you fix a finding of the last verify, run gnt-cluster verify."
+  # An error that is too short for its own alert does not restart the hour of this one.
   - alert: RolekeyStatusWarning
-    expr: max(rolekey_health{level=~"warning|unknown"}) == 1
+    expr: >-
+      max(rolekey_health{level=~"warning|unknown|error"}) == 1
+      and max(max_over_time(rolekey_health{level=~"warning|unknown"}[17m])) == 1
     for: 1h
     labels: {severity: warning}
     annotations:
