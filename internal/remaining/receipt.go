@@ -15,6 +15,9 @@ const (
 	CodeNotSearched finding.Code = "not-searched" // why a check produced no result, and how to fix that
 	CodeNotChecked  finding.Code = "not-checked"  // identifies a check that produced no result
 	CodeKeyComment  finding.Code = "key-comment"  // an unknown SSH key whose comment mentions a removed person
+	// CodeDismissed is the code of a finding that counts the dismissed entries of a node or of people
+	// which are still reported.
+	CodeDismissed finding.Code = "access-dismissed"
 	// CodeSummary is the code of a one-line summary of the access that a node or people still have, and
 	// of what was not checked.
 	CodeSummary finding.Code = "access-summary"
@@ -31,18 +34,28 @@ func DescribeUnchecked(what string, nodes []finding.Subject) finding.Finding {
 
 // FormatSummary returns a one-line summary of remaining access. The line begins with the items in the
 // argument found, and ends with what the given findings report as not checked. FormatSummary returns
-// plain "none" only if nothing was found and nothing was left unchecked.
+// plain "none" only if nothing was found, nothing was left unchecked, and the findings mention no
+// dismissed entries.
 func FormatSummary(found []string, list finding.List) string {
 	switch unchecked := FormatUnchecked(list); {
 	case unchecked == "" && len(found) == 0:
-		return "none"
+		return "none" + FormatDismissed(list)
 	case unchecked == "":
 		return strings.Join(found, "; ")
 	case len(found) == 0:
-		return "none found; " + unchecked
+		return "none found" + FormatDismissed(list) + "; " + unchecked
 	default:
 		return strings.Join(found, "; ") + "; " + unchecked
 	}
+}
+
+// FormatDismissed returns the words that qualify a "none" if list has a CodeDismissed finding, for
+// example ", apart from 1 dismissed entry on node2". It returns "" if there is no such finding.
+func FormatDismissed(list finding.List) string {
+	if dismissed := list.SelectCode(CodeDismissed); len(dismissed) > 0 {
+		return ", apart from " + dismissed[0].Text
+	}
+	return ""
 }
 
 // FormatUnchecked summarizes the CodeNotChecked findings in list, for example as "not checked: an sshd

@@ -6,11 +6,13 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/accessquery"
+	"rolekey/internal/finding"
 	"rolekey/internal/lists"
 	"rolekey/internal/remaining"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/access"
+	"rolekey/masterd/state"
 )
 
 // levelGuessesProofs is the feature level of release 0.6.0. In its first report after a revocation, a
@@ -102,4 +104,9 @@ func (w worker) SurveyNodes(ctx context.Context, except []cluster.NodeID) {
 // ProveLoss implements access.Prover.
 func (w worker) ProveLoss(loss access.Loss) access.Proof {
 	return access.ProveLoss(w.l.observeAccess(), loss)
+}
+
+// PreviewSummary implements access.Prover.
+func (w worker) PreviewSummary(next *state.State, people []string) finding.List {
+	return access.PreviewSummary(w.l.observeAccess().AssumeEnforced(next), people)
 }

@@ -89,7 +89,8 @@ var Topics = []Topic{
 			"If the node becomes a master candidate, any back door that they left there gives them root on all nodes.",
 	}},
 	{"Nodes", map[finding.Code]string{
-		"access-summary": "One line that says what remains of the access of a person, or of a node that has lost its role, and what was not checked.",
+		"access-dismissed": "Entries of remaining access that you have dismissed are still reported for a person, or for a node that has lost its role.",
+		"access-summary":   "One line that says what remains of the access of a person, or of a node that has lost its role, and what was not checked.",
 		"not-checked": "A check for remaining access gave no answer, or cannot see everything, " +
 			"on the listed nodes. The detail of a node names the directory, account or listener.",
 		"key-comment":         "A key that Rolekey never had opens root's account, and its comment names a person who was removed.",

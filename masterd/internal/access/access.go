@@ -62,16 +62,22 @@ type Input struct {
 // ListRemaining returns every revoked credential that may still work, except the entries that the
 // administrator has dismissed. The result is never nil.
 func ListRemaining(in Input) remaining.List {
-	a := newAssessment(in)
+	listed, _ := newAssessment(in).listEntries()
+	return listed
+}
+
+// listEntries returns the list of remaining access, and the entries that are missing from that list only
+// because the administrator has dismissed them.
+func (a *assessment) listEntries() (listed, dismissed remaining.List) {
 	out := entries{}
 
-	for _, n := range in.State.Nodes {
+	for _, n := range a.State.Nodes {
 		a.examineNode(n).addEntries(out)
 	}
 	a.addOtherSources(out)
 	a.addDisks(out)
-	for i := range in.Revocations.Machines {
-		a.addRemovedMachine(out, &in.Revocations.Machines[i])
+	for i := range a.Revocations.Machines {
+		a.addRemovedMachine(out, &a.Revocations.Machines[i])
 	}
 	a.addCopies(out)
 	a.addKeysOfPeople(out)
@@ -86,7 +92,7 @@ func ListRemaining(in Input) remaining.List {
 	a.addForgotten(out)
 	a.addReturned(out)
 	a.addIgnoredDemotions(out)
-	return out.list(a.dismissed)
+	return out.split(a.dismissed, a.identifyEntry)
 }
 
 // addForgotten adds an entry which warns that the list may be incomplete, if the state has dropped old

@@ -43,6 +43,7 @@ type assessment struct {
 
 	// Caches, which are filled on demand.
 	uncovered     map[position][]*state.RevokedKey // cache of listUncovered
+	standings     map[string]standing              // cache of getStandings
 	successors    map[cluster.NodeID]*state.Node   // cache of findSuccessor
 	rootKeySearch *rootKeySearch                   // cache of getRootKeySearch
 	fullKeySearch *rootKeySearch                   // cache of getFullKeySearch

@@ -69,7 +69,8 @@
 //
 // An empty list is not enough. A summary is an unqualified "none" only if all of the following hold:
 //
-//  1. The list has no entry for the holder, of any severity.
+//  1. The list has no entry for the holder, of any severity, and no dismissed entry of the holder is
+//     still reported (see dismissed.go).
 //  2. Every node that must refuse the SSH keys of the holder's last revocation has sent a complete
 //     report since it enforced that revocation. If the holder is a person, the node must also have
 //     answered the last request. If the holder is a node, the report must not be older than
@@ -88,7 +89,8 @@
 //     search.go: entries for what a report shows. sightings.go and unanswered.go: what is kept
 //     from earlier reports. keylines.go: key files as seen in replies other than reports.
 //     machinekeys.go: the search for machine keys.
-//  4. exposure.go, entries.go and causes.go: entries, their IDs, and dismissals.
+//  4. exposure.go, entries.go, causes.go, standing.go and dismissed.go: entries, their IDs, and
+//     dismissals.
 //  5. gaps.go, summary.go and proof.go: the summary.
 //  6. questions.go and clearance.go: what the master does next.
 package access

@@ -27,27 +27,48 @@ type entries map[entryKey][]exposure
 
 func (e entries) add(f exposure) { e[f.entryKey] = append(e[f.entryKey], f) }
 
-// list builds the sorted list of remaining access, with one entry for each group in e.
-//
-// The argument is the set of IDs that the administrator has dismissed. Access with a dismissed cause,
-// such as a session, is left out. A dismissed entry is left out if its severity allows a dismissal.
+// list returns the entries that are not dismissed, given the set of dismissed IDs. It must not be used
+// for people's keys, whose IDs come from assessment.identifyEntry.
 func (e entries) list(dismissed map[string]bool) remaining.List {
-	list := make(remaining.List, 0, len(e))
-	for _, exposures := range e {
-		exposures = slices.DeleteFunc(exposures, func(f exposure) bool { return dismissed[f.cause] })
-		if len(exposures) == 0 {
-			continue
+	listed, _ := e.split(dismissed, computeID)
+	return listed
+}
+
+// split builds one entry for each group in e, and returns two sorted lists: the remaining access, and
+// the entries that the administrator has dismissed. dismissedIDs is the set of dismissed IDs, and
+// identify computes the ID of an entry.
+//
+// A dismissed cause, such as a session, is left out of its entry. The dismissal of an entry counts only
+// if the entry's severity allows it. Waived access (see exposure.isWaived) is in neither list.
+func (e entries) split(dismissedIDs map[string]bool, identify func([]exposure) string) (listed, dismissed remaining.List) {
+	listed = make(remaining.List, 0, len(e))
+	for _, all := range e {
+		var shown, hidden []exposure
+		for _, f := range all {
+			switch {
+			case f.isWaived(dismissedIDs):
+			case f.wasDismissed || dismissedIDs[f.cause]:
+				hidden = append(hidden, f)
+			default:
+				shown = append(shown, f)
+			}
 		}
 
-		entry := mergeExposures(exposures)
-		isDismissed := entry.Severity.IsDismissible() && dismissed[entry.ID]
-		if !isDismissed {
-			list = append(list, entry)
+		if len(shown) > 0 {
+			entry := mergeExposures(identify(shown), shown)
+			if entry.Severity.IsDismissible() && dismissedIDs[entry.ID] {
+				dismissed = append(dismissed, entry)
+			} else {
+				listed = append(listed, entry)
+			}
+		} else if len(hidden) > 0 {
+			dismissed = append(dismissed, mergeExposures(identify(hidden), hidden))
 		}
 	}
 
-	slices.SortFunc(list, compareEntries)
-	return list
+	slices.SortFunc(listed, compareEntries)
+	slices.SortFunc(dismissed, compareEntries)
+	return listed, dismissed
 }
 
 // mergeExposures builds one entry of the remaining-access list from exposures with the same entryKey.
@@ -55,7 +76,7 @@ func (e entries) list(dismissed map[string]bool) remaining.List {
 //
 // The exposures may concern a mix of expired keys and working keys. The entry then takes its text,
 // expiry and remedies only from the working keys.
-func mergeExposures(all []exposure) remaining.Entry {
+func mergeExposures(id string, all []exposure) remaining.Entry {
 	lead := slices.DeleteFunc(slices.Clone(all), func(f exposure) bool { return f.credential != f.class })
 	if len(lead) == 0 {
 		lead = all
@@ -63,7 +84,7 @@ func mergeExposures(all []exposure) remaining.Entry {
 
 	f := lead[0]
 	e := remaining.Entry{
-		ID:         computeID(all),
+		ID:         id,
 		Holder:     f.holder,
 		Credential: f.credential,
 		Node:       f.name,
@@ -147,21 +168,40 @@ func mergeRemedies(all []exposure, ids []string) (merged []finding.Remedy) {
 	return merged
 }
 
-// computeID returns the ID of an entry in the remaining-access list, given the items that are merged
-// into the entry. The ID is a hash, and the format of the hashed text must never change. The state
-// stores the IDs that the administrator has dismissed, so a change would make dismissed entries
-// reappear.
-func computeID(all []exposure) string {
-	c := all[0].entryKey
-	r := all[0].revocation
-	for _, f := range all {
-		if f.revocation.replaces(r) {
-			r = f.revocation
+// identifyEntry returns the ID of the entry into which the exposures in all are merged. For a person's
+// keys, the ID also depends on the access that the person still has; see chooseID.
+func (a *assessment) identifyEntry(all []exposure) string {
+	f := findDecidingExposure(all)
+	if f.class == remaining.Process {
+		return computeID(all) // checkLeftovers has put the person's access into the sessions' IDs
+	}
+	return a.chooseID(f.record, f.node, func(suffix string) string { return hashEntry(all, suffix) })
+}
+
+// computeID returns the ID of the entry into which the exposures in all are merged, unless they concern
+// a person's keys. For those, use assessment.identifyEntry.
+func computeID(all []exposure) string { return hashEntry(all, "") }
+
+// findDecidingExposure returns the exposure whose revocation determines the ID of the merged entry.
+func findDecidingExposure(all []exposure) *exposure {
+	deciding := &all[0]
+	for i := range all {
+		if all[i].revocation.replaces(deciding.revocation) {
+			deciding = &all[i]
 		}
 	}
+	return deciding
+}
 
-	text := fmt.Sprintf("%s %s %s %s %s %s %d%s",
-		c.holder.Kind, c.holder.Name, c.node, c.reason, c.class, r.version, r.number, c.qualifier)
+// hashEntry returns the ID of the entry into which the exposures in all are merged. suffix comes from
+// chooseID, or is empty. The format of the hashed text must never change. The state stores the IDs that
+// the administrator has dismissed, so a change would make dismissed entries reappear.
+func hashEntry(all []exposure, suffix string) string {
+	c := all[0].entryKey
+	r := findDecidingExposure(all).revocation
+
+	text := fmt.Sprintf("%s %s %s %s %s %s %d%s%s",
+		c.holder.Kind, c.holder.Name, c.node, c.reason, c.class, r.version, r.number, c.qualifier, suffix)
 	if c.class == remaining.Process {
 		// Include the sessions' IDs, so that dismissing this entry does not hide a session that appears
 		// later.

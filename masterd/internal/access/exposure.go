@@ -21,6 +21,7 @@ type exposure struct {
 
 	hasNodeSeverity bool // severity is the default, which depends on whether the node is offline
 	isUnanswered    bool // the access was seen earlier and has not been checked again
+	wasDismissed    bool // the access is on a removed machine, and was dismissed while the machine was a node
 
 	// The field credential is the kind of access that may currently work. It normally equals
 	// entryKey.class. Once a key has expired on the node, only the key's open connections remain, and

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"rolekey/candmap"
+	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/internal/safetext"
@@ -45,7 +46,7 @@ func (m *member) checkLeftovers() {
 		// The administrator may dismiss a session because the key's owner still has other access. Use a
 		// separate ID in that situation, so that the session is listed again once the owner loses all
 		// access.
-		needsOwnCause := !m.dismissed[cause] && m.hasAccess(k)
+		needsOwnCause := !m.dismissed[cause] && m.hasAccess(m.node.UUID, k)
 		if needsOwnCause {
 			cause = m.identifySession(l.Session + " " + l.Key + " with access")
 			remedies = []finding.Remedy{stop.WithCondition("or to end them")}
@@ -115,17 +116,22 @@ func (a *assessment) isOfCandidate(k *state.RevokedKey) bool {
 	return n != nil && n.Flags.MasterCandidate && n.Incarnation == max(k.Incarnation, 1)
 }
 
-// hasAccess reports whether the owner of the revoked key k still has legitimate access to node m. The
+// hasAccess reports whether the owner of the revoked key k still has legitimate access to node. The
 // owner is either a node or a person. A node has access if it is currently a master candidate. A person
-// has access if the newest map lists the person for m, and that permission has not expired.
-func (m *member) hasAccess(k *state.RevokedKey) bool {
-	head := m.State.HeadMap()
+// has access if the newest map lists the person for node, and that permission has not expired.
+func (a *assessment) hasAccess(node cluster.NodeID, k *state.RevokedKey) bool {
+	head := a.State.HeadMap()
 	if k.Holder.Kind != remaining.Person {
 		return slices.ContainsFunc(head.Candidates, func(c candmap.Candidate) bool { return c.UUID == k.Node })
 	}
-	return slices.ContainsFunc(head.ListPeopleOn(m.node.UUID), func(p candmap.Person) bool {
-		return p.Name == k.Holder.Name && (p.Until.IsZero() || m.findLaterTime().Before(p.Until))
+	return slices.ContainsFunc(head.ListPeopleOn(node), func(p candmap.Person) bool {
+		return p.Name == k.Holder.Name && a.isUnexpired(p)
 	})
+}
+
+// isUnexpired reports whether the person p has no --until, or one that has not passed yet.
+func (a *assessment) isUnexpired(p candmap.Person) bool {
+	return p.Until.IsZero() || a.findLaterTime().Before(p.Until)
 }
 
 func describeProcesses(processes []rpc.LeftoverProcess) string {

@@ -33,7 +33,8 @@ type member struct {
 	// The next two fields hold the ways in which revoked keys may still work on the node. Access in the
 	// first field keeps the revocation from being recorded as complete, and makes the master query the
 	// node again. Access in the second field is only shown to the user. Such access concerns an
-	// unprivileged account, a routinely renewed key, or another machine's own SSH key.
+	// unprivileged account, a routinely renewed key, another machine's own SSH key, or a dismissed
+	// cause, which only a summary mentions.
 	exposures []exposure
 	listed    []exposure
 
@@ -142,17 +143,18 @@ func (m *member) hasNothingToConfirm(k *state.RevokedKey) bool {
 // add records f as remaining access on the node, filling in the node and the default severity. Such
 // access keeps the key's revocation from being recorded as complete.
 //
-// f is dropped if the administrator has dismissed its cause, such as the session concerned. The
-// revocation can then complete.
+// If the administrator has dismissed the cause of f, such as the session concerned, f goes into
+// m.listed instead. The revocation can then complete.
 func (m *member) add(f exposure) {
-	if m.dismissed[f.cause] {
-		return
-	}
 	f.node = m.node.UUID
 	f.name = m.node.Name
 	f.hasNodeSeverity = f.severity == ""
 	f.severity = cmp.Or(f.severity, chooseSeverity(m.node))
-	m.exposures = append(m.exposures, f)
+	if m.dismissed[f.cause] {
+		m.listed = append(m.listed, f)
+	} else {
+		m.exposures = append(m.exposures, f)
+	}
 }
 
 func (m *member) addEntries(out entries) {

@@ -25,6 +25,10 @@ type Prover interface {
 
 	// ProveLoss calls the function [ProveLoss] with the reports that the master already has.
 	ProveLoss(Loss) Proof
+
+	// PreviewSummary calls the function [PreviewSummary] with the reports that the master already has,
+	// as if next replaced the current state.
+	PreviewSummary(next *state.State, people []string) finding.List
 }
 
 // Loss identifies a node that has lost its role by being demoted, drained, set offline or removed.
@@ -39,7 +43,7 @@ type Loss struct {
 // remaining access with [Proof.IsHeld] and [Proof.OpensRoot].
 type Proof struct {
 	// Findings holds informational findings: the receipt (how many nodes refuse the node's
-	// credentials), the checks that did not run, and the summary.
+	// credentials), the checks that did not run, the dismissed entries, and the summary.
 	Findings finding.List
 
 	name       cluster.Name
@@ -106,8 +110,8 @@ type prover struct {
 func (p *prover) wasCandidate() bool { return p.former.certificate != nil }
 
 // ProveLoss determines what access remains to a node that has lost its role. The summary is an
-// unqualified "none" only if the list of remaining access has no entry for the node, the node knows no
-// key that is still in use, and every check ran on every other node.
+// unqualified "none" only if the list of remaining access has no entry for the node, not even a dismissed
+// one, the node knows no key that is still in use, and every check ran on every other node.
 //
 // The result has no findings if the node has lost nothing. That applies to a current master candidate.
 // It also applies to a regular node that is in service and has no recorded demotion.
@@ -134,18 +138,18 @@ func ProveLoss(in Input, loss Loss) Proof {
 		p.Findings = append(p.Findings, makeNotice(remaining.CodeReceipt, nil, p.formatReceipt()))
 	}
 
-	list := ListRemaining(in)
-	p.unchecked.noteEntries(list)
-	found := describePlaces(list, func(e remaining.Entry) bool {
-		return p.IsHeld(e) && e.Reason != remaining.KnownSharedKey
-	})
+	listed, dismissed := p.listEntries()
+	p.unchecked.noteEntries(listed)
+	isUnrelated := func(e remaining.Entry) bool { return !p.IsHeld(e) || e.Reason == remaining.KnownSharedKey }
+	found := describePlaces(slices.DeleteFunc(listed, isUnrelated))
 	if known := p.listKnownSecrets(); len(known) > 0 {
 		found = append(found, "it knows "+safetext.JoinItems(known, maxNames, ", "))
 	}
 
-	notChecked := p.unchecked.listFindings()
-	summary := describeSummary(string(loss.Name), finding.About(remaining.KindHolder, loss.Name), found, notChecked)
-	p.Findings = append(append(p.Findings, notChecked...), summary)
+	about := finding.About(remaining.KindHolder, loss.Name)
+	limits := slices.Concat(p.unchecked.listFindings(), describeDismissed(about, slices.DeleteFunc(dismissed, isUnrelated)))
+	summary := describeSummary(string(loss.Name), about, remaining.FormatSummary(found, limits), limits)
+	p.Findings = append(append(p.Findings, limits...), summary)
 	return p.Proof
 }
 

@@ -84,12 +84,12 @@ func (a *assessment) addSightingsOnMachine(out entries, machine *state.RemovedMa
 		onMember.add(f)
 	}
 	for _, f := range all {
-		wasDismissed := a.dismissed[f.cause] || (f.severity.IsDismissible() && a.dismissed[computeID(onMember[f.entryKey])])
 		isOwnKey := f.holder == remaining.Holder{Kind: remaining.Node, Name: string(machine.Name)}
-		if wasDismissed || isOwnKey {
+		if isOwnKey || f.isWaived(a.dismissed) {
 			continue
 		}
 
+		f.wasDismissed = a.dismissed[f.cause] || (f.severity.IsDismissible() && a.dismissed[a.identifyEntry(onMember[f.entryKey])])
 		f.entryKey = entryKey{holder: f.holder, reason: remaining.RemovedMachine, class: f.class}
 		f.detail = "at its last report, " + f.detail
 		f.until = f.expiry
@@ -168,5 +168,6 @@ func (a *assessment) noteUnsearchedMachines(all gaps, holder cluster.Name) {
 func (a *assessment) listEntriesOn(machine *state.RemovedMachine) remaining.List {
 	own := entries{}
 	a.addRemovedMachine(own, machine)
-	return own.list(a.dismissed)
+	listed, _ := own.split(a.dismissed, a.identifyEntry)
+	return listed
 }

@@ -98,6 +98,8 @@ func (m *member) placeInAccount(f *exposure, account string) {
 	f.qualifier = " " + account
 	if f.severity == remaining.Waiting {
 		f.qualifier += " privileged"
-		f.cause = makeCauseID(causeAccount, m.node.UUID.String(), account, f.record.Fingerprint, f.record.Version.String())
+		f.cause = m.chooseID(f.record, m.node.UUID, func(suffix string) string {
+			return makeCauseID(causeAccount, m.node.UUID.String(), account, f.record.Fingerprint, f.record.Version.String()+suffix)
+		})
 	}
 }

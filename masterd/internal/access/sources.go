@@ -28,9 +28,9 @@ func (a *assessment) addOtherSources(out entries) {
 	}
 
 	for _, cause := range slices.Sorted(maps.Keys(bySources)) {
-		names := map[string][]cluster.Name{} // results of selectNodesOfKey, cached by the set of nodes that had the key
+		names := map[string][]cluster.Name{} // results of selectNodesOfKey, cached by the set of nodes that must refuse the key
 		for _, k := range a.keys {
-			reach := fmt.Sprint(k.Scoped, string(k.Bits))
+			reach := fmt.Sprint(k.Scoped, string(k.Bits), a.byFingerprint[k.Fingerprint] == k)
 			if _, ok := names[reach]; !ok {
 				names[reach] = a.selectNodesOfKey(bySources[cause], k)
 			}
@@ -42,10 +42,11 @@ func (a *assessment) addOtherSources(out entries) {
 	}
 }
 
-// selectNodesOfKey returns the sorted names of those nodes on which the revoked key k was authorized.
+// selectNodesOfKey returns the sorted names of those nodes that must refuse the revoked key k. A key that
+// was removed altogether must not work anywhere, even outside its owner's scope.
 func (a *assessment) selectNodesOfKey(nodes []*state.Node, k *state.RevokedKey) (names []cluster.Name) {
 	for _, n := range nodes {
-		if a.hadKey(n.UUID, k) {
+		if a.hadKey(n.UUID, k) || a.byFingerprint[k.Fingerprint] == k {
 			names = append(names, n.Name)
 		}
 	}

@@ -96,19 +96,18 @@ func (a *assessment) summarizePeople(people []string, unchecked gaps) finding.Li
 		}
 	}
 
-	entries := ListRemaining(a.Input)
-	unchecked.noteEntries(entries)
+	listed, dismissed := a.listEntries()
+	unchecked.noteEntries(listed)
 	notChecked := unchecked.listFindings()
 
 	summarize := func(prefix string, names []string) finding.List {
 		if len(names) == 0 {
 			return nil
 		}
-		found := describePlaces(entries.SelectPeople(), func(e remaining.Entry) bool {
-			return slices.Contains(names, e.Holder.Name)
-		})
-		whose := prefix + safetext.JoinItems(names, maxNames, ", ")
-		return finding.List{describeSummary(whose, finding.About(finding.KindPerson, names...), found, notChecked)}
+		about := finding.About(finding.KindPerson, names...)
+		hidden := describeDismissed(about, selectPeople(dismissed, names))
+		verdict := remaining.FormatSummary(describePlaces(selectPeople(listed, names)), slices.Concat(notChecked, hidden))
+		return append(hidden, describeSummary(prefix+joinPeople(names), about, verdict, notChecked))
 	}
 
 	return slices.Concat(
@@ -185,11 +184,12 @@ func (a *assessment) selectLatestKeys(people []string) []*state.RevokedKey {
 	return slices.DeleteFunc(keys, func(k *state.RevokedKey) bool { return k.Version != latest[k.Holder] })
 }
 
-// describeSummary returns the finding with the summary line "Remaining access of ...", which states
-// what access was found and what was not checked.
-func describeSummary(whose string, about []finding.Subject, found []string, notChecked finding.List) finding.Finding {
-	text := "Remaining access of " + whose + ": " + remaining.FormatSummary(found, notChecked)
-	f := makeNotice(remaining.CodeSummary, about, text)
+func joinPeople(names []string) string { return safetext.JoinItems(names, maxNames, ", ") }
+
+// describeSummary returns the finding with the summary line "Remaining access of ...". verdict states
+// what access was found, and which of the checks in notChecked did not run.
+func describeSummary(whose string, about []finding.Subject, verdict string, notChecked finding.List) finding.Finding {
+	f := makeNotice(remaining.CodeSummary, about, "Remaining access of "+whose+": "+verdict)
 	for _, g := range notChecked {
 		f.People = append(f.People, g.People...)
 	}
@@ -202,13 +202,20 @@ func makeNotice(code finding.Code, about []finding.Subject, text string) finding
 }
 
 // describePlaces returns a single phrase for the summary line, such as "possible on node1, node2", that
-// states where the entries selected by isHeld apply. It returns nil if no entry is selected.
-func describePlaces(list remaining.List, isHeld func(remaining.Entry) bool) []string {
+// states where the entries in list apply. It returns nil if list is empty.
+func describePlaces(list remaining.List) []string {
+	if len(list) == 0 {
+		return nil
+	}
+	return []string{"possible " + formatPlaces(list)}
+}
+
+// formatPlaces returns a phrase such as "on node1, node2" that states where the entries in list apply.
+func formatPlaces(list remaining.List) string {
 	var nodes []cluster.Name
 	var places []string
 	for _, e := range list {
 		switch {
-		case !isHeld(e):
 		case e.Node != "":
 			nodes = append(nodes, e.Node)
 		case len(e.Nodes) > 0:
@@ -224,8 +231,5 @@ func describePlaces(list remaining.List, isHeld func(remaining.Entry) bool) []st
 	if len(nodes) > 0 {
 		places = slices.Insert(places, 0, "on "+safetext.JoinItems(slices.Compact(nodes), maxDetails, ", "))
 	}
-	if len(places) == 0 {
-		return nil
-	}
-	return []string{"possible " + strings.Join(places, " and ")}
+	return strings.Join(places, " and ")
 }

@@ -15,11 +15,12 @@ import (
 type promise string
 
 const (
-	namedByCommand promise = "the revoking command lists a way that works, or names its machine as not checked"
-	namedByStatus  promise = "status lists a way that works, or names its machine as not checked"
-	knownHasNoDate promise = "a way that the master knows is listed without a date"
-	managedHasDate promise = "Rolekey's line is listed with a date that is not too early"
-	closedIsQuiet  promise = "a closed way leaves nothing"
+	namedByCommand   promise = "the revoking command lists a way that works, or names its machine as not checked"
+	namedByStatus    promise = "status lists a way that works, or names its machine as not checked"
+	knownHasNoDate   promise = "a way that the master knows is listed without a date"
+	managedHasDate   promise = "Rolekey's line is listed with a date that is not too early"
+	dismissedIsNamed promise = "the revoking command says no bare none of a dismissed way that works"
+	closedIsQuiet    promise = "a closed way leaves nothing"
 )
 
 // statedLimit excuses some cells from some promises by a sentence of docs/remaining-access.rst.
@@ -54,10 +55,11 @@ var statedLimits = []statedLimit{
 }
 
 // TestG4EveryWayOnEveryMachine crosses who has lost access, the way in, the state of the machine that
-// has it, what the master knew of it, and a change of master.
+// has it, what the master knew of it, and a change of master. Root then dismisses the entries, and
+// at last closes the way.
 func TestG4EveryWayOnEveryMachine(t *testing.T) {
 	excused := map[string]int{}
-	for _, kind := range []keyKind{keyOfPerson, keyOfCandidate, keyOfCluster, keyOfMachine} {
+	for _, kind := range []keyKind{keyOfPerson, keyOfColleague, keyOfCandidate, keyOfCluster, keyOfMachine} {
 		start, key := prepareTable(t, kind)
 		for _, c := range listCells(kind) {
 			h := newHistory(start, key, c)
@@ -66,7 +68,12 @@ func TestG4EveryWayOnEveryMachine(t *testing.T) {
 				excused[sentence]++
 			}
 
+			h.checkDismissal(t)
+
 			h.closeWay()
+			if dismissed := h.describeLoss().SelectCode(remaining.CodeDismissed); len(dismissed) > 0 {
+				t.Errorf("%q: %s: got %q", c, closedIsQuiet, dismissed[0].Text)
+			}
 			if list, gaps := h.list(), remaining.FormatUnchecked(h.describeStatus()); len(list) > 0 || gaps != "" {
 				t.Errorf("%q: %s: got %q and %q", c, closedIsQuiet, summarize(list), gaps)
 			}
@@ -100,6 +107,22 @@ func (h *history) checkPromises(t *testing.T) (sentences []string) {
 	return slices.Compact(sentences)
 }
 
+// checkDismissal dismisses the entries of the way, and checks that the revoking command still admits it.
+func (h *history) checkDismissal(t *testing.T) {
+	if h.dismissEntries(h.selectEntries()) == 0 {
+		return
+	}
+
+	h.survey()
+	if h.target.accepts(h.key, h.entrance, h.Now) && saysNone(h.describeLoss()) {
+		t.Errorf("%q: %s", h.cell, dismissedIsNamed)
+	}
+}
+
+func saysNone(command finding.List) bool {
+	return strings.HasSuffix(command.SelectCode(remaining.CodeSummary)[0].Text, ": none")
+}
+
 func (h *history) describeStatus() finding.List { return DescribeSearch(h.observe(), nil) }
 
 func (h *history) listBrokenPromises() (broken []promise) {
@@ -122,8 +145,7 @@ func (h *history) listBrokenPromises() (broken []promise) {
 			return e.Until == nil || strings.Contains(e.Detail, "the rest is not checked")
 		})
 		command := h.describeLoss()
-		saysNone := strings.HasSuffix(command.SelectCode(remaining.CodeSummary)[0].Text, ": none")
-		require(namedByCommand, !saysNone && (isCovered || namesTarget(command)))
+		require(namedByCommand, !saysNone(command) && (isCovered || namesTarget(command)))
 		require(namedByStatus, isCovered || namesTarget(h.describeStatus()))
 
 		isDefinite := func(e remaining.Entry) bool { return e.Until == nil && e.Reason != remaining.Unknown }

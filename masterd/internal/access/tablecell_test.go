@@ -19,6 +19,7 @@ type keyKind string
 
 const (
 	keyOfPerson    keyKind = "a person's key"
+	keyOfColleague keyKind = "a person's replaced key, dismissed before the person leaves"
 	keyOfCandidate keyKind = "a candidate's managed key"
 	keyOfCluster   keyKind = "the shared key"
 	keyOfMachine   keyKind = "a machine's own key"
@@ -152,6 +153,13 @@ func (h *history) play() {
 		step()
 		h.survey()
 	}
+
+	if h.kind == keyOfColleague {
+		h.dismissEntries(h.selectEntries())
+		h.survey()
+		h.take("bob")
+		h.survey()
+	}
 }
 
 // survey asks all nodes that answer, and stores the result.
@@ -173,6 +181,8 @@ func (h *history) loseAccess() {
 	switch h.kind {
 	case keyOfPerson:
 		h.take("bob")
+	case keyOfColleague:
+		h.replaceKey("bob", "new")
 	case keyOfMachine:
 		h.loss = Loss{Node: statetest.ID(5), Name: statetest.Name(5)}
 		h.Do(state.KindNodeRemove, state.NodeRemove{Node: h.loss.Node})
@@ -234,7 +244,7 @@ func (h *history) closeWay() {
 
 // describeLoss returns what the revoking command says beside the list, if it is run or repeated now.
 func (h *history) describeLoss() finding.List {
-	if h.kind == keyOfPerson {
+	if h.kind == keyOfPerson || h.kind == keyOfColleague {
 		return DescribeSearch(h.observe(), []string{"bob"})
 	}
 	return ProveLoss(h.observe(), h.loss).Findings

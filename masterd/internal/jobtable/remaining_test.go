@@ -38,6 +38,8 @@ func (w *world) Audit(e audit.Event) { w.audited = append(w.audited, e) }
 
 func (w *world) DescribeSearch([]string) finding.List { return nil }
 
+func (w *world) PreviewSummary(*state.State, []string) finding.List { return nil }
+
 func (w *world) SurveyPeople(context.Context, []string) remaining.List { return w.remaining }
 
 func (w *world) SurveyNodes(context.Context, []cluster.NodeID) {}

@@ -119,6 +119,9 @@ func (m Missing) SurveyPeople(context.Context, []string) remaining.List { return
 // SurveyNodes implements access.Prover.
 func (Missing) SurveyNodes(context.Context, []cluster.NodeID) {}
 
+// PreviewSummary implements access.Prover.
+func (Missing) PreviewSummary(*state.State, []string) finding.List { return nil }
+
 // ProveLoss implements access.Prover.
 func (m Missing) ProveLoss(loss access.Loss) access.Proof {
 	st := m.State()

@@ -135,10 +135,12 @@ func isSummaryOfPeople(f finding.Finding) bool {
 }
 
 // isPartOfResult reports whether f is already covered by the lines that addResult prints, and so needs
-// no paragraph of its own. addResult does not print CodeNotChecked findings, but the CodeSummary line
-// lists the same checks.
+// no paragraph of its own. addResult does not print CodeNotChecked and CodeDismissed findings, but the
+// CodeSummary line says the same.
 func isPartOfResult(f finding.Finding) bool {
-	codes := []finding.Code{remaining.CodeReceipt, remaining.CodeSummary, remaining.CodeNotChecked, textform.CodePromotion}
+	codes := []finding.Code{
+		remaining.CodeReceipt, remaining.CodeSummary, remaining.CodeNotChecked, remaining.CodeDismissed, textform.CodePromotion,
+	}
 	return slices.Contains(codes, f.Code)
 }
 

@@ -160,6 +160,7 @@ func dryRunAdmin(ctx context.Context, r *engine.Run, op *adminRequest, p *roles.
 	}
 
 	left.Results = append(left.Results, closeAccess(ctx, r, op, op.former.Lost)...)
+	previewSummary(r, next)
 	adviseAfterRemoval(r, op, len(p.Lost) > 0)
 	if op.touchesSSH() {
 		warnOfOtherLines(ctx, r, op, p.Next)

@@ -107,7 +107,10 @@ func dryRunTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest, p *role
 			lost[m.Name] = append(lost[m.Name], k.Fingerprint())
 		}
 	}
-	return json.Marshal(append(left.Results, followUpOnTeam(ctx, r, req, next, lost)...))
+
+	left.Results = append(left.Results, followUpOnTeam(ctx, r, req, next, lost)...)
+	previewSummary(r, next)
+	return json.Marshal(left.Results)
 }
 
 func runTeamStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error {

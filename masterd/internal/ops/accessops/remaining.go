@@ -131,6 +131,20 @@ func listRevokedPeople(r *engine.Run, request opcode.Request) []string {
 	return people
 }
 
+// previewSummary keeps a dry run from saying that no access is expected to remain, if dismissed entries
+// of the people whom it removes would still be reported. next is the state after the change. r.Preview
+// must be complete: if it has entries, the command prints those instead of a summary.
+func previewSummary(r *engine.Run, next *state.State) {
+	people := opcode.ParseRequest(r.Body()).ListRemovedPeople()
+	if len(people) == 0 || len(r.Preview) > 0 {
+		return
+	}
+
+	for _, f := range r.Master.PreviewSummary(next, people) {
+		r.Report(f)
+	}
+}
+
 // reportReceipt adds findings to the job that describe what the nodes have done about the revoked SSH
 // keys of people.
 func reportReceipt(r *engine.Run, people []string) {
