@@ -191,7 +191,8 @@ func Run(ctx context.Context, ask Asker, view View, op json.RawMessage, now func
 	c.writeRepeats()
 	c.reportOmitted()
 	c.writeSummary()
-	return Report{Findings: c.findings, Remaining: c.remaining, Notices: c.notices, codes: c.opts.ErrorCodes}, ctx.Err()
+	left := c.describeCoverage(a.logins)
+	return Report{Findings: c.findings, Remaining: c.remaining, Notices: c.notices, Coverage: left, codes: c.opts.ErrorCodes}, ctx.Err()
 }
 
 // checkConsistency compares the nodes with the replicated state.
