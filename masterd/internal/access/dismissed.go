@@ -15,9 +15,10 @@ import (
 // that a source has no keys of people, that a machine is gone, or that a session with an unknown key
 // may stay. No summary mentions such access.
 //
-// An account or a leftover session with a known key belongs to one holder, and is never waived.
+// Three causes belong to one holder, and are never waived: a key in an account, a leftover session with
+// a known key, and the line that admits the connections of a machine key.
 func (f exposure) isWaived(dismissed map[string]bool) bool {
-	isOfOneHolder := f.reason == remaining.OtherAccount || f.reason == remaining.LeftRunning
+	isOfOneHolder := f.reason == remaining.OtherAccount || f.reason == remaining.LeftRunning || f.reason == remaining.MachineKey
 	return dismissed[f.cause] && !isOfOneHolder
 }
 

@@ -108,9 +108,9 @@ func TestDismissedEntryOfAColleagueIsNotMentioned(t *testing.T) {
 
 func TestG4DismissedMachineKeyIsMentioned(t *testing.T) {
 	w, key := prepareTable(t, keyOfMachine)
-	line := reportLine(rpc.RootKey{Key: key, File: "/keys", Line: 1})
+	report := reportLine(rpc.RootKey{Key: key, File: "/keys", Line: 1})
 	prove := func() finding.List {
-		w.surveyWith(line)
+		w.surveyWith(report)
 		return ProveLoss(w.observe(), Loss{Node: statetest.ID(5), Name: statetest.Name(5)}).Findings
 	}
 
@@ -121,4 +121,7 @@ func TestG4DismissedMachineKeyIsMentioned(t *testing.T) {
 	w.setFlags(5, state.FlagPatch{Drained: new(false)})
 	w.setFlags(5, state.FlagPatch{Offline: new(true)})
 	wantVerdict(t, "set offline", prove(), "none, apart from 1 dismissed entry on node4")
+
+	report = reportConnections(rpc.SSHConnection{PID: 7, Key: key.Fingerprint()})
+	wantVerdict(t, "only a connection is left", prove(), "none, apart from 1 dismissed entry on node4")
 }

@@ -42,14 +42,14 @@ var statedLimits = []statedLimit{
 		sentence: "If a key returns to a removed machine that had confirmed its revocation, Rolekey does not notice.",
 		promises: []promise{namedByCommand, namedByStatus},
 		applies: func(h *history) bool {
-			return h.leavesCluster() && h.beginsWithLoss() && !h.wasShown && h.kind != keyOfMachine
+			return h.leavesCluster() && h.beginsWithLoss() && !h.wasShown && !h.kind.isOfMachine()
 		},
 	},
 	{
 		sentence: "Only the command that takes the role away names such a source as not checked.",
 		promises: []promise{namedByStatus},
 		applies: func(h *history) bool {
-			return h.kind == keyOfMachine && h.entrance == keyCommand && h.fate == keepsAnswering
+			return h.kind.isOfMachine() && h.entrance == keyCommand && h.fate == keepsAnswering
 		},
 	},
 }
@@ -59,7 +59,7 @@ var statedLimits = []statedLimit{
 // at last closes the way.
 func TestG4EveryWayOnEveryMachine(t *testing.T) {
 	excused := map[string]int{}
-	for _, kind := range []keyKind{keyOfPerson, keyOfColleague, keyOfCandidate, keyOfCluster, keyOfMachine} {
+	for _, kind := range []keyKind{keyOfPerson, keyOfColleague, keyOfCandidate, keyOfCluster, keyOfMachine, keyOfTwo} {
 		start, key := prepareTable(t, kind)
 		for _, c := range listCells(kind) {
 			h := newHistory(start, key, c)
@@ -136,7 +136,7 @@ func (h *history) listBrokenPromises() (broken []promise) {
 	switch {
 	case !h.target.accepts(h.key, h.entrance, h.Now):
 		require(closedIsQuiet, len(entries) == 0)
-	case h.entrance == managedLine:
+	case h.entrance == managedLine && h.kind != keyOfTwo: // a present administrator's line is renewed
 		hasWrongDate := func(e remaining.Entry) bool { return e.Until == nil || h.target.accepts(h.key, managedLine, *e.Until) }
 		require(managedHasDate, len(entries) > 0 && !slices.ContainsFunc(entries, hasWrongDate))
 	default:

@@ -23,7 +23,10 @@ const (
 	keyOfCandidate keyKind = "a candidate's managed key"
 	keyOfCluster   keyKind = "the shared key"
 	keyOfMachine   keyKind = "a machine's own key"
+	keyOfTwo       keyKind = "a machine's own key that is also a present administrator's"
 )
+
+func (k keyKind) isOfMachine() bool { return k == keyOfMachine || k == keyOfTwo }
 
 // fate is what becomes of the machine that has the way in, which is node 4.
 type fate string
@@ -98,10 +101,13 @@ func prepareTable(t *testing.T, kind keyKind) (*world, cluster.SSHKey) {
 		key = makeKey("shared")
 		w.Do(state.KindParamsChange, state.ParamsChange{Params: state.ParamsPatch{SSHKeyMode: new(cluster.KeyShared)}})
 		w.shareKey(key)
-	case keyOfMachine:
+	case keyOfMachine, keyOfTwo:
 		// A node that never was a candidate loses no managed key, whose entries could hide a missing one.
 		key = makeKey("machine")
 		rootKeys[w.Add(5)] = remaining.RootKeys{Files: map[string]string{key.Fingerprint(): "/root/.ssh/id_ed25519"}, Complete: true}
+	}
+	if kind == keyOfTwo {
+		w.give("machine")
 	}
 
 	w.Do(state.KindRevocationsConfirm, state.RevocationsConfirm{RootKeys: rootKeys})
@@ -183,7 +189,7 @@ func (h *history) loseAccess() {
 		h.take("bob")
 	case keyOfColleague:
 		h.replaceKey("bob", "new")
-	case keyOfMachine:
+	case keyOfMachine, keyOfTwo:
 		h.loss = Loss{Node: statetest.ID(5), Name: statetest.Name(5)}
 		h.Do(state.KindNodeRemove, state.NodeRemove{Node: h.loss.Node})
 	default:
@@ -231,6 +237,10 @@ func (h *history) meetFate() {
 // closeWay closes the way in. A member then reports again, and root dismisses any other machine.
 func (h *history) closeWay() {
 	h.target.planted = nil
+	if h.kind == keyOfTwo {
+		h.take("machine")
+	}
+
 	h.Now = h.Now.Add(day / 24)
 	if !h.leavesCluster() {
 		h.answering = []int{1, 2, 3, 4}
@@ -255,6 +265,9 @@ func (h *history) selectEntries() remaining.List {
 	name := statetest.Name(4)
 	return slices.DeleteFunc(h.list(), func(e remaining.Entry) bool {
 		isOnTarget := e.Node == name || slices.Contains(e.Nodes, name)
-		return !isOnTarget || e.Holder.Name == string(name) || !slices.Contains(e.Keys, h.key.Fingerprint())
+
+		// The entry about Rolekey's lines for a key with two holders must not stand in for another way.
+		isOtherWay := h.kind == keyOfTwo && h.entrance != managedLine && e.Node == ""
+		return !isOnTarget || isOtherWay || e.Holder.Name == string(name) || !slices.Contains(e.Keys, h.key.Fingerprint())
 	})
 }
