@@ -39,7 +39,7 @@ var statedLimits = []statedLimit{
 		},
 	},
 	{
-		sentence: "If a key returns to a removed machine that had confirmed its revocation, Rolekey does not notice.",
+		sentence: "A machine is not asked for a last report, so Rolekey misses a key that has returned to it since its previous report.",
 		promises: []promise{namedByCommand, namedByStatus},
 		applies: func(h *history) bool {
 			return h.leavesCluster() && h.beginsWithLoss() && !h.wasShown && !h.kind.isOfMachine()
