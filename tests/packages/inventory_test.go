@@ -39,6 +39,7 @@ printf '[Socket]\nPollLimitBurst=0\n' >$d/rate.conf && systemctl daemon-reload &
 		{"lost journal", site.loseJournal},
 		{"tmux", site.useTmux},
 		{"other accounts", site.useOtherAccounts},
+		{"layouts of sudoers", site.compareWithSudo},
 		{"checks without an answer", site.hideFromSearch},
 		{"join token", site.makeAdmission},
 		{"strict penalties", site.setStrictPenalties},

@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"io"
 	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"rolekey/internal/paths"
 	"rolekey/internal/unchecked"
@@ -35,9 +33,9 @@ var adminGroups = []string{"sudo", "wheel", "admin", "docker", "lxd", "incus-adm
 type privileges struct {
 	at         paths.Layout
 	local      []sshkeys.Account
-	groupNames map[string]string   // group names, keyed by group ID
+	groupNames map[string][]string // group names, keyed by group ID; several groups may share an ID
 	memberOf   map[string][]string // supplementary group IDs, keyed by account name
-	sudoers    map[string]bool     // users and groups that have sudoers rules, such as "alice" or "%wheel"
+	sudoers    sudoers
 
 	// doubt is the reason why privileges could not be fully determined, or "". If it is set, every
 	// account is assumed to be able to become root.
@@ -47,14 +45,15 @@ type privileges struct {
 }
 
 func readPrivileges(at paths.Layout) *privileges {
-	p := &privileges{at: at, groupNames: map[string]string{}, memberOf: map[string][]string{}}
+	p := &privileges{at: at, groupNames: map[string][]string{}, memberOf: map[string][]string{}}
 	p.readNameServices()
 	p.readAccounts()
 
 	groups, _ := p.readTable("group", 4)
 	for _, f := range groups {
-		p.groupNames[f[2]] = f[0]
+		p.groupNames[f[2]] = append(p.groupNames[f[2]], f[0])
 		for name := range strings.SplitSeq(f[3], ",") {
+			name = strings.TrimSpace(name) // the C library skips spaces after a comma
 			p.memberOf[name] = append(p.memberOf[name], f[2])
 		}
 	}
@@ -132,7 +131,7 @@ func (p *privileges) readNameServices() {
 
 // nssPunctuation matches the parts of an nsswitch.conf line that are to be ignored: the colon after the
 // database name, and actions such as [NOTFOUND=return].
-var nssPunctuation = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`:|\[[^\]]*\]`) })
+var nssPunctuation = compileOnce(`:|\[[^\]]*\]`)
 
 func (p *privileges) isDirectory(service string) bool {
 	if service == "sss" {
@@ -160,20 +159,26 @@ func (p *privileges) noteDirectory(database, service string) {
 func (p *privileges) describeAccount(a sshkeys.Account) account {
 	out := account{Account: a}
 	words := []string{a.Name, "#" + strconv.Itoa(a.UID)}
+	adminGroup := ""
 	for _, id := range append([]string{strconv.Itoa(a.GID)}, p.memberOf[a.Name]...) {
 		words = append(words, "%#"+id)
-		if p.groupNames[id] != "" {
-			out.groups = append(out.groups, p.groupNames[id])
-			words = append(words, "%"+p.groupNames[id])
+		for i, name := range p.groupNames[id] {
+			words = append(words, "%"+name)
+			if i == 0 { // sshd knows a group ID only by its first name
+				out.groups = append(out.groups, name)
+			}
+			if slices.Contains(adminGroups, name) {
+				adminGroup = cmp.Or(adminGroup, name)
+			}
 		}
 	}
 
-	switch i := slices.IndexFunc(out.groups, func(g string) bool { return slices.Contains(adminGroups, g) }); {
+	switch {
 	case a.UID == 0:
 		out.privilege = "uid 0"
-	case i >= 0:
-		out.privilege = "group " + out.groups[i]
-	case slices.ContainsFunc(words, func(w string) bool { return p.sudoers[w] }):
+	case adminGroup != "":
+		out.privilege = "group " + adminGroup
+	case slices.ContainsFunc(words, p.sudoers.hasRule):
 		out.privilege = "named in sudoers"
 	}
 
@@ -185,9 +190,24 @@ func (p *privileges) describeAccount(a sshkeys.Account) account {
 // listAccounts returns the local accounts, starting with those known to be able to become root. It
 // omits root itself, and any alias with the same UID and home directory.
 func (p *privileges) listAccounts(root sshkeys.Account) []account {
+	all := make([]account, len(p.local))
+	adminOfUID := map[int]string{}
+	for i, local := range p.local {
+		all[i] = p.describeAccount(local)
+		if all[i].isAdmin {
+			adminOfUID[local.UID] = local.Name
+		}
+	}
+
 	var first, others []account
-	for _, local := range p.local {
-		switch a := p.describeAccount(local); {
+	for _, a := range all {
+		// The kernel does not distinguish accounts with the same UID, and sudo looks its caller up by UID.
+		if admin := adminOfUID[a.UID]; admin != "" && !a.isAdmin {
+			a.privilege = "same uid as " + admin
+			a.isAdmin = true
+		}
+
+		switch {
 		case a.Name == root.Name || (a.UID == root.UID && a.Home == root.Home):
 		case a.isAdmin:
 			first = append(first, a)
@@ -199,15 +219,20 @@ func (p *privileges) listAccounts(root sshkeys.Account) []account {
 }
 
 // readTable splits the lines of /etc/passwd or /etc/group into fields, and returns the rows with the
-// expected number of fields. A line that starts with "+" pulls in NIS entries, and is recorded as the
-// use of a directory service.
+// expected number of fields. As in the C library, a missing last field counts as empty. A line that
+// starts with "+" pulls in NIS entries, and is recorded as the use of a directory service.
 func (p *privileges) readTable(database string, fields int) (rows [][]string, err error) {
 	text, err := p.readFile("/etc/" + database)
 	for line := range strings.Lines(text) {
-		if f := strings.Split(strings.TrimSpace(line), ":"); strings.HasPrefix(line, "+") {
+		f := strings.Split(strings.TrimSpace(line), ":")
+		switch {
+		case strings.HasPrefix(line, "+"):
 			p.noteDirectory(database, "compat")
-		} else if len(f) == fields {
+		case strings.HasPrefix(f[0], "#"):
+		case len(f) == fields:
 			rows = append(rows, f)
+		case len(f) == fields-1:
+			rows = append(rows, append(f, ""))
 		}
 	}
 	return rows, err

@@ -5,79 +5,195 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 )
 
+// The syntax of sudoers(5), as far as it is needed to find the users of a rule.
 var (
-	// sudoComment matches a comment in sudoers. A "#" followed by a digit starts a numeric ID instead.
-	sudoComment   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`#(\D.*)?$`) })
-	sudoSeparator = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\s*([,=:])\s*`) })
+	sudoSeparator = compileOnce(`\s*([,=:])\s*`)
+	sudoInclude   = compileOnce(`^\s*[#@]include(dir)?\s`)
+	// sudoQuotedName matches a name that does not need its double quotes.
+	sudoQuotedName = compileOnce(`"([%#\pL\pN_.@$-]+)"`)
+	// sudoPlainName matches the forms "name", "#uid", "%group" and "%#gid", without escapes or quotes.
+	sudoPlainName = compileOnce(`^%?(#(0|[1-9]\d*)|[\pL\pN_][\pL\pN_.@$-]*)$`)
 )
 
-// stockSudoers lists the users and groups in the default sudoers files of distributions. It is normal
-// for these groups not to exist on a machine.
-var stockSudoers = []string{"root", "%sudo", "%admin", "%wheel"}
+func compileOnce(pattern string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(pattern) })
+}
 
 // otherAliases lists the sudoers keywords that define aliases for something other than the invoking
 // users. Such lines are skipped.
 var otherAliases = []string{"Host_Alias", "Runas_Alias", "Cmnd_Alias", "Cmd_Alias"}
 
-// readSudoers returns the set of users and groups that have a rule in sudoers(5), with aliases
-// expanded. It ignores which commands a rule allows, because most programs can be used to get a shell.
-// A name that it cannot resolve might match any account, and is recorded in p.doubt.
-func (p *privileges) readSudoers() map[string]bool {
-	var users []string
-	aliases := map[string][]string{}
+// sudoers is the set of users and groups that have a rule in sudoers(5). It ignores which commands a rule
+// allows, because most programs can be used to get a shell.
+type sudoers struct {
+	named map[string]bool // plain names such as "alice" or "%wheel", in the form that normalize returns
+
+	// sudo ignores the case of names, unless its options case_insensitive_user and case_insensitive_group
+	// are turned off.
+	hasExactUsers, hasExactGroups bool
+}
+
+// hasRule reports whether a rule applies to name, which is "name", "#uid", "%group" or "%#gid".
+func (s sudoers) hasRule(name string) bool { return s.named[s.normalize(name)] }
+
+// normalize returns name in lower case, unless sudo compares such names exactly.
+func (s sudoers) normalize(name string) string {
+	isExact := s.hasExactUsers
+	if strings.HasPrefix(name, "%") {
+		isExact = s.hasExactGroups
+	}
+	if isExact {
+		return name
+	}
+	return strings.ToLower(name)
+}
+
+// readSudoers reads the rules of sudo and sudo-rs. A user that is not a plain name, such as ALL or a
+// netgroup, might match any account, and is recorded in p.doubt. A plain name that no local account or
+// group has matches nobody. If a directory service could supply it, p.doubt is set already.
+func (p *privileges) readSudoers() sudoers {
 	seen := map[string]bool{}
-	for _, line := range slices.Concat(p.readSudoersLines("/etc/sudoers", seen), p.readSudoersLines("/etc/sudoers-rs", seen)) {
-		f := strings.Fields(sudoSeparator().ReplaceAllString(strings.ReplaceAll(sudoComment().ReplaceAllString(line, ""), `"`, ""), "$1"))
+	policy := parseSudoers(slices.Concat(p.readSudoersLines("/etc/sudoers", seen), p.readSudoersLines("/etc/sudoers-rs", seen)))
+	out := sudoers{
+		named:          map[string]bool{},
+		hasExactUsers:  policy.isTurnedOff("case_insensitive_user"),
+		hasExactGroups: policy.isTurnedOff("case_insensitive_group"),
+	}
+
+	for _, user := range policy.expandUsers() {
+		if user == "ALL" || !sudoPlainName().MatchString(user) {
+			p.noteDoubt("sudoers has a rule for " + user)
+		}
+		out.named[out.normalize(user)] = true
+	}
+
+	if policy.mayBeOn["always_query_group_plugin"] {
+		p.noteDoubt("sudo gets groups from a plugin")
+	}
+	return out
+}
+
+// sudoPolicy holds the parts of sudoers that decide to whom its rules apply.
+type sudoPolicy struct {
+	users   []string            // the users of all rules, as written
+	aliases map[string][]string // the members of each User_Alias
+	mayBeOn map[string]bool     // options that some Defaults line turns on
+	isOff   map[string]bool     // options that a Defaults line turns off for all users and hosts
+}
+
+// parseSudoers parses lines, which must be free of comments, continuations and include directives.
+func parseSudoers(lines []string) sudoPolicy {
+	policy := sudoPolicy{aliases: map[string][]string{}, mayBeOn: map[string]bool{}, isOff: map[string]bool{}}
+	for _, line := range lines {
+		f := strings.Fields(sudoSeparator().ReplaceAllString(sudoQuotedName().ReplaceAllString(line, "$1"), "$1"))
 		switch {
-		case len(f) == 0 || strings.HasPrefix(f[0], "Defaults") || slices.Contains(otherAliases, f[0]):
+		case len(f) == 0 || slices.Contains(otherAliases, f[0]):
+		case strings.HasPrefix(f[0], "Defaults"):
+			policy.addDefaults(f[0], strings.Split(strings.Join(f[1:], ","), ","))
 		case f[0] == "User_Alias" && len(f) == 2:
 			for definition := range strings.SplitSeq(f[1], ":") {
 				name, members, _ := strings.Cut(definition, "=")
-				aliases[name] = strings.Split(members, ",")
+				policy.aliases[name] = append(policy.aliases[name], strings.Split(members, ",")...)
 			}
+		case f[0] == "User_Alias":
+			// The members cannot be told apart. The whole line is not a plain name, so it raises a doubt.
+			policy.users = append(policy.users, strings.Join(f, " "))
 		default:
-			users = append(users, strings.Split(f[0], ",")...)
+			policy.users = append(policy.users, strings.Split(f[0], ",")...)
 		}
 	}
-
-	named := map[string]bool{}
-	for i := 0; i < len(users); i++ {
-		if !named[users[i]] {
-			named[users[i]] = true
-			users = append(users, aliases[users[i]]...)
-		}
-	}
-
-	local := p.indexLocalWords()
-	for _, word := range users {
-		if !local[word] && aliases[word] == nil && !slices.Contains(stockSudoers, word) {
-			p.noteDoubt("sudoers has a rule for " + word)
-		}
-	}
-
-	return named
+	return policy
 }
 
-// indexLocalWords returns the set of all local accounts and groups in sudoers syntax: "name", "#uid",
-// "%group" and "%#gid".
-func (p *privileges) indexLocalWords() map[string]bool {
-	words := map[string]bool{}
-	for _, a := range p.local {
-		words[a.Name], words["#"+strconv.Itoa(a.UID)] = true, true
+// addDefaults records the options of a Defaults line. keyword is the line's first word, which may limit
+// the options to some users, hosts or commands.
+func (s sudoPolicy) addDefaults(keyword string, options []string) {
+	for _, option := range options {
+		if name, isNegated := strings.CutPrefix(option, "!"); !isNegated {
+			s.mayBeOn[name] = true
+		} else if keyword == "Defaults" {
+			s.isOff[name] = true
+		}
 	}
-	for id, name := range p.groupNames {
-		words["%"+name], words["%#"+id] = true, true
-	}
-	return words
 }
 
-// readSudoersLines returns the lines of the sudoers file at path, with include directives expanded.
-// seen holds the files already read, which are skipped.
+func (s sudoPolicy) isTurnedOff(option string) bool { return s.isOff[option] && !s.mayBeOn[option] }
+
+// expandUsers returns the users to which some rule may apply, with aliases replaced by their members.
+// A user that is negated with "!" is left out. As in sudo, two negations cancel each other, and a word in
+// upper case that is not defined as an alias is a user's name.
+func (s sudoPolicy) expandUsers() (users []string) {
+	seen := map[string]bool{}
+	queue := slices.Clone(s.users)
+	for i := 0; i < len(queue); i++ {
+		word := strings.ReplaceAll(queue[i], "!!", "")
+		if seen[word] {
+			continue
+		}
+		seen[word] = true
+
+		name, isNegated := strings.CutPrefix(word, "!")
+		members, isAlias := s.aliases[name]
+		for _, member := range members {
+			if isNegated {
+				member = "!" + member
+			}
+			queue = append(queue, member)
+		}
+
+		// Keep a negated word that is not a plain name, because the rest of its list may have been lost.
+		isExcluded := isNegated && sudoPlainName().MatchString(name)
+		if !isAlias && !isExcluded {
+			users = append(users, word)
+		}
+	}
+	return users
+}
+
+// splitSudoers splits the text of a sudoers file into lines, drops the comments, and joins each line that
+// ends in a backslash with the next one. A backslash in a comment continues nothing.
+func splitSudoers(text string) (lines []string) {
+	pending := ""
+	for line := range strings.Lines(text) {
+		if pending == "" && sudoInclude().MatchString(line) {
+			lines = append(lines, line)
+			continue
+		}
+
+		content, isContinued := cutSudoersLine(strings.TrimRight(line, " \t\r\n"))
+		pending += content + " "
+		if !isContinued {
+			lines = append(lines, pending)
+			pending = ""
+		}
+	}
+	return append(lines, pending)
+}
+
+// cutSudoersLine returns the part of line before its comment or its final backslash. isContinued is true
+// in the second case.
+func cutSudoersLine(line string) (content string, isContinued bool) {
+	for i := 0; i < len(line); i++ {
+		rest := line[i+1:]
+		beginsID := rest != "" && '0' <= rest[0] && rest[0] <= '9'
+		switch {
+		case line[i] == '\\' && rest == "":
+			return line[:i], true
+		case line[i] == '\\':
+			i++ // skip the escaped character
+		case line[i] == '#' && !beginsID:
+			return line[:i], false
+		}
+	}
+	return line, false
+}
+
+// readSudoersLines returns the lines of the sudoers file at path, without comments and with include
+// directives expanded. seen holds the files already read, which are skipped.
 func (p *privileges) readSudoersLines(path string, seen map[string]bool) (lines []string) {
 	if seen[path] {
 		return nil
@@ -85,7 +201,7 @@ func (p *privileges) readSudoersLines(path string, seen map[string]bool) (lines 
 	seen[path] = true
 
 	text, _ := p.readFile(path)
-	for line := range strings.SplitSeq(strings.ReplaceAll(text, "\\\n", " "), "\n") {
+	for _, line := range splitSudoers(text) {
 		directive, name, _ := strings.Cut(strings.Join(strings.Fields(line), " "), " ")
 		name = strings.Trim(name, `"`)
 		if !filepath.IsAbs(name) {
