@@ -169,11 +169,11 @@ func (r *Report) lacksAnswer(matters func(fingerprint string) bool) bool {
 	return r.Search != nil && slices.ContainsFunc(r.Search.Offers, isUnanswered)
 }
 
-// omitsOffer reports whether the node tested some revoked keys against its sshd, but not the key k.
+// omitsOffer reports whether the node has searched for revoked keys, but has not tested the key k against
+// its sshd. A node that joined after the revocation, for example, has no copy of the key to test.
 func (r *Report) omitsOffer(k *state.RevokedKey) bool {
-	hasOffers := r.Search != nil && len(r.Search.Offers) > 0
 	_, isOffered := r.findOffer(k.Fingerprint)
-	return hasOffers && !isOffered
+	return r.Search != nil && !isOffered
 }
 
 // findGaps returns what could not be checked about the given revoked keys, on all nodes and removed

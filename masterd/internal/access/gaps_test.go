@@ -93,9 +93,17 @@ func TestConfirmedRemovalNeedsNewReports(t *testing.T) {
 	}
 }
 
+// A node that joined after the removal offers other keys to its sshd, or none at all. Only the summary
+// of that person says so, and the status of the cluster does not.
 func TestKeyThatWasNotOfferedIsNotChecked(t *testing.T) {
-	if got := newRemoval(t, func(r *rpc.AccessReport) { r.Search.Offers = r.Search.Offers[:1] }).summarizeBob(); !strings.Contains(got, string(gapNotSearched)) {
-		t.Error(got)
+	for others := range 2 {
+		d := newRemoval(t, func(r *rpc.AccessReport) { r.Search.Offers = r.Search.Offers[:others] })
+		if got, want := d.summarizeBob(), "none found; not checked: "+string(gapNotSearched)+" (node4)"; got != want {
+			t.Errorf("with %d other offers: got %q, want %q", others, got, want)
+		}
+		if got := remaining.FormatUnchecked(DescribeSearch(d.observe(), nil)); strings.Contains(got, string(gapNotSearched)) {
+			t.Errorf("with %d other offers, the status says %q", others, got)
+		}
 	}
 }
 
