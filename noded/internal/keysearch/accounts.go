@@ -30,8 +30,8 @@ const (
 	// maxBlocked limits the number of unfinished reads, because each one occupies a thread. The limit
 	// is doubled for accounts that are known to be able to become root.
 	maxBlocked = 64
-	// keysOfAccount limits how many non-revoked keys are reported per account. It applies separately to
-	// the keys of known people and to unknown keys.
+	// keysOfAccount limits how many non-revoked keys of an account are preferred in a report. It applies
+	// separately to the keys of known people and to unknown keys.
 	keysOfAccount = 16
 	// maxAge is how long search results are cached, unless the master requests a new search. Searches
 	// should be rare, because reading a home directory may mount it.
@@ -69,20 +69,21 @@ type Accounts struct {
 
 // content is the result of reading one account's authorized keys files.
 type content struct {
-	keys        []rpc.AccountKey // keys found; their Privilege field is filled in later
+	keys        []rpc.AccountKey // the preferred keys (see readAccount); their Privilege field is filled in later
+	further     []rpc.AccountKey // the other keys, which are reported only as far as the report has room
 	authorities cluster.Digest   // digest of the keys in cert-authority lines; zero if there are none
 	authority   rpc.AccountKey   // the first line with cert-authority
 	// privilege is the reason why the account can become root, as of the time when its files were read.
-	// It is empty for an unprivileged account. Unknown keys are collected only for privileged accounts.
+	// It is empty for an unprivileged account. Unknown keys are preferred only in privileged accounts.
 	privilege string
 	err       error // read error; if set, keys may be incomplete
 }
 
 // Found is the result of a search in other accounts.
 type Found struct {
-	// Keys lists the revoked keys first, and then a limited number of other keys, preferring accounts
-	// that can become root. Those other keys may have been revoked before this node joined, or may
-	// belong to a machine that has lost its role.
+	// Keys lists the revoked keys first, and then as many other keys as the report has room for. Those
+	// other keys may have been revoked before this node joined, or may belong to a machine that has lost
+	// its role. Only the master can tell.
 	Keys      []rpc.AccountKey
 	Unchecked []unchecked.Check
 }
@@ -123,10 +124,14 @@ func (s *Accounts) Search(ctx context.Context, q Query) Found {
 	authorities := map[string]cluster.Digest{}
 	privilegeOf := map[string]string{}
 	var unread, certified []unchecked.Check
+	var further [][]rpc.AccountKey
 	for _, a := range accounts {
 		c := s.contents[a.Name]
 		out.Keys = append(out.Keys, c.keys...)
 		privilegeOf[a.Name] = a.privilege
+		if len(c.further) > 0 {
+			further = append(further, c.further)
+		}
 
 		hasAuthority := c.authorities != (cluster.Digest{})
 		if hasAuthority && a.privilege != "" {
@@ -152,7 +157,29 @@ func (s *Accounts) Search(ctx context.Context, q Query) Found {
 
 	out.separateUnidentified()
 	out.truncateKeys(s.lost, indexKeys(q.Lost.People))
+	out.fillEvenly(further, privilegeOf)
 	return out
+}
+
+// fillEvenly appends further keys to f.Keys until it has rpc.MaxAccountKeys items. further holds one
+// non-empty list for each account, and is modified. The accounts take turns, so that an account with
+// many keys cannot crowd out the others. privilegeOf maps account names to the Privilege field.
+//
+// Keys that do not fit are not reported in f.Unchecked. This node has no reason to suspect them, and a
+// server with thousands of keys in one account would otherwise be "not checked" for ever.
+func (f *Found) fillEvenly(further [][]rpc.AccountKey, privilegeOf map[string]string) {
+	for turn := 0; len(further) > 0; turn++ {
+		for _, keys := range further {
+			if len(f.Keys) >= rpc.MaxAccountKeys {
+				return
+			}
+
+			k := keys[turn]
+			k.Privilege = privilegeOf[k.Account]
+			f.Keys = append(f.Keys, k)
+		}
+		further = slices.DeleteFunc(further, func(keys []rpc.AccountKey) bool { return len(keys) == turn+1 })
+	}
 }
 
 // separateUnidentified removes the connections with an unknown key from f.Keys. If such a connection is
@@ -178,9 +205,9 @@ func (f *Found) separateUnidentified() {
 	f.Unchecked = append(f.Unchecked, gaps...)
 }
 
-// truncateKeys sorts f.Keys by importance and cuts the list to rpc.MaxAccountKeys. The first argument
-// is the set of revoked keys. These rank highest, followed by the keys in accounts that can become
-// root.
+// truncateKeys sorts f.Keys by importance and cuts the list to rpc.MaxAccountKeys. lost is the set of
+// revoked keys, and ofPerson the subset that belongs to people. Revoked keys rank highest, followed by
+// the keys in accounts that can become root.
 //
 // Among non-revoked keys, open connections rank above lines in key files. With a directory service such
 // as LDAP, the users' key files alone could otherwise fill the list.
@@ -284,6 +311,20 @@ func (c *content) addEarlier(earlier content) {
 			c.keys = append(c.keys, k)
 		}
 	}
+
+	seen := map[string]bool{}
+	for _, k := range c.keys {
+		seen[k.Key] = true
+	}
+
+	all := slices.Concat(earlier.further, c.further)
+	c.further = nil
+	for _, k := range all {
+		if !seen[k.Key] && len(c.further) < rpc.MaxAccountKeys {
+			c.further = append(c.further, k)
+			seen[k.Key] = true
+		}
+	}
 }
 
 // beginAccount starts reading a's key files in the background, and waits up to accountTime for that to
@@ -302,17 +343,19 @@ func (s *Accounts) beginAccount(ctx context.Context, q Query, a account, lost ma
 	return await
 }
 
-// readAccount scans an account's authorized keys files, and reports the first line on which each
-// relevant key appears. The relevant keys are:
+// readAccount scans an account's authorized keys files, and records the first line on which each key
+// appears. These keys are preferred in a report, and go into c.keys:
 //
-//   - all revoked keys; the last argument holds their fingerprints
+//   - all revoked keys; lost holds their fingerprints
 //   - up to keysOfAccount other keys of known people
 //   - up to keysOfAccount unknown keys, if the account can become root; the master compares these
 //     with the machines' own keys
+//
+// Up to rpc.MaxAccountKeys of the remaining keys go into c.further, those of known people first.
 func readAccount(ctx context.Context, q Query, a account, lost map[string]bool) (c content, err error) {
 	files, err := q.ListFiles(ctx, a.Account, a.groups)
 
-	var ofPeople, others []rpc.AccountKey
+	var ofPeople, unknown []rpc.AccountKey
 	seen := map[string]bool{}
 	add := func(line sshkeys.ForeignKey, k rpc.AccountKey) {
 		if slices.Contains(line.Options, "cert-authority") {
@@ -327,8 +370,8 @@ func readAccount(ctx context.Context, q Query, a account, lost map[string]bool) 
 		case q.IsPersonKey(line.Key):
 			ofPeople = append(ofPeople, k)
 			seen[k.Key] = true
-		case a.privilege != "" && len(others) < keysOfAccount:
-			others = append(others, k)
+		case len(unknown) < rpc.MaxAccountKeys:
+			unknown = append(unknown, k)
 			seen[k.Key] = true
 		}
 	}
@@ -343,6 +386,14 @@ func readAccount(ctx context.Context, q Query, a account, lost map[string]bool) 
 		}))
 	}
 
-	c.keys = slices.Concat(c.keys, ofPeople[:min(len(ofPeople), keysOfAccount)], others)
+	preferredOfPeople := min(len(ofPeople), keysOfAccount)
+	preferredUnknown := 0
+	if a.privilege != "" {
+		preferredUnknown = min(len(unknown), keysOfAccount)
+	}
+
+	c.keys = slices.Concat(c.keys, ofPeople[:preferredOfPeople], unknown[:preferredUnknown])
+	c.further = slices.Concat(ofPeople[preferredOfPeople:], unknown[preferredUnknown:])
+	c.further = c.further[:min(len(c.further), rpc.MaxAccountKeys)]
 	return c, err
 }
