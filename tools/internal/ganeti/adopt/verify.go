@@ -5,11 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"rolekey/cluster"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/task"
+	"rolekey/tools/internal/ganeti"
 	"rolekey/tools/internal/ganeti/machinekeys"
 )
 
@@ -23,9 +25,9 @@ type Result struct {
 	PeopleLeaseSeconds uint32             `json:"people_lease_seconds"`
 	Open               []string           `json:"open"` // problems left after copying the roles, and errors from "cluster verify"
 	Warnings           []string           `json:"warnings"`
-	// DemotionEndsSSH is true if a demoted node really loses its SSH access to other nodes. Root's ssh
-	// on a node may offer other keys besides Rolekey's. The field is true only if all nodes could be
-	// checked, and none of these keys gives access to another node.
+	// DemotionEndsSSH is true if no key was found with which a demoted node would keep its SSH access to
+	// other nodes. All nodes must have been checked, none may still authorize a key of Ganeti, and no
+	// key that root's ssh offers by default may give access to another node.
 	DemotionEndsSSH bool              `json:"demotion_ends_ssh"`
 	MachineKeys     []machinekeys.Key `json:"machine_keys,omitempty"`
 	Advice          []string          `json:"advice,omitempty"` // human-readable advice for the administrator
@@ -113,6 +115,16 @@ func (r *run) reportMachineKeys(ctx context.Context) error {
 	found := r.findMachineKeys(ctx)
 	r.result.MachineKeys, r.result.Advice = found.Keys, found.ListAdvice(r.cfg, r.indexFacts(), r.planRecord().KeysBy)
 	r.result.Advice = append(r.result.Advice, found.DescribeUnproved()...)
-	r.result.DemotionEndsSSH = len(found.Keys)+len(found.Unknown)+len(found.Unproved) == 0
+	r.result.DemotionEndsSSH = len(found.Keys)+len(found.Unknown)+len(found.Unproved) == 0 && !r.hasGanetiLines()
 	return nil
+}
+
+// hasGanetiLines reports whether any node still authorizes one of Ganeti's keys. A program such as
+// Puppet may have restored the lines that the adoption removed.
+func (r *run) hasGanetiLines() bool {
+	keys := ganeti.CollectKeys(r.cfg, r.indexFacts())
+	return slices.ContainsFunc(r.nodes, func(n node) bool {
+		lines, _ := keys.SplitLines(n.facts.Authorized)
+		return len(lines) > 0
+	})
 }

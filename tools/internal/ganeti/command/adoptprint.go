@@ -124,8 +124,8 @@ func (a *app) showAdoptionResult(r adopt.Result) {
 
 const fullPromise = `Rolekey's cluster %s has taken over root's SSH keys and host keys from Ganeti.
 While Rolekey has a majority without that node, a node that Ganeti demotes loses SSH access,
-running sessions and grants on all reachable nodes before Ganeti's command returns.
-No more is promised:`
+running sessions and grants on all reachable nodes before Ganeti's command returns,
+unless it has a key that its ssh does not offer to every node. No more is promised:`
 
 const noPromise = `Ganeti's ssh uses the keys of Rolekey's cluster %s, but a node that Ganeti
 demotes may stay root on other nodes with a key of its own; see rolekey ganeti status. Also:`

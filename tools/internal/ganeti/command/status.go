@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -32,6 +33,7 @@ type statusReport struct {
 	Findings      []wire.GanetiFinding `json:"findings"`
 	MachineKeys   []machinekeys.Key    `json:"machine_keys,omitempty"` // includes keys whose warning was dismissed
 	UncheckedKeys []machinekeys.Place  `json:"unchecked_keys,omitempty"`
+	NotChecked    []string             `json:"not_checked,omitempty"` // the checks that the mode of the adoption leaves out
 }
 
 func (a *app) newStatusCommand() *cobra.Command {
@@ -89,10 +91,14 @@ func (a *app) printStatus(r status.Report, self cluster.Name) error {
 		Findings:      r.ListRecords(),
 		MachineKeys:   r.MachineKeys.Keys,
 		UncheckedKeys: r.MachineKeys.Unproved,
+		NotChecked:    r.ListOmittedChecks(),
 	}
 
 	if !a.asJSON {
 		a.printStatusFindings(r, self)
+		if len(out.NotChecked) > 0 {
+			a.printData("Not checked in this mode: %s.", strings.Join(out.NotChecked, " and "))
+		}
 		a.printRoles(out)
 	} else if err := a.printJSON(out); err != nil {
 		return err

@@ -56,6 +56,16 @@ type Report struct {
 	Findings finding.List
 }
 
+// ListOmittedChecks returns the names of the checks that Check leaves out because of the mode of the
+// adoption. After "adopt --people-only", Rolekey does not manage the logins between nodes, and does not
+// examine the keys that such logins involve. The names appear in JSON, so they must not change.
+func (r Report) ListOmittedChecks() []string {
+	if r.View.Record.Mode != cluster.GanetiPeopleOnly {
+		return nil
+	}
+	return []string{"emergency keys", "machine keys"}
+}
+
 // Check compares Rolekey with Ganeti. If a difference could be due to a change in progress, Check
 // reports it only if it is still there after SettleTime. A failure to read Ganeti's configuration is
 // reported as a finding, whereas a failure to read Rolekey's state is returned as an error.
