@@ -148,21 +148,23 @@ const (
 	// its grant) may therefore still use an old certificate revocation list. If its configuration is good, run
 	// "systemctl try-restart UNIT"
 	// on one node at a time, or dismiss the entry if the program rereads the list automatically, as etcd does.
-	// A running service whose reload has failed is listed, too, until a reload succeeds.
+	// A running service is listed, too, while its reload fails, hangs or is seen to have no effect, and
+	// while its node lacks the newest list and either does not answer or cannot write the grant's files.
 	// The entry disappears when all the revoked certificates have expired.
 	StaleCRL Reason = "stale-crl"
 	// A former master candidate, or anybody with a copy of its disk, may know the private key of a CA that
 	// your services still trust. The entry disappears when the replacement of that key (a rotation) is
 	// complete. Until then, it shows which services delay the rotation and which command to run next. Even if
 	// you dismiss the entry, "gnt-cluster verify" fails and the Prometheus alert RolekeyRotationOverdue fires
-	// once the rotation has waited for a day.
+	// once the rotation has waited for a day. A unit that is unconfirmed may still trust the old key
+	// after the entry has gone, so restart it after the rotation.
 	KnownRoot Reason = "known-root"
 	// A former master candidate knows a secret that grants distribute. Former candidates include those
 	// that lost their role during "gnt-cluster recover". Set a new value with "gnt-cluster secret set
 	// NAME", or dismiss the entry. After that command, the entry stays while a running unit on an
 	// online node still needs a reload or restart for the secret. That includes reloads and restarts
-	// that have failed or are blocked. Rolekey does not notice if you set the secret to an earlier
-	// value again.
+	// that have failed, are blocked or are seen to have no effect. Rolekey does not notice if you set
+	// the secret to an earlier value again. The secrets that a regular node knows are not listed.
 	KnownSecret Reason = "known-secret"
 	// A former master candidate knows the SSH key that the candidates share, because that key was not replaced,
 	// for example with --no-rotate. Run "gnt-cluster renew-crypto --new-ssh-keys", or dismiss the entry.

@@ -122,6 +122,7 @@ func New(cfg Config) *Leader {
 	l.rootKeys = newRootKeyWatch()
 	l.rotator = rotator.New(worker{cfg.Nodes, l})
 	l.rotator.IsReachable = l.isReachable
+	l.rotator.OnReport = l.followServices
 	l.work = engine.New(worker{cfg.Nodes, l}, jobtable.Table, cfg.Log.Named("jobs")).Run
 	return l
 }

@@ -67,6 +67,8 @@ type accessAnswers struct {
 	services    access.Services
 	features    int
 
+	missedServices bool // true if the last request for a report on the node's services has failed
+
 	// keyFiles holds the lines in root's authorized keys files that Rolekey did not write. A node's
 	// access report lists these lines too, but the master can also fetch them separately. keyFiles
 	// keeps the result of the separate call until a newer report covers all the files; see
@@ -213,6 +215,8 @@ func (l *Leader) observeNode(n *state.Node, head cluster.Version) access.Node {
 		Features:     a.features,
 		MissedReport: a.ended > a.stored,
 	}
+
+	out.Services.IsSilent = c.Failures > 0 || a.missedServices
 
 	code, text := c.explainLag(head)
 	refusesOrLags := code != "" || (out.Answers && !out.Enforces)

@@ -268,20 +268,6 @@ func (l *Leader) askLock(ctx context.Context, n *state.Node, lock state.Lock) {
 	}
 }
 
-// askServices asks n which certificate revocation lists its services have loaded, and records the
-// answer. The node is given one second to fetch the newest lists.
-func (l *Leader) askServices(ctx context.Context, st *state.State, n *state.Node) {
-	want := rpc.GrantsSettleRequest{
-		Trust:  st.Roster().Settings().Grants,
-		List:   st.Roster().Node(n.UUID).Grants,
-		WaitMS: time.Second.Milliseconds(),
-	}
-	if report, err := l.cfg.Nodes.GrantsSettle(ctx, n.UUID, want); err == nil {
-		services := access.NewServices(st.GrantsOf(n.UUID), &report)
-		l.access.updateAnswers(n, func(a *accessAnswers) { a.services = services })
-	}
-}
-
 // askErased asks the former candidate n whether it has deleted its candidate keys, and records a
 // positive answer together with the node's map version. It ignores an answer whose map version has not
 // been published yet. Otherwise that answer would also count as proof of deletion after future

@@ -123,11 +123,21 @@ func TestRevoked(t *testing.T) {
 	}
 }
 
-// TestRemovedNodeIsRefused: the same for a node that was removed from the cluster.
+// TestRemovedNodeIsRefused: the same for a node that was removed from the cluster. The removal also
+// names the secret that the node knows.
 func TestRemovedNodeIsRefused(t *testing.T) {
 	w := up(t)
 	loot := w.steal(client, "app")
-	w.RunOnMaster("gnt-node", "remove", client)
+	w.sh(master, "echo value | gnt-cluster secret set token")
+	w.grants(lasting(30) + "[grant.token]\nto = [\"tag:app\"]\nsecret = \"token\"\n")
+	for _, options := range []string{"--dry-run", "--dry-run --json", ""} {
+		said := w.sh(master, "gnt-node remove "+client+" "+options+" 2>&1")
+		if !strings.Contains(said, "knows the secret token;") || (options == "" && strings.Count(said, "secret") != 1) {
+			t.Errorf("gnt-node remove %s: got %q, want one line about the secret", options, said)
+		}
+	}
+	w.grants(lasting(30))
+	w.sh(master, "gnt-cluster secret remove token")
 	w.revoked(client, loot)
 	w.gone(client, "app")
 	w.sh(client, "noded leave --yes")

@@ -72,6 +72,7 @@ var secretUseCauses = []struct {
 }{
 	{restarts.LoadingFailed, "still runs with the earlier value, because its reload or restart has failed"},
 	{restarts.LoadingBlocked, "still runs with the earlier value, because its restart is blocked"},
+	{restarts.LoadingIgnored, "may run with the earlier value, because its reload or restart has failed to take effect"},
 	{restarts.LoadingDue, "runs with the earlier value until its reload or restart"},
 	{restarts.LoadingUndelivered, "may run with the earlier value, because the node has not confirmed the new one"},
 }

@@ -33,7 +33,7 @@ func (w *world) grantSecret(secret, unit string) {
 }
 
 // reportSecret lets node 4 report a due reload, as edited, and stores what that confirms.
-func (w *world) reportSecret(edit func(*rpc.GrantsReport)) {
+func (w *world) reportSecret(edit func(*rpc.GrantsReport), refuted ...string) {
 	list := w.S.GrantsOf(statetest.ID(4))
 	r := rpc.GrantsReport{
 		List:     list.Digest(),
@@ -42,7 +42,7 @@ func (w *world) reportSecret(edit func(*rpc.GrantsReport)) {
 		Services: []rpc.ServiceReport{{Unit: secretUnit, State: rpc.ServiceActive}},
 	}
 	edit(&r)
-	w.edit(4, func(n *Node) { n.Services = NewServices(list, &r) })
+	w.edit(4, func(n *Node) { n.Services = NewServices(w.S, statetest.ID(4), &r, refuted, w.Now) })
 	w.confirm()
 }
 
@@ -86,19 +86,22 @@ func TestReplacedSecretFollowsReport(t *testing.T) {
 		detail string
 		isKept bool // the state keeps its record
 	}{
-		"due":           {func(*report) {}, "until its reload", true},
-		"failed":        {markReloadFailed, "has failed", true},
-		"blocked":       {func(r *report) { r.Units[0].Blocked = true }, "allow-restart", true},
-		"earlier list":  {func(r *report) { r.Units = nil; r.List = cluster.Digest{} }, "not confirmed", true},
-		"not written":   {func(r *report) { r.Units = nil; r.Grants[0].Outdated = true }, "not confirmed", true},
-		"earlier value": {func(r *report) { r.Units = nil; r.Grants[0].Value[0]++ }, "not confirmed", true},
-		"ignored":       {reloaded(rpc.UnopenedStale), "has failed", true},
-		"just reloaded": {reloaded(rpc.UnopenedLoading), "", true},
-		"unconfirmed":   {reloaded(rpc.UnopenedUnconfirmed), "", false},
-		"no systemd":    {func(r *report) { r.Units[0].Manual = true }, "", false},
-		"stopped":       {func(r *report) { r.Services[0].State = rpc.ServiceStopped }, "", false},
-		"stopped early": {func(r *report) { r.Services[0].State = rpc.ServiceStopped; r.Grants = nil }, "", true},
-		"started since": {func(r *report) { r.Services[0].Confirmed = map[string][]grants.Part{"app": {grants.PartValue}} }, "", false},
+		"due":                     {func(*report) {}, "until its reload", true},
+		"failed":                  {markReloadFailed, "has failed", true},
+		"blocked":                 {func(r *report) { r.Units[0].Blocked = true }, "allow-restart", true},
+		"earlier list":            {func(r *report) { r.Units = nil; r.List = cluster.Digest{} }, "not confirmed", true},
+		"not written":             {func(r *report) { r.Units = nil; r.Grants[0].Outdated = true }, "not confirmed", true},
+		"earlier value":           {func(r *report) { r.Units = nil; r.Grants[0].Value[0]++ }, "not confirmed", true},
+		"ignored":                 {reloaded(rpc.UnopenedStale), "has failed", true},
+		"just reloaded":           {reloaded(rpc.UnopenedLoading), "", true},
+		"unconfirmed":             {reloaded(rpc.UnopenedUnconfirmed), "", false},
+		"no systemd":              {func(r *report) { r.Units[0].Manual = true }, "", false},
+		"stopped":                 {func(r *report) { r.Services[0].State = rpc.ServiceStopped }, "", false},
+		"no process":              {func(r *report) { r.Services[0].NoProcess = true }, "until its reload", true},
+		"no process, reloaded":    {func(r *report) { r.Services[0].NoProcess = true; r.Units = nil }, "", false},
+		"no process, not written": {func(r *report) { r.Services[0].NoProcess = true; r.Grants = nil }, "not confirmed", true},
+		"stopped early":           {func(r *report) { r.Services[0].State = rpc.ServiceStopped; r.Grants = nil }, "", true},
+		"started since":           {func(r *report) { r.Services[0].Confirmed = map[string][]grants.Part{"app": {grants.PartValue}} }, "", false},
 	} {
 		w := exposeSecret(t, remaining.LevelReplacedSecrets, secretUnit)
 		w.setSecret("token", "second")

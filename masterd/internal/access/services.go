@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -18,37 +19,49 @@ import (
 // services have loaded. The zero value means that the node has not reported. The information serves as
 // confirmation only while the digests Trust and List match the current state.
 type Services struct {
-	Trust     cluster.Digest              // digest of the CA certificates and revocation lists that the node has applied
-	List      cluster.Digest              // digest of the list of grants that the master asked about
-	Follows   bool                        // whether the node has applied that list of grants
-	Stale     []string                    // grants whose unit may run with an outdated revocation list
-	Reloading bool                        // true while the outcome of a unit's reload is unknown
-	Secrets   map[string]restarts.Loading // whether each unit has loaded its secrets; see restarts.JudgeSecrets
+	Trust   cluster.Digest // digest of the CA certificates and revocation lists that the node has applied
+	List    cluster.Digest // digest of the list of grants that the master asked about
+	Follows bool           // whether the node has applied that list of grants
+
+	// Numbers maps each service CA to the number of its revocation list on the node. It is nil if the
+	// node lacked the newest lists when it reported.
+	Numbers map[string]uint64
+
+	CRLs    map[string]restarts.Loading // whether each grant's service has loaded its revocation lists
+	Secrets map[string]restarts.Loading // whether each unit has loaded its secrets
+
+	// IsSilent is true if the master's last call to the node has failed. The other fields then describe
+	// an earlier report, if any.
+	IsSilent bool
 }
 
-// NewServices summarizes r, a node's report about its grants. list holds the grants that the node is
-// supposed to have.
-func NewServices(list *grants.List, r *rpc.GrantsReport) Services {
-	s := Services{Trust: r.Trust, List: list.Digest(), Follows: r.List == list.Digest(), Secrets: map[string]restarts.Loading{}}
-	for _, unit := range restarts.ListUnits(list, r) {
-		s.Secrets[unit] = restarts.JudgeSecrets(list, r, unit)
+// NewServices summarizes r, the report of node id about its grants in the state st. refuted lists the
+// grants whose last TLS handshake showed outdated files.
+func NewServices(st *state.State, id cluster.NodeID, r *rpc.GrantsReport, refuted []string, now time.Time) Services {
+	list := st.GrantsOf(id)
+	seen := restarts.NodeServices{List: list, Report: r, Refuted: refuted}
+	s := Services{
+		Trust:   r.Trust,
+		List:    list.Digest(),
+		Follows: r.List == list.Digest(),
+		CRLs:    map[string]restarts.Loading{},
+		Secrets: map[string]restarts.Loading{},
 	}
 
-	for _, i := range restarts.ListStale(list, r) {
-		s.Stale = append(s.Stale, i.Name)
-	}
-
-	for _, i := range list.Items {
-		hasList := restarts.Service{Item: i, Report: r}.HasStartedWith(grants.PartCRL)
-		if i.Reload == "" || hasList || restarts.IsStopped(restarts.FindService(r, i.Reload)) {
-			continue
+	hasLists := st.Grants != nil && r.Trust == st.Roster().Settings().Grants
+	if hasLists {
+		s.Numbers = map[string]uint64{}
+		for _, authority := range st.Grants.Authorities {
+			s.Numbers[authority.Name] = authority.Number
 		}
+	}
 
-		switch restarts.JudgeLoading(r, i.Reload) {
-		case restarts.LoadingFailed:
-			s.Stale = append(s.Stale, i.Name)
-		case restarts.LoadingDue:
-			s.Reloading = true
+	for _, unit := range restarts.ListUnits(list, r) {
+		s.Secrets[unit] = seen.JudgeSecrets(unit)
+	}
+	for _, i := range list.Items {
+		if i.Authority() != "" {
+			s.CRLs[i.Name] = seen.JudgeRevocations(i, hasLists, now)
 		}
 	}
 	return s
@@ -61,47 +74,79 @@ func (a *assessment) areServicesKnown(id cluster.NodeID) bool {
 	return heard.Trust == a.State.Roster().Settings().Grants && heard.List == a.State.GrantsOf(id).Digest()
 }
 
-// visitRevokingGrants calls the given function for each node's grants that are affected by revoked
-// certificates. A grant is affected if it has a systemd unit, and its CA has at least one revoked but
-// unexpired certificate. The function also receives the time at which the last of these certificates
-// expires.
-func (a *assessment) visitRevokingGrants(visit func(n *state.Node, i *grants.Item, end time.Time)) {
+// crlReader is a service that must load the revocation list of a CA which has revoked certificates.
+type crlReader struct {
+	node      *state.Node
+	item      *grants.Item
+	authority *state.GrantAuthority
+	end       time.Time // when the CA's last revoked certificate expires
+}
+
+// listCRLReaders returns the services whose CA has revoked but unexpired certificates. A grant's second
+// CA (also_trust) needs no reader, because the state copies its revocations to the first. Grants with
+// neither a unit nor a check are omitted, because their services cannot be observed.
+func (a *assessment) listCRLReaders() (readers []crlReader) {
 	ends := a.findRevokedExpiries()
 	if len(ends) == 0 {
-		return
+		return nil
 	}
 
 	for id, n := range a.State.Nodes {
 		for _, i := range a.State.GrantsOf(id).Items {
-			if end, revoked := ends[i.Authority()]; revoked && i.Unit() != "" {
-				visit(n, i, end)
+			end, hasRevoked := ends[i.Authority()]
+			isObserved := i.Unit() != "" || i.Check != ""
+			if hasRevoked && isObserved {
+				readers = append(readers, crlReader{n, i, a.State.Grants.Authority(i.Authority()), end})
 			}
 		}
 	}
+	return readers
+}
+
+// judgeCRLReader returns how far service c has got in loading the newest revocation list.
+//
+// Without a current report, a unit that needs a restart is assumed to lack the list, because a
+// revocation restarts nothing. A unit that is reloaded normally has the list a moment later, so it is
+// assumed to lack the list only if its node does not answer.
+func (a *assessment) judgeCRLReader(c crlReader) restarts.Loading {
+	heard := a.Nodes[c.node.UUID].Services
+	loading := heard.CRLs[c.item.Name]
+	if c.item.Restart != "" && !a.areServicesKnown(c.node.UUID) {
+		return restarts.LoadingUndelivered
+	}
+
+	isConfirmed := loading == restarts.LoadingDone && heard.Numbers[c.authority.Name] == c.authority.Number
+	if c.item.Reload != "" && heard.IsSilent && !isConfirmed && c.mayPredateRevocation() {
+		return max(loading, restarts.LoadingUndelivered)
+	}
+	return loading
+}
+
+// mayPredateRevocation reports whether the service's node may have received its files before the CA's
+// last revocation. A node that has joined since then never had an older list.
+func (c crlReader) mayPredateRevocation() bool {
+	last := c.authority.LastRevoked
+	return last.IsZero() || !c.node.CTime.After(last)
 }
 
 // visitStaleServices calls visit for each service that may still accept revoked certificates because it
-// has not loaded the newest revocation list. Either the service needs a restart, which a revocation
-// does not trigger, or its reload has failed.
+// has not loaded the newest revocation list.
 func (a *assessment) visitStaleServices(visit func(exposure)) {
-	a.visitRevokingGrants(func(n *state.Node, i *grants.Item, end time.Time) {
-		known := a.areServicesKnown(n.UUID)
-		mayBeStale := (i.Restart != "" && !known) || slices.Contains(a.Nodes[n.UUID].Services.Stale, i.Name)
-		if mayBeStale {
-			visit(a.describeStale(n, i, end, known))
+	for _, c := range a.listCRLReaders() {
+		if loading := a.judgeCRLReader(c); loading.KeepsFormerFiles() {
+			visit(c.describeStale(loading))
 		}
-	})
+	}
 }
 
 // listNodesWithPendingServices returns the nodes that the master must query because their services are not yet
 // known to have loaded the current revocation lists or secrets. The result may contain duplicates.
 func (a *assessment) listNodesWithPendingServices() (ids []cluster.NodeID) {
-	a.visitRevokingGrants(func(n *state.Node, i *grants.Item, _ time.Time) {
-		heard := a.Nodes[n.UUID].Services
-		if !a.areServicesKnown(n.UUID) || heard.Reloading || slices.Contains(heard.Stale, i.Name) {
-			ids = append(ids, n.UUID)
+	for _, c := range a.listCRLReaders() {
+		if !a.areServicesKnown(c.node.UUID) || a.judgeCRLReader(c) != restarts.LoadingDone {
+			ids = append(ids, c.node.UUID)
 		}
-	})
+	}
 
 	for _, r := range a.listReplacedSecrets() {
 		for _, id := range r.Nodes {
@@ -133,40 +178,60 @@ func (a *assessment) findRevokedExpiries() map[string]time.Time {
 	return ends
 }
 
-func (a *assessment) describeStale(n *state.Node, i *grants.Item, end time.Time, known bool) exposure {
-	authority := a.State.Grants.Authority(i.Authority())
-	f := exposure{
+// describeStale returns the record for a service that may lack the newest revocation list. loading is
+// the reason.
+func (c crlReader) describeStale(loading restarts.Loading) exposure {
+	detail, remedies := c.explainStale(loading)
+	return exposure{
 		entryKey: entryKey{
-			holder: remaining.Holder{Kind: remaining.Authority, Name: authority.Name},
-			node:   n.UUID,
+			holder: remaining.Holder{Kind: remaining.Authority, Name: c.authority.Name},
+			node:   c.node.UUID,
 			reason: remaining.StaleCRL,
 			class:  remaining.Certificate,
 		},
-		name:       n.Name,
+		name:       c.node.Name,
 		severity:   remaining.Listed,
 		credential: remaining.Certificate,
-		until:      end,
-		revocation: revocation{number: int64(authority.Number)},
-		detail:     i.Restart + " has run since before the last revocation, which restarts nothing",
-		remedies: []finding.Remedy{
-			finding.GiveAdvice("make sure that the unit runs on its other nodes"),
-			finding.RunOnNode(n.Name, "systemctl try-restart "+safetext.QuoteWord(i.Restart)).
-				WithCondition("then, " + restarts.RestartCondition),
-			adviseDismissal("if the program reads the list by itself, or reads none, as Kubernetes does"),
-		},
+		until:      c.end,
+		revocation: revocation{number: int64(c.authority.Number)},
+		detail:     detail,
+		remedies:   append(remedies, adviseDismissal("if the program reads the list by itself, or reads none, as Kubernetes does")),
+	}
+}
+
+// explainStale returns the text and the remedies for a service that may lack the newest revocation list
+// for the reason loading.
+func (c crlReader) explainStale(loading restarts.Loading) (detail string, remedies []finding.Remedy) {
+	const consequence = ", so it may lack the last revocation"
+	node, unit := c.node.Name, c.item.Unit()
+	showStatus := finding.RunInCluster("gnt-cluster grants status").WithCondition("to see what to repair")
+	restart := []finding.Remedy{
+		finding.GiveAdvice("make sure that the unit runs on its other nodes"),
+		finding.RunOnNode(node, "systemctl try-restart "+safetext.QuoteWord(unit)).WithCondition("then, " + restarts.RestartCondition),
 	}
 
-	switch {
-	case i.Reload != "":
-		f.detail = "the reload of " + i.Reload + " has failed, so it may lack the last revocation"
-		f.remedies = []finding.Remedy{
-			restarts.AdviseLog(n.Name, i.Reload),
-			finding.GiveAdvice("correct them; noded repeats the reload within five minutes"),
-			adviseDismissal("if the program reads the list by itself, or reads none"),
+	switch loading {
+	case restarts.LoadingUnscheduled:
+		return unit + " has run since before the last revocation, which restarts nothing", restart
+
+	case restarts.LoadingUndelivered:
+		// A restart helps only once the node has the list, so the node's repair comes first.
+		remedies = []finding.Remedy{showStatus}
+		if c.item.Restart != "" {
+			remedies = append(remedies, restart...)
 		}
-	case !known:
-		f.detail = "the node has not confirmed that " +
-			i.Restart + " has loaded the newest list of revoked certificates"
+		return "the node has not confirmed that " + unit + " has loaded the newest list of revoked certificates", remedies
+
+	case restarts.LoadingIgnored:
+		service := cmp.Or(unit, "the service at "+c.item.Check)
+		return service + " has not loaded its newest files" + consequence, []finding.Remedy{showStatus}
+
+	case restarts.LoadingDue:
+		return "the reload of " + unit + " has not finished" + consequence, []finding.Remedy{restarts.AdviseLog(node, unit)}
 	}
-	return f
+
+	return "the reload of " + unit + " has failed" + consequence, []finding.Remedy{
+		restarts.AdviseLog(node, unit),
+		finding.GiveAdvice("correct them; noded repeats the reload within five minutes"),
+	}
 }

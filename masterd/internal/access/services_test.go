@@ -23,7 +23,7 @@ func (w *world) revokeClient() {
 
 func (w *world) reportStale(stale ...string) {
 	r := rpc.GrantsReport{Trust: w.S.Roster().Settings().Grants, Services: []rpc.ServiceReport{{Unit: "etcd.service", StaleCRL: stale}}}
-	w.edit(2, func(n *Node) { n.Services = NewServices(w.S.GrantsOf(statetest.ID(2)), &r) })
+	w.edit(2, func(n *Node) { n.Services = NewServices(w.S, statetest.ID(2), &r, nil, w.Now) })
 }
 
 // TestStaleServices: node 2 restarts etcd, and all nodes reload another unit.

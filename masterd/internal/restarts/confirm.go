@@ -213,13 +213,13 @@ func (s Service) ListProvable(g *state.Grants) []grants.Part {
 }
 
 // IsRefuted reports whether the last TLS handshake showed that the running service uses outdated files.
-// The last argument is the result for the node's previous report. That result is kept while the node or
+// The argument was is the result for the node's previous report. That result is kept while the node or
 // the port does not answer. It is cleared once the unit stops or is confirmed to have loaded its files.
 func (s Service) IsRefuted(g *state.Grants, was bool) bool {
 	if s.JudgePresented() != PresentsUnknown {
 		return s.JudgePresented() == PresentsEarlier || s.JudgeRequested(g, s.Item.ListAuthorities()...) == PresentsEarlier
 	}
-	return was && !IsStopped(FindService(s.Report, s.Item.Unit())) && len(s.listUnconfirmed(g)) > 0
+	return was && !isDown(FindService(s.Report, s.Item.Unit())) && len(s.listUnconfirmed(g)) > 0
 }
 
 // ExpectProvable predicts the result of Service.ListProvable from the grant's configuration alone. It

@@ -133,10 +133,15 @@ func FindService(r *rpc.GrantsReport, unit string) rpc.ServiceReport {
 // ListStale returns the grants whose unit is running with an outdated certificate revocation list.
 func ListStale(list *grants.List, r *rpc.GrantsReport) (items []*grants.Item) {
 	for _, i := range list.Items {
-		isStale := func(s rpc.ServiceReport) bool { return s.Unit == i.Unit() && slices.Contains(s.StaleCRL, i.Name) }
-		if i.Authority() != "" && i.Unit() != "" && slices.ContainsFunc(r.Services, isStale) {
+		if (Service{Item: i, Report: r}).hasStaleCRL() {
 			items = append(items, i)
 		}
 	}
 	return items
+}
+
+// hasStaleCRL reports whether the node says that the service's unit has run since before the last change
+// to the grant's revocation lists.
+func (s Service) hasStaleCRL() bool {
+	return s.Item.Authority() != "" && slices.Contains(FindService(s.Report, s.Item.Unit()).StaleCRL, s.Item.Name)
 }

@@ -39,6 +39,10 @@ type Driver struct {
 	// The function may be replaced before the Driver is first used.
 	IsReachable func(node cluster.NodeID, err error) bool
 
+	// OnReport is called with each report that NoteServices has recorded. The function may be replaced
+	// before the Driver is first used.
+	OnReport func(node cluster.NodeID, r *rpc.GrantsReport)
+
 	c        Cluster
 	stepLock chan struct{} // a lock that is held from planning a step until it is committed
 
@@ -57,6 +61,7 @@ var _ rotation.Lister = (*Driver)(nil)
 func New(c Cluster) *Driver {
 	return &Driver{
 		IsReachable: func(cluster.NodeID, error) bool { return false },
+		OnReport:    func(cluster.NodeID, *rpc.GrantsReport) {},
 		c:           c,
 		stepLock:    make(chan struct{}, 1),
 		answers:     map[cluster.NodeID]rotation.Answer{},

@@ -103,6 +103,25 @@ func (d *Driver) listRefuted() map[cluster.NodeID][]string {
 	return refuted
 }
 
+// ListRefutedOn returns the grants on node id whose last TLS handshake showed outdated files. A grant
+// without a unit is included only once the status shows that fault, because such a program may reread
+// its files at intervals.
+func (d *Driver) ListRefutedOn(id cluster.NodeID) (names []string) {
+	o := d.findObservation(id)
+	for _, service := range o.services {
+		if service.Refuted {
+			names = append(names, service.Item.Name)
+		}
+	}
+
+	for _, f := range o.faults {
+		if f.isShown && f.Kind == restarts.FaultCheck {
+			names = append(names, f.Name)
+		}
+	}
+	return names
+}
+
 // NoteServices records node id's report on its services. The report must be the answer to a request
 // that included the grants' TLS checks.
 func (d *Driver) NoteServices(id cluster.NodeID, r *rpc.GrantsReport) {
@@ -125,6 +144,7 @@ func (d *Driver) NoteServices(id cluster.NodeID, r *rpc.GrantsReport) {
 	}
 	next.faults = followFaults(before, restarts.ListFaults(s, n, r, d.c.Now()))
 	d.storeObservation(id, old, next)
+	d.OnReport(id, r)
 }
 
 // noteSilence records that node id has not answered a query about its services. If the node is

@@ -27,6 +27,9 @@ func dryRunCommand(ctx context.Context, r *engine.Run, change roleChange, result
 		kind, body := change.makeCommand(nil)
 		grantops.DryRunExposed(ctx, r, kind, body)
 	}
+	if err == nil && p.Remove {
+		warnOfHeldSecrets(r, p.Node)
+	}
 	if err == nil && p.Unmark {
 		previewLostKeys(ctx, r, r.SimulateCommand(change.makeCommand(nil)), r.State().Node(p.Node))
 	}

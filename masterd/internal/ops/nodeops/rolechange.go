@@ -97,6 +97,9 @@ func runPlan(ctx context.Context, r *engine.Run, p roles.Plan) (json.RawMessage,
 			if p.Promotes() {
 				defer announcePromotion(r, p)()
 			}
+			if p.Remove {
+				defer warnOfHeldSecrets(r, p.Node)()
+			}
 			return change.commitChange(ctx, r, &left)
 		}
 		if err != nil {
