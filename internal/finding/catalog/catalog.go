@@ -67,8 +67,9 @@ var Topics = []Topic{
 		"last-origin-lost": "A person was allowed to log in only from the node that is being removed, and loses all SSH access.",
 		"origin-moves": "A person is allowed to log in from a node whose addresses are changing. " +
 			"Their logins from that node must come from its new addresses.",
-		"rapi-user-stays":     "A user of the remote API has the removed person's name, and can still log in with a password.",
-		"revoked-key-returns": "The change authorizes a key that was revoked earlier.",
+		"rapi-user-stays":      "A user of the remote API has the removed person's name, and can still log in with a password.",
+		"revoked-key-decrypts": "The change revokes a key that remains a recipient key, so the key still decrypts new backups and unlocks master candidates.",
+		"revoked-key-returns":  "The change authorizes a key that was revoked earlier.",
 		"secrets-known": "Private keys or secrets may be known to others. " +
 			"Either a person or node that loses access could read them, " +
 			"or they were readable on the candidates' disks before autolock was turned on. " +

@@ -8,6 +8,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/input/teamfile"
 	"rolekey/internal/remaining"
+	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/roles"
@@ -87,7 +88,10 @@ func PlanTeam(s *state.State, body wire.TeamApply, force bool, now time.Time) (w
 		err = checkTeamCommand(s, dropAssumedNodes(s, p.MakeCommand(s), assumed), p, now)
 	}
 
-	if assumed != s {
+	if assumed != s { // no job follows, so add the warnings about keys that the job would report
+		for _, f := range WarnOfKeptRecipients(s, losses.PreviewPeople(assumed, p.MakeCommand(s), now)) {
+			out.Warnings = append(out.Warnings, f.Subjects[0].Name+": "+f.Text+": "+f.Subjects[0].Detail)
+		}
 		out.Warnings = append(out.Warnings, "The plan assumes that the new nodes have joined, "+
 			"with master_capable=no and without tags. It does not list the access that would remain")
 		return out, TeamRequest{}, err

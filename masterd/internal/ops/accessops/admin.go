@@ -42,7 +42,8 @@ func changeAdmin(ctx context.Context, r *engine.Run, req ops.AdminRequest) (json
 		return nil, err
 	}
 
-	lost := losses.Compare(s, losses.PreviewPerson(s, op.Name, p.Next, r.Now()), r.Now())
+	after := losses.PreviewPerson(s, op.Name, p.Next, r.Now())
+	lost := losses.Compare(s, after, r.Now())
 	op.former = recordFormerAccess(op.Name, p, lost)
 	r.AdjustSpread = op.former.adjustExpiry
 
@@ -66,6 +67,7 @@ func changeAdmin(ctx context.Context, r *engine.Run, req ops.AdminRequest) (json
 	p.Results = append(p.Results, announceLastKeys(r, lost)...)
 	warnOfPersonGrants(r, &op)
 	warnOfRevokedKeys(r, &p)
+	warnOfKeptRecipients(r, s, after)
 	if !p.Done.IsZero() {
 		r.Log(fmt.Sprintf(" - INFO: Administrator %s was removed at %s", op.Name, p.Done.Format(time.RFC3339)))
 	}

@@ -37,7 +37,10 @@ func applyTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest) (json.Ra
 
 	left := planTeamSteps(r, &p)
 	change := p.MakeCommand(s)
-	left.Results = append(left.Results, announceLastKeys(r, losses.Compare(s, losses.PreviewPeople(s, change, r.Now()), r.Now()))...)
+	after := losses.PreviewPeople(s, change, r.Now())
+	left.Results = append(left.Results, announceLastKeys(r, losses.Compare(s, after, r.Now()))...)
+	warnOfKeptRecipients(r, s, after)
+
 	switch {
 	case r.DryRun:
 		return dryRunTeam(ctx, r, req, &p, left)

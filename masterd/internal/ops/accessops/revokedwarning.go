@@ -64,6 +64,14 @@ func warnOfRevokedKeys(r *engine.Run, p *roles.AdminPlan) {
 	}
 }
 
+// warnOfKeptRecipients warns if the change of people that turns the state before into the state after
+// revokes a key that stays a recipient key.
+func warnOfKeptRecipients(r *engine.Run, before, after *state.State) {
+	for _, f := range ops.WarnOfKeptRecipients(before, after) {
+		r.Report(f)
+	}
+}
+
 // findRevokedRecipient returns the last revocation of a recipient key.
 func findRevokedRecipient(r *state.Revocations, text string) (was wire.Revocation, ok bool) {
 	digest := cluster.DigestOf([]byte(text))
