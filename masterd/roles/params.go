@@ -172,7 +172,8 @@ func sshNotices(old, next state.Params) []Message {
 		out = append(out, makeWarning("risky-setting", nil, "With a shared key, nodes can distinguish the master from other candidates only by its addresses"))
 	}
 
-	if next.SSHSetup && next.SSHKeyStorage == cluster.StorageAgent && old.SSHKeyStorage != next.SSHKeyStorage {
+	inMemory := next.SSHSetup && next.SSHKeyStorage == cluster.StorageAgent
+	if inMemory && (old.SSHKeyStorage != next.SSHKeyStorage || !old.SSHSetup) {
 		out = append(out, info("Keys will be only in noded's memory: after a restart of its noded, a candidate has no key until the master gives it a new one"))
 	}
 	return out

@@ -77,6 +77,7 @@ func (c *check) checkLocks(ctx context.Context) {
 			c.reportMissingRecipients(n, usable, reply)
 		}
 
+		c.checkSSHKeyInMemory(n)
 		c.checkEnrollment(n, replies[n.UUID].TPM)
 	}
 }

@@ -45,6 +45,7 @@ func lockedField(t *testing.T) *field {
 	f.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelPeople})
 	f.lab.Do(state.KindAdmin, state.AdminChange{Name: "alice", Set: &state.Admin{Name: "alice", Recipient: ageKey(t)}})
 	f.lab.Do(state.KindLock, state.LockChange{On: new(true)})
+	f.lab.Do(state.KindParamsChange, state.ParamsChange{Params: state.ParamsPatch{SSHKeyStorage: new(cluster.StorageAgent)}})
 	f.lab.Do(state.KindLock, state.LockChange{Exposed: &[]cluster.NodeID{}})
 	f.publish()
 	return f

@@ -59,7 +59,7 @@ func TestCheckpointsKeepTheirStoredForm(t *testing.T) {
 		"new keys of a candidate": {nil, rekey(2), `{"op":0,"node":{*},` + formatSteps("keys-destroy", "promote") + `,"results":[]}`},
 		"pool and SSH keys": {
 			nil, setCluster(`"candidate_pool_size":4,` + toShared),
-			`{"op":0,` + formatSteps("ssh-roll", "pool", "hooks") + `,"results":[]}`,
+			`{"op":0,` + formatSteps("ssh-roll", "pool", "hooks") + `,"results":[],"replaces":["*"]}`,
 		},
 		"renewal": {
 			nil, `{"OP_ID":"OP_CLUSTER_RENEW_CRYPTO","new_node_certificates":true,"new_signing_keys":true,"new_gossip_key":true,"new_rapi_certificate":true}`,

@@ -41,6 +41,11 @@ func changeLock(ctx context.Context, r *engine.Run, op ops.LockRequest) (json.Ra
 
 	if op.On != nil && *op.On {
 		rotateops.NoteExposedKeys(r, left)
+		if s.Lock.On && s.Params.SSHSetup && s.Params.SSH().Storage != cluster.StorageAgent {
+			// The disks are locked already, so stepLock may renew nothing. But the SSH keys are in
+			// files, and must be replaced once stepLock has changed their storage.
+			rotateops.AddExposedSSHStep(left)
+		}
 		if n := len(s.Candidates()); n < fewCandidates {
 			r.ReportWarning("few-candidates", nil,
 				fmt.Sprintf("The cluster has %d master candidate(s): "+
@@ -107,16 +112,20 @@ func awaitUnlocked(ctx context.Context, r *engine.Run) error {
 }
 
 // keepInMemory sets ssh_key_storage=agent, so that the candidates keep their SSH keys in memory instead
-// of on disk.
+// of on disk. It does so even if SSH management is off, because that may be turned on later.
 func keepInMemory(ctx context.Context, r *engine.Run) error {
 	p := r.State().Params
-	if !p.SSHSetup || p.SSH().Storage == cluster.StorageAgent {
+	if p.SSH().Storage == cluster.StorageAgent {
 		return nil
 	}
-	r.Log(" - INFO: Master candidates keep their SSH keys in memory (ssh_key_storage=agent)")
+
+	if p.SSHSetup {
+		r.Log(" - INFO: Master candidates keep their SSH keys in memory (ssh_key_storage=agent)")
+	}
 	if r.State().GanetiMode() == cluster.GanetiFull {
 		r.ReportWarning("ganeti-agent", nil, roles.GanetiAgentWarning)
 	}
+
 	_, err := r.CommitPhase(ctx, state.KindParamsChange, func(u *state.JobUpdate) any {
 		return state.ParamsChange{Params: state.ParamsPatch{SSHKeyStorage: new(cluster.StorageAgent)}, Job: u}
 	})
@@ -126,8 +135,8 @@ func keepInMemory(ctx context.Context, r *engine.Run) error {
 // renewExposed renews the cluster's keys after a candidate has locked its data, if the keys were
 // readable on that candidate's disk until then.
 //
-// The last argument holds the candidates that have not locked their data yet. The new keys may be
-// readable on their disks too, so these candidates are recorded in the state's Lock.Exposed.
+// missed holds the candidates that have not locked their data yet. The new keys may be readable on
+// their disks too, so these candidates are recorded in the state's Lock.Exposed.
 func renewExposed(ctx context.Context, r *engine.Run, left *engine.Checkpoint, missed map[cluster.NodeID]error) error {
 	s := r.State()
 	exposed := []cluster.NodeID{}

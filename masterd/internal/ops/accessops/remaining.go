@@ -7,6 +7,7 @@ import (
 	"rolekey/internal/remaining"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops/grantops"
+	"rolekey/masterd/internal/ops/rotateops"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )
@@ -96,7 +97,7 @@ func mergeEntries(list, further remaining.List) remaining.List {
 // recordSelection finds the entries of remaining access that concern the operation with index op,
 // records them as findings of the job, and returns them.
 func recordSelection(ctx context.Context, r *engine.Run, op int) (entries remaining.List) {
-	part := makeSelection(r.State(), r.Job.Ops[op])
+	part := addReplacedKeys(makeSelection(r.State(), r.Job.Ops[op]), rotateops.ListReplacedSSHKeys(r, op))
 	switch people := listRevokedPeople(r, opcode.ParseRequest(r.Job.Ops[op])); {
 	case part == nil:
 		return nil

@@ -58,6 +58,28 @@ func makeSelection(s *state.State, raw json.RawMessage) *selection {
 	return nil
 }
 
+// addReplacedKeys returns a selection that also covers and awaits the entries which show that one of
+// the given SSH keys opens root's account on an online node. keys holds the fingerprints of the
+// candidates' keys that the operation has replaced. part may be nil, and is returned if keys is empty.
+func addReplacedKeys(part *selection, keys []string) *selection {
+	if len(keys) == 0 {
+		return part
+	}
+	if part == nil {
+		part = new(selection)
+	}
+
+	opensRoot := func(e remaining.Entry) bool {
+		isSeen := e.Reason == remaining.UnmanagedLine || e.Reason == remaining.SSHDAccepts
+		isReplaced := slices.ContainsFunc(e.Keys, func(key string) bool { return slices.Contains(keys, key) })
+		return isSeen && isReplaced && e.Severity == remaining.Open
+	}
+	widen := func(filter func(remaining.Entry) bool) func(remaining.Entry) bool {
+		return func(e remaining.Entry) bool { return opensRoot(e) || (filter != nil && filter(e)) }
+	}
+	return &selection{covers: widen(part.covers), awaits: widen(part.awaits), fresh: true}
+}
+
 // makePeopleSelection selects the remaining access of all credentials of the named people. It returns
 // nil if names is empty.
 func makePeopleSelection(names ...string) *selection {
@@ -155,7 +177,8 @@ func matchNode(name cluster.Name) func(remaining.Entry) bool {
 
 // makeRenewalSelection selects the entries of remaining access that concern a key renewal. They are
 // about the nodes' replaced keys, and about disks that a revoked key can decrypt. Such a disk holds the
-// old CA key, so it makes a renewal of the cluster CA incomplete.
+// old CA key, so it makes a renewal of the cluster CA incomplete. addReplacedKeys adds the entries that
+// make a renewal of SSH keys incomplete.
 func makeRenewalSelection(s *state.State, op ops.RenewRequest) *selection {
 	if op.Node != "" {
 		_, name := resolveNode(s, op.Node)

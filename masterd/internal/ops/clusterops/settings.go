@@ -27,6 +27,12 @@ func setParams(ctx context.Context, r *engine.Run, op wire.ClusterModify) (json.
 		return nil, err
 	}
 
+	// The candidates are about to get SSH keys, which autolock protects only in memory. Releases up to
+	// 0.8.0 did not change the storage when autolock was turned on without SSH management.
+	if s.Lock.On && patch.SSHSetup != nil && *patch.SSHSetup {
+		patch.SSHKeyStorage = new(cluster.StorageAgent)
+	}
+
 	after := s.Params.Patch(patch)
 	left := r.NewCheckpoint()
 	if after.CandidatePoolSize != s.Params.CandidatePoolSize {

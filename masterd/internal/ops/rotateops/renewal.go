@@ -95,6 +95,9 @@ func NoteExposedKeys(r *engine.Run, left *engine.Checkpoint) {
 	left.AddNote(rotationNote{Renew: exposed})
 }
 
+// AddExposedSSHStep appends a job step that replaces the SSH keys that NoteExposedKeys has recorded.
+func AddExposedSSHStep(left *engine.Checkpoint) { left.AddStep(stepSSHKeys) }
+
 // RenewExposedKeys replaces the keys that NoteExposedKeys has recorded. It runs after autolock has
 // encrypted a candidate's data, because until then those keys could be read from that candidate's disk.
 func RenewExposedKeys(ctx context.Context, r *engine.Run, stored *engine.Checkpoint) error {

@@ -36,6 +36,10 @@ type rotationNote struct {
 	Retire []cluster.SSHKey `json:"retire,omitempty"` // the keys that stepSSHKeys removes
 	Now    bool             `json:"now,omitempty"`    // if true, remove old SSH keys without waiting for logins in progress
 	Renew  *renewal         `json:"renew,omitempty"`
+
+	// Replaces holds the digests of the candidates' SSH keys before a change of the settings. It is
+	// recorded from feature level levelReplacedKeys on; see ListReplacedSSHKeys.
+	Replaces []cluster.Digest `json:"replaces,omitempty"`
 }
 
 // checkpoint combines a job's checkpoint with the rotationNote that is stored in it.

@@ -74,17 +74,25 @@ func planSSHKeys(ctx context.Context, r *engine.Run, _ ops.NoRequest) (json.RawM
 	return r.Commit(ctx, r.NewCheckpoint(stepSSHKeys), engine.UpdateOnly)
 }
 
-// FollowSettings adds a job step that replaces the candidates' SSH keys, if a change of the cluster
-// parameters requires new keys. s.Params holds the old parameters, and the last argument holds the new
-// ones.
+// FollowSettings adds a job step that replaces the candidates' SSH keys, if the change of the cluster
+// parameters from s.Params to after requires new keys.
 func FollowSettings(left *engine.Checkpoint, s *state.State, after state.Params) {
 	before, next := s.Params.SSH(), after.SSH()
+	var note rotationNote
 	switch {
+	case before.Storage != next.Storage && s.Lock.On:
+		// The keys were readable on locked disks, so even a candidate that does not answer loses its key.
+		note.Retire = append(roles.WithoutSSHKeys(roles.SharedSSHKeys(s), listSSHKeys(s)), listSSHKeys(s)...)
 	case before.Storage != next.Storage:
 		// Replace the shared keys too. A key that has been stored on disk must not be reused as a
 		// memory-only key.
-		prependSSHStep(left, rotationNote{Retire: roles.SharedSSHKeys(s)})
-	case s.Params.SSHSetup != after.SSHSetup || before.KeyMode != next.KeyMode || before.KeySpec() != next.KeySpec():
-		prependSSHStep(left, rotationNote{})
+		note.Retire = roles.SharedSSHKeys(s)
+	case s.Params.SSHSetup == after.SSHSetup && before.KeyMode == next.KeyMode && before.KeySpec() == next.KeySpec():
+		return
 	}
+
+	if after.SSHSetup && s.FeatureLevel >= levelReplacedKeys {
+		note.Replaces = listSSHDigests(s)
+	}
+	prependSSHStep(left, note)
 }
