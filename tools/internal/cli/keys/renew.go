@@ -61,7 +61,7 @@ func (f *renewFlags) addRenewFlags(cmd *cobra.Command) {
 	s.BoolVar(&f.GossipKey, "new-gossip-key", false, "replace the key that encrypts gossip between nodes")
 	s.BoolVar(&f.SigningKeys, "new-signing-keys", false, "replace the keys with which the voters sign candidate maps")
 	s.BoolVar(&f.Authorities, "new-service-authorities", false, "replace the service CAs and the certificates of all services")
-	s.BoolVar(&f.all, "all", false, "replace all keys and certificates")
+	s.BoolVar(&f.all, "all", false, "replace everything that the --new-... options replace")
 
 	s.StringVar(&f.Node, "node", "", "replace only the keys of NODE")
 	s.BoolVar(&f.Step, "step", false, "with --new-service-authorities: advance waiting rotations to their next phase")
@@ -234,7 +234,7 @@ func renewNow(ctx context.Context, a *core.App, f *renewFlags, own *wire.RAPICer
 		if err := a.Client.Call(ctx, http.MethodPut, "/2/rapi-certificate", own, nil); err != nil {
 			return err
 		}
-		a.PrintResult("The certificate of %s is installed for the remote API, on all master candidates.", f.certFile)
+		a.PrintResult("The certificate of %s is installed for the remote API. Each master candidate uses it as soon as it is reachable.", f.certFile)
 	}
 
 	if !f.Any() {
@@ -261,7 +261,12 @@ func (f *renewFlags) describeSuccess() string {
 	if f.DryRun || f.Step {
 		return ""
 	}
-	return "All requested certificates and keys have been replaced."
+
+	text := "All requested certificates and keys have been replaced."
+	if f.RAPICertificate { // the candidates do not confirm this part
+		text += "\nEach master candidate uses a new certificate for the remote API as soon as it is reachable."
+	}
+	return text
 }
 
 // checkOwnCertificate asks the master in a dry run whether it would accept the administrator's
