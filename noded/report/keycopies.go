@@ -73,14 +73,12 @@ func ListPrivateKeys(home string) (out []rpc.KeyCopy) {
 }
 
 // keyPlaces lists the directories to search for private keys. Each has its own limit on the number of
-// files, so that nobody can hide a key in one directory by filling another, such as /tmp. /home is not
-// searched: it may be a network file system that hangs.
+// files, so that nobody can hide a key in one directory by filling another.
+//
+// /home is not searched, because it may be a network file system that hangs. Nor are /tmp and /var/tmp,
+// which noded's systemd unit replaces with private directories.
 func keyPlaces(at paths.Layout, home string) []string {
-	dirs := []string{filepath.Join(home, ".ssh"), at.In("/etc/ssh"), at.StateDir(), home}
-	for _, dir := range []string{"/tmp", "/var/tmp", "/var/backups"} {
-		dirs = append(dirs, at.In(dir))
-	}
-	return dirs
+	return []string{filepath.Join(home, ".ssh"), at.In("/etc/ssh"), at.StateDir(), home, at.In("/var/backups")}
 }
 
 // walk calls f for each regular file in dir, down to depth levels, without following symbolic links. It

@@ -101,7 +101,10 @@ func TestKeyCopies(t *testing.T) {
 	if got := search(key); len(got) != 0 {
 		t.Errorf("the node's own directory: %+v", got)
 	}
-	places := []string{"/root/backup.key", "/tmp/a/b/key", "/var/tmp/key", "/var/backups/root/key", "/etc/ssh/key"}
+	places := []string{"/root/backup.key", "/root/a/b/key", "/var/backups/root/key", "/etc/ssh/key"}
+	for _, unsearched := range []string{"/tmp/key", "/var/tmp/key", "/root/a/b/c/key"} {
+		write(t, at.In(unsearched), text)
+	}
 	for i, path := range places {
 		places[i] = at.In(path)
 		write(t, places[i], text)
@@ -201,12 +204,12 @@ func TestSearchIsNotHidden(t *testing.T) {
 	at := paths.Layout{Root: t.TempDir()}
 	text, key := newKey(t)
 	for i := range searchFiles {
-		write(t, at.In("/tmp/many/"+strconv.Itoa(i)), nil)
+		write(t, at.In("/etc/ssh/many/"+strconv.Itoa(i)), nil)
 	}
 	hidden := filepath.Join(at.StateDir(), "old")
 	write(t, hidden, text)
 	got, cut := KeyCopies(at, at.RootHome(), at.SSHDir(), []cluster.SSHKey{key})
-	if len(got) != 1 || got[0].Path != hidden || !slices.Equal(cut, []string{at.In("/tmp")}) {
+	if len(got) != 1 || got[0].Path != hidden || !slices.Equal(cut, []string{at.In("/etc/ssh")}) {
 		t.Errorf("found %+v, not searched %q", got, cut)
 	}
 }

@@ -95,19 +95,17 @@ var ofKeys = []fault{
 		remedy: shred,
 	},
 	{
-		name: "copies of a candidate's SSH key in ``/tmp``, ``/var/tmp``, ``/var/backups`` and ``/etc/ssh``", node: "node4", cure: byRemedy,
+		name: "copies of a candidate's SSH key in ``/var/backups`` and ``/etc/ssh``", node: "node4", cure: byRemedy,
 		says: []say{
 			{code: "ENODEKEY", node: "node4", text: "/var/backups/old/id"},
-			{code: "ENODEKEY", node: "node4", text: "/tmp/id"},
-			{code: "ENODEKEY", node: "node4", text: "/var/tmp/id"},
 			{code: "ENODEKEY", node: "node4", text: "/etc/ssh/id"},
 		},
 		inject: func(w *world) error {
-			return errors.Join(w.copied("node4", "/var/backups/old/id"), w.copied("node4", "/tmp/id"), w.copied("node4", "/var/tmp/id"), w.copied("node4", "/etc/ssh/id"))
+			return errors.Join(w.copied("node4", "/var/backups/old/id"), w.copied("node4", "/etc/ssh/id"))
 		},
 		remedy: func(w *world, f finding) error {
 			at := w.layout("node4")
-			return errors.Join(shred(w, f), os.Remove(at.In("/tmp/id")), os.Remove(at.In("/var/tmp/id")), os.Remove(at.In("/etc/ssh/id")),
+			return errors.Join(shred(w, f), os.Remove(at.In("/etc/ssh/id")),
 				w.asSaid(f, "gnt-cluster renew-crypto"))
 		},
 	},
