@@ -86,6 +86,17 @@ func (j *Job) IsFinished() bool {
 	return j.Status == "success" || j.Status == "error" || j.Status == "canceled"
 }
 
+// ReadVerifyResult returns the result of a job of "gnt-cluster verify", which has the status "success"
+// whatever it finds. hasErrors is true if the job found errors that it has neither repaired nor been told
+// to ignore. isVerify is false for other jobs: no other operation has a boolean result.
+func (j *Job) ReadVerifyResult() (hasErrors, isVerify bool) {
+	if len(j.Result) != 1 {
+		return false, false
+	}
+	result := string(j.Result[0])
+	return result == "false", result == "false" || result == "true"
+}
+
 // SelectResults reads each element of j.Result as a list of [kind, value] pairs, and returns the values
 // of the given kind. Results of any other shape are ignored.
 func (j *Job) SelectResults(kind string) (values []string) {

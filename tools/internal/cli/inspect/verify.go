@@ -2,7 +2,6 @@ package inspect
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -47,8 +46,7 @@ type VerifyReport struct {
 	result finding.List // the finding that holds verify's summary line, if any
 }
 
-// addOutcome completes the report after the job j has finished. The last argument is true with
-// --repair.
+// addOutcome completes the report after the job j has finished. repaired is true with --repair.
 //
 // The fields Errors, Warnings and Repaired are copied from the job's log, which also lists problems
 // that a repair has since fixed. The log therefore affects r.OK only if the job has stored no findings.
@@ -65,7 +63,8 @@ func (r *VerifyReport) addOutcome(j *jobrun.State, repaired bool) {
 	}
 
 	r.Findings = slices.DeleteFunc(found.GroupByCause(), func(f finding.Finding) bool { return f.Code == textform.CodeVerifySummary })
-	r.OK = !hasVerifyErrors(j) && (repaired || found.FindWorst() != finding.Error)
+	hasErrors, _ := j.ReadVerifyResult()
+	r.OK = !hasErrors && (repaired || found.FindWorst() != finding.Error)
 	r.Errors = r.selectRows(textform.VerifyError)
 	r.Warnings = r.selectRows(textform.VerifyWarning)
 	r.Repaired = r.selectRows(textform.VerifyRepaired)
@@ -77,17 +76,6 @@ func (r *VerifyReport) selectRows(level string) []VerifyRow {
 	return slices.DeleteFunc(append([]VerifyRow{}, r.log.Rows...), func(row VerifyRow) bool { return row.Level != level })
 }
 
-// hasVerifyErrors reports whether the result of verify contains errors.
-func hasVerifyErrors(j *jobrun.State) bool {
-	for _, r := range j.Result {
-		var ok bool
-		if json.Unmarshal(r, &ok) == nil && !ok {
-			return true
-		}
-	}
-	return false
-}
-
 // NewVerifyCommand returns the command "gnt-cluster verify".
 func NewVerifyCommand(a *core.App) *cobra.Command {
 	var body wire.Verify
@@ -96,7 +84,7 @@ func NewVerifyCommand(a *core.App) *cobra.Command {
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "verify",
 		Short: "Check every node in depth and report what is wrong",
-		Example: "  gnt-cluster verify\n  gnt-cluster verify --quiet    # from cron: prints nothing if all is well\n" +
+		Example: "  gnt-cluster verify\n  gnt-cluster verify --quiet    # from cron: prints only errors and warnings\n" +
 			"  gnt-cluster verify --error-codes -I ENODETIME\n  gnt-cluster verify --json | jq '.errors[]'",
 		Args: core.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error { return verifyCluster(a, cmd, body, quiet) },
@@ -112,7 +100,7 @@ func NewVerifyCommand(a *core.App) *cobra.Command {
 	f.BoolVarP(&body.Verbose, "verbose", "v", false, "list each node that is checked, and print every finding with its remedy")
 	f.BoolVar(&body.AllPairs, "all-pairs", false, "test every pair of nodes: master candidates must be able to log in, and regular nodes must be refused")
 	f.BoolVar(&body.FailingLogins, "failing-logins", false, "also try SSH logins between nodes that must fail; sshguard and fail2ban may block nodes for them")
-	f.BoolVarP(&quiet, "quiet", "q", false, "print errors and warnings only, and nothing if there are none")
+	f.BoolVarP(&quiet, "quiet", "q", false, "print errors and warnings only, without notices of what was not checked")
 	cmd.MarkFlagsMutuallyExclusive("quiet", "verbose")
 	return cmd
 }

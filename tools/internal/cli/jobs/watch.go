@@ -59,6 +59,13 @@ func watchJob(ctx context.Context, a *core.App, id int64, f jobrun.Follower) err
 	if err := state.DecodeError(id); err != nil {
 		return a.EndWithError(ctx, e, err)
 	}
+
+	switch hasErrors, isVerify := state.ReadVerifyResult(); {
+	case hasErrors:
+		return a.EndWithError(ctx, e, &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("Job %d has found errors in the cluster", id)})
+	case isVerify: // "gnt-cluster verify" never exits with 3, not even if a repair has missed a node
+		return a.EndWithError(ctx, e, nil)
+	}
 	return a.End(ctx, e)
 }
 
