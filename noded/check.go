@@ -154,6 +154,9 @@ func (m *member) describeNode(ctx context.Context, v *candmap.View) *machinechec
 		subject.SSH.ListLinkedBlocks = m.ssh.ListLinkedBlocks
 		subject.SSH.NoReach = sshd.ForbidsReach(v)
 		subject.SSH.AsksNoded, _ = m.command.State()
+		if n := m.self(); n != nil {
+			subject.SSH.ListedPort = n.Ports.SSH
+		}
 	}
 
 	return &subject

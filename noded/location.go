@@ -76,7 +76,7 @@ func (m *member) askInstance(ctx context.Context, node cluster.NodeID) (cluster.
 // from its entry in the roster.
 func (m *member) compareWithRoster(ctx context.Context) finding.List {
 	list := m.guessMove(ctx)
-	if ports := m.listOtherSSHPorts(ctx); len(ports) > 0 {
+	if ports, _ := m.inspectSSHPorts(ctx); len(ports) > 0 {
 		list = append(list, finding.Finding{
 			Code:     "ssh-port",
 			Severity: finding.Warning,
@@ -134,25 +134,29 @@ func (m *member) guessMove(ctx context.Context) finding.List {
 	return finding.List{f}
 }
 
-// listOtherSSHPorts returns the ports on which sshd listens, if none of them is this node's SSH port in
-// the roster. Otherwise it returns nil.
-func (m *member) listOtherSSHPorts(ctx context.Context) (ports []uint16) {
+// inspectSSHPorts compares sshd's listeners with this node's SSH port in the roster. If no sshd listens
+// at that port, others has the ports at which one does. isStopped is true if the sshd that noded manages
+// certainly does not listen.
+func (m *member) inspectSSHPorts(ctx context.Context) (others []uint16, isStopped bool) {
 	set, err := m.sshd.Settings(ctx)
 	n := m.self()
 	if err != nil || n == nil || m.cfg.simulated || !sshd.Managed(m.view()) {
-		return nil
+		return nil, false
 	}
 
 	endpoints, _ := keysearch.ListEndpointsNear(ctx, m.sshd, set, n.Ports.SSH) // reportAccess reports this error
 	for _, e := range endpoints {
 		if e.Address.Port() == n.Ports.SSH {
-			return nil
+			return nil, false
 		}
 		if e.Address.IsValid() {
-			ports = append(ports, e.Address.Port())
+			others = append(others, e.Address.Port())
 		}
 	}
-	return ports
+
+	machine := m.describeMachine()
+	isStopped, _ = machine.IsSSHDStopped(ctx, set, n.Ports.SSH) // after an error, verify says that it could not test this sshd
+	return others, isStopped
 }
 
 // servePeers handles "noded peers", with which the local administrator supplies addresses of other

@@ -56,7 +56,7 @@ func (m *member) serveState(ctx context.Context, _ *rpc.Request) (any, error) {
 	m.stateOfKeyCommand(v, &s)
 
 	s.HostKeys = m.hosts.Seen()
-	s.SSHPorts = m.listOtherSSHPorts(ctx)
+	s.SSHPorts, s.SSHDStopped = m.inspectSSHPorts(ctx)
 	s.NoGaneti = !machinecheck.HasGaneti(m.cfg.Paths)
 	s.SSHDUnit = machinecheck.FindSSHDUnit(m.cfg.Paths)
 	s.GossipKeys = m.feed.GossipKeys()

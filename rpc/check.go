@@ -21,7 +21,7 @@ const (
 	CheckFiles    CheckName = "files"    // noded can write its files
 	CheckModes    CheckName = "modes"    // other users cannot access the node's keys
 	CheckPorts    CheckName = "ports"    // no other program uses the daemons' ports
-	CheckSSHD     CheckName = "sshd"     // sshd reads the authorized keys file and accepts the keys
+	CheckSSHD     CheckName = "sshd"     // sshd listens, reads the authorized keys file and accepts the keys
 	CheckSessions CheckName = "sessions" // sshd reports which key each session logged in with
 	CheckSELinux  CheckName = "selinux"  // files have the right SELinux labels
 	CheckSharing  CheckName = "sharing"  // no other node uses the same authorized keys file

@@ -110,6 +110,10 @@ type NodeState struct {
 	MasterdDamage string   `json:"masterd_damage,omitempty"` // why masterd cannot use raft's files (LocalKeysReply.Damage)
 	SSHPorts      []uint16 `json:"ssh_ports,omitempty"`      // sshd's ports, if it does not listen on the port in the roster
 
+	// SSHDStopped is true if the node is certain that its sshd does not listen on the network. It is
+	// absent if the node cannot tell, and in releases up to 0.8.0.
+	SSHDStopped bool `json:"sshd_stopped,omitempty"`
+
 	// ProbesOwnSSHD is true if the node supports ProbeRequest.OwnSSHD and SSHProbeRequest.OwnKeysOnly.
 	ProbesOwnSSHD bool `json:"probes_own_sshd,omitempty"`
 

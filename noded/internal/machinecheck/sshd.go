@@ -26,6 +26,7 @@ type SSH struct {
 	ConfigFile   string     // path of sshd_config
 	NamedKeyFile bool       // noded.toml explicitly sets the authorized keys file
 	Address      netip.Addr // this machine's address; zero if unknown
+	ListedPort   uint16     // this node's SSH port in the roster; zero if there is no roster
 	// Keys are placeholders for the candidates' SSH keys, used when there is no map yet. Only their
 	// Type needs to be set.
 	Keys      []cluster.SSHKey
@@ -50,7 +51,7 @@ func DescribeKey(spec cluster.SSHKeySpec) cluster.SSHKey {
 	return cluster.SSHKey{Type: ssh.KeyAlgoED25519}
 }
 
-// checkSSHD checks that sshd reads the key file, and accepts the keys of nodes and people.
+// checkSSHD checks that sshd listens, reads the key file, and accepts the keys of nodes and people.
 func checkSSHD(ctx context.Context, m *Machine, r *result) {
 	if !checkAccount(m, r) {
 		return
@@ -70,6 +71,7 @@ func checkSSHD(ctx context.Context, m *Machine, r *result) {
 		return
 	}
 
+	checkListening(ctx, m, set, r)
 	if len(set.HostKeys) == 0 && !m.SSH.NoReach {
 		r.addFinding(rpc.CheckError, "sshd has no host key that Rolekey can use", runHere("ssh-keygen -A", m.restartSSHD()))
 	}
@@ -82,6 +84,11 @@ func checkSSHD(ctx context.Context, m *Machine, r *result) {
 			r.addUnchecked("%v", err)
 		}
 		refusals = append(refusals, own...)
+	}
+	if len(refusals) == 0 && m.isMember() {
+		if refusals, err = m.listPeopleFaults(ctx, set); err != nil {
+			r.addUnchecked("%v", err)
+		}
 	}
 	for _, why := range refusals {
 		r.addFinding(rpc.CheckError, why.Text, m.adviseOnRefusal(ctx, set.Account, why))
