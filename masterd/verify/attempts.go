@@ -15,12 +15,13 @@ import (
 // calls that nodes must refuse. These tests are the slowest part of verify, mainly because of sshd, so
 // they run in the background during the other checks and are reported afterwards.
 type attempts struct {
-	logins  []*login
-	probes  []*peerProbe
-	offers  []*ownOffer
-	inbound []*inboundProbe
-	own     masterProbes
-	running task.Fanout // goroutines that ask other nodes to make their attempts
+	logins     []*login
+	probes     []*peerProbe
+	offers     []*ownOffer
+	inbound    []*inboundProbe
+	voterLinks []*inboundProbe
+	own        masterProbes
+	running    task.Fanout // goroutines that ask other nodes to make their attempts
 }
 
 // startAttempts plans the test logins and calls that other nodes make, and starts them in the
@@ -96,10 +97,12 @@ func (c *check) chooseLoginProbes(a *attempts, turn int) {
 // this many nodes in the cluster.
 const nodesPerLogin = 8
 
-// finishAttempts makes the master's own test calls, and waits for the attempts that startAttempts began
-// in the background.
+// finishAttempts makes the master's own test calls, has the voters connect to each other, and waits for
+// the attempts that startAttempts began in the background. It must run after checkVoters.
 func (c *check) finishAttempts(ctx context.Context, a *attempts) {
 	defer a.running.Wait()
+	a.voterLinks = c.planVoterLinks()
+	a.running.Go(func() { c.probeInbound(ctx, a.voterLinks) })
 	a.own = c.probeFromMaster(rpc.WithRequestID(ctx, c.id))
 }
 

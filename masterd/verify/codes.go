@@ -25,10 +25,11 @@ const (
 	// A node does not answer, or another machine answers at its address.
 	CodeNodeRPC = "ENODERPC"
 	// The wrong node holds the cluster address (--master-ip), announcements of new maps (gossip) do not reach
-	// a node, a node cannot connect to the master, or another program uses one of Rolekey's ports.
+	// a node, a node cannot connect to the master, a voter cannot connect to another voter, or another program
+	// uses one of Rolekey's ports.
 	CodeNodeNet = "ENODENET"
-	// An SSH login that should work failed or could not run a command, a login that should fail succeeded, or
-	// an SSH file is wrong.
+	// An SSH login that should work failed or could not run a command, a login that should fail succeeded,
+	// sshd does not listen, nodes share a host key, or an SSH file is wrong.
 	CodeNodeSSH = "ENODESSH"
 	// A node's clock differs from most others, or clocks differ and no majority shows which is wrong. This is a
 	// warning above 2 seconds, and an error above the difference that the cluster allows.

@@ -24,6 +24,8 @@ func (c *check) checkHostKeys() {
 	}
 	if c.forbidsReach() {
 		c.reportHostKeyChanges()
+		c.reportUnlistedClones()
+		c.reportClones()
 		return
 	}
 
@@ -137,17 +139,36 @@ func (c *check) findClonedKey(n *state.Node, keys []cluster.SSHKey) (cluster.SSH
 	return cluster.SSHKey{}, nil
 }
 
-// reportClones warns of nodes with the same host key, which can impersonate each other.
+// reportUnlistedClones warns of each node whose sshd uses another node's host key, although the roster
+// does not list that key for it. It is for clusters whose nodes do not log in to each other. In other
+// clusters, this is an error.
+func (c *check) reportUnlistedClones() {
+	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
+		unlisted := slices.DeleteFunc(slices.Clone(a.HostKeys), func(k cluster.SSHKey) bool { return slices.ContainsFunc(n.HostKeys, k.Equal) })
+		if len(unlisted) == 0 {
+			return
+		}
+		if k, owner := c.findClonedKey(n, unlisted); owner != nil {
+			c.setSharedKeysRemedy(c.reportSharedHostKey(n, k, owner.Name), n, a.HostKeys)
+		}
+	})
+}
+
+// reportSharedHostKey warns that n has the host key k, which the node named other has, too.
+func (c *check) reportSharedHostKey(n *state.Node, k cluster.SSHKey, other cluster.Name) *Finding {
+	return c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name),
+		"has the host key "+sshkeys.Fingerprint(k)+" of node "+string(other)+
+			", too: each could impersonate the other; verify -v prints the remedy").
+		setCause("shares a host key with another node: each could impersonate the other", sshkeys.Fingerprint(k)+" of "+string(other))
+}
+
+// reportClones warns of nodes for which the roster lists the same host key. They can impersonate each other.
 func (c *check) reportClones() {
 	holder := map[string]cluster.Name{}
 	for _, n := range c.s.SortedNodes() {
 		for _, k := range n.HostKeys {
 			if other, ok := holder[string(k.Blob)]; ok {
-				f := c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name),
-					"has the host key "+sshkeys.Fingerprint(k)+" of node "+string(other)+
-						", too: each could impersonate the other; verify -v prints the remedy").
-					setCause("shares a host key with another node: each could impersonate the other", sshkeys.Fingerprint(k)+" of "+string(other))
-				c.setSharedKeysRemedy(f, n, n.HostKeys)
+				c.setSharedKeysRemedy(c.reportSharedHostKey(n, k, other), n, n.HostKeys)
 				continue
 			}
 			holder[string(k.Blob)] = n.Name

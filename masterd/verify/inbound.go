@@ -3,6 +3,7 @@ package verify
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
@@ -16,18 +17,17 @@ const (
 	maxInbound   = 32 // limit on probing nodes; more parallel handshakes could time out on a healthy master
 )
 
-// inboundProbe tests whether a node can connect to the master's masterd. Blocked ports on the master
-// need a test of their own. They do not affect raft or the distribution of maps, because the master
-// opens those connections itself.
+// inboundProbe tests whether a node can connect to the masterd of a candidate. Such connections need a
+// test of their own. A firewall that blocks them does not affect raft or the distribution of maps,
+// because the master opens those connections itself, and keeps them open.
 type inboundProbe struct {
 	from, to *state.Node
 	reply    rpc.ProbeReply
 	err      error
 }
 
-// planInbound randomly selects up to maxInbound nodes that will try to connect to the master. It
-// considers only nodes with the newest map and roster, which contain the master's current address and
-// certificate.
+// planInbound selects up to maxInbound nodes that will try to connect to the master: the voters, and a
+// random sample of the other nodes. It considers only nodes with the newest map and roster.
 func (c *check) planInbound() (all []*inboundProbe) {
 	master := c.s.Node(c.held.Master)
 	if master == nil || c.s.FeatureLevel < levelInbound {
@@ -35,14 +35,24 @@ func (c *check) planInbound() (all []*inboundProbe) {
 	}
 
 	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
-		if n.UUID != master.UUID && n.Joined && a.Version == c.held.At() && a.Roster == c.held.Roster {
+		if n.UUID != master.UUID && n.Joined && c.hasNewestRoster(a) {
 			all = append(all, &inboundProbe{from: n, to: master})
 		}
 	})
-	if len(all) > maxInbound {
-		rand.Shuffle(len(all), func(a, b int) { all[a], all[b] = all[b], all[a] })
+	if len(all) <= maxInbound {
+		return all
 	}
-	return all[:min(len(all), maxInbound)]
+
+	rand.Shuffle(len(all), func(a, b int) { all[a], all[b] = all[b], all[a] })
+	voters := slices.DeleteFunc(slices.Clone(all), func(p *inboundProbe) bool { return !p.from.Voter })
+	others := slices.DeleteFunc(all, func(p *inboundProbe) bool { return p.from.Voter })
+	return slices.Concat(voters, others)[:maxInbound]
+}
+
+// hasNewestRoster reports whether the node that gave the answer a has the newest map and roster, which
+// contain the candidates' current addresses and certificates.
+func (c *check) hasNewestRoster(a rpc.NodeState) bool {
+	return a.Version == c.held.At() && a.Roster == c.held.Roster
 }
 
 func (c *check) probeInbound(ctx context.Context, all []*inboundProbe) {

@@ -50,6 +50,7 @@ type field struct {
 	lockErrs    map[cluster.NodeID]error // of Lock
 	tpm         map[cluster.NodeID]rpc.TPMState
 	strangers   func(from cluster.NodeID, r *rpc.ProbeReply) error
+	connects    func(from, to cluster.NodeID) (rpc.ProbeReply, error)               // answers a test connection to a masterd
 	loginsAt    func(from cluster.NodeID, to rpc.SSHTarget) string                  // used instead of logins, if set
 	gullible    map[cluster.NodeID]bool                                             // accept all calls
 	refuses     error                                                               // what stale nodes say of the newest map
@@ -254,6 +255,9 @@ func (f *field) Probe(_ context.Context, node cluster.NodeID, r rpc.ProbeRequest
 	var reply rpc.ProbeReply
 	if r.OwnSSHD != nil {
 		return rpc.ProbeReply{OwnSSHD: f.probeOwnSSHD(node, *r.OwnSSHD)}, nil
+	}
+	if !r.Masterd.IsZero() && f.connects != nil {
+		return f.connects(node, r.Masterd)
 	}
 	f.handshakes.Add(int32(len(r.Logins)))
 	f.failures.Add(int32(len(r.Logins)))

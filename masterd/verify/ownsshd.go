@@ -92,7 +92,7 @@ func (c *check) reportOwnOffers(all []*ownOffer) {
 			if o.result.Error == "" {
 				continue
 			}
-		case c.noLogin[n.UUID]: // the failure of all logins to this node is already reported
+		case c.noLogin[n.UUID], c.stoppedSSHD[n.UUID]: // an earlier finding says that nobody can log in there
 			continue
 		}
 

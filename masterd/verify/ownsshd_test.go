@@ -34,7 +34,7 @@ func (f *field) hasLine(text string) bool {
 func TestNoLoginFailsBetweenNodes(t *testing.T) {
 	for reach, logins := range map[cluster.SSHReach]int32{cluster.ReachCandidates: 5, cluster.ReachMaster: 4, cluster.ReachNone: 0} {
 		f := newFieldWithReach(t, reach)
-		if ok, bad := f.run(); !ok || len(bad) > 0 || f.handshakes.Load() != logins+5 || f.hasLine(" 0 logins") || f.hasLine("Not checked") {
+		if ok, bad := f.run(); !ok || len(bad) > 0 || f.handshakes.Load() != logins+5 || f.hasLine(" 0 logins") || f.hasLine("Not checked: whether sshd") {
 			t.Errorf("%s: %d handshakes, %q", reach, f.handshakes.Load(), f.lines)
 		}
 		f.opts = `{"all_pairs":true}`

@@ -99,6 +99,7 @@ type check struct {
 	versions  map[cluster.NodeID]rpc.VersionReply
 	readings  map[cluster.NodeID]clocks.Reading
 	remaining remaining.List
+	voting    roles.View // the voters, as checkVoters found them
 	idle      hooks.Idle // nodes known to have no hook scripts for verify
 
 	nodes   []*state.Node // cached result of listOnline
@@ -121,6 +122,7 @@ type reported struct {
 type faults struct {
 	silent          map[cluster.NodeID]*Finding // nodes whose noded does not answer
 	noLogin         map[cluster.NodeID]bool     // nodes to which no candidate could log in
+	stoppedSSHD     map[cluster.NodeID]bool     // nodes whose sshd is reported as not listening
 	silentSSHD      nodeSet                     // nodes whose sshd timed out on a candidate's login
 	rejectedByPeers map[cluster.NodeID]bool     // nodes whose masterd cannot get its calls accepted by other nodes
 	keyless         map[cluster.NodeID]bool     // candidates that have no SSH key to log in with
@@ -138,14 +140,14 @@ const (
 	settlePause = 200 * time.Millisecond
 )
 
-// Run verifies the cluster and returns the findings. It also passes each line of the report to the
-// callback in its last argument. op holds the job's options as JSON. Some checks need optional
+// Run verifies the cluster and returns the findings. It also passes each line of the report to
+// tell. op holds the job's options as JSON. Some checks need optional
 // interfaces of the Asker, such as ClockReader. If such an interface is missing, a warning lists what
 // could not be checked.
 func Run(ctx context.Context, ask Asker, view View, op json.RawMessage, now func() time.Time, tell func(line string)) (Report, error) {
 	full, missing := completeAsker(ask, view, now)
 	c := &check{ask: full, view: view, clock: now, out: tell, id: rpc.NewRequestID(), reported: reported{counts: map[string]int{}}}
-	for _, m := range []*map[cluster.NodeID]bool{&c.noLogin, &c.rejectedByPeers, &c.keyless, &c.acceptsAnyKey, &c.outdated} {
+	for _, m := range []*map[cluster.NodeID]bool{&c.noLogin, &c.stoppedSSHD, &c.rejectedByPeers, &c.keyless, &c.acceptsAnyKey, &c.outdated} {
 		*m = map[cluster.NodeID]bool{}
 	}
 	c.silent = map[cluster.NodeID]*Finding{}
@@ -173,7 +175,8 @@ func Run(ctx context.Context, ask Asker, view View, op json.RawMessage, now func
 		func() {
 			c.finishAttempts(trying, a)
 			c.reportInbound(a.inbound)
-			c.reportLogins(a)
+			c.reportVoterLinks(a.voterLinks)
+			c.reportSSH(a)
 			c.reportRejections(a)
 		},
 		func() { c.checkPeople(keys) },
@@ -207,6 +210,14 @@ func (c *check) checkConsistency(ctx context.Context) {
 		c.checkFacts,
 		c.checkHostKeys,
 	)
+}
+
+// reportSSH reports the results of the test logins, and what is known about the nodes that had none.
+func (c *check) reportSSH(a *attempts) {
+	all := a.logins // reportLogins removes some logins from a
+	c.reportLogins(a)
+	c.reportStoppedSSHDs(all)
+	c.reportNodesWithoutLogin(all)
 }
 
 // reportError records an error, or a warning if its code is to be ignored.

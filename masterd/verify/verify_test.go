@@ -29,6 +29,7 @@ func TestCleanClusterPasses(t *testing.T) {
 		"* Verifying cluster config", "* Verifying cluster certificate files", "* Gathering data (5 nodes)",
 		"* Verifying configuration file consistency", "* Verifying voters",
 		"* Verifying node status",
+		"  - NOTICE: Not checked: whether the voters can connect to each other (the feature level is too low).",
 		"* Verifying ssh logins", "* Verifying refusals", "NOTICE: probes", "* Other Notes",
 		"  - NOTICE: 1 offline node(s) found.", "  - NOTICE: 1 drained node(s) found.",
 		"  - NOTICE: the SSH key of every master candidate opens every node (ssh_reach=candidates).",

@@ -17,6 +17,7 @@ import (
 func (c *check) checkVoters(ctx context.Context) {
 	c.writeSection("Verifying voters")
 	v := c.awaitVoters(ctx)
+	c.voting = v
 
 	for _, id := range v.MapVoters {
 		if !slices.Contains(v.RaftVoters, id) {

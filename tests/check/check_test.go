@@ -38,6 +38,7 @@ func TestCheck(t *testing.T) {
 		{"join", joinWithFaults},
 		{"node", cureNode},
 		{"host keys", cureHostKeys},
+		{"no logins between nodes", cureWithoutReach},
 		{"no SSH", initWithoutSSH},
 	} {
 		if !t.Run(part.name, func(t *testing.T) { part.run(t, one, two) }) {
@@ -65,6 +66,7 @@ var faults = []struct {
 	{"printf 'Match User root\\nPubkeyAuthentication no\\n' >" + sshdDropIn, rpc.CheckSSHD, "PubkeyAuthentication no"},
 	{"echo 'AllowUsers deploy' >" + sshdDropIn, rpc.CheckSSHD, "AllowUsers deploy"},
 	{"echo 'AuthorizedKeysFile none' >" + sshdDropIn, rpc.CheckSSHD, "AuthorizedKeysFile none"},
+	{"systemctl stop ssh", rpc.CheckSSHD, "sshd does not listen"},
 	{"sed -i 's/^Include.*/LogLevel ERROR/' /etc/ssh/sshd_config", rpc.CheckSessions, "ExposeAuthInfo"},
 	{"printf '" + otherBlock + "' >>/root/.ssh/authorized_keys", rpc.CheckSharing, "of cluster 6ab2793f"},
 }
