@@ -18,6 +18,7 @@ type trial struct {
 	record           judge.Trial
 	key              string // the file of the holder's key
 	planted, revoked bool
+	wasMissed        bool // a node was out of service during the last verify
 	isAdmin          bool // the holder is on the list of administrators, perhaps expired or with another key
 }
 
@@ -239,15 +240,18 @@ func (r *trial) askEverything() {
 	}
 
 	readings := slices.Concat(r.search(listCommands...), r.readStatus(), r.search(verifyCommands...))
+	r.wasMissed = r.absent.down || r.absent.offline
 	r.recordStep("remaining and verify", effect, readings)
 }
 
 // awaitQuiet records the outputs of the site without the way. The status must become quiet by itself,
-// unless it holds the findings of a verify.
+// unless it holds the findings of a verify, or names a node that a verify missed.
 func (r *trial) awaitQuiet() {
 	r.endAbsence()
 	if r.planted {
 		siteWait.UntilTrue(r.t, "the way to close", func() bool { return !r.tryWay() })
+	}
+	if r.planted || r.wasMissed {
 		r.search("gnt-cluster verify")
 	}
 
