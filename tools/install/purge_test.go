@@ -176,3 +176,43 @@ say_how_to_leave`
 		t.Errorf("got %q, %v; want %q", got, err, want)
 	}
 }
+
+// TestPurgeCountsNoKeyThatSSHDRefuses: an earlier forced command, or the file's owner or mode.
+func TestPurgeCountsNoKeyThatSSHDRefuses(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	suite.RequirePrivilege(t, suite.RootNamespaces)
+	suite.RequirePrograms(t, "systemctl")
+	key := func() string { return keyText(sshdtest.NewKey(t).PublicKey()) }
+	block := blockBegin + `expiry-time="20970123014400Z" ` + key() + " rolekey:person:alice\n" + blockEnd
+	own := key() + "\n"
+	forced := `no-port-forwarding,Command="echo \"Please login as debian\";exit 142" ` + own
+
+	const file = " /root/.ssh/authorized_keys"
+	useFile := func(path string) string {
+		return "mkdir -p $(dirname " + path + "); mv" + file + " " + path + "; echo " + path + " >/var/lib/rolekey/node/authorized_keys_files; "
+	}
+	const record = `echo '{"account":{"name":"deploy","uid":1000,"gid":1000}}' >/var/lib/rolekey/node/sshd-settings.json; `
+	sharedFile := record + useFile("/run/deploy/authorized_keys") + "printf %s '" + forced + "' >" + file + "; "
+
+	for name, c := range map[string]struct {
+		keys, prepare string
+		wantKept      bool
+	}{
+		"forced first":              {forced + block + own, "", true},
+		"forced first, with CR":     {strings.Replace(forced, "\n", "\r\n", 1) + block + own, "", true},
+		"forced later":              {own + block + forced, "", false},
+		"forced in a comment":       {"#" + forced + block + own, "", false},
+		"another key after forced":  {forced + block + own + key() + "\n", "", false},
+		"forced in an earlier file": {block + own, useFile("/root/.ssh/authorized_keys2") + "printf %s '" + forced + "' >" + file, true},
+		"readable":                  {block + own, "chmod 644" + file, false},
+		"group may write":           {block + own, "chmod 620" + file, true},
+		"all may write":             {block + own, "chmod 602" + file, true},
+		"foreign owner":             {block + own, record + "chown 1000" + file, true},
+		"shared account":            {block + own, sharedFile + "chown 1000 /run/deploy/authorized_keys", false},
+		"shared, foreign owner":     {block + own, sharedFile + "chown 1001 /run/deploy/authorized_keys", true},
+	} {
+		if got := purge(t, c.keys, c.prepare); strings.Contains(got, "\n  2097-01-23 alice SHA256:") != c.wantKept {
+			t.Errorf("%s: got %q, want alice's line kept: %t", name, got, c.wantKept)
+		}
+	}
+}

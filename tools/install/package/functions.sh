@@ -79,10 +79,41 @@ omit_revoked() {
 	done
 }
 
-# own_keys FILE: whether authorized_keys has a key that surely lets its owner in without Rolekey.
-# The rule is that of sshkeys.UnrestrictedKeys, without revoked keys.
+# omit_forced FILE prints the lines of FILE that Rolekey did not write, except those whose key an earlier
+# line gives a forced command. sshd normally reads authorized_keys first, so the lines of that file in the
+# same folder count as earlier.
+omit_forced() {
+	{
+		[ "${1##*/}" = authorized_keys ] || foreign_lines "${1%/*}/authorized_keys" || true
+		printf '\n# FILE BEGINS\n'
+		foreign_lines "$1"
+	} 2>/dev/null | tr -d '\r' | awk '
+		$0 == "# FILE BEGINS" { begun = 1 }
+		/^[ \t]*#/ { next }
+		{
+			forces = $1 !~ /^(ssh|ecdsa|sk)-/ && tolower($0) ~ /(^[ \t]*|,)command="/
+			hidden = 0
+			for (i = 1; i <= NF; i++) {
+				if (forces && $i ~ /^AAAA/) forced[$i] = 1
+				if ($i in forced) hidden = 1
+			}
+			if (begun && !hidden) print
+		}'
+}
+
+# has_strict_mode FILE: whether FILE has an owner and a mode that sshd's StrictModes surely accepts. The
+# owner may be the shared account that noded has recorded, except in root's home.
+has_strict_mode() {
+	account=$(sed -n 's/.*"uid": *\([0-9][0-9]*\).*/\1/p' $data/node/sshd-settings.json 2>/dev/null || true)
+	case $1 in /root/*) account= ;; esac
+	[ -n "$(find -L "$1" -maxdepth 0 ! -perm /022 \( -uid "$(id -u)" -o -uid "${account:-0}" \) 2>/dev/null)" ]
+}
+
+# own_keys FILE: whether authorized_keys has a key that lets its owner in without Rolekey, as far as the
+# file shows. The rule is that of sshkeys.UnrestrictedKeys, without revoked keys and forced commands.
 own_keys() {
-	foreign_lines "$1" 2>/dev/null | grep -v ' rolekey:[^ ]*$' |
+	has_strict_mode "$1" || return 1
+	omit_forced "$1" | grep -v ' rolekey:[^ ]*$' |
 		grep -Ei '^[[:space:]]*((restrict|(no-)?(pty|user-rc|(agent|port|x11)-forwarding))[,[:space:]]+)*(ssh|ecdsa|sk)-' |
 		ssh-keygen -l -f - 2>/dev/null |
 		awk '$NF ~ /^\((ED25519|ECDSA)(-SK)?\)$/ || $NF == "(RSA)" && $1 >= 2048 { print $2 }' |
