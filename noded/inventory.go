@@ -183,7 +183,7 @@ func (d *Daemon) serveLocalRootKeys(ctx context.Context, r *rpc.LocalRootKeysReq
 	}
 
 	reply := rpc.LocalRootKeysReply{RootKeysReply: files.RootKeys(ctx), Files: set.ReadOrder(), Offers: keysearch.OfferOnce(ctx, d.sshd, r.Offer)}
-	reply.Emergency, _ = files.ListEmergencyKeys(ctx, set) // reply.Problems already lists unreadable files
+	reply.Emergency, reply.Obstacle = listPossibleEmergencyKeys(ctx, files, set)
 	for _, f := range set.Targets {
 		reply.Written = append(reply.Written, f.Path)
 	}

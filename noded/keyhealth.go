@@ -8,13 +8,16 @@ import (
 	"sync/atomic"
 	"time"
 
+	"rolekey/cluster"
 	"rolekey/internal/readiness"
 	"rolekey/internal/safetext"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
+	"rolekey/noded/internal/emergency"
 	"rolekey/noded/internal/machinecheck"
 	"rolekey/noded/sshd"
+	"rolekey/noded/sshfiles"
 	"rolekey/sshkeys"
 )
 
@@ -31,8 +34,8 @@ type keyHealth struct {
 	probed  wake.Bell
 	problem atomic.Pointer[string]
 
-	emergencyKeys atomic.Pointer[[]string] // fingerprints of root's emergency keys; nil if unknown
-	account       atomic.Pointer[string]   // name of the account that people log in to; nil if unknown
+	emergencyKeys atomic.Pointer[readiness.Node] // only the fields about emergency keys are set
+	account       atomic.Pointer[string]         // name of the account that people log in to; nil if unknown
 }
 
 // answerKeyProbes probes the key files each time that findKeyProblem asks for it.
@@ -67,20 +70,48 @@ func (m *member) probeEmergencyKey(ctx context.Context) {
 	ctx, cancel := detachCheck(ctx)
 	defer cancel()
 
-	var found *[]string
-	_ = task.Contain(func() error { // on error, found stays nil, which means unknown
-		set, err := m.sshd.Settings(ctx)
+	var report readiness.Node
+	_ = task.Contain(func() error { // on error, the report stays empty, which means unknown
+		set, err := m.sshd.Current(ctx)
 		if err != nil {
 			return err
 		}
 
 		m.keyHealth.account.Store(new(cmp.Or(nameSharedAccount(set.Account), "root")))
-		if keys, isCertain := m.ssh.ListEmergencyKeys(ctx, set); isCertain {
-			found = new(slices.Clone(keys[:min(len(keys), readiness.MaxEmergencyKeys)]))
-		}
+		report = describeEmergencyKeys(findEmergencyKeys(ctx, m.ssh, set))
 		return nil
 	})
-	m.keyHealth.emergencyKeys.Store(found)
+	m.keyHealth.emergencyKeys.Store(&report)
+}
+
+func findEmergencyKeys(ctx context.Context, files *sshfiles.Files, set *sshd.Settings) (found emergency.Result) {
+	files.ListEmergencyKeys(emergency.Capture(ctx, &found), set)
+	return found
+}
+
+// describeEmergencyKeys converts found to the form in which the node reports it to the master.
+func describeEmergencyKeys(found emergency.Result) readiness.Node {
+	listFirst := func(keys []cluster.SSHKey) *[]string {
+		return new(emergency.ListFingerprints(keys[:min(len(keys), readiness.MaxEmergencyKeys)]))
+	}
+
+	r := readiness.Node{Obstacle: found.Obstacle}
+	if found.IsCertain() {
+		r.HasEmergencyKey = new(len(found.Keys) > 0)
+		r.EmergencyKeys = listFirst(found.Keys)
+	}
+	if len(found.Unsure) > 0 {
+		r.UnsureKeys = listFirst(found.Unsure)
+	}
+	return r
+}
+
+// listPossibleEmergencyKeys returns the fingerprints of the keys that open the account without Rolekey,
+// or may do so, for "rolekey ganeti". A doubt must not block an adoption, because many Ganeti sites admit
+// root only from their own networks.
+func listPossibleEmergencyKeys(ctx context.Context, files *sshfiles.Files, set *sshd.Settings) ([]string, *readiness.Obstacle) {
+	found := findEmergencyKeys(ctx, files, set)
+	return emergency.ListFingerprints(slices.Concat(found.Keys, found.Unsure)), found.Obstacle
 }
 
 // nameSharedAccount returns the name of the given account if it is a shared login account, from which
@@ -97,10 +128,8 @@ func (h *keyHealth) getAccount() string { return *cmp.Or(h.account.Load(), new("
 // reportReadiness reports how well this node is prepared for an emergency: the emergency keys found by
 // the last probe and, on a candidate, the last backup.
 func (m *member) reportReadiness() readiness.Node {
-	r := readiness.Node{EmergencyKeys: m.keyHealth.emergencyKeys.Load(), Account: m.keyHealth.getAccount()}
-	if r.EmergencyKeys != nil {
-		r.HasEmergencyKey = new(len(*r.EmergencyKeys) > 0)
-	}
+	r := *cmp.Or(m.keyHealth.emergencyKeys.Load(), &readiness.Node{})
+	r.Account = m.keyHealth.getAccount()
 	if m.candidate(m.view()) {
 		r.Backup = readiness.ReadNote(m.cfg.Paths.BackupNote())
 	}

@@ -13,6 +13,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/noded/sshdtest"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
@@ -266,10 +267,21 @@ func TestLeaveKeepsRootsLastKey(t *testing.T) {
 	wantCode(t, "nothing is left to delete", h.post(rpc.LocalLeave, again, nil), cluster.CodeNoMap)
 }
 
+// nameKeyFile makes sshd list its key file under the path that noded uses, too. As root, sshd sees the
+// test's folder under another path, and noded counts only keys in files that sshd lists.
+func nameKeyFile(t *testing.T, d *sshdtest.Server) {
+	t.Helper()
+	text := "Match all\nAuthorizedKeysFile /run/test/authorized_keys " + filepath.Join(d.Dir, "authorized_keys") + "\n"
+	if err := os.WriteFile(filepath.Join(d.Dir, "dropins/00-keys.conf"), []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // TestLeaveWithAKeyOfRoot: the administrators' keys go if sshd accepts another one.
 func TestLeaveWithAKeyOfRoot(t *testing.T) {
 	t.Parallel()
 	w, h, d := administered(t, included, "alice", "own")
+	nameKeyFile(t, d)
 	w.admins(admin(d, "alice"))
 	w.mustPush(h.member().id.Node)
 	own := string(ssh.MarshalAuthorizedKey(d.Keys["own"].PublicKey()))
@@ -279,10 +291,43 @@ func TestLeaveWithAKeyOfRoot(t *testing.T) {
 	}
 }
 
+// TestDestroyKeepsKeysUnlessAnotherIsCertain sends the requests of "rolekey ganeti" and of "gnt-cluster
+// destroy". Both ignore a key that sshd refuses, but only the former trusts a key that may work.
+func TestDestroyKeepsKeysUnlessAnotherIsCertain(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		options string
+		want    int // emergency keys for Ganeti
+	}{
+		"refused": {`command="echo Please login as debian" `, 0},
+		"unsure":  {`from="192.0.2.1",command="backup" `, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, h, d := administered(t, included, "alice", "own")
+			nameKeyFile(t, d)
+			w.admins(admin(d, "alice"))
+			w.mustPush(h.member().id.Node)
+			own := string(ssh.MarshalAuthorizedKey(d.Keys["own"].PublicKey()))
+			h.appendKeys(c.options + own + own)
+
+			var keys rpc.LocalRootKeysReply
+			if err := h.post(rpc.LocalRootKeys, rpc.LocalRootKeysRequest{}, &keys); err != nil || keys.Emergency == nil || len(keys.Emergency) != c.want {
+				t.Errorf("got the emergency keys %q, %v; want %d", keys.Emergency, err, c.want)
+			}
+
+			left := h.mustLeave(t, rpc.LeaveRequest{Certain: true})
+			if len(left.Kept) != 1 || !strings.Contains(left.Obstacle.Describe(), "forced command") || refused(d, "alice") {
+				t.Errorf("got %+v; want alice's key kept because of the forced command", left)
+			}
+		})
+	}
+}
+
 // TestLeaveSaysWhoseKeysGo: the preview changes nothing, and names the keys that leave then deletes.
 func TestLeaveSaysWhoseKeysGo(t *testing.T) {
 	t.Parallel()
 	w, h, d := administered(t, included, "alice", "own")
+	nameKeyFile(t, d)
 	w.admins(admin(d, "alice"))
 	w.mustPush(h.member().id.Node)
 	preview := func() (r rpc.LeaveReply) {
@@ -308,6 +353,7 @@ func TestLeaveSaysWhoseKeysGo(t *testing.T) {
 func TestExportedLinesOutlastTheCluster(t *testing.T) {
 	t.Parallel()
 	w, h, d := administered(t, included, "alice", "bob", "carol", "dave", "erin")
+	nameKeyFile(t, d)
 	w.admins(admin(d, "alice"), admin(d, "bob"), admin(d, "carol"), admin(d, "dave"), admin(d, "erin"))
 	w.mustPush(h.member().id.Node)
 	var text string

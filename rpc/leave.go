@@ -1,6 +1,10 @@
 package rpc
 
-import "time"
+import (
+	"time"
+
+	"rolekey/internal/readiness"
+)
 
 // LeaveReply describes the SSH access that remains on a machine after it has left its cluster.
 type LeaveReply struct {
@@ -10,6 +14,10 @@ type LeaveReply struct {
 	// NoOwnKey is true if access to the account may depend on the authorized_keys lines that Rolekey
 	// wrote: no other line is certain to give access.
 	NoOwnKey bool `json:"no_own_key,omitempty"`
+
+	// Obstacle is set only with NoOwnKey. It says why another line does not count, or why a new line would
+	// not count.
+	Obstacle *readiness.Obstacle `json:"obstacle,omitempty"`
 
 	// Revoked describes authorized_keys lines that contain a revoked key and were not written by
 	// Rolekey. A key counts as revoked if the cluster once listed it, but currently authorizes it for

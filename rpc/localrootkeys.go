@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"rolekey/cluster"
+	"rolekey/internal/readiness"
 )
 
 // LocalRootKeys is the path at which noded lists the SSH keys that give access to root's account
@@ -22,7 +23,10 @@ type LocalRootKeysReply struct {
 	Written []string   `json:"written"` // the files to which Rolekey writes the cluster's keys
 	Offers  []KeyOffer `json:"offers"`
 
-	// Emergency holds the fingerprints of root's emergency SSH keys. It is nil if noded runs a release
-	// before 0.5.0.
+	// Emergency holds the fingerprints of root's emergency SSH keys, including the keys that only may
+	// open the account. It is nil if noded runs a release before 0.5.0.
 	Emergency []string `json:"emergency,omitzero"`
+
+	// Obstacle is one reason why a key does not count as an emergency key, or nil.
+	Obstacle *readiness.Obstacle `json:"obstacle,omitempty"`
 }

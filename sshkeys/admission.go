@@ -13,6 +13,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding/fault"
+	"rolekey/internal/readiness"
 	"rolekey/internal/safetext"
 )
 
@@ -48,6 +49,9 @@ func (c Config) Judge(a Account, v Visitor) []string { return c.ListFaults(a, v)
 // ListFaults is like Judge, but returns each reason for refusing the login as a fault that identifies
 // the responsible sshd setting.
 func (c Config) ListFaults(a Account, v Visitor) fault.List {
+	if v.Host == readiness.AnyClient {
+		return c.listAnyClientFaults(a, v)
+	}
 	return slices.Concat(c.listGeneralFaults(a), c.accountRefusals(a, v), c.methodRefusals(), c.keyRefusals(v.Keys))
 }
 
@@ -62,31 +66,43 @@ func (c Config) accountRefusals(a Account, v Visitor) (list fault.List) {
 	listed := func(patterns []string) bool {
 		return slices.ContainsFunc(patterns, func(p string) bool { return from.isUser(p, a.Name) })
 	}
-	refuse := func(name string) {
-		list = append(list, c.blameSetting(fmt.Sprintf("sshd does not let %s log in", a.Name), name, strings.Join(c.listSettingValues(name), " ")))
-	}
-
 	if listed(c.listSettingValues("DenyUsers")) {
-		refuse("DenyUsers")
+		list = append(list, c.blameList(a, "DenyUsers"))
 	}
 	if allow := c.listSettingValues("AllowUsers"); len(allow) > 0 && !listed(allow) {
-		refuse("AllowUsers")
+		list = append(list, c.blameList(a, "AllowUsers"))
 	}
 
-	if v.Groups != nil && anyGlob(c.listSettingValues("DenyGroups"), v.Groups) {
-		refuse("DenyGroups")
+	if v.Groups != nil {
+		list = append(list, c.listGroupFaults(a, v.Groups)...)
 	}
-	if allow := c.listSettingValues("AllowGroups"); v.Groups != nil && len(allow) > 0 && !anyGlob(allow, v.Groups) {
-		refuse("AllowGroups")
-	}
+	return append(list, c.listLockFaults(a, v)...)
+}
 
-	if v.Locked && c.readValue("UsePAM") == "no" {
-		f := c.blameSetting("sshd does not let "+a.Name+" log in, because the password is locked", "UsePAM", "no")
-		f.Text += "; usermod -p '*' " + a.Name + " unlocks the account and sets no password"
-		list = append(list, f)
+// listGroupFaults checks DenyGroups and AllowGroups for an account with the given groups.
+func (c Config) listGroupFaults(a Account, groups []string) (list fault.List) {
+	if anyGlob(c.listSettingValues("DenyGroups"), groups) {
+		list = append(list, c.blameList(a, "DenyGroups"))
 	}
-
+	if allow := c.listSettingValues("AllowGroups"); len(allow) > 0 && !anyGlob(allow, groups) {
+		list = append(list, c.blameList(a, "AllowGroups"))
+	}
 	return list
+}
+
+// listLockFaults returns a fault if sshd refuses the account because its password is locked.
+func (c Config) listLockFaults(a Account, v Visitor) fault.List {
+	if !v.Locked || c.readValue("UsePAM") != "no" {
+		return nil
+	}
+	f := c.blameSetting("sshd does not let "+a.Name+" log in, because the password is locked", "UsePAM", "no")
+	f.Text += "; usermod -p '*' " + a.Name + " unlocks the account and sets no password"
+	return fault.List{f}
+}
+
+// blameList returns a fault which says that the named list of users or groups keeps account a out.
+func (c Config) blameList(a Account, name string) fault.Fault {
+	return c.blameSetting(fmt.Sprintf("sshd does not let %s log in", a.Name), name, strings.Join(c.listSettingValues(name), " "))
 }
 
 // methodRefusals checks the sshd settings AuthenticationMethods, RefuseConnection and MaxSessions. It

@@ -115,7 +115,7 @@ func UnrestrictedKeys(content []byte) []cluster.SSHKey {
 }
 
 func (e keyEntry) isUnrestricted() bool {
-	limited := slices.ContainsFunc(e.listOptionNames(), func(name string) bool { return !plainOptions[name] })
+	limited := slices.ContainsFunc(e.options, func(o string) bool { return !plainOptions[strings.ToLower(o)] })
 	if limited || !e.usual || isRolekeyComment(e.comment, authorizedKeys) {
 		return false
 	}

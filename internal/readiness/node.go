@@ -37,11 +37,30 @@ type Node struct {
 	// HasEmergencyKey true. Keys that belong to administrators come last. Releases before 0.7.0 do not
 	// send this field.
 	EmergencyKeys *[]string `json:"emergency_keys,omitempty"`
+
+	// UnsureKeys lists the fingerprints of the keys for which the node cannot tell whether they open it.
+	// If the node has only such keys, HasEmergencyKey and EmergencyKeys are nil. Releases before 0.9.0 send
+	// neither this field nor Obstacle.
+	UnsureKeys *[]string `json:"unsure_keys,omitempty"`
+
+	// Obstacle is one reason why a key does not count as an emergency key, or nil.
+	Obstacle *Obstacle `json:"obstacle,omitempty"`
 }
 
-// MaxEmergencyKeys is the maximum number of fingerprints in Node.EmergencyKeys. Longer lists are
-// truncated.
+// MaxEmergencyKeys is the maximum number of fingerprints in Node.EmergencyKeys, and in
+// Node.UnsureKeys. Longer lists are truncated.
 const MaxEmergencyKeys = 16
+
+// ListPossibleKeys returns the fingerprints in n.EmergencyKeys and n.UnsureKeys, at most MaxEmergencyKeys
+// of each.
+func (n Node) ListPossibleKeys() (list []string) {
+	for _, keys := range []*[]string{n.EmergencyKeys, n.UnsureKeys} {
+		if keys != nil {
+			list = append(list, (*keys)[:min(len(*keys), MaxEmergencyKeys)]...)
+		}
+	}
+	return list
+}
 
 var accountName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_.-]{0,63}$`) })
 

@@ -126,17 +126,3 @@ func listGroupIDs(a sshkeys.Account) []string {
 	ids, _ := u.GroupIds() // on error, the account is treated as having no groups
 	return ids
 }
-
-// locked reports whether the account's password is locked in /etc/shadow, by the rule that sshd uses.
-func (s *Server) locked(a sshkeys.Account) bool {
-	text, err := os.ReadFile(s.cfg.Paths.In("/etc/shadow"))
-	if err != nil {
-		return false
-	}
-	for l := range strings.Lines(string(text)) {
-		if hash, ok := strings.CutPrefix(l, a.Name+":"); ok {
-			return strings.HasPrefix(hash, "!")
-		}
-	}
-	return false
-}

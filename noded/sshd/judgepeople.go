@@ -7,12 +7,13 @@ import (
 	"slices"
 
 	"rolekey/cluster"
+	"rolekey/internal/shadowfile"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
 
 func (s *Server) describeVisitor(a sshkeys.Account) sshkeys.Visitor {
-	return sshkeys.Visitor{Groups: groupsOf(a), Locked: s.locked(a)}
+	return sshkeys.Visitor{Groups: groupsOf(a), Locked: shadowfile.IsLocked(s.cfg.Paths, a.Name)}
 }
 
 // JudgePeople returns the keys of the given people that sshd would refuse. A person may be allowed to

@@ -50,7 +50,7 @@ func (f *Files) DisableLines(ctx context.Context, v *candmap.View, q *rpc.Disabl
 	defer f.mu.Unlock()
 
 	sources := f.describeSources(set, found)
-	d.last = !d.hasOtherKey(set, sources)
+	d.last = !d.hasOtherKey(ctx, set, sources)
 	for _, s := range sources {
 		lines, err := d.disableIn(ctx, s)
 		out.Lines = append(out.Lines, lines...)
@@ -137,8 +137,8 @@ func listChosen(lines []rpc.DisabledLine) (numbers []int) {
 func (d *disabling) judgeLines(s keySource, text []byte) (lines []rpc.DisabledLine) {
 	for l := range d.listUnmanaged(s, text) {
 		if d.isWanted(l.Key) {
-			l.Skipped = d.explainSkip(l.RootKey)
-			lines = append(lines, rpc.DisabledLine{RootKey: l.RootKey})
+			l.Skipped = d.explainSkip(l)
+			lines = append(lines, rpc.DisabledLine{RootKey: l})
 		}
 	}
 	return lines
@@ -169,7 +169,7 @@ func (d *disabling) explainSkip(k rpc.RootKey) string {
 
 // hasOtherKey reports whether some person could still log in after the requested keys are disabled. It
 // ignores the keys of nodes, which only help somebody who is already logged in to a candidate.
-func (d *disabling) hasOtherKey(set *sshd.Settings, sources []keySource) bool {
+func (d *disabling) hasOtherKey(ctx context.Context, set *sshd.Settings, sources []keySource) bool {
 	var usable, hidden []cluster.SSHKey
 	files := d.listFiles(set)
 	for _, s := range sources {
@@ -182,14 +182,25 @@ func (d *disabling) hasOtherKey(set *sshd.Settings, sources []keySource) bool {
 	}
 
 	isRevoked := d.newRevocationCheck(set)
-	return slices.ContainsFunc(usable, func(k cluster.SSHKey) bool {
+	hasAdministrator := slices.ContainsFunc(usable, func(k cluster.SSHKey) bool {
 		return !d.isWanted(k) && !isRevoked(k) && !slices.ContainsFunc(hidden, k.Equal) && d.isAccepted(k)
 	})
+	return hasAdministrator || d.hasOtherEmergencyKey(ctx, set)
 }
 
-// listUsable classifies the keys in the given content of the key file s. The first result lists the
-// keys that give a person a shell. The second lists the keys that give no shell, because a line with a
-// forced command takes precedence.
+// hasOtherEmergencyKey reports whether an emergency key remains after the requested keys are disabled. It
+// ignores the settings of sshd that refuse the whole account, because these refuse the requested keys, too.
+func (d *disabling) hasOtherEmergencyKey(ctx context.Context, set *sshd.Settings) bool {
+	logins := d.logins.List(ctx, d.cfg.SSHD, set, d.cfg.Paths)
+	for i, l := range logins {
+		logins[i] = l.AssumeAdmitted()
+	}
+	return slices.ContainsFunc(d.newEmergencySearch(set).Find(logins).Keys, func(k cluster.SSHKey) bool { return !d.isWanted(k) })
+}
+
+// listUsable classifies the keys in the given content of the key file s. usable lists the administrators'
+// keys that have a current line. hidden lists the keys that give no shell, because a line with a forced
+// command takes precedence over Rolekey's line.
 func (d *disabling) listUsable(s keySource, text []byte) (usable, hidden []cluster.SSHKey) {
 	for _, p := range s.owner.ListPersonLines(text, d.cfg.SSHD.Zone()) {
 		if p.Until.IsZero() || p.Until.After(d.cfg.Now()) {
@@ -198,9 +209,7 @@ func (d *disabling) listUsable(s keySource, text []byte) (usable, hidden []clust
 	}
 
 	for l := range d.listUnmanaged(s, text) {
-		if l.unrestricted {
-			usable = append(usable, l.Key)
-		} else if l.HidesShell() {
+		if l.HidesShell() {
 			hidden = append(hidden, l.Key)
 		}
 	}

@@ -94,8 +94,9 @@ func TestG8OnlyRevokedKeysAreDisabled(t *testing.T) {
 func TestLastKeyIsNotDisabled(t *testing.T) {
 	other := keyLine(ct.SSHKey("own", 1)) + "\n"
 	for line, reason := range map[string]string{
-		"": lastKey, other: "", `command="backup" ` + other: lastKey, `expiry-time="20200101" ` + other: lastKey, `command="false" ` + other + other: "",
-		keyLine(alice.SSH[0]) + "\n": lastKey, // revoked, too
+		"": lastKey, other: "", `command="backup" ` + other: lastKey, `expiry-time="20200101" ` + other: lastKey, `command="false" ` + other + other: lastKey,
+		other + `command="false" ` + other: "",
+		keyLine(alice.SSH[0]) + "\n":       lastKey, // revoked, too
 	} {
 		m := newMachine(t)
 		m.follow(alice, bob)

@@ -2,56 +2,78 @@ package sshfiles
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"syscall"
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/readiness"
+	"rolekey/noded/internal/emergency"
 	"rolekey/noded/sshd"
+	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
 
-// ListEmergencyKeys returns the fingerprints of the emergency keys: unrestricted keys that Rolekey did
-// not write and that sshd's configuration accepts. Revoked keys are left out, and administrators' keys
-// come last.
+// ListEmergencyKeys returns the fingerprints of the emergency keys: the keys that certainly open the
+// account by an unrestricted line that Rolekey did not write. Revoked keys are left out, and
+// administrators' keys come last.
 //
-// isCertain is false in two cases:
-//   - No key was found, but a file was unreadable.
-//   - The running sshd may still depend on a key file from an earlier configuration, and that file has
-//     no emergency key.
+// isCertain is false if there is no such key, but a key may open the account nevertheless.
 func (f *Files) ListEmergencyKeys(ctx context.Context, set *sshd.Settings) (fingerprints []string, isCertain bool) {
-	fingerprints = []string{}
-	isCertain = true
-	isRevoked := f.newRevocationCheck(set)
-	var personal []string
-	for _, path := range set.Reads() {
-		found, err := f.readEmergencyKeys(set, path, isRevoked)
-		isCertain = isCertain && err == nil
-		for _, k := range found {
-			if f.IsPersonKey(k) {
-				personal = append(personal, k.Fingerprint())
-			} else {
-				fingerprints = append(fingerprints, k.Fingerprint())
-			}
-		}
-	}
-	fingerprints = append(fingerprints, personal...)
-	if len(fingerprints) == 0 {
-		return fingerprints, isCertain
-	}
-
-	earlier := slices.DeleteFunc(f.listEarlier(set), func(path string) bool {
-		found, _ := f.readEmergencyKeys(set, path, isRevoked) // an unreadable file is treated as having no keys
-		return len(found) > 0 || !f.hasBlock(path)
-	})
-	return fingerprints, len(f.cfg.SSHD.SelectSuperseded(ctx, set, earlier)) == len(earlier)
+	found := f.findEmergencyKeys(ctx, set)
+	found.Keys = f.sortPeopleLast(found.Keys)
+	found.Unsure = f.sortPeopleLast(found.Unsure)
+	emergency.Publish(ctx, found)
+	return emergency.ListFingerprints(found.Keys), found.IsCertain()
 }
 
-func (f *Files) readEmergencyKeys(set *sshd.Settings, path string, isRevoked func(cluster.SSHKey) bool) ([]cluster.SSHKey, error) {
-	text, err := readKeys(path)
-	if err != nil || set.File(path).Fit() != nil || len(sshd.ListUnreadable(set.File(path))) > 0 {
-		return nil, err
+func (f *Files) sortPeopleLast(keys []cluster.SSHKey) []cluster.SSHKey {
+	var others, ofPeople []cluster.SSHKey
+	for _, k := range keys {
+		if f.IsPersonKey(k) {
+			ofPeople = append(ofPeople, k)
+		} else {
+			others = append(others, k)
+		}
 	}
-	return slices.DeleteFunc(f.selectUnrestricted(path, text), func(k cluster.SSHKey) bool { return isRevoked(k) || !f.isAccepted(k) }), nil
+	return append(others, ofPeople...)
+}
+
+// findEmergencyKeys judges the unrestricted keys that Rolekey did not write.
+func (f *Files) findEmergencyKeys(ctx context.Context, set *sshd.Settings) emergency.Result {
+	search := f.newEmergencySearch(set)
+	logins := f.logins.List(ctx, f.cfg.SSHD, set, f.cfg.Paths)
+	found := search.Find(logins)
+	if len(found.Keys) == 0 {
+		return found
+	}
+
+	// The running sshd may still depend on a key file of an earlier configuration. That file must have an
+	// emergency key, too.
+	earlier := slices.DeleteFunc(f.listEarlier(set), func(path string) bool {
+		alone := logins[0]
+		alone.Files = []sshkeys.File{set.File(path)}
+		return !f.hasBlock(path) || len(search.Find([]emergency.Login{alone}).Keys) > 0
+	})
+	if len(f.cfg.SSHD.SelectSuperseded(ctx, set, earlier)) < len(earlier) {
+		found.Doubt(readiness.CauseNotReloaded, earlier[0])
+	}
+	return found
+}
+
+func (f *Files) newEmergencySearch(set *sshd.Settings) emergency.Search {
+	read := func(path string) ([]sshkeys.ForeignKey, error) {
+		text, err := readKeys(path)
+		if errors.Is(err, syscall.EISDIR) { // sshd skips a directory
+			return nil, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		return f.listForeignKeys(path, f.owner(), text), nil
+	}
+	return emergency.Search{Account: set.Account, Now: f.cfg.Now(), Read: read, IsRevoked: f.newRevocationCheck(set)}
 }
 
 // ListUnrestrictedKeys returns the keys in the files set.Targets that sshd accepts from any address,
@@ -78,10 +100,14 @@ func (f *Files) ListUnrestrictedKeys(set *sshd.Settings) []cluster.SSHKey {
 	return slices.DeleteFunc(append(ofPeople, others...), func(k cluster.SSHKey) bool { return !isAcceptedByAll(asked, k) })
 }
 
-// hasEmergencyKey reports whether the account certainly has an emergency key, which works without Rolekey.
-func (f *Files) hasEmergencyKey(ctx context.Context, set *sshd.Settings) bool {
-	keys, isCertain := f.ListEmergencyKeys(ctx, set)
-	return isCertain && len(keys) > 0
+// describeOwnKey returns a LeaveReply that says only whether the account certainly has an emergency key,
+// and if not, why.
+func (f *Files) describeOwnKey(ctx context.Context, set *sshd.Settings) rpc.LeaveReply {
+	found := f.findEmergencyKeys(ctx, set)
+	if len(found.Keys) > 0 {
+		return rpc.LeaveReply{}
+	}
+	return rpc.LeaveReply{NoOwnKey: true, Obstacle: found.Obstacle}
 }
 
 // isAccepted reports whether sshd accepts a key, whichever of its Match lines apply.

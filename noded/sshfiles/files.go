@@ -14,6 +14,7 @@ import (
 	"rolekey/internal/finding/fault"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/paths"
+	"rolekey/noded/internal/emergency"
 	"rolekey/noded/internal/keyhistory"
 	"rolekey/noded/sshcommand"
 	"rolekey/noded/sshd"
@@ -51,6 +52,7 @@ type Files struct {
 	places  func() *keyPlaces          // the key files that noded has written; loaded on first use
 
 	foreign foreignCache
+	logins  emergency.Logins
 
 	// quick is a mutex that is never held during I/O, so that SSH sessions can be ended while the disk
 	// stalls. It guards keys.former. To change the fields filter, keys.until or keys.lease, hold both

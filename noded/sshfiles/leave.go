@@ -22,20 +22,21 @@ func (f *Files) Remove(ctx context.Context) error {
 
 // Leave removes the cluster's entries from the SSH files.
 //
-// That could lock everybody out, unless root has an unrestricted key outside Rolekey's lines. So if
+// That could lock everybody out, unless a key outside Rolekey's lines opens root's account. So if
 // Leave cannot be sure of such a key, it keeps the administrators' lines until they expire. With
 // deleteAdminKeys, these lines are always deleted.
 func (f *Files) Leave(ctx context.Context, deleteAdminKeys bool) (rpc.LeaveReply, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	set, err := f.cfg.SSHD.Settings(ctx)
+	set, err := f.cfg.SSHD.Current(ctx)
 	if err != nil {
 		return rpc.LeaveReply{}, err
 	}
 	f.recordBlock(set, cluster.Version{})
 
 	revokedLines, revokedKeys := f.findRevokedLines(set)
-	reply := rpc.LeaveReply{NoOwnKey: !f.hasEmergencyKey(ctx, set), Revoked: revokedLines}
+	reply := f.describeOwnKey(ctx, set)
+	reply.Revoked = revokedLines
 	var kept []sshkeys.PersonLine
 	present := f.listPresentPeople(set, deleteAdminKeys)
 	if deleteAdminKeys {
@@ -76,7 +77,7 @@ func (f *Files) Leave(ctx context.Context, deleteAdminKeys bool) (rpc.LeaveReply
 func (f *Files) DeleteKept(ctx context.Context) (reply rpc.LeaveReply, found bool, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	set, err := f.cfg.SSHD.Settings(ctx)
+	set, err := f.cfg.SSHD.Current(ctx)
 	if err != nil {
 		return reply, false, err
 	}
@@ -88,7 +89,8 @@ func (f *Files) DeleteKept(ctx context.Context) (reply rpc.LeaveReply, found boo
 		})
 	})
 
-	reply = rpc.LeaveReply{NoOwnKey: !f.hasEmergencyKey(ctx, set), Deleted: deleted}
+	reply = f.describeOwnKey(ctx, set)
+	reply.Deleted = deleted
 	reply.Revoked, _ = f.findRevokedLines(set)
 	if err == nil {
 		f.noteRevokedKeys(nil)

@@ -15,12 +15,12 @@ func (f *Files) PreviewLeave(ctx context.Context) (rpc.LeaveReply, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	set, err := f.cfg.SSHD.Settings(ctx)
+	set, err := f.cfg.SSHD.Current(ctx)
 	if err != nil {
 		return rpc.LeaveReply{}, err
 	}
 
-	reply := rpc.LeaveReply{NoOwnKey: !f.hasEmergencyKey(ctx, set)}
+	reply := f.describeOwnKey(ctx, set)
 	var kept []sshkeys.PersonLine
 	if f.cfg.Cluster.IsZero() {
 		kept = f.listPresentPeople(set, true)

@@ -32,12 +32,6 @@ type keySource struct {
 	fixed     string        // why noded must not comment out lines in this file; empty if it may
 }
 
-// unmanagedLine is a line that Rolekey did not write, and that has not expired.
-type unmanagedLine struct {
-	rpc.RootKey
-	unrestricted bool
-}
-
 // RootKeys lists the keys that Rolekey did not write, from all files that sshd reads, or may still
 // read, for the managed account.
 func (f *Files) RootKeys(ctx context.Context) rpc.RootKeysReply {
@@ -58,7 +52,7 @@ func (f *Files) RootKeys(ctx context.Context) rpc.RootKeysReply {
 		for l := range f.listUnmanaged(s, text) {
 			all++
 			if all <= rpc.MaxRootKeys || f.history().HasKey(l.Key) {
-				out.Keys = append(out.Keys, l.RootKey)
+				out.Keys = append(out.Keys, l)
 			}
 			if isAuthorityLine := !s.authority && !l.Refuses && slices.Contains(l.Options, "cert-authority"); isAuthorityLine {
 				unlisted = appendMissing(unlisted, "cert-authority "+l.Key.Fingerprint())
@@ -136,11 +130,11 @@ func isReadFirst(set *sshd.Settings, path string) bool {
 
 // listUnmanaged iterates over the given content of the key file s. It yields the unexpired lines that
 // Rolekey did not write.
-func (f *Files) listUnmanaged(s keySource, text []byte) iter.Seq[unmanagedLine] {
-	return func(yield func(unmanagedLine) bool) {
+func (f *Files) listUnmanaged(s keySource, text []byte) iter.Seq[rpc.RootKey] {
+	return func(yield func(rpc.RootKey) bool) {
 		now := f.cfg.Now()
 		for _, k := range f.listForeignKeys(s.file.Path, s.owner, text) {
-			if !k.HasExpired(now) && !yield(unmanagedLine{s.describeKey(k), k.Unrestricted && !s.authority}) {
+			if !k.HasExpired(now) && !yield(s.describeKey(k)) {
 				return
 			}
 		}

@@ -1,6 +1,8 @@
 package e2e
 
 import (
+	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -40,6 +42,49 @@ func TestRevokedKeyIsNoEmergencyKey(t *testing.T) {
 		strip(t, n.AuthorizedKeys(), line, "")
 	}
 	w.expect(0, "", "node5", "", "noded", "leave", "--yes", "--delete-admin-keys")
+	w.expect(0, "is now a node", "node5", w.token("node5.example"), "noded", "join", "-")
+	w.WaitUntilIdle()
+}
+
+// TestRefusedKeyIsNoEmergencyKey follows the status and its advice for node5, which has cloud-init's line
+// for the emergency key. Later, its sshd refuses some clients, so alice's key must stay when it leaves.
+func TestRefusedKeyIsNoEmergencyKey(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	w := rested(t)
+	alice, emergency, n := w.hire("alice"), w.keypair(), w.FindNode("node5")
+	public, err := os.ReadFile(emergency.public)
+	w.Check(err)
+	awaitStatus := func(want string) string {
+		t.Helper()
+		w.WaitUntil("the status says "+want, func(context.Context) error {
+			r, err := w.tryAdmin("gnt-cluster", "status")
+			if err == nil && !strings.Contains(r.Stdout, want) {
+				err = errors.New(r.Stdout)
+			}
+			return err
+		})
+		w.WaitUntilIdle()
+		return w.admin(0, "gnt-cluster", "status").Stdout
+	}
+
+	forced := `no-port-forwarding,command="echo Please login as debian" ` + string(public)
+	w.allow(n, forced+string(public))
+	says(t, awaitStatus("an earlier line gives the key a forced command: "+n.AuthorizedKeys()), "missing on 5 nodes\n", "delete that line")
+
+	strip(t, n.AuthorizedKeys(), forced, "")
+	awaitStatus("Emergency key:    missing on 4 nodes\n")
+	w.comesIn(emergency, "node4", "node5")
+
+	dropIn := filepath.Join(n.Root, "etc/ssh/sshd_config.d/10-hard.conf")
+	w.Check(os.WriteFile(dropIn, []byte("DenyUsers *@192.0.2.7\n"), 0o644))
+	says(t, awaitStatus("Emergency key:    missing on 4 nodes; unknown on node5.example\n"), "All is well")
+
+	w.admin(0, "gnt-node", "remove", "node5")
+	w.expect(0, "may refuse the login: DenyUsers ("+dropIn+":1)", "node5", "", "noded", "leave", "--yes")
+	w.comesIn(alice, "node4", "node5")
+
+	w.Check(os.Remove(dropIn))
+	strip(t, n.AuthorizedKeys(), string(public), "")
 	w.expect(0, "is now a node", "node5", w.token("node5.example"), "noded", "join", "-")
 	w.WaitUntilIdle()
 }

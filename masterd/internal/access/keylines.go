@@ -3,7 +3,6 @@ package access
 import (
 	"slices"
 
-	"rolekey/internal/readiness"
 	"rolekey/internal/remaining"
 	"rolekey/rpc"
 )
@@ -77,12 +76,11 @@ func (n Node) findSourceID() string {
 // in hand-written authorized_keys lines without restrictions. Revoked keys in that list are recorded as
 // remaining access.
 func (m *member) checkAcknowledgedLines() {
-	keys := m.heard.Ack.Readiness.EmergencyKeys
-	if keys == nil || m.heard.Answers {
+	if m.heard.Answers {
 		return
 	}
 
-	for _, fingerprint := range (*keys)[:min(len(*keys), readiness.MaxEmergencyKeys)] {
+	for _, fingerprint := range m.heard.Ack.Readiness.ListPossibleKeys() {
 		k := m.findSSHKey(fingerprint)
 		hasLine := func(f exposure) bool { return f.record == k && f.reason == remaining.UnmanagedLine }
 		if k == nil || m.isJudgedByReport(k) || slices.ContainsFunc(m.exposures, hasLine) {

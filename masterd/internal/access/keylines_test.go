@@ -12,6 +12,7 @@ import (
 func TestG4LineWithoutReport(t *testing.T) {
 	for name, tell := range map[string]func(*Node){
 		"key files":       func(n *Node) { n.KeyFiles = LimitKeyFiles(reportLine(rpc.RootKey{Key: makeKey("bob")}).RootKeys) },
+		"unsure key":      func(n *Node) { n.Ack.Readiness.UnsureKeys = &[]string{makeFingerprint("bob")} },
 		"acknowledgement": func(n *Node) { n.Ack.Readiness.EmergencyKeys = &[]string{makeFingerprint("bob")} },
 	} {
 		w := newWorld(t, cluster.FeatureLevel)

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -44,6 +45,8 @@ func assessEmergencyKey(s *state.State, nodes map[cluster.NodeID]readiness.Node,
 			// emergency key.
 			k.UnknownOn = append(k.UnknownOn, n.Name)
 		case keys == nil || slices.ContainsFunc(*keys, isEmergencyKey):
+		case slices.ContainsFunc(nodes[n.UUID].ListPossibleKeys(), isEmergencyKey):
+			k.UnknownOn = append(k.UnknownOn, n.Name)
 		case slices.ContainsFunc(*keys, isPersonal):
 			k.PersonalOn = append(k.PersonalOn, n.Name)
 		case len(*keys) >= readiness.MaxEmergencyKeys:
@@ -74,25 +77,41 @@ func indexKeyOwners(s *state.State, now time.Time) (owners map[string]*state.Adm
 	return owners, hasRevokedPeople
 }
 
-// listEmergencyNotices returns notices about the nodes that lack an emergency key. The nodes are
-// grouped by login account and by cause: no key at all, or only an administrator's everyday key.
+// listEmergencyNotices returns notices about the nodes that lack an emergency key: those with no key at
+// all, and those with only an administrator's everyday key. Nodes share a notice if they have the same
+// login account and need the same remedy.
 func listEmergencyNotices(s *state.State, nodes map[cluster.NodeID]readiness.Node, k *readiness.EmergencyKey) (list finding.List) {
-	accounts := make(map[cluster.Name]string, len(nodes))
+	reports := make(map[cluster.Name]readiness.Node, len(nodes))
 	for id, n := range nodes {
-		accounts[s.NameOf(id)] = n.GetAccountOrRoot()
+		reports[s.NameOf(id)] = n
 	}
 
+	type group struct{ account, advice string }
+	byAccount := func(a, b group) int {
+		return cmp.Or(cmp.Compare(a.account, b.account), cmp.Compare(a.advice, b.advice))
+	}
 	addNotices := func(code finding.Code, names []cluster.Name, text string) {
-		missing := map[string][]cluster.Name{}
+		subjects := map[group][]finding.Subject{}
 		for _, name := range names {
-			missing[accounts[name]] = append(missing[accounts[name]], name)
+			r := reports[name]
+			g := group{r.GetAccountOrRoot(), r.Obstacle.Advise()}
+			subjects[g] = append(subjects[g], finding.AboutNode(name, r.Obstacle.Describe())...)
 		}
-		for _, account := range slices.Sorted(maps.Keys(missing)) {
-			list = append(list, makeNotice(code, finding.About(finding.KindNode, missing[account]...), account+text,
-				finding.RunOnWorkstation("ssh-copy-id -f -i ~/.ssh/emergency.pub "+account+"@NODE")))
+		for _, g := range slices.SortedFunc(maps.Keys(subjects), byAccount) {
+			list = append(list, makeNotice(code, subjects[g], g.account+text, adviseEmergencyKey(g.account, g.advice)...))
 		}
 	}
 	addNotices("no-emergency-key", k.MissingOn, " has no emergency key")
 	addNotices("personal-emergency-key", k.PersonalOn, " has no emergency key, only the everyday key of an administrator")
 	return list
+}
+
+// adviseEmergencyKey returns the remedies for a missing emergency key. advice says how to remove the
+// obstacle that the nodes have reported, and is empty if there is none.
+func adviseEmergencyKey(account, advice string) []finding.Remedy {
+	install := finding.RunOnWorkstation("ssh-copy-id -f -i ~/.ssh/emergency.pub " + account + "@NODE")
+	if advice == "" {
+		return []finding.Remedy{install}
+	}
+	return []finding.Remedy{finding.GiveAdvice(advice), install.WithCondition("then, if the node lacks the key")}
 }

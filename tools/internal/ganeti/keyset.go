@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
+	"rolekey/internal/readiness"
 )
 
 // KeyOrigin is the reason why a line of authorized_keys is attributed to Ganeti. It is empty for lines
@@ -54,6 +55,16 @@ func CollectKeys(cfg Config, facts map[cluster.Name]Facts) KeySet {
 			candidates = append(candidates, facts[n.Name])
 		} else {
 			regular = append(regular, facts[n.Name])
+		}
+	}
+
+	// A node that is down or was removed reports no keys, but its disk still has those in the record.
+	for name, ids := range FindRecord(cfg, facts).MachineKeys {
+		if facts[name].KeepsRecord {
+			continue
+		}
+		for _, id := range ids {
+			machine[id.Key.Fingerprint()] = true
 		}
 	}
 
@@ -118,6 +129,15 @@ func (s KeySet) IsMachineKey(fingerprint string) bool { return s.machine[fingerp
 func (s KeySet) ListEmergencyKeys(f Facts) []string {
 	_, kept := s.SplitLines(f.ListKeyLines())
 	return ListFingerprints(slices.DeleteFunc(kept, func(l KeyLine) bool { return !f.isEmergencyKey(l) || s.IsMachineKey(l.Fingerprint) }))
+}
+
+// FindObstacle returns the reason why the machine refuses a key that would otherwise be an emergency key.
+// It returns nil if noded has reported none, or is not certain.
+func (f Facts) FindObstacle() *readiness.Obstacle {
+	if f.KeyFiles == nil || f.KeyFiles.Obstacle.Describe() == "" || f.KeyFiles.Obstacle.IsUnsure {
+		return nil
+	}
+	return f.KeyFiles.Obstacle
 }
 
 func (f Facts) isEmergencyKey(l KeyLine) bool {

@@ -3,6 +3,7 @@ package ganeti
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"rolekey/cluster"
 )
@@ -38,5 +39,28 @@ func TestKeySetTellsGanetisLinesFromOthers(t *testing.T) {
 	}
 	if gone, kept := keys.SplitLines(lines); !slices.Equal(ListFingerprints(gone), []string{"x"}) || len(gone) != 2 || !slices.Equal(kept, lines[1:2]) {
 		t.Errorf("%v go, %v stay", gone, kept)
+	}
+}
+
+func TestRecordedMachineKeyIsNoEmergencyKey(t *testing.T) {
+	key := cluster.SSHKey{Type: "ssh-ed25519", Blob: []byte("key of node2")}
+	cfg := Config{UUID: "ganeti", Nodes: []Node{{Name: "node1", Candidate: true}, {Name: "node2"}}}
+	node1 := Facts{
+		KeepsRecord: true,
+		Record:      Record{UUID: cfg.UUID, Changed: time.Now(), MachineKeys: map[cluster.Name][]Identity{"node2": {{Key: key}}}},
+		Authorized:  []KeyLine{{Fingerprint: key.Fingerprint()}},
+	}
+
+	for name, c := range map[string]struct {
+		node2 Facts
+		want  int
+	}{
+		"node2 does not answer":       {Facts{}, 0},
+		"the key was moved off node2": {Facts{KeepsRecord: true}, 1},
+	} {
+		keys := CollectKeys(cfg, map[cluster.Name]Facts{"node1": node1, "node2": c.node2})
+		if got := keys.ListEmergencyKeys(node1); len(got) != c.want {
+			t.Errorf("%s: got %q, want %d keys", name, got, c.want)
+		}
 	}
 }

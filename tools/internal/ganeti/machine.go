@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"rolekey/cluster"
+	"rolekey/internal/readiness"
 )
 
 // Sentinel errors for failed calls to another machine. Test for them with errors.Is.
@@ -169,6 +170,9 @@ type KeyFiles struct {
 	// Emergency holds the fingerprints of root's emergency SSH keys. It is nil if noded is too old to
 	// report them; see rpc.LocalRootKeysReply.
 	Emergency []string `json:"emergency,omitzero"`
+
+	// Obstacle is one reason why a key does not count as an emergency key, or nil.
+	Obstacle *readiness.Obstacle `json:"obstacle,omitempty"`
 }
 
 // ListKeyLines returns the lines in root's authorized key files that Rolekey does not manage. It uses

@@ -21,8 +21,8 @@ const (
 )
 
 // Forecast returns a message that says which administrators would lose their SSH keys if this machine
-// left the cluster. r is noded's preview of leaving. The message is empty if the machine has no
-// administrators' keys.
+// left the cluster. r is noded's preview of leaving. The message also has r.Obstacle, and is empty
+// if there is none and the machine has no administrators' keys.
 func Forecast(r rpc.LeaveReply, deleteAdminKeys bool) string {
 	if deleteAdminKeys {
 		r.Deleted = slices.Concat(r.Deleted, r.Kept)
@@ -36,10 +36,12 @@ func Forecast(r rpc.LeaveReply, deleteAdminKeys bool) string {
 	if len(r.Kept) > 0 {
 		fmt.Fprintf(&b, "The SSH keys of these administrators would stay only until they expire: %s\n", joinNames(r.Kept))
 	} else if r.NoOwnKey && len(r.Deleted) > 0 {
-		fmt.Fprintf(&b, "%s has no other unrestricted SSH key here.\n", safetext.Line(cmp.Or(r.Account, "Root")))
+		fmt.Fprintf(&b, "%s has no other %s here.\n", safetext.Line(cmp.Or(r.Account, "Root")), nameMissingKey(r))
 	}
 
-	if b.Len() > 0 {
+	hasKeys := b.Len() > 0
+	b.WriteString(describeObstacle(r))
+	if hasKeys {
 		b.WriteString("To keep them, first add to " + nameAccount(r) +
 			"'s authorized_keys what the master prints for: gnt-cluster admin export --authorized-keys\n")
 	}
@@ -99,17 +101,40 @@ func describeLastKeys(r rpc.LeaveReply) string {
 	}
 	file := safetext.Line(cmp.Or(r.File, nameAccount(r)+"'s authorized_keys"))
 	if len(r.Kept) == 0 {
-		return "Warning: " + nameAccount(r) + " has no unrestricted SSH key on this machine. Add one to " + file + " before you log out.\n"
+		return "Warning: " + nameAccount(r) + " has no " + nameMissingKey(r) + " on this machine. Add one to " + file +
+			" before you log out.\n" + describeObstacle(r)
 	}
 
 	var b strings.Builder
-	fmt.Fprintf(&b, "Warning: %s has no other unrestricted SSH key, so those of the administrators stay in %s:\n", nameAccount(r), file)
+	fmt.Fprintf(&b, "Warning: %s has no other %s, so those of the administrators stay in %s:\n", nameAccount(r), nameMissingKey(r), file)
 	for _, k := range r.Kept {
 		fmt.Fprintf(&b, "  %s\n", safetext.Line(describeKey(k)))
 	}
+	b.WriteString(describeObstacle(r))
 	b.WriteString("The cluster cannot revoke them. Add a key of your own before they expire. When you have logged in with it, delete them:\n")
 	b.WriteString("  noded leave --yes --delete-admin-keys\n")
 	return b.String()
+}
+
+// nameMissingKey returns the words for the kind of key that the account lacks.
+func nameMissingKey(r rpc.LeaveReply) string {
+	if r.Obstacle != nil {
+		return "SSH key that is certain to work"
+	}
+	return "unrestricted SSH key"
+}
+
+// describeObstacle returns the lines that say why another key does not count, or "" if r has no reason.
+// They include advice only if the key certainly fails, because sshd may otherwise be set up as intended.
+func describeObstacle(r rpc.LeaveReply) string {
+	switch reason := r.Obstacle.Describe(); {
+	case reason == "":
+		return ""
+	case r.Obstacle.IsUnsure:
+		return "No key outside Rolekey counts, because " + reason + "\n"
+	default:
+		return "No key outside Rolekey counts, because " + reason + "\nTo fix that, " + r.Obstacle.Advise() + ".\n"
+	}
 }
 
 func describeKey(k rpc.KeptKey) string {

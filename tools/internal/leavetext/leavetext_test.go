@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"rolekey/internal/readiness"
 	"rolekey/rpc"
 )
 
@@ -20,5 +21,19 @@ func TestWarning(t *testing.T) {
 	}
 	if got := Warning(rpc.LeaveReply{File: "/root/keys"}); got != "" {
 		t.Errorf("root has a key, and the warning is %q", got)
+	}
+}
+
+func TestObstacleIsNamedAndAdvisedOnlyIfCertain(t *testing.T) {
+	for _, isUnsure := range []bool{false, true} {
+		r := rpc.LeaveReply{NoOwnKey: true, Obstacle: &readiness.Obstacle{Cause: readiness.CauseSetting, Place: "AllowUsers", IsUnsure: isUnsure}}
+		withKeys := r
+		withKeys.Kept = []rpc.KeptKey{{Name: "alice"}}
+
+		for _, got := range []string{Forecast(r, false), Forecast(withKeys, false), Warning(r), Warning(withKeys)} {
+			if !strings.Contains(got, "the login: AllowUsers\n") || strings.Contains(got, "reload sshd") == isUnsure {
+				t.Errorf("unsure: %t: got %q; want the setting, and advice only if it is certain", isUnsure, got)
+			}
+		}
 	}
 }

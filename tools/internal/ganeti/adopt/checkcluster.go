@@ -13,14 +13,23 @@ import (
 
 // explainNoPersonKey returns the Problem to report when no emergency SSH key gives access to all nodes.
 // The remedy suggests adding such a key on every node. The suggested path is that of a key file which
-// this machine's sshd reads.
+// this machine's sshd reads. If a node refuses a key that it has, the remedy begins with that node.
 func (s *survey) explainNoPersonKey() Problem {
-	return Problem{
+	p := Problem{
 		Text: "No person's key opens all nodes by itself, so nobody could log in after Rolekey's leases have ended. " +
 			"A key that root's ssh on a node offers does not count",
 		Remedy: "authorize the same key, without options, on each node: with the program that distributes your keys, or with /usr/sbin/gnt-cluster command " +
 			safetext.QuoteWord(`echo "PUBLIC KEY" >>`+safetext.QuoteWord(s.findNode(s.self).facts.NameSiteFile())),
 	}
+
+	for _, n := range s.selectNodes(node.hasFacts) {
+		if o := n.facts.FindObstacle(); o != nil {
+			p.Text += fmt.Sprintf(". On %s, %s", n.Name, o.Describe())
+			p.Remedy = fmt.Sprintf("on %s, %s; if a node lacks the key, %s", n.Name, o.Advise(), p.Remedy)
+			break
+		}
+	}
+	return p
 }
 
 // hasPersonKey reports whether the same emergency key is authorized on all inspected nodes.

@@ -100,7 +100,14 @@ func (l *Local) askKeyFiles(ctx context.Context) *ganeti.KeyFiles {
 	if l.callNoded(ctx, http.MethodPost, rpc.LocalRootKeys, rpc.LocalRootKeysRequest{}, &reply) != nil {
 		return nil
 	}
-	files := &ganeti.KeyFiles{Paths: reply.Files, Written: reply.Written, Problems: reply.Problems, HasOtherSource: reply.OtherKeys, Emergency: reply.Emergency}
+	files := &ganeti.KeyFiles{
+		Paths:          reply.Files,
+		Written:        reply.Written,
+		Problems:       reply.Problems,
+		HasOtherSource: reply.OtherKeys,
+		Emergency:      reply.Emergency,
+		Obstacle:       reply.Obstacle,
+	}
 	for _, k := range reply.Keys {
 		if !k.Refuses {
 			files.Lines = append(files.Lines, describeLine(k.Key, k.Options, k.Comment, k.File))

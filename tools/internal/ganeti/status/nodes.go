@@ -70,9 +70,13 @@ func (c *comparison) checkKeys(n ganeti.Node, facts ganeti.Facts, keys ganeti.Ke
 	}
 
 	if facts.KeyFiles != nil && c.View.FindMember(n.Name).Joined && len(keys.ListEmergencyKeys(facts)) == 0 {
-		c.addWarning(wire.GanetiSetupDeficient, finding.AboutNode(n.Name, ""),
-			"it has no emergency key, so nobody could log in or release it after Rolekey's leases have ended",
-			finding.GiveAdvice(fmt.Sprintf("authorize a person's key there, without options, for example in %.200s", facts.NameSiteFile())))
+		advice := fmt.Sprintf("authorize a person's key there, without options, for example in %.200s", facts.NameSiteFile())
+		obstacle := facts.FindObstacle()
+		if obstacle != nil {
+			advice = obstacle.Advise() + "; if the node lacks the key, " + advice
+		}
+		c.addWarning(wire.GanetiSetupDeficient, finding.AboutNode(n.Name, obstacle.Describe()),
+			"it has no emergency key, so nobody could log in or release it after Rolekey's leases have ended", finding.GiveAdvice(advice))
 	}
 }
 

@@ -1,0 +1,97 @@
+// Package emergency decides which keys open the managed account without Rolekey. Such a key is an
+// emergency key.
+//
+// A machine that leaves its cluster deletes the administrators' keys if it has an emergency key, so a
+// wrong answer can lock everybody out. Each check therefore has three outcomes (Verdict), and a key
+// counts only if all checks are certain. noded/sshfiles/README.rst gives the rules.
+package emergency
+
+import (
+	"context"
+
+	"rolekey/cluster"
+	"rolekey/internal/readiness"
+	"rolekey/internal/safetext"
+)
+
+// Verdict says whether a key opens the account. A greater value is a better outcome.
+type Verdict int
+
+// The verdicts, from worst to best.
+const (
+	Refused Verdict = iota
+	Unsure
+	Opens
+)
+
+// outcome is the result of a check: a Verdict and, unless that is Opens, the reason.
+type outcome struct {
+	verdict Verdict
+	cause   readiness.Cause
+	place   string
+}
+
+var passed = outcome{verdict: Opens}
+
+// and returns the worse of two outcomes, or o if they are equally bad.
+func (o outcome) and(other outcome) outcome {
+	if other.verdict < o.verdict {
+		return other
+	}
+	return o
+}
+
+// describe returns the obstacle that o stands for, or nil if the check has passed.
+func (o outcome) describe() *readiness.Obstacle {
+	if o.verdict == Opens {
+		return nil
+	}
+	return &readiness.Obstacle{Cause: o.cause, Place: safetext.Shorten(o.place, readiness.MaxPlace), IsUnsure: o.verdict == Unsure}
+}
+
+// Result describes the account's emergency keys.
+type Result struct {
+	Keys   []cluster.SSHKey // keys that certainly open the account
+	Unsure []cluster.SSHKey // keys that may open it
+
+	// IsIncomplete is true if there may be further keys, because a key file could not be read.
+	IsIncomplete bool
+
+	// Obstacle is one reason why a key does not count, or why a key would not count if it were installed.
+	// It is nil if there is none.
+	Obstacle *readiness.Obstacle
+}
+
+// IsCertain reports whether it is known if the account has an emergency key.
+func (r Result) IsCertain() bool { return len(r.Keys) > 0 || (len(r.Unsure) == 0 && !r.IsIncomplete) }
+
+// Doubt moves all of r.Keys to r.Unsure, for the given reason.
+func (r *Result) Doubt(cause readiness.Cause, place string) {
+	r.Unsure = append(r.Keys, r.Unsure...)
+	r.Keys = nil
+	r.Obstacle = outcome{Unsure, cause, place}.describe()
+}
+
+// ListFingerprints returns the fingerprints of the keys. The result is never nil.
+func ListFingerprints(keys []cluster.SSHKey) []string {
+	list := make([]string, len(keys))
+	for i, k := range keys {
+		list[i] = k.Fingerprint()
+	}
+	return list
+}
+
+type resultKey struct{}
+
+// Capture returns a context in which Publish stores its result in *into. It gives noded the whole Result
+// of sshfiles.Files.ListEmergencyKeys, whose released signature has room for only a part of it.
+func Capture(ctx context.Context, into *Result) context.Context {
+	return context.WithValue(ctx, resultKey{}, into)
+}
+
+// Publish hands r to the caller of Capture. It does nothing if ctx does not come from Capture.
+func Publish(ctx context.Context, r Result) {
+	if into, ok := ctx.Value(resultKey{}).(*Result); ok {
+		*into = r
+	}
+}

@@ -1,0 +1,157 @@
+package emergency
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/readiness"
+	"rolekey/sshkeys"
+)
+
+// Search finds the emergency keys in an account's key files.
+type Search struct {
+	Account sshkeys.Account
+	Now     time.Time
+
+	// Read returns the lines of a key file that Rolekey did not write. Rolekey's own lines play no part,
+	// because they are deleted when the machine leaves its cluster.
+	Read func(path string) ([]sshkeys.ForeignKey, error)
+
+	// IsRevoked reports whether the cluster has revoked a key. Such keys are left out of the result.
+	IsRevoked func(cluster.SSHKey) bool
+}
+
+// keyOutcome is the outcome of a login with one key.
+type keyOutcome struct {
+	key cluster.SSHKey
+	outcome
+}
+
+// Find judges each key that has an unrestricted line. A key counts if it opens the account in every kind
+// of login. It is unsure if it may open the account in at least one. logins must not be empty.
+func (s Search) Find(logins []Login) (r Result) {
+	var keys []cluster.SSHKey
+	var byLogin []map[string]outcome
+	failure := passed
+	for _, l := range logins {
+		found, unread := s.judgeLines(l)
+		failure = failure.and(unread)
+
+		best := make(map[string]outcome, len(found))
+		for _, k := range found {
+			blob := string(k.key.Blob)
+			before, isRepeated := best[blob]
+			if !isRepeated || k.verdict > before.verdict {
+				best[blob] = k.outcome
+			}
+			if !isRepeated && !slices.ContainsFunc(byLogin, func(m map[string]outcome) bool { _, ok := m[blob]; return ok }) {
+				keys = append(keys, k.key)
+			}
+		}
+		byLogin = append(byLogin, best)
+	}
+
+	// Report the obstacle of the key that comes closest to counting.
+	for _, key := range keys {
+		o := combineLogins(byLogin, key)
+		switch o.verdict {
+		case Opens:
+			r.Keys = append(r.Keys, key)
+		case Unsure:
+			r.Unsure = append(r.Unsure, key)
+		}
+
+		isFirstUnsure := o.verdict == Unsure && len(r.Unsure) == 1
+		if r.Obstacle == nil || isFirstUnsure {
+			r.Obstacle = o.describe()
+		}
+	}
+
+	r.IsIncomplete = failure != passed
+	if r.Obstacle == nil {
+		r.Obstacle = failure.describe()
+	}
+	if usual := logins[0].judgeUsualFile(s.Account); r.Obstacle == nil && len(r.Keys) == 0 && usual.verdict == Refused {
+		r.Obstacle = usual.describe()
+	}
+	return r
+}
+
+// combineLogins returns the outcome for a key over all kinds of login. byLogin has the outcomes of each
+// kind, indexed by the keys' blobs.
+func combineLogins(byLogin []map[string]outcome, key cluster.SSHKey) outcome {
+	worst, best := passed, Refused
+	for _, outcomes := range byLogin {
+		o, ok := outcomes[string(key.Blob)]
+		if !ok {
+			o = outcome{Refused, readiness.CauseOtherFile, ""}
+		}
+		worst = worst.and(o)
+		best = max(best, o.verdict)
+	}
+
+	if best > worst.verdict {
+		worst.verdict = Unsure
+	}
+	return worst
+}
+
+// judgeLines returns an outcome for each unrestricted line of l's key files, in sshd's order. unread has
+// the verdict Unsure if a file could not be read.
+func (s Search) judgeLines(l Login) (found []keyOutcome, unread outcome) {
+	unread = passed
+	forced := map[string]outcome{} // the effect of the lines with command= so far, indexed by the keys' blobs
+	for _, file := range l.Files {
+		lines, err := s.Read(file.Path)
+		usable := judgeFile(file)
+
+		for _, line := range lines {
+			blob := string(line.Key.Blob)
+			earlier, isForced := forced[blob]
+			if !isForced {
+				earlier = passed
+			}
+
+			if line.Unrestricted && !s.IsRevoked(line.Key) {
+				found = append(found, keyOutcome{line.Key, l.account.and(l.judgeKey(s.Account, line.Key)).and(usable).and(earlier).and(unread)})
+			} else if o := s.judgeForcedCommand(file.Path, usable, line); o != passed {
+				forced[blob] = earlier.and(o)
+			}
+		}
+
+		// What could not be read may force a command on any key of a later file.
+		if err != nil {
+			unread = unread.and(outcome{Unsure, readiness.CauseFile, err.Error()})
+		}
+	}
+	return found, unread
+}
+
+// judgeForcedCommand returns the effect of a line on the later lines with the same key. sshd uses the
+// first line that admits the login, so a line with command= takes the shell away. usable is the result of
+// judgeFile for the file at path, which has the line.
+func (s Search) judgeForcedCommand(path string, usable outcome, line sshkeys.ForeignKey) outcome {
+	if !slices.Contains(line.Options, "command") || slices.Contains(line.Options, "cert-authority") || line.HasExpired(s.Now) {
+		return passed
+	}
+
+	// sshd skips a line with from= for some clients, and a rejected file only until somebody repairs it.
+	o := outcome{Refused, readiness.CauseForcedCommand, fmt.Sprintf("%s:%d", path, line.Line)}
+	if slices.Contains(line.Options, "from") || usable != passed {
+		o.verdict = Unsure
+	}
+	return o
+}
+
+// judgeKey checks the key's type and size, and sshd's list of revoked keys.
+func (l Login) judgeKey(a sshkeys.Account, key cluster.SSHKey) outcome {
+	if l.config.AcceptsKey(key) {
+		return passed
+	}
+
+	// The faults of the key come after those of the account.
+	faults := l.config.ListFaults(a, sshkeys.Visitor{Host: readiness.AnyClient, Keys: []cluster.SSHKey{key}})
+	return judgeFaults(faults[max(len(faults)-1, 0):]).and(outcome{Refused, readiness.CauseSetting, ""})
+}
