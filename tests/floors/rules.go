@@ -87,7 +87,7 @@ var layers = map[string][]layer{
 			name: "storage",
 			packages: []string{
 				"masterd/backup", "masterd/bootstrap", "masterd/consensus", "masterd/keyserver", "masterd/lock",
-				"masterd/peers", "masterd/recovery", "masterd/signer", "masterd/vault",
+				"masterd/peers", "masterd/recovery", "masterd/signer", "masterd/vault", "masterd/internal/unsure",
 			},
 			why: "a candidate stores, signs and recovers without the master's logic",
 		},
