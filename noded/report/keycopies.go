@@ -75,10 +75,14 @@ func ListPrivateKeys(home string) (out []rpc.KeyCopy) {
 // keyPlaces lists the directories to search for private keys. Each has its own limit on the number of
 // files, so that nobody can hide a key in one directory by filling another.
 //
-// /home is not searched, because it may be a network file system that hangs. Nor are /tmp and /var/tmp,
-// which noded's systemd unit replaces with private directories.
+// The rest of /home is not searched, because it may be a network file system that hangs. Nor are /tmp and
+// /var/tmp, which noded's systemd unit replaces with private directories.
 func keyPlaces(at paths.Layout, home string) []string {
-	return []string{filepath.Join(home, ".ssh"), at.In("/etc/ssh"), at.StateDir(), home, at.In("/var/backups")}
+	dirs := []string{filepath.Join(home, ".ssh"), at.In("/etc/ssh"), at.StateDir(), home, at.In("/var/backups")}
+	if root := at.RootHome(); root != home { // home belongs to a shared account
+		dirs = append(dirs, filepath.Join(root, ".ssh"), root)
+	}
+	return dirs
 }
 
 // walk calls f for each regular file in dir, down to depth levels, without following symbolic links. It

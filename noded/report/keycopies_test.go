@@ -213,3 +213,13 @@ func TestSearchIsNotHidden(t *testing.T) {
 		t.Errorf("found %+v, not searched %q", got, cut)
 	}
 }
+
+func TestRootHomeIsSearchedWithSharedAccount(t *testing.T) {
+	at := paths.Layout{Root: t.TempDir()}
+	text, key := newKey(t)
+	write(t, at.In("/root/id"), text)
+	write(t, at.In("/home/deploy/id"), text)
+	if got, _ := KeyCopies(at, at.In("/home/deploy"), at.SSHDir(), []cluster.SSHKey{key}); len(got) != 2 {
+		t.Errorf("found %+v, want the copies in both homes", got)
+	}
+}
