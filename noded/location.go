@@ -155,7 +155,7 @@ func (m *member) inspectSSHPorts(ctx context.Context) (others []uint16, isStoppe
 	}
 
 	machine := m.describeMachine()
-	isStopped, _ = machine.IsSSHDStopped(ctx, set, n.Ports.SSH) // after an error, verify says that it could not test this sshd
+	isStopped, _ = machine.IsSSHDStopped(ctx, m.sshd, set, n.Ports.SSH) // after an error, verify says that it could not test this sshd
 	return others, isStopped
 }
 

@@ -12,12 +12,16 @@ import (
 	"rolekey/noded/processes"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
+	"rolekey/sshkeys"
 )
+
+// defaultSSHDConfig is the file that sshd reads if its command line names none.
+const defaultSSHDConfig = "/etc/ssh/sshd_config"
 
 // checkListening checks that sshd accepts connections over the network, or that another program does so
 // on its behalf.
 func checkListening(ctx context.Context, m *Machine, set *sshd.Settings, r *result) {
-	isStopped, err := m.IsSSHDStopped(ctx, set, cmp.Or(m.SSH.ListedPort, m.Ports.SSH))
+	isStopped, err := m.IsSSHDStopped(ctx, m.SSH.Server, set, cmp.Or(m.SSH.ListedPort, m.Ports.SSH))
 	if err != nil {
 		r.addUnchecked("whether sshd listens: %v", err)
 	}
@@ -30,13 +34,14 @@ func checkListening(ctx context.Context, m *Machine, set *sshd.Settings, r *resu
 	}
 }
 
-// IsSSHDStopped reports whether it is certain that no client can connect over the network to the sshd
-// with the settings set. port is the SSH port that the cluster lists for this machine. The result is
+// IsSSHDStopped reports whether it is certain that no client can connect over the network to server,
+// whose settings are set. port is the SSH port that the cluster lists for this machine. The result is
 // false if an error occurs, and in each of these cases:
 //   - sshd's pid file names a running sshd.
 //   - A program of root listens at port, or at the port in sshd's configuration. That may be inetd.
+//   - An sshd with server's configuration file runs. Its options may set another port and pid file.
 //   - systemd listens at any TCP port in order to start an sshd.
-func (m *Machine) IsSSHDStopped(ctx context.Context, set *sshd.Settings, port uint16) (bool, error) {
+func (m *Machine) IsSSHDStopped(ctx context.Context, server *sshd.Server, set *sshd.Settings, port uint16) (bool, error) {
 	if !set.Told() || len(sshd.Listeners(set.PidFile(), false)) > 0 {
 		return false, nil
 	}
@@ -48,6 +53,14 @@ func (m *Machine) IsSSHDStopped(ctx context.Context, set *sshd.Settings, port ui
 		return isTrusted && hasPort && m.isOwnAddress(s.Local.Addr())
 	}
 	if err != nil || slices.ContainsFunc(sockets, mayServeSSH) {
+		return false, err
+	}
+
+	running, err := processes.System.ListOwnSSHDs()
+	hasSameFile := func(p processes.Process) bool {
+		return cmp.Or(sshkeys.FindConfigFile(p.Title), defaultSSHDConfig) == server.ConfigFile()
+	}
+	if err != nil || slices.ContainsFunc(running, hasSameFile) {
 		return false, err
 	}
 
