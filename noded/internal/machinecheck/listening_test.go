@@ -90,7 +90,8 @@ func TestAccountIsJudgedWithoutCandidates(t *testing.T) {
 		{"AllowUsers " + d.Account + "@192.0.2.*\n", "", alice(), ""},
 		{"AuthenticationMethods publickey,password\n", "", alice(), ""},
 		{"PubkeyAuthentication no\n", "Match Address 192.0.2.0/24\nPubkeyAuthentication yes\n", alice(), ""},
-		{"PubkeyAuthentication no\n", "Match Address 192.0.2.*\nPubkeyAuthentication yes\n", alice(netip.MustParsePrefix("192.0.2.0/24")), ""},
+		{"PubkeyAuthentication no\n", "Match Address 192.0.2.*\nPubkeyAuthentication yes\n", alice(), ""},
+		{"PubkeyAuthentication no\n", "Match Host *.example.com\nPubkeyAuthentication yes\n", alice(), ""},
 	} {
 		if err := os.WriteFile(config, []byte(c.before+string(base)+c.after), 0o600); err != nil {
 			t.Fatal(err)
