@@ -2,10 +2,16 @@ package noded
 
 import (
 	"context"
+	"fmt"
+	"os"
+	"os/user"
 	"path/filepath"
+	"slices"
+	"strconv"
 
 	"rolekey/cluster"
 	"rolekey/internal/machinekey"
+	"rolekey/internal/paths"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
@@ -15,7 +21,7 @@ import (
 type keyProver struct {
 	claim  []byte
 	turn   chan struct{}       // lock held while reading files, so that only one call can get stuck on a hung disk
-	proofs map[string]keyProof // cached results, keyed by file name
+	proofs map[string]keyProof // cached results, keyed by path
 }
 
 // keyProof is the cached result of signing with one private key file.
@@ -32,7 +38,8 @@ func newKeyProver(id cluster.UUID, node cluster.NodeID) *keyProver {
 	return &keyProver{claim: machinekey.FormatClaim(id, node), turn: make(chan struct{}, 1), proofs: map[string]keyProof{}}
 }
 
-// newMachineKeysHandler returns the handler that proves which default keys root has.
+// newMachineKeysHandler returns the handler that proves which default keys root and the managed
+// account have.
 func (m *member) newMachineKeysHandler() rpc.Handler {
 	prover := newKeyProver(m.id.Cluster, m.id.Node)
 	return func(ctx context.Context, _ *rpc.Request) (any, error) {
@@ -40,13 +47,32 @@ func (m *member) newMachineKeysHandler() rpc.Handler {
 		if err != nil {
 			return nil, err
 		}
-		return prover.proveKeys(ctx, account.Home)
+
+		rootHome, err := findRootHome(m.cfg.Paths)
+		if err != nil {
+			return nil, err
+		}
+		return prover.proveKeys(ctx, slices.Compact([]string{filepath.Clean(account.Home), rootHome})...)
 	}
 }
 
-// proveKeys signs p.claim with each usable default SSH key in home/.ssh, and returns the public keys
-// with their signatures.
-func (p *keyProver) proveKeys(ctx context.Context, home string) (rpc.MachineKeysReply, error) {
+// findRootHome returns the home directory of the user that noded runs as, which is root outside
+// development clusters. Root's keys belong to the machine even if noded manages a shared account.
+func findRootHome(layout paths.Layout) (string, error) {
+	if layout.Root != "" {
+		return layout.RootHome(), nil
+	}
+
+	u, err := user.LookupId(strconv.Itoa(os.Geteuid()))
+	if err != nil {
+		return "", fmt.Errorf("find root's home directory: %w", err)
+	}
+	return filepath.Clean(u.HomeDir), nil
+}
+
+// proveKeys signs p.claim with each usable default SSH key in the .ssh folders of homes, and returns
+// the public keys with their signatures.
+func (p *keyProver) proveKeys(ctx context.Context, homes ...string) (rpc.MachineKeysReply, error) {
 	out := rpc.MachineKeysReply{Keys: []rpc.MachineKey{}}
 	select {
 	case p.turn <- struct{}{}:
@@ -55,31 +81,37 @@ func (p *keyProver) proveKeys(ctx context.Context, home string) (rpc.MachineKeys
 		return out, ctx.Err()
 	}
 
-	for _, name := range machinekey.ListDefaultFiles() {
-		path := filepath.Join(home, ".ssh", name)
-		text, err := machinekey.ReadFile(path)
-		if err != nil {
-			out.Problem = err.Error()
-		} else if got := p.signOnce(name, text); got.signature != nil {
-			out.Keys = append(out.Keys, rpc.MachineKey{Key: got.key, File: path, Signature: got.signature})
-		} else if got.err != nil {
-			out.Problem = path + ": " + got.err.Error()
+	for _, home := range homes {
+		for _, name := range machinekey.ListDefaultFiles() {
+			p.proveFile(filepath.Join(home, ".ssh", name), &out)
 		}
-		clear(text)
 	}
-
 	return out, nil
 }
 
-func (p *keyProver) signOnce(name string, text []byte) keyProof {
-	if digest := cluster.DigestOf(text); p.proofs[name].text != digest {
+// proveFile adds the key in the file at path to out, or the reason why it cannot be proved.
+func (p *keyProver) proveFile(path string, out *rpc.MachineKeysReply) {
+	text, err := machinekey.ReadFile(path)
+	defer clear(text)
+
+	if err != nil {
+		out.Problem = err.Error()
+	} else if got := p.signOnce(path, text); got.signature != nil {
+		out.Keys = append(out.Keys, rpc.MachineKey{Key: got.key, File: path, Signature: got.signature})
+	} else if got.err != nil {
+		out.Problem = path + ": " + got.err.Error()
+	}
+}
+
+func (p *keyProver) signOnce(path string, text []byte) keyProof {
+	if digest := cluster.DigestOf(text); p.proofs[path].text != digest {
 		public, signature, err := machinekey.Sign(text, p.claim)
 		next := keyProof{text: digest, err: err}
 		if signature != nil {
 			next.key = sshkeys.KeyOf(public)
 			next.signature = signature
 		}
-		p.proofs[name] = next
+		p.proofs[path] = next
 	}
-	return p.proofs[name]
+	return p.proofs[path]
 }

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"reflect"
 	"syscall"
 	"testing"
 
@@ -145,5 +146,18 @@ func TestKeyThatCannotSignIsAProblem(t *testing.T) {
 				t.Errorf("%s: got %+v; want no key, and a problem: %t", name, reply, c.want)
 			}
 		}
+	}
+}
+
+func TestKeysOfBothHomesAreProved(t *testing.T) {
+	t.Parallel()
+	p, shared, root := newKeyProver(cluster.NewUUID(), cluster.NewUUID()), t.TempDir(), t.TempDir()
+	ofShared := proveFile(t, p, shared, writeKeyFile(makeKeyFile(t, nil, ""))).Keys[0]
+	ofRoot := proveFile(t, p, root, writeKeyFile(makeKeyFile(t, nil, ""))).Keys[0]
+
+	// The signatures differ each time, so equal ones show that files with one name do not share a cache entry.
+	got, err := p.proveKeys(t.Context(), shared, root, filepath.Join(root, "missing"))
+	if want := (rpc.MachineKeysReply{Keys: []rpc.MachineKey{ofShared, ofRoot}}); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
 }
