@@ -3,7 +3,6 @@ package e2e
 import (
 	"encoding/json"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -39,11 +38,8 @@ func (w *world) wantMachineKey(k keypair, command string, want ...remaining.Cred
 func TestOlderRootKeyIsNamed(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
-	k, own := w.keypair(), filepath.Join(w.FindNode("node5").Root, "root/.ssh/id_ed25519")
-	private, err := os.ReadFile(k.private)
-	w.Check(err)
-	w.Check(os.WriteFile(own, private, 0o600))
-	t.Cleanup(func() { w.Check(os.Remove(own)) })
+	k := w.keypair()
+	w.giveOwnKey("node5", k)
 	public, err := os.ReadFile(k.public)
 	w.Check(err)
 	line := strings.TrimSpace(string(public)) + " root@node5\n"
@@ -87,4 +83,74 @@ func TestOlderRootKeyIsNamed(t *testing.T) {
 	w.expect(0, "", "node5", "", "noded", "leave", "--yes")
 	w.expect(0, "is now a node", "node5", w.token("node5.example"), "noded", "join", "-")
 	w.WaitUntilIdle()
+}
+
+// giveOwnKey makes k the default key of root on a node, until the test ends.
+func (w *world) giveOwnKey(node string, k keypair) {
+	w.T.Helper()
+	private, err := os.ReadFile(k.private)
+	w.Check(err)
+
+	own := w.FindNode(node).File("root/.ssh/id_ed25519")
+	w.Check(os.WriteFile(own, private, 0o600))
+	w.T.Cleanup(func() { w.Check(os.Remove(own)) })
+}
+
+// listMachineKeys runs a command, and returns the entries that it lists about the machine key k.
+func (w *world) listMachineKeys(k keypair, command string) remaining.List {
+	w.T.Helper()
+	var out struct{ Remaining remaining.List }
+	w.Check(json.Unmarshal([]byte(w.admin(0, strings.Fields(command+" --json")...).Stdout), &out))
+
+	return slices.DeleteFunc(out.Remaining, func(e remaining.Entry) bool {
+		return e.Reason != remaining.MachineKey || !slices.Contains(e.Keys, k.fingerprint)
+	})
+}
+
+// TestG4MachineKeyOfAdministrator: root's key on node4 is put under Rolekey's control, as for Ansible.
+// While node4 is drained, the key is listed exactly as long as it logs in.
+func TestG4MachineKeyOfAdministrator(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	w := rested(t)
+	k := w.keypair()
+	w.giveOwnKey("node4", k)
+	wantEntries := func(when, command string, want int) remaining.List {
+		t.Helper()
+		list := w.listMachineKeys(k, command)
+		if len(list) != want {
+			t.Fatalf("%s: %s lists %v, want %d entries", when, command, list, want)
+		}
+		return list
+	}
+
+	w.admin(0, "gnt-cluster", "admin", "add", "operator", "--ssh-key", w.keypair().public)
+	t.Cleanup(func() { w.admin(0, "gnt-cluster", "admin", "remove", "operator", "--yes-do-it") })
+	w.admin(0, "gnt-cluster", "admin", "add", "ansible", "--ssh-key", k.public)
+	w.admin(0, "gnt-cluster", "admin", "found") // the master asks for root's keys
+	wantEntries("in service", "gnt-cluster remaining", 0)
+
+	r := w.admin(0, "gnt-node", "modify", "--drained=yes", "node4")
+	t.Cleanup(func() { w.admin(0, "gnt-node", "modify", "--drained=no", "node4") })
+	says(t, r.Stdout+r.Stderr, "the administrator ansible has the key")
+	says(t, r.Stdout+r.Stderr, "Remaining access of node4: possible on node1.example")
+	w.comesIn(k, "node4", "node1")
+
+	w.admin(0, "gnt-cluster", "admin", "modify", "ansible", "--from", "node:node5")
+	w.staysOut(k, "node4", "node1")
+	wantEntries("from another node", "gnt-cluster remaining", 0)
+
+	w.admin(0, "gnt-cluster", "admin", "modify", "ansible", "--from", "node:node4")
+	w.WaitUntilIdle()
+	e := wantEntries("from its node", "gnt-cluster verify", 1)[0]
+	w.admin(0, "gnt-cluster", "remaining", "dismiss", e.ID)
+	session := w.visit(k, "node4", "node1")
+	wantEntries("dismissed, and logged in", "gnt-cluster remaining", 0)
+	w.Check(session.Stdin.Close())
+	_, err := session.Wait()
+	w.Check(err)
+
+	const remedy = "gnt-cluster admin remove ansible"
+	says(t, e.Remedy, remedy)
+	w.admin(0, strings.Fields(remedy)...)
+	w.staysOut(k, "node4", "node1")
 }
