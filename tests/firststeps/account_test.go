@@ -39,6 +39,7 @@ func TestSharedAccount(t *testing.T) {
 		{"sudo with a password", (*newcomer).requireSudoPassword},
 		{"mistyped account", func(n *newcomer) { n.damageSetting("carol", "s/deploy/deplyo/", "deplyo") }},
 		{"lost account", func(n *newcomer) { n.damageSetting("dana", "d", `user = "root"`) }},
+		{"root's own key", (*newcomer).drainWithRootKey},
 		{"other reach", (*newcomer).allowReach},
 	} {
 		t.Run(c.name, func(t *testing.T) { c.run(&newcomer{T: t, at: n.at}) })
