@@ -140,9 +140,10 @@ const (
 	CopiedMachine Reason = "copied-machine"
 	// A machine that was removed or is no longer a master candidate has an SSH key of its own, such as
 	// /root/.ssh/id_ed25519. That key opens root's account on this node, or an account that can become
-	// root. Rolekey did not authorize the key, and does not revoke it. Delete the key's line in
+	// root. No change of role revokes the key. Delete the key's line in
 	// authorized_keys and end the connections, or dismiss the entry if the machine may keep this
-	// access. The entry changes no exit status.
+	// access. If the key is also an administrator's, Rolekey's own lines admit it: take the key from
+	// that administrator, or dismiss the entry. The entry changes no exit status.
 	MachineKey Reason = "machine-key"
 	// A revocation does not restart services. A service that needs a restart to load new files ("restart" in
 	// its grant) may therefore still use an old certificate revocation list. If its configuration is good, run
