@@ -88,7 +88,7 @@
 //  3. unconfirmed.go: entries for missing evidence. keyfiles.go, connections.go, leftovers.go and
 //     search.go: entries for what a report shows. sightings.go and unanswered.go: what is kept
 //     from earlier reports. keylines.go: key files as seen in replies other than reports.
-//     machinekeys.go: the search for machine keys.
+//     machineowners.go, machinekeys.go and machinepeople.go: the search for machine keys.
 //  4. exposure.go, entries.go, causes.go, standing.go and dismissed.go: entries, their IDs, and
 //     dismissals.
 //  5. gaps.go, summary.go and proof.go: the summary.

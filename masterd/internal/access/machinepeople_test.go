@@ -261,3 +261,22 @@ func TestDismissedLineCoversItsConnections(t *testing.T) {
 		}
 	}
 }
+
+func TestDismissedLineCoversConnectionsOfEarlierReports(t *testing.T) {
+	w := newWorld(t, cluster.FeatureLevel)
+	w.storeMachineKey("machine", 4)
+	w.drainNode(4, true)
+
+	r := reportLine(rpc.RootKey{Key: makeKey("machine")})
+	r.Logins = reportConnections(rpc.SSHConnection{PID: 70, Key: makeFingerprint("machine")}).Logins
+	w.report(1, r)
+	w.confirm()
+	w.changeMaster()
+
+	list := w.list()
+	isLine := func(e remaining.Entry) bool {
+		return e.Reason == remaining.MachineKey && e.Credential == remaining.SSHKey
+	}
+	w.dismissEntry(list[slices.IndexFunc(list, isLine)])
+	w.wantMachineEntries(t, "node 1 has not reported to this master", "")
+}

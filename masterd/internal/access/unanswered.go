@@ -135,7 +135,7 @@ func (m *member) restoreExposures(s remaining.Sighting) (list []exposure) {
 	case s.Reason == remaining.MachineKey:
 		for _, lost := range m.getRootKeySearch().lost[s.Key] {
 			if !lost.belongsTo(m.node) {
-				list = append(list, lost.placeOn(m.node, s.Credential, s.Account))
+				list = append(list, m.getRootKeySearch().placeKey(lost, m.node, s.Credential, s.Account))
 			}
 		}
 	case k == nil:
