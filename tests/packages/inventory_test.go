@@ -188,6 +188,9 @@ mkfifo /home/odd/.ssh/authorized_keys; ln -s /dev/zero /home/odd/.ssh/authorized
 	s.want(0, "$ssh -M -S $p.sock -N -f own@127.0.0.1 >/dev/null 2>&1 && ssh -S $p.sock x sudo id", "uid=0")
 	s.want(3, "gnt-cluster admin remove $p --unmanaged-too --kill-processes", "/home/own/.ssh/authorized_keys, and can become root", "own has a connection")
 	s.want(0, "cmp $p.pub /home/own/.ssh/authorized_keys && ssh -S $p.sock x true && dismiss")
+	s.want(0, "gnt-cluster admin remove $p", ": none, apart from 3 dismissed entries on ")
+	s.want(0, "rm /home/own/.ssh/authorized_keys /home/plain/.ssh/authorized_keys && ssh -S $p.sock -O exit x")
+	s.await("! pgrep -u own sshd")
 }
 
 // hideFromSearch: sshd refuses the probe's address, certificates are accepted, and only an ACL might let
