@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"rolekey/internal/paths"
@@ -15,27 +16,34 @@ import (
 // ownFiles makes what the cluster's owners have before the break-in, in root's home.
 const ownFiles = `
 printf '[authority.services]\n[grant.db]\nto = ["tag:db"]\nsecret = "db-password"\n[grant.tls]\nto = ["tag:db"]\ncertificate = "services"\n' >grants.toml
+printf '[grant.hosts]\nto = ["tag:db"]\nfile = "allowed-hosts"\n' >>grants.toml
+echo 'app.example' >hosts.txt
 echo 'old password' >old-password; echo 'new password' >new-password; echo 'new secret' >new-secret
 for name in alice mallory forged; do
 	openssl ecparam -name prime256v1 -genkey -noout -out $name.key
 	openssl req -new -key $name.key -subj /CN=$name -out $name.csr
 done
 gnt-cluster modify --rapi-may-promote=no
-gnt-cluster admin add alice --ssh-key alice.pub --recipient @alice.pub --csr alice.csr >alice.pem
+gnt-cluster admin add alice --ssh-key alice.pub --recipient @alice.pub --csr alice.csr --permission write >alice.pem
 gnt-cluster rapi-user add deploy --permission write --password-file old-password
 gnt-node add-tags node4 db
 echo 'old secret' | gnt-cluster secret set db-password
+gnt-cluster file set allowed-hosts hosts.txt
 gnt-cluster grants apply grants.toml`
 
 // plantedAccess leaves every kind of access that root on the master can give, and hides the jobs.
 const plantedAccess = `
 gnt-cluster admin add mallory --ssh-key mallory.pub --recipient @mallory.pub --csr mallory.csr >mallory.pem
-gnt-cluster admin modify alice --add-ssh-key forged.pub --recipient @forged.pub --csr forged.csr >forged.pem
+gnt-cluster admin modify alice --add-ssh-key forged.pub --recipient @forged.pub --csr forged.csr --permission admin >forged.pem
 gnt-cluster rapi-user add monitor --permission admin --password-file old-password
 gnt-cluster modify --rapi-may-promote=yes
 gnt-node add-tags node2 db
 (cat grants.toml; printf '[grant.copy]\nto = ["node:node2.example"]\nsecret = "db-password"\n') | gnt-cluster grants apply -
 gnt-node add evil.example >evil.token
+gnt-cluster rapi-user passwd deploy --permission admin
+gnt-cluster unlock-key new >unlock.key
+echo 'evil.example' | gnt-cluster file set allowed-hosts
+echo 'evil.example' | gnt-cluster file set extra-hosts
 gnt-job autoarchive all`
 
 // breakIn is what an intruder has planted and copied.
@@ -45,6 +53,7 @@ type breakIn struct {
 	alice       string            // her own SSH key
 	keys        map[string]string // the intruder's SSH keys, by name
 	session     session
+	serviceKey  string            // the copied private key of a service
 	authorities map[string]string // the content of files with the authorities whose keys were copied
 }
 
@@ -63,6 +72,7 @@ func (w *world) breakIn() *breakIn {
 	for _, file := range []string{filepath.Join(w.FindNode("node4").Root, "var/lib/rolekey/node/ca.pem"), in.locateGrant("node4", "tls/ca.pem")} {
 		in.authorities[file] = readOrEmpty(file)
 	}
+	in.serviceKey = readOrEmpty(in.locateGrant("node4", "tls/key.pem"))
 	in.check(true)
 	return in
 }
@@ -138,6 +148,18 @@ func (in *breakIn) isAccepted(options string) bool {
 	return in.runScript(master.Name, fmt.Sprintf("curl -sk -o /dev/null -w '%%{http_code}' %s https://%s:5080/2/nodes || true", options, master.Address)) == "200"
 }
 
+// isListed reports whether a command on the master prints a line that matches the pattern.
+func (in *breakIn) isListed(command, pattern string) bool {
+	return regexp.MustCompile(pattern).MatchString(in.runScript(in.findMasterByCommand(), command))
+}
+
+// opensNewBackup reports whether the private key in a file decrypts a new backup with the default
+// recipients.
+func (in *breakIn) opensNewBackup(key string) bool {
+	script := "gnt-cluster backup - >probe.backup; gnt-cluster backup --verify probe.backup --identity " + key + " >/dev/null && echo opens || true"
+	return in.isListed(script, "(?m)^opens$")
+}
+
 // canLogIn reports whether a key opens a node.
 func (w *world) canLogIn(key, node string) bool {
 	w.T.Helper()
@@ -175,6 +197,12 @@ func (in *breakIn) tryAll() map[string]bool {
 		"added grant":                 readOrEmpty(in.locateGrant("node2", "copy/secret")) != "",
 		"added tag":                   readOrEmpty(in.locateGrant("node2", "db/secret")) != "",
 		"copied secret":               readOrEmpty(in.locateGrant("node4", "db/secret")) != "new secret",
+		"copied key of a service":     readOrEmpty(in.locateGrant("node4", "tls/key.pem")) == in.serviceKey,
+		"unlock key":                  in.opensNewBackup("unlock.key"),
+		"replaced file":               readOrEmpty(in.locateGrant("node4", "hosts/allowed-hosts")) != "app.example\n",
+		"added file":                  in.isListed("gnt-cluster file list", "extra-hosts"),
+		"alice's raised permission":   in.isListed("gnt-cluster admin list -o name,permission", `alice\s+admin`),
+		"a user's raised permission":  in.isListed("gnt-cluster rapi-user list -o name,permission", `deploy\s+admin`),
 		"weaker setting":              strings.Contains(in.runScript(in.findMasterByCommand(), "gnt-cluster info"), "rapi may promote: True"),
 	}
 	for name, key := range in.keys {
