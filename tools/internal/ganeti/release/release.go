@@ -76,6 +76,7 @@ type run struct {
 	survey
 	keysReturned bool
 	open         []Open
+	keepers      keepers
 	unlock       func() // nil while the lock is not held
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"rolekey/cluster"
 	"rolekey/tools/internal/ganeti"
@@ -169,6 +168,8 @@ func (r *run) checkNoMembers() bool {
 // this machine last, so that after a failure a second run can still reach the other nodes and identify
 // their Rolekey cluster.
 func (r *run) cleanNodes(ctx context.Context) error {
+	defer r.printKeepers()
+
 	clean := func(n ganeti.Node, m ganeti.Machine) error { return r.cleanMachine(ctx, m, r.facts[n.Name]) }
 	others := selectNodes(r.cfg.Nodes, func(n ganeti.Node) bool { return n.Name != r.Self })
 	if err := r.changeNodes(ctx, others, clean); err != nil || len(r.missing) > 0 {
@@ -188,7 +189,7 @@ func (r *run) cleanNodes(ctx context.Context) error {
 
 func (r *run) cleanMachine(ctx context.Context, m ganeti.Machine, f ganeti.Facts) error {
 	if r.Leave && f.Member != "" && f.Member == r.facts[r.Self].Member {
-		if err := leaveCluster(ctx, m); err != nil {
+		if err := r.leaveCluster(ctx, m, f); err != nil {
 			return err
 		}
 	}
@@ -199,14 +200,6 @@ func (r *run) cleanMachine(ctx context.Context, m ganeti.Machine, f ganeti.Facts
 		return err
 	}
 	return m.ClearRecord(ctx)
-}
-
-func leaveCluster(ctx context.Context, m ganeti.Machine) error {
-	result, err := m.RunRolekey(ctx, nil, "noded", "leave", "--yes-do-it")
-	if err == nil && result.Code != 0 {
-		err = fmt.Errorf("noded leave exited with %d: %s", result.Code, strings.TrimSpace(result.Stderr))
-	}
-	return err
 }
 
 // reportNonGanetiMembers adds to r.open each Rolekey node that is not a Ganeti node. The command reaches

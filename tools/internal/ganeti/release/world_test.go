@@ -51,7 +51,7 @@ func newWorld(t *testing.T) *world {
 		return !w.expired && w.RolekeyOffersKey(from) && w.RolekeyOffersKey(to) && w.findNode(from).Candidate
 	}
 	w.Rolekey = func(m *ganetitest.Machine, _ []byte, args []string) ganeti.Result {
-		if strings.Join(args, " ") != "noded leave --yes-do-it" {
+		if strings.TrimSuffix(strings.Join(args, " "), " --json") != "noded leave --yes-do-it" {
 			return ganeti.Result{Code: 1, Stderr: "unknown command"}
 		}
 		w.Change(func() { m.Facts.Member = "" })
