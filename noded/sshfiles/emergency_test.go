@@ -312,3 +312,16 @@ func TestEmergencyKeyIsUnknownWithoutSSHDsConfiguration(t *testing.T) {
 	}
 	m.wantKept(1)
 }
+
+// TestEmergencyKeyIsUnknownIfSSHDRunsWithAnotherFile: noded asks about a configuration that is not in use.
+func TestEmergencyKeyIsUnknownIfSSHDRunsWithAnotherFile(t *testing.T) {
+	d := sshdtest.Start(t, "127.0.0.1", "")
+	m := newMachine(t)
+	m.enter(ct.Cluster, newPerson(t, "alice"))
+	m.write(m.keys, m.read(m.keys)+keyLine(bob.SSH[0])+"\n")
+	m.write(m.conf, m.read(m.conf)+"pidfile "+filepath.Join(d.Dir, "pid")+"\n")
+
+	if got := m.countEmergencyKey(); got != unknown {
+		t.Errorf("the key is %s, want unknown", got)
+	}
+}

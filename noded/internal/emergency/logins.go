@@ -2,7 +2,6 @@ package emergency
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"net"
 	"net/netip"
@@ -14,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"rolekey/internal/atomicfile"
 	"rolekey/internal/finding/fault"
 	"rolekey/internal/lists"
 	"rolekey/internal/paths"
@@ -141,8 +141,12 @@ func listLocalEnds(c sshkeys.Config, port uint16) (ends []netip.AddrPort) {
 func runsWithOtherConfig(server *sshd.Server, set *sshd.Settings, at paths.Layout) bool {
 	return slices.ContainsFunc(sshd.Listeners(set.PidFile(), false), func(pid int) bool {
 		title := processes.System.Title(pid) // empty while sshd reloads
-		running := cmp.Or(sshkeys.FindConfigFile(title), at.SSHDConfig())
-		return title != "" && running != server.ConfigFile() && !isSameFile(running, server.ConfigFile())
+		running := sshkeys.FindConfigFile(title)
+		if running == "" && title != "" && atomicfile.Exists(at.SSHDConfig()) {
+			// Without this file, sshd has another default, such as openSUSE's /usr/etc/ssh/sshd_config.
+			running = at.SSHDConfig()
+		}
+		return running != "" && running != server.ConfigFile() && !isSameFile(running, server.ConfigFile())
 	})
 }
 
