@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"rolekey/internal/finding"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/losses"
@@ -39,7 +40,7 @@ func applyTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest) (json.Ra
 	change := p.MakeCommand(s)
 	after := losses.PreviewPeople(s, change, r.Now())
 	left.Results = append(left.Results, announceLastKeys(r, losses.Compare(s, after, r.Now()))...)
-	warnOfKeptRecipients(r, s, after)
+	warnOfKeptRecipients(r, s, after, finding.GiveAdvice("make sure that the team file does not list the old key").WithCondition("then"))
 
 	switch {
 	case r.DryRun:

@@ -65,9 +65,10 @@ func warnOfRevokedKeys(r *engine.Run, p *roles.AdminPlan) {
 }
 
 // warnOfKeptRecipients warns if the change of people that turns the state before into the state after
-// revokes a key that stays a recipient key.
-func warnOfKeptRecipients(r *engine.Run, before, after *state.State) {
+// revokes a key that stays a recipient key. The warning ends with the further remedies.
+func warnOfKeptRecipients(r *engine.Run, before, after *state.State, further ...finding.Remedy) {
 	for _, f := range ops.WarnOfKeptRecipients(before, after) {
+		f.Remedies = append(f.Remedies, further...)
 		r.Report(f)
 	}
 }
