@@ -96,7 +96,11 @@ func TestNoReachBesideOtherTools(t *testing.T) {
 		}
 		p := newCrowd(c, "alice")
 		c.Pass(2 * time.Minute)
-		p.wantCleanVerify()
+		report := (&ward{crowd: p}).verifyAndForget()
+		warning := "WARNING: node " + string(clone.Name) + ": has the host key"
+		if strings.Contains(report, "ERROR") || strings.Count(report, "WARNING") != 1 || !strings.Contains(report, warning) {
+			t.Errorf("want only the warning about the shared host key:\n%s", report)
+		}
 		c.must(c.checkClientFiles(false))
 		if _, err := bare.KnownHosts(); !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("known_hosts was made: %v", err)
