@@ -31,5 +31,7 @@ package cluster
 //	   can revoke
 //	12 records of the old machine of a node that was re-added on other hardware,
 //	   and of systemd units that still use a secret known to a former candidate
-//	13 the newest finished verify stays in the job list
+//	13 the result of the last verify, with the nodes that it missed and its failed
+//	   logins; the addresses of a removed or replaced machine in its tombstone; the
+//	   SSH keys that a change of the settings replaces
 const FeatureLevel = 13
