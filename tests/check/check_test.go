@@ -196,10 +196,17 @@ func copyHostKeys(t *testing.T, from, to *machines.Machine, kinds string) {
 // runHostKeyRemedy runs on node2 what verify advises, after which verify must be clean.
 func runHostKeyRemedy(t *testing.T, master, m *machines.Machine) (remedy string) {
 	t.Helper()
+	return runHostKeyRemedyAndLogin(t, master, m, "ssh node2 true")
+}
+
+// runHostKeyRemedyAndLogin is like runHostKeyRemedy. login is a command with which master then logs in
+// to node2.
+func runHostKeyRemedyAndLogin(t *testing.T, master, m *machines.Machine, login string) (remedy string) {
+	t.Helper()
 	remedy = master.Await(t, `rolekey cluster verify -v | grep -A1 'node2.*each could impersonate' | sed -n 's/.*remedy: to replace the shared keys (.*), on node2.example.com: //p' | grep -m1 .`)
 	m.Must(t, remedy)
 	master.MustWhenIdle(t, "rolekey node accept-host-keys --force node2.example.com")
-	master.MustWhenIdle(t, strings.ReplaceAll(verifyClean, "gnt-", "rolekey ")+" && ssh node2 true")
+	master.MustWhenIdle(t, strings.ReplaceAll(verifyClean, "gnt-", "rolekey ")+" && "+login)
 	return remedy
 }
 

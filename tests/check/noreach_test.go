@@ -18,6 +18,9 @@ func cureWithoutReach(t *testing.T, master, m *machines.Machine) {
 	master.MustWhenIdle(t, isQuiet+" && "+login)
 	wantTexts(t, "verify", master.Must(t, "gnt-cluster verify"), "whether a login runs a command on node1.example.com, node2.example.com")
 
+	copyHostKeys(t, master, m, "*")
+	runHostKeyRemedyAndLogin(t, master, m, login)
+
 	m.Must(t, "systemctl stop ssh")
 	master.Must(t, "! "+login)
 	wantTexts(t, "verify -q", master.Must(t, "gnt-cluster verify -q"), "WARNING: node node2.example.com: sshd does not listen")
@@ -25,7 +28,7 @@ func cureWithoutReach(t *testing.T, master, m *machines.Machine) {
 	cure(t, m, rpc.CheckSSHD, "sshd does not listen")
 	master.Must(t, isQuiet+" && "+login)
 
-	m.Must(t, "systemctl stop ssh && systemctl start ssh.socket && noded check")
+	m.Must(t, "systemctl stop ssh && systemctl reset-failed && systemctl start ssh.socket && noded check")
 	m.Must(t, "systemctl stop ssh")
 	master.Must(t, isQuiet+" && "+login)
 
