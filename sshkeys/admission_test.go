@@ -95,6 +95,25 @@ func TestSSHDNamesTheLine(t *testing.T) {
 	}
 }
 
+// TestLoginWithoutAddressIsLikeLoopback: sshd is asked about such a login as one from 127.0.0.1, so that
+// answer must not be reused for other addresses.
+func TestLoginWithoutAddressIsLikeLoopback(t *testing.T) {
+	s, dir := askable(t)
+	writeFile(t, filepath.Join(dir, "config"), "HostKey "+filepath.Join(dir, "host", "id")+"\nMatch Address 127.0.0.1\n\tAuthorizedKeysFile /a\n")
+	unset := Login{User: "root"}
+	c, err := s.Ask(t.Context(), unset)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for address, want := range map[string]bool{"127.0.0.1": true, "192.0.2.1": false} {
+		l := Login{User: "root", From: netip.MustParseAddr(address), To: netip.MustParseAddr(address)}
+		if got := c.Alike(l) == c.Alike(unset); got != want {
+			t.Errorf("a login from %s is alike: got %t, want %t", address, got, want)
+		}
+	}
+}
+
 // TestAlike: logins that no Match line distinguishes need only one question. A real
 // sshd answers the same for all of them.
 func TestAlike(t *testing.T) {

@@ -27,7 +27,8 @@ type Login struct {
 	Host     string     // host name of From, if sshd resolves it; if empty, the address is used
 }
 
-func (l Login) formatSpec() string {
+// withDefaults returns l with a default in each unset field.
+func (l Login) withDefaults() Login {
 	loopback := netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	if !l.From.IsValid() || !l.To.IsValid() {
 		l.From, l.To = loopback, loopback
@@ -38,6 +39,11 @@ func (l Login) formatSpec() string {
 	if l.Host == "" {
 		l.Host = l.From.String()
 	}
+	return l
+}
+
+func (l Login) formatSpec() string {
+	l = l.withDefaults()
 	return fmt.Sprintf("user=%s,host=%s,addr=%s,laddr=%s,lport=%d", l.User, l.Host, l.From, l.To, l.Port)
 }
 

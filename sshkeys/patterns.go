@@ -72,9 +72,7 @@ func (c caller) isUser(pattern, user string) bool {
 // Alike returns an opaque key for login l. Two logins by the same user get the same key if no Match
 // line in sshd's configuration distinguishes them, so sshd needs to be queried only once per key.
 func (c Config) Alike(l Login) string {
-	if l.Host == "" {
-		l.Host = l.From.String()
-	}
+	l = l.withDefaults()
 
 	var b strings.Builder
 	for _, m := range c.from.criteria {
