@@ -52,19 +52,19 @@ func TestHeadlineAfterVerify(t *testing.T) {
 	node3 := statetest.ID(3)
 	type step = func(*site)
 	var (
-		passes step = func(s *site) { s.verify(nil) }
-		misses step = func(s *site) { s.verify(nil, node3) }
-		finds  step = func(s *site) {
+		passes = func(s *site) { s.verify(nil) }
+		misses = func(s *site) { s.verify(nil, node3) }
+		finds  = func(s *site) {
 			s.verify(finding.List{{Code: "ENODEKEY", Severity: finding.Error, Subjects: finding.AboutNode(s.S.NameOf(node3), ""), Text: "has a copy"}})
 		}
-		remove step = func(s *site) { s.Do(state.KindNodeRemove, state.NodeRemove{Node: node3}) }
-		add    step = func(s *site) { s.Add(3) }
-		rename step = func(s *site) {
+		remove = func(s *site) { s.Do(state.KindNodeRemove, state.NodeRemove{Node: node3}) }
+		add    = func(s *site) { s.Add(3) }
+		rename = func(s *site) {
 			s.Do(state.KindNodeAddress, state.NodeAddress{Node: node3, Name: new(cluster.Name("new.lab.test"))})
 		}
-		drain   step = func(s *site) { s.Do(state.KindClusterChange, state.ClusterChange{QueueDrained: new(true)}) }
-		silence step = func(s *site) { s.silent = node3 }
-		lasting step = func(s *site) {
+		drain   = func(s *site) { s.Do(state.KindClusterChange, state.ClusterChange{QueueDrained: new(true)}) }
+		silence = func(s *site) { s.silent = node3 }
+		lasting = func(s *site) {
 			s.remaining = remaining.List{{Reason: remaining.RemovedMachine, Severity: remaining.Listed}}
 		}
 	)
