@@ -126,8 +126,7 @@ func TestListUnderAutolock(t *testing.T) {
 		})
 		c.wantSameTeam(list(alice), carl)
 		n := c.other()
-		n.PowerOff()
-		n.Start()
+		n.Reboot()
 		c.Await(Limit, func() error {
 			if n.Unlock(bob) == nil {
 				t.Error("bob has unlocked a node")
