@@ -2,6 +2,7 @@ package finding
 
 import (
 	"fmt"
+	"strings"
 
 	"rolekey/cluster"
 )
@@ -23,8 +24,8 @@ const (
 // Remedy is one way to resolve a finding. It has either a command or advice.
 type Remedy struct {
 	// Condition says when or why to choose this remedy, such as "if the machine is gone" or "to disable
-	// the line". It is "then" for a step that continues the previous remedy. A command that can do harm
-	// must have a condition.
+	// the line". A condition that begins with the word "then" marks a step that continues the previous
+	// remedy; see IsContinuation. A command that can do harm must have a condition.
 	Condition string `json:"condition,omitempty"`
 	Where     Place  `json:"where,omitempty"`
 	Node      string `json:"node,omitempty"` // the machine to use if Where is Node; empty means the machine being checked
@@ -53,6 +54,14 @@ func GiveAdvice(advice string) Remedy { return Remedy{Advice: advice} }
 func (r Remedy) WithCondition(condition string) Remedy {
 	r.Condition = condition
 	return r
+}
+
+// IsContinuation reports whether r is a further step of the remedy before it, rather than an alternative
+// to that remedy. The mark of such a step is a Condition that begins with the word "then", as in "then"
+// or "then, with the join token". Code that moves or drops remedies must keep the two together.
+func (r Remedy) IsContinuation() bool {
+	rest, found := strings.CutPrefix(r.Condition, "then")
+	return found && (rest == "" || rest[0] == ',' || rest[0] == ' ')
 }
 
 // DescribeUse returns a phrase that says when and where to carry out the remedy, such as "to see why,
