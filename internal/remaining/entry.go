@@ -247,6 +247,11 @@ type Entry struct {
 	// CauseDetails holds a description of each cause if the entry has several. It includes the causes
 	// that Detail only counts and does not spell out.
 	CauseDetails map[string]string `json:"-"`
+
+	// IsAwaited is true if the entry only lacks a confirmation or report that a working node has not yet
+	// had time to give. The cluster's status shows such an entry as work in progress. Jobs, verify and
+	// the list of remaining access ignore this field.
+	IsAwaited bool `json:"-"`
 }
 
 // String returns the entry as one human-readable line, with the expiry time in UTC.

@@ -57,6 +57,10 @@ type Contact struct {
 	slow     int        // number of slow answers since the last quick one
 	probedAt time.Time  // when the node last answered a health probe; see probeIfLate
 
+	// applyingSince is the time of the first of the consecutive answers for which isApplying is true. It
+	// is zero if isApplying is false for the last answer.
+	applyingSince time.Time
+
 	// These fields describe the last failure.
 	refused bool           // the connection was refused immediately
 	Err     string         // the error message, as one line of limited length
@@ -102,6 +106,27 @@ func (c Contact) enforcesKeys(at cluster.Version) bool {
 	return !at.Newer(c.Ack.Version) && (c.enforcesMap() || c.Ack.OnlyMasterdLags)
 }
 
+// isFaultless reports whether nothing suggests that the node will fail to enforce the newest map; see
+// access.Node.IsFaultless. A refusal with CodeMapOlder is not counted, because it also occurs when a new
+// map overtakes a beacon. Package health reports that refusal if it has another cause.
+func (c Contact) isFaultless() bool {
+	if c.Failures > 0 && c.code != cluster.CodeMapOlder {
+		return false
+	}
+	if c.At.IsZero() {
+		return c.Failures == 0
+	}
+
+	isOnlyUnfinished := c.Ack.Faults.HasCode(fault.Unfinished) && !c.Ack.Faults.OmitCode(fault.Unfinished).WeakensMap()
+	return c.enforcesKeys(c.Ack.Version) || isOnlyUnfinished
+}
+
+// isApplying reports whether the node that sent ack lacks roster documents, or is still applying its
+// map.
+func isApplying(ack *rpc.MapAck) bool {
+	return len(ack.Missing) > 0 || ack.Faults.HasCode(fault.Unfinished)
+}
+
 // lagsOnlyInMasterd reports whether the node has stored the given map version or a newer one, and its
 // masterd is the only part of the node that has not applied the map.
 func (c Contact) lagsOnlyInMasterd(at cluster.Version) bool {
@@ -143,6 +168,10 @@ func (r *contactTable) noteAnswer(id cluster.NodeID, ack rpc.MapAck, now time.Ti
 
 	last := r.nodes[id]
 	c.probedAt = last.probedAt
+	if isApplying(&ack) {
+		c.applyingSince = cmp.Or(last.applyingSince, now)
+	}
+
 	overlapsLast := slow > 0 && now.Add(-slow).Before(last.At)
 	if overlapsLast {
 		c.slow = max(last.slow, 1) // slow calls that overlapped in time count as one slow answer

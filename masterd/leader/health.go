@@ -57,6 +57,9 @@ func (l *Leader) describeContacts(st *state.State) (_ map[cluster.NodeID]health.
 		out.Failed = c.Failures > 0
 		out.Error = c.Err
 		out.Enforced = seen.enforced
+		if !c.applyingSince.IsZero() {
+			out.ApplyingFor = l.now().Sub(c.applyingSince).Abs()
+		}
 
 		out.Masterd = seen.rateMasterd(now)
 		if seen.answering && l.isUnableToStore(id, now.Sub(seen.raftChanged)) {
@@ -157,7 +160,7 @@ func describeAnswer(ack *rpc.MapAck, now time.Time) health.Contact {
 		Fresh:         ack.Fresh && now.Before(ack.LeaseUntil),
 		Locked:        ack.MasterdLocked,
 		NoSSHKey:      ack.SSHMissing,
-		Applying:      len(ack.Missing) > 0 || ack.Faults.HasCode(fault.Unfinished),
+		Applying:      isApplying(ack),
 		Overruled:     ack.Overruled != nil,
 		Unwritable:    sanitizeText(ack.KeysProblem),
 		Denied:        sanitizeText(strings.Join(ack.Denied, ", ")),

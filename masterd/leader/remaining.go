@@ -206,6 +206,7 @@ func (l *Leader) observeNode(n *state.Node, head cluster.Version) access.Node {
 		Silence:      c.silence,
 		Enforces:     !c.At.IsZero() && c.enforcesKeys(c.Ack.Version),
 		Answers:      !c.At.IsZero() && c.Failures == 0,
+		IsFaultless:  c.isFaultless(),
 		Report:       a.report,
 		KeyFiles:     a.keyFiles,
 		ReportError:  a.reportError,

@@ -163,6 +163,10 @@ func listRemaining(h *health.Assessment) (out []Remaining, more int) {
 	slices.SortStableFunc(entries, func(a, b remaining.Entry) int { return health.RateRemaining(b).Rank() - health.RateRemaining(a).Rank() })
 
 	for _, e := range entries {
+		if e.IsAwaited {
+			e.Detail = e.DescribeWait()
+			e.Remedy = ""
+		}
 		out = append(out, Remaining{
 			Level:      levels[health.RateRemaining(e)],
 			Holder:     e.Holder,

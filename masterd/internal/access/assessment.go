@@ -7,6 +7,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/clocks"
 	"rolekey/internal/remaining"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 )
 
@@ -47,6 +48,7 @@ type assessment struct {
 	successors    map[cluster.NodeID]*state.Node   // cache of findSuccessor
 	rootKeySearch *rootKeySearch                   // cache of getRootKeySearch
 	fullKeySearch *rootKeySearch                   // cache of getFullKeySearch
+	recentMaps    *health.RecentMaps
 }
 
 // position holds the Version and Time of a state.Clearance, without its Except list, for use as a map
@@ -65,6 +67,7 @@ func newAssessment(in Input) *assessment {
 		stored:        map[cluster.NodeID]state.Clearance{},
 		uncovered:     map[position][]*state.RevokedKey{},
 		dismissed:     in.indexDismissed(),
+		recentMaps:    health.NewRecentMaps(in.State, in.Now),
 	}
 
 	for i := range in.Revocations.Keys {

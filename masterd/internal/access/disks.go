@@ -37,6 +37,7 @@ func (a *assessment) describeDisk(d state.Disk, k state.RevokedRecipient) exposu
 		severity:   chooseSeverity(n),
 		credential: remaining.RecipientKey,
 		revocation: revocation{version: k.Version, number: int64(k.Generation)},
+		isAwaited:  a.isAwaited(n, k.Time) && !a.Nodes[d.Node].Ack.MasterdLocked,
 	}
 
 	if n != nil {

@@ -21,6 +21,7 @@ type exposure struct {
 
 	hasNodeSeverity bool // severity is the default, which depends on whether the node is offline
 	isUnanswered    bool // the access was seen earlier and has not been checked again
+	isAwaited       bool // only a node's answer is missing, and is not overdue; see assessment.isAwaited
 	wasDismissed    bool // the access is on a removed machine, and was dismissed while the machine was a node
 
 	// The field credential is the kind of access that may currently work. It normally equals

@@ -85,7 +85,7 @@ func (m *member) checkManagedLines() {
 		mayWork := isOffMap && !m.hasPassedOn(m.node.UUID, k.Expires)
 		isBack := mayWork && m.isJudgedByReport(k) && !m.heard.Enforces
 		if isBack {
-			m.addUnconfirmed(k)
+			m.addUnconfirmed(k, false)
 		}
 	}
 }
@@ -107,6 +107,8 @@ func (m *member) checkSharedFiles() {
 			f.detail = fmt.Sprintf("%s also writes %s, and has not confirmed the revocation", other, quote(file.File))
 			if m.State.GivesKey(file.Nodes[i], k.Fingerprint) {
 				f.detail = fmt.Sprintf("%s also writes %s, and is in the person's scope", other, quote(file.File))
+			} else {
+				f.isAwaited = m.awaitsConfirmation(m.State.Node(file.Nodes[i]), k)
 			}
 			f.remedies = []finding.Remedy{
 				finding.RunOnNode(m.node.Name, "noded check").WithCondition("for the steps to a key file of its own"),

@@ -76,7 +76,7 @@ func (m *member) checkNarrowedKeys() {
 		}
 
 		if !m.hasEnforced(l.key) {
-			m.addUnconfirmed(l.key)
+			m.addUnconfirmed(l.key, m.awaitsConfirmation(m.node, l.key))
 			f := &m.exposures[len(m.exposures)-1]
 			f.detail = l.describeExcess() + "; " + f.detail
 			continue
@@ -84,7 +84,7 @@ func (m *member) checkNarrowedKeys() {
 
 		lacksReport := l.losesAddresses && !m.reported.Covers(l.key)
 		if lacksReport {
-			m.addUnknown(l.key, "the node enforces the narrower --from, but has not reported its connections: "+
+			m.addUnreported(l.key, "the node enforces the narrower --from, but has not reported its connections: "+
 				m.explainMissingReport())
 		}
 	}

@@ -28,6 +28,11 @@ type Node struct {
 	Silence  health.Silence // how the last attempt to send a map failed
 	FreshAt  time.Time      // the node's clock at its last reply with an unexpired map lease
 
+	// IsFaultless is true if the master has no reason to doubt that the node will soon enforce the newest
+	// map: the last delivery, if any, has not failed, and the node has reported nothing worse than
+	// unfinished work.
+	IsFaultless bool
+
 	// The following fields hold the results of requesting access reports.
 	Report       *Report // the last report received, or nil
 	ReportError  string  // why the last request failed

@@ -25,11 +25,11 @@ func (m *member) checkUnreported(k *state.RevokedKey) {
 	case k.Node == m.node.UUID:
 		// Ignore the node's own key: whoever has it is root on this node anyway.
 	case !m.hasEnforced(k):
-		m.addUnconfirmed(k)
+		m.addUnconfirmed(k, m.awaitsConfirmation(m.node, k))
 	case m.mayNotHaveReachedEnd(k):
-		m.addUnknown(k, "the node does not answer, and its clock may not have reached the person's --until")
+		m.addUnreported(k, "the node does not answer, and its clock may not have reached the person's --until")
 	case k.Credential == remaining.SSHKey:
-		m.addUnknown(k, "the node refuses the key in Rolekey's lines, "+
+		m.addUnreported(k, "the node refuses the key in Rolekey's lines, "+
 			"but has not reported its other lines and its connections: "+m.explainMissingReport())
 	}
 }
@@ -46,11 +46,12 @@ func (m *member) explainMissingReport() string {
 
 // addUnconfirmed records that the node may still accept the revoked key k because it may be enforcing
 // an older map. If k is an SSH key that has expired on the node, it records instead that the key's
-// connections may still be open.
-func (m *member) addUnconfirmed(k *state.RevokedKey) {
+// connections may still be open. isAwaited is true if the node's confirmation is not overdue.
+func (m *member) addUnconfirmed(k *state.RevokedKey, isAwaited bool) {
 	reason, detail, remedies := m.explainUnconfirmed()
 	f := describeKey(k, reason, k.Credential)
 	f.detail, f.remedies = detail, remedies
+	f.isAwaited = isAwaited
 	expiry, margin := m.findExpiry(k), m.findMargin(k)
 	switch {
 	case !margin.HasPassed(expiry, m.Now):
@@ -158,16 +159,24 @@ func (m *member) findExpiry(k *state.RevokedKey) time.Time {
 	return m.Revocations.FindExpiry(k, ack.Version)
 }
 
-// addUnknown records that the revoked key k may still work on the node, because the evidence to rule
-// that out is missing. detail explains what is missing.
-func (m *member) addUnknown(k *state.RevokedKey, detail string) {
+// addUnreported records that the revoked key k may still work on the node, because the node has sent no
+// report since the revocation. detail explains what is missing.
+func (m *member) addUnreported(k *state.RevokedKey, detail string) {
+	f := m.describeUnknown(k, detail)
+	f.isAwaited = m.heard.ReportError == "" && m.awaitsConfirmation(m.node, k)
+	m.add(f)
+}
+
+// describeUnknown returns a record which states that the revoked key k may still work on the node,
+// because the evidence to rule that out is missing. detail explains what is missing.
+func (m *member) describeUnknown(k *state.RevokedKey, detail string) exposure {
 	f := describeKey(k, remaining.Unknown, remaining.SSHKey)
 	f.detail = detail
 	f.remedies = m.adviseCheck("gnt-cluster remaining")
 	if !m.heard.Answers {
 		f.remedies = m.adviseContact()
 	}
-	m.add(f)
+	return f
 }
 
 // checkCompleteness records, with the reason Unknown, the revoked keys that an incomplete report may
@@ -191,7 +200,7 @@ func (m *member) checkCompleteness() {
 
 	for _, k := range keys {
 		if m.mayBeOmitted(k) {
-			m.addUnknown(k, "the node's report is incomplete: "+quote(problems[0]))
+			m.add(m.describeUnknown(k, "the node's report is incomplete: "+quote(problems[0])))
 		}
 	}
 }

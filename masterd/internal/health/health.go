@@ -37,6 +37,8 @@ type Facts struct {
 	Rotations          []grants.Rotation
 	Services           []restarts.Observed
 	GrantFaults        []restarts.Fault
+
+	recentMaps *RecentMaps // set by Assess, and used only while it runs
 }
 
 // Contact holds what the master has learned from its calls to a node. The zero value means that nothing
@@ -65,6 +67,9 @@ type Contact struct {
 	Refusal       string // why the node's sshd refuses the cluster's keys
 	Denied        string // people who are blocked locally with "noded deny"
 	Readiness     readiness.Node
+
+	// ApplyingFor is how long Applying has been true in all responses of the node.
+	ApplyingFor time.Duration
 
 	Clock clocks.Reading // the node's clock relative to Facts.Now; zero if unknown
 
@@ -135,8 +140,13 @@ type Node struct {
 
 // Assess returns the health of the cluster and of each node.
 func Assess(f Facts) *Assessment {
+	f.recentMaps = NewRecentMaps(f.State, f.Now)
 	a := &Assessment{Facts: f, byID: make(map[cluster.NodeID]int, len(f.State.Nodes))}
-	a.Level = PickWorse(f.rateLeadership(), RateRemaining(f.Remaining...))
+	a.Level = f.rateLeadership()
+	for _, e := range f.Remaining {
+		a.Level = PickWorse(a.Level, RateRemaining(e))
+	}
+
 	a.Returned = len(f.State.ListReturned())
 	if a.Returned > 0 {
 		a.Level = finding.Error
@@ -177,15 +187,17 @@ func (f *Facts) rateLeadership() finding.Severity {
 	return finding.Unknown
 }
 
-// RateRemaining returns the overall severity of entries from the list of remaining access. The result
-// is OK if all entries are about machines that were removed from the cluster. Access to such a machine
+// RateRemaining returns the severity that an entry of the list of remaining access has in the cluster's
+// status. The result is OK for a machine that was removed from the cluster. Access to such a machine
 // gives no access to the cluster, and the master has no way to see that the machine has stopped
 // accepting a key.
-func RateRemaining(entries ...remaining.Entry) finding.Severity {
+func RateRemaining(e remaining.Entry) finding.Severity {
 	switch {
-	case !slices.ContainsFunc(entries, func(e remaining.Entry) bool { return e.Reason != remaining.RemovedMachine }):
+	case e.Reason == remaining.RemovedMachine:
 		return finding.OK
-	case slices.ContainsFunc(entries, func(e remaining.Entry) bool { return e.Severity == remaining.Open }):
+	case e.IsAwaited:
+		return finding.Busy
+	case e.Severity == remaining.Open:
 		return finding.Error
 	}
 	return finding.Warning

@@ -10,12 +10,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// How long a node may take to apply a new map, and to join the cluster, before the delay is reported as
-// a fault.
-const (
-	mapGracePeriod  = 5 * time.Second
-	joinGracePeriod = time.Minute
-)
+// joinGracePeriod is how long a node may take to join the cluster before the delay is reported as a
+// fault.
+const joinGracePeriod = time.Minute
 
 // symptom is a condition found on a node, with optional details.
 type symptom struct {
@@ -77,8 +74,10 @@ func (f *Facts) examineNode(n *state.Node, c *Contact) (list symptoms) {
 		return symptoms{{Condition: Evicted}}
 	case c.Failed && c.Code == cluster.CodeMapFork:
 		list = symptoms{{Fork, "it refuses the master's maps"}}
-	case c.Failed && c.Code == cluster.CodeMapOlder && !f.isMapRecent():
+	case c.Failed && c.Code == cluster.CodeMapOlder && f.recentMaps.areAllAfter(c.Version):
 		// Right after a change, this refusal only means that the new map has overtaken a beacon.
+		list = append(f.examineAnswer(n, c), symptom{Condition: Updating})
+	case c.Failed && c.Code == cluster.CodeMapOlder:
 		list = symptoms{{Fork, "it claims to have a newer map than the master"}}
 	case c.Failed && (c.Code == cluster.CodeMapUnconfirmed || c.Code == cluster.CodeTrustExpired):
 		list = symptoms{{Condition: NeedsTrust}}
@@ -89,24 +88,22 @@ func (f *Facts) examineNode(n *state.Node, c *Contact) (list symptoms) {
 	case !f.Leads || c.Version.IsZero():
 		list = symptoms{{Condition: Unknown}}
 	default:
-		list = slices.Concat(f.examineMap(c), examineMachine(c), f.examineCandidate(n, c))
+		list = f.examineAnswer(n, c)
 	}
 
 	return slices.Concat(list, f.examineGrants(n), f.examineHostKeys(n))
 }
 
-// isMapRecent reports whether the newest map may still be on its way to the nodes. A map that is dated
-// far ahead, because the clock was set back since, is not recent.
-func (f *Facts) isMapRecent() bool {
-	head := f.State.HeadMap()
-	return head != nil && f.Now.Sub(head.Issued).Abs() < mapGracePeriod
+// examineAnswer returns the symptoms in the last response of node n.
+func (f *Facts) examineAnswer(n *state.Node, c *Contact) symptoms {
+	return slices.Concat(f.examineMap(c), examineMachine(c), f.examineCandidate(n, c))
 }
 
 func (f *Facts) examineMap(c *Contact) (list symptoms) {
 	behind := f.State.Head().Version.Newer(c.Version) || c.Applying
-	recent := f.isMapRecent()
-	list.addIf(behind && recent, Updating, "")
-	list.addIf(behind && !recent, Behind, "")
+	isInTime := behind && c.ApplyingFor < GracePeriod && f.recentMaps.areAllAfter(c.Version)
+	list.addIf(isInTime, Updating, "")
+	list.addIf(behind && !isInTime, Behind, "")
 	list.addIf(!c.Fresh, Stale, "")
 	list.addIf(c.HasFork, Fork, "")
 	list.addIf(c.Overruled, Overruled, "")
@@ -132,17 +129,23 @@ func (f *Facts) examineCandidate(n *state.Node, c *Contact) (list symptoms) {
 		return symptoms{{Condition: Locked}}
 	}
 
-	list.addIf(c.Masterd == MasterdUnknown, Unknown, "")
-	list.addIf(c.Masterd == MasterdSilent, MasterdDown, "")
+	// A node starts its masterd, and gets a shared SSH key, only after the map that promotes it.
+	lacksPart := c.Masterd == MasterdUnknown || c.Masterd == MasterdSilent || c.NoSSHKey
+	isStarting := lacksPart && f.recentMaps.havePromoted(n.UUID)
+	list.addIf(isStarting, Updating, "it is becoming a master candidate")
+	list.addIf(c.Masterd == MasterdUnknown && !isStarting, Unknown, "")
+	list.addIf(c.Masterd == MasterdSilent && !isStarting, MasterdDown, "")
 	list.addIf(c.Masterd == MasterdRefusing, RefusesLog, "")
 	list.addIf(c.Disk != "", CannotStore, c.Disk)
 	list.addIf(c.Masterd == MasterdStuck, CannotStore, "its masterd does not store raft's log")
-	list.addIf(c.NoSSHKey && c.Unlocking, Unlocking, "")
+
+	lacksKey := c.NoSSHKey && !isStarting
+	list.addIf(lacksKey && c.Unlocking, Unlocking, "")
 
 	// Under autolock, a candidate gets its SSH key only while its masterd works. The missing key is then
 	// a consequence of MasterdDown, and has no remedy of its own.
 	keyAwaitsMasterd := f.State.Lock.On && c.Masterd == MasterdSilent
-	list.addIf(c.NoSSHKey && !c.Unlocking && !keyAwaitsMasterd, NoSSHKey, "")
+	list.addIf(lacksKey && !c.Unlocking && !keyAwaitsMasterd, NoSSHKey, "")
 	return list
 }
 

@@ -72,6 +72,8 @@ func describeProblems(h *health.Assessment, list finding.List, level finding.Sev
 		return "No problem is known, but Ganeti was not checked."
 	case level == finding.Unknown:
 		return "The master does not know the state of all nodes yet."
+	case level == finding.Busy && slices.ContainsFunc(h.Remaining, func(e remaining.Entry) bool { return e.IsAwaited }):
+		return "A change is in progress: not all nodes have confirmed a revocation yet."
 	case level == finding.Busy:
 		return "A change is on its way. It needs no action."
 	case level != finding.OK: // a service CA's key is exposed, and its rotation has not begun

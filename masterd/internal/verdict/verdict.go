@@ -100,10 +100,13 @@ func rankFinding(f finding.Finding) int {
 
 func listRemaining(h *health.Assessment) (list finding.List) {
 	// Omit exposed CA keys, which the finding about the CA's rotation already covers.
-	entries := h.Remaining.OmitReason(remaining.KnownRoot)
-	list = entries.ListFindings()
-	for i, e := range entries {
-		list[i].Severity = health.RateRemaining(e)
+	for _, e := range h.Remaining.OmitReason(remaining.KnownRoot) {
+		f := e.AsFinding()
+		if e.IsAwaited {
+			f = e.AsProgress()
+		}
+		f.Severity = health.RateRemaining(e)
+		list = append(list, f)
 	}
 	return list
 }
