@@ -61,7 +61,7 @@ func Decode(b []byte) ([]byte, error) {
 	}
 
 	if bytes.IndexByte(b, 0) >= 0 {
-		return nil, errors.New("it contains zero bytes, so it is not UTF-8 text: save it as UTF-8")
+		return nil, errors.New("it contains zero bytes, so it is not UTF-8 text: if it is the right file, save it as UTF-8")
 	}
 
 	b = bytes.TrimPrefix(b, []byte("\ufeff"))

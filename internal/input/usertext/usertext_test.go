@@ -40,7 +40,7 @@ func TestDecode(t *testing.T) {
 		"UTF-16 without a mark": inUTF16("secret", binary.LittleEndian)[2:],
 		"UTF-32":                "\xff\xfe\x00\x00s\x00\x00\x00",
 	} {
-		if got, err := Decode([]byte(text)); err == nil || !strings.Contains(err.Error(), "UTF-8") {
+		if got, err := Decode([]byte(text)); err == nil || !strings.Contains(err.Error(), "if it is the right file, save it as UTF-8") {
 			t.Errorf("%s: got %q, %v", name, got, err)
 		}
 	}
