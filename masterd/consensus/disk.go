@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"rolekey/cluster"
 )
 
 // keyTerm is the key under which raft stores the current term.
@@ -55,6 +57,15 @@ func (n *Node) Disk() string {
 		return s.Problem()
 	}
 	return ""
+}
+
+// mentionDisk adds a pointer to this node's disk to err, the error of a commit, if that disk has a
+// problem. An error that has a code already explains itself, and is returned unchanged.
+func (n *Node) mentionDisk(err error) error {
+	if cluster.CodeOf(err) != cluster.CodeInternal || n.Disk() == "" {
+		return err
+	}
+	return fmt.Errorf("%w; the master's disk has a problem, for which gnt-cluster status has the remedy", err)
 }
 
 // checkTermStorable returns an error if an incoming message has a higher term than this node while the

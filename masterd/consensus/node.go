@@ -333,7 +333,7 @@ func (n *Node) Propose(ctx context.Context, kind string, body any, meta state.Me
 		if mayBeInLog(err) {
 			unsure.Mark(ctx)
 		}
-		return state.Result{}, addErrorCode("commit "+kind, err)
+		return state.Result{}, n.mentionDisk(addErrorCode("commit "+kind, err))
 	}
 
 	result, ok := f.Response().(state.Result)
