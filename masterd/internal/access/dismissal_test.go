@@ -87,7 +87,7 @@ func TestDismissalCoversTheLinesAboveIt(t *testing.T) {
 }
 
 func TestAdviceForAccountEndsItsSessions(t *testing.T) {
-	for account, wantsCommand := range map[string]bool{"bob": true, "-x": false, "0": false, "a;b": false} {
+	for account, wantsCommand := range map[string]bool{"bob": true, "root": false, "-x": false, "0": false, "a;b": false} {
 		w := newWorld(t, state.LevelEvidence)
 		w.takeWith("bob", reportSearch(rpc.KeySearch{Accounts: []rpc.AccountKey{{Account: account, Key: makeFingerprint("bob"), File: "/f", Privilege: "sudo"}}}))
 		if e := w.list()[0]; e.Severity != remaining.Waiting || strings.Contains(e.Remedy, "loginctl terminate-user "+account) != wantsCommand {

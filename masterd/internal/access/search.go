@@ -60,10 +60,14 @@ func (m *member) checkAccounts() {
 		f := describeKey(k, remaining.OtherAccount, credential)
 		f.detail = quote(a.Describe())
 		f.remedies = []finding.Remedy{adviseOnNode(m.node.Name, advice)}
-		if k.Holder.Kind == remaining.Person {
+		switch {
+		case k.Holder.Kind == remaining.Person && a.Account == "root":
+			// Root is another account if Rolekey manages a shared one. adviseLogout spares root's sessions.
+			f.remedies = append(f.remedies, adviseDismissal("or if the person keeps the account"))
+		case k.Holder.Kind == remaining.Person:
 			f.remedies = append(f.remedies,
 				adviseLogout(m.node.Name, a.Account), adviseDismissal("or if the person keeps the account"))
-		} else {
+		default:
 			f.remedies = append(f.remedies, adviseDismissal("or if whoever has a copy of the key may use the account"))
 		}
 
