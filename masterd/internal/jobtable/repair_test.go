@@ -71,7 +71,7 @@ func TestRepair(t *testing.T) {
 			[]*verify.Finding{makeFault(2, "ERROR", verify.RepairNode), makeFault(3, "ERROR", verify.RepairNode)},
 			func(w *world) { w.at(3).up = false; w.at(2).problems = []string{"read-only"} }, `false`,
 			[]string{"repair " + name(2), "repair " + name(3)},
-			[]string{name(2) + ": not repaired: it put its own files right: read-only", name(3) + ": not repaired"},
+			[]string{name(2) + ": not repaired: could not see to it that it put its own files right: read-only", name(3) + ": not repaired"},
 		},
 		"keys": {
 			[]*verify.Finding{makeFault(4, "ERROR", verify.RepairKeys)},

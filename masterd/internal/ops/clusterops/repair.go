@@ -201,7 +201,7 @@ func (m *repairer) reportRepair(f *verify.Finding) bool {
 	case m.r.DryRun:
 		return false
 	case err != nil:
-		failure = fmt.Sprintf("not repaired: %s: %v", what, err)
+		failure = fmt.Sprintf("not repaired: could not see to it that %s: %v", what, err)
 	case needsJob(f.Repair):
 		level = textform.VerifyNotice
 		failure = "not repaired yet: " + what
