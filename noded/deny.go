@@ -83,8 +83,9 @@ func (m *member) denyPerson(ctx context.Context, r *rpc.DenyRequest) (rpc.DenyRe
 const diskTimeout = 10 * time.Second
 
 // stalledEffect is added to error messages when noded has been unable to rewrite authorized_keys. It
-// explains what happens until the write succeeds.
-const stalledEffect = "Until then sshd accepts the key, and noded ends each session that it recognizes"
+// explains what happens until the write succeeds. sshd may already refuse the key, because on a full
+// disk noded disables the key's line in place.
+const stalledEffect = "Until then sshd may accept the key, and noded ends each session that it recognizes"
 
 // storeDenials enforces the list of denied people and saves it to disk. It returns a finding for each
 // failure, or a single finding if the work takes longer than diskTimeout.
