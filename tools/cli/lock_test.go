@@ -62,7 +62,7 @@ func TestAutolock(t *testing.T) {
 	}
 	m.ends(succeeds(`[["not_locked","node3.lab.test"]]`))
 	r := m.run(Cluster, "modify", "--autolock=no")
-	if r.code != ExitPending || !strings.Contains(r.err, "node3.lab.test") {
+	if r.code != ExitPending || !strings.Contains(r.err, "node3.lab.test") || strings.Contains(r.err, "Autolock is on") {
 		t.Errorf("%+v", r)
 	}
 	if jobs := strings.Join(m.jobs(), " "); jobs != "CLUSTER_LOCK(on) CLUSTER_LOCK(off)" {
@@ -71,6 +71,8 @@ func TestAutolock(t *testing.T) {
 	m.b.Do(state.KindLock, state.LockChange{On: new(true)})
 	if r := m.run(Cluster, "modify", "--autolock=yes"); r.code != ExitPending {
 		t.Errorf("to finish it, no proof is needed: %+v", r)
+	} else if !strings.Contains(r.err, "Autolock is on. After a reboot") {
+		t.Errorf("it does not say what the next reboot needs: %+v", r)
 	}
 }
 

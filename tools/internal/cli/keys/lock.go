@@ -89,6 +89,9 @@ func ChangeLock(ctx context.Context, a *core.App, s jobrun.Submission, f LockFla
 func putLock(ctx context.Context, a *core.App, s jobrun.Submission, body wire.LockSet) error {
 	return jobrun.RunJob(ctx, a, s, http.MethodPut, "/2/lock", body, func(e *jobend.Ending) error {
 		e.JSON = lockChanged{jobrun.DescribeClusterChange(e.Job), jobrun.ListNotLocked(e.Job), e.Job.Remaining, e.Job.ListWaiting()}
+		if body.On != nil && *body.On && !s.DryRun {
+			a.PrintNote("Autolock is on. After a reboot, a master candidate waits for a person, unless its TPM is enrolled.")
+		}
 		return nil
 	})
 }
