@@ -19,6 +19,7 @@ func QualifyUnit(name string) string { return strings.TrimSuffix(name, ".service
 // answered.
 type Status struct {
 	State   rpc.ServiceState
+	Died    bool  // the unit exited at its last reload or restart, and has not run since
 	Due     bool  // the unit needs a reload or restart to load its new files
 	Pending bool  // the reload or restart is outstanding and has not failed
 	Restart bool  // true if the unit needs only a restart, and no reload
@@ -30,7 +31,7 @@ func ReadStatus(r *rpc.GrantsReport, unit string) Status {
 	s := Status{State: rpc.ServiceUnknown}
 	if i := slices.IndexFunc(r.Services, func(s rpc.ServiceReport) bool { return QualifyUnit(s.Unit) == unit }); i >= 0 {
 		if _, known := stateTexts[r.Services[i].State]; known {
-			s.State = r.Services[i].State
+			s.State, s.Died = r.Services[i].State, r.Services[i].Died
 		}
 	}
 

@@ -194,6 +194,9 @@ func (s Situation) DescribeObstacle(id cluster.NodeID) string {
 	if s.isOffline(id) {
 		return fmt.Sprintf("%s, which a grant of the unit selects, is offline", s.State.NameOf(id))
 	}
+	if seen := s.Seen[id]; seen.Died && seen.State == rpc.ServiceStopped {
+		return fmt.Sprintf("the unit is down on %s since its last reload or restart", s.State.NameOf(id))
+	}
 	if text, ok := stateTexts[s.Seen[id].State]; ok {
 		return fmt.Sprintf("the unit %s on %s", text, s.State.NameOf(id))
 	}
