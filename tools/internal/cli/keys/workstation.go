@@ -58,6 +58,9 @@ func visitNodes(a *core.App, nodes []string, done string, visit func(node string
 		if err != nil {
 			failed++
 			fmt.Fprintf(a.Err, "%s: %s\n", safetext.Line(node), output.EscapeBlock(err.Error()))
+			if strings.Contains(node, ",") {
+				fmt.Fprintln(a.Err, "hint: separate the names of nodes with spaces, not with commas")
+			}
 			continue
 		}
 		a.PrintData("%s: %s", node, said)
