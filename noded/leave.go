@@ -26,7 +26,7 @@ import (
 // administrator does not need the cluster's consent for that. The node's identity is removed last, so
 // that an interrupted leave can be completed by running it again.
 func (d *Daemon) leaveCluster(ctx context.Context, r *rpc.LeaveRequest) (any, error) {
-	id, err := identity.Read(d.cfg.Paths.NodeDir())
+	id, err := d.findIdentity()
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +63,7 @@ func (d *Daemon) leaveCluster(ctx context.Context, r *rpc.LeaveRequest) (any, er
 // previewLeave reports what leaving the cluster would do to the administrators' SSH keys on this
 // machine.
 func (d *Daemon) previewLeave(ctx context.Context, _ *struct{}) (any, error) {
-	id, err := identity.Read(d.cfg.Paths.NodeDir())
+	id, err := d.findIdentity()
 	if err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/noded/internal/keyblocks"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -136,6 +137,16 @@ func (f *Files) replaceKept(set *sshd.Settings, m *candmap.Map, admitted []sshke
 	})
 }
 
+// listEarlierClusters returns the clusters whose blocks in text, the content of a key file, are left over.
+// These are the blocks that were kept when this machine left a cluster. On a machine that is in no
+// cluster, every block is left over, because a node that has lost its files could not leave.
+func (f *Files) listEarlierClusters(text []byte) []cluster.UUID {
+	if f.cfg.Cluster.IsZero() {
+		return keyblocks.ListClusters(text)
+	}
+	return sshkeys.KeptClusters(text)
+}
+
 // dropKept goes through the administrators' lines that were kept when this machine left other clusters,
 // and deletes those for which drop returns true.
 func (f *Files) dropKept(set *sshd.Settings, drop func(sshkeys.PersonLine) bool) error {
@@ -146,7 +157,7 @@ func (f *Files) dropKept(set *sshd.Settings, drop func(sshkeys.PersonLine) bool)
 			continue // gnt-cluster verify reports unreadable files
 		}
 
-		for _, id := range sshkeys.KeptClusters(text) {
+		for _, id := range f.listEarlierClusters(text) {
 			lines := sshkeys.PersonLines(text, id, f.cfg.SSHD.Zone())
 			if rest := slices.DeleteFunc(slices.Clone(lines), drop); id != f.cfg.Cluster && len(rest) < len(lines) {
 				_, err := f.asWriter(set.EarlierFile(path)).Apply(sshkeys.KeptBlock(id, rest))

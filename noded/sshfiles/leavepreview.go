@@ -46,7 +46,7 @@ func (f *Files) listPresentPeople(set *sshd.Settings, withKept bool) (lines []ss
 			lines = append(lines, f.owner().ListPersonLines(text, f.cfg.SSHD.Zone())...)
 		}
 		if withKept {
-			for _, id := range sshkeys.KeptClusters(text) {
+			for _, id := range f.listEarlierClusters(text) {
 				lines = append(lines, sshkeys.PersonLines(text, id, f.cfg.SSHD.Zone())...)
 			}
 		}
