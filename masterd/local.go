@@ -2,6 +2,7 @@ package masterd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"net/http"
 	"time"
@@ -54,8 +55,11 @@ func (d *Daemon) createKeys(_ context.Context, r *rpc.LocalKeysRequest) (any, er
 		return nil, err
 	}
 	keys, err := d.vault.Ensure(*r, d.noded.Node().SigningKey())
-	if err != nil {
+	if cluster.CodeOf(err) == cluster.CodeKeysLost { // the master acts on this code
 		return nil, err
+	}
+	if err != nil {
+		return nil, cmp.Or(d.refuseLostFolder(), err)
 	}
 	d.poke()
 	return keys, nil

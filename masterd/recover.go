@@ -25,6 +25,9 @@ var errInCluster = cluster.Errorf(cluster.CodeConflict, "this node already belon
 
 // bootstrap creates a new cluster with this node as its only member.
 func (d *Daemon) bootstrap(_ context.Context, r *rpc.BootstrapRequest) (any, error) {
+	if err := d.refuseLostFolder(); err != nil {
+		return nil, err
+	}
 	if d.noded.Node() != nil {
 		return nil, errInCluster
 	}
@@ -33,6 +36,12 @@ func (d *Daemon) bootstrap(_ context.Context, r *rpc.BootstrapRequest) (any, err
 
 // refound restores a cluster from a backup on this machine.
 func (d *Daemon) refound(ctx context.Context, r *rpc.RefoundRequest) (any, error) {
+	// A node may test its backup before it leaves the cluster and restarts masterd.
+	isRehearsal := r.DryRun && d.noded.Node() != nil
+	if err := d.refuseLostFolder(); err != nil && !isRehearsal {
+		return nil, err
+	}
+
 	if r.DryRun {
 		return d.recovery.Refound(ctx, r)
 	}

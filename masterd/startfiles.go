@@ -26,32 +26,45 @@ import (
 // checkStartFiles checks that masterd could start again: it compares the files that a start needs with
 // the keys and state that the running daemon uses.
 func (d *Daemon) checkStartFiles(ctx context.Context) *startfiles.Report {
-	m := d.current()
-	all := d.listUnopenedFiles()
-	if m != nil {
-		all = m.listStartFiles()
-	}
-
-	if dir := d.cfg.Paths.MasterdDir(); atomicfile.Missing(dir) {
-		// Report only the missing directory, since none of the files in it can be rewritten.
-		all = []startfiles.File{{Path: dir, Kind: startfiles.Folder, Compare: d.checkFolders}}
-	}
-
-	files := slices.DeleteFunc(slices.Clone(all), d.hasRefusedMode)
-	report := &startfiles.Report{Faults: startfiles.FindFaults(ctx, files)}
-	if self := d.noded.Node(); d.current() != m || self == nil || !self.Listed() {
-		// The node is not a candidate, or its role changed during the check, so the faults mean
-		// nothing.
-		report.Faults = nil
-	} else if m != nil && len(report.Faults) == 0 && len(files) == len(all) {
-		_, err := m.known()
-		report.Intact = err == nil
+	report := &startfiles.Report{HasState: d.current() != nil}
+	if lost := d.findLostFolder(); lost != nil {
+		// Report only the lost directory, since none of the files in it can be rewritten.
+		report.Faults = []startfiles.Fault{*lost}
+	} else {
+		d.compareStartFiles(ctx, report)
 	}
 
 	if _, err := LoadConfig(d.cfg.Paths); err != nil {
 		report.Faults = append(report.Faults, startfiles.Fault{Kind: startfiles.Config, Text: err.Error()})
 	}
 	return report
+}
+
+// compareStartFiles checks the files in masterd's directory, and stores the result in report.
+func (d *Daemon) compareStartFiles(ctx context.Context, report *startfiles.Report) {
+	m := d.current()
+	all := d.listUnopenedFiles()
+	if m != nil {
+		all = m.listStartFiles()
+	}
+
+	files := slices.DeleteFunc(slices.Clone(all), d.hasRefusedMode)
+	faults := startfiles.FindFaults(ctx, files)
+	if self := d.noded.Node(); d.current() != m || self == nil || !self.Listed() {
+		// The node is not a candidate, or its role changed during the check, so the faults mean
+		// nothing.
+		return
+	}
+
+	report.Faults = faults
+	switch {
+	case m == nil:
+	case report.HasFault(startfiles.State):
+		report.NoSnapshot = m.lacksSnapshot()
+	case len(faults) == 0 && len(files) == len(all):
+		_, err := m.known()
+		report.Intact = err == nil
+	}
 }
 
 // hasRefusedMode reports whether f is a key file that package seal refuses to read because it has group
@@ -287,6 +300,18 @@ func (m *candidate) compareLog() error {
 
 	info, err := f.Stat()
 	return startfiles.RequireEqual(os.SameFile(info, m.logFile) && info.Size() >= m.logFile.Size(), err)
+}
+
+// lacksSnapshot reports whether raft has no usable snapshot, without which a new candidate cannot get the
+// state.
+func (m *candidate) lacksSnapshot() bool {
+	if m.compareLog() == nil {
+		return m.checkSnapshots() != nil
+	}
+
+	// checkSnapshots does not run without the log.
+	snapshots, err := m.snaps.List()
+	return err != nil || len(snapshots) == 0
 }
 
 // checkSnapshots checks that raft's newest snapshot is readable, and covers all entries that have been

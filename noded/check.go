@@ -15,6 +15,7 @@ import (
 	"rolekey/internal/finding"
 	"rolekey/internal/newer"
 	"rolekey/internal/safetext"
+	"rolekey/internal/startfiles"
 	"rolekey/noded/identity"
 	"rolekey/noded/internal/machinecheck"
 	"rolekey/noded/sshd"
@@ -44,7 +45,7 @@ func (d *Daemon) serveCheck(ctx context.Context, r *rpc.CheckRequest) (any, erro
 		if sshd.Managed(m.view()) {
 			m.addInventory(ctx, &reply)
 		}
-		machinecheck.AddStartFiles(&reply, m.checkStartFiles(ctx))
+		machinecheck.AddStartFiles(&reply, m.checkStartFiles(ctx), m.view().Map.Map, m.id.Node, m.name())
 		m.addClockFindings(ctx, &reply)
 		m.addMasterdDamage(ctx, &reply)
 		reply.Report = append(reply.Report, m.compareWithRoster(ctx)...)
@@ -69,6 +70,9 @@ func (d *Daemon) serveCheck(ctx context.Context, r *rpc.CheckRequest) (any, erro
 
 	reply := machinecheck.Run(ctx, &subject)
 	d.addFailedStart(&reply, id, idErr)
+	if keys, _ := d.askMasterdFiles(ctx); keys.StartFiles != nil { // masterd need not run on such a machine
+		machinecheck.AddLostFolder(&reply, keys.StartFiles)
+	}
 	return reply, nil
 }
 
@@ -163,11 +167,14 @@ func (m *member) describeNode(ctx context.Context, v *candmap.View) *machinechec
 }
 
 // checkEntry fails if this machine cannot work as a node at all.
-func (m *machine) checkEntry(ctx context.Context) error {
-	if m.cfg.simulated {
+func (d *Daemon) checkEntry(ctx context.Context) error {
+	if d.runningMember() != nil { // the installer has found no identity on disk
+		return startfiles.ErrStillMember
+	}
+	if d.cfg.simulated {
 		return nil
 	}
-	return machinecheck.RefuseEntry(ctx, m.describeMachine())
+	return machinecheck.RefuseEntry(ctx, d.describeMachine())
 }
 
 // checkForVerify runs the machine checks for "gnt-cluster verify" and returns their findings. It skips

@@ -22,6 +22,7 @@ import (
 	"rolekey/noded/identity"
 	"rolekey/noded/internal/deny"
 	"rolekey/noded/internal/evictfile"
+	"rolekey/noded/internal/machinecheck"
 	"rolekey/pki"
 	"rolekey/rpc"
 )
@@ -33,7 +34,11 @@ const masterdFilesTime = 3 * time.Second
 // Each daemon compares its files on disk with its state in memory.
 func (m *member) checkStartFiles(ctx context.Context) *startfiles.Report {
 	report := m.checkMasterdFiles(ctx)
-	report.Faults = append(report.Faults, startfiles.FindFaults(ctx, m.listStartFiles())...)
+	if machinecheck.IsWiped(m.cfg.Paths) {
+		report.Faults = append(report.Faults, startfiles.Fault{Kind: startfiles.Wiped, Text: m.cfg.Paths.StateDir() + " was deleted or moved"})
+	} else {
+		report.Faults = append(report.Faults, startfiles.FindFaults(ctx, m.listStartFiles())...)
+	}
 
 	if _, err := LoadConfig(m.cfg.Paths); err != nil {
 		report.Faults = append(report.Faults, startfiles.Fault{Kind: startfiles.Config, Text: err.Error()})
@@ -42,11 +47,7 @@ func (m *member) checkStartFiles(ctx context.Context) *startfiles.Report {
 }
 
 func (m *member) checkMasterdFiles(ctx context.Context) *startfiles.Report {
-	ctx, cancel := context.WithTimeout(ctx, masterdFilesTime)
-	defer cancel()
-
-	var reply rpc.LocalKeysReply
-	err := m.callMasterd(ctx, http.MethodGet, rpc.LocalKeysState+"?"+startfiles.Query+"=1", nil, &reply)
+	reply, err := m.askMasterdFiles(ctx)
 	switch {
 	case err != nil && m.candidate(m.view()):
 		return &startfiles.Report{Unchecked: "masterd has not compared its files: " + err.Error()}
@@ -58,7 +59,16 @@ func (m *member) checkMasterdFiles(ctx context.Context) *startfiles.Report {
 	return reply.StartFiles
 }
 
-func (m *member) callMasterd(ctx context.Context, verb, path string, request, reply any) error {
+// askMasterdFiles has masterd compare its files on disk with its state in memory.
+func (m *machine) askMasterdFiles(ctx context.Context) (reply rpc.LocalKeysReply, err error) {
+	ctx, cancel := context.WithTimeout(ctx, masterdFilesTime)
+	defer cancel()
+
+	err = m.callMasterd(ctx, http.MethodGet, rpc.LocalKeysState+"?"+startfiles.Query+"=1", nil, &reply)
+	return reply, err
+}
+
+func (m *machine) callMasterd(ctx context.Context, verb, path string, request, reply any) error {
 	client := rpc.NewLocalClient(func(ctx context.Context) (net.Conn, error) { return m.cfg.DialLocal(ctx, m.cfg.Paths.MasterdSock()) })
 	defer client.Close()
 	return client.Do(ctx, verb, path, request, reply)

@@ -35,6 +35,7 @@ const (
 	State        Kind = "state"         // the cluster state, which only another candidate or a backup can replace
 	Forbidden    Kind = "forbidden"     // a State file that masterd has no permission to read or write
 	Folder       Kind = "folder"        // masterd's whole directory; only starting masterd's systemd unit creates it
+	Wiped        Kind = "wiped"         // the whole state directory, which neither daemon may create; it explains all other faults
 	Unopened     Kind = "unopened"      // a key or keyring that masterd cannot rewrite, because it is not in memory
 )
 
@@ -52,11 +53,28 @@ type Report struct {
 	Unchecked string  `json:"unchecked,omitempty"` // human-readable reason why a candidate's masterd did not answer
 
 	OlderMasterd bool `json:"older_masterd,omitempty"` // true if masterd's release is too old to check its files
+	HasState     bool `json:"has_state,omitempty"`     // true if masterd holds a copy of the cluster state in memory
+	NoSnapshot   bool `json:"no_snapshot,omitempty"`   // true if masterd has lost the snapshot that a new candidate would need
 }
 
 // HasFault reports whether r contains a fault of any of the given kinds. r may be nil.
 func (r *Report) HasFault(kinds ...Kind) bool {
 	return r != nil && slices.ContainsFunc(r.Faults, func(f Fault) bool { return slices.Contains(kinds, f.Kind) })
+}
+
+// LacksSnapshot reports whether the node, as the master, could not send the cluster state to a new
+// candidate. r may be nil.
+func (r *Report) LacksSnapshot() bool {
+	return r != nil && (r.NoSnapshot || r.HasFault(Folder, Wiped))
+}
+
+// ListCauses returns the faults to report. A Wiped fault replaces the faults of the files that were in
+// the lost directory.
+func (r *Report) ListCauses() []Fault {
+	if !r.HasFault(Wiped) {
+		return r.Faults
+	}
+	return slices.DeleteFunc(slices.Clone(r.Faults), func(f Fault) bool { return f.Kind != Wiped && f.Kind != Config })
 }
 
 // Errors of File.Compare.
@@ -156,31 +174,35 @@ func RequireEqual(equal bool, err error) error {
 // DescribeCause returns the summary message under which faults of kind k are grouped when they are
 // reported.
 func (k Kind) DescribeCause() string {
+	if k == Wiped {
+		return "this node has lost all its files, and runs only from its daemons' memory"
+	}
 	if k == Keyring || k == State || k == Forbidden || k == Folder {
 		return "masterd cannot load its copy of the cluster state at the next start"
 	}
 	return "a file that the next start needs is missing or wrong"
 }
 
+const noRestart = "do not restart the daemons or the machine yet"
+
 // ListRemedies returns the repair steps for a kind of fault that are safe regardless of what data the
-// other nodes hold. For State, Folder and Unopened, the caller adds the steps that replace the lost
-// data. backupOn is the node on which the user is advised to make a backup.
+// other nodes hold. For State, Folder, Wiped and Unopened, the caller adds the steps that replace the
+// lost data. backupOn is the node on which the user is advised to make a backup.
 func ListRemedies(kind Kind, backupOn string) []finding.Remedy {
-	const warning = "do not restart the daemons or the machine yet"
 	repair := finding.RunInCluster("gnt-cluster verify --repair")
-	backup := finding.RunOnNode(backupOn, "gnt-cluster backup FILE --recipient KEY").WithCondition(warning + "; first")
+	backup := AdviseBackup(backupOn)
 
 	switch kind {
 	case NodeFile, Foreign, CandidateKey:
-		return []finding.Remedy{repair.WithCondition(warning + "; to write the file again")}
+		return []finding.Remedy{repair.WithCondition(noRestart + "; to write the file again")}
 	case Keyring:
 		return []finding.Remedy{backup, repair.WithCondition("then, to write the file again")}
-	case State, Folder:
+	case State, Folder, Wiped:
 		return []finding.Remedy{backup}
 	case Unopened:
 		return []finding.Remedy{finding.GiveAdvice("if you have a copy of the file, put it back")}
 	case Forbidden:
 		return []finding.Remedy{backup, finding.GiveAdvice("then let masterd's user own, read and write the file and its directory, on a writable file system")}
 	}
-	return []finding.Remedy{finding.GiveAdvice(warning + "; first correct the file")}
+	return []finding.Remedy{finding.GiveAdvice(noRestart + "; first correct the file")}
 }

@@ -30,6 +30,10 @@ func (c *check) checkFacts() {
 		}
 
 		c.reportStartFiles(n)
+		if c.isWiped(n) { // the loss explains the faults of the node's own files
+			f.Unsaved, f.Derived, f.Plain = nil, nil, nil
+		}
+
 		c.reportModes(n, f)
 		if len(f.Unsaved) > 0 {
 			// Report only the first failed write, since the disk is the cause of all of them.
@@ -73,6 +77,7 @@ func (c *check) checkFacts() {
 		}
 	})
 
+	c.revisePoolRemedy()
 	c.checkGossip(found)
 	c.compareFiles(found)
 }
@@ -271,8 +276,9 @@ func (c *check) compareFileOn(name string, found map[cluster.NodeID]rpc.NodeFact
 	holders := map[cluster.Digest][]string{}
 	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
 		f, ok := found[n.UUID]
-		if !ok || a.Version != c.held.At() || len(f.Unsaved) > 0 || !runs(a.Software) {
-			// Skip nodes that are not comparable. An old map or a full disk is already reported.
+		if !ok || a.Version != c.held.At() || len(f.Unsaved) > 0 || c.isWiped(n) || !runs(a.Software) {
+			// Skip nodes that are not comparable. An old map, a full disk or a lost directory is
+			// already reported.
 			return
 		}
 		if d, ok := f.Files[name]; ok {

@@ -93,6 +93,7 @@ func (c *check) checkGrants(r *grantReports) {
 		asked, ok := r.asked[n.UUID]
 		switch err := r.answers[n.UUID].Err; {
 		case !ok, latest.Node(n.UUID) == nil, buildSettleRequest(latest, n.UUID) != asked: // the node or its grants changed during the run
+		case c.isWiped(n): // the files of its services are lost, too, and the remedy is the same
 		case err != nil:
 			c.reportNode(n, CodeNodeRPC, "while asking what its services have: %s", describeError(err)).
 				setCause("noded does not report what its services have", describeError(err))

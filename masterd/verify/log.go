@@ -36,6 +36,7 @@ func (c *check) writePending() {
 		return
 	}
 
+	c.protectLastCopy(f)
 	if !c.admitLine(fmt.Sprint(f.typed.Severity, f.typed.Code, f.typed.Text)) {
 		c.unwritten = append(c.unwritten, *f.typed)
 		return

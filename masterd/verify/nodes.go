@@ -204,7 +204,9 @@ func (c *check) checkKeys() {
 				setCause("is no master candidate, but has candidate keys", "").setRemedies(RepairKeys, repairRemedy)
 		}
 
-		if entry != nil && !a.MasterKeys && !a.MasterdLocked {
+		if entry != nil && c.hasLostFolder(n) { // reportStartFiles reports the cause of the missing keys
+			c.rejectedByPeers[n.UUID] = true
+		} else if entry != nil && !a.MasterKeys && !a.MasterdLocked {
 			c.rejectedByPeers[n.UUID] = true
 			c.setRekeyRemedy(c.reportNode(n, CodeNodeKey, "Master candidate '%s' has no candidate keys", n.Name).
 				setCause("has no candidate keys", ""), n)
@@ -219,6 +221,8 @@ func (c *check) checkKeys() {
 		case entry == nil && a.PrivateKey && len(a.KeyFiles) == 0: // a key listed in KeyFiles was reported above
 			c.reportNode(n, CodeNodeKey, "Node '%s' is not a master candidate, but has root's private cluster key", n.Name).
 				setCause("is no master candidate, but has root's private cluster key", "").setRemedies(RepairKeys, repairRemedy)
+		case entry != nil && c.isWiped(n):
+			c.keyless[n.UUID] = true
 		case entry != nil && !a.PrivateKey && a.MasterdLocked: // the candidate gets an SSH key once it is unlocked
 			c.keyless[n.UUID] = true
 		case entry != nil && !hasListedKey && c.s.Lock.On && a.MasterdDamage != "":

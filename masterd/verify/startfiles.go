@@ -20,12 +20,13 @@ func (c *check) reportStartFiles(n *state.Node) {
 			groupUnder("the files of masterd are not checked").setRemedies(RepairNone, adviseJournal(n.Name, "rolekey-masterd"))
 	}
 
-	for _, fault := range report.Faults {
+	for _, fault := range report.ListCauses() {
 		if fault.Kind == startfiles.Unopened && !c.answers[n.UUID].MasterKeys { // checkKeys has reported the missing keys
 			continue
 		}
 
-		cause := fault.Kind.DescribeCause()
+		loss := c.describeLoss(n, fault.Kind)
+		cause := loss.DescribeCause()
 		f := c.reportNode(n, CodeNodeFileCheck, "%s: %s", cause, fault.Text).setCause(cause, fault.Text)
 		remedies := c.listStartRemedies(fault.Kind)
 
@@ -35,7 +36,13 @@ func (c *check) reportStartFiles(n *state.Node) {
 		case startfiles.Foreign:
 			f.setRemedies(RepairNode, remedies...)
 			f.addManualStep(runInCluster("gnt-cluster renew-crypto --new-node-certificates"), "the other node's key may have been copied")
-		case startfiles.State, startfiles.Folder, startfiles.Unopened:
+		case startfiles.Folder, startfiles.Wiped:
+			if loss.IsCandidate {
+				c.setRekeyRemedy(f, n)
+			} else {
+				f.setRemedies(RepairNone, loss.ListRestartSteps("", "")...)
+			}
+		case startfiles.State, startfiles.Unopened:
 			c.setRekeyRemedy(f, n)
 		default:
 			f.setRemedies(RepairNone, remedies...)
@@ -50,7 +57,7 @@ func (c *check) listStartRemedies(kind startfiles.Kind) []finding.Remedy {
 // hasFaultyMasterdFiles reports whether a node's masterd has reported a fault of its keys or state.
 func (c *check) hasFaultyMasterdFiles(n *state.Node) bool {
 	return c.facts[n.UUID].StartFiles.HasFault(startfiles.CandidateKey, startfiles.Keyring, startfiles.State,
-		startfiles.Folder, startfiles.Forbidden, startfiles.Unopened)
+		startfiles.Folder, startfiles.Wiped, startfiles.Forbidden, startfiles.Unopened)
 }
 
 // findIntactCandidate returns a candidate other than n whose files are intact, so that it would still
@@ -81,24 +88,21 @@ func (c *check) setRekeyRemedy(f *Finding, n *state.Node) {
 	intact := c.findIntactCandidate(n)
 	switch {
 	case intact == nil:
-		f.setRemedies(RepairNone, giveAdvice("no other master candidate is known to be intact: repair one, or promote another node, "+
-			"and verify again; if that is impossible, restore the backup (docs/runbooks.rst, all candidates lost)"))
+		f.setRemedies(RepairNone, c.listLastCopySteps(n)...)
+		return
+	case c.hasLostFolder(n):
+		f.setRemedies(RepairNone, c.listLostFolderSteps(n, intact)...)
 	case n.UUID == c.s.Master:
 		f.setRemedies(RepairNone, runInCluster("gnt-cluster master-failover --to %s", intact.Name), repairRemedy.WithCondition("then, with the new master"))
-	case c.facts[n.UUID].StartFiles.HasFault(startfiles.Folder):
-		f.setRemedies(RepairNone, finding.RunOnNode(string(n.Name), "systemctl restart rolekey-masterd"),
-			repairRemedy.WithCondition("then, when systemd has created the directory"))
 	case c.s.Lock.On:
 		c.setLostKeysRemedy(f, n)
 	default:
 		f.setRemedies(RepairRekey, repairRemedy)
 	}
 
-	if intact == nil || c.facts[n.UUID].StartFiles.HasFault(startfiles.Keyring, startfiles.State, startfiles.Folder) {
+	if c.hasLostState(n) || c.facts[n.UUID].StartFiles.HasFault(startfiles.Keyring) {
 		steps := f.typed.Remedies
-		if intact != nil {
-			steps[0].Condition = "then, if you know the cause"
-		}
+		steps[0].Condition = "then, if you know the cause"
 		f.setRemedies(f.Repair, slices.Concat(c.listStartRemedies(startfiles.State), steps)...)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/audit"
 	"rolekey/internal/restoreplan"
+	"rolekey/internal/startfiles"
 	"rolekey/noded/identity"
 	"rolekey/rpc"
 )
@@ -137,6 +138,9 @@ func (i *Installer) rehearseRestore(ctx context.Context, r *rpc.RestoreRequest) 
 	var resumes bool
 	if err = i.mayEnter(); err == nil {
 		_, resumes, err = i.checkRestore(ctx, r)
+		if errors.Is(err, startfiles.ErrStillMember) {
+			member, err = startfiles.ErrStillMember, nil
+		}
 	} else if errors.As(err, &member) && member.Code == cluster.CodeConflict {
 		err = nil
 	}

@@ -11,7 +11,9 @@ import (
 	"syscall"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/safetext"
+	"rolekey/noded/internal/keyblocks"
 	"rolekey/noded/sshd"
 	"rolekey/sshkeys"
 )
@@ -70,7 +72,7 @@ func adviseOnReading(f sshkeys.File) remedies {
 func (m *Machine) adviseOnLinkedBlock(path string) remedies {
 	script := fmt.Sprintf(`/ ROLEKEY %s/d;/ rolekey:[^ ]*$/d`, m.Cluster)
 	text, _ := os.ReadFile(path) // if the file is unreadable, the suggested sed command will say so
-	if slices.ContainsFunc(listBlocks(text), func(id cluster.UUID) bool { return id != m.Cluster }) {
+	if slices.ContainsFunc(keyblocks.ListClusters(text), func(id cluster.UUID) bool { return id != m.Cluster }) {
 		script = fmt.Sprintf(`/# BEGIN ROLEKEY %s/,/# END ROLEKEY %[1]s/{%s}`, m.Cluster, script)
 	}
 	return runHere("sed -i --follow-symlinks '"+script+"' "+safetext.QuoteWord(path),
@@ -107,7 +109,11 @@ func (m *Machine) adviseOnWrite(dir string, err error) remedies {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		return giveAdvice("free space or inodes on the file system of " + findExisting(dir) + "; df and df -i show which")
 	case errors.Is(err, syscall.EROFS):
-		return m.adviseOnReadOnly(dir)
+		own, _ := readMounts(ownMounts) // without a table, no mount is blamed
+		outside, _ := readMounts(systemMounts)
+		return m.adviseOnReadOnly(dir, own, outside)
+	case errors.Is(err, syscall.EIO), errors.Is(err, syscall.EUCLEAN):
+		return adviseOnFailedDisk()
 	case errors.Is(err, syscall.EACCES), errors.Is(err, syscall.EPERM):
 		return giveAdvice("let noded change " + dir + ". If SELinux or AppArmor denies it, journalctl -g denied names the rule")
 	}
@@ -115,17 +121,54 @@ func (m *Machine) adviseOnWrite(dir string, err error) remedies {
 	return giveAdvice("correct what the error says about " + dir)
 }
 
-// adviseOnReadOnly returns the remedy for a read-only dir. It distinguishes a file system that is
-// really mounted read-only from one that only appears so inside noded's systemd sandbox.
-func (m *Machine) adviseOnReadOnly(dir string) remedies {
-	outside, _ := readMounts(systemMounts) // on error, assume that the sandbox is the cause
-	switch holder := outside.findHolder(resolvePath(dir)); {
+// adviseOnReadOnly returns the remedy for a dir in which a write has failed with EROFS. own and outside
+// are the mount tables inside and outside noded's systemd sandbox.
+//
+// The sandbox is the cause only if noded's own mount is read-only. After an error, ext4 refuses all
+// writes, but some kernels, such as Debian 13's, show that in no mount option.
+func (m *Machine) adviseOnReadOnly(dir string, own, outside mounts) remedies {
+	path := resolvePath(dir)
+	switch holder := outside.findHolder(path); {
+	case slices.Contains(holder.options, "emergency_ro"):
+		return adviseOnFailedDisk()
 	case slices.Contains(holder.options, "ro"):
 		return runHere("mount -o remount,rw "+safetext.QuoteWord(holder.point), restartNoded).addCondition("unless dmesg shows that the disk fails")
 	case holder.readOnly:
 		return runHere("mount -o remount,bind,rw "+safetext.QuoteWord(holder.point), restartNoded)
+	case !own.findHolder(path).readOnly:
+		return adviseOnFailedDisk()
+	case m.hasLostMount(dir):
+		return runHere(restartNoded + " rolekey-masterd").addCondition("to have systemd create the directory, and open it to the daemons")
 	}
 	return m.openSandbox(dir)
+}
+
+// adviseOnFailedDisk returns the remedy for a file system that refuses writes although no mount forbids
+// them.
+func adviseOnFailedDisk() remedies {
+	return remedies{
+		finding.RunOnNode("", "dmesg | tail -n 50").WithCondition("to see why the file system has stopped writing"),
+		finding.GiveAdvice("unmount the file system and check it with fsck; on a master candidate, first make a backup on another disk").
+			WithCondition("then, if it shows errors"),
+	}
+}
+
+// hasLostMount reports whether dir, which is read-only in noded's sandbox, lies in a directory that the
+// unit opens by itself and that was deleted since the start. The unit's mount has ended with the
+// directory. If the directory exists again, a drop-in could be the cause instead.
+func (m *Machine) hasLostMount(dir string) bool {
+	return slices.ContainsFunc([]string{m.Paths.StateDir(), m.Paths.LogDir()}, func(top string) bool {
+		return isWithin(dir, top) && (findExisting(top) != top || len(m.listDropIns()) == 0)
+	})
+}
+
+// listDropIns returns the paths of the drop-ins of noded's unit.
+func (m *Machine) listDropIns() (files []string) {
+	for _, top := range []string{"/etc", "/run"} {
+		found, _ := filepath.Glob(filepath.Join(m.Paths.In(top+dropIns), "*.conf"))
+		files = append(files, found...)
+	}
+	return files
 }
 
 const dropIns = "/systemd/system/rolekey-noded.service.d"
@@ -155,14 +198,11 @@ func (m *Machine) openSandbox(dir string) remedies {
 // disableRestrictions returns commands that comment out restrictions in noded's systemd drop-ins. A
 // line is commented out if it would override a ReadWritePaths entry for dir.
 func (m *Machine) disableRestrictions(dir string) (commands []string) {
-	for _, top := range []string{"/etc", "/run"} {
-		files, _ := filepath.Glob(filepath.Join(m.Paths.In(top+dropIns), "*.conf"))
-		for _, file := range files {
-			text, _ := os.ReadFile(file)
-			for i, line := range strings.Split(string(text), "\n") {
-				if restrictsFolder(line, dir) {
-					commands = append(commands, fmt.Sprintf("sed -i --follow-symlinks '%ds/^/#/' %s", i+1, safetext.QuoteWord(file)))
-				}
+	for _, file := range m.listDropIns() {
+		text, _ := os.ReadFile(file)
+		for i, line := range strings.Split(string(text), "\n") {
+			if restrictsFolder(line, dir) {
+				commands = append(commands, fmt.Sprintf("sed -i --follow-symlinks '%ds/^/#/' %s", i+1, safetext.QuoteWord(file)))
 			}
 		}
 	}

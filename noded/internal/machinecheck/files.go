@@ -88,8 +88,14 @@ func probeReading(f sshkeys.File) error {
 
 func checkOwnFolders(m *Machine, r *result) {
 	at := m.Paths
+	state := []string{at.StateDir(), at.NodeDir(), at.MapDir(), at.SSHDir(), at.GrantsDir()}
+	if m.isMember() && IsWiped(at) {
+		state = nil
+		r.noted = true // the check "start" reports the loss, and this check has not passed
+	}
+
 	var failed []string
-	for _, dir := range []string{at.StateDir(), at.NodeDir(), at.MapDir(), at.SSHDir(), at.GrantsDir(), at.RunDir(), at.LogDir()} {
+	for _, dir := range append(state, at.RunDir(), at.LogDir()) {
 		err := probeFolder(dir)
 		if err == nil || slices.Contains(failed, filepath.Dir(dir)) {
 			continue

@@ -5,13 +5,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
 
 	"rolekey/cluster"
 	"rolekey/internal/safetext"
+	"rolekey/noded/internal/keyblocks"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshfiles"
 	"rolekey/rpc"
@@ -41,7 +40,7 @@ func checkSharing(ctx context.Context, m *Machine, r *result) {
 
 	for i, text := range texts {
 		path := set.Reads()[i]
-		for _, id := range listBlocks(text) {
+		for _, id := range keyblocks.ListClusters(text) {
 			if id == m.Cluster {
 				checkAccounts(ctx, m, set, path, r)
 			} else {
@@ -192,19 +191,6 @@ func (m *Machine) adviseOnSharing(set *sshd.Settings, shared string) remedies {
 		"{ "+read+" || true; } >"+safetext.QuoteWord(own), "chmod "+mode+" "+safetext.QuoteWord(own),
 		m.setForAccount(set.Account.Name, "AuthorizedKeysFile", own), m.restartSSHD(), restartNoded,
 	).addCondition("to have sshd read only a copy")
-}
-
-var blockBegin = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?m)^[ \t]*# BEGIN ROLEKEY (\S+)`) })
-
-// listBlocks returns the IDs of the clusters that have a "BEGIN ROLEKEY" block in text, the content of
-// an authorized keys file.
-func listBlocks(text []byte) (list []cluster.UUID) {
-	for _, match := range blockBegin().FindAllSubmatch(text, -1) {
-		if id, err := cluster.ParseUUID(string(match[1])); err == nil && !slices.Contains(list, id) {
-			list = append(list, id)
-		}
-	}
-	return list
 }
 
 // removeBlock returns a command that deletes the markers and node keys of cluster id from the key file

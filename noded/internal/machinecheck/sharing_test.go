@@ -12,6 +12,7 @@ import (
 
 	"rolekey/cluster"
 	_ "rolekey/internal/testing/seeded"
+	"rolekey/noded/internal/keyblocks"
 )
 
 func TestExplainSharing(t *testing.T) {
@@ -70,7 +71,7 @@ func TestRemoveBlockLocksNobodyOut(t *testing.T) {
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got := listBlocks([]byte(text)); len(got) != 1 || got[0] != id {
+	if got := keyblocks.ListClusters([]byte(text)); len(got) != 1 || got[0] != id {
 		t.Errorf("blocks of %v", got)
 	}
 	runShell(t, removeBlock(file, id).formatLine())

@@ -1,7 +1,17 @@
 package machinecheck
 
 import (
+	"errors"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/internal/atomicfile"
 	"rolekey/internal/finding"
+	"rolekey/internal/paths"
 	"rolekey/internal/startfiles"
 	"rolekey/rpc"
 )
@@ -10,17 +20,37 @@ import (
 // currently on disk.
 const checkStart rpc.CheckName = "start"
 
-// AddStartFiles adds the result of the "start" check to the reply. In that check, the running daemons
-// examine the files needed for their next start. The given report lists the problems found.
-func AddStartFiles(reply *rpc.CheckReply, report *startfiles.Report) {
-	r := &result{name: checkStart, reply: reply}
-	for _, f := range report.Faults {
-		cure := startfiles.ListRemedies(f.Kind, "")
-		if f.Kind == startfiles.State || f.Kind == startfiles.Folder || f.Kind == startfiles.Unopened {
-			cure = append(cure, finding.RunInCluster("gnt-cluster verify").WithCondition("then, to see whether another candidate can replace the state"))
-		}
-		r.addFinding(rpc.CheckError, f.Kind.DescribeCause()+": "+f.Text, cure)
+// IsWiped reports whether a running node has lost its whole state directory. That includes a directory
+// that somebody else has created again, because noded's sandbox then keeps it read-only.
+func IsWiped(at paths.Layout) bool {
+	if atomicfile.Missing(at.StateDir()) {
+		return true
 	}
+	isEmpty := atomicfile.Missing(at.ServerKey()) && atomicfile.Missing(at.CurrentMap())
+	return isEmpty && errors.Is(unix.Access(at.StateDir(), unix.W_OK), unix.EROFS)
+}
+
+// AddStartFiles adds the result of the "start" check to the reply. In that check, the running daemons
+// examine the files needed for their next start. The given report lists the problems found. held is the
+// map in force on the node with the given ID and name.
+func AddStartFiles(reply *rpc.CheckReply, report *startfiles.Report, held *candmap.Map, node cluster.NodeID, name cluster.Name) {
+	loss := startfiles.Loss{
+		Name:           name,
+		IsCandidate:    slices.ContainsFunc(held.Candidates, func(c candmap.Candidate) bool { return c.UUID == node }),
+		IsMaster:       held.Master == node,
+		HasRecoveryKey: held.Recovery.Threshold > 0,
+	}
+	needsRestore := loss.IsCandidate && len(held.Candidates) == 1 && report.LacksSnapshot()
+
+	var first rpc.CheckReply
+	r := &result{name: checkStart, reply: &first}
+	for _, f := range report.ListCauses() {
+		loss.Kind = f.Kind
+		r.addFinding(rpc.CheckError, loss.DescribeCause()+": "+f.Text, adviseOnStartFile(loss, needsRestore))
+	}
+	putFirst(reply, first)
+
+	r.reply = reply
 	if report.Unchecked != "" {
 		r.addUnchecked("%s", report.Unchecked)
 	}
@@ -33,6 +63,84 @@ func AddStartFiles(reply *rpc.CheckReply, report *startfiles.Report) {
 	default:
 		reply.Passed = append(reply.Passed, checkStart)
 	}
+}
+
+// adviseOnStartFile returns the steps for a faulty file. needsRestore is true if this node is the only
+// candidate, and has no snapshot to send to a new one. Only verify knows whether another candidate is
+// intact.
+func adviseOnStartFile(l startfiles.Loss, needsRestore bool) remedies {
+	needsRestart := l.Kind == startfiles.Folder || l.Kind == startfiles.Wiped
+	verify := finding.RunInCluster("gnt-cluster verify").WithCondition("then, to see whether another candidate can replace the state")
+	steps := startfiles.ListRemedies(l.Kind, "")
+
+	switch {
+	case needsRestart && !l.IsCandidate:
+		return l.ListRestartSteps("", "")
+	case needsRestore && (needsRestart || l.Kind == startfiles.State):
+		return l.ListRestoreSteps()
+	case needsRestart:
+		return slices.Concat(steps, remedies{verify}, l.ListRestartSteps("CANDIDATE", "then, only if verify advises it"))
+	case l.Kind == startfiles.State, l.Kind == startfiles.Unopened:
+		return append(steps, verify)
+	}
+	return steps
+}
+
+// AddLostFolder adds an error to reply if masterd has lost its directory on a machine that is not running
+// as a node. report is masterd's.
+func AddLostFolder(reply *rpc.CheckReply, report *startfiles.Report) {
+	i := slices.IndexFunc(report.Faults, func(f startfiles.Fault) bool { return f.Kind == startfiles.Folder })
+	if i < 0 {
+		return
+	}
+
+	cure := runHere(restartMasterd)
+	if report.HasState {
+		cure = append(remedies{startfiles.AdviseBackup("")}, cure...).
+			addCondition("then, if another candidate is the master, or you have tested that backup with restore --dry-run")
+	}
+
+	var first rpc.CheckReply
+	r := &result{name: checkStart, reply: &first}
+	r.addFinding(rpc.CheckError, "masterd has lost its directory: "+report.Faults[i].Text, cure)
+	putFirst(reply, first)
+	reply.OK = false
+}
+
+// putFirst puts the findings of first, which are about files that the daemons may hold only in memory,
+// before those of reply. A remedy in reply that restarts a daemon must wait until they are mended.
+func putFirst(reply *rpc.CheckReply, first rpc.CheckReply) {
+	if len(first.Findings) == 0 {
+		return
+	}
+
+	for _, f := range reply.Report {
+		if !postponeRestarts(f.Remedies) {
+			continue
+		}
+		for i, row := range reply.Findings {
+			if row.Text == f.Text {
+				reply.Findings[i].Remedy = remedies(f.Remedies).formatLine()
+			}
+		}
+	}
+
+	reply.Findings = append(first.Findings, reply.Findings...)
+	reply.Report = append(first.Report, reply.Report...)
+}
+
+// postponeRestarts adds a condition to each step in cure that restarts a daemon, and reports whether
+// there was such a step.
+func postponeRestarts(cure remedies) (found bool) {
+	const wait = "only after the steps of the check start"
+	for i, step := range cure {
+		if !strings.Contains(step.Command, restartNoded) && !strings.Contains(step.Command, restartMasterd) {
+			continue
+		}
+		found = true
+		cure[i].Condition = strings.TrimPrefix(step.Condition+", "+wait, ", ")
+	}
+	return found
 }
 
 // AddFailedStart adds an error to reply which says that noded could not start as a member of its
