@@ -24,6 +24,11 @@ type Tunnel interface {
 	Dial(ctx context.Context) (net.Conn, error)
 }
 
+// promptingTunnel is a Tunnel whose Dial may prompt the user, for example for a password.
+type promptingTunnel interface {
+	MayPrompt() bool
+}
+
 // TunnelError reports that the master could not be reached, either through a Tunnel or at the
 // master_url that another candidate supplied. The request was not sent.
 type TunnelError struct{ Cause error }
@@ -38,8 +43,20 @@ func (e *TunnelError) Unwrap() error { return e.Cause }
 // argument is the client of this machine's daemons, or nil if the command must not use them.
 func NewTunneled(at paths.Layout, t Tunnel, here *Client) *Client {
 	c := &Client{Layout: at, base: "http://masterd", tunnel: t, here: here, follows: true}
-	c.http.Transport = c.newSocketTransport()
+	transport := c.newSocketTransport()
+	if c.mayPrompt() {
+		// Concurrent requests would each start a login, whose prompt could still be open when the first
+		// connection has served them all and the command prints its result.
+		transport.MaxConnsPerHost = 1
+	}
+	c.http.Transport = transport
 	return c
+}
+
+// mayPrompt reports whether a new connection may need an answer from the user.
+func (c *Client) mayPrompt() bool {
+	t, ok := c.tunnel.(promptingTunnel)
+	return ok && t.MayPrompt()
 }
 
 // FollowMaster makes a client of the remote API send all requests to the current master.
@@ -110,7 +127,10 @@ func (c *Client) sendToMaster(ctx context.Context, r *Request) error {
 		return nil
 	}
 
-	if err = classifyRefusal(r, err); IsRetryable(err) {
+	// Any candidate can answer a plain read, and "unavailable" may concern a node that is down. A new
+	// search for the master would only prompt the user at each retry.
+	keepsConnection := c.mayPrompt() && r.allowUnconfirmed && cluster.CodeOf(err) == cluster.CodeUnavailable
+	if err = classifyRefusal(r, err); IsRetryable(err) && !keepsConnection {
 		c.located.Store(false)
 		c.http.CloseIdleConnections()
 	}

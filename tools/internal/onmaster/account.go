@@ -61,3 +61,9 @@ func readSSHConfig(ctx context.Context, args ...string) map[string]string {
 	}
 	return config
 }
+
+// usesProxy reports whether config, a result of readSSHConfig, makes ssh connect through a jump host or
+// another program.
+func usesProxy(config map[string]string) bool {
+	return config["proxyjump"] != "" || config["proxycommand"] != ""
+}

@@ -130,7 +130,7 @@ func isElectionUseless(ctx context.Context, here *apiclient.Client) bool {
 func writeGreeting(w io.Writer, g greeting) error {
 	text, err := json.Marshal(g)
 	if err == nil {
-		_, err = fmt.Fprintf(w, "\n%s%s\n", greetingPrefix, text)
+		_, err = fmt.Fprintf(w, "%s%s\n", greetingPrefix, text)
 	}
 	return err
 }

@@ -26,7 +26,7 @@ func (l *Link) FetchHosts(ctx context.Context) (hosts *wire.SSHHosts, from strin
 		return nil, ""
 	}
 
-	s, err := startSession(ctx, l.first.route, l.buildCommand(l.first.account)+" --hosts")
+	s, err := startSession(ctx, l.first, l.buildCommand(l.first.account)+" --hosts")
 	if err != nil {
 		return nil, ""
 	}

@@ -30,6 +30,7 @@ type Link struct {
 	sessionCtx context.Context // context of all SSH sessions; canceled by Close
 	cancel     context.CancelFunc
 	search     func(context.Context) (net.Conn, error) // one attempt to reach the master; *waitError means retry
+	mayPrompt  bool                                    // see MayPrompt
 
 	mu       sync.Mutex // guards the fields below; held while Dial searches for the master
 	cluster  cluster.UUID
@@ -44,6 +45,8 @@ type login struct {
 	host    string
 	account string   // the remote user; any user other than root needs sudo
 	route   []string // ssh's options and destination
+
+	mayPrompt bool // see Link.MayPrompt
 }
 
 func newLink() *Link {
@@ -61,6 +64,11 @@ func (l *Link) Dial(context.Context) (net.Conn, error) {
 	end := time.Now().Add(apiclient.ElectionLimit)
 	for pause := electionBackoff.First; ; pause = electionBackoff.Next(pause) {
 		conn, err := l.search(l.sessionCtx)
+		if pause == electionBackoff.First && l.mayPrompt {
+			// The user may have spent the whole limit at ssh's prompts, so count it from the first answer.
+			end = time.Now().Add(apiclient.ElectionLimit)
+		}
+
 		waiting, ok := err.(*waitError)
 		switch {
 		case !ok:
@@ -72,6 +80,11 @@ func (l *Link) Dial(context.Context) (net.Conn, error) {
 		}
 	}
 }
+
+// MayPrompt reports whether ssh may prompt the user at a login. That is so with --via, if there is a
+// terminal. BatchMode does not rule out prompts, because it applies neither to a jump host nor to the
+// touch of a security key.
+func (l *Link) MayPrompt() bool { return l.mayPrompt }
 
 // GetLoginKey returns the fingerprint of the key with which the link has logged in to the master, or "".
 func (l *Link) GetLoginKey() string {
@@ -107,7 +120,7 @@ func (l *Link) visit(ctx context.Context, to login) (greeting, net.Conn, error) 
 		to.route = append([]string{"-o", "BatchMode=yes"}, to.route...)
 	}
 
-	s, err := startSession(ctx, to.route, l.buildCommand(to.account))
+	s, err := startSession(ctx, to, l.buildCommand(to.account))
 	if err != nil {
 		return greeting{}, nil, err
 	}

@@ -55,7 +55,7 @@ func (n nodeSearch) dialMaster(ctx context.Context, own greeting) (net.Conn, err
 	if err != nil {
 		return nil, explainNoRoute(own, err)
 	}
-	_, conn, err := n.visit(ctx, login{string(own.Master), root, route})
+	_, conn, err := n.visit(ctx, login{host: string(own.Master), account: root, route: route})
 	switch {
 	case isTemporary(err):
 		return nil, &waitError{unreached: []error{err}}

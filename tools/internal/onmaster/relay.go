@@ -39,6 +39,11 @@ type Relay struct {
 //
 // A read may still be pending when Serve returns, because reading standard input cannot be interrupted.
 func (r Relay) Serve(ctx context.Context, in io.Reader, out io.Writer) error {
+	// Write a line break before asking the daemons, which may be slow. It tells the caller that the
+	// login is over, and ends any line that the shell's startup files have begun.
+	if _, err := io.WriteString(out, "\n"); err != nil {
+		return err
+	}
 	if r.ListsHosts {
 		return writeGreeting(out, describeHosts(ctx, apiclient.New(r.Layout)))
 	}

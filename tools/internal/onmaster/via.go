@@ -52,6 +52,7 @@ func NewVia(via string) (*Link, error) {
 	}
 
 	v.search = v.findMaster
+	v.mayPrompt = hasTerminal()
 	return v.Link, nil
 }
 
@@ -133,7 +134,7 @@ func (v *viaSearch) visitAccounts(ctx context.Context, host string) (greeting, n
 
 	var refusal *cluster.Error
 	for _, account := range accounts {
-		to := login{host, account, []string{"-l", account, "--", host}}
+		to := login{host: host, account: account, route: []string{"-l", account, "--", host}, mayPrompt: v.mayPrompt}
 		g, conn, err := v.visit(ctx, to)
 		if err == nil && v.first.host == "" {
 			v.first = to
@@ -183,7 +184,7 @@ func (v *viaSearch) findHost(node cluster.Name) string { return cmp.Or(v.aliases
 // canResolve reports whether ssh finds a node by its name: through its configuration, or through the resolver.
 func canResolve(ctx context.Context, node cluster.Name) bool {
 	config := readSSHConfig(ctx, "--", string(node))
-	if config["hostname"] != string(node) || config["proxyjump"] != "" || config["proxycommand"] != "" {
+	if config["hostname"] != string(node) || usesProxy(config) {
 		return true
 	}
 	_, err := net.DefaultResolver.LookupHost(ctx, string(node))

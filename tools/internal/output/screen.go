@@ -20,7 +20,9 @@ type Screen struct {
 	out   io.Writer
 	width func() int // returns the terminal's width in columns; nil if there is no status line
 	prose bool       // the output is a terminal (even TERM=dumb), so make messages more readable
-	shown int        // length of the current status line
+
+	status string // text of the status line, even while the terminal is lent
+	shown  int    // length of the status line that is on the terminal
 }
 
 // NewScreen returns a Screen for the given writer. The Screen has a status line if the writer is a
@@ -72,20 +74,45 @@ func (s *Screen) PrintLine(text string) {
 	fmt.Fprintln(s.out, wrapProse(EscapeBlock(text), findWrapWidth(s.out)))
 }
 
-// SetStatus updates the status line. It cuts a text that is too long, because a wrapped line
-// could not be overwritten.
+// SetStatus updates the status line. While the terminal is lent (see LendTerminal), the line is not
+// drawn.
 func (s *Screen) SetStatus(text string) {
 	if !s.IsTerminal() {
 		return
 	}
-	text = truncateText(safetext.Line(JoinLines(simplifyProse(text))), s.width()-1)
+
+	terminal.Lock()
+	defer terminal.Unlock()
+
+	s.status = safetext.Line(JoinLines(simplifyProse(text)))
+	terminal.current = s
+	if terminal.loans == 0 {
+		s.drawStatus()
+	}
+}
+
+// ClearStatus removes the status line.
+func (s *Screen) ClearStatus() {
+	terminal.Lock()
+	defer terminal.Unlock()
+
+	s.eraseStatus()
+	if terminal.current == s {
+		terminal.current = nil
+	}
+}
+
+// drawStatus writes s.status to the terminal. It cuts a text that is too long, because a wrapped line
+// could not be overwritten.
+func (s *Screen) drawStatus() {
+	text := truncateText(s.status, s.width()-1)
 	n := utf8.RuneCountInString(text)
 	fmt.Fprint(s.out, "\r"+text+s.makeBlanks(s.shown-n)+"\r")
 	s.shown = n
 }
 
-// ClearStatus removes the status line.
-func (s *Screen) ClearStatus() {
+// eraseStatus overwrites the status line on the terminal with blanks.
+func (s *Screen) eraseStatus() {
 	if s.shown > 0 {
 		fmt.Fprint(s.out, "\r"+s.makeBlanks(s.shown)+"\r")
 		s.shown = 0
@@ -109,13 +136,14 @@ func truncateText(text string, width int) string {
 }
 
 // ShowWait shows on a terminal what the command is waiting for, and for how long. It
-// starts after one second. Call stop before you print anything else.
+// starts after one second, and does not count the time during which the terminal is lent. Call stop
+// before you print anything else.
 func (s *Screen) ShowWait(what string) (stop func()) {
 	if !s.IsTerminal() {
 		return func() {}
 	}
 
-	began := time.Now()
+	began := readOwnClock()
 	tick := time.NewTicker(time.Second)
 	end, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
@@ -125,7 +153,9 @@ func (s *Screen) ShowWait(what string) (stop func()) {
 		for {
 			select {
 			case <-tick.C:
-				s.SetStatus(fmt.Sprintf("Waiting for %s: %.0f s", what, time.Since(began).Seconds()))
+				if waited := readOwnClock().Sub(began); waited >= time.Second {
+					s.SetStatus(fmt.Sprintf("Waiting for %s: %.0f s", what, waited.Seconds()))
+				}
 			case <-end:
 				return
 			}

@@ -47,23 +47,34 @@ func Render(text string, width int) []string {
 // output must fit into the pseudo terminal's buffer, because it is read only after write returns.
 func Capture(t *testing.T, write func(tty *os.File)) string {
 	t.Helper()
-	check := func(err error) {
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-
-	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
-	check(err)
+	screen, tty := openTerminal(t)
 	defer screen.Close()
-	check(unix.IoctlSetPointerInt(int(screen.Fd()), unix.TIOCSPTLCK, 0))
-	number, err := unix.IoctlGetInt(int(screen.Fd()), unix.TIOCGPTN)
-	check(err)
-	tty, err := os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|unix.O_NOCTTY, 0)
-	check(err)
 
 	write(tty)
-	check(tty.Close())
+	check(t, tty.Close())
 	text, _ := io.ReadAll(screen) // after the last byte, Linux reports EIO instead of EOF
 	return strings.Join(Render(string(text), len(text)), "\n")
+}
+
+// openTerminal returns the two ends of a new pseudo terminal. A program uses tty, and the test reads its
+// output from screen.
+func openTerminal(t *testing.T) (screen, tty *os.File) {
+	t.Helper()
+	fd, err := unix.Open("/dev/ptmx", unix.O_RDWR|unix.O_NOCTTY|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
+	check(t, err)
+	screen = os.NewFile(uintptr(fd), "/dev/ptmx")
+
+	check(t, unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0))
+	number, err := unix.IoctlGetInt(fd, unix.TIOCGPTN)
+	check(t, err)
+	tty, err = os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|unix.O_NOCTTY, 0)
+	check(t, err)
+	return screen, tty
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }

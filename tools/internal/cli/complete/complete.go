@@ -60,6 +60,8 @@ func FromCluster(a *core.App, list func(context.Context, *core.App) []string) co
 		if a.CreateClient() != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
+		a.ForbidLoginPrompts() // a prompt would appear in the middle of the command line
+
 		ctx, cancel := slack.WithTimeout(context.Background(), completeTimeout)
 		defer cancel()
 		return list(ctx, a), cobra.ShellCompDirectiveNoFileComp
