@@ -43,3 +43,40 @@ func checkCAAdvice(t *testing.T, op string) {
 		}
 	}
 }
+
+// TestClientsAreWarnedWhenOwnCertificateGoes: the warning depends on what the remote API presents.
+func TestClientsAreWarnedWhenOwnCertificateGoes(t *testing.T) {
+	const (
+		renewAPI  = `{"OP_ID":"OP_CLUSTER_RENEW_CRYPTO","new_rapi_certificate":true}`
+		renewBoth = `{"OP_ID":"OP_CLUSTER_RENEW_CRYPTO","new_rapi_certificate":true,"new_cluster_certificate":true}`
+	)
+	for name, c := range map[string]struct {
+		op     string
+		hasOwn bool
+		want   int
+	}{
+		"both, own certificate":    {renewBoth, true, 1},
+		"the API, own certificate": {renewAPI, true, 1},
+		"the CA, own certificate":  {renewCA, true, 0},
+		"both":                     {renewBoth, false, 1},
+		"the API":                  {renewAPI, false, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, 3, 3)
+			w.do(state.KindRAPIAdmin, state.RAPIAdminChange{
+				Name: "bob", Permission: cluster.PermissionRead, Digest: cluster.DigestOf([]byte("bob")), NotAfter: w.Now().Add(time.Hour).Truncate(time.Second),
+			})
+			if c.hasOwn {
+				w.do(state.KindRAPICert, state.RAPICertChange{Cert: []byte("own"), Key: cluster.NewSecret([]byte("key"))})
+			}
+
+			log, got := w.finish(w.submit(c.op)).Log[0], 0
+			for _, l := range log {
+				got += strings.Count(l.Text, "person bob: the remote API has")
+			}
+			if got != c.want {
+				t.Errorf("got %d warnings, want %d, in %v", got, c.want, log)
+			}
+		})
+	}
+}

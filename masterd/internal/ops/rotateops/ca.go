@@ -34,7 +34,10 @@ func renewCA(ctx context.Context, r *engine.Run, left *checkpoint) error {
 
 	// Warn before renewing the nodes' certificates: API clients need the new CA even if the rest of the
 	// job fails or is canceled.
-	warnOfWorkstations(ctx, r)
+	if len(r.State().RAPI.Cert) == 0 {
+		warnOfWorkstations(ctx, r, "a certificate of the new authority")
+	}
+
 	g := &certRotation{Run: r, since: since, uncancelable: true}
 	if err := g.runPasses(ctx); err != nil {
 		return err
@@ -44,17 +47,15 @@ func renewCA(ctx context.Context, r *engine.Run, left *checkpoint) error {
 	return retireCA(ctx, r)
 }
 
-// warnOfWorkstations warns about each client of the remote API that needs the new cluster CA's
-// certificate, and explains how to install it.
-func warnOfWorkstations(ctx context.Context, r *engine.Run) {
+// warnOfWorkstations warns about each client of the remote API that needs the cluster CA's
+// certificate, and explains how to install it. change completes the sentence "the remote API has", and
+// ends with that CA. The remedies in forProfiles are added for people, who may use a profile.
+func warnOfWorkstations(ctx context.Context, r *engine.Run, change string, forProfiles ...finding.Remedy) {
 	s := r.State()
 	now := r.Now()
-	if len(s.RAPI.Cert) > 0 {
-		return
-	}
+	text := "the remote API has " + change + ", which "
 
 	const (
-		text     = "the remote API has a certificate of the new authority, which "
 		file     = "NAME.pem"
 		withFile = "with the file of --cert as " + file
 	)
@@ -70,11 +71,14 @@ func warnOfWorkstations(ctx context.Context, r *engine.Run) {
 		switch a, about := s.Admin(c.Name), finding.About(finding.KindPerson, c.Name); {
 		case !now.Before(c.NotAfter), a != nil && a.Expired(now):
 		case a != nil && s.LogsIn(a, now):
-			r.ReportWarning("client-needs-ca", about, text+"workstations must fetch",
-				finding.RunOnWorkstation(caupdate.FormatCertUpdate(file, formatFetch())).WithCondition(withFile))
+			remedies := []finding.Remedy{finding.RunOnWorkstation(caupdate.FormatCertUpdate(file, formatFetch())).WithCondition(withFile)}
+			r.ReportWarning("client-needs-ca", about, text+"workstations must fetch", append(remedies, forProfiles...)...)
 		default:
-			r.ReportWarning("client-needs-ca", about, text+"people without a login must be given", finding.GiveAdvice("get "+source+" from an administrator"),
-				finding.RunOnWorkstation(caupdate.FormatCertUpdate(file, "cat ca.pem")).WithCondition("then, "+withFile))
+			remedies := []finding.Remedy{
+				finding.GiveAdvice("get " + source + " from an administrator"),
+				finding.RunOnWorkstation(caupdate.FormatCertUpdate(file, "cat ca.pem")).WithCondition("then, " + withFile),
+			}
+			r.ReportWarning("client-needs-ca", about, text+"people without a login must be given", append(remedies, forProfiles...)...)
 		}
 	}
 

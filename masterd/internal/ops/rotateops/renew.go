@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/roles"
@@ -237,6 +238,13 @@ func renewRAPI(ctx context.Context, r *engine.Run, left *checkpoint) error {
 	if !doneByEarlierMaster {
 		if r.IsCanceling() {
 			return engine.ErrCanceled
+		}
+
+		// Warn before the change, so that one commit stores both. After that commit, a new master could
+		// not tell that there was a custom certificate.
+		if len(last.Cert) > 0 {
+			warnOfWorkstations(ctx, r, "lost your own certificate, and has one of the cluster's authority",
+				finding.GiveAdvice("delete the setting ca from the profile").WithCondition("then, if it names the authority of your own certificate"))
 		}
 
 		r.AddProgress("remote API: every master candidate makes a new certificate")
