@@ -108,8 +108,11 @@ func (a *assessment) placeOnMachine(m *state.RemovedMachine, f exposure) exposur
 	f.remedies = a.adviseLeave(m.Node, m.Name)
 	f.cause = remaining.IdentifyMachine(m.Node)
 
-	// If a current node has the same name, add the address to show which machine is meant.
-	if a.State.NodeByName(m.Name) != nil && len(m.Addresses) > 0 {
+	// If a current node or another removed machine has the same name, add the address to show which
+	// machine is meant.
+	isNamesake := func(other state.RemovedMachine) bool { return other.Name == m.Name && other.Node != m.Node }
+	isAmbiguous := a.State.NodeByName(m.Name) != nil || slices.ContainsFunc(a.Revocations.Machines, isNamesake)
+	if isAmbiguous && len(m.Addresses) > 0 {
 		f.detail = "former machine at " + m.Addresses[0].String() + ": " + f.detail
 	}
 

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -94,12 +95,25 @@ func (a *assessment) addSightingsOnMachine(out entries, machine *state.RemovedMa
 		f.detail = "at its last report, " + f.detail
 		f.until = f.expiry
 		f = a.placeOnMachine(machine, f)
-		if a.findSuccessor(machine.Node, machine.Name) == nil {
-			advice := adviseOnNode(machine.Name, "close this access by hand, because noded leave keeps it")
-			f.remedies = slices.Insert(f.remedies, len(f.remedies)-1, advice) // keep the dismissal as the last step
-		}
+		f.remedies = slices.Insert(f.remedies, len(f.remedies)-1, a.adviseClosing(machine)) // keep the dismissal as the last step
 		out.add(f)
 	}
+}
+
+// adviseClosing returns the remedy for access on a removed machine that Rolekey did not grant. If a
+// member has the machine's name or address, the remedy is not for a node, so that nobody applies it to
+// that member.
+func (a *assessment) adviseClosing(machine *state.RemovedMachine) finding.Remedy {
+	const advice = "close this access by hand, because noded leave keeps it"
+	if a.findSuccessor(machine.Node, machine.Name) == nil {
+		return adviseOnNode(machine.Name, advice)
+	}
+
+	place := "on the former machine"
+	if len(machine.Addresses) > 0 {
+		place += " at " + machine.Addresses[0].String()
+	}
+	return finding.GiveAdvice(place + ", " + advice)
 }
 
 // describeSourceOnMachine handles a removed machine whose sshd had an additional source of keys, such

@@ -2,9 +2,11 @@ package access
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -95,5 +97,42 @@ func TestG4ReplacedMachineLeavesItsScope(t *testing.T) {
 	}
 	if slices.ContainsFunc(w.S.Removed, func(m state.Tombstone) bool { return m.WasScoped }) || !w.S.IsMarked(statetest.Name(4)) {
 		t.Errorf("got the tombstones %+v, want the scope mark only on the node", w.S.Removed)
+	}
+}
+
+// TestG4AdviceClosesAccessOnReplacedMachine: noded leave would keep bob's hand-written line.
+func TestG4AdviceClosesAccessOnReplacedMachine(t *testing.T) {
+	w := newWorld(t, remaining.LevelReplaced)
+	w.takeWith("bob", reportLine(rpc.RootKey{Key: makeKey("bob")}))
+	w.confirm()
+	address := w.S.Node(statetest.ID(4)).Addresses[0]
+	w.readd(4, 9)
+
+	list := slices.DeleteFunc(w.list().SelectPeople(), func(e remaining.Entry) bool { return e.Reason != remaining.RemovedMachine })
+	if len(list) != 1 || len(list[0].Remedies) != 3 {
+		t.Fatalf("got %+v, want one entry with three remedies", list)
+	}
+	want := finding.GiveAdvice("on the former machine at " + address.String() + ", close this access by hand, because noded leave keeps it")
+	if got := list[0].Remedies[1]; got != want {
+		t.Errorf("got %+v before the dismissal, want %+v", got, want)
+	}
+}
+
+// TestRemovedNamesakesHaveAddresses: only the address tells which ID dismisses which machine.
+func TestRemovedNamesakesHaveAddresses(t *testing.T) {
+	w := newWorld(t, remaining.LevelReplaced)
+	w.readd(4, 9)
+	w.removeLastNode()
+	if len(w.S.Revocations.Machines) != 2 {
+		t.Fatalf("got the machines %+v, want two", w.S.Revocations.Machines)
+	}
+
+	for _, m := range w.S.Revocations.Machines {
+		isNamed := func(e remaining.Entry) bool {
+			return strings.Contains(e.Detail, m.Addresses[0].String()+":") && strings.Contains(e.Remedy, remaining.IdentifyMachine(m.Node))
+		}
+		if !slices.ContainsFunc(w.list(), isNamed) {
+			t.Errorf("got %+v, want an entry with the address %s and that machine's ID", w.list(), m.Addresses[0])
+		}
 	}
 }
