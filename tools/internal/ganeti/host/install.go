@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 
 	"rolekey/cluster"
@@ -17,6 +19,10 @@ const (
 	timerUnit   = "rolekey-ganeti.timer"
 	pathUnit    = "rolekey-ganeti.path"
 )
+
+// JobNotePrefix starts the names of the files in the run directory in which "rolekey ganeti sync" records
+// the jobs that it has submitted.
+const JobNotePrefix = "ganeti-job-"
 
 // hookFiles lists the Ganeti hooks that run "rolekey ganeti sync" on Ganeti's master after each
 // configuration change and after a failover.
@@ -97,6 +103,7 @@ func (l *Local) Uninstall(ctx context.Context) error {
 			func() error { return l.placeHooks("") },
 			func() error { return l.switchUnits(ctx, "disable", timerUnit, pathUnit) },
 			func() error { return atomicfile.Remove(l.layout.In(pinsFile)) },
+			l.removeJobNotes,
 			func() error { return atomicfile.Remove(l.inState(modeFile)) },
 			func() error {
 				_, _ = l.runSystemctl(ctx, "reset-failed", serviceUnit) // fails if the unit is not loaded
@@ -104,6 +111,18 @@ func (l *Local) Uninstall(ctx context.Context) error {
 			},
 		)
 	})
+}
+
+// removeJobNotes deletes the records of the sync's jobs. After a new adoption, their numbers would refer
+// to the jobs of another cluster.
+func (l *Local) removeJobNotes() (err error) {
+	files, _ := os.ReadDir(l.layout.RunDir()) // the directory is missing if the daemons are stopped
+	for _, file := range files {
+		if strings.HasPrefix(file.Name(), JobNotePrefix) {
+			err = errors.Join(err, atomicfile.Remove(filepath.Join(l.layout.RunDir(), file.Name())))
+		}
+	}
+	return err
 }
 
 func (l *Local) switchUnits(ctx context.Context, verb string, units ...string) error {

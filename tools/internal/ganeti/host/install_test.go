@@ -187,3 +187,14 @@ func TestUpgradeAddsHookWithoutDefect(t *testing.T) {
 		t.Error("the hook outlasts a release")
 	}
 }
+
+func TestUninstallDeletesJobNotes(t *testing.T) {
+	const note, other = "/run/rolekey/ganeti-job-7-node3", "/run/rolekey/other"
+	m := newMachine(t)
+	m.write(note, "{}")
+	m.write(other, "")
+	must(t, m.Uninstall(t.Context()))
+	if m.exists(note) || !m.exists(other) {
+		t.Errorf("the note exists: %t, the other file: %t; want only the other file", m.exists(note), m.exists(other))
+	}
+}

@@ -157,10 +157,20 @@ func (c *Conn) MoveMaster(ctx context.Context, to cluster.Name) error {
 
 // AwaitJob implements Cluster.
 func (c *Conn) AwaitJob(ctx context.Context, job int64) (JobEnd, error) {
+	return c.pollUntilEnd(ctx, job, true)
+}
+
+// AwaitPastJob implements Cluster.
+func (c *Conn) AwaitPastJob(ctx context.Context, job int64) (JobEnd, error) {
+	return c.pollUntilEnd(ctx, job, false)
+}
+
+// pollUntilEnd waits for a job to finish. If mustExist is true, it retries after the answer "not found".
+func (c *Conn) pollUntilEnd(ctx context.Context, job int64, mustExist bool) (JobEnd, error) {
 	request := wire.WaitRequest{Fields: []string{"status", "error", "unreachable", "opresult"}}
 	for {
 		var reply *wire.WaitReply // stays nil if the job has not changed
-		if err := c.PollJob(ctx, fmt.Sprintf("/2/jobs/%d/wait", job), request, &reply, true); err != nil {
+		if err := c.PollJob(ctx, fmt.Sprintf("/2/jobs/%d/wait", job), request, &reply, mustExist); err != nil {
 			return JobEnd{}, err
 		}
 		if reply == nil {

@@ -189,7 +189,12 @@ var errStillRunning = errors.New("the job has not ended")
 // awaitJob waits for job to finish, and appends its result to r.ended for the final report. If ctx
 // times out first, it adds an issue to r.Open and returns errStillRunning.
 func (r *run) awaitJob(ctx context.Context, job syncJob, isPast bool) (JobEnd, error) {
-	end, err := r.cluster.AwaitJob(ctx, job.ID)
+	await := r.cluster.AwaitJob
+	if isPast {
+		await = r.cluster.AwaitPastJob
+	}
+
+	end, err := await(ctx, job.ID)
 	if errors.Is(err, context.DeadlineExceeded) {
 		text := fmt.Sprintf("%s has not ended, and continues: rolekey job watch %d", job.describeRevocation(), job.ID)
 		r.Open = append(r.Open, Issue{Revocation: true, Text: text})

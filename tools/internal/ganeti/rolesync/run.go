@@ -21,6 +21,9 @@ type Cluster interface {
 	// AwaitJob waits for a job to finish. An error means that the outcome is unknown; a failed job is
 	// reported in JobEnd.Failure.
 	AwaitJob(ctx context.Context, job int64) (JobEnd, error)
+	// AwaitPastJob is like AwaitJob, for a job that may no longer exist. If the master does not have the
+	// job, it fails at once with cluster.CodeNotFound.
+	AwaitPastJob(ctx context.Context, job int64) (JobEnd, error)
 	ListRemaining(ctx context.Context) (remaining.List, error)
 	CancelJob(ctx context.Context, job int64) error
 	MoveMaster(ctx context.Context, to cluster.Name) error

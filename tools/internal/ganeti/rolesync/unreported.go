@@ -11,6 +11,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/tools/internal/ganeti/host"
 )
 
 // Unreported is the path of a directory in which every sync records the jobs that it submits. Ganeti's
@@ -20,7 +21,7 @@ import (
 type Unreported string
 
 const (
-	notePrefix = "ganeti-job-"
+	notePrefix = host.JobNotePrefix
 	// maxNoteAge is the age at which a job's file in the Unreported directory is deleted. Normally
 	// Ganeti's hook for the job's node deletes it, but for some changes Ganeti runs no such hook.
 	maxNoteAge = 15 * time.Minute

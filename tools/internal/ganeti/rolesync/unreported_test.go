@@ -2,6 +2,7 @@ package rolesync
 
 import (
 	"net/http"
+	"slices"
 	"testing"
 	"time"
 
@@ -67,6 +68,26 @@ func TestHookReportsWhatTheTimerHasCopied(t *testing.T) {
 		w.Settle()
 		w.Pass(25 * time.Second) // until the master has heard of it
 		w.expectSilence(hook(2))
+	})
+}
+
+func TestNoteOfALostJobDoesNotDelayTheHook(t *testing.T) {
+	runWorld(t, 4, func(t *testing.T, w *world) {
+		notes := Unreported(t.TempDir())
+		notes.noteJob(syncJob{ID: 999, Kind: demotionJob, Node: w.Node(3).Name})
+		w.setCandidates(1, 2, 4)
+
+		began := time.Now()
+		hook := Pass{Hook: true, MayDemote: true, Target: Target{Name: w.Node(3).Name}, Machine: w, Self: w.cfg.Master, Unreported: notes}
+		_, r, err := hook.Run(t.Context())
+		if took := time.Since(began); err != nil || took > 10*time.Second {
+			t.Errorf("got %v after %s, want success within seconds", err, took)
+		}
+
+		w.expectSilence(r)
+		if left := notes.listJobs(); slices.ContainsFunc(left, func(job syncJob) bool { return job.ID == 999 }) {
+			t.Errorf("got the notes %v, want none of job 999", left)
+		}
 	})
 }
 
