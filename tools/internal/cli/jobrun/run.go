@@ -9,11 +9,11 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
-	"rolekey/internal/slack"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/apiclient"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/jobend"
+	"rolekey/tools/internal/output"
 )
 
 // State is the state of a job as far as AwaitJob has received it: the latest values of its fields, and
@@ -77,7 +77,7 @@ func FollowJob(ctx context.Context, a *core.App, s Submission, id int64, describ
 // countNodes returns the size of the cluster, or 0 after an error. The request may fail simply because
 // the command's job has revoked the user's own access. So an error must not fail the command.
 func countNodes(ctx context.Context, a *core.App) int {
-	ctx, cancel := slack.WithTimeout(ctx, time.Second)
+	ctx, cancel := output.WithPatience(ctx, time.Second)
 	defer cancel()
 	var nodes []struct{}
 	if a.Client.Get(ctx, "/2/nodes", &nodes) != nil {

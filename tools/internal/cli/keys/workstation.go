@@ -135,7 +135,9 @@ func rootShell(ctx context.Context, target, command string, stdin []byte) (strin
 		cmd.Stderr = &problem
 		cmd.WaitDelay = core.ProcessWait
 
+		prompts := onmaster.AllowPrompts(cmd)
 		err := cmd.Run()
+		prompts.Close()
 		if err == nil {
 			return out.Kept.String(), nil
 		}

@@ -10,7 +10,6 @@ import (
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/remaining"
-	"rolekey/internal/slack"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
@@ -191,7 +190,7 @@ func noteSingleVoter(e *jobend.Ending, m *wire.Map) {
 // fetchMap returns the newest candidate map, or nil after an error. The map is needed only for
 // messages, often after the change has been made, so an error must not fail the command.
 func fetchMap(ctx context.Context, a *core.App) *wire.Map {
-	ctx, cancel := slack.WithTimeout(ctx, time.Second)
+	ctx, cancel := output.WithPatience(ctx, time.Second)
 	defer cancel()
 	var m wire.Map
 	if a.Client.Get(ctx, "/2/map", &m) != nil {

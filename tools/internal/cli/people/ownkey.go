@@ -8,10 +8,10 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/input/pubkeys"
 	"rolekey/internal/input/teamfile"
-	"rolekey/internal/slack"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/output"
 )
 
 // ownKeyTimeout is the timeout for looking up who owns the SSH key that the caller logged in with. It
@@ -33,7 +33,7 @@ func warnOfOwnKey(ctx context.Context, a *core.App, s jobrun.Submission, revokes
 		return false
 	}
 
-	ctx, cancel := slack.WithTimeout(ctx, ownKeyTimeout)
+	ctx, cancel := output.WithPatience(ctx, ownKeyTimeout)
 	defer cancel()
 
 	var people []wire.Person

@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +17,6 @@ import (
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/input/usertext"
 	"rolekey/internal/readiness"
-	"rolekey/internal/slack"
 	"rolekey/masterd/backup"
 	"rolekey/rpc"
 	"rolekey/tools/internal/cli/core"
@@ -125,10 +125,10 @@ const recordBackupTimeout = 2 * time.Second
 // recordBackup notifies masterd that the backup has been stored, so that "gnt-cluster status" can show
 // it. A failure causes only a warning, since the backup itself is still valid.
 func recordBackup(ctx context.Context, a *core.App, note *readiness.BackupNote) {
-	ctx, cancel := slack.WithTimeout(ctx, recordBackupTimeout)
+	ctx, cancel := output.WithPatience(ctx, recordBackupTimeout)
 	defer cancel()
 	if err := askMasterd(ctx, a, readiness.NotePath, note, &struct{}{}); err != nil {
-		a.PrintWarning("The backup is complete, but gnt-cluster status may not show it: %v", err)
+		a.PrintWarning("The backup is complete, but gnt-cluster status may not show it: %v", cmp.Or(context.Cause(ctx), err))
 	}
 }
 
