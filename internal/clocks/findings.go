@@ -63,9 +63,13 @@ func ReportLapse(node cluster.Name, now, expiry time.Time) finding.Finding {
 // SelectFindings returns the findings in list that are about clocks.
 func SelectFindings(list finding.List) finding.List { return list.SelectCode(CodeWrong, CodeDiffer) }
 
+// StepCommand is the shell command that sets the clock by NTP at once, on a machine with chrony or with
+// systemd-timesyncd. The latter has no such order, but steps a wrong clock when it starts.
+const StepCommand = "chronyc makestep 2>/dev/null || systemctl restart systemd-timesyncd"
+
 // AdviseStep returns the remedy for a wrong clock.
 func AdviseStep(node cluster.Name) finding.Remedy {
-	return finding.RunOnNode(node, "chronyc makestep").WithCondition("to set the clock by NTP")
+	return finding.RunOnNode(node, StepCommand).WithCondition("to set the clock with chrony or systemd-timesyncd")
 }
 
 // consoleRemedy explains how to reach a node whose clock is far ahead. Such a node considers all of the
@@ -91,7 +95,10 @@ func (c Comparison) reportDifference(now time.Time) finding.Finding {
 		Code:     CodeDiffer,
 		Severity: finding.Error,
 		Text:     undecided + c.DescribeTimes(now),
-		Remedies: []finding.Remedy{finding.GiveAdvice("compare these times with a clock that you trust, and run chronyc makestep on each node that is wrong")},
+		Remedies: []finding.Remedy{
+			finding.GiveAdvice("compare these times with a clock that you trust"),
+			finding.RunOnNode("", StepCommand).WithCondition("then, on each node that is wrong"),
+		},
 	}
 	if c.Readings[len(c.Readings)-1].Offset-c.Readings[0].Offset > MaxAllowance {
 		f.Remedies = append(f.Remedies, consoleRemedy)

@@ -5,13 +5,14 @@ import (
 	"fmt"
 
 	"rolekey/cluster"
+	"rolekey/internal/clocks"
 )
 
 // Hints for the errors that occur when the voters' clocks disagree.
 const (
-	SetHint    = "set the clocks (timedatectl, chronyc makestep), and start any voter that is down"
+	SetHint    = "set the clocks (" + clocks.StepCommand + "), and start any voter that is down"
 	RevokeHint = SetHint + "; until then, noded deny NAME on each node locks a person out, " +
-		"and gnt-cluster evict NODE on each other voter makes them reject a candidate"
+		"and if you no longer trust a candidate, gnt-cluster evict NODE on each other voter makes them reject it"
 )
 
 // IsRefusal reports whether err means that a voter has refused to sign because its clock disagrees with
