@@ -48,10 +48,11 @@ type Status struct {
 	Started      time.Duration // time since boot at which the last start began; 0 if unknown
 	Activated    time.Duration // time since boot at which the unit last became active; 0 if unknown
 	CannotReload bool
-	Busy         bool // a start, stop or reload is running or queued
-	Stopping     bool // the unit's processes are shutting down
-	Failed       bool // the unit is stopped because it has failed
-	StartLimit   bool // the unit has failed because it was started too often
+	BadLoadState string // systemd's LoadState, such as "masked", if the unit is active but its file is not loaded
+	Busy         bool   // a start, stop or reload is running or queued
+	Stopping     bool   // the unit's processes are shutting down
+	Failed       bool   // the unit is stopped because it has failed
+	StartLimit   bool   // the unit has failed because it was started too often
 
 	HasMainProcess bool
 	NoProcess      bool // the unit is active, but all its processes have exited

@@ -33,8 +33,7 @@ func reloadIfRunning(ctx context.Context, unit string, show func() unitctl.Statu
 		case before.CannotReload && !before.Busy:
 			// A busy unit is not an error yet, because a start in progress may make the reload
 			// unnecessary.
-			return cluster.Errorf(cluster.CodeConflict, "%s cannot be reloaded, because it has no ExecReload", unit).
-				WithHint("restart it, and write \"restart\" for \"reload\" in the grant; or add ExecReload with: systemctl edit %s", unit)
+			return explainNoReload(unit, before)
 		}
 
 		switch err := reload(); {
@@ -45,6 +44,21 @@ func reloadIfRunning(ctx context.Context, unit string, show func() unitctl.Statu
 		}
 	}
 	return fmt.Errorf("%s is being started or reloaded all the time", unit)
+}
+
+// explainNoReload returns the error for a running unit that systemd cannot reload. systemd says that of
+// every unit whose file it has not loaded, even if the file has an ExecReload.
+func explainNoReload(unit string, status unitctl.Status) error {
+	switch status.BadLoadState {
+	case "":
+		return cluster.Errorf(cluster.CodeConflict, "%s cannot be reloaded, because it has no ExecReload", unit).
+			WithHint("restart it, and write \"restart\" for \"reload\" in the grant; or add ExecReload with: systemctl edit %s", unit)
+	case "masked":
+		return cluster.Errorf(cluster.CodeConflict, "%s cannot be reloaded, because it is masked", unit).
+			WithHint("if it is to keep running: systemctl unmask %s", unit)
+	}
+	return cluster.Errorf(cluster.CodeConflict, "%s cannot be reloaded, because its load state is %.40q", unit, status.BadLoadState).
+		WithHint("to see why: systemctl status %s", unit)
 }
 
 func describeAbsence(unit string, key kind) error {

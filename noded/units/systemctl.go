@@ -111,6 +111,9 @@ func parseStatus(block string) unitctl.Status {
 	switch active := p["ActiveState"]; {
 	case active == "active":
 		s.State = unitctl.Active
+		if p["LoadState"] != "loaded" {
+			s.BadLoadState = p["LoadState"]
+		}
 	case active == "reloading", active == "refreshing":
 		s.State, s.Busy = unitctl.Active, true
 	case p["LoadState"] == "not-found":

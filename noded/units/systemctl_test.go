@@ -61,6 +61,8 @@ func TestSystemctl(t *testing.T) {
 		"waits to run again": {`echo ActiveState=activating; echo SubState=auto-restart`, 0, ""},
 		"is missing":         {`echo LoadState=not-found; echo ActiveState=inactive`, 0, "no unit a@1.service"},
 		"cannot reload":      {`echo ActiveState=active; echo CanReload=no`, 0, "no ExecReload"},
+		"is masked":          {`echo LoadState=masked; echo ActiveState=active; echo CanReload=no`, 0, "because it is masked"},
+		"has lost its file":  {`echo LoadState=not-found; echo ActiveState=active; echo CanReload=no`, 0, `load state is "not-found"`},
 		"starts":             {`[ $1 = show ] || touch $here/up; if [ -e $here/up ]; then echo ActiveState=active; else echo ActiveState=activating; fi`, 2, ""},
 		"always reloads":     {`echo ActiveState=reloading`, attempts, "all the time"},
 		"ends meanwhile":     {`[ $1 = show ] || { touch $here/end; exit 1; }; if [ -e $here/end ]; then echo ActiveState=failed; else echo ActiveState=active; fi`, 1, ""},

@@ -109,8 +109,8 @@ func WarnOfReloads(ctx context.Context, askUnits AskUnits, s *state.State, unkno
 
 	for _, unit := range slices.Sorted(maps.Keys(unable)) {
 		warnings = append(warnings,
-			fmt.Sprintf("unit %s cannot reload on %s, because it has no ExecReload. "+
-				"Add one with systemctl edit, or write restart instead of reload in the grant",
+			fmt.Sprintf("unit %s cannot reload on %s, because it has no ExecReload, or systemctl status shows it as masked or not loaded. "+
+				"If it has none, add one with systemctl edit, or write restart instead of reload in the grant",
 				unit, joinFirstNodes(unable[unit])))
 	}
 	if unknown && len(silent) > 0 {
