@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/tls"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/json"
 	"fmt"
 	"math/big"
@@ -63,9 +64,14 @@ func (w *workstation) must(err error) {
 }
 
 func (w *workstation) makeCertificate(now time.Time) *credential {
+	return w.makeCertificateOf("Rolekey", now)
+}
+
+func (w *workstation) makeCertificateOf(organization string, now time.Time) *credential {
 	key, err := pki.GenerateKey()
 	w.must(err)
 	tmpl := &x509.Certificate{
+		Subject:      pkix.Name{Organization: []string{organization}},
 		SerialNumber: big.NewInt(1), NotBefore: now.Add(-time.Hour), NotAfter: now.Add(24 * time.Hour), IPAddresses: []net.IP{{127, 0, 0, 1}, {127, 0, 0, 2}},
 	}
 	der, err := x509.CreateCertificate(nil, tmpl, tmpl, key.Public(), key)

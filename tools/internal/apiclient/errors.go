@@ -274,7 +274,7 @@ func (c *Client) ExplainLocalError(ctx context.Context, err error) error {
 func (c *Client) explainUnreachable(err error) error {
 	var unknown x509.UnknownAuthorityError
 	if errors.As(err, &unknown) {
-		return c.explainUnknownCA()
+		return c.explainUnknownCA(unknown.Cert)
 	}
 
 	var plain *url.Error

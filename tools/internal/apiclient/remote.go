@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -112,19 +113,30 @@ func NewRemote(at paths.Layout, r *Server) (*Client, error) {
 	return c, nil
 }
 
-// explainUnknownCA returns the error for a server certificate from an untrusted CA. The error has a
-// hint on how to fetch the cluster's current CA.
-func (c *Client) explainUnknownCA() error {
+// clusterOrganization is the organization in the subject of every cluster's CA.
+const clusterOrganization = "Rolekey"
+
+// explainUnknownCA returns the error for the server certificate cert, whose CA is not trusted. The hint
+// has the command that fetches the cluster's current CA only if cert claims to be from a cluster's CA,
+// because that command replaces the CA certificates that the user has.
+func (c *Client) explainUnknownCA(cert *x509.Certificate) error {
 	host, _, _ := net.SplitHostPort(strings.TrimPrefix(c.base, "https://"))
 	file, format := c.server.Cert, caupdate.FormatCertUpdate
 	if c.server.CA != "" {
 		file, format = c.server.CA, caupdate.FormatCAUpdate
 	}
-	return cluster.Errorf(cluster.CodeUnavailable, "no CA certificate in %s verifies the certificate of %s", file, c.base).
-		WithHint("renew-crypto, --autolock=yes and restore can give the cluster another CA. Your own certificate stays valid. To get that CA:\n  %s\n"+
-			"Without an SSH login, get %s from an administrator, and put cat ca.pem in the place of ssh; %s. "+
-			"If the CA has not changed, this may be another cluster",
-			format(file, caupdate.FormatFetch("root", host)), caupdate.Source(), caupdate.SharedAccountNote)
+
+	err := cluster.Errorf(cluster.CodeUnavailable, "no CA certificate in %s verifies the certificate of %s", file, c.base)
+	if cert != nil && !slices.Contains(cert.Issuer.Organization, clusterOrganization) {
+		return err.WithHint("its issuer, %.120q, is not a cluster's CA. If you gave the remote API that certificate "+
+			"(renew-crypto --rapi-certificate), append the certificate of your CA to %s, or name its file as ca in the profile. "+
+			"Otherwise another server or a proxy answers at that address", cert.Issuer.String(), file)
+	}
+	return err.WithHint("renew-crypto, --autolock=yes and restore can give the cluster another CA. Your own certificate stays valid. "+
+		"To get that CA:\n  %s\n"+
+		"Without an SSH login, get %s from an administrator, and put cat ca.pem in the place of ssh; %s. "+
+		"If the CA has not changed, this may be another cluster",
+		format(file, caupdate.FormatFetch("root", host)), caupdate.Source(), caupdate.SharedAccountNote)
 }
 
 // loadKeyPair reads the caller's certificate and its key.

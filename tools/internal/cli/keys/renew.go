@@ -235,6 +235,7 @@ func renewNow(ctx context.Context, a *core.App, f *renewFlags, own *wire.RAPICer
 			return err
 		}
 		a.PrintResult("The certificate of %s is installed for the remote API. Each master candidate uses it as soon as it is reachable.", f.certFile)
+		a.PrintNote("Workstations must trust the CA of that certificate: name its file as ca in each profile.")
 	}
 
 	if !f.Any() {
