@@ -48,7 +48,7 @@ func KeyCopies(at paths.Layout, home, except string, keys []cluster.SSHKey) (out
 			}
 
 			seen[path] = true
-			if k, ok := findKeyIn(path, buf, keys); ok {
+			if k, ok := findKeyIn(path, buf, keys); ok && !isSameFolder(filepath.Dir(path), except) {
 				out = append(out, rpc.KeyCopy{Path: path, Key: k})
 			}
 		})
@@ -58,6 +58,14 @@ func KeyCopies(at paths.Layout, home, except string, keys []cluster.SSHKey) (out
 		}
 	}
 	return out, cut
+}
+
+// isSameFolder reports whether two paths lead to one directory, as they do through a symbolic link or a
+// bind mount. A key in that directory is no copy, and destroying it would destroy the original.
+func isSameFolder(a, b string) bool {
+	infoA, errA := os.Stat(a)
+	infoB, errB := os.Stat(b)
+	return errA == nil && errB == nil && os.SameFile(infoA, infoB)
 }
 
 // ListPrivateKeys finds the private keys in home/.ssh, and returns their paths and public keys.

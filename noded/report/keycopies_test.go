@@ -84,6 +84,21 @@ func write(t *testing.T, path string, text []byte) {
 	}
 }
 
+// TestOwnKeyUnderAnotherPathIsNoCopy: the advice for a copy would destroy the key in use.
+func TestOwnKeyUnderAnotherPathIsNoCopy(t *testing.T) {
+	at := paths.Layout{Root: t.TempDir()}
+	text, key := newKey(t)
+	write(t, at.In("/root/moved/id"), text)
+	own := at.In("/link")
+	if err := os.Symlink(at.In("/root/moved"), own); err != nil {
+		t.Fatal(err)
+	}
+
+	if found, _ := KeyCopies(at, at.RootHome(), own, []cluster.SSHKey{key}); len(found) > 0 {
+		t.Errorf("got the copies %+v, want none", found)
+	}
+}
+
 // TestKeyCopies: copies are found wherever root keeps keys, except in the node's own folder.
 func TestKeyCopies(t *testing.T) {
 	at := paths.Layout{Root: t.TempDir()}
