@@ -67,7 +67,7 @@ func (c *check) reportUnreachable(ctx context.Context, n *state.Node, err error)
 	if cluster.CodeOf(err) == cluster.CodeNoMap {
 		c.reportNode(n, CodeNodeMap, "has no candidate map, so it refuses all calls: %v", err).
 			setCause("has no candidate map, so it refuses all calls", "").
-			setRemedies(RepairNone, runOnNode(n.Name, "noded trust %s", c.held.Hash))
+			setRemedies(RepairNone, health.AdviseTrust(n.Name, c.held.Hash))
 		return
 	}
 

@@ -59,7 +59,7 @@ func (c *check) checkHostKeys() {
 			joinFingerprints(a.HostKeys), joinFingerprints(n.HostKeys), n.Name).
 			setCause("sshd has other host keys than the roster; noded reports them within a minute", joinFingerprints(a.HostKeys))
 		f.setRemedies(RepairNone,
-			c.runWithSSHDUnit(n, restartSSHD),
+			c.runWithSSHDUnit(n, restartSSHD).WithCondition("if you have changed the key files"),
 			runInCluster("gnt-node add --readd %s", n.Name).WithCondition("if the machine was installed again (this revokes its present keys)"))
 		c.recordCause(f, fault.UnknownHostKey, n.UUID, cluster.NodeID{})
 	})
@@ -72,7 +72,8 @@ func (c *check) reportPendingHostKeys(n *state.Node, p *state.PendingHostKeys) {
 	if p.Rejected {
 		what = "still has host keys that were rejected"
 	}
-	f := c.reportNode(n, CodeNodeSSH, "%s: %s, port %d, instead of %s, port %d; ssh from other nodes refuses it until then: gnt-node accept-host-keys %s",
+	f := c.reportNode(n, CodeNodeSSH, "%s: %s, port %d, instead of %s, port %d; ssh from other nodes refuses it; "+
+		"if you changed them on that machine: gnt-node accept-host-keys %s",
 		what, joinFingerprints(p.Keys), p.Port, joinFingerprints(n.HostKeys), n.Ports.SSH, n.Name).
 		setCause(what, fmt.Sprintf("%s, port %d", joinFingerprints(p.Keys), p.Port))
 	f.setRemedies(RepairNone, health.ClassifyHostKeys(p).ListRemedies(n)...)

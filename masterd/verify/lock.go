@@ -39,7 +39,7 @@ func (c *check) checkLocks(ctx context.Context) {
 			c.rejectedByPeers[n.UUID] = true
 			c.reportNode(n, CodeNodeKey, "Its keys are locked since it was started, so it is no master candidate until somebody unlocks it").
 				setCondition(health.Locked).
-				setRemedies(RepairNone, finding.RunOnWorkstation("gnt-cluster unlock "+string(n.Name)+" --identity FILE"))
+				setRemedies(RepairNone, finding.AdviseUnlock(n.Name))
 		}
 	})
 
@@ -167,6 +167,6 @@ func (c *check) setLostKeysRemedy(f *Finding, n *state.Node) {
 	f.setRemedies(RepairNone,
 		runInCluster("gnt-node modify --offline=yes --auto-promote %s", n.Name).
 			WithCondition("if the disk is new or was restored from a snapshot, or the machine was set up anew"),
-		runInCluster("gnt-node modify --offline=no %s", n.Name).WithCondition("then"),
+		runInCluster("gnt-node modify --offline=no %s", n.Name).WithCondition("then, if you trust the machine"),
 		runInCluster("gnt-node remove %s", n.Name).WithCondition("if you do not know why, the disk may be stolen"))
 }

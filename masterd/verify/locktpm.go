@@ -30,7 +30,8 @@ func (c *check) checkEnrollment(n *state.Node, s rpc.TPMState) {
 		if s.Problem == "" {
 			f.setRemedies(RepairNone, giveAdvice("its TPM has not answered in time: verify again"), adviseJournal(n.Name, "'rolekey-tpm@*'"))
 		} else {
-			f.setRemedies(RepairNone, runOnNode(n.Name, "systemctl restart %s", tpm.SocketUnit))
+			f.setRemedies(RepairNone, adviseJournal(n.Name, "'rolekey-tpm@*'"),
+				runOnNode(n.Name, "systemctl restart %s", tpm.SocketUnit).WithCondition("if the helper has not run"))
 		}
 	}
 }

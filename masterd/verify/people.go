@@ -123,12 +123,12 @@ func (c *check) checkAccessExpiry(p *state.Admin) {
 	}
 
 	until := p.Until.UTC().Format(time.RFC3339)
-	extend := runInCluster("gnt-cluster admin modify %s --until never", quoteWord(p.Name))
+	extend := runInCluster("gnt-cluster admin modify %s --until DATE", quoteWord(p.Name))
 	text := "access expires " + until
 	cleanup := ""
 	remedies := []finding.Remedy{
 		extend.WithCondition("if the person is to keep the access"),
-		giveAdvice("set another time, or give somebody else access, too").WithCondition("or"),
+		giveAdvice("give somebody else access, too").WithCondition("or"),
 	}
 
 	if p.Expired(c.readExpiryClock()) {

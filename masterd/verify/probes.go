@@ -283,7 +283,7 @@ func (c *check) reportPeerClaim(p *peerProbe, code, what string, refuses bool) *
 	f.setRemedies(RepairNone,
 		giveAdvice("either %s or %s is compromised or defective: compare their programs with those of the other nodes", p.to.Name, p.from.Name),
 		giveAdvice("the audit log of %s shows with request id %s what it refused", p.to.Name, c.id),
-		runInCluster("gnt-node modify --offline=yes --auto-promote NODE").WithCondition("with the one that is at fault"),
+		runInCluster("gnt-node modify --offline=yes --auto-promote NODE").WithCondition("if you know which one is at fault"),
 		runInCluster("gnt-node add --readd NODE").WithCondition("after a new installation"))
 	return f
 }

@@ -118,7 +118,7 @@ func (c *check) reportDenials(n *state.Node, a rpc.NodeState) {
 
 		if c.s.Admin(d.Name) == nil {
 			f.setRemedies(RepairNone,
-				runOnNode(n.Name, "noded deny --undo %s", name).WithCondition("the person is no administrator, so the denial can go"))
+				runOnNode(n.Name, "noded deny --undo %s", name).WithCondition("if the person is removed for good, because the denial then adds nothing"))
 		} else {
 			f.setRemedies(RepairNone,
 				runInCluster("gnt-cluster admin remove %s", name).WithCondition("if the person is to lose all access"),

@@ -45,7 +45,8 @@ func (c *check) adviseOffline(node, condition string) finding.Remedy {
 }
 
 // listDefaultRemedies returns the remedies that a finding with the given code has unless its check sets
-// more specific ones. node is empty for a finding about the whole cluster.
+// more specific ones. A code does not tell the cause, so a command that changes something has a
+// condition, apart from the renewal of a certificate. node is empty for a finding about the whole cluster.
 func (c *check) listDefaultRemedies(code, node string) []finding.Remedy {
 	switch code {
 	case CodeClientCert, CodeClusterCert:
@@ -54,15 +55,17 @@ func (c *check) listDefaultRemedies(code, node string) []finding.Remedy {
 		}
 		return []finding.Remedy{runInCluster("gnt-cluster renew-crypto --new-node-certificates --node %s", node)}
 	case CodeNodeRPC:
-		return []finding.Remedy{runOnNode(node, "systemctl restart rolekey-noded"), c.adviseOffline(node, "if the machine is gone")}
+		return []finding.Remedy{
+			adviseJournal(node, "rolekey-noded"),
+			runOnNode(node, "systemctl restart rolekey-noded").WithCondition("if noded is stopped or hangs"),
+			c.adviseOffline(node, "if the machine is gone"),
+		}
 	case CodeNodeNet:
 		return []finding.Remedy{giveAdvice("noded tries again automatically"), adviseJournal(node, "rolekey-noded")}
 	case CodeNodeSSH:
 		return []finding.Remedy{runOnNode(node, "noded check").WithCondition("to see what to correct"), pushRemedy.WithCondition("after the correction")}
-	case CodeNodeMap, CodeClusterFileCheck:
-		return []finding.Remedy{pushRemedy}
-	case CodeNodeKey, CodeNodeGrant, CodeNodeFileCheck:
-		return []finding.Remedy{repairRemedy}
+	case CodeNodeMap, CodeNodeKey, CodeNodeGrant, CodeNodeFileCheck:
+		return []finding.Remedy{adviseJournal(node, "rolekey-noded")}
 	case CodeNodeGate:
 		return []finding.Remedy{
 			c.adviseOffline(node, "to isolate the node"), giveAdvice("find out which program runs there instead of the other nodes' noded"),
@@ -71,14 +74,27 @@ func (c *check) listDefaultRemedies(code, node string) []finding.Remedy {
 	case CodeNodeHooks:
 		return []finding.Remedy{giveAdvice("run the script by hand on the node, and correct it")}
 	case CodeClusterGrant:
-		return []finding.Remedy{editGrantsRemedy}
+		return []finding.Remedy{runInCluster("gnt-cluster grants status").WithCondition("for details")}
 	case CodeNodeVersion:
 		return []finding.Remedy{giveAdvice("install the master's release on %s", node)}
 	}
+	return []finding.Remedy{adviseJournal(c.s.NameOf(c.s.Master), "rolekey-masterd")}
+}
+
+// listWaitingRemedies returns the remedies for a difference between raft and the map, which the master
+// removes without being asked.
+func (c *check) listWaitingRemedies() []finding.Remedy {
 	return []finding.Remedy{
-		giveAdvice("the master corrects this automatically within seconds; " +
-			"if the error stays for a minute, masterd's log on the master says why"),
+		giveAdvice("the master tries to correct this every second, so verify again"),
+		adviseJournal(c.s.NameOf(c.s.Master), "rolekey-masterd").WithCondition("if it stays for a minute, to see why"),
 	}
+}
+
+// adviseShredding returns the remedy for a stray copy of a private key. The command overwrites the file
+// only if it has no other name, because a hard link may share its content with the key in use.
+func adviseShredding(node cluster.Name, path string) finding.Remedy {
+	return runOnNode(node, `test "$(stat -c %%h %[1]s)" = 1 && shred -u %[1]s || rm -f %[1]s`, quoteWord(path)).
+		WithCondition("to destroy the copy, or only to remove it if it is a hard link")
 }
 
 // setRemedies sets the automatic repair of f to r, and replaces the remedies that are shown to the

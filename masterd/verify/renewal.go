@@ -77,7 +77,7 @@ func (c *check) checkUnreachableExpiry(n *state.Node) {
 		c.reportError(CodeClusterCert, "node", string(n.Name), "its certificates expired %s, too long ago for a renewal", ends.UTC().Format(time.RFC3339)).
 			setCause("certificates expired too long ago for a renewal", formatTime(ends)).
 			setRemedies(RepairNone,
-				runInCluster("gnt-node add --readd %s", n.Name).WithCondition("to add it again"),
+				runInCluster("gnt-node add --readd %s", n.Name).WithCondition("to add it again (this revokes its present keys)"),
 				runOnNode(n.Name, "noded leave --yes").WithCondition("then (this deletes its keys, maps and grants)"),
 				runOnNode(n.Name, "noded join -").WithCondition("then, with the join token"),
 				adviseRemoval(n))

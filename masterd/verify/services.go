@@ -232,5 +232,5 @@ func (c *check) adviseRestart(n *state.Node, unit string) finding.Remedy {
 	if !slices.ContainsFunc(c.s.GrantsOf(n.UUID).Items, func(i *grants.Item) bool { return i.Unit() == unit }) {
 		return runInCluster("gnt-cluster grants status")
 	}
-	return runInCluster("gnt-cluster grants allow-restart %s", quoteWord(unit)).WithCondition("or, to restart it all the same")
+	return runInCluster("gnt-cluster grants allow-restart %s", quoteWord(unit)).WithCondition("or, if you accept an outage, to restart it anyway")
 }

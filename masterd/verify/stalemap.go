@@ -30,7 +30,7 @@ func (c *check) diagnoseStaleMap(ctx context.Context, n *state.Node) {
 	case cluster.CodeTrustExpired, cluster.CodeMapUnconfirmed, cluster.CodeBadSignature:
 		c.reportNode(n, CodeNodeMap, "its candidate map is stale, because it refuses map %s: %s", c.held.At(), extractMessage(err)).
 			setCause("its candidate map is stale, because it refuses the newest one", extractMessage(err)).
-			setRemedies(RepairNone, runOnNode(n.Name, "noded trust %s", c.held.Hash))
+			setRemedies(RepairNone, health.AdviseTrust(n.Name, c.held.Hash))
 	default:
 		c.reportStaleMap(n)
 	}

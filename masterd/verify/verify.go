@@ -242,8 +242,8 @@ func (c *check) checkConfig(ctx context.Context) {
 	if p := roles.Pool(c.s); p.Now < p.Should {
 		c.reportError(CodeClusterConfig, "cluster", "", "Not enough master candidates: actual %d, target %d", p.Now, p.Should).
 			setRemedies(RepairPool,
-				repairRemedy,
-				runInCluster("gnt-node modify --master-candidate=yes NODE").WithCondition("or, to choose the node"))
+				repairRemedy.WithCondition("if you trust all nodes that are master capable (this makes one of them root on all nodes)"),
+				runInCluster("gnt-node modify --master-candidate=yes NODE").WithCondition("or, to choose a node that you trust"))
 	} else if m, ok := roles.StayOutNotice(c.s); ok {
 		c.reportNotice(m.Text)
 	}
@@ -259,7 +259,7 @@ func (c *check) checkConfig(ctx context.Context) {
 				"Node %s state is invalid: master_candidate=%t, drain=%t, offline=%t",
 				n.Name, n.Flags.MasterCandidate, n.Flags.Drained, n.Flags.Offline).
 				setRemedies(RepairNone,
-					runInCluster("gnt-node modify --drained=no --offline=no %s", n.Name).WithCondition("if the node is to be in service"))
+					runInCluster("gnt-node modify --drained=no --offline=no %s", n.Name).WithCondition("if you trust the node, and it is to be in service"))
 		}
 	}
 }

@@ -21,13 +21,15 @@ func (c *check) checkVoters(ctx context.Context) {
 
 	for _, id := range v.MapVoters {
 		if !slices.Contains(v.RaftVoters, id) {
-			c.reportError(CodeClusterConfig, "node", c.nameNode(id), "It is a voter in the candidate map, but not in raft")
+			c.reportError(CodeClusterConfig, "node", c.nameNode(id), "It is a voter in the candidate map, but not in raft").
+				setRemedies(RepairNone, c.listWaitingRemedies()...)
 		}
 	}
 	for _, id := range v.RaftVoters {
 		if !slices.Contains(v.MapVoters, id) {
 			c.addFinding("WARNING", CodeClusterConfig, "node", c.nameNode(id),
-				"it is a voter in raft, but not in the candidate map yet: a change of the voters is running or was interrupted")
+				"it is a voter in raft, but not in the candidate map yet: a change of the voters is running or was interrupted").
+				setRemedies(RepairNone, c.listWaitingRemedies()...)
 		}
 	}
 
@@ -37,7 +39,8 @@ func (c *check) checkVoters(ctx context.Context) {
 		case c.ask.IsEvicted(id) && c.s.Node(id) != nil:
 			c.reportCandidate(c.s.Node(id), health.Evicted)
 		case !slices.Contains(inRaft, id):
-			c.reportError(CodeClusterConfig, "node", c.nameNode(id), "It is a master candidate, but not a member of raft: it receives no changes")
+			c.reportError(CodeClusterConfig, "node", c.nameNode(id), "It is a master candidate, but not a member of raft: it receives no changes").
+				setRemedies(RepairNone, c.listWaitingRemedies()...)
 		case c.rejectedByPeers[id]: // an earlier check has reported why this masterd cannot take part
 		case c.ask.RefusesLog(id) && c.s.Node(id) != nil:
 			c.reportCandidate(c.s.Node(id), health.RefusesLog)
@@ -64,13 +67,15 @@ func (c *check) checkVoters(ctx context.Context) {
 				f.setCause(cause.typed.Text, "masterd does not answer either").typed.Remedies = own
 			}
 		case slices.Contains(v.RaftNonvoters, id) && !v.CaughtUp(id):
-			c.addFinding("WARNING", CodeClusterConfig, "node", c.nameNode(id), "its copy of the raft log is not up to date")
+			c.addFinding("WARNING", CodeClusterConfig, "node", c.nameNode(id), "its copy of the raft log is not up to date").
+				setRemedies(RepairNone, c.listWaitingRemedies()...)
 		}
 	}
 
 	for _, id := range inRaft {
 		if !slices.Contains(v.Candidates, id) {
-			c.reportError(CodeClusterConfig, "node", c.nameNode(id), "It is a member of raft, but not a master candidate")
+			c.reportError(CodeClusterConfig, "node", c.nameNode(id), "It is a member of raft, but not a master candidate").
+				setRemedies(RepairNone, c.listWaitingRemedies()...)
 		}
 	}
 
