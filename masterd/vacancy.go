@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/safetext"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
@@ -66,16 +67,12 @@ func (m *candidate) explainVacancy(e *cluster.Error) error {
 	}
 	if names := m.locked(); len(names) > 0 && e.Code == cluster.CodeNoQuorum {
 		e.Message += "; locked: " + strings.Join(names, ", ")
-		e.Hint = adviseUnlock(names)
+		e.Hint = finding.DescribeUnlock(names...)
 	}
 	if isLasting {
 		return &redact.DetailedError{Public: e, Describe: m.describeVoters}
 	}
 	return e
-}
-
-func adviseUnlock(names []string) string {
-	return "on your workstation: gnt-cluster unlock " + strings.Join(names, " ") + " --identity FILE"
 }
 
 // listVoters returns the union of the map's voters and raft's voters. The two sets differ while a vote
@@ -202,7 +199,7 @@ func (m *candidate) askVoter(ctx context.Context, id cluster.NodeID) voterReport
 // cannot write their raft logs.
 func (m *candidate) listVoterRepairs(voters []voterReport) (steps []string) {
 	if names := m.locked(); len(names) > 0 {
-		steps = append(steps, adviseUnlock(names))
+		steps = append(steps, finding.DescribeUnlock(names...))
 	}
 	if names := nameVoters(voters, func(v voterReport) bool { return v.cannotStore }); len(names) > 0 {
 		steps = append(steps, "free or repair the disk of /var/lib/rolekey on "+strings.Join(names, ", "))

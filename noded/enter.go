@@ -131,7 +131,7 @@ func (d *Daemon) adviseExistingMember(id *identity.Identity) string {
 	case m == nil:
 		return "noded status says where this machine stands"
 	case m.feed.Removed():
-		return "that cluster no longer lists this node: noded leave --yes clears this machine"
+		return "that cluster no longer lists this node: noded leave --yes deletes its keys, maps and grants"
 	case m.candidate(m.keeper.View()) && (m.keeper.Fresh() || len(m.feed.Sources()) == 0):
 		return "gnt-node list shows it"
 	case m.candidate(m.keeper.View()):

@@ -149,11 +149,13 @@ func (m *member) status(s *rpc.LocalStatusReply) {
 
 	switch {
 	case m.feed.Removed():
-		s.State, s.Problem = "removed", "the cluster no longer lists this node: run noded leave --yes, and noded join - with a new join token to come back"
+		s.State = "removed"
+		s.Problem = "the cluster no longer lists this node: run noded leave --yes, which deletes its keys, maps and grants, " +
+			"and noded join - with a new join token to come back"
 	case m.masterdLocked():
 		// Report a locked masterd in preference to a stale map. If all candidates are locked, the map
 		// stays stale until somebody unlocks them.
-		s.Problem = fmt.Sprintf("this master candidate is locked: on your workstation, run gnt-cluster unlock %s --identity FILE", s.Name)
+		s.Problem = "this master candidate is locked; " + finding.DescribeUnlock(s.Name)
 	case !s.Fresh && m.certs.Lapsed() != "":
 		s.Problem = m.certs.Lapsed()
 	case !s.Fresh && m.mayNeedTrust():
@@ -168,7 +170,7 @@ func (m *member) status(s *rpc.LocalStatusReply) {
 	}
 
 	if s.State == "member" && !s.Fresh && !s.MasterdLocked && hasAutolock(v) {
-		s.Problem += "; if the master candidates were rebooted, somebody must unlock them first: gnt-cluster unlock"
+		s.Problem += "; if the master candidates were rebooted, they are locked; " + finding.DescribeUnlock[string]()
 	}
 }
 

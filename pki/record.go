@@ -271,7 +271,7 @@ func (r Record) Spend(key cluster.Digest) (Record, error) {
 func (r Record) Revoke() (Record, error) {
 	if r.State == RecordSpent {
 		return r, cluster.Errorf(cluster.CodeConflict, "node %s has joined with this join token", r.Name).
-			WithHint("To undo that, remove the node: gnt-node remove %s", r.Name)
+			WithHint("If somebody else has used the token, or to undo the join, remove the node: gnt-node remove %s", r.Name)
 	}
 	r.State = RecordRevoked
 	return r, nil

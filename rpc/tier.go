@@ -122,7 +122,7 @@ func (g *Grant) Allow(m *Method, view *candmap.View, fresh bool) *cluster.Error 
 	}
 	if m.Tier >= TierCandidate && !fresh && view.Map.Policy != cluster.PolicyBestEffort {
 		return cluster.Errorf(cluster.CodeMapStale, "this node's candidate map %s is stale, so the node trusts no candidate", view.Map.At()).
-			WithHint("the node receives no beacons: check the network between it and the master")
+			WithHint("the node has no valid beacon; noded status on it says why, such as the network or a wrong clock")
 	}
 	return nil
 }

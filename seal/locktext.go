@@ -84,7 +84,8 @@ func ParseLockKey(text []byte, ctx Context) (LockKey, error) {
 func describeOther(text []byte) string {
 	switch upper := bytes.ToUpper(text); {
 	case bytes.Contains(upper, []byte("AGE-SECRET-KEY-")), bytes.Contains(upper, []byte("PRIVATE KEY")):
-		return "it is a private key, which decrypts the lock key: gnt-cluster unlock NODE --identity FILE"
+		return "it is a private key, which decrypts the lock key; unlock the node with it " +
+			"if you know that it is not stolen: gnt-cluster unlock NODE --identity FILE"
 	case bytes.Contains(upper, []byte("-----BEGIN ")):
 		return "it is still encrypted: decrypt it with age -d or gpg -d"
 	}

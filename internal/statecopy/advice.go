@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 )
 
 // Runbook is the section of the manual with the full procedure for a cluster that has no master left.
@@ -34,8 +35,8 @@ func (r Report) Advise() string {
 		steps = append(steps, "run gnt-cluster recover on this node, whose log ends in "+r.Own.String())
 		steps = append(steps, r.ListDoubts()...)
 	case len(r.listUncompared()) > 0:
-		steps = append(steps, "this copy is unusable, so start or unlock "+strings.Join(r.listUncompared(), ", ")+
-			", and recover where the copy is intact, if you trust that candidate")
+		steps = append(steps, "this copy is unusable, so start "+strings.Join(r.listUncompared(), ", ")+
+			" (unlock each only "+finding.IfNotStolen+"), and recover where the copy is intact, if you trust that candidate")
 	default:
 		steps = append(steps, "no candidate has a usable copy")
 	}
@@ -94,7 +95,8 @@ func (r Report) listUncompared() (names []string) {
 func (r Report) ListDoubts() (doubts []string) {
 	if names := r.listUncompared(); len(names) > 0 {
 		doubts = append(doubts, strings.Join(names, ", ")+" could not be compared: if such a candidate is neither lost nor distrusted, "+
-			"first start or unlock it, run gnt-cluster recover --dry-run there, and choose the log with the highest map, and then the highest entry")
+			"first start it, unlock it "+finding.IfNotStolen+", run gnt-cluster recover --dry-run there, "+
+			"and choose the log with the highest map, and then the highest entry")
 	}
 
 	for _, p := range r.Peers {

@@ -46,7 +46,7 @@ func (s *Server) grantee(call Call) (*state.State, *state.Node, error) {
 			WithHint("the master asks it automatically; the node asks again")
 	case !n.HeldGrants.IsZero():
 		return nil, nil, cluster.Errorf(cluster.CodeConflict, "since a recovery it is not sure what node %s gets for its services", n.Name).
-			WithHint("check it with gnt-cluster grants status, then run gnt-cluster grants confirm %s", n.Name)
+			WithHint("check it with gnt-cluster grants status; if it is right, run gnt-cluster grants confirm %s", n.Name)
 	case st.Grants != nil && !st.Grants.Held.IsZero() && slices.ContainsFunc(st.GrantsOf(n.UUID).Items, certified):
 		return nil, nil, cluster.Errorf(cluster.CodeUnavailable, "since a recovery it is not sure which certificates of services were revoked").
 			WithHint("the master replaces all authorities for services automatically; the node asks again")

@@ -19,6 +19,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/finding"
 	"rolekey/internal/paths"
 	"rolekey/seal"
 )
@@ -69,7 +70,7 @@ func Locked(node cluster.Name) *cluster.Error {
 		name = string(node)
 	}
 	return cluster.Errorf(cluster.CodeLocked, "this master candidate is locked: its keys wait for somebody to unlock them").
-		WithHint("on your workstation: gnt-cluster unlock %s --identity FILE", name)
+		WithHint("%s", finding.DescribeUnlock(name))
 }
 
 // ErrUnsealing means that the TPM has not answered yet, so it is not known whether it unlocks this

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/pki"
@@ -114,7 +115,8 @@ func describeExpired(node cluster.Name, certs []wire.NodeCertificate, now time.T
 		switch limit := c.NotAfter.Add(pki.Grace); {
 		case !now.After(c.NotAfter):
 		case now.After(limit) && c.Kind != state.CertCandidate:
-			out = append(out, fmt.Sprintf("its %s certificate expired too long ago to be renewed; add the node again: gnt-node add --readd %s", c.Kind, node))
+			out = append(out, fmt.Sprintf("its %s certificate expired too long ago to be renewed; "+
+				"to add the node again, which revokes its present keys: gnt-node add --readd %s", c.Kind, node))
 		default:
 			out = append(out,
 				fmt.Sprintf("its %s certificate has expired; it is renewed when the node is started again, before %s",
@@ -135,7 +137,7 @@ func pendingOf(s *state.State, n *state.Node, c NodeStatus, certs []wire.NodeCer
 		out = append(out, fmt.Sprintf("it has confirmed map %s, and the newest is %s", c.Version, head))
 	}
 	if c.Locked {
-		out = append(out, "its keys are locked, so it is no master candidate until somebody unlocks it: gnt-cluster unlock "+string(n.Name))
+		out = append(out, "its keys are locked, so it is no master candidate until somebody unlocks it; "+finding.DescribeUnlock(n.Name))
 	}
 
 	for _, cert := range certs {
@@ -150,7 +152,7 @@ func pendingOf(s *state.State, n *state.Node, c NodeStatus, certs []wire.NodeCer
 		out = append(out, "its sshd has host keys or a port that were rejected; ssh from other nodes refuses it")
 	default:
 		out = append(out, "its sshd has other host keys or another port, which wait for gnt-node accept-host-keys "+
-			string(n.Name)+"; ssh from other nodes refuses it until then")
+			string(n.Name)+", if you changed them on that machine; ssh from other nodes refuses it until then")
 	}
 
 	for _, j := range s.SortedJobs() {

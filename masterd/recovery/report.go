@@ -46,7 +46,7 @@ func (a *archive) makeReport(next *state.State) *restoreplan.Report {
 // restored map, or did not reply. It is also "" for the node that this machine replaces, because that
 // node is not meant to accept the map.
 func (a *archive) findObstacle(n answer, next *state.State) string {
-	readd := "add it again with gnt-node add --readd " + string(n.node.Name)
+	readd := "add it again with gnt-node add --readd " + string(n.node.Name) + ", which revokes its present keys"
 	switch {
 	case n.err != nil, n.node.UUID == next.Master:
 		return ""
@@ -55,9 +55,9 @@ func (a *archive) findObstacle(n answer, next *state.State) string {
 	case n.Version.Epoch > a.newest.Epoch:
 		return "it follows a later recovery; restore with its --maps, or " + readd
 	case n.Version.IsZero():
-		return "it holds no map; run noded trust HASH on it, or " + readd
+		return "it holds no map; run noded trust HASH on it with the hash that gnt-cluster map shows, or " + readd
 	case a.newest.Recovery.Threshold == 0:
-		return "the cluster has no recovery key; run noded trust HASH on the node, or " + readd
+		return "the cluster has no recovery key; run noded trust HASH on the node with the hash that gnt-cluster map shows, or " + readd
 	}
 	return ""
 }

@@ -13,6 +13,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/restoreplan"
 	"rolekey/internal/task"
 	"rolekey/pki"
@@ -187,7 +188,8 @@ func refuseTakeover(evidence string) restoreplan.Refusal {
 	return restoreplan.Refusal{
 		Reason: restoreplan.RunningMaster,
 		Error: cluster.Errorf(cluster.CodeConflict, "%s, or was within the last lease: a restore would take over its cluster", evidence).
-			WithHint("to rehearse, give --dry-run. If the master is locked, unlock it, or wait until the lease has ended. " +
+			WithHint("to rehearse, give --dry-run. If the master is locked, unlock it " + finding.IfNotStolen + ", " +
+				"or wait until the lease has ended. " +
 				"If most voters are lost, follow docs/runbooks.rst#runbook-lost-majority; if the master is hostile, " +
 				"docs/runbooks.rst#runbook-hostile-master. To take the cluster over and discard its state, give --ignore-running-master"),
 	}

@@ -106,7 +106,7 @@ func warnOfExcluded(s *state.State, name string, list []ExcludedNode) (out []Mes
 		}
 		out = append(out, warnOfPerson("scope-excludes-node", name,
 			fmt.Sprintf("gets no access to node %s, although %s selects it (%s)", n.Name, n.Selector, n.Reason.Describe()),
-			finding.RunInCluster(n.Reason.FormatRemedy(n.Name)).WithCondition("to change that"+first)))
+			finding.RunInCluster(n.Reason.FormatRemedy(n.Name)).WithCondition("if the access is intended"+first)))
 	}
 
 	if len(list) > maxNamed {

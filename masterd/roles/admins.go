@@ -116,7 +116,7 @@ func PlanAdmin(s *state.State, r AdminRequest, cert bool, now time.Time) (AdminP
 		p.Messages = append(p.Messages,
 			warnOfPerson("access-expired", r.Name,
 				"access expired at "+next.Until.Format(time.RFC3339)+", so the keys open nothing",
-				adviseModify("to give access again", r.Name, "--until never")))
+				adviseModify("to give access again", r.Name, "--until DATE")))
 	}
 
 	p.Nodes = CompareNodeAccess(s, old, &next, now)
@@ -125,7 +125,7 @@ func PlanAdmin(s *state.State, r AdminRequest, cert bool, now time.Time) (AdminP
 	p.compare(s)
 
 	if len(next.SSH) == 0 && next.Recipient == "" && !cert {
-		return p, refuse(WrongState, "%s would have no access left", r.Name).withHint("gnt-cluster admin remove %s", r.Name)
+		return p, refuse(WrongState, "%s would have no access left", r.Name).withHint("If the person is to lose all access: gnt-cluster admin remove %s", r.Name)
 	}
 	return p, r.checkLast(s, &next, now)
 }

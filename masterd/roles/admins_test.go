@@ -168,7 +168,7 @@ func TestKeyForEndedAccess(t *testing.T) {
 	carol := state.Admin{Name: "carol", SSH: []cluster.SSHKey{personKey(5)}, Until: l.Now.Add(time.Hour)}
 	l.Do(state.KindAdmin, state.AdminChange{Name: "carol", Set: &carol})
 	r, later := roles.AdminRequest{Name: "carol", AddSSH: []cluster.SSHKey{personKey(6)}}, l.Now.Add(2*time.Hour)
-	if p, err := roles.PlanAdmin(l.S, r, false, later); err != nil || len(p.Messages) != 1 || !strings.Contains(p.Messages[0].Text, "--until never") {
+	if p, err := roles.PlanAdmin(l.S, r, false, later); err != nil || len(p.Messages) != 1 || !strings.Contains(p.Messages[0].Text, "--until DATE") {
 		t.Errorf("after the end: %v, %v", p.Messages, err)
 	}
 	r.NoEnd = true

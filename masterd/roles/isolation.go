@@ -26,7 +26,7 @@ func (m *modification) checkMark() error {
 	switch name := m.n.Name; {
 	case m.unmarks() && m.req.RAPI:
 		return refuse(WrongState, "Node %s is or was in a scope, so RAPI cannot make it master capable", name).
-			withHint("On the master, as root: gnt-node modify --master-capable=yes %s", name)
+			withHint("If you trust the machine, on the master, as root: gnt-node modify --master-capable=yes %s", name)
 	case m.unmarks() && !m.req.Force:
 		return refuse(WrongState, "Node %s %s", name, DescribeMark).
 			withHint("If you trust the machine: gnt-node modify --force --master-capable=yes %s", name)

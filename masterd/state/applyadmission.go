@@ -75,7 +75,7 @@ func (d *draft) mayReadd(id cluster.NodeID, name cluster.Name) error {
 		return conflict("node %s is called %s now", name, n.Name)
 	case n.Flags.MasterCandidate:
 		return conflict("node %s is a master candidate, and loses that role before it is added again", n.Name).
-			WithHint("gnt-node add --readd %s takes it away first", n.Name)
+			WithHint("if the machine was set up again, gnt-node add --readd %s takes it away first", n.Name)
 	}
 	return nil
 }

@@ -136,11 +136,12 @@ func (s *State) CheckSyncRole(n *Node, candidate bool) error {
 // hint lists the commands with which the administrator can promote the node. These commands also clear
 // GanetiNode.Held.
 func FormatHeldRemedy(n *Node) string {
+	const condition = "if you trust the node, on Rolekey's master, as root: "
 	promote := "rolekey node modify --master-candidate=yes " + string(n.Name)
 	if !n.Flags.MasterCapable {
-		promote = "rolekey node modify --master-capable=yes " + string(n.Name) + "; " + promote
+		return condition + "rolekey node modify --master-capable=yes " + string(n.Name) + "; " + promote
 	}
-	return "on Rolekey's master, as root: " + promote
+	return condition + promote
 }
 
 // followGanetiHold applies c.Held, the flag that forbids "rolekey ganeti sync" to promote a node. n is

@@ -184,7 +184,7 @@ func (c *HostKeysDecision) apply(d *draft) error {
 	}
 	if digest, err := p.Digest(); err != nil || digest != c.Digest {
 		return conflict("Node %s has reported other host keys in the meantime", n.Name).
-			WithHint("look again: gnt-node accept-host-keys %s", n.Name)
+			WithHint("if you changed them on that machine, look again: gnt-node accept-host-keys %s", n.Name)
 	}
 
 	if !c.Accept {

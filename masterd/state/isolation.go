@@ -87,7 +87,7 @@ func (n *Node) mayHaveScopedPeople() bool { return n.WasScoped || n.Isolation ==
 
 func refuseMarked(name cluster.Name) *cluster.Error {
 	return conflict("node %s is or was in a scope, so it cannot be master capable", name).
-		WithHint("when it is in the cluster, root on the master can change that: gnt-node modify --master-capable=yes %s", name)
+		WithHint("when it is in the cluster, and if you trust it, root on the master can change that: gnt-node modify --master-capable=yes %s", name)
 }
 
 // IsMarked reports whether the node with this name has the scope mark, which means that it is or was in

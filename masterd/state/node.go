@@ -190,5 +190,5 @@ func (s *State) RoomFor(name cluster.Name) error {
 		return nil
 	}
 	return cluster.Errorf(cluster.CodeConflict, "this cluster has %d nodes, and a cluster can have no more", len(s.Nodes)).
-		WithHint("gnt-node remove NODE makes room; more machines need a second cluster")
+		WithHint("if a node is not needed, gnt-node remove NODE makes room; more machines need a second cluster")
 }

@@ -95,7 +95,7 @@ func (s *State) ListCAWarnings(next *State, newest *candmap.Verified, roster *ca
 
 	if slices.ContainsFunc(listRosterCAs(roster), func(der []byte) bool { return !hasCert(next.CA.Old, der) }) {
 		lines = append(lines, fmt.Sprintf("A change of the CA was not finished, and at feature level %d the cluster cannot trust all CAs of map %s. "+
-			"Add the nodes again that do not follow: gnt-node add --readd NAME", next.FeatureLevel, newest.At()))
+			"Add the nodes again that do not follow, which revokes their present keys: gnt-node add --readd NAME", next.FeatureLevel, newest.At()))
 	}
 	if next.Lock.On && !next.HasRoomForCA() {
 		lines = append(lines, "Autolock cannot renew the CA until every node has answered, or you have removed it or added it again.")

@@ -217,7 +217,7 @@ func (s *State) listExcludedSince(older *State, newest *candmap.Map) (lines []st
 
 	add := func(e Exclusion, names []string) {
 		if len(names) > 0 {
-			lines = append(lines, fmt.Sprintf("Scopes leave out these nodes until you run %s: %s", e.FormatRemedy("NODE"), strings.Join(names, ", ")))
+			lines = append(lines, fmt.Sprintf("Scopes leave out these nodes (if the access is intended, run %s): %s", e.FormatRemedy("NODE"), strings.Join(names, ", ")))
 		}
 	}
 	add(ExcludedUnconfirmed, unconfirmed)

@@ -80,7 +80,7 @@ func (w *Watch) recordVerdict(n *candmap.RosterNode, verdict string, keys []clus
 		w.cfg.Log.Warn("the administrator has rejected the host keys of this machine's sshd: ssh from other nodes refuses it", fields...)
 	case w.open:
 		w.cfg.Log.Warn("the host keys of this master candidate's sshd have changed: ssh from other nodes refuses it "+
-			"until an administrator confirms them, on the master: gnt-node accept-host-keys "+string(n.Name), fields...)
+			"until an administrator confirms them; if you changed them, on the master: gnt-node accept-host-keys "+string(n.Name), fields...)
 	default:
 		w.cfg.Log.Info("the master has taken the host keys of this machine's sshd", fields...)
 	}

@@ -174,7 +174,7 @@ func (k *Keys) create(ctx context.Context, r rpc.KeyCreateRequest, d *rootkey.Dr
 
 	if v := k.cfg.View(); v.Map != nil && v.Map.IsScopeNode(k.cfg.Identity.Node) {
 		return keys, cluster.Errorf(cluster.CodeConflict, "this node's map says that it is or was in a scope, so it makes no candidate keys").
-			WithHint("root on the master can change that: gnt-node modify --master-capable=yes NODE")
+			WithHint("if you trust the machine, root on the master can change that: gnt-node modify --master-capable=yes NODE")
 	}
 
 	if k.hasLost(k.cfg.View()) {

@@ -121,7 +121,7 @@ func TestConfirmNamesScopes(t *testing.T) {
 	m.b.Do(state.KindNodeChange, state.NodeChange{Node: statetest.ID(2), DelTags: []string{"db"}})
 	m.b.Do(state.KindJobSubmit, state.SubmitOp(opcode.Op{Body: []byte(`{"OP_ID":"OP_TAGS_SET","rapi":true}`), Summary: "tags"}))
 	m.b.Do(state.KindNodeChange, state.NodeChange{Node: statetest.ID(2), AddTags: []string{"db"}, Job: &state.JobUpdate{ID: 1, Status: state.JobSuccess}})
-	if r := m.run(Cluster, "grants", "status"); !strings.Contains(r.err, "scopes with tag:db give no access there. To give it, run gnt-cluster grants confirm node2") {
+	if r := m.run(Cluster, "grants", "status"); !strings.Contains(r.err, "scopes with tag:db give no access there. If that is right, run gnt-cluster grants confirm node2") {
 		t.Errorf("%+v", r)
 	}
 	m.ends(succeeds("null"))

@@ -98,7 +98,7 @@ func (a *assessment) describeKeptFiles(n *state.Node) exposure {
 			"because since the recovery it may have the only copy of a newer secret",
 		remedies: []finding.Remedy{
 			adviseOnNode(n.Name, "copy what you need from /var/lib/rolekey/grants"),
-			finding.RunInCluster("gnt-cluster grants confirm " + string(n.Name)).WithCondition("then"),
+			finding.RunInCluster("gnt-cluster grants confirm " + string(n.Name)).WithCondition("then, if its grants are right"),
 		},
 	}
 }
@@ -134,7 +134,10 @@ func AdviseOnReturned(s *state.State, r *state.Returned) []finding.Remedy {
 	if !s.HasRecoveryRecord() {
 		toKeep = finding.GiveAdvice(confirm)
 	}
-	return []finding.Remedy{toRevoke.WithCondition("to revoke it"), toKeep.WithCondition("to keep it")}
+	return []finding.Remedy{
+		toRevoke.WithCondition("if this access should have ended, to revoke it"),
+		toKeep.WithCondition("if it is right, to keep it"),
+	}
 }
 
 // addUnheard adds an entry which warns that the list may be incomplete, if some nodes have not

@@ -94,7 +94,7 @@ func compareGanetiRole(s *state.State, n *state.Node) (d GanetiDifference, diffe
 	case role == cluster.GanetiRemoved:
 		d.Code = string(wire.GanetiNodeRemoved)
 		d.Text = "Ganeti has removed the node, and it is still a member of this cluster"
-		d.Remedies = []finding.Remedy{remove.WithCondition(asRootOnMaster)}
+		d.Remedies = []finding.Remedy{remove.WithCondition("if it is not in use, " + asRootOnMaster)}
 	case isCandidate && role != cluster.GanetiCandidate:
 		d.Text = "is a master candidate here, but not in Ganeti"
 	case role == "":
@@ -131,7 +131,7 @@ func advisePromotion(n *state.Node) finding.Remedy {
 	case !n.Flags.MasterCapable:
 		option = "--master-capable=yes"
 	}
-	return finding.RunInCluster("rolekey node modify " + option + " " + string(n.Name)).WithCondition(asRootOnMaster)
+	return finding.RunInCluster("rolekey node modify " + option + " " + string(n.Name)).WithCondition("if you trust it, " + asRootOnMaster)
 }
 
 // isOutdated reports whether f, a finding from the stored report on Ganeti, is superseded by the

@@ -63,7 +63,8 @@ func describeSingleVoter(s *state.State) finding.Finding {
 	case len(s.Nodes) < enough:
 		remedy = finding.RunInCluster("gnt-node add NAME").WithCondition(condition)
 	case len(s.Candidates()) >= enough:
-		remedy = finding.GiveAdvice("make sure that three master candidates run and are unlocked; they then get their votes automatically")
+		remedy = finding.GiveAdvice("make sure that three master candidates run, and unlock any that is locked, " + finding.IfNotStolen +
+			"; they then get their votes automatically")
 	case s.Ganeti != nil: // Ganeti sync would undo a promotion made only in Rolekey
 		remedy = finding.GiveAdvice("end a drain or hold, or promote a node in Ganeti").WithCondition(condition)
 	}

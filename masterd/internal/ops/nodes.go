@@ -187,7 +187,7 @@ var NodeAcceptHostKeys = declare(Job[HostKeysRequest]{
 	About: HostKeysRequest.nameNode,
 	Refuse: func(r HostKeysRequest) *roles.PrereqError {
 		p := Prereq(roles.WrongState, "Host keys of master candidates cannot be accepted or rejected over RAPI")
-		p.Hint = "On the master, as root: gnt-node accept-host-keys " + r.Node
+		p.Hint = "If you changed the keys on that machine, on the master, as root: gnt-node accept-host-keys " + r.Node
 		return p
 	},
 })

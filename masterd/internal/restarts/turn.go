@@ -174,7 +174,7 @@ func (s Situation) listIgnored(id cluster.NodeID) []cluster.NodeID {
 const maxNamed = 3
 
 func (s Situation) refuseFor(obstacles []cluster.NodeID) rpc.RestartTurnReply {
-	reason := s.describeObstacles(obstacles) + "; to restart regardless, on the master: " + FormatOverride(s.Unit)
+	reason := s.describeObstacles(obstacles) + "; if you accept an outage, on the master: " + FormatOverride(s.Unit)
 	return rpc.RestartTurnReply{Blocked: true, Reason: reason}
 }
 
@@ -211,7 +211,7 @@ func FormatOverride(unit string) string {
 
 // AdviseOverride returns the remedy for the blocked restarts of a unit.
 func AdviseOverride(unit string) finding.Remedy {
-	return finding.RunInCluster(FormatOverride(unit)).WithCondition("to restart it although it is down or unknown on another node")
+	return finding.RunInCluster(FormatOverride(unit)).WithCondition("if you accept an outage, to restart it although it is down or unknown on another node")
 }
 
 // PlanOverride returns an override that allows the pending restarts that other nodes are blocking. The

@@ -159,7 +159,7 @@ func TestRefusalNamesNodeAndCommand(t *testing.T) {
 	w.set(2, stopped)
 	w.set(4, Status{})
 	const want = "the unit is down on node2.lab.test; node4.lab.test does not say whether the unit runs; " +
-		"to restart regardless, on the master: gnt-cluster grants allow-restart etcd.service"
+		"if you accept an outage, on the master: gnt-cluster grants allow-restart etcd.service"
 	if got := w.ask(Request{Node: statetest.ID(1)}).Reason; got != want {
 		t.Errorf("%q", got)
 	}

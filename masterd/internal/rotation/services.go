@@ -87,7 +87,7 @@ func (c *caRotation) judgeService(s service) service {
 	case s.Grant == "":
 		s.remedy = "gnt-cluster grants confirm " + string(s.Node)
 		s.repairs = []finding.Remedy{finding.RunInCluster(s.remedy).WithCondition("if its grants are right")}
-		return s.withProgress(failed, "the node keeps its files from before the recovery until: "+s.remedy)
+		return s.withProgress(failed, "the node keeps its files from before the recovery; if its grants are right: "+s.remedy)
 	case answer.Missed >= maxMissed:
 		s.repairs = []finding.Remedy{finding.RunOnNode(s.Node, "journalctl -u rolekey-noded").WithCondition("to see why")}
 		return s.withProgress(failed, "the node answers, but does not report its services")
@@ -234,6 +234,7 @@ func judgeFiles(s service, r *rpc.GrantsReport, unpublished bool) service {
 		s.repairs = []finding.Remedy{finding.RunInCluster("gnt-cluster verify").WithCondition("for the remedy")}
 		return s.withProgress(failed, "its files cannot be written: "+quoteNode(files.Problem))
 	case r.Problem != "":
+		s.repairs = []finding.Remedy{finding.RunInCluster("gnt-cluster verify").WithCondition("for the remedy")}
 		return s.withProgress(failed, "it does not have its files: "+quoteNode(r.Problem))
 	}
 	return s.withProgress(pending, "it does not have its files yet")
@@ -256,7 +257,7 @@ func judgeUnit(s service, r *rpc.GrantsReport) service {
 	u := r.Units[at]
 	s.repairs = restarts.AdviseRunningUnit(s.Node, s.item)
 	if unit := restarts.FindService(r, s.Unit); unit.Died || restarts.IsStopped(unit) {
-		s.repairs = []finding.Remedy{restarts.AdviseLog(s.Node, s.Unit), s.restart.WithCondition("then")}
+		s.repairs = []finding.Remedy{restarts.AdviseLog(s.Node, s.Unit), s.restart.WithCondition("then, when you have corrected them")}
 	}
 
 	switch {
@@ -266,7 +267,7 @@ func judgeUnit(s service, r *rpc.GrantsReport) service {
 		s.blocked = true
 		s.repairs = []finding.Remedy{
 			finding.GiveAdvice("get " + s.Unit + " running on all nodes of its grant"),
-			finding.RunInCluster(restarts.FormatOverride(s.Unit)).WithCondition("or, to restart it all the same"),
+			finding.RunInCluster(restarts.FormatOverride(s.Unit)).WithCondition("or, if you accept an outage, to restart it anyway"),
 		}
 		return s.withProgress(failed, "its restart waits: "+quoteNode(u.Problem))
 	case u.Pending && u.Restart:

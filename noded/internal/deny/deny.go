@@ -125,7 +125,7 @@ func (d *Denials) Add(name string, keys []cluster.SSHKey, now time.Time) (change
 
 	if countKeys(next) > maxKeys {
 		return false, cluster.Errorf(cluster.CodeTooLarge, "this node cannot deny more than %d keys", maxKeys).
-			WithHint("end the denials of people who were removed: noded deny --undo NAME")
+			WithHint("if a denied person was removed, end that denial: noded deny --undo NAME")
 	}
 	d.held.Store(&next)
 	return changed, nil

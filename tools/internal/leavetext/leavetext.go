@@ -112,8 +112,8 @@ func describeLastKeys(r rpc.LeaveReply) string {
 		fmt.Fprintf(&b, "  %s\n", safetext.Line(describeKey(k)))
 	}
 	b.WriteString(describeObstacle(r))
-	b.WriteString("The cluster cannot revoke them. Add a key of your own before they expire. When you have logged in with it, delete them:\n")
-	b.WriteString("  noded leave --yes --delete-admin-keys\n")
+	b.WriteString("The cluster cannot revoke them. Add a key of your own before they expire. When you have logged in with it, delete them:\n" +
+		"  noded leave --yes --delete-admin-keys\n")
 	return b.String()
 }
 

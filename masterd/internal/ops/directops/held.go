@@ -79,7 +79,7 @@ func describeUnheardLosses(before, after *state.State) (losses []string) {
 }
 
 func (p *heldPlan) describeWaiting() string {
-	text := fmt.Sprintf("since a recovery %s keeps what it has, and follows only after gnt-cluster grants confirm %s", p.Node, p.Node)
+	text := fmt.Sprintf("since a recovery %s keeps what it has until you confirm its grants. If they are right: gnt-cluster grants confirm %s", p.Node, p.Node)
 	if len(p.losses) > 0 {
 		text += ". Then " + strings.Join(p.losses, "; ")
 	}

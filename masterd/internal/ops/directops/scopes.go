@@ -37,7 +37,7 @@ func DescribeWithheldScopes(s *state.State, nodes []*state.Node) (lines []string
 		if selectors := s.ListWithheldSelectors(n); len(selectors) > 0 {
 			lines = append(lines,
 				fmt.Sprintf("%s was changed over the remote API, so scopes with %s give no access there. "+
-					"To give it, run gnt-cluster grants confirm %s",
+					"If that is right, run gnt-cluster grants confirm %s",
 					n.Name, strings.Join(selectors, ", "), n.Name))
 		}
 	}

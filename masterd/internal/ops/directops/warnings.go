@@ -31,7 +31,7 @@ func listAllWarnings(s *state.State, now time.Time) []string {
 
 	out = slices.Concat(out, findVariables(s), findKeptShortNames(s), describeUnissuable(s))
 	for _, p := range PlanUnconfirmed(s, now).Nodes {
-		out = append(out, fmt.Sprintf("%s was changed over the remote API, and does not get this yet: %s. To give it, run gnt-cluster grants confirm %s",
+		out = append(out, fmt.Sprintf("%s was changed over the remote API, and does not get this yet: %s. If that is right, run gnt-cluster grants confirm %s",
 			p.Node, strings.Join(slices.Concat(p.Added, p.Changed), ", "), p.Node))
 	}
 	return out

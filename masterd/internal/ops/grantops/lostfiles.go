@@ -33,7 +33,7 @@ func warnOfKeptFiles(r *engine.Run, s, next *state.State) {
 		if next.KeepsRevokedFiles(n) && (!old.KeepsRevoked || len(next.GrantsOf(n.UUID).Items) < len(s.GrantsOf(n.UUID).Items)) {
 			r.ReportWarning("files-kept", finding.AboutNode(n.Name, "since the recovery, it may have the only copy of a newer secret"),
 				"keeps the files of all its grants, also of those that it loses",
-				finding.RunInCluster("gnt-cluster grants confirm "+string(n.Name)).WithCondition("to delete them"))
+				finding.RunInCluster("gnt-cluster grants confirm "+string(n.Name)).WithCondition("if you do not need them, to delete them"))
 		}
 	}
 }

@@ -159,7 +159,7 @@ func checkAddresses(ctx context.Context, r *engine.Run, n *state.Node, addrs []n
 		}
 		if err := r.Master.AnswersAt(ctx, n.UUID, a); err != nil {
 			p := ops.Prereq(environment, "Node %s does not answer at %s: %v", n.Name, a, err)
-			p.Hint = "first add the address to the machine, beside its present one; --force skips this check"
+			p.Hint = "if the machine lacks the address, first add it beside the present one; otherwise check the firewalls; --force skips this check"
 			return p
 		}
 	}

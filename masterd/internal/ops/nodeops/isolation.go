@@ -190,7 +190,7 @@ func logScopedAccess(r *engine.Run, n *state.Node, list []state.ScopedAccess) {
 		} else {
 			r.ReportWarning("scope-excludes-node", []finding.Subject{{Kind: finding.KindPerson, Name: a.Admin.Name, Detail: a.Excluded.Describe()}},
 				fmt.Sprintf("%s %s no access to node %s", a.Selector, verb, n.Name),
-				finding.RunOnNode(r.NameNode(r.State().Master), a.Excluded.FormatRemedy(n.Name)).WithCondition("to change that"))
+				finding.RunOnNode(r.NameNode(r.State().Master), a.Excluded.FormatRemedy(n.Name)).WithCondition("if the access is intended"))
 		}
 	}
 }

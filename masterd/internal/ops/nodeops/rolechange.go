@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"rolekey/cluster"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops/rotateops"
 	"rolekey/masterd/roles"
@@ -128,7 +129,8 @@ func probeNode(ctx context.Context, r *engine.Run, p roles.Plan) error {
 	}
 
 	refusal := p.NoVersion()
-	refusal.Hint = "the node does not answer, and stays offline; start its machine and rolekey-noded, then repeat the command"
+	refusal.Hint = fmt.Sprintf("the node stays offline, because the call to it failed: %.200s; "+
+		"if its machine or rolekey-noded is stopped, start it, then repeat the command", safetext.Line(err.Error()))
 	return refusal
 }
 

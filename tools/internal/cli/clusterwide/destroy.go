@@ -42,7 +42,7 @@ func NewDestroyCommand(a *core.App) *cobra.Command {
 				if a.IsInteractive() {
 					form = "The cluster still has %d other node(s)."
 				}
-				return &core.PrereqError{Class: "wrong_input", Text: fmt.Sprintf(form, i.Rolekey.Nodes-1), Hint: "remove them first: gnt-node remove NODE"}
+				return &core.PrereqError{Class: "wrong_input", Text: fmt.Sprintf(form, i.Rolekey.Nodes-1), Hint: "if they are not needed any more, remove them first: gnt-node remove NODE"}
 			}
 
 			node := a.Client.NewNodedClient()

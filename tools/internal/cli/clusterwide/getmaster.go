@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rolekey/internal/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/apiclient"
 	"rolekey/tools/internal/cli/core"
@@ -48,9 +49,7 @@ func NewGetMasterCommand(a *core.App) *cobra.Command {
 			case s.MasterdLocked:
 				err = &core.ExitError{
 					Code: core.ExitNoQuorum,
-					Text: fmt.Sprintf(unconfirmedMasterText,
-						fmt.Sprintf("this master candidate is locked; on your workstation: "+
-							"gnt-cluster unlock %s --identity FILE", s.Name)),
+					Text: fmt.Sprintf(unconfirmedMasterText, "this master candidate is locked; "+finding.DescribeUnlock(s.Name)),
 				}
 			default:
 				err = &core.ExitError{Code: core.ExitNoQuorum, Text: fmt.Sprintf(unconfirmedMasterText, "ask another node")}

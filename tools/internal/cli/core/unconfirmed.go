@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"strings"
 
+	"rolekey/internal/finding"
 	"rolekey/internal/safetext"
 	"rolekey/tools/internal/apiclient"
 )
@@ -19,8 +19,8 @@ func (a *App) checkConfirmed() error {
 	}
 
 	hint := "run the command on another candidate; if none knows a master, start any voter that is down, or see gnt-cluster recover --help"
-	if names := strings.Join(stale.Locked, " "); names != "" {
-		hint = "too many master candidates are locked; on your workstation: gnt-cluster unlock " + safetext.Line(names) + " --identity FILE"
+	if len(stale.Locked) > 0 {
+		hint = "too many master candidates are locked; " + safetext.Line(finding.DescribeUnlock(stale.Locked...))
 	}
 	return &ExitError{
 		ExitNoQuorum,

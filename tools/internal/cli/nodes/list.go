@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rolekey/internal/finding"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/query"
 	"rolekey/masterd/rapi/wire"
@@ -139,8 +140,7 @@ func fetchMatchingNodes(ctx context.Context, a *core.App, refs []string) ([]wire
 func noteLocked(a *core.App, nodes []wire.Node) {
 	for _, n := range nodes {
 		if n.Locked {
-			a.PrintWarning("%s is locked, so it is no master candidate until somebody runs, "+
-				"on a workstation: gnt-cluster unlock %s --identity FILE", n.Name, n.Name)
+			a.PrintWarning("%s is locked, so it is no master candidate until somebody unlocks it; %s", n.Name, finding.DescribeUnlock(n.Name))
 		}
 	}
 }

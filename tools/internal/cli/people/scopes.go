@@ -56,7 +56,7 @@ func printRootAccess(a *core.App, got wire.RootAccess, format output.Format) err
 
 	for _, e := range got.Entries {
 		if e.Remedy != "" {
-			a.PrintResult("To give %s access: %s", e.Name, e.Remedy)
+			a.PrintResult("If %s is meant to have access: %s", e.Name, e.Remedy)
 		}
 	}
 
@@ -140,7 +140,7 @@ func listScopeItems(p wire.Person, scope *wire.Scope) []output.Item {
 		nodes = append(nodes, string(name))
 	}
 	for _, n := range scope.Excluded {
-		excluded = append(excluded, string(n.Node)+" ("+n.Detail+"); to include it: "+n.Remedy)
+		excluded = append(excluded, string(n.Node)+" ("+n.Detail+"); if the access is intended: "+n.Remedy)
 	}
 
 	return []output.Item{

@@ -208,11 +208,11 @@ func (r *EvictReport) printAdvice(a *core.App) {
 	case r.Needed == 0 || !r.Evicted:
 	case len(r.Voters) < r.Needed:
 		a.PrintWarning("Eviction cannot depose %s: without it there are too few voters to elect another master. "+
-			"Stop its machine, and use gnt-cluster recover.", r.Node)
+			"If you no longer trust it, stop its machine, and use gnt-cluster recover.", r.Node)
 	case r.Deposed:
 		a.PrintWarning("That is a majority. If %s is the master, the voters elect another one within seconds; "+
-			"gnt-cluster getmaster prints its name. On that one, run", r.Node)
-		a.PrintWarning("    gnt-node modify --offline=yes --auto-promote %s", r.Node)
+			"gnt-cluster getmaster prints its name. On that one, to revoke the node's keys, run\n"+
+			"    gnt-node modify --offline=yes --auto-promote %s", r.Node, r.Node)
 		if len(left) > 0 {
 			a.PrintWarning("Before that, evict it on the other voters, too, because it can still disturb them: %s", strings.Join(left, ", "))
 		}

@@ -16,6 +16,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/restoreplan"
 	"rolekey/internal/statecopy"
 	"rolekey/rpc"
@@ -334,8 +335,8 @@ func printConsequences(a *core.App, printf func(format string, args ...any), r r
 func warnOfLocked(a *core.App, r rpc.RecoverReply) {
 	if len(r.Locked) > 0 {
 		a.PrintWarning("WARNING: These voters are locked, not lost: %s. If they make a majority, "+
-			"the cluster needs no recovery. On your workstation, run: gnt-cluster unlock %s --identity FILE",
-			strings.Join(r.Locked, ", "), strings.Join(r.Locked, " "))
+			"the cluster needs no recovery; %s",
+			strings.Join(r.Locked, ", "), finding.DescribeUnlock(r.Locked...))
 	}
 }
 

@@ -340,7 +340,7 @@ func explainMissingDocuments(err error) error {
 		return err
 	}
 	return cluster.Errorf(cluster.CodeNotFound, "%v", err).
-		WithHint("the directory was copied before the node had written its newest roster: " +
+		WithHint("if the directory was copied before the node had written its newest roster, " +
 			"copy it again. If the error stays, copy the directory of another node")
 }
 

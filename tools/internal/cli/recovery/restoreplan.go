@@ -48,7 +48,8 @@ func printRestore(a *core.App, printf func(format string, args ...any), h backup
 
 	printConsequences(a, printf, plan)
 	if plan.Recovery.Threshold == 0 && len(r.Nodes) > 1 {
-		a.PrintWarning("The cluster has no recovery key, so no node follows automatically. Add each one again, or run noded trust HASH on it.")
+		a.PrintWarning("The cluster has no recovery key, so no node follows automatically. Add each one again, " +
+			"or run noded trust HASH on it with the hash that gnt-cluster map shows.")
 	}
 	warnOfNotFollowing(a, "cannot follow", r)
 }

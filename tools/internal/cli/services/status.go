@@ -132,7 +132,7 @@ func listGrantRows(n wire.NodeGrants) (rows []grantRow) {
 	if n.Suspended {
 		add("-", "suspended", nil, "a map that the recovery did not know gave it other grants; gnt-cluster suspended")
 	} else if n.Held {
-		add("-", "withheld", nil, "after a recovery, the node keeps what it has; gnt-cluster grants confirm "+n.Node)
+		add("-", "withheld", nil, "after a recovery, the node keeps what it has; if its grants are right: gnt-cluster grants confirm "+n.Node)
 	}
 
 	for _, g := range n.Grants {

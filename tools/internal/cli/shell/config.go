@@ -156,8 +156,8 @@ func (c *sshConfig) setHosts(a *core.App, got *wire.SSHHosts) error {
 		c.hosts = append(c.hosts, host)
 
 		if h.Unaccepted {
-			a.PrintWarning("%s reports new host keys or a new SSH port. This output has the former ones until you run: "+
-				"gnt-node accept-host-keys %s", h.Name, h.Name)
+			a.PrintWarning("%s reports new host keys or a new SSH port. This output has the former ones. "+
+				"If you changed them on that machine: gnt-node accept-host-keys %s", h.Name, h.Name)
 		}
 	}
 	if len(absent) > 0 {

@@ -90,7 +90,8 @@ func warnOfLeftOut(a *core.App, s nodeSelection) {
 	}
 }
 
-const confirmTagHint = "root confirms a tag that came over the remote API with gnt-node add-tags NODE TAG, and such a node with gnt-cluster grants confirm NODE"
+const confirmTagHint = "if the change is right, root confirms a tag that came over the remote API with gnt-node add-tags NODE TAG, " +
+	"and such a node with gnt-cluster grants confirm NODE"
 
 // fetchTargets returns the nodes that the names and tags in t select. A tag selects a node only if the
 // administrator has confirmed the tag on that node. Nodes with a matching but unconfirmed tag are

@@ -138,7 +138,7 @@ func (s *survey) checkMembers() (problems []Problem) {
 			"it is a candidate in Rolekey, but no node of Ganeti",
 			fmt.Sprintf("move Rolekey's master to a node of Ganeti (rolekey cluster master-failover); "+
 				"there: rolekey node modify --master-candidate=no %s", m.Name))
-		l.addIf(!foreign && m.Offline, "it is offline in Rolekey", fmt.Sprintf("on Rolekey's master: rolekey node modify --offline=no %s", m.Name))
+		l.addIf(!foreign && m.Offline, "it is offline in Rolekey", fmt.Sprintf("if you trust it, on Rolekey's master: rolekey node modify --offline=no %s", m.Name))
 
 		barred := m.Drained || !m.MasterCapable || s.isHeld(m.Name) || !s.state.Info.Rolekey.RAPIMayPromote
 		if s.want.Mode == cluster.GanetiFull && !s.hasTakenOver() && n.Candidate && !m.MasterCandidate && !m.Offline && barred {

@@ -110,7 +110,10 @@ func (s *survey) checkIdentity(n node) []Problem {
 }
 
 func (s *survey) checkMembership(n node) []Problem {
-	const leave = "if it has no use there, run rolekey noded leave --yes on the node"
+	const (
+		leave          = "if it has no use there, run rolekey noded leave --yes on the node"
+		deleteIdentity = "on the node: rolekey noded leave --yes, which deletes its keys, maps and grants"
+	)
 	if n.statusErr != nil {
 		return []Problem{{n.Name, "its node daemon does not answer: " + n.statusErr.Error(), "on the node: systemctl start rolekey-noded rolekey-masterd"}}
 	}
@@ -120,19 +123,19 @@ func (s *survey) checkMembership(n node) []Problem {
 	member, listed := s.findMember(n.Name)
 	switch knowsOwn := own.hasFacts() && own.statusErr == nil; {
 	case n.status.State == stateRemoved:
-		l.addIf(true, "it was removed from a cluster of Rolekey, and still has that identity", "on the node: rolekey noded leave --yes")
+		l.addIf(true, "it was removed from a cluster of Rolekey, and still has that identity", deleteIdentity)
 	case n.status.State == stateInitializing:
-		l.addIf(n.Name != s.self, "it has begun to found a cluster of Rolekey", "on the node: rolekey noded leave --yes")
+		l.addIf(n.Name != s.self, "it has begun to found a cluster of Rolekey", deleteIdentity)
 	case !n.isMember():
 		l.addIf(listed && member.Joined, "it is a node of Rolekey's cluster, but the machine has lost that identity",
-			fmt.Sprintf("on Rolekey's master: rolekey node remove %s", n.Name))
+			fmt.Sprintf("if that identity is gone for good, on Rolekey's master: rolekey node remove %s", n.Name))
 	case knowsOwn && (!own.isMember() || n.status.Cluster != own.status.Cluster):
 		l.addIf(true, fmt.Sprintf("it is in Rolekey's cluster %s (%s), and this machine is not", n.status.ClusterName, n.status.Cluster),
 			"to adopt Ganeti into that cluster, join this machine to it; "+leave)
 	default:
 		l.addIf(n.status.Name != n.Name, fmt.Sprintf("its name in Rolekey is %s", n.status.Name),
 			"remove it from Rolekey's cluster; adoption joins it with Ganeti's name")
-		l.addIf(n.status.Name == n.Name && s.hasCluster() && !listed, "Rolekey's master does not list it", "on the node: rolekey noded leave --yes")
+		l.addIf(n.status.Name == n.Name && s.hasCluster() && !listed, "Rolekey's master does not list it", deleteIdentity)
 	}
 
 	return l.problems

@@ -47,7 +47,8 @@ func (r *run) checkCandidates(ctx context.Context) error {
 func explainUnpromoted(name cluster.Name, why string) Problem {
 	return Problem{
 		name, strings.TrimSuffix("it is a candidate in Ganeti, but Rolekey does not promote it, so it would have no key: "+why, ": "),
-		fmt.Sprintf("on Rolekey's master: rolekey node modify --master-capable=yes %s; then: rolekey node promote %[1]s; or demote it in Ganeti", name),
+		fmt.Sprintf("if you trust it, on Rolekey's master: rolekey node modify --master-capable=yes %s; "+
+			"then: rolekey node promote %[1]s; or demote it in Ganeti", name),
 	}
 }
 

@@ -148,7 +148,7 @@ func (l *Local) inspectNoded(ctx context.Context, f *ganeti.Facts) error {
 	case "removed":
 		f.Member = status.Cluster.String()
 		f.Obstacles = []string{
-			textform.FormatObstacle("the machine was removed from its Rolekey cluster", "noded leave --yes"),
+			textform.FormatObstacle("the machine was removed from its Rolekey cluster", "noded leave --yes, which deletes its keys, maps and grants"),
 		}
 	default:
 		f.Obstacles = l.listObstacles(ctx)

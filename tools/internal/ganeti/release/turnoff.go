@@ -125,7 +125,7 @@ func (r *run) stopSSH(ctx context.Context) error {
 
 	for _, name := range pending {
 		if f, known := r.facts[name]; known && f.Member == "" {
-			r.addOpen(name, "on Rolekey's master: rolekey node remove "+string(name),
+			r.addOpen(name, "if that identity is gone for good, on Rolekey's master: rolekey node remove "+string(name),
 				"is a node of Rolekey's cluster, but the machine has lost that identity, as after a purge")
 			continue
 		}
@@ -206,14 +206,15 @@ func (r *run) cleanMachine(ctx context.Context, m ganeti.Machine, f ganeti.Facts
 // machines through Ganeti's ssh, so it cannot make these nodes leave the cluster.
 func (r *run) reportNonGanetiMembers(ctx context.Context) {
 	for _, name := range r.listNonGanetiMembers(ctx) {
-		r.addOpen(name, "run there: noded leave --yes-do-it", "is a member of Rolekey's cluster but no node of Ganeti, so it has not left")
+		r.addOpen(name, "if it does not need its keys and grants, run there: noded leave --yes-do-it",
+			"is a member of Rolekey's cluster but no node of Ganeti, so it has not left")
 	}
 }
 
 func (r *run) listNonGanetiMembers(ctx context.Context) (names []cluster.Name) {
 	members, err := r.rolekey.ListMembers(ctx)
 	if err != nil {
-		r.Print("Rolekey's members cannot be listed. On any that is no node of Ganeti, run: noded leave --yes-do-it")
+		r.Print("Rolekey's members cannot be listed. If one is no node of Ganeti, run there: noded leave --yes-do-it")
 	}
 	for _, n := range members {
 		if !r.isGanetiNode(n.Name) {
