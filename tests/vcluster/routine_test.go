@@ -130,6 +130,23 @@ func TestRoutineChangesOfRolesRaiseNoAlarm(t *testing.T) {
 	}
 }
 
+func TestRoutineChangesOfMembersRaiseNoAlarm(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	Run(t, 2, routineOptions, func(_ *testing.T, c *Cluster) {
+		newCrowd(c, "alice", "bob").change(remove("bob"))
+		n := c.newNode(3)
+		c.Nodes = append(c.Nodes, n)
+		n.Start()
+
+		c.wantNoAlarm("join", func() { c.Join(n) })
+		c.wantNoAlarm("promotion", func() { c.Must(Candidate(n, true)) })
+		c.wantNoAlarm("renewal", func() {
+			c.Must(Change{ID: opcode.ClusterRenewCrypto, NewCerts: true, NewSigning: true, NewGossip: true})
+		})
+		c.wantQuietRevocation("removal", func() { c.Must(Remove(n)) })
+	})
+}
+
 func TestRoutineChangesUnderAutolockRaiseNoAlarm(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	Run(t, 3, routineOptions, func(_ *testing.T, c *Cluster) {

@@ -34,8 +34,14 @@ func TestConditionsOfANode(t *testing.T) {
 		want  []Condition
 		level finding.Severity
 	}{
-		"healthy":      {func(*Facts, *state.Node, *Contact) {}, []Condition{Healthy}, finding.OK},
-		"never heard":  {func(_ *Facts, _ *state.Node, c *Contact) { *c = Contact{} }, []Condition{Unknown}, finding.Unknown},
+		"healthy":     {func(*Facts, *state.Node, *Contact) {}, []Condition{Healthy}, finding.OK},
+		"never heard": {func(_ *Facts, _ *state.Node, c *Contact) { *c = Contact{} }, []Condition{Unknown}, finding.Unknown},
+		"just added": {func(f *Facts, n *state.Node, c *Contact) {
+			*c, f.Since, f.Now = Contact{}, n.CTime.Add(-time.Hour), n.CTime.Add(time.Second)
+		}, []Condition{Joining}, finding.Busy},
+		"just added by the previous master": {func(f *Facts, n *state.Node, c *Contact) {
+			*c, f.Since, f.Now = Contact{}, n.CTime.Add(time.Second), n.CTime.Add(time.Second)
+		}, []Condition{Unknown}, finding.Unknown},
 		"dead":         {func(_ *Facts, _ *state.Node, c *Contact) { c.Failed, c.Locked = true, true }, []Condition{Unreachable}, finding.Error},
 		"cannot write": {func(_ *Facts, _ *state.Node, c *Contact) { c.Unwritable, c.Unenforced = "a", "b" }, []Condition{CannotWrite}, finding.Error},
 		"unenforced":   {func(_ *Facts, _ *state.Node, c *Contact) { c.Unenforced = "a" }, []Condition{NotEnforcing}, finding.Error},

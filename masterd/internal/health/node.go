@@ -85,6 +85,8 @@ func (f *Facts) examineNode(n *state.Node, c *Contact) (list symptoms) {
 		list = symptoms{{Condition: TooSlow}}
 	case c.Failed:
 		list = symptoms{{Unreachable, ExplainSilence(strings.TrimPrefix(c.Error, string(n.Name)+": "))}}
+	case c.Version.IsZero() && f.hasJustAdded(n):
+		list = symptoms{{Condition: Joining}}
 	case !f.Leads || c.Version.IsZero():
 		list = symptoms{{Condition: Unknown}}
 	default:
@@ -92,6 +94,12 @@ func (f *Facts) examineNode(n *state.Node, c *Contact) (list symptoms) {
 	}
 
 	return slices.Concat(list, f.examineGrants(n), f.examineHostKeys(n))
+}
+
+// hasJustAdded reports whether this master has added node n within the last joinGracePeriod. Such a node
+// is recorded as joined a moment before it answers the master's first call.
+func (f *Facts) hasJustAdded(n *state.Node) bool {
+	return !f.Since.IsZero() && n.CTime.After(f.Since) && f.Now.Sub(n.CTime).Abs() < joinGracePeriod
 }
 
 // examineAnswer returns the symptoms in the last response of node n.
