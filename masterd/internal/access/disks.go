@@ -1,6 +1,8 @@
 package access
 
 import (
+	"slices"
+
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
@@ -61,12 +63,20 @@ func (a *assessment) explainDisk(d state.Disk, n *state.Node) (detail string, re
 		return former, a.describeMember(n).adviseContact()
 	case a.Nodes[d.Node].Ack.MasterdLocked:
 		return "the candidate is locked, so its disk still opens with the key",
-			[]finding.Remedy{finding.RunOnWorkstation("gnt-cluster unlock " + string(n.Name) + " --identity FILE")}
+			[]finding.Remedy{finding.AdviseUnlock(n.Name)}
 	}
-	return "the candidate has not confirmed a new lock, so its disk may open with the key", []finding.Remedy{
+
+	const unconfirmed = "the candidate has not confirmed a new lock, so its disk may open with the key"
+	unlock := finding.AdviseUnlock(n.Name).WithCondition("if it is locked after a reboot, and " + finding.IfNotStolen)
+	if !a.Nodes[d.Node].Answers {
+		// The first remedy brings the node back, so unlocking it comes second.
+		return unconfirmed, slices.Insert(a.describeMember(n).adviseContact(), 1, unlock)
+	}
+	return unconfirmed, []finding.Remedy{
+		finding.RunOnNode(n.Name, "journalctl --unit=rolekey-masterd --lines=20").WithCondition("to find the cause"),
 		finding.RunOnNode(n.Name, "systemctl restart rolekey-masterd").
-			WithCondition("while the other candidates run and are unlocked"),
-		finding.GiveAdvice("unlock the node if it asks").WithCondition("then"),
+			WithCondition("if masterd is stopped or hangs, while the other candidates run and are unlocked"),
+		unlock,
 		a.adviseOnLoss(n),
 	}
 }
