@@ -224,7 +224,7 @@ func (c *check) reportKeyCopies(n *state.Node, f rpc.NodeFacts) {
 		}
 
 		f.setRemedies(RepairNone,
-			runOnNode(n.Name, "shred -u %s", quoteWord(k.Path)).WithCondition("to destroy the copy"),
+			adviseShredding(n.Name, k.Path),
 			newSSHKeysRemedy.WithCondition("then"))
 	}
 }
