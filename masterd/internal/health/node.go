@@ -51,7 +51,7 @@ func (f *Facts) assessNode(n *state.Node, wrongClock finding.List) Node {
 		case s.Condition == RefusesLog:
 			found.Remedies = RefusesLog.ListRemediesIn(f.State, n)
 		case s.Condition == NeedsTrust:
-			found.Remedies = []finding.Remedy{finding.RunOnNode(n.Name, "noded trust "+f.State.Head().Hash.String())}
+			found.Remedies = []finding.Remedy{AdviseTrust(n.Name, f.State.Head().Hash)}
 		}
 		node.Findings = append(node.Findings, found)
 	}

@@ -108,7 +108,7 @@ func (c Condition) ListRemedies(n *state.Node) []finding.Remedy {
 			adviseInCluster("if the rejection was a mistake", "gnt-node accept-host-keys "+name),
 		}
 	case Locked:
-		return list{finding.RunOnWorkstation("gnt-cluster unlock " + name + " --identity FILE").WithCondition("if you know that the machine is not stolen")}
+		return list{finding.AdviseUnlock(n.Name)}
 	case CannotStore:
 		return list{finding.GiveAdvice("free or repair the disk of /var/lib/rolekey")}
 	case Denying:
@@ -131,7 +131,7 @@ func (c Condition) ListRemedies(n *state.Node) []finding.Remedy {
 func AdviseMasterd(node cluster.Name) []finding.Remedy {
 	return []finding.Remedy{
 		finding.RunOnNode(node, "journalctl --unit=rolekey-masterd --lines=20").WithCondition("to find the cause"),
-		finding.RunOnNode(node, "systemctl restart rolekey-masterd").WithCondition("then"),
+		finding.RunOnNode(node, "systemctl restart rolekey-masterd").WithCondition("then, if it is stopped or hangs"),
 	}
 }
 
