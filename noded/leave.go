@@ -202,7 +202,7 @@ func (m *member) explainNeed(answered int) error {
 	switch {
 	case len(others) == 0:
 		return notLeaving("%s, and the only one: the cluster's state, its authority and its jobs would be lost for good", is).
-			WithHint("to keep a copy: gnt-cluster backup FILE --recipient KEY; to end the cluster: noded leave --yes-do-it")
+			WithHint("to keep a copy: gnt-cluster backup FILE --recipient KEY; to destroy the cluster: noded leave --yes-do-it")
 	case answered == 0:
 		return notLeaving("%s, and no other one answers (%s): this may be the last copy of the cluster's state", is, strings.Join(others, ", ")).
 			WithHint("%s; to destroy this copy: noded leave --yes-do-it", m.adviseOnLostMajority())

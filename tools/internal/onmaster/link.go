@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/safetext"
 	"rolekey/internal/task"
 	"rolekey/tools/internal/apiclient"
@@ -186,7 +187,8 @@ func (w *waitError) explain() error {
 		text += ";\n" + err.Error()
 	}
 	return cluster.Errorf(cluster.CodeNoQuorum, "%s", text).
-		WithHint("a majority of the voters must be up and unlocked to elect one, and its sshd must answer")
+		WithHint("a majority of the voters must be up and unlocked to elect one, and its sshd must answer; " +
+			"unlock a voter only " + finding.IfNotStolen)
 }
 
 // isTemporary reports whether err, an error from Link.visit, may be temporary.

@@ -131,7 +131,7 @@ func printStatus(ctx context.Context, a *core.App, s wire.Status) {
 }
 
 var errNoMajority = cluster.Errorf(cluster.CodeNoQuorum, "a majority of the voters must be up to elect a master").
-	WithHint("start any voter that is down, and unlock any that is locked")
+	WithHint("start any voter that is down, and unlock any that is locked, " + finding.IfNotStolen)
 
 // missingStatus maps the error code of a failed status request to the status that is reported instead.
 // It contains the errors that reveal something about the cluster, such as a missing quorum.
@@ -176,8 +176,7 @@ func explainMissingStatus(ctx context.Context, a *core.App, err error) (wire.Sta
 	case code == cluster.CodeNotMaster && direct && a.Client.IsRemote():
 		f.Remedies = []finding.Remedy{askMaster}
 	case code == cluster.CodeLocked && own.Name != "":
-		unlock := finding.RunOnWorkstation("gnt-cluster unlock " + safetext.QuoteWord(string(own.Name)) + " --identity FILE")
-		f.Remedies = []finding.Remedy{unlock}
+		f.Remedies = []finding.Remedy{finding.AdviseUnlock(own.Name)}
 	case code == cluster.CodeNoMap && direct:
 		f.Text = "this machine is in no cluster"
 		f.Remedies = []finding.Remedy{
