@@ -27,7 +27,7 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: "No master reports the health of the cluster"
-      action: "Is there a master (gnt-cluster getmaster)? If not, start or unlock the voters. If there is, see that its masterd is scraped."
+      action: "Is there a master (gnt-cluster getmaster)? If not, start the voters, and unlock each if you know that it is not stolen. If there is, see that its masterd is scraped."
   - alert: RolekeyMetricsWithheld
     expr: count(rolekey_map_version unless on (job, instance) rolekey_build_info)
     for: 1m
@@ -86,14 +86,14 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: "The masterd of the voter {{ $labels.node }} does not answer; the next failure may leave no master"
-      action: "On that node: systemctl restart rolekey-masterd, and check that its port (1812 by default) is open. If the machine is gone: gnt-node modify -O yes --auto-promote NODE"
+      action: "gnt-cluster status says why. If masterd is stopped or hangs, on that node: systemctl restart rolekey-masterd. If it runs, check that its port (1812 by default) is open. If the machine is gone: gnt-node modify -O yes --auto-promote NODE"
   - alert: RolekeyNodeDown
     expr: max by (node) (rolekey_node_unhealthy{condition="unreachable"})
     for: 5m
     labels: {severity: critical}
     annotations:
       summary: "{{ $labels.node }} does not answer the master, so no revocation reaches it"
-      action: "On that node: systemctl restart rolekey-noded. If the machine is gone: gnt-node modify -O yes NODE"
+      action: "gnt-cluster status says why. If the machine runs, on that node: systemctl restart rolekey-noded. If the machine is gone: gnt-node modify -O yes NODE"
   - alert: RolekeyCannotWrite
     expr: max by (node) (rolekey_node_unhealthy{condition="cannot-write"})
     for: 2m
@@ -114,7 +114,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.instance }} was restarted, and is no master candidate until somebody unlocks it"
-      action: "On a workstation: gnt-cluster unlock NODE --identity FILE"
+      action: "Only if you know that it is not stolen, on a workstation: gnt-cluster unlock NODE --identity FILE"
   - alert: RolekeyTPMStale
     expr: rolekey_tpm_stale == 1
     for: 5m
@@ -166,7 +166,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "The clock of {{ $labels.instance }} and the voters' time differ by {{ $value | humanizeDuration }}"
-      action: "gnt-cluster status names the clock that is wrong. On that node: chronyc makestep"
+      action: "gnt-cluster status names the clock that is wrong. On that node, with chrony: chronyc makestep. With systemd-timesyncd: systemctl restart systemd-timesyncd"
   - alert: RolekeyAuditLost
     expr: increase(rolekey_audit_lines_lost_total[10m]) > 0
     labels: {severity: warning}
