@@ -42,6 +42,11 @@ for name; do
 	hosts+="192.0.2.$number $name.example.com $name"$'\n'
 done
 
+# A daily verify must not begin in the middle of a test. The drop-in is mounted below /run, where no
+# test looks for what a purge has left.
+printf '[Timer]\nOnCalendar=\nOnCalendar=2099-01-01\n' >"$dir/never.conf"
+no_daily_verify=$dir/never.conf:/run/systemd/system/rolekey-verify.timer.d/never.conf
+
 # disk NAME makes a machine's files.
 disk() {
 	local at=$dir/disks/$1
@@ -72,7 +77,7 @@ boot() {
 		code=0
 		NOTIFY_SOCKET=$dir/$1.notify systemd-nspawn --quiet --directory="$dir/disks/$1/root" --register=no --keep-unit \
 			--network-namespace-path="/run/netns/$1" --capability=CAP_NET_ADMIN --hostname="$1" --resolv-conf=off --timezone=off --link-journal=no \
-			--notify-ready=yes --console=pipe --boot </dev/null || code=$?
+			--bind-ro="$no_daily_verify" --notify-ready=yes --console=pipe --boot </dev/null || code=$?
 		[ "$code" = 133 ] || break # it asks to be started again
 	done
 	echo "$1 is off: exit code $code"

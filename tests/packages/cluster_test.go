@@ -50,7 +50,7 @@ func install(t *testing.T, s *machines.Set, deb string) {
 	}
 	m := s.Machines[0]
 	got := m.Must(t, `systemctl is-active rolekey-noded rolekey-masterd
-		systemctl is-enabled rolekey-noded rolekey-masterd rolekey-verify.timer || true
+		systemctl is-enabled rolekey-noded rolekey-masterd rolekey-verify.timer
 		systemctl --failed --no-legend
 		stat -c '%n %a %U %G' /etc/rolekey /etc/rolekey/* /run/rolekey /var/lib/rolekey /var/lib/rolekey/{node,map,ssh,grants,masterd} /var/log/rolekey
 		ps -o user= -p $(systemctl show -P MainPID rolekey-masterd)`)
@@ -58,7 +58,7 @@ func install(t *testing.T, s *machines.Set, deb string) {
 active
 enabled
 enabled
-disabled
+enabled
 /etc/rolekey 755 root root
 /etc/rolekey/masterd.toml 644 root root
 /etc/rolekey/noded.toml 644 root root

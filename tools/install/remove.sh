@@ -10,7 +10,7 @@ if [ ! -e "$list" ]; then
 	exit 1
 fi
 if [ -z "$dest" ] && systemctl --quiet is-active rolekey-noded rolekey-masterd 2>/dev/null; then
-	echo "Rolekey is running. Stop it first: systemctl disable --now rolekey-noded rolekey-masterd" >&2
+	echo "Rolekey is running. Stop it first: systemctl disable --now rolekey-noded rolekey-masterd rolekey-verify.timer" >&2
 	exit 1
 fi
 if [ -e "$dest/var/lib/rolekey/ganeti/mode" ]; then

@@ -17,7 +17,7 @@ tr -d - </proc/sys/kernel/random/uuid >etc/machine-id
 echo '/dev/nvme0n1 / ext4 defaults 0 0' >etc/fstab
 printf '[Match]\nName=e*\n[Network]\nAddress=10.0.2.15/24\nLinkLocalAddressing=no\nIPv6AcceptRA=no\n' >etc/systemd/network/10-qemu.network
 chroot . systemctl --quiet enable systemd-networkd
-chroot . systemctl --quiet mask serial-getty@ttyS0.service getty@tty1.service \
+chroot . systemctl --quiet mask serial-getty@ttyS0.service getty@tty1.service rolekey-verify.timer \
 	apt-daily.timer apt-daily-upgrade.timer e2scrub_reap.service e2scrub_all.timer fstrim.timer dpkg-db-backup.timer
 # An emulated processor on a busy host is slow.
 mkdir -p etc/systemd/system.conf.d

@@ -5,6 +5,9 @@ set -e
 
 data=/var/lib/rolekey
 
+# This file exists while the Debian package is being installed or reinstalled, but not during an upgrade.
+not_upgrade=/run/rolekey-installing
+
 # The units make the folders, too, so it is no error if that is not possible yet.
 make_user_and_folders() {
 	systemd-sysusers rolekey.conf
