@@ -64,13 +64,17 @@ var (
 			"and root has not yet decided whether to keep it.")
 	metricRotation = monitor.Gauge("rolekey_rotation_wait_seconds",
 		"How long the key replacement (rotation) of a CA for services has been in progress; 0 if there is none.", "authority")
+	metricVerify = monitor.Gauge("rolekey_last_verify_timestamp_seconds",
+		"When the last gnt-cluster verify finished, with or without findings; absent if none is known.")
+	metricBackup = monitor.Gauge("rolekey_last_backup_timestamp_seconds",
+		"When the last backup was made, among those that the reachable master candidates have recorded; absent if none is known.")
 )
 
 var metricDescs = []monitor.Desc{
 	metricCandidate, metricLocked, metricEnrolled, metricStale, metricMaster, metricRaftState,
 	metricTerm, metricLast, metricCommit, metricApplied, metricVoters, metricLeader, metricConfirmed,
 	metricLevel, metricNodes, metricUnacked, metricJobs, metricHealth, metricConditions, metricUnhealthy, metricVoterDown, metricRemaining, metricReturned,
-	metricRotation,
+	metricRotation, metricVerify, metricBackup,
 }
 
 // newMonitor creates the HTTP server for the metrics and health checks.
@@ -232,6 +236,13 @@ func collectHealth(add monitor.Add, h *health.Assessment) {
 	add(metricReturned, float64(h.Returned))
 	for _, a := range rotation.ListAuthorities(h.State) {
 		add(metricRotation, h.MeasureWait(a.Name).Seconds(), a.Name)
+	}
+
+	if v.Verify != nil {
+		add(metricVerify, float64(v.Verify.Time.Unix()))
+	}
+	if made := h.AssessReadiness().Backup.Time; !made.IsZero() {
+		add(metricBackup, float64(made.Unix()))
 	}
 }
 

@@ -121,6 +121,28 @@ func TestAlertsFireInTime(t *testing.T) {
 	promtool(t, "test", "rules", filepath.Join(root, "tools/monitoring/rolekey.rules.test.yml"))
 }
 
+// TestAlertsOfAge: an old verify raises an alert. So does an old or unknown backup, but only after its
+// rule has been uncommented.
+func TestAlertsOfAge(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	if slices.ContainsFunc(queries(t), func(q promql.Query) bool { return q.Where == "alert RolekeyBackupOld" }) {
+		t.Error("sites without a daily backup get the alert about backups")
+	}
+
+	const tests = "rolekey.ages.test.yml"
+	commentedRule := regexp.MustCompile(`(?m)^  # (- alert: |  )`)
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		filepath.Base(promql.Alerts): commentedRule.ReplaceAllString(read(t, filepath.Join(root, promql.Alerts)), "  $1"),
+		tests:                        read(t, filepath.Join(root, "tools/monitoring", tests)),
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	promtool(t, "test", "rules", filepath.Join(dir, tests))
+}
+
 func promtool(t *testing.T, args ...string) {
 	t.Helper()
 	program, err := exec.LookPath("promtool")

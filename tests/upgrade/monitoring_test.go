@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"rolekey/tests/kit/promql"
@@ -12,6 +13,14 @@ const fetchPage = `exec 3<>"/dev/tcp/$1/$2" && printf 'GET /metrics HTTP/1.0\r\n
 
 // grants gives every node a certificate, which has metrics.
 const grants = "[authority.services]\n[grant.db]\nto = ['all']\ncertificate = 'services'\nuse = ['server']\n"
+
+// mayBeAbsent lists the metrics that the daemons of a healthy cluster need not export.
+var mayBeAbsent = []string{
+	"ALERTS",                                // made by Prometheus
+	"rolekey_rpc_refusals_total",            // needs a refusal
+	"rolekey_node_unhealthy",                // needs a fault
+	"rolekey_last_backup_timestamp_seconds", // early releases record no backup
+}
 
 // isWatched: the daemons export all that the alerts and the dashboard ask for.
 func (c *lab) isWatched() error {
@@ -34,8 +43,7 @@ func (c *lab) isWatched() error {
 	}
 	for _, q := range queries {
 		for _, s := range q.Series() {
-			// Prometheus makes the first, a refusal the second, and a fault the third.
-			if s.Metric == "ALERTS" || s.Metric == "rolekey_rpc_refusals_total" || s.Metric == "rolekey_node_unhealthy" {
+			if slices.Contains(mayBeAbsent, s.Metric) {
 				continue
 			}
 			if missing := s.Missing(pages.String()); missing != "" {

@@ -108,3 +108,38 @@ tests:
   promql_expr_test:
   - {expr: 'group by (alertname) (ALERTS{alertstate="firing"})', eval_time: 10m, exp_samples: [{labels: '{alertname="RolekeyMetricsWithheld"}', value: 1}]}
   - {expr: 'group by (alertname) (ALERTS{alertstate="firing"})', eval_time: 12m, exp_samples: [{labels: '{alertname="RolekeyMetricsWithheld"}', value: 1}, {labels: '{alertname="RolekeyNoMaster"}', value: 1}, {labels: '{alertname="RolekeyStale"}', value: 1}]}
+- name: a machine in no cluster causes no alert, even if it is the only one
+  interval: 1m
+  input_series:
+  - {series: 'rolekey_map_version{job="r",instance="spare"}', values: "0x120"}
+  - {series: 'rolekey_map_fresh{job="r",instance="spare"}', values: "0x120"}
+  - {series: 'up{job="r",instance="spare"}', values: "1x120"}
+  - {series: 'up{job="other",instance="web"}', values: "0x120"}
+  promql_expr_test:
+  - {expr: 'count_over_time(ALERTS{alertstate="firing"}[2h])', eval_time: 2h}
+- name: a machine in no cluster does not hide that the whole cluster is down
+  interval: 1m
+  input_series:
+  - {series: 'rolekey_map_version{job="r",instance="spare"}', values: "0x120"}
+  - {series: 'rolekey_map_fresh{job="r",instance="spare"}', values: "0x120"}
+  - {series: 'up{job="r",instance="m"}', values: "0x120"}
+  promql_expr_test:
+  - {expr: 'group by (alertname) (ALERTS{alertstate="firing"})', eval_time: 2m, exp_samples: [{labels: '{alertname="RolekeyNoMaster"}', value: 1}]}
+  - {expr: 'group by (alertname) (ALERTS{alertstate="firing"})', eval_time: 2h, exp_samples: [{labels: '{alertname="RolekeyNoMaster"}', value: 1}]}
+- name: nor does it if it belongs to another job
+  interval: 1m
+  input_series:
+  - {series: 'rolekey_map_version{job="r",instance="spare"}', values: "0x120"}
+  - {series: 'rolekey_map_fresh{job="r",instance="spare"}', values: "0x120"}
+  - {series: 'rolekey_map_version{job="prod",instance="m"}', values: "7x5 stale"}
+  promql_expr_test:
+  - {expr: 'group by (alertname) (ALERTS{alertstate="firing"})', eval_time: 10m, exp_samples: [{labels: '{alertname="RolekeyNoMaster"}', value: 1}]}
+- name: a node that has lost its map is stale
+  interval: 1m
+  input_series:
+  - {series: 'rolekey_health{instance="m",level="ok"}', values: "1x10"}
+  - {series: 'rolekey_map_version{instance="n"}', values: "0x10"}
+  - {series: 'rolekey_map_fresh{instance="n"}', values: "0x10"}
+  - {series: 'rolekey_node_member{instance="n"}', values: "1x10"}
+  promql_expr_test:
+  - {expr: 'group by (alertname) (ALERTS{alertstate="firing"})', eval_time: 2m, exp_samples: [{labels: '{alertname="RolekeyStale"}', value: 1}]}

@@ -1,17 +1,19 @@
 # Alerts for Prometheus. Name this file in rule_files of prometheus.yml, and scrape both daemons of
 # every node: see docs/monitoring.rst. Every alert has a text that says what to do.
+# Beside Ganeti, read "rolekey cluster" for gnt-cluster, and "rolekey node" for gnt-node.
 #
 # severity: critical needs somebody at once; warning can wait until tomorrow.
 groups:
 - name: rolekey
   rules:
+  # A machine in no cluster has the map version 0. So has a node that has lost its map.
   - alert: RolekeyStale
-    expr: rolekey_map_fresh == 0
+    expr: rolekey_map_fresh == 0 and (rolekey_map_version > 0 or rolekey_node_member == 1)
     for: 1m
     labels: {severity: critical}
     annotations:
       summary: "{{ $labels.instance }} refuses all candidates, because it hears nothing new"
-      action: "Is there a master (gnt-cluster getmaster)? If there is, check the network and the clock of this node."
+      action: "Is there a master (gnt-cluster getmaster)? If there is, check the network and the clock of this node. If you have removed the node, run on it: noded leave --yes"
   - alert: RolekeyNoLeader
     expr: rolekey_candidate == 1 and rolekey_raft_leader_known == 0
     for: 30s
@@ -21,15 +23,19 @@ groups:
       action: "Start the other master candidates. If most of the voters are lost: gnt-cluster recover."
   # The alerts about nodes and remaining access need the master's metrics. This one fires without them,
   # unless a daemon that withholds its metrics has a fresh map, which only a master can give it.
+  # Nor does it fire if all machines are in no cluster, and no target beside them is down.
   - alert: RolekeyNoMaster
-    expr: absent(rolekey_health) unless count(rolekey_map_fresh == 1 unless on (job, instance) rolekey_build_info)
+    expr: >-
+      absent(rolekey_health)
+      unless count(rolekey_map_fresh == 1 unless on (job, instance) rolekey_build_info)
+      unless (max(last_over_time(rolekey_map_version[1h])) == 0 unless count(up == 0 and on (job) rolekey_map_version))
     for: 1m
     labels: {severity: critical}
     annotations:
       summary: "No master reports the health of the cluster"
       action: "Is there a master (gnt-cluster getmaster)? If not, start the voters, and unlock each if you know that it is not stolen. If there is, see that its masterd is scraped."
   - alert: RolekeyMetricsWithheld
-    expr: count(rolekey_map_version unless on (job, instance) rolekey_build_info)
+    expr: count(rolekey_map_version > 0 unless on (job, instance) rolekey_build_info)
     for: 1m
     labels: {severity: warning}
     annotations:
@@ -53,6 +59,27 @@ groups:
     annotations:
       summary: "gnt-cluster status reports a warning, or does not know the state of a node"
       action: "On the master: gnt-cluster status says what to do. After you fix a finding of the last verify, run gnt-cluster verify."
+  # The second half is for a cluster that has never finished a verify, and was seen three days ago.
+  # Below feature level 13 the time is also absent once the job is archived, which proves nothing.
+  - alert: RolekeyVerifyOld
+    expr: >-
+      time() - rolekey_last_verify_timestamp_seconds > 3 * 86400
+      or (rolekey_master == 1 and rolekey_state_confirmed == 1
+      and max_over_time(rolekey_feature_level[1d] offset 3d) >= 13
+      unless rolekey_last_verify_timestamp_seconds)
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: "No verify has finished for three days, so faults that only verify finds stay unnoticed"
+      action: "On every master candidate: systemctl enable --now rolekey-verify.timer. Then, on the master: systemctl start rolekey-verify. If that fails: journalctl -u rolekey-verify"
+  # If you make a backup every day, uncomment this rule. It also fires if no backup is known.
+  # - alert: RolekeyBackupOld
+  #   expr: rolekey_master == 1 unless time() - rolekey_last_backup_timestamp_seconds < 26 * 3600
+  #   for: 1h
+  #   labels: {severity: warning}
+  #   annotations:
+  #     summary: "The master knows of no backup from the last 26 hours"
+  #     action: "Check the job that makes your daily backup. To make one, on the master: gnt-cluster backup FILE --recipient KEY"
   - alert: RolekeyRemainingAccess
     expr: max by (reason) (rolekey_remaining_access{severity="open"}) > 0
     for: 2m
