@@ -38,11 +38,15 @@ func (r *Run) AddProgress(format string, args ...any) {
 	r.Update.Progress = append(r.Update.Progress, safetext.Shorten(text, state.MaxLogText))
 }
 
-// AddPhaseProgress adds a progress line such as "PHASE: 3 of 5 nodes". The arguments are the name of
-// the phase, the total number of nodes, and the nodes on which the phase did not succeed.
+// AddPhaseProgress adds a progress line such as "PHASE: 4 of 5 nodes; missing: node3". asked is the
+// total number of nodes, and missed lists the nodes on which the phase did not succeed.
 func (r *Run) AddPhaseProgress(phase string, asked int, missed []string) {
-	slices.Sort(missed)
-	r.AddProgress("%s", strings.Join(append([]string{fmt.Sprintf("%s: %d of %d nodes", phase, asked-len(missed), asked)}, missed...), "; "))
+	line := fmt.Sprintf("%s: %d of %d nodes", phase, asked-len(missed), asked)
+	if len(missed) > 0 {
+		slices.Sort(missed)
+		line += "; missing: " + strings.Join(missed, "; ")
+	}
+	r.AddProgress("%s", line)
 }
 
 // FlushLog commits the log lines and other job changes collected in r.Update, and then clears them.

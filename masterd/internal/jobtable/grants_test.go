@@ -146,7 +146,7 @@ func TestServicesThatDoNotFollow(t *testing.T) {
 				if got, want := strings.Contains(detail, "RPC lease expires"), c.answer == ""; got != want {
 					t.Errorf("%q names the end of the lease: %t, want %t", detail, got, want)
 				}
-				if last := j.Progress[len(j.Progress)-1].Text; last != "services: 3 of 4 nodes; node2.lab.test" {
+				if last := j.Progress[len(j.Progress)-1].Text; last != "services: 3 of 4 nodes; missing: node2.lab.test" {
 					t.Errorf("progress %q", last)
 				}
 				if !strings.Contains(logOf(j), "services on these nodes accept the revoked certificates. This ends by 20") {
