@@ -86,32 +86,75 @@ func isSameStep(a, b Remedy) bool {
 // remedies, and the first MaxNamed distinct lists are kept. A remedy from those lists is repeated for
 // every node that needs it.
 //
-// The lists are interleaved: all first steps, then all second steps, and so on. This preserves the
-// order of the steps, and keeps remedies with the same condition together.
+// The lists are interleaved: all first recipes, then all second recipes, and so on. This preserves the
+// order within each list, and keeps remedies with the same condition together.
 func mergeRemedies(members List) (all []Remedy) {
-	var named [][]Remedy
-	steps := 0
+	var named, recipes [][]recipe
+	var known [][]Remedy
+	rounds := 0
 	for _, f := range members {
-		known := slices.ContainsFunc(named, func(r []Remedy) bool { return slices.EqualFunc(r, f.Remedies, isSameStep) })
-		if len(f.Remedies) > 0 && len(named) < MaxNamed && !known {
-			named = append(named, f.Remedies)
-			steps = max(steps, len(f.Remedies))
+		own := splitRecipes(f.Remedies)
+		recipes = append(recipes, own)
+
+		isKnown := slices.ContainsFunc(known, func(r []Remedy) bool { return slices.EqualFunc(r, f.Remedies, isSameStep) })
+		if len(own) > 0 && len(named) < MaxNamed && !isKnown {
+			known = append(known, f.Remedies)
+			named = append(named, own)
+			rounds = max(rounds, len(own))
 		}
 	}
 
-	for i := range steps {
-		var step []Remedy
-		for _, list := range named {
-			for _, f := range members {
-				if i < min(len(list), len(f.Remedies)) && isSameButForNode(list[i], f.Remedies[i]) {
-					step = append(step, f.Remedies[i])
+	for i := range rounds {
+		all = append(all, mergeRecipes(selectColumn(named, i), selectColumn(recipes, i))...)
+	}
+	return markOmitted(all, countUnadvised(members, all))
+}
+
+// selectColumn returns the recipe at index i of each list that has one.
+func selectColumn(lists [][]recipe, i int) (column []recipe) {
+	for _, list := range lists {
+		if i < len(list) {
+			column = append(column, list[i])
+		}
+	}
+	return column
+}
+
+// mergeRecipes returns the steps of the recipes in named, each repeated for the other nodes that have the
+// same step in a recipe of all. Recipes of several steps with the same conditions are carried out side by
+// side: all first steps, then all second steps. Other recipes follow each other, so that a continued step
+// never comes after a step of another recipe.
+func mergeRecipes(named, all []recipe) (merged []Remedy) {
+	isMerged := map[Remedy]bool{}
+	for at, first := range named {
+		alike := []recipe{first}
+		if len(first) > 1 {
+			if slices.ContainsFunc(named[:at], first.hasSameConditions) {
+				continue
+			}
+			alike = slices.DeleteFunc(slices.Clone(named), func(r recipe) bool { return !first.hasSameConditions(r) })
+		}
+
+		for i := range first {
+			var steps []Remedy
+			for _, model := range alike {
+				for _, r := range all {
+					if model.hasSameConditions(r) && isSameButForNode(model[i], r[i]) {
+						steps = append(steps, r[i])
+					}
 				}
 			}
-		}
-		all = append(all, dropDuplicates(step)...)
-	}
 
-	return markOmitted(all, countUnadvised(members, all))
+			if len(first) == 1 {
+				steps = slices.DeleteFunc(steps, func(r Remedy) bool { return isMerged[r] })
+			}
+			for _, r := range dropDuplicates(steps) {
+				isMerged[r] = true
+				merged = append(merged, r)
+			}
+		}
+	}
+	return merged
 }
 
 func isSameButForNode(a, b Remedy) bool {

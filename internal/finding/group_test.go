@@ -22,3 +22,17 @@ func TestEqualCommandIsForAllNodes(t *testing.T) {
 		t.Errorf("the shortened list does not say what it omits: %v", stored)
 	}
 }
+
+func TestContinuedStepStaysWithItsStep(t *testing.T) {
+	chain := func(node string) []Remedy {
+		return []Remedy{RunOnNode(node, "look").WithCondition("to see why"), RunOnNode(node, "restart").WithCondition("then")}
+	}
+	list := List{{Remedies: []Remedy{RunInCluster("start"), RunInCluster("readd")}}, {Remedies: chain("n1")}, {Remedies: chain("n2")}}
+
+	want := "  Run:|    start|  To see why, on n1, n2:|    look|  Then, on n1, n2:|    restart|  Run:|    readd"
+	for _, groups := range []List{list.GroupByCause(), list.GroupByCause().GroupByCause()} {
+		if got := strings.Join(Reader{}.FormatRemedies(groups[0].Remedies), "|"); got != want {
+			t.Errorf("got  %s\nwant %s", got, want)
+		}
+	}
+}
