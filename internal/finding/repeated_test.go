@@ -12,7 +12,9 @@ func TestOneCureIsShownOnce(t *testing.T) {
 		list = append(list, Finding{Remedies: remedies})
 	}
 	var got []string
-	for _, f := range list.OmitRepeatedRemedies() {
+	paragraphs := list.ListParagraphs()
+	OmitRepeatedRemedies(paragraphs)
+	for _, f := range paragraphs {
 		got = append(got, f.Remedies[0].Command)
 	}
 	if want := []string{"a", "", "", "a"}; !slices.Equal(got, want) {

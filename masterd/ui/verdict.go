@@ -19,11 +19,15 @@ var levels = map[finding.Severity]Level{
 
 // shownFinding is a finding as the page shows it, in the same wording as on the command line.
 type shownFinding struct {
-	Level    Level         `json:"level"`
-	Text     string        `json:"text"`
-	Details  []string      `json:"details,omitempty"`
-	Until    *time.Time    `json:"until,omitempty"`
-	Remedies []shownRemedy `json:"remedies,omitempty"`
+	Level   Level      `json:"level"`
+	Text    string     `json:"text"`
+	Details []string   `json:"details,omitempty"`
+	Until   *time.Time `json:"until,omitempty"`
+	// Lasting is true if the finding is about access that does not expire.
+	Lasting bool `json:"lasting,omitempty"`
+	// Facts are the further findings about a machine that is down; see finding.Paragraph.
+	Facts    []shownFinding `json:"facts,omitempty"`
+	Remedies []shownRemedy  `json:"remedies,omitempty"`
 }
 
 // shownRemedy is one step of a finding's remedy. Status is part of the released API and contains such
@@ -34,17 +38,25 @@ type shownRemedy finding.Step
 // the headline, the findings, the last verify and the next expiry.
 func (s *Status) showVerdict(v verdict.Verdict) {
 	s.Level = cmp.Or(levels[v.Level], s.Level)
-	s.Headline = cmp.Or(v.Headline, s.Headline)
+	paragraphs := v.Findings.ListParagraphs()
+	finding.OmitRepeatedRemedies(paragraphs)
+
+	s.Headline = cmp.Or(finding.RecountProblems(v.Headline, v.Findings, paragraphs), s.Headline)
 	s.Findings = []shownFinding{}
 	s.Problems = listProblems(v.Findings)
 	s.Verify = describeVerify(v.Verify)
 	s.Expiry = (*Expiry)(v.Expiry)
 
-	for _, f := range v.Findings[:min(len(v.Findings), mostFindings)].OmitRepeatedRemedies() {
-		s.Findings = append(s.Findings, showFinding(f))
+	var rest finding.List
+	for _, p := range paragraphs {
+		if len(s.Findings) < mostFindings {
+			s.Findings = append(s.Findings, showParagraph(p))
+		} else {
+			rest = append(rest, p.Finding)
+		}
 	}
 
-	if rest := v.Findings[len(s.Findings):]; len(rest) > 0 {
+	if len(rest) > 0 {
 		s.Findings = append(s.Findings, showFinding(finding.Finding{
 			Severity: rest.FindWorst(),
 			Text:     fmt.Sprintf("and %d more", len(rest)),
@@ -53,8 +65,20 @@ func (s *Status) showVerdict(v verdict.Verdict) {
 	}
 }
 
+func showParagraph(p finding.Paragraph) shownFinding {
+	out := showFinding(p.Finding)
+	for _, f := range p.Facts {
+		fact := showFinding(f)
+		fact.Text = p.DescribeFact(f)
+		fact.Details = nil // the text includes them
+		out.Facts = append(out.Facts, fact)
+	}
+	return out
+}
+
 func showFinding(f finding.Finding) shownFinding {
 	out := shownFinding{Level: cmp.Or(levels[f.Severity], LevelError), Text: f.Summarize(), Details: f.ListDetails(), Until: f.Until}
+	out.Lasting = f.NeverExpires()
 	for _, step := range (finding.Reader{}).ListSteps(f.Remedies) {
 		out.Remedies = append(out.Remedies, shownRemedy(step))
 	}

@@ -26,13 +26,13 @@ func (c *check) writeSummary() {
 		causes[f.Severity]++
 	}
 
-	result := formatCount(causes[finding.Error], "error") + formatWarnings(causes[finding.Warning]) + "."
+	result := finding.FormatErrorCount(causes[finding.Error], causes[finding.Warning])
 	if len(errs) == 0 {
 		logins := ""
 		if c.count.logins > 0 {
 			logins = formatCount(c.count.logins, "login") + " succeeded; "
 		}
-		result = fmt.Sprintf("No errors%s. %s answered; %s%s rejected.", formatWarnings(causes[finding.Warning]),
+		result = fmt.Sprintf("%s %s answered; %s%s rejected.", result,
 			formatCount(len(c.answers), "node"), logins, describeAttempts(c.count.refusedCalls+c.count.refusedLogins))
 	}
 
@@ -58,13 +58,6 @@ const maxNamesInLine = 20
 
 // joinNames joins up to maxNamesInLine names for a message, and replaces the rest with a count.
 func joinNames(names []string) string { return safetext.JoinNames(names, maxNamesInLine) }
-
-func formatWarnings(warnings int) string {
-	if warnings == 0 {
-		return ""
-	}
-	return ", " + formatCount(warnings, "warning")
-}
 
 func formatCount(n int, what string) string {
 	if n == 1 {

@@ -107,12 +107,14 @@ function remedy(text) {
   return text ? make("span", "remedy", "What to do: ", make("code", "", text)) : null;
 }
 
-// showSteps folds the remedies after the first. A command without a heading belongs to the one above.
+// showSteps folds the remedies after the first command. A command without a heading belongs to the one
+// above. The remedies of a machine that is down stay open if its paragraph has further facts.
 function showSteps(f) {
   const all = f.remedies || [];
   const show = (list) => list.flatMap((r) => [r.heading && make("span", "remedy", r.heading), r.command && make("code", "command", r.command)]);
-  const second = all.findIndex((r, i) => i > 0 && r.heading);
-  if (second < 0) return show(all);
+  const first = Math.max(all.findIndex((r) => r.command), 0);
+  const second = all.findIndex((r, i) => i > first && r.heading);
+  if (second < 0 || f.facts) return show(all);
 
   const more = make("details", "", make("summary", "", "More advice"), ...show(all.slice(second)));
   more.dataset.about = f.text;
@@ -120,11 +122,24 @@ function showSteps(f) {
   return [...show(all.slice(0, second)), more];
 }
 
+// describeEnd returns the parts of a sentence that says when a finding ends, or none if that is unknown.
+function describeEnd(f) {
+  if (f.until) return ["This ends by ", when(f.until), "."];
+  return f.lasting ? ["This does not expire."] : [];
+}
+
+// showFact shows a further finding about a machine that is down, followed by its dismissal.
+function showFact(f) {
+  const end = describeEnd(f);
+  return [make("span", "why fact", f.text, end.length ? ". " : "", ...end), ...showSteps(f)];
+}
+
 // problem shows a finding as gnt-cluster status does: each command has a line of its own.
 function problem(f) {
   const details = (f.details || []).map((text) => make("span", "why", text));
-  const end = f.until ? make("span", "why", "This ends by ", when(f.until), ".") : null;
-  const li = make("li", "", make("span", "state", f.text), ...details, end, ...showSteps(f));
+  const end = f.until || f.lasting ? make("span", "why", ...describeEnd(f)) : null;
+  const facts = (f.facts || []).flatMap(showFact);
+  const li = make("li", "", make("span", "state", f.text), ...details, end, ...facts, ...showSteps(f));
   li.dataset.level = f.level === "ok" ? "partial" : f.level; // a notice is no success
   return li;
 }

@@ -109,6 +109,16 @@ func (m Master) checkPage(level finding.Severity, found finding.Finding) error {
 		if shown.Text == found.Summarize() && shown.Level == convertLevel(found.Severity) {
 			return nil
 		}
+
+		// A fact in the paragraph of a machine that is down leaves that machine's name to the first line.
+		for _, fact := range shown.Facts {
+			lacksNode := func(node string) bool { return !strings.Contains(shown.Text+fact.Text, node) }
+			nodes := found.ListNames(finding.KindNode)
+			namesNodes := !slices.ContainsFunc(nodes[:min(len(nodes), 1)], lacksNode)
+			if namesNodes && strings.Contains(fact.Text, found.Text) && fact.Level == convertLevel(found.Severity) {
+				return nil
+			}
+		}
 	}
 	return fmt.Errorf("the page lacks %q; it has %+v", found.Summarize(), page.Findings)
 }

@@ -53,7 +53,7 @@ func listRemaining(ctx context.Context, a *core.App, showEntries bool) error {
 		}
 	case len(r.Remaining) == 0:
 		a.PrintData("%s", summarizeRemaining(r))
-		a.PrintFindings(ctx, a.Out, shown)
+		printGrouped(ctx, a, shown)
 	case showEntries:
 		printEntries(a, r.Remaining)
 		a.PrintNote("Without --entries, the remedies are printed as commands that you can paste.")
@@ -63,7 +63,7 @@ func listRemaining(ctx context.Context, a *core.App, showEntries bool) error {
 		a.PrintFindings(ctx, a.Out, r.Findings.SelectCode(remaining.CodeNotSearched))
 	default:
 		a.PrintData("%s", summarizeRemaining(r))
-		a.PrintFindings(ctx, a.Out, shown)
+		printGrouped(ctx, a, shown)
 		if len(shown)-len(shown.SelectCode(remaining.CodeNotSearched)) < len(r.Remaining) {
 			a.PrintData("The option --entries shows each of the %d entries.", len(r.Remaining))
 		}

@@ -91,12 +91,12 @@ func chooseStatusExit(level finding.Severity) int {
 	return core.ExitFailed
 }
 
-// printStatus prints s as text. It prints the findings one by one, even if some look alike. Grouping
-// them again would make their number differ from the number in the headline.
+// printStatus prints s as text.
 func printStatus(ctx context.Context, a *core.App, s wire.Status) {
-	a.PrintData("%s", s.Headline)
-	for _, f := range s.Findings.OmitRepeatedRemedies() {
-		a.PrintFindings(ctx, a.Out, finding.List{f})
+	if output.IsTerminal(a.Out) {
+		printProblems(ctx, a, &s)
+	} else {
+		printEachFinding(ctx, a, s)
 	}
 
 	if s.Cluster == "" {

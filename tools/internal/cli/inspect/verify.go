@@ -183,10 +183,11 @@ func printClocks(ctx context.Context, a *core.App, err error) {
 // the exit code.
 func (r *VerifyReport) printOutcome(ctx context.Context, a *core.App, brief, quiet bool) error {
 	if brief {
+		paragraphs := r.Findings.ListParagraphs()
 		for _, f := range r.result {
-			fmt.Fprintln(a.Out, f.Summarize()+".")
+			fmt.Fprintln(a.Out, finding.RecountErrors(f.Summarize()+".", r.Findings, paragraphs))
 		}
-		a.PrintFindings(ctx, a.Out, r.Findings)
+		printParagraphs(ctx, a, paragraphs)
 	}
 
 	if a.AsJSON {
