@@ -143,11 +143,20 @@ func (j *Job) describeDeadline(node string, all finding.List) string {
 		}
 	}
 
-	deadline := j.findDeadline(node, all)
+	// A removed recipient key has a paragraph of its own. It must not hide the date of the other access.
+	isLasting := func(f finding.Finding) bool {
+		return f.NeverExpires() && slices.Contains(f.ListNames(finding.KindNode), node)
+	}
+	deadline := j.findDeadline(node, slices.DeleteFunc(slices.Clone(all), isLasting))
 	if deadline == nil {
 		return "has no bound in time"
 	}
-	return "expires by " + output.FormatTime(*deadline) + "; open connections do not end then"
+
+	phrase := "expires by " + output.FormatTime(*deadline) + "; open connections do not end then"
+	if slices.ContainsFunc(all, isLasting) {
+		phrase += ", and a removed recipient key does not expire"
+	}
+	return phrase
 }
 
 // selectMainRemedies takes the findings about a node that is down. It returns the remedies that either

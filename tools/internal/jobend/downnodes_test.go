@@ -125,3 +125,12 @@ func TestTerminalGetsAllIfNoDeadlineIsKnown(t *testing.T) {
 		}
 	}
 }
+
+func TestRecipientKeyDoesNotHideTheDeadline(t *testing.T) {
+	e := demoteWithNodeDown()
+	all := append(e.Job.Findings, makeAccess(remaining.OldLock, remaining.RecipientKey, nil))
+	want := "expires by " + output.FormatTime(*atHour(4)) + "; open connections do not end then, and a removed recipient key does not expire"
+	if got := e.Job.describeDeadline("n3", all); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
