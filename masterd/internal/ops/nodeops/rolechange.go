@@ -45,10 +45,17 @@ func changeRole(
 // runPlan runs the steps of p up to and including the commit. The remaining steps are stored in the
 // job's checkpoint with that commit, and the engine runs them.
 func runPlan(ctx context.Context, r *engine.Run, p roles.Plan) (json.RawMessage, error) {
-	// Probe the node before logging the plan's messages, so that the job does not announce a change
-	// that it then refuses.
+	// Check the node and the voters before logging the plan's messages, so that the job does not announce
+	// a change that it then refuses.
 	if err := probeNode(ctx, r, p); err != nil {
 		return nil, err
+	}
+	var view roles.View
+	if p.Demotes() && !p.NoOp() {
+		var err error
+		if view, err = checkLoss(ctx, r, p.Node); err != nil {
+			return nil, err
+		}
 	}
 
 	r.ReportMessages(p.Messages...)
@@ -71,12 +78,8 @@ func runPlan(ctx context.Context, r *engine.Run, p roles.Plan) (json.RawMessage,
 	}
 	change := roleChange{plan: p, precondition: r.Planned.MakePremise(p.Node)}
 	if p.Demotes() {
-		v, err := checkLoss(ctx, r, p.Node)
-		if err != nil {
-			return nil, err
-		}
-		change.voters = roles.VotersAfterLoss(v.MapVoters, p.Node, v.Leader, v.Reachable)
-		change.precondition.MapVoters, change.precondition.RaftVoters = v.MapVoters, v.RaftVoters
+		change.voters = roles.VotersAfterLoss(view.MapVoters, p.Node, view.Leader, view.Reachable)
+		change.precondition.MapVoters, change.precondition.RaftVoters = view.MapVoters, view.RaftVoters
 	}
 	if r.DryRun {
 		return dryRunCommand(ctx, r, change, left.Results)
