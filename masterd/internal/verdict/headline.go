@@ -64,10 +64,8 @@ func describeProblems(h *health.Assessment, list finding.List, level finding.Sev
 	}
 
 	switch {
-	case problems == 1:
-		return "1 problem needs attention."
-	case problems > 1:
-		return fmt.Sprintf("%d problems need attention.", problems)
+	case problems > 0:
+		return finding.FormatProblemCount(problems)
 	case level == finding.Unknown && h.Level != finding.Unknown && len(list.SelectCode(finding.Code(wire.GanetiUnchecked))) > 0:
 		return "No problem is known, but Ganeti was not checked."
 	case level == finding.Unknown:
