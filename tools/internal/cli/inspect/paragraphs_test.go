@@ -41,9 +41,9 @@ func TestVoterThatIsDownIsOneProblemOnATerminal(t *testing.T) {
 		start    string
 		maxLines int
 	}{
-		"status":    {func(a *core.App) { printStatus(t.Context(), a, status) }, "1 problem needs attention.\n", 36},
-		"remaining": {func(a *core.App) { printGrouped(t.Context(), a, access) }, "ERROR: node3.example: does not answer\n", 22},
-		"verify":    {func(a *core.App) { _ = verify.printOutcome(t.Context(), a, true, false) }, "1 error.\n", 40},
+		"status":    {func(a *core.App) { printStatus(t.Context(), a, status) }, "1 problem needs attention.\n", 34},
+		"remaining": {func(a *core.App) { printGrouped(t.Context(), a, access) }, "ERROR: node3.example: does not answer\n", 20},
+		"verify":    {func(a *core.App) { _ = verify.printOutcome(t.Context(), a, true, false) }, "1 error.\n", 38},
 	} {
 		text := termtest.Capture(t, func(tty *os.File) {
 			if err := unix.IoctlSetWinsize(int(tty.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Row: 50, Col: 100}); err != nil {
@@ -58,7 +58,7 @@ func TestVoterThatIsDownIsOneProblemOnATerminal(t *testing.T) {
 		words, previous := strings.Join(strings.Fields(text), " "), -1
 		for _, part := range []string{
 			"ERROR: ", "bob, carol: a removed recipient key", "This does not expire.", "bob, carol: a revoked SSH key", "This ends by ",
-			"start it", "restart rolekey-noded", "noded deny bob", "noded deny carol", "--readd", "--offline=yes",
+			"start it", "gnt-cluster unlock", "restart rolekey-noded", "noded deny bob", "noded deny carol", "--readd", "--offline=yes",
 		} {
 			at := strings.Index(words, part)
 			if strings.Count(words, part) != 1 || at < previous {
