@@ -58,7 +58,13 @@ func (l List) selectIndexes(indexes []int) (selected List) {
 // groupByDownNodes returns the sorted indexes of the findings of each paragraph about machines that are
 // down.
 func (l List) groupByDownNodes() (groups [][]int) {
-	down := slices.DeleteFunc(slices.Clone(l), func(f Finding) bool { return !f.showsDownNodes() }).ListNames(KindNode)
+	var down []string
+	for _, f := range l {
+		if nodes := f.ListNames(KindNode); f.showsDownNodes() && f.canJoinParagraphOf(nodes) {
+			down = append(down, nodes...)
+		}
+	}
+
 	for i, f := range l {
 		belongs := f.showsDownNodes() || f.Code == codeOldLock || slices.ContainsFunc(f.Remedies, Remedy.revivesNode)
 		if !belongs || !f.canJoinParagraphOf(down) {
@@ -66,10 +72,13 @@ func (l List) groupByDownNodes() (groups [][]int) {
 		}
 
 		group := []int{i}
-		nodes := f.ListNames(KindNode)
+		nodes := f.listConcernedNodes()
+		sharesNode := func(other int) bool {
+			return slices.ContainsFunc(l[other].listConcernedNodes(), func(n string) bool { return slices.Contains(nodes, n) })
+		}
 		var others [][]int
 		for _, g := range groups {
-			if slices.ContainsFunc(l.selectIndexes(g).ListNames(KindNode), func(n string) bool { return slices.Contains(nodes, n) }) {
+			if slices.ContainsFunc(g, sharesNode) {
 				group = append(group, g...)
 			} else {
 				others = append(others, g)
@@ -96,10 +105,25 @@ func (f Finding) showsDownNodes() bool {
 	return isKnownCode && f.Severity.Rank() >= Warning.Rank()
 }
 
+// listConcernedNodes returns the nodes that f is about. For a finding about something else, such as a
+// rotation that waits for a node, it returns the nodes on which the remedies are carried out.
+func (f Finding) listConcernedNodes() []string {
+	nodes := f.ListNames(KindNode)
+	if len(nodes) > 0 {
+		return nodes
+	}
+	for _, r := range f.Remedies {
+		if r.Where == Node {
+			nodes = append(nodes, r.Node)
+		}
+	}
+	return dropDuplicates(nodes)
+}
+
 // canJoinParagraphOf reports whether f concerns no nodes but the given ones, and whether its remedies can
 // be pooled. They cannot if a dismissal is one of several steps, because the steps must stay together.
 func (f Finding) canJoinParagraphOf(nodes []string) bool {
-	own := f.ListNames(KindNode)
+	own := f.listConcernedNodes()
 	hasDismissalAsStep := slices.ContainsFunc(splitRecipes(f.Remedies), func(r recipe) bool {
 		return len(r) > 1 && slices.ContainsFunc(r, Remedy.isDismissal)
 	})

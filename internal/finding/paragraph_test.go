@@ -105,12 +105,16 @@ func TestFirstLineIsTrueOfAllItsNodes(t *testing.T) {
 	disks.Subjects = About(KindNode, "n3", "n4")
 	awaited := key
 	awaited.Severity = Busy
+	rotation := makeSilent("rotation", "n3", "waits")
+	rotation.Subjects = About(KindAuthority, "web")
 
 	for _, c := range []struct {
 		list List
 		want []string
 	}{
 		{List{key}, []string{"n3: does not answer"}},
+		{List{rotation, silent}, []string{"n3: does not answer"}},
+		{List{rotation, offline}, []string{"authority web: waits", "n4: is set offline"}},
 		{List{awaited}, []string{"n3: a key may work"}},
 		{List{silent, offline, key}, []string{"n3: does not answer", "n4: is set offline"}},
 		{List{silent, offline, disks}, []string{"n3, n4: are out of service"}},
