@@ -9,6 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"rolekey/internal/finding/commandline"
 	"rolekey/internal/safetext"
 )
 
@@ -18,8 +19,13 @@ type Reader struct {
 	// Node is the name of the reader's machine, which headings call "this node".
 	Node string
 	// Options are the command-line options that the user needs to reach the cluster, such as --via
-	// HOST. They are appended to suggested cluster commands.
+	// HOST. They are appended to the suggested cluster commands that Route accepts.
 	Options []string
+	// Route says how the user reaches the cluster.
+	Route commandline.Route
+	// Master is the name of the master, for the commands that Route does not accept. If it is empty,
+	// headings say "the master".
+	Master string
 	// FormatTime formats an expiry time. If it is nil, RFC 3339 in UTC is used.
 	FormatTime func(time.Time) string
 }
@@ -149,6 +155,7 @@ type Step struct {
 // machine may log in to that node depends on the machine's role and on the cluster's settings.
 func (r Reader) ListSteps(remedies []Remedy) (steps []Step) {
 	previous := ""
+	remedies = r.PlaceRemedies(remedies)
 	for len(remedies) > 0 {
 		var remedy Remedy
 		remedy, remedies = JoinNodes(remedies, keptSubjects)
@@ -156,7 +163,7 @@ func (r Reader) ListSteps(remedies []Remedy) (steps []Step) {
 			remedy.Node = "this node"
 		}
 
-		step := Step{formatHeading(remedy), r.FormatCommand(remedy)}
+		step := Step{formatHeading(remedy), safetext.Line(remedy.Command)}
 		if step.Heading == previous {
 			step.Heading = ""
 		} else {
@@ -190,17 +197,6 @@ func formatHeading(r Remedy) string {
 		return safetext.Line(capitalizeText(cmp.Or(r.DescribeUse(), "run")) + ":")
 	}
 	return safetext.Line(capitalizeText(cmp.Or(r.DescribeUse(), "advice")) + ": " + r.Advice + ".")
-}
-
-// FormatCommand returns the command line of remedy. It appends r.Options to cluster commands.
-func (r Reader) FormatCommand(remedy Remedy) string {
-	command := remedy.Command
-	if command != "" && remedy.Where == Cluster {
-		for _, option := range r.Options {
-			command += " " + safetext.QuoteWord(option)
-		}
-	}
-	return safetext.Line(command)
 }
 
 func capitalizeText(text string) string {

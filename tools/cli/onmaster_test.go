@@ -262,7 +262,7 @@ func TestViaWithoutAMajority(t *testing.T) {
 func TestOnMasterRefusals(t *testing.T) {
 	s := newSite(t)
 	for _, command := range []string{
-		"init c", "recover", "restore f", "evict n", "unlock n", "master-failover", "masterfailover", "master-ping", "destroy",
+		"init c", "recover", "restore f", "evict n", "master-failover", "masterfailover", "master-ping", "destroy",
 		"recovery-key new", "ssh n", "command true", "copyfile /f", "version",
 	} {
 		words := strings.Fields(command)
@@ -270,6 +270,7 @@ func TestOnMasterRefusals(t *testing.T) {
 			s.nodes[2].fail(ExitFailed, "is about the machine where it runs", Cluster, append([]string{option}, words...)...)
 		}
 	}
+	s.nodes[2].fail(ExitFailed, "does not go through the master", Cluster, "unlock", "n", "--on-master")
 	s.fail(ExitFailed, "would send a private key", Cluster, "renew-crypto", "--rapi-certificate", "f", "--via", "node1.lab.test")
 	for _, via := range []string{"-oProxyCommand=x", "a b", "a,,b", "a@x,b@y", "$(x)", "-x@a"} {
 		s.fail(ExitFailed, "--via: ", Node, "list", "--via="+via)

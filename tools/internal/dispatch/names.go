@@ -3,25 +3,10 @@ package dispatch
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
-	"sync"
+
+	"rolekey/internal/finding/commandline"
 )
-
-// shortNames matches invocations of gnt-cluster, gnt-node and gnt-job in a text. Ganeti has programs
-// with the same names.
-var shortNames = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`(^|[^\w./-])gnt-(cluster|node|job)(\s+[a-z\[-])`)
-})
-
-// ExpandNames rewrites the commands mentioned in text to their long form, so that "gnt-node list"
-// becomes "rolekey node list".
-func ExpandNames(text string) string {
-	if !strings.Contains(text, "gnt-") {
-		return text
-	}
-	return shortNames().ReplaceAllString(text, "${1}rolekey ${2}${3}")
-}
 
 // names returns a function that rewrites the command names in the output of program p, or nil if no
 // rewriting is needed. It applies when p is invoked under its own name, rather than as a subcommand of
@@ -38,7 +23,7 @@ func (p *program) names() func(string) string {
 		if !strings.Contains(text, "gnt-") || !foreign("gnt-cluster") {
 			return text
 		}
-		return ExpandNames(text)
+		return commandline.ExpandNames(text)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/internal/buildinfo"
+	"rolekey/internal/finding/commandline"
 	"rolekey/internal/safetext"
 	"rolekey/tools/cli"
 	"rolekey/tools/internal/ganeti/command"
@@ -77,7 +78,7 @@ func addPrograms(cmd *cobra.Command, code *int) {
 			Use:                p.word,
 			Short:              p.short,
 			DisableFlagParsing: true, // the program parses its own flags
-			Run:                func(_ *cobra.Command, args []string) { *code = p.run(args, ExpandNames) },
+			Run:                func(_ *cobra.Command, args []string) { *code = p.run(args, commandline.ExpandNames) },
 		})
 	}
 
@@ -87,7 +88,7 @@ func addPrograms(cmd *cobra.Command, code *int) {
 			Short:              s.short,
 			DisableFlagParsing: true,
 			Run: func(_ *cobra.Command, args []string) {
-				*code = commands(cli.Cluster)(insertWord(s.word, args), ExpandNames)
+				*code = commands(cli.Cluster)(insertWord(s.word, args), commandline.ExpandNames)
 			},
 		})
 	}

@@ -110,7 +110,7 @@ func (e Ending) addFindings(b *textBuilder, paragraphs []paragraph, reader findi
 func (e Ending) addReference(b *textBuilder, omitted string, reader finding.Reader) {
 	switch {
 	case e.Job.ID != 0:
-		info := finding.RunInCluster(fmt.Sprintf("gnt-job info %d", e.Job.ID))
+		info := fmt.Sprintf("gnt-job info %d", e.Job.ID)
 		b.addLines(false, "To see "+omitted+":", "    "+reader.FormatCommand(info))
 	case e.JSON != nil:
 		b.addLines(false, "--json lists "+omitted+".")

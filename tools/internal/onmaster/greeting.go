@@ -62,6 +62,10 @@ type greeting struct {
 	// Vacancy explains why this candidate has no master. Releases up to 0.6.0 do not send it.
 	Vacancy *vacancy `json:"vacancy,omitempty"`
 
+	// BesideGaneti is true if the cluster has adopted a Ganeti cluster. Releases up to 0.8.0 do not send
+	// it.
+	BesideGaneti bool `json:"beside_ganeti,omitempty"`
+
 	isCandidate bool // the node's verified map lists it as a master candidate
 }
 
@@ -88,6 +92,7 @@ func inspectNode(ctx context.Context, here *apiclient.Client) (greeting, error) 
 	}
 
 	g.Candidates = info.Rolekey.Candidates
+	g.BesideGaneti = info.Rolekey.Ganeti != ""
 	g.InOffice = info.Rolekey.Ready && s.Master == s.Name
 	if !info.Rolekey.Ready {
 		g.InOffice = isElectionUseless(ctx, here)

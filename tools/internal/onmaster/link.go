@@ -28,6 +28,8 @@ type Link struct {
 	// already had no master for apiclient.ElectionLimit.
 	CountsVacancy atomic.Bool
 
+	besideGaneti atomic.Bool // the master has said that its cluster has adopted a Ganeti cluster
+
 	sessionCtx context.Context // context of all SSH sessions; canceled by Close
 	cancel     context.CancelFunc
 	search     func(context.Context) (net.Conn, error) // one attempt to reach the master; *waitError means retry
@@ -94,6 +96,9 @@ func (l *Link) GetLoginKey() string {
 	return l.key
 }
 
+// IsBesideGaneti reports whether the link has reached a master that runs beside Ganeti.
+func (l *Link) IsBesideGaneti() bool { return l.besideGaneti.Load() }
+
 // GetAccount returns the SSH user name of the first successful login to a --via host, or "" if there
 // has been none.
 func (l *Link) GetAccount() string {
@@ -135,6 +140,7 @@ func (l *Link) visit(ctx context.Context, to login) (greeting, net.Conn, error) 
 	}
 	l.sessions = append(l.sessions, s)
 	l.key = g.SessionKey
+	l.besideGaneti.Store(g.BesideGaneti)
 	return g, s, nil
 }
 

@@ -9,8 +9,11 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/commandline"
 	"rolekey/internal/paths"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
@@ -18,34 +21,41 @@ import (
 	"rolekey/tools/internal/onmaster"
 )
 
-// machineCommands are the commands of gnt-cluster that act on, or from, the machine where they run.
-var machineCommands = []string{
-	"init", "recover", "restore", "evict", "unlock", "master-failover", "master-ping", "destroy", "recovery-key",
-	"ssh", "command", "copyfile", "version",
-}
-
 // CheckOnMaster returns an error if cmd would be forwarded to the master (--on-master or --via),
 // although the command concerns the local machine or would send a private key.
 func (a *App) CheckOnMaster(cmd *cobra.Command) error {
-	words := strings.Fields(cmd.CommandPath())
-	aboutMachine := len(words) > 1 && words[0] == "gnt-cluster" && slices.Contains(machineCommands, words[1])
-	isFailover := aboutMachine && words[1] == "master-failover"
+	call := describeCall(cmd)
+	need := call.FindNeed()
+	aboutMachine := need == commandline.OwnMachine
 
 	switch asked := a.Remote.OnMaster || a.Remote.Via != ""; {
-	case isFailover && cmd.Flag("to").Value.String() != "":
-		// With --to, a failover is an ordinary request to the master, and may be forwarded.
-	case isFailover && (asked || a.link != nil):
+	case aboutMachine && call.Is("gnt-cluster master-failover") && (asked || a.link != nil):
 		return UsageErrorf("Without --to NODE, %s is about the machine where it runs: say which candidate shall be master", cmd.CommandPath())
+	case asked && call.Is("gnt-cluster unlock"):
+		return UsageErrorf("%s does not go through the master, so it does not work with --on-master or --via\nhint: %s",
+			cmd.CommandPath(), finding.DescribeUnlock[string]())
 	case asked && aboutMachine:
 		return UsageErrorf("%s is about the machine where it runs, so it does not work with --on-master or --via", cmd.CommandPath())
 	case aboutMachine && a.link != nil:
 		// The SSH link comes from "via" in the profile, not from a flag. Fail only if the command
 		// actually tries to use the link.
 		a.Client = apiclient.NewTunneled(a.Client.Layout, refusingTunnel{}, nil)
-	case a.Client.FollowsMaster() && cmd.Flags().Changed("rapi-certificate"):
+	case need == commandline.MasterShell && a.Client.FollowsMaster():
 		return UsageErrorf("--rapi-certificate would send a private key, so it does not work with --on-master or --via: run the command on the master")
 	}
 	return nil
+}
+
+// describeCall returns the name of cmd and the options that the user has given. An empty --to names no
+// candidate, and is left out.
+func describeCall(cmd *cobra.Command) commandline.Call {
+	call := commandline.Call{Words: strings.Fields(cmd.CommandPath())}
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		if f.Name != "to" || f.Value.String() != "" {
+			call.Options = append(call.Options, "--"+f.Name)
+		}
+	})
+	return call
 }
 
 // refusingTunnel is a tunnel whose Dial always fails. It is used when a command concerns the local

@@ -165,24 +165,15 @@ func repeatOption(option string, values []string) (words []string) {
 	return words
 }
 
-// formatAdminCommand returns a shell-quoted "gnt-cluster admin" command with the given arguments. It
-// appends this process's connection options, such as --via, so that the returned command addresses the
-// same cluster.
+// formatAdminCommand returns a shell-quoted "gnt-cluster admin" command that changes a person. The
+// command has this process's connection options, such as --via, so that it addresses the same cluster.
+// If this process uses the remote API, which refuses such changes, the command is for the master.
 func formatAdminCommand(a *core.App, words []string) string {
-	for _, o := range [][2]string{{"--root", a.Root}, {"--profile", a.Remote.Profile}, {"--via", a.Remote.Via}} {
-		if o[1] != "" {
-			words = append(words, o[:]...)
-		}
-	}
-	if a.Remote.OnMaster {
-		words = append(words, "--on-master")
-	}
-
 	command := "gnt-cluster admin"
 	for _, w := range words {
 		command += " " + safetext.QuoteWord(w)
 	}
-	return command
+	return a.FormatCommand(command)
 }
 
 // lossFilters selects ever smaller subsets of a team file's revocations. With --revoke-only, the

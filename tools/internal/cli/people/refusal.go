@@ -58,8 +58,8 @@ func explainRefusedTeam(ctx context.Context, a *core.App, file *teamfile.File, c
 	}
 
 	suggestsCommand := out.NotRevoked == nil || len(out.NotRevoked) > 0
-	if suggestsCommand && a.Remote.Profile != "" && cluster.CodeOf(cause) == cluster.CodeForbidden {
-		a.AddAdvice("If this profile may not change administrators, omit --profile and run the command as root on the master.")
+	if suggestsCommand && a.Client.IsRemote() {
+		a.AddAdvice("The remote API does not change administrators, so run this as root on the master.")
 	}
 
 	return reportTeamError(a, out, cause)

@@ -1,0 +1,50 @@
+package core
+
+import (
+	"context"
+	"time"
+
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/commandline"
+	"rolekey/internal/slack"
+	"rolekey/masterd/rapi/wire"
+)
+
+// settingsTimeout is the timeout for asking the remote API which commands the cluster's settings allow
+// there.
+const settingsTimeout = time.Second
+
+// findWay returns the kind of this command's connection to the master.
+func (a *App) findWay() commandline.Way {
+	switch {
+	case a.link != nil:
+		return commandline.SSH
+	case a.Client.IsRemote():
+		return commandline.API
+	}
+	return commandline.Local
+}
+
+// describeRoute returns how this command reaches the master. If the remote API does not tell the
+// cluster's settings, their defaults are assumed.
+func (a *App) describeRoute(ctx context.Context) commandline.Route {
+	route := commandline.Route{Way: a.findWay(), BesideGaneti: a.link != nil && a.link.IsBesideGaneti()}
+	if route.Way != commandline.API {
+		return route
+	}
+
+	ctx, cancel := slack.WithTimeout(ctx, settingsTimeout)
+	defer cancel()
+
+	var info wire.Info
+	if a.Client.GetOnce(ctx, "/2/info", &info) != nil {
+		return route
+	}
+	return commandline.RouteOverAPI(info.Rolekey.RAPIMayPromote, info.Rolekey.FailoverBy, info.Rolekey.Ganeti)
+}
+
+// FormatCommand returns a cluster command with the connection options of this command, for use outside
+// a finding. A command that the connection does not accept is for the master, and gets no options.
+func (a *App) FormatCommand(command string) string {
+	return finding.Reader{Options: a.listConnectionOptions(), Route: commandline.Route{Way: a.findWay()}}.FormatCommand(command)
+}
