@@ -15,3 +15,7 @@ func FormatOfflineCommand(candidate string) string {
 func FormatGanetiOfflineCommand(candidate string) string {
 	return "/usr/sbin/" + FormatOfflineCommand(candidate)
 }
+
+// GanetiFailoverCommand is Ganeti's command that makes the candidate on which it runs Ganeti's master.
+// While Ganeti's master is down, Ganeti accepts no change, not even FormatGanetiOfflineCommand.
+const GanetiFailoverCommand = "/usr/sbin/gnt-cluster master-failover"

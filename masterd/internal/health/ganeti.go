@@ -14,6 +14,8 @@ import (
 // the interval at which "rolekey ganeti sync" stores a report.
 const maxReportAge = 15 * time.Minute
 
+// asRootOnMaster ends the condition of a command that only root on the master is sure to get accepted.
+// Such a remedy is no cluster command, so that it does not get the reader's connection options.
 const asRootOnMaster = "on Rolekey's master, as root"
 
 // GanetiDifference describes a mismatch or other problem between Rolekey and the adopted Ganeti
@@ -94,7 +96,7 @@ func compareGanetiRole(s *state.State, n *state.Node) (d GanetiDifference, diffe
 	case role == cluster.GanetiRemoved:
 		d.Code = string(wire.GanetiNodeRemoved)
 		d.Text = "Ganeti has removed the node, and it is still a member of this cluster"
-		d.Remedies = []finding.Remedy{remove.WithCondition("if it is not in use, " + asRootOnMaster)}
+		d.Remedies = []finding.Remedy{finding.RunOnNode("", remove.Command).WithCondition("if it is not in use, " + asRootOnMaster)}
 	case isCandidate && role != cluster.GanetiCandidate:
 		d.Text = "is a master candidate here, but not in Ganeti"
 	case role == "":
@@ -131,7 +133,7 @@ func advisePromotion(n *state.Node) finding.Remedy {
 	case !n.Flags.MasterCapable:
 		option = "--master-capable=yes"
 	}
-	return finding.RunInCluster("rolekey node modify " + option + " " + string(n.Name)).WithCondition("if you trust it, " + asRootOnMaster)
+	return finding.RunOnNode("", "rolekey node modify "+option+" "+string(n.Name)).WithCondition("if you trust it, " + asRootOnMaster)
 }
 
 // isOutdated reports whether f, a finding from the stored report on Ganeti, is superseded by the

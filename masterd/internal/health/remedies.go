@@ -48,8 +48,9 @@ func AdviseIfGone(n *state.Node, tooFewAnswers bool) finding.Remedy {
 
 	if n.Flags.MasterCandidate && n.Ganeti.Role == cluster.GanetiCandidate {
 		name := safetext.QuoteWord(string(n.Name))
-		return adviseInCluster("if the machine is gone, first run Ganeti's "+textform.FormatGanetiOfflineCommand(name)+", and then",
-			"gnt-node modify --offline=yes "+name)
+		condition := "if the machine is gone, first run Ganeti's " + textform.FormatGanetiOfflineCommand(name) +
+			" (if it was Ganeti's master, after " + textform.GanetiFailoverCommand + " on another candidate), and then"
+		return adviseInCluster(condition, "gnt-node modify --offline=yes "+name)
 	}
 	return AdviseOffline(n, "if the machine is gone")
 }

@@ -11,6 +11,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/finding/commandline"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli"
 	"rolekey/tools/internal/ganeti/host"
@@ -138,29 +139,13 @@ func (a *app) printStatusFindings(r status.Report, self cluster.Name) {
 	problems := slices.DeleteFunc(r.Findings.GroupByCause(), func(f finding.Finding) bool { return f.Severity == finding.OK })
 	a.printData("Problems found: %d.", len(problems))
 
-	list := r.Findings
+	// On another node, the commands are shown for the master. The option --on-master would need an SSH
+	// login to the master, which only some nodes have, and none after "adopt --people-only".
+	reader := finding.Reader{Node: string(self), Master: string(r.View.Master)}
 	if self != r.View.Master {
-		list = placeOnMaster(list, r.View.Master)
+		reader.Route.Way = commandline.None
 	}
-	printFindings(a.out, finding.Reader{Node: string(self)}, list)
-}
-
-// placeOnMaster returns a copy of the findings in which each suggested cluster-wide command is to be
-// run on the given master node.
-//
-// The alternative would be to suggest the option --on-master. But that option needs an SSH login to the
-// master, which only some nodes have, and which Rolekey does not provide after "adopt --people-only".
-func placeOnMaster(list finding.List, master cluster.Name) finding.List {
-	list = slices.Clone(list)
-	for i := range list {
-		list[i].Remedies = slices.Clone(list[i].Remedies)
-		for j, r := range list[i].Remedies {
-			if r.Where == finding.Cluster {
-				list[i].Remedies[j].Where, list[i].Remedies[j].Node = finding.Node, string(master)
-			}
-		}
-	}
-	return list
+	printFindings(a.out, reader, r.Findings)
 }
 
 func (a *app) printRoles(r statusReport) {

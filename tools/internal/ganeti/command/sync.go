@@ -135,7 +135,7 @@ func (s *syncRun) printChanges(r rolesync.Result) {
 	if r.AcceptedOlder {
 		s.printData("Accepted Ganeti's older configuration.")
 	}
-	s.printNodes("Ganeti has removed %s; to remove it here, too: rolekey node remove %[1]s", r.Removed)
+	s.printNodes("Ganeti has removed %s; to remove it here, too, on Rolekey's master: rolekey node remove %[1]s", r.Removed)
 	s.printNodes("Promoted %s.", r.Promoted)
 	if r.MovedTo != "" && !s.hook {
 		s.printData("Moved Rolekey's master to %s.", r.MovedTo)

@@ -196,7 +196,8 @@ func (c *Conn) pollUntilEnd(ctx context.Context, job int64, mustExist bool) (Job
 // shows the text to the administrator. Sync does not fetch the text with root's rights, because it may
 // be running as a Ganeti hook, whose output all users of Ganeti's remote API can read.
 func (end *JobEnd) explainHidden(job int64) {
-	explain := strings.NewReplacer(textform.HiddenText, fmt.Sprintf("a message of the job may name a person; to see it: rolekey job info %d", job))
+	const hidden = "a message of the job may name a person; to see it, on Rolekey's master: rolekey job info %d"
+	explain := strings.NewReplacer(textform.HiddenText, fmt.Sprintf(hidden, job))
 	end.Failure = explain.Replace(end.Failure)
 	for i, f := range end.Findings {
 		end.Findings[i].Text = explain.Replace(f.Text)

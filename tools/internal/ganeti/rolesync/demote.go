@@ -196,7 +196,7 @@ func (r *run) awaitJob(ctx context.Context, job syncJob, isPast bool) (JobEnd, e
 
 	end, err := await(ctx, job.ID)
 	if errors.Is(err, context.DeadlineExceeded) {
-		text := fmt.Sprintf("%s has not ended, and continues: rolekey job watch %d", job.describeRevocation(), job.ID)
+		text := fmt.Sprintf("%s has not ended, and continues: %s", job.describeRevocation(), r.formatJobCommand("watch", job.ID))
 		r.Open = append(r.Open, Issue{Revocation: true, Text: text})
 		return end, errStillRunning
 	}

@@ -201,7 +201,7 @@ func newBlockedIssue(v View, m Member) Issue {
 	} else if m.Drained {
 		command = "modify --drained=no"
 	}
-	return newPromotionIssue(m.Name, fmt.Sprintf("%s; as root: rolekey node %s %s", ExplainBlock(v, m), command, m.Name))
+	return newPromotionIssue(m.Name, fmt.Sprintf("%s; on Rolekey's master, as root: rolekey node %s %s", ExplainBlock(v, m), command, m.Name))
 }
 
 func newPromotionIssue(node cluster.Name, why string) Issue {

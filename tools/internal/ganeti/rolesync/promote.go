@@ -59,7 +59,7 @@ func (r *run) finishPromotions(ctx context.Context, limit time.Duration) {
 		} else {
 			r.Open = append(r.Open, Issue{
 				Node: p.Node,
-				Text: fmt.Sprintf("the promotion of %s is not known to have ended: rolekey job watch %d", p.Node, p.ID),
+				Text: fmt.Sprintf("the promotion of %s is not known to have ended: %s", p.Node, r.formatJobCommand("watch", p.ID)),
 			})
 		}
 	}

@@ -25,14 +25,14 @@ type endedJob struct {
 func (r *run) reportJobs(jobs []endedJob) {
 	for _, job := range jobs {
 		if job.Unread != nil {
-			r.addTask(fmt.Sprintf("the warnings of a job are not known; to see them: rolekey job info %d", job.ID))
+			r.addTask("the warnings of a job are not known; to see them: " + r.formatJobCommand("info", job.ID))
 		}
 		r.addTasks(r.selectTasks(job.Findings, job.Late))
 
 		if late := selectOnline(r, job.Late); len(late) > 0 && job.Kind != promotionJob {
 			r.Open = append(r.Open, Issue{
 				Revocation: true,
-				Text:       fmt.Sprintf("%s is not yet in force on %s: rolekey job info %d", job.describeRevocation(), strings.Join(late, ", "), job.ID),
+				Text:       fmt.Sprintf("%s is not yet in force on %s: %s", job.describeRevocation(), strings.Join(late, ", "), r.formatJobCommand("info", job.ID)),
 			})
 		}
 	}
@@ -57,7 +57,8 @@ func (r *run) reportTarget(ctx context.Context) {
 	})
 	if err != nil {
 		r.reportJobs(jobs)
-		r.addTask(fmt.Sprintf("the remaining access of %s is not known: %s; to see it: rolekey cluster remaining --on-master", r.target.Name, Describe(err)))
+		r.addTask(fmt.Sprintf("the remaining access of %s is not known: %s; to see it: %s",
+			r.target.Name, Describe(err), FormatCommand(r.cfg, r.view, "rolekey cluster remaining")))
 		return
 	}
 	list = slices.DeleteFunc(list, func(e remaining.Entry) bool { return !r.concernsTarget(e, jobs) })

@@ -7,6 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/finding/commandline"
 	"rolekey/internal/finding/textform"
 	"rolekey/tools/internal/ganeti"
 )
@@ -57,9 +58,10 @@ func (r *run) selectTasks(list finding.List, late []cluster.Name) (tasks finding
 // "rolekey cluster", because in Ganeti's output the gnt-* names would mean Ganeti's own programs. A name
 // with a path, such as /usr/sbin/gnt-node, does mean Ganeti's program, and is kept.
 func (r *run) addTasks(list finding.List) {
-	rename := strings.NewReplacer("/gnt-", "/gnt-", "gnt-cluster ", "rolekey cluster ", "gnt-node ", "rolekey node ", "gnt-job ", "rolekey job ")
+	reader := describeReader(r.cfg, r.view)
 	for _, f := range list {
-		r.addTask(rename.Replace(FormatFinding(f)))
+		f.Remedies = reader.PlaceRemedies(f.Remedies)
+		r.addTask(commandline.ExpandNames(FormatFinding(f)))
 	}
 }
 
@@ -85,19 +87,23 @@ func FormatFinding(f finding.Finding) string {
 // or added. They cover what sync does not do itself: it does not copy the offline flag, and does not
 // undo a demotion or drain that the administrator made in Rolekey.
 func ListNodeTasks(cfg ganeti.Config, v View, name cluster.Name) []string {
+	formatModify := func(option string) string {
+		return FormatCommand(cfg, v, "rolekey node modify "+option+" "+string(name))
+	}
+
 	n, listed := findNode(cfg, name)
 	switch m := v.FindMember(name); {
 	case !listed || !m.Joined:
 	case isActiveCandidate(n) && !m.Candidate && ExplainBlock(v, m) != "":
 		return []string{newBlockedIssue(v, m).Text}
 	case m.Offline && !n.Offline:
-		return []string{fmt.Sprintf("%s is still offline in Rolekey, and gets no grants; if it is repaired: rolekey node modify --offline=no %[1]s", name)}
+		return []string{fmt.Sprintf("%s is still offline in Rolekey, and gets no grants; if it is repaired: %s", name, formatModify("--offline=no"))}
 	case m.Drained && !n.Drained && !n.Offline:
-		return []string{fmt.Sprintf("%s is still drained in Rolekey; if its maintenance is over: rolekey node modify --drained=no %[1]s", name)}
+		return []string{fmt.Sprintf("%s is still drained in Rolekey; if its maintenance is over: %s", name, formatModify("--drained=no"))}
 	case n.Offline && !m.Offline:
 		return []string{
 			fmt.Sprintf("%s is not offline in Rolekey, so it keeps its certificates, "+
-				"and rotations wait for it; if it stays down: rolekey node modify --offline=yes %[1]s", name),
+				"and rotations wait for it; if it stays down: %s", name, formatModify("--offline=yes")),
 		}
 	}
 	return nil

@@ -87,7 +87,11 @@ func rankFinding(f finding.Finding) int {
 func listUnchecked(why string) finding.List {
 	return finding.List{{
 		Code: finding.Code(wire.GanetiUnchecked), Severity: finding.Error, Text: "nothing was compared with Ganeti: " + why,
-		Remedies: []finding.Remedy{runHere("to find Ganeti's master", gntCluster+" getmaster"), runHere("then, on that node", statusCommand)},
+		Remedies: []finding.Remedy{
+			runHere("to find Ganeti's master", gntCluster+" getmaster"),
+			runHere("then, on that node", statusCommand),
+			runHere("if that machine is gone, on another candidate", textform.GanetiFailoverCommand),
+		},
 	}}
 }
 
