@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/commandline"
 	"rolekey/masterd/internal/redact"
 	"rolekey/masterd/state"
 	"rolekey/masterd/ui"
@@ -56,6 +57,12 @@ func (a *api) serveRootAccess(w http.ResponseWriter, r *http.Request) {
 		body := errorBody(err)
 		writeJSON(w, body.Code, body)
 		return
+	}
+
+	if s, err := a.b.State(); err != nil || s.Ganeti != nil { // beside Ganeti, the short names are Ganeti's
+		for i, e := range out.Entries {
+			out.Entries[i].Remedy = commandline.ExpandNames(e.Remedy)
+		}
 	}
 	writeJSON(w, http.StatusOK, out)
 }

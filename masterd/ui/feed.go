@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/commandline"
 )
 
 // Intervals of the Feed. buildEvery is the minimum time between two builds of the page's data. The data
@@ -29,6 +30,10 @@ type Feed struct {
 	sent   time.Time // when the field news last received new data
 	steady string    // the last data without its constantly changing times, to detect changes
 	news   News
+
+	// ownsNames is true if the last known state has no Ganeti, so that the names gnt-cluster, gnt-node
+	// and gnt-job mean Rolekey's programs.
+	ownsNames bool
 }
 
 // NewFeed returns a Feed. Each time the Feed rebuilds the page's data, it calls the given function to
@@ -76,6 +81,7 @@ func (f *Feed) News() News {
 		return f.news
 	}
 
+	f.ownsNames = facts.State.Ganeti == nil
 	s := Build(facts)
 	steady, err := json.Marshal(s.steady())
 	if err != nil {
@@ -109,6 +115,12 @@ func (f *Feed) publish(trouble bool, admin, reader any) {
 		trouble = true
 		a = []byte(`{"message":"the data cannot be encoded"}`)
 		r = a
+	}
+
+	// Any text of the page may name a command, so the names are rewritten in the encoded data.
+	if !f.ownsNames {
+		a = []byte(commandline.ExpandNames(string(a)))
+		r = []byte(commandline.ExpandNames(string(r)))
 	}
 	f.news = News{Serial: f.news.Serial + 1, Logins: f.news.Logins, Trouble: trouble, admin: a, reader: r}
 }

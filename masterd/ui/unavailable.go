@@ -6,6 +6,8 @@ import (
 	"io"
 	"net/http"
 	"strings"
+
+	"rolekey/internal/finding/commandline"
 )
 
 // unavailablePage is the HTML of the error page, with a placeholder for one problem. It does not use
@@ -16,12 +18,15 @@ var unavailablePage string
 
 // renderUnavailable returns the error page with the given message and hint filled in. HTML escaping is
 // sufficient, because these texts appear only as the content of elements.
+//
+// Without the state it is unknown whether the cluster runs beside Ganeti, so commands get their long
+// names, which work in both cases.
 func renderUnavailable(why Trouble) string {
 	problem := html.EscapeString(why.Message)
 	if why.Hint != "" {
 		problem += `<span class="remedy">What to do: <code>` + html.EscapeString(why.Hint) + `</code></span>`
 	}
-	return strings.Replace(unavailablePage, "<!-- problem -->", problem, 1)
+	return strings.Replace(unavailablePage, "<!-- problem -->", commandline.ExpandNames(problem), 1)
 }
 
 // ServeUnavailable responds to a browser while this candidate lacks the cluster's state and therefore

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rolekey/internal/finding"
+	"rolekey/internal/finding/commandline"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/verdict"
@@ -50,7 +51,7 @@ func (s *Status) showVerdict(v verdict.Verdict) {
 	var rest finding.List
 	for _, p := range paragraphs {
 		if len(s.Findings) < mostFindings {
-			s.Findings = append(s.Findings, showParagraph(p))
+			s.Findings = append(s.Findings, showParagraph(p, s.route))
 		} else {
 			rest = append(rest, p.Finding)
 		}
@@ -61,14 +62,14 @@ func (s *Status) showVerdict(v verdict.Verdict) {
 			Severity: rest.FindWorst(),
 			Text:     fmt.Sprintf("and %d more", len(rest)),
 			Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster status")},
-		}))
+		}, s.route))
 	}
 }
 
-func showParagraph(p finding.Paragraph) shownFinding {
-	out := showFinding(p.Finding)
+func showParagraph(p finding.Paragraph, route commandline.Route) shownFinding {
+	out := showFinding(p.Finding, route)
 	for _, f := range p.Facts {
-		fact := showFinding(f)
+		fact := showFinding(f, route)
 		fact.Text = p.DescribeFact(f)
 		fact.Details = nil // the text includes them
 		out.Facts = append(out.Facts, fact)
@@ -76,10 +77,10 @@ func showParagraph(p finding.Paragraph) shownFinding {
 	return out
 }
 
-func showFinding(f finding.Finding) shownFinding {
+func showFinding(f finding.Finding, route commandline.Route) shownFinding {
 	out := shownFinding{Level: cmp.Or(levels[f.Severity], LevelError), Text: f.Summarize(), Details: f.ListDetails(), Until: f.Until}
 	out.Lasting = f.NeverExpires()
-	for _, step := range (finding.Reader{}).ListSteps(f.Remedies) {
+	for _, step := range (finding.Reader{Route: route}).ListSteps(f.Remedies) {
 		out.Remedies = append(out.Remedies, shownRemedy(step))
 	}
 	return out
@@ -91,7 +92,7 @@ func listProblems(list finding.List) []Problem {
 	out := []Problem{}
 	for _, f := range list {
 		if f.Severity.Rank() >= finding.Warning.Rank() && len(out) < mostFindings {
-			shown := showFinding(f)
+			shown := showFinding(f, commandline.Route{})
 			out = append(out, Problem{shown.Level, shown.Text, strings.Join(shown.Details, "; "), safetext.Line(textform.FormatRemedies(f.Remedies))})
 		}
 	}

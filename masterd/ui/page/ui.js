@@ -279,7 +279,7 @@ function sortNodes(list) {
 }
 
 function showPeople() {
-  if (!data.people) return fill("people", null, note("Who has access is shown to users with the permission admin. On the master: gnt-cluster admin list"));
+  if (!data.people) return fill("people", null, note("Who has access is shown to users with the permission admin. On the master: rolekey cluster admin list"));
   const list = data.people.map((p) => [
     p.name, p.access.length ? make("span", "", ...p.access.flatMap((a, i) => (i ? [make("br"), a] : [a]))) : "none",
     p.from.length ? p.from.join(", ") : "anywhere",
@@ -310,7 +310,7 @@ async function showRoots() {
   const answer = await fetch(`${location.origin}/ui/root-access?node=${encodeURIComponent(node)}`).catch(() => null);
   const got = answer && answer.ok ? await answer.json().catch(() => null) : null;
   if (asked !== rootsAsked) return;
-  if (!got) return fill("roots", node, note(`No answer. On the master: gnt-cluster admin list --node ${node}`));
+  if (!got) return fill("roots", node, note(`No answer. On the master: rolekey cluster admin list --node ${node}`));
   const list = got.entries.map((e) => [e.name, e.root ? "yes" : "no", make("span", "", e.detail, remedy(e.remedy))]);
   const warnings = [got.problem && `This may not hold on ${got.node}: ${got.problem}.`, got.denied && `Root on the node refuses: ${got.denied}`];
   fill("roots", got, make("ul", "", ...warnings.filter(Boolean).map((text) => problem({ level: "warning", text }))),
@@ -324,7 +324,7 @@ function showConnections() {
   const list = c.list.map((e) => [e.who, e.node, e.from, when(e.since)]);
   const others = c.unknown.length > 8 ? ` and ${count.format(c.unknown.length - 8)} more` : "";
   fill("connections", c, list.length ? table("connections", ["Who", "On", "From", "Since"], list) : note(c.unknown.length ? "None is known." : "None."),
-    c.more ? note(`And ${count.format(c.more)} more. On the master: gnt-cluster sessions`) : null,
+    c.more ? note(`And ${count.format(c.more)} more. On the master: rolekey cluster sessions`) : null,
     c.unknown.length ? note(`There may be others on ${c.unknown.slice(0, 8).join(", ")}${others}.`) : null,
     c.as_of ? make("p", "note", "As of ", when(c.as_of), ".") : null);
 }
@@ -339,7 +339,7 @@ function showJobs() {
 
 function showVerify() {
   const v = data.verify;
-  if (!v) return fill("verify", v, note("Nobody has verified this cluster yet. On the master, as root: gnt-cluster verify"));
+  if (!v) return fill("verify", v, note("Nobody has verified this cluster yet. On the master, as root: rolekey cluster verify"));
   const p = make("p", "", make("span", "state", v.summary));
   p.dataset.level = v.findings.length ? v.findings[0].level : v.ok ? "ok" : "partial";
   const rest = v.findings.length ? ". What may still hold is listed at the top, until the next verify." : ".";
