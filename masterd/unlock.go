@@ -59,7 +59,7 @@ func (d *Daemon) starting() bool {
 // sealedKeys returns the encrypted copies of the key that unlocks this candidate.
 func (d *Daemon) sealedKeys(ctx context.Context, _ *struct{}) (any, error) {
 	copies, err := d.vault.SealedLockKeys(rpc.LocalQuery(ctx, "name"))
-	return rpc.SealedLockKeys{Copies: copies}, err
+	return rpc.SealedLockKeys{Copies: copies, People: d.vault.Unlockers()}, err
 }
 
 // unlock unlocks the candidate's keyring with the key that an administrator has supplied, and triggers

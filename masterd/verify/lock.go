@@ -49,6 +49,7 @@ func (c *check) checkLocks(ctx context.Context) {
 	}
 
 	replies := c.askLocks(ctx)
+	c.reportUnlockers(usable, replies)
 	c.reportEnrolled(replies)
 
 	for _, n := range c.s.Candidates() {
@@ -127,10 +128,24 @@ func (c *check) checkRecipients() (usable []string) {
 		usable = append(usable, r.Name)
 	}
 
-	if c.s.Lock.On {
-		c.reportNotice(fmt.Sprintf("the disks of master candidates are locked; they can be unlocked by: %s.", strings.Join(usable, ", ")), usable...)
-	}
 	return usable
+}
+
+// reportUnlockers prints a notice that names the people with usable recipient keys. A candidate learns of
+// a new key only while it runs unlocked, so the notice also names the candidates that have not answered.
+func (c *check) reportUnlockers(usable []string, replies map[cluster.NodeID]lockAnswer) {
+	var unknown []string
+	for _, n := range c.s.Candidates() {
+		if reply, isAsked := replies[n.UUID]; !isAsked || reply.err != nil {
+			unknown = append(unknown, string(n.Name))
+		}
+	}
+
+	text := fmt.Sprintf("the disks of master candidates are locked; they can be unlocked by: %s.", strings.Join(usable, ", "))
+	if len(unknown) > 0 {
+		text += " This is not known for " + joinNames(unknown) + ": a key that was added while a candidate was locked or off cannot unlock it yet."
+	}
+	c.reportNotice(text, usable...)
 }
 
 type lockAnswer struct {

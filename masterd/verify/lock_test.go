@@ -71,6 +71,9 @@ func TestLocks(t *testing.T) {
 	}
 	f.at(2).MasterdLocked, f.at(2).Client, f.at(2).PrivateKey, f.at(2).PublicKey = true, nil, false, nil
 	f.wantOne("node2.lab.test:Its keys are locked", "gnt-cluster unlock node2.lab.test", RepairNone)
+	if !strings.Contains(strings.Join(f.lines, "\n"), "unlocked by: alice. This is not known for node2.lab.test: ") {
+		t.Errorf("got %q, want no claim that alice can unlock the locked node", f.lines)
+	}
 
 	f = lockedField(t)
 	f.lockErrs[statetest.ID(3)] = errors.New("no space left on device")

@@ -57,7 +57,7 @@ for last; do :; done
 node=${3#root@}
 [ -e "$DIR/$node" ] || { printf 'ssh: connect to host \033[2J%s: no route\r\n' "$node" >&2; exit 255; }
 case "$last" in
-"rolekey cluster unlock --sealed '*'") echo "Welcome"; cat "$DIR/$node" ;;
+"rolekey cluster unlock --sealed '*'") echo "Welcome"; cat "$DIR/$node"; echo "These can unlock this node: alice" >&2 ;;
 "rolekey cluster unlock -") cat >"$DIR/$node.key"; echo "Welcome"; echo unlocked ;;
 *) echo "unexpected: $*" >&2; exit 1 ;;
 esac

@@ -164,6 +164,20 @@ func IsUnknownLocalCall(err error) bool {
 	return strings.Contains(err.Error(), fmt.Sprintf(UnexpectedStatus, 404))
 }
 
+// unlockersPrefix begins the line that "gnt-cluster unlock --sealed '*'" prints to standard error.
+const unlockersPrefix = "These can unlock this node: "
+
+// FormatUnlockers returns the line with which a candidate names the people who can unlock it.
+func FormatUnlockers(names []string) string { return unlockersPrefix + strings.Join(names, ", ") }
+
+// ParseUnlockers returns the list of names from the line of FormatUnlockers in text, or "" if text has
+// no such line.
+func ParseUnlockers(text string) string {
+	_, rest, _ := strings.Cut(text, unlockersPrefix)
+	names, _, _ := strings.Cut(rest, "\n")
+	return strings.TrimSpace(names)
+}
+
 // IsUnitDue reports whether problem, which a node reported for a systemd unit, means that the unit's
 // reload is merely pending and has not failed.
 func IsUnitDue(problem string) bool { return problem == UnitDue }

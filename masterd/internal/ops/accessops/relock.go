@@ -100,7 +100,7 @@ func adviseUnlock(node cluster.Name, why error) []finding.Remedy {
 	if !errors.Is(why, errAwaitsUnlock) {
 		return nil
 	}
-	return []finding.Remedy{finding.RunInCluster("gnt-cluster unlock " + string(node))}
+	return []finding.Remedy{finding.AdviseUnlock(node)}
 }
 
 // awaitAllLocks waits until every candidate's keyring matches the autolock settings in the state. It

@@ -35,7 +35,7 @@ func enrollTPM(ctx context.Context, a *core.App) error {
 // enrollNodes runs "unlock --enroll-tpm" on each of the nodes over SSH, from a workstation.
 func enrollNodes(ctx context.Context, a *core.App, nodes []string) error {
 	return visitNodes(a, nodes, "enrolled", func(node string) (string, error) {
-		text, err := rootShell(ctx, node, "rolekey cluster unlock --enroll-tpm", nil)
+		text, _, err := rootShell(ctx, node, "rolekey cluster unlock --enroll-tpm", nil)
 		if err != nil {
 			return "", err
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/input/usertext"
 	"rolekey/rpc"
 	"rolekey/seal"
@@ -62,7 +63,8 @@ func NewUnlockCommand(a *core.App) *cobra.Command {
 	return cmd
 }
 
-// printSealed prints the encrypted lock key of this node.
+// printSealed prints the encrypted lock key of this node. If name is "*", it also prints to standard
+// error whose copies these are, so that a workstation can tell a person with another key whom to ask.
 func printSealed(ctx context.Context, a *core.App, name string) error {
 	var reply rpc.SealedLockKeys
 	if err := callMasterd(ctx, a, http.MethodGet, rpc.LocalUnlock+"?"+url.Values{"name": {name}}.Encode(), nil, &reply); err != nil {
@@ -72,6 +74,10 @@ func printSealed(ctx context.Context, a *core.App, name string) error {
 		if _, err := a.Out.Write(text); err != nil {
 			return fmt.Errorf("print lock key: %w", err)
 		}
+	}
+
+	if name == "*" && len(reply.People) > 0 {
+		a.PrintWarning("%s", textform.FormatUnlockers(reply.People))
 	}
 	return nil
 }

@@ -7,9 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/input/recipients"
 	"rolekey/internal/safetext"
 	"rolekey/seal"
@@ -23,6 +25,29 @@ import (
 // which a person unlocks nodes.
 type unlocker struct{ identity, as string }
 
+// otherKeyError says that the user's key has decrypted no copy of a lock key.
+type otherKeyError string
+
+// Error implements error.
+func (e otherKeyError) Error() string { return string(e) }
+
+// maxUnlockers is the maximum length of a node's list of the people who can unlock it.
+const maxUnlockers = 500
+
+// addUnlockers adds to an otherKeyError who can unlock the node, according to remarks, the node's
+// standard error. Other errors are returned unchanged.
+func addUnlockers(err error, remarks string) error {
+	if !errors.As(err, new(otherKeyError)) {
+		return err
+	}
+
+	hint := "a key that was added while the node was locked or off cannot unlock it yet"
+	if names := textform.ParseUnlockers(remarks); names != "" {
+		hint += "; these can: " + safetext.Shorten(safetext.Line(names), maxUnlockers)
+	}
+	return fmt.Errorf("%w\nhint: %s", err, hint)
+}
+
 // unlockNodes unlocks nodes from a workstation, through ssh.
 func unlockNodes(ctx context.Context, a *core.App, nodes []string, u unlocker) error {
 	open := func(ctx context.Context, copies []string) (cluster.Secret, error) { return openWithGPG(ctx, a, copies) }
@@ -34,8 +59,12 @@ func unlockNodes(ctx context.Context, a *core.App, nodes []string, u unlocker) e
 		defer key.ClearKeys()
 		open = func(_ context.Context, copies []string) (cluster.Secret, error) {
 			text, err := key.DecryptFile(copies)
-			if errors.Is(err, recipients.ErrOtherIdentity) {
-				err = errors.New("its lock key is not encrypted to this identity; for an OpenPGP key, leave out --identity")
+			switch {
+			case !errors.Is(err, recipients.ErrOtherIdentity):
+			case slices.ContainsFunc(copies, keyinput.IsPGP):
+				err = otherKeyError("its lock key is not encrypted to this identity; for an OpenPGP key, leave out --identity")
+			default:
+				err = otherKeyError("its lock key is not encrypted to this identity")
 			}
 			return text, err
 		}
@@ -75,7 +104,7 @@ func visitNodes(a *core.App, nodes []string, done string, visit func(node string
 // unlockNode fetches a node's encrypted lock key over SSH, decrypts it with the given function, and
 // sends the decrypted key back to the node.
 func unlockNode(ctx context.Context, node, name string, open func(context.Context, []string) (cluster.Secret, error)) (said string, err error) {
-	text, err := rootShell(ctx, node, "rolekey cluster unlock --sealed "+safetext.QuoteWordAlways(name), nil)
+	text, remarks, err := rootShell(ctx, node, "rolekey cluster unlock --sealed "+safetext.QuoteWordAlways(name), nil)
 	if err != nil {
 		return "", err
 	}
@@ -87,7 +116,7 @@ func unlockNode(ctx context.Context, node, name string, open func(context.Contex
 
 	key, err := open(ctx, copies)
 	if err != nil {
-		return "", err
+		return "", addUnlockers(err, remarks)
 	}
 	defer clear(key.Reveal())
 
@@ -96,7 +125,7 @@ func unlockNode(ctx context.Context, node, name string, open func(context.Contex
 			"You have decrypted it, and it was not sent back. Find out who is root on that machine")
 	}
 
-	text, err = rootShell(ctx, node, "rolekey cluster unlock -", key.Reveal())
+	text, _, err = rootShell(ctx, node, "rolekey cluster unlock -", key.Reveal())
 	return lastLine(text), err
 }
 
@@ -115,10 +144,10 @@ func isLockKey(text cluster.Secret) bool {
 	return err == nil || errors.Is(err, seal.ErrLockForeign)
 }
 
-// rootShell runs a command as root on a node, and returns the command's standard output. The target has
-// the form [USER@]NODE. rootShell chooses the login account in the same way as --via. ssh may prompt
-// the user on the terminal.
-func rootShell(ctx context.Context, target, command string, stdin []byte) (string, error) {
+// rootShell runs a command as root on a node, and returns the command's standard output and standard
+// error. The target has the form [USER@]NODE. rootShell chooses the login account in the same way as
+// --via. ssh may prompt the user on the terminal.
+func rootShell(ctx context.Context, target, command string, stdin []byte) (stdout, stderr string, _ error) {
 	user, node, hasUser := strings.Cut(target, "@")
 	accounts := []string{user}
 	if !hasUser {
@@ -139,7 +168,7 @@ func rootShell(ctx context.Context, target, command string, stdin []byte) (strin
 		err := cmd.Run()
 		prompts.Close()
 		if err == nil {
-			return out.Kept.String(), nil
+			return out.Kept.String(), problem.Kept.String(), nil
 		}
 
 		said := strings.TrimSpace(strings.ReplaceAll(problem.Kept.String(), "\r\n", "\n"))
@@ -149,7 +178,7 @@ func rootShell(ctx context.Context, target, command string, stdin []byte) (strin
 		}
 	}
 
-	return "", errors.Join(failures...)
+	return "", "", errors.Join(failures...)
 }
 
 // splitArmoredFiles extracts the ASCII-armored blocks from text. Each block is one encrypted file.
@@ -186,5 +215,5 @@ func openWithGPG(ctx context.Context, a *core.App, files []string) (cluster.Secr
 		}
 		said = err.Error()
 	}
-	return cluster.Secret{}, errors.New(said)
+	return cluster.Secret{}, otherKeyError(said)
 }

@@ -80,7 +80,7 @@ func noteRecipients(a *core.App, list []wire.Person) {
 		}
 	}
 	if len(names) > 0 && !a.AsJSON {
-		a.PrintNote("With autolock, these can unlock candidates: %s", strings.Join(names, ", "))
+		a.PrintNote("With autolock, these can unlock candidates that have run unlocked since their key was added: %s", strings.Join(names, ", "))
 	}
 }
 
