@@ -9,6 +9,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/finding/commandline"
 	"rolekey/internal/remaining"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/health"
@@ -56,6 +57,7 @@ func Build(f *Facts) *Status {
 		Jobs:        listJobs(h),
 		Audit:       listEvents(f.Audit, s, f.Self),
 		Connections: f.Connections,
+		route:       commandline.RouteOverAPI(s.Params.RAPIMayPromote, s.Params.MovesMaster(), s.GanetiMode()),
 	}
 	out.Remaining, out.MoreRemaining = listRemaining(h)
 	if m := s.HeadMap(); m != nil {

@@ -22,6 +22,8 @@ func (a *App) DescribeReader(ctx context.Context) finding.Reader {
 	if a.Client == nil {
 		return r
 	}
+	r.Route = a.describeRoute(ctx)
+
 	ctx, cancel := slack.WithTimeout(ctx, ownNameTimeout)
 	defer cancel()
 	r.Node = string(a.Client.FetchOwnName(ctx))
