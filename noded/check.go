@@ -114,7 +114,7 @@ func adviseRejoin(leave string, name cluster.Name) []finding.Remedy {
 	return []finding.Remedy{
 		finding.RunOnNode("", "systemctl restart rolekey-noded").WithCondition("if you have corrected the cause, or put the file back"),
 		finding.RunOnNode("", leave).WithCondition("if the file is lost, and another node is the master"),
-		finding.RunInCluster("gnt-node add --readd " + string(name)).WithCondition("then, unless this machine is a copy of that node"),
+		finding.RunInCluster("gnt-node add --readd " + string(name)).WithCondition("then, unless this machine is a copy of that node, on the master"),
 		finding.RunOnNode("", "noded join -").WithCondition("then, with that join token"),
 	}
 }

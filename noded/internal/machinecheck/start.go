@@ -70,7 +70,7 @@ func AddStartFiles(reply *rpc.CheckReply, report *startfiles.Report, held *candm
 // intact.
 func adviseOnStartFile(l startfiles.Loss, needsRestore bool) remedies {
 	needsRestart := l.Kind == startfiles.Folder || l.Kind == startfiles.Wiped
-	verify := finding.RunInCluster("gnt-cluster verify").WithCondition("then, to see whether another candidate can replace the state")
+	verify := finding.RunInCluster("gnt-cluster verify").WithCondition("then, to see whether another candidate can replace the state, on the master")
 	steps := startfiles.ListRemedies(l.Kind, "")
 
 	switch {
