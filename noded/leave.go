@@ -15,6 +15,7 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/noded/identity"
+	"rolekey/noded/internal/machinecheck"
 	"rolekey/noded/masterip"
 	"rolekey/noded/news"
 	"rolekey/noded/rolekeys"
@@ -91,10 +92,17 @@ func (d *Daemon) leaveAgain(ctx context.Context, r *rpc.LeaveRequest) (rpc.Leave
 }
 
 func (d *Daemon) leave(ctx context.Context, id *identity.Identity, deleteAdminKeys bool) (reply rpc.LeaveReply, err error) {
+	// A wiped node has no files of its own to delete, and its sandbox would refuse the attempt.
+	isWiped := d.runningMember() != nil && machinecheck.IsWiped(d.cfg.Paths)
 	defer d.shutDown()()
 
 	if err := d.destroyKeys(ctx); err != nil {
 		return reply, err
+	}
+	if !isWiped {
+		if err := d.dropGrants(); err != nil {
+			return reply, err
+		}
 	}
 
 	if id != nil {
@@ -104,6 +112,9 @@ func (d *Daemon) leave(ctx context.Context, id *identity.Identity, deleteAdminKe
 	}
 	if err != nil {
 		return reply, fmt.Errorf("take the cluster out of SSH's files: %w", err)
+	}
+	if isWiped {
+		return reply, nil
 	}
 
 	if err := masterip.Release(d.cfg.Kernel, d.file(addressFile)); err != nil {
@@ -116,15 +127,12 @@ func (d *Daemon) leave(ctx context.Context, id *identity.Identity, deleteAdminKe
 	return reply, d.entry.Erase()
 }
 
-// destroyKeys destroys the private keys of this node's role, and the files granted to its services.
+// destroyKeys makes masterd forget the cluster, and destroys the private keys of this node's role.
 func (d *Daemon) destroyKeys(ctx context.Context) error {
 	if err := d.masterd.Forget(ctx); err != nil {
 		return err
 	}
-	if err := d.destroyRoleKeys(ctx); err != nil {
-		return err
-	}
-	return d.dropGrants()
+	return d.destroyRoleKeys(ctx)
 }
 
 func (d *Daemon) destroyRoleKeys(ctx context.Context) error {

@@ -224,7 +224,7 @@ func Missing(path string) bool {
 // exist.
 func Remove(path string) error {
 	err := os.Remove(path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err != nil && !wasMissing(path, err) {
 		return fmt.Errorf("remove file: %w", err)
 	}
 	// Sync the directory even if the file was missing, because an earlier removal may have been

@@ -38,7 +38,7 @@ func Erase(dir string, names ...string) (removed []string, remains []error) {
 		switch err := unlink(d, name); {
 		case err == nil:
 			removed = append(removed, path)
-		case !errors.Is(err, fs.ErrNotExist):
+		case !wasMissing(path, err):
 			remains = append(remains, fmt.Errorf("remove %s: %w", path, explain(err)))
 		}
 	}
@@ -126,4 +126,10 @@ func explain(err error) error {
 		return fmt.Errorf("%w (if lsattr shows it or its directory as immutable: chattr -i)", err)
 	}
 	return err
+}
+
+// wasMissing reports whether the removal of path has failed with err only because there is no such file.
+// A read-only mount refuses the removal before it looks for the file.
+func wasMissing(path string, err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || (errors.Is(err, unix.EROFS) && Missing(path))
 }

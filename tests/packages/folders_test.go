@@ -181,7 +181,7 @@ func (c losingCluster) loseAndMend(m *machines.Machine, path string, commands ..
 		c.Errorf("got %d errors from noded check and %d from verify, want one each", len(checked), len(found))
 	}
 
-	// noded check must name the same restart and failover, after the same first step.
+	// noded check must name the same restart, after the same first step.
 	for i, command := range commands {
 		isShared := i == 0 || strings.HasPrefix(command, "systemctl")
 		if isShared && !slices.ContainsFunc(checked[0].Remedies, func(r finding.Remedy) bool { return strings.HasPrefix(r.Command, command) }) {
@@ -269,9 +269,23 @@ func (c losingCluster) loseOnOnlyCandidate() {
 	c.loseAndMend(m, stateDir, stepBackup, stepRestore, stepLeave, stepReboot, stepRestore)
 	c.wantHealth(1)
 
-	// Who leaves out the restart learns of it from the restore and from noded check.
-	m.Must(c.T, "rm -r "+stateDir+"/masterd")
+	// It changes nothing if somebody creates the directories again.
+	m.Must(c.T, "rm -r "+stateDir+" && systemd-tmpfiles --create rolekey.conf")
 	steps := c.readErrors(m, "noded check")[0].Remedies
+	c.wantSteps(steps, stepBackup, stepRestore, stepLeave, stepReboot, stepRestore)
+	c.runSteps(m, steps)
+	c.wantHealth(1)
+
+	// After a restart of noded alone, masterd still has the last copy.
+	m.Must(c.T, "rm -r cluster.backup "+stateDir+" && systemctl restart rolekey-noded")
+	rescue := c.readErrors(m, "noded check")[0].Remedies
+	c.wantSteps(rescue, stepBackup, restartMasterd)
+	c.runSteps(m, slices.Concat(rescue[:1], steps[1:2], rescue[1:], steps[4:]))
+	c.wantHealth(1)
+
+	// If the restart is left out, the restore and noded check name it.
+	m.Must(c.T, "rm -r "+stateDir+"/masterd")
+	steps = c.readErrors(m, "noded check")[0].Remedies
 	c.wantSteps(steps, stepBackup, stepRestore, stepLeave, restartMasterd, stepRestore)
 	c.runSteps(m, steps[:3])
 	m.Must(c.T, "! gnt-cluster restore cluster.backup --identity alice --recovery-key recovery.age --dry-run >said 2>&1 && grep '"+restartMasterd+"' said || ! cat said")
@@ -289,7 +303,9 @@ func (c losingCluster) leaveAfterWipe() {
 		others[i].Must(c.T, "noded leave --yes --delete-admin-keys")
 		others[i].Must(c.T, logInLocally+" 2>&1 | grep 'Permission denied'")
 
-		c.runSteps(others[i], c.readErrors(others[i], "noded check")[0].Remedies)
+		for _, f := range c.readErrors(others[i], "noded check") {
+			c.runSteps(others[i], f.Remedies)
+		}
 		others[i].Must(c.T, "noded check")
 	}
 }
