@@ -1,6 +1,8 @@
 package startfiles
 
 import (
+	"strings"
+
 	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/safetext"
@@ -11,6 +13,12 @@ import (
 const RestartMasterd = "systemctl restart rolekey-masterd"
 
 const reboot = "systemctl reboot"
+
+// RestartsDaemon reports whether the command of r, or one of the commands that it joins, restarts noded or
+// masterd. Remedies have no member that would tell.
+func RestartsDaemon(r finding.Remedy) bool {
+	return strings.Contains(r.Command, "systemctl restart rolekey-")
+}
 
 // ErrStillMember refuses an init, join or restore on a node that runs only from its daemons' memory.
 var ErrStillMember = cluster.Errorf(cluster.CodeConflict, "this node is still in a cluster, although its files are lost").

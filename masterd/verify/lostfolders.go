@@ -122,9 +122,7 @@ func (c *check) protectLastCopy(f *Finding) {
 		return
 	}
 
-	restartsDaemon := func(r finding.Remedy) bool {
-		return r.Node == string(n.Name) && strings.Contains(r.Command, "systemctl restart rolekey-")
-	}
+	restartsDaemon := func(r finding.Remedy) bool { return r.Node == string(n.Name) && startfiles.RestartsDaemon(r) }
 	if slices.ContainsFunc(f.typed.Remedies, restartsDaemon) {
 		c.setRekeyRemedy(f, n)
 	}

@@ -134,7 +134,7 @@ func putFirst(reply *rpc.CheckReply, first rpc.CheckReply) {
 func postponeRestarts(cure remedies) (found bool) {
 	const wait = "only after the steps of the check start"
 	for i, step := range cure {
-		if !strings.Contains(step.Command, restartNoded) && !strings.Contains(step.Command, restartMasterd) {
+		if !startfiles.RestartsDaemon(step) {
 			continue
 		}
 		found = true
