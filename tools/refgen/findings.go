@@ -40,6 +40,9 @@ func (p *page) addCatalog(src source, topics []catalog.Topic) {
 		delete(reported, condition.name)
 	}
 
+	// The reasons of remaining access have a page of their own.
+	maps.DeleteFunc(reported, func(name string, _ bool) bool { return strings.HasPrefix(name, "remaining-") })
+
 	for _, topic := range topics {
 		p.addHeading(topic.Title, "=")
 		for _, code := range slices.Sorted(maps.Keys(topic.Meanings)) {
