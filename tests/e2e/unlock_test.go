@@ -37,6 +37,10 @@ gnt-cluster modify --autolock=yes --identity /root/alice`)
 	w.Check(os.Remove(n.File("/run/rolekey/lock.key"))) // as a reboot does
 	w.Check(w.Start(w.Ctx, n.Name))
 	w.WaitUntil("a reboot locks", status(true))
+	const stranger = "ssh-keygen -q -t ed25519 -N '' -f /root/carol; ! gnt-cluster unlock node2 --identity /root/carol 2>&1"
+	if out := w.script(master.Name, stranger); !strings.Contains(out, "these can: alice") {
+		t.Errorf("with another key, unlock says %q; want who can unlock the node", out)
+	}
 	if out := w.script(master.Name, "gnt-cluster unlock node2 --identity /root/alice"); out != "node2: unlocked\n" {
 		t.Errorf("unlock says %q", out)
 	}
