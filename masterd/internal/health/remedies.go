@@ -111,7 +111,10 @@ func (c Condition) ListRemedies(n *state.Node) []finding.Remedy {
 	case Locked:
 		return list{finding.AdviseUnlock(n.Name)}
 	case CannotStore:
-		return list{finding.GiveAdvice("free or repair the disk of /var/lib/rolekey")}
+		return list{
+			finding.GiveAdvice("free or repair the disk of /var/lib/rolekey"),
+			onNode("if that disk is in order, or the directory is lost", "noded check"),
+		}
 	case Denying:
 		return list{
 			adviseInCluster("to remove the person, unless you have done so", "gnt-cluster admin remove NAME"),
