@@ -1,6 +1,7 @@
 package machinecheck
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"slices"
@@ -82,7 +83,8 @@ func (m *Machine) sampleOrigins(set *sshd.Settings) (origins []netip.Prefix, ok 
 
 	config := asked[0].Answer // every answer has the conditions of all Match lines
 	addresses := config.SampleOrigins(nil)
-	for _, l := range config.SampleLogins(set.Account.Name, []netip.AddrPort{netip.AddrPortFrom(m.SSH.Address, set.Port)}) {
+	own := cmp.Or(m.SSH.Address, netip.AddrFrom4([4]byte{127, 0, 0, 1})) // without a server address, all logins are alike
+	for _, l := range config.SampleLogins(set.Account.Name, []netip.AddrPort{netip.AddrPortFrom(own, set.Port)}) {
 		if l.Host != "" {
 			return nil, false
 		}
