@@ -126,6 +126,10 @@ func TestG4MachineKeyOfAdministrator(t *testing.T) {
 	w.admin(0, "gnt-cluster", "admin", "add", "operator", "--ssh-key", w.keypair().public)
 	t.Cleanup(func() { w.admin(0, "gnt-cluster", "admin", "remove", "operator", "--yes-do-it") })
 	w.admin(0, "gnt-cluster", "admin", "add", "ansible", "--ssh-key", k.public)
+
+	// An earlier test may have demoted node4, which then has its role only as a candidate.
+	w.admin(0, "gnt-node", "modify", "-C", "yes", "node4")
+	w.WaitUntilIdle()
 	w.admin(0, "gnt-cluster", "admin", "found") // the master asks for root's keys
 	wantEntries("in service", "gnt-cluster remaining", 0)
 
