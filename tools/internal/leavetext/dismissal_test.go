@@ -9,7 +9,8 @@ import (
 
 // TestDismissalWarnsReplacedMachine: on such a machine, the command has the ID of its successor.
 func TestDismissalWarnsReplacedMachine(t *testing.T) {
-	if got, want := AdviseDismissal(rpc.LeaveReply{}, "dismiss"), "  dismiss\nIf another machine has replaced this one"; !strings.Contains(got, want) {
-		t.Errorf("got %q, want %q in it", got, want)
+	got := AdviseDismissal(rpc.LeaveReply{}, "dismiss")
+	if !strings.HasPrefix(got, "If another machine has replaced this one") || !strings.HasSuffix(got, "\n  dismiss\n") {
+		t.Errorf("got %q, want the warning first and the command last", got)
 	}
 }

@@ -81,8 +81,10 @@ func AdviseDismissal(r rpc.LeaveReply, command string) string {
 	if len(r.Kept)+len(r.Sessions)+len(r.Revoked) > 0 {
 		when += ", and what is listed above is gone"
 	}
-	return when + ", run this on the master to record that it has left:\n  " + command + "\n" +
-		"If another machine has replaced this one (--readd), use the ID that gnt-cluster remaining lists with this address.\n"
+
+	// The command comes last, because scripts take it from the end of the output.
+	return "If another machine has replaced this one (--readd), the ID below is wrong; gnt-cluster remaining lists the right one with this address.\n" +
+		when + ", run this on the master to record that it has left:\n  " + command + "\n"
 }
 
 func nameAccount(r rpc.LeaveReply) string { return safetext.Line(cmp.Or(r.Account, "root")) }
