@@ -1,6 +1,8 @@
 package noded
 
 import (
+	"cmp"
+	"errors"
 	"net/http"
 	"net/netip"
 	"os"
@@ -267,10 +269,16 @@ func TestLeaveKeepsRootsLastKey(t *testing.T) {
 	wantCode(t, "nothing is left to delete", h.post(rpc.LocalLeave, again, nil), cluster.CodeNoMap)
 }
 
-// nameKeyFile makes sshd list its key file under the path that noded uses, too. As root, sshd sees the
-// test's folder under another path, and noded counts only keys in files that sshd lists.
-func nameKeyFile(t *testing.T, d *sshdtest.Server) {
+// alignSSHDPaths makes noded and sshd agree on the paths of the key file and of sshd's configuration.
+// noded counts only keys in files that sshd lists, and only if sshd runs with the configuration file that
+// noded knows. As root, sshd sees the test's folder under another path.
+func alignSSHDPaths(t *testing.T, h *host, d *sshdtest.Server) {
 	t.Helper()
+	known := cmp.Or(h.cfg.SSH.SSHDConfig, h.cfg.Paths.SSHDConfig())
+	if err := errors.Join(os.MkdirAll(filepath.Dir(known), 0o755), os.RemoveAll(known), os.Symlink(filepath.Join(d.Dir, "config"), known)); err != nil {
+		t.Fatal(err)
+	}
+
 	text := "Match all\nAuthorizedKeysFile /run/test/authorized_keys " + filepath.Join(d.Dir, "authorized_keys") + "\n"
 	if err := os.WriteFile(filepath.Join(d.Dir, "dropins/00-keys.conf"), []byte(text), 0o600); err != nil {
 		t.Fatal(err)
@@ -281,13 +289,13 @@ func nameKeyFile(t *testing.T, d *sshdtest.Server) {
 func TestLeaveWithAKeyOfRoot(t *testing.T) {
 	t.Parallel()
 	w, h, d := administered(t, included, "alice", "own")
-	nameKeyFile(t, d)
+	alignSSHDPaths(t, h, d)
 	w.admins(admin(d, "alice"))
 	w.mustPush(h.member().id.Node)
 	own := string(ssh.MarshalAuthorizedKey(d.Keys["own"].PublicKey()))
 	h.appendKeys(own)
 	if left := h.mustLeave(t, rpc.LeaveRequest{Certain: true}); left.NoOwnKey || h.authorizedKeys() != own || refused(d, "own") {
-		t.Errorf("%+v, and the file has\n%s", left, h.authorizedKeys())
+		t.Errorf("%+v (%s), and the file has\n%s", left, left.Obstacle.Describe(), h.authorizedKeys())
 	}
 }
 
@@ -304,7 +312,7 @@ func TestDestroyKeepsKeysUnlessAnotherIsCertain(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, h, d := administered(t, included, "alice", "own")
-			nameKeyFile(t, d)
+			alignSSHDPaths(t, h, d)
 			w.admins(admin(d, "alice"))
 			w.mustPush(h.member().id.Node)
 			own := string(ssh.MarshalAuthorizedKey(d.Keys["own"].PublicKey()))
@@ -327,7 +335,7 @@ func TestDestroyKeepsKeysUnlessAnotherIsCertain(t *testing.T) {
 func TestLeaveSaysWhoseKeysGo(t *testing.T) {
 	t.Parallel()
 	w, h, d := administered(t, included, "alice", "own")
-	nameKeyFile(t, d)
+	alignSSHDPaths(t, h, d)
 	w.admins(admin(d, "alice"))
 	w.mustPush(h.member().id.Node)
 	preview := func() (r rpc.LeaveReply) {
@@ -353,7 +361,7 @@ func TestLeaveSaysWhoseKeysGo(t *testing.T) {
 func TestExportedLinesOutlastTheCluster(t *testing.T) {
 	t.Parallel()
 	w, h, d := administered(t, included, "alice", "bob", "carol", "dave", "erin")
-	nameKeyFile(t, d)
+	alignSSHDPaths(t, h, d)
 	w.admins(admin(d, "alice"), admin(d, "bob"), admin(d, "carol"), admin(d, "dave"), admin(d, "erin"))
 	w.mustPush(h.member().id.Node)
 	var text string
