@@ -44,10 +44,7 @@ func asks(t *testing.T, unable ...string) *asking {
 	w.Check(err)
 	key, err := ssh.ParsePrivateKey(text)
 	w.Check(err)
-	node5 := w.FindNode("node5")
-	before, err := os.ReadFile(node5.AuthorizedKeys())
-	w.Check(err)
-	w.Check(os.WriteFile(node5.AuthorizedKeys(), append(before, ssh.MarshalAuthorizedKey(key.PublicKey())...), 0o600))
+	w.allow(w.FindNode("node5"), string(ssh.MarshalAuthorizedKey(key.PublicKey())))
 	t.Cleanup(func() {
 		w.startAll()
 		w.WaitUntilIdle()
