@@ -7,8 +7,8 @@ import "slices"
 const PollSize = 10
 
 // PollQuorum returns how many nodes must answer a poll for the answers to be representative of the
-// cluster. The argument is the number of nodes that could be asked. At most PollSize of them are
-// polled, and the quorum is half of the polled nodes, rounded up.
+// cluster. The parameter others is the number of nodes that could be asked. At most PollSize of
+// them are polled, and the quorum is half of the polled nodes, rounded up.
 func PollQuorum(others int) int { return (min(others, PollSize) + 1) / 2 }
 
 // Poll holds the answers that a node collects after it has been out of contact, when it asks other
@@ -57,11 +57,11 @@ func (v *Verdict) Doubt() Doubt {
 // reached from this node's map. A minority is ignored, because anybody can forge such a map.
 func (v *Verdict) isContradicted() bool { return 2*v.Strange > v.Answers }
 
-// Weigh decides which branch of the map history this node adopts. The argument is this node's current
-// map. Each polled node with a newer map votes for its own branch, provided that this node can verify
-// the branch. A branch needs a majority of these votes. If most of the answering nodes hold an
-// unverifiable newer map, no branch is adopted. Nodes without a newer map do not vote, because either
-// they were out of contact too, or no newer map exists.
+// Weigh decides which branch of the map history this node adopts. The parameter held is this node's
+// current map. Each polled node with a newer map votes for its own branch, provided that this node
+// can verify the branch. A branch needs a majority of these votes. If most of the answering nodes
+// hold an unverifiable newer map, no branch is adopted. Nodes without a newer map do not vote,
+// because either they were out of contact too, or no newer map exists.
 //
 // There can be several branches because removed voters can still sign successors of this node's map.
 // They cannot sign a successor of the map that removed them, so their maps and the genuine ones form

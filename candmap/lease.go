@@ -38,7 +38,7 @@ type Lease struct {
 	confirmed confirmation
 }
 
-// Restored returns the lease with which a process starts. The argument is the saved value of
+// Restored returns the lease with which a process starts. The parameter last is the saved value of
 // Lease.Last. The lease is expired until it is renewed, and ignores timestamps older than the saved
 // one.
 func Restored(last time.Time) Lease { return Lease{last: last.Round(0)} }

@@ -105,7 +105,8 @@ func NextRoster(before *Roster, want cluster.Digest, change []byte, doc func(clu
 }
 
 // assembleRoster is like AssembleRoster, but decodes only the buckets (groups of nodes) that have
-// changed. It takes the others from the previous roster, which is the first argument and may be nil.
+// changed. It takes the others from the previous roster, which is the parameter before and may be
+// nil.
 func assembleRoster(before *Roster, want cluster.Digest, doc func(cluster.Digest) []byte) (*Roster, error) {
 	index := doc(want)
 	if index == nil {

@@ -75,8 +75,8 @@ func (r *Roster) ChangeTo(next *Roster) []byte {
 	return doc
 }
 
-// compare adds the changes in one bucket to w. The arguments are the bucket's nodes before and after
-// the change.
+// compare adds the changes in one bucket to w. The parameters old and next are the bucket's nodes
+// before and after the change.
 func (w *wireChange) compare(old, next []RosterNode) {
 	find := func(in []RosterNode, id cluster.NodeID) int {
 		return slices.IndexFunc(in, func(n RosterNode) bool { return n.UUID == id })

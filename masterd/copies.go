@@ -47,8 +47,8 @@ func (m *candidate) serveLogEnd(context.Context, *rpc.Request) (any, error) {
 	return cache.end, nil
 }
 
-// findLogEnd returns the newest map and the last index of a raft log. The arguments are the state and
-// the position that result from replaying the log.
+// findLogEnd returns the newest map and the last index of a raft log. The parameters s and at are
+// the state and the position that result from replaying the log.
 func findLogEnd(s *state.State, at consensus.Position) statecopy.End {
 	if !s.Founded() {
 		return statecopy.End{}

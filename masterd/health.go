@@ -21,7 +21,7 @@ func (d *Daemon) AssessHealth(st *state.State) *health.Assessment {
 }
 
 // addStall adds a finding to the assessment if the cluster is stalled and cannot make changes, and sets
-// the assessment's level accordingly. It returns its argument.
+// the assessment's level accordingly. It returns a.
 func (d *Daemon) addStall(a *health.Assessment) *health.Assessment {
 	if report := d.FindStall(); report != nil {
 		a.Stall = new(report.AsFinding())

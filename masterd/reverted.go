@@ -83,9 +83,9 @@ func (d *Daemon) listOtherCandidates(self *standing.Node) []candmap.Candidate {
 	})
 }
 
-// checkReverted detects a disk that was restored to an older state. The argument is the newest map
-// version that this node has signed according to its disk. If the node holds a newer map with this
-// node's signature, checkReverted returns an error and sets Daemon.reverted.
+// checkReverted detects a disk that was restored to an older state. The parameter signed is the
+// newest map version that this node has signed according to its disk. If the node holds a newer map
+// with this node's signature, checkReverted returns an error and sets Daemon.reverted.
 //
 // That flag stays set when further maps arrive. The node does not serve again until it has been
 // demoted, or has recovered the cluster.

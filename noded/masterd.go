@@ -21,8 +21,8 @@ import (
 const viewPoll = 25 * time.Second
 
 // localView builds the message that gives the local masterd this node's identity and the view v (a map
-// with its roster). The second argument is the view that masterd already has, or nil. Earlier maps and
-// roster documents are included only if masterd lacks them.
+// with its roster). The parameter since is the view that masterd already has, or nil. Earlier maps
+// and roster documents are included only if masterd lacks them.
 func (m *member) localView(v, since *candmap.View) rpc.LocalViewReply {
 	r := rpc.LocalViewReply{
 		Cluster:     m.id.Cluster,
@@ -70,7 +70,7 @@ func (m *member) localView(v, since *candmap.View) rpc.LocalViewReply {
 	return r
 }
 
-// docsSince returns the documents of v's roster that masterd lacks. The second argument is the view
+// docsSince returns the documents of v's roster that masterd lacks. The parameter since is the view
 // that was sent to masterd earlier. If the roster and the map of that earlier view do not match,
 // masterd has not kept the roster, so all documents are returned.
 func docsSince(v, since *candmap.View) (docs [][]byte) {

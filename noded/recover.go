@@ -72,8 +72,8 @@ func (d *Daemon) serveRecover(ctx context.Context, r *rpc.RecoverRequest) (any, 
 // mayRecover returns an error if the cluster must not be recovered on this node. For example, another
 // node may have recovered the cluster already, or this node may lack the newest map.
 //
-// The caller has just queried the other nodes for their maps. The arguments are this node's view before
-// that query, its view afterwards, and the answers to the query.
+// The caller has just queried the other nodes for their maps. The parameters before, held and nodes
+// are this node's view before that query, its view afterwards, and the answers to the query.
 func (m *member) mayRecover(before, held *candmap.View, nodes []rpc.RecoverNode) error {
 	switch {
 	case held.Map.Epoch != before.Map.Epoch:

@@ -34,9 +34,9 @@ func NewCA(id cluster.UUID, name cluster.Name, now time.Time) (*CA, error) {
 	return NewNextCA(id, name, now, nil)
 }
 
-// NewNextCA is like NewCA, but creates the successor of an existing CA. The last argument is the old
-// CA's certificate in DER. The new CA is valid at least as long as the old CA, so that a clock that is
-// far behind cannot make it expire early.
+// NewNextCA is like NewCA, but creates the successor of an existing CA. The parameter previous is
+// the old CA's certificate in DER. The new CA is valid at least as long as the old CA, so that a
+// clock that is far behind cannot make it expire early.
 func NewNextCA(id cluster.UUID, name cluster.Name, now time.Time, previous []byte) (*CA, error) {
 	if err := name.Check(); err != nil || id.IsZero() {
 		return nil, fmt.Errorf("make CA: cluster %s %q: want a UUID and a host name", id, name)

@@ -246,7 +246,7 @@ func (r Record) Bind(now time.Time, name cluster.Name, remote netip.Addr, key cl
 }
 
 // Spend returns a copy of r that marks the join token as used up. It is called when the new node first
-// uses its identity certificate. The argument is the hash of that certificate's public key.
+// uses its identity certificate. The parameter key is the hash of that certificate's public key.
 //
 // If the token is already used up, the hash is not checked, because the node may have renewed its key
 // in the meantime. Spend also accepts an expired token, because the certificate has already been

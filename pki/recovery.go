@@ -25,7 +25,7 @@ type Recovery struct {
 }
 
 // NewRecovery generates a recovery key for the given cluster. The private key is returned only in
-// encrypted form. The second argument lists the public keys of the recipients. Each recipient can
+// encrypted form. The parameter to lists the public keys of the recipients. Each recipient can
 // decrypt the recovery key alone.
 func NewRecovery(id cluster.UUID, to []string) (Recovery, error) {
 	keys, err := parseRecipients(to)

@@ -28,8 +28,8 @@ func transcript(domain string, fields ...[]byte) []byte {
 }
 
 // checkSignature verifies the Ed25519 signature of a message. It also rejects any key that
-// CheckPublicKey would reject. The first argument describes the signed data, and is used as the prefix
-// of error messages.
+// CheckPublicKey would reject. The parameter what describes the signed data, and is used as the
+// prefix of error messages.
 func checkSignature(what string, pub ed25519.PublicKey, message, sig []byte) error {
 	if err := checkEd25519(pub); err != nil {
 		return cluster.Errorf(cluster.CodeBadSignature, "%s: %v", what, err)

@@ -38,8 +38,8 @@ func (l *gateListener) Accept() (net.Conn, error) {
 	}
 }
 
-// deliverResult passes its argument to Accept. It returns false if the server is stopping. The caller
-// need not close the connection in that case, because the server closes all connections.
+// deliverResult passes a to Accept. It returns false if the server is stopping. The caller need not
+// close the connection in that case, because the server closes all connections.
 func (l *gateListener) deliverResult(a accepted) bool {
 	select {
 	case l.next <- a:

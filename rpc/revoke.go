@@ -45,8 +45,8 @@ import (
 // no peer can prolong it. Its connection is marked like the others, and is closed when the reply has
 // been sent, or after a second.
 
-// Revoke rechecks all open connections against ServerConfig.Evicted and the new view, its second
-// argument. ServerConfig.View must already return the new view. Revoke closes the sockets of all peers
+// Revoke rechecks all open connections against ServerConfig.Evicted and the new view, the parameter
+// next. ServerConfig.View must already return the new view. Revoke closes the sockets of all peers
 // whose access tier has changed, up or down, and waits for their calls in flight. It returns an error
 // if some of these calls are still running after Limits.Drain.
 func (s *Server) Revoke(_, next *candmap.View) error {

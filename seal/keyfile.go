@@ -122,7 +122,7 @@ func checkFrame(text []byte) (lock KeyID, err error) {
 
 // open parses the data keys of a keyring file. It accepts only the canonical form that encodeKeyring
 // writes. An encrypted file is first decrypted with the given LockKey. For a plaintext file, the
-// argument is ignored and the result has no LockKey.
+// parameter lock is ignored and the result has no LockKey.
 func (t keyringText) open(lock LockKey) (*keySet, error) {
 	plain, err := []byte(t.keys), error(nil)
 	switch {

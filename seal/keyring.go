@@ -125,8 +125,8 @@ func readKeyring(path string) (keyringText, error) {
 	return splitKeyring(text)
 }
 
-// Ensure opens the keyring at path, or creates the keyring if it is missing. The final arguments must
-// list all files and directories that hold encrypted data.
+// Ensure opens the keyring at path, or creates the keyring if it is missing. The parameter sealed
+// must list all files and directories that hold encrypted data.
 //
 // A new keyring could not decrypt existing data. So if one of these files exists, or one of these
 // directories has entries, Ensure returns ErrKeyringMissing instead of creating a keyring.

@@ -219,7 +219,7 @@ func (c Config) Answered() bool { return len(c.values) > 0 }
 func (c Config) UseDNS() bool { return c.readValue("UseDNS") == "yes" }
 
 // blameSetting returns a LoginRefused fault that is caused by the sshd setting with the given name and
-// value. The first argument describes the setting's effect, and begins the fault's message.
+// value. The parameter effect describes the setting's effect, and begins the fault's message.
 func (c Config) blameSetting(effect, name, value string) fault.Fault {
 	return fault.Fault{Code: fault.LoginRefused, Text: effect + ": " + c.quoteSetting(name, value), Setting: name, Place: c.At(name)}
 }

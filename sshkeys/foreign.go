@@ -12,10 +12,10 @@ import (
 )
 
 // findForeign searches the content of an authorized_keys file for cluster keys outside block b. The
-// last argument holds the keys of the block that b has just replaced. A line is reported if it has one
-// of these keys, a key of b, or a key in b.Former. A line with a "rolekey:" comment is reported too,
-// unless the line is in another cluster's block. known_hosts is not searched, since a host key gives no
-// access.
+// parameter taken holds the keys of the block that b has just replaced. A line is reported if it
+// has one of these keys, a key of b, or a key in b.Former. A line with a "rolekey:" comment is
+// reported too, unless the line is in another cluster's block. known_hosts is not searched, since a
+// host key gives no access.
 func findForeign(content []byte, b Block, taken []string) []Foreign {
 	if b.file != authorizedKeys {
 		return nil

@@ -141,8 +141,8 @@ func (p *planner) findSlot(l blockLine) {
 	}
 }
 
-// patch edits the file in place. The first argument is the expected content; if the file differs, patch
-// returns errChanged. If one edit fails, the remaining edits are still attempted.
+// patch edits the file in place. The parameter old is the expected content; if the file differs,
+// patch returns errChanged. If one edit fails, the remaining edits are still attempted.
 func (f File) patch(old []byte, patches []patch, r *Report) (err error) {
 	h, err := f.chooseFS().OpenFile(f.Path, os.O_RDWR|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	if err != nil {

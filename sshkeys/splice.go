@@ -195,9 +195,9 @@ func (c *claimer) readEnd(i int) {
 	c.outer = cluster.UUID{}
 }
 
-// claimRun handles an END marker without a matching BEGIN. The argument is the marker's line index. The
-// consecutive Rolekey key lines directly above the marker are treated as this cluster's, unless the
-// marker is inside another cluster's block.
+// claimRun handles an END marker without a matching BEGIN. The parameter end is the marker's line
+// index. The consecutive Rolekey key lines directly above the marker are treated as this cluster's,
+// unless the marker is inside another cluster's block.
 func (c *claimer) claimRun(end int) {
 	if !c.other.IsZero() {
 		return

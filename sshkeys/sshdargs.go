@@ -61,7 +61,7 @@ func selectOptions(cmdline, letters string) (args []string) {
 const onCommandLine = "sshd's command line"
 
 // readArgs records the command line as the origin of the settings that sshd's options -o and -p
-// specify. The second argument holds the settings that come from Match blocks. Their origin stays
+// specify. The parameter matched holds the settings that come from Match blocks. Their origin stays
 // unchanged, because Match blocks, unlike the rest of the configuration, override the command line.
 func (c *Config) readArgs(args []string, matched map[string][]string) {
 	for i := 0; i+1 < len(args); i++ {

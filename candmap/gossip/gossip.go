@@ -57,7 +57,7 @@ func (g *Gossip) Run(ctx context.Context) error {
 	return group.Wait()
 }
 
-// Rekey changes the gossip keys. The node encrypts with the first argument, and decrypts with any of
+// Rekey changes the gossip keys. The node encrypts with the parameter use, and decrypts with any of
 // the given keys. To rotate keys without losing messages, complete each of these calls on all nodes
 // before starting the next: Rekey(old, next), Rekey(next, old), Rekey(next).
 //

@@ -43,8 +43,9 @@ func (o *announcer) offer(a announcement) bool {
 }
 
 // reserveRound returns the newest announcement and the number of members to send it to in this round,
-// and counts these copies as sent. The argument is the number of live members, including this node.
-// copies is zero if the announcement has been sent often enough, or if there is no other member.
+// and counts these copies as sent. The parameter members is the number of live members, including
+// this node. copies is zero if the announcement has been sent often enough, or if there is no other
+// member.
 func (o *announcer) reserveRound(members int) (msg []byte, copies int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -260,8 +260,8 @@ func isTemp(name string) bool {
 		strings.HasPrefix(name, tempPrefix) && strings.HasSuffix(name, tempSuffix)
 }
 
-// ReadSized reads at most limit bytes from r. The second argument is the expected size. If that size is
-// accurate, the buffer is allocated only once.
+// ReadSized reads at most limit bytes from r. The parameter expected is the expected size. If that
+// size is accurate, the buffer is allocated only once.
 func ReadSized(r io.Reader, expected, limit int64) ([]byte, error) {
 	buf := bytes.NewBuffer(make([]byte, 0, min(expected, limit)+bytes.MinRead))
 	_, err := buf.ReadFrom(io.LimitReader(r, limit))

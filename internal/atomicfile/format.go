@@ -6,7 +6,7 @@ import (
 	"rolekey/internal/newer"
 )
 
-// ReadFormat is like ReadJSON, for a document with a "format" version field. The integer argument is
+// ReadFormat is like ReadJSON, for a document with a "format" version field. The parameter known is
 // the highest version that the caller supports. For a higher version, the error says that a newer
 // release wrote the file, instead of complaining about unknown fields.
 func ReadFormat(path string, known int, into any) (ok bool, err error) {

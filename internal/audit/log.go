@@ -164,8 +164,8 @@ func (l *Log) Reopen() {
 }
 
 // Start runs the log in the background, and returns a function that stops the log. Call that function
-// after all writers have finished. The daemon's start and stop are logged as events, with the string
-// argument as the daemon's version.
+// after all writers have finished. The daemon's start and stop are logged as events, with the
+// parameter software as the daemon's version.
 func (l *Log) Start(ctx context.Context, software string) (stop func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	ended := make(chan error, 1)

@@ -92,7 +92,7 @@ func (w *writer) round(ending bool) bool {
 
 // take moves the queued lines to w.rest. If events were lost because the queue was full, it appends a
 // line with their number. Events omitted by the rate limit get a similar line, once their report is
-// due. The argument is true at shutdown, and makes that report due immediately.
+// due. The parameter ending is true at shutdown, and makes that report due immediately.
 func (w *writer) take(ending bool) {
 	w.mu.Lock()
 	reopen := w.reopen

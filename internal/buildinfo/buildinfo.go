@@ -41,7 +41,7 @@ var ownSourceVersion = sync.OnceValue(func() string {
 	return formatVersion(sourceVersion, findCommitTime(archiveTime, settings))
 })
 
-// findCommitTime returns the time of the source tree's commit. It prefers the first argument, a
+// findCommitTime returns the time of the source tree's commit. It prefers the parameter archived, a
 // timestamp that "git archive" fills in, and falls back to Go's build settings. If both lack a time,
 // the result is zero.
 func findCommitTime(archived string, settings []debug.BuildSetting) time.Time {

@@ -34,8 +34,8 @@ const SharedAccountNote = "with a shared account, use ssh ACCOUNT@NODE sudo cat"
 
 // FormatCertUpdate returns a shell command that updates a person's certificate file. The file holds the
 // person's certificate followed by the CA certificate, and only the CA certificate is replaced. The
-// second argument is a command that prints the new CA certificate. If that command fails, the file is
-// left unchanged.
+// parameter fetch is a command that prints the new CA certificate. If that command fails, the file
+// is left unchanged.
 func FormatCertUpdate(file, fetch string) string {
 	return fmt.Sprintf("openssl x509 -in %[1]s >%[2]s && %[3]s | openssl x509 >>%[2]s && mv %[2]s %[1]s", quoteWord(file), quoteWord(file+".new"), fetch)
 }

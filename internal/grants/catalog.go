@@ -92,7 +92,7 @@ func sumOf(items []*Item) cluster.Digest {
 }
 
 // Lost returns the grants that provide a certificate in s, but not in the given later selection. Such a
-// grant is either missing there or has changed its kind. A nil argument is treated as an empty
+// grant is either missing there or has changed its kind. If next is nil, it is treated as an empty
 // selection.
 func (s *Selection) Lost(next *Selection) (out []*Item) {
 	var has []*Item

@@ -8,7 +8,7 @@ import (
 )
 
 // ResolveCheck converts the HOST:PORT value of a grant's "check" key into an address. HOST is
-// localhost, an IP address, or {name}. The second argument is the node's own address, which replaces
+// localhost, an IP address, or {name}. The parameter own is the node's own address, which replaces
 // {name}. ResolveCheck makes no DNS lookup, so that name resolution cannot direct noded to another
 // machine.
 func ResolveCheck(check string, own netip.Addr) (netip.AddrPort, error) {

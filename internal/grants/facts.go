@@ -72,8 +72,8 @@ func (f *Facts) Equal(o *Facts) bool {
 
 // Changed returns a node's confirmed facts after a change to the node. Confirmed facts are the name,
 // addresses and selectors that the administrator has approved, and f holds their previous values. The
-// first two arguments are the node's actual facts before and after the change. byRoot is true if root
-// on the master made the change.
+// parameters from and to are the node's actual facts before and after the change. byRoot is true if
+// root on the master made the change.
 //
 // A change by root confirms only the values that it modifies. For example, a tag that somebody added
 // earlier over the remote API stays unconfirmed. A change by anybody else can only remove selectors,

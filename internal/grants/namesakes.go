@@ -15,7 +15,7 @@ func (i *Item) HasShortIdentity() bool {
 func isShortIdentity(text string) bool { return strings.Contains(text, TemplateShortName) }
 
 // CheckDistinct checks that {short_name} does not let two nodes, such as db.east and db.west,
-// impersonate each other. The arguments are the grant lists of the two nodes.
+// impersonate each other. The parameters own and other are the grant lists of the two nodes.
 //
 // It considers the common name and DNS names that this template yields in i's certificate on the first
 // node. It returns an error if the same CA also derives one of these names from the second node's name.

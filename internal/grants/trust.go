@@ -38,8 +38,8 @@ type Revocations struct {
 const Backdate = time.Hour
 
 // IsDatedAhead reports whether a certificate or revocation list must be reissued because its creation
-// time, the first argument, lies too far in the future. Such a certificate or list is either not yet
-// valid, or leaves less than half of Backdate as a margin for slow clocks.
+// time, the parameter made, lies too far in the future. Such a certificate or list is either not
+// yet valid, or leaves less than half of Backdate as a margin for slow clocks.
 func IsDatedAhead(made, now time.Time) bool { return made.Sub(now) > Backdate/2 }
 
 var errSerial = errors.New("serial number: want 32 lower-case hex digits")

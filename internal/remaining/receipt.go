@@ -25,9 +25,9 @@ const (
 
 const notChecked = "not checked: "
 
-// DescribeUnchecked returns the finding that a check produced no result on the given nodes. The first
-// argument describes the check. Each node's Detail specifies the directory, account or listener that
-// was not checked.
+// DescribeUnchecked returns the finding that a check produced no result on the given nodes. The
+// parameter what describes the check. Each node's Detail specifies the directory, account or
+// listener that was not checked.
 func DescribeUnchecked(what string, nodes []finding.Subject) finding.Finding {
 	return finding.Finding{Code: CodeNotChecked, Severity: finding.OK, Advisory: true, Subjects: nodes, Text: notChecked + what}
 }

@@ -91,8 +91,8 @@ type ballot struct {
 }
 
 // isTransferTarget reports whether the vote request b comes from the server that a leader has chosen as
-// its successor. The argument holds the chosen server, and the term in which the leadership transfer
-// started.
+// its successor. The parameter target holds the chosen server, and the term in which the leadership
+// transfer started.
 func (b ballot) isTransferTarget(target Office) bool { return target == Office{b.term - 1, b.from} }
 
 // checkVoteRequest returns an error if the vote request b must not reach raft. That is the case if its

@@ -58,7 +58,7 @@ func (n *Node) checkHigherTerm(id raft.ServerID, own, said uint64) error {
 }
 
 // hasMajorityWithout reports whether a majority of the voters follows this leader in the given term.
-// The last argument is a server whose support is ignored. Voters that fail to store entries are
+// The parameter without is a server whose support is ignored. Voters that fail to store entries are
 // ignored, too, because they cannot help the leader to commit.
 func (n *Node) hasMajorityWithout(ctx context.Context, term uint64, without raft.ServerID) bool {
 	o := Office{term, n.cfg.ID}

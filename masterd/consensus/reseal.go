@@ -72,9 +72,9 @@ func (s *Store) resealBucket(ctx context.Context, name []byte, key seal.KeyID) e
 }
 
 // listStaleRecords finds the records in bucket b that are encrypted with an old data key, and returns
-// their database keys. The second argument is the database key at which the scan starts. The scan stops
-// once the records found add up to resealBytes. The result next is the database key at which to
-// continue, or nil at the end of the bucket.
+// their database keys. The parameter from is the database key at which the scan starts. The scan
+// stops once the records found add up to resealBytes. The result next is the database key at which
+// to continue, or nil at the end of the bucket.
 func listStaleRecords(b *bolt.Bucket, from []byte, active seal.KeyID) (old [][]byte, next []byte, err error) {
 	size := 0
 	c := b.Cursor()

@@ -29,7 +29,7 @@ import (
 // replaced during a term.
 
 // hasMajority reports whether a leader's supporters form a majority in at least one of the given groups
-// of voters. The second argument is the set of supporters.
+// of voters. The parameter by is the set of supporters.
 func hasMajority(groups [][]raft.ServerID, by map[raft.ServerID]bool) bool {
 	return slices.ContainsFunc(groups, func(voters []raft.ServerID) bool {
 		yes := 0
@@ -115,8 +115,8 @@ func loadLeader(s raft.StableStore) (o Office) {
 }
 
 // askSupport queries the other voters, and reports whether a majority supports o.Leader in o.Term. The
-// last argument is the set of supporters that are already known. Concurrent calls for the same leader
-// and term share one round of queries.
+// parameter by is the set of supporters that are already known. Concurrent calls for the same
+// leader and term share one round of queries.
 func (n *Node) askSupport(ctx context.Context, o Office, groups [][]raft.ServerID, by map[raft.ServerID]bool) bool {
 	if n.cfg.Hooks.Ask == nil || n.unsupported.isPaused(o.Leader, time.Now()) {
 		return false

@@ -50,8 +50,8 @@ func (l *termLimit) findHighestTerm(own uint64) uint64 {
 	return base + MaxTermJump
 }
 
-// checkTerm returns an error if another server has claimed a term that is too far ahead. The arguments
-// are that server, this node's current term, and the claimed term.
+// checkTerm returns an error if another server has claimed a term that is too far ahead. The
+// parameters from, own and term are that server, this node's current term, and the claimed term.
 func (l *termLimit) checkTerm(from raft.ServerID, own, term uint64) error {
 	if term <= l.findHighestTerm(own) {
 		return nil
@@ -92,7 +92,7 @@ func termOf(m *Message) uint64 {
 }
 
 // checkLogTerms returns an error if a log entry in a message has a later term than the message itself.
-// The first argument is the message's term, and the others are the entries' terms. In elections, a log
+// The parameter term is the message's term, and logs holds the entries' terms. In elections, a log
 // that ended with such an entry would forever look more up to date than every honest log.
 func checkLogTerms(term uint64, logs ...uint64) error {
 	for _, t := range logs {

@@ -54,7 +54,7 @@ func countFreePages(tx *bolt.Tx) (n int, err error) {
 	}
 }
 
-// fillPages stores enough zeros in bucketWipe to occupy n database pages. The second argument is the
+// fillPages stores enough zeros in bucketWipe to occupy n database pages. The parameter from is the
 // number of pages that earlier calls have filled.
 //
 // The zeros are split into values of just under a quarter of a page. For larger values, bbolt would

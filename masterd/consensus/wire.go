@@ -48,9 +48,9 @@ type Message struct {
 	snapshot []byte
 }
 
-// Decode decodes the body of the named raft message. The first argument is the authenticated sender.
-// Decode returns an error if the message's header claims a different sender, because raft trusts that
-// header.
+// Decode decodes the body of the named raft message. The parameter from is the authenticated
+// sender. Decode returns an error if the message's header claims a different sender, because raft
+// trusts that header.
 func Decode(from raft.ServerID, name string, body []byte) (*Message, error) {
 	cmd, snapshot, err := decodeMessage(name, body)
 	if err != nil {

@@ -24,8 +24,8 @@ func Flag(b *bool) string {
 	return "False"
 }
 
-// All returns the IDs of the cluster's nodes, in the order of s.SortedNodes. Any IDs that are passed as
-// arguments are left out.
+// All returns the IDs of the cluster's nodes, in the order of s.SortedNodes. Any IDs in the
+// parameter but are left out.
 func All(s *state.State, but ...cluster.NodeID) []cluster.NodeID {
 	var out []cluster.NodeID
 	for _, n := range s.SortedNodes() {

@@ -56,8 +56,8 @@ func (s *Server) grantee(call Call) (*state.State, *state.Node, error) {
 
 func certified(i *grants.Item) bool { return i.Authority() != "" }
 
-// lacking returns the contents of the secrets and files in l that a node still needs. The last argument
-// lists the digests of the contents that the node already has.
+// lacking returns the contents of the secrets and files in l that a node still needs. The parameter
+// have lists the digests of the contents that the node already has.
 func lacking(g *state.Grants, l *grants.List, have []cluster.Digest) []rpc.GrantValue {
 	had := map[cluster.Digest]bool{}
 	for _, d := range have {

@@ -36,8 +36,8 @@ type Master interface {
 	Change(ctx context.Context, kind string, body any, actor, request string) (state.Result, error)
 	// Added queues the job that finishes adding a newly admitted node.
 	Added(ctx context.Context, name cluster.Name, request string) error
-	// Chain returns the signed maps that a node needs in order to verify the newest map. The argument
-	// is the version of the node's current map.
+	// Chain returns the signed maps that a node needs in order to verify the newest map. The
+	// parameter from is the version of the node's current map.
 	Chain(from cluster.Version) []candmap.Envelope
 	// Beacon returns the newest beacon, if any.
 	Beacon() (candmap.Envelope, bool)

@@ -74,7 +74,7 @@ func (c *clock) checkConfirmed(limit time.Duration) error {
 
 // confirmClock asks the voters whether their clocks agree with the argument now. If so, it records that
 // time as confirmed. A majority must agree in each of these groups: the voters in the published map,
-// the voters in the committed state, and any groups passed as further arguments.
+// the voters in the committed state, and any groups in the parameter also.
 //
 // To ask, confirmClock has the voters sign a beacon for the newest committed map, and discards the
 // signatures. A beacon for the published map could be refused whatever its time: the voters may have

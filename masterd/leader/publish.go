@@ -178,8 +178,9 @@ func (l *Leader) signMaps(ctx context.Context, v cluster.Version) (delivery, err
 	return l.buildDelivery(before), nil
 }
 
-// buildDelivery prepares the published map for sending to the nodes. Its argument is the previous
-// roster. The result includes the documents of the current roster that the previous roster lacks.
+// buildDelivery prepares the published map for sending to the nodes. The parameter before is the
+// previous roster. The result includes the documents of the current roster that the previous roster
+// lacks.
 func (l *Leader) buildDelivery(before *candmap.Roster) delivery {
 	held := l.getPublishedMap()
 	d := delivery{env: held.Envelope, at: held.At()}

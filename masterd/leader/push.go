@@ -47,8 +47,8 @@ type pusher struct {
 	contacts *contactTable
 	now      func() time.Time
 	log      *zap.Logger
-	// chain returns the maps that a node needs in order to verify the newest map. The argument is the
-	// version of the node's current map.
+	// chain returns the maps that a node needs in order to verify the newest map. The parameter
+	// from is the version of the node's current map.
 	chain func(from cluster.Version) []candmap.Envelope
 	// docs looks up the given digests in the newest roster, and returns the matching documents.
 	docs func(missing []cluster.Digest) [][]byte

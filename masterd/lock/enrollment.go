@@ -98,7 +98,7 @@ func (r credentialState) meets(g goal) bool {
 
 // NewEnrollment returns the Enrollment for the machine whose files are in cfg.Paths. The caller must
 // start Run. While the node is locked, the callback unsealed is called after each attempt to get the
-// lock key from the TPM. The callback's argument is true if the right key was obtained.
+// lock key from the TPM. The callback's parameter fits is true if the right key was obtained.
 func NewEnrollment(cfg Config, unsealed func(fits bool)) *Enrollment {
 	return &Enrollment{cfg: cfg.withDefaults(), unsealed: unsealed, sealTimeout: sealTimeout, due: make(chan struct{}, 1)}
 }

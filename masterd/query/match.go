@@ -210,8 +210,8 @@ func (f *Filter) same(c Cell) bool {
 	return ok && order == 0
 }
 
-// compare compares a row's value (the first argument) with a filter's value (the second), and returns
-// -1, 0 or +1. ok is false if the two cannot be compared.
+// compare compares a row's value (have) with a filter's value (want), and returns -1, 0 or +1. ok
+// is false if the two cannot be compared.
 func compare(have, want any) (order int, ok bool) {
 	if t, isTime := have.(time.Time); isTime {
 		return compareTime(t, want)

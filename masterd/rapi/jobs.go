@@ -224,8 +224,8 @@ func jobFields(j *state.Job, fields []string) ([]json.RawMessage, error) {
 	return out, nil
 }
 
-// sameInfo reports whether the current values of a job's fields (the first argument) equal the values
-// that the caller saw last (the second). Whitespace in the caller's JSON is ignored.
+// sameInfo reports whether the current values of a job's fields (info) equal the values that the
+// caller saw last (known). Whitespace in the caller's JSON is ignored.
 func sameInfo(info, known []json.RawMessage) bool {
 	if known == nil || len(info) != len(known) {
 		return false

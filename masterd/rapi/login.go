@@ -51,7 +51,7 @@ type failureCount struct {
 }
 
 // NewLogins returns a Logins that checks callers against the users and certificates in the replicated
-// state. The first argument is the function that fetches this state.
+// state. The parameter state is the function that fetches this state.
 func NewLogins(state func() (*state.State, error), now func() time.Time) *Logins {
 	l := &Logins{
 		state:  state,

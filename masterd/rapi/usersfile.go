@@ -19,7 +19,8 @@ func HashPassword(password []byte) (cluster.Secret, error) { return rapiusers.Ha
 // hash (RFC 7616) of the password is known.
 func HashHA1(ha1 string) (cluster.Secret, error) { return rapiusers.HashHA1(ha1) }
 
-// CheckHash checks that its argument is a password hash in a format that this package supports.
+// CheckHash checks that the parameter kept is a password hash in a format that this package
+// supports.
 func CheckHash(kept cluster.Secret) error { return rapiusers.CheckHash(kept) }
 
 // ParseUsers is ReadUsers without the warnings.

@@ -15,9 +15,9 @@ import (
 // saved to disk before it is returned for signing. A later request gets either the identical map or a
 // map with a higher version.
 
-// computeFunc computes the recovered state. The arguments are the issue time and the minimum version
-// number of that state's map. The function must be deterministic: the same arguments and the same
-// source data give the same result.
+// computeFunc computes the recovered state. The parameters issued and version are the issue time
+// and the minimum version number of that state's map. The function must be deterministic: the same
+// arguments and the same source data give the same result.
 type computeFunc func(issued time.Time, version uint64) (*state.State, error)
 
 // offer computes the recovered state, whose map the recovery keys must then sign. If a different map

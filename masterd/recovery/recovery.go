@@ -75,8 +75,8 @@ func (r *Recovery) Awaits(m *candmap.Verified) bool {
 	return p != nil && p.at.Newer(m.At())
 }
 
-// News returns the recovered map if that map is newer than noded's current map, which is the argument.
-// Otherwise it returns nil.
+// News returns the recovered map if that map is newer than noded's current map, which is the
+// parameter held. Otherwise it returns nil.
 func (r *Recovery) News(held candmap.Envelope) *rpc.MapDelivery {
 	p := r.pending.Load()
 	if p == nil {
@@ -88,8 +88,9 @@ func (r *Recovery) News(held candmap.Envelope) *rpc.MapDelivery {
 	return &p.delivery
 }
 
-// Settle completes a recovery once noded has the recovered map or a newer one. The argument is noded's
-// current map. Settle then drops the recovered map from memory and removes the recovery directory.
+// Settle completes a recovery once noded has the recovered map or a newer one. The parameter held
+// is noded's current map. Settle then drops the recovered map from memory and removes the recovery
+// directory.
 func (r *Recovery) Settle(held *candmap.Verified) {
 	p := r.pending.Load()
 	if p == nil || held == nil || p.at.Newer(held.At()) {

@@ -240,9 +240,9 @@ func (r *Recovery) commitRefound(a *archive, req *rpc.RefoundRequest) (rpc.Refou
 	return a.reply(next, &done), nil
 }
 
-// checkSignatures checks that the recovery keys have signed the map in env. The boolean argument waives
-// this requirement for a cluster that has no recovery keys. An administrator must then run "noded
-// trust" on each of the other nodes before that node accepts the map.
+// checkSignatures checks that the recovery keys have signed the map in env. The parameter without
+// waives this requirement for a cluster that has no recovery keys. An administrator must then run
+// "noded trust" on each of the other nodes before that node accepts the map.
 func (a *archive) checkSignatures(env candmap.Envelope, without bool) error {
 	if a.newest.Recovery.Threshold == 0 && without {
 		_, err := candmap.Genesis(env, env.Hash())

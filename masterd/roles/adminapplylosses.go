@@ -48,9 +48,9 @@ func setsLimit(s *state.State, old, next *state.Admin) bool {
 	return endsEarlier || (next.Scope != nil && !next.Scope.Equal(old.Scope)) || (len(old.SSH) > 0 && dropsEntries(s.Origins(old), s.Origins(next)))
 }
 
-// dropsEntries reports whether an entry of the old allowlist (the first argument) is missing from the
-// new one (the second). An empty list permits everything. Entries are compared as text, so replacing a
-// network with a wider one also drops an entry.
+// dropsEntries reports whether an entry of the old allowlist (was) is missing from the new one
+// (is). An empty list permits everything. Entries are compared as text, so replacing a network with
+// a wider one also drops an entry.
 func dropsEntries(was, is []string) bool {
 	return len(is) > 0 && (len(was) == 0 || slices.ContainsFunc(was, func(e string) bool { return !slices.Contains(is, e) }))
 }

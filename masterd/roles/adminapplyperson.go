@@ -65,8 +65,8 @@ func (t *teamPlanner) exportResolved(p teamfile.Person, a *state.Admin) teamfile
 }
 
 // normalizeTable rewrites the team file entry p into the form that an export would use, so that
-// equivalent spellings do not look like changes. The second argument is the person's current entry,
-// exported from the state.
+// equivalent spellings do not look like changes. The parameter present is the person's current
+// entry, exported from the state.
 func (t *teamPlanner) normalizeTable(p, present teamfile.Person) (teamfile.Person, error) {
 	if !p.Until.IsZero() {
 		p.Until = candmap.Stamp(p.Until)
@@ -99,7 +99,7 @@ func refuseRemovedOrigins(name string) error {
 }
 
 // chooseRecipient returns the recipient key (the public key to which secrets are encrypted) to store
-// for the team file entry p. The second argument is the person's current entry.
+// for the team file entry p. The parameter present is the person's current entry.
 //
 // The result can differ from p.Recipient for two reasons. The master drops the key of a person whose
 // access has expired. Also, the expired parts of an OpenPGP key are stripped when the key is accepted.
@@ -123,7 +123,7 @@ func (t *teamPlanner) chooseRecipient(p, present teamfile.Person) string {
 
 // resolveRemoved returns a copy of the list in which references to former nodes of the cluster are
 // rewritten as removed-node:NAME. Such a reference is kept only if it is also in the person's current
-// list, the last argument. The person's name is used in warnings.
+// list, the parameter present. The person's name is used in warnings.
 func (t *teamPlanner) resolveRemoved(name string, list, present []string) (kept []string) {
 	for _, text := range list {
 		if gone, ok := t.findRemovedNode(text); ok {
@@ -154,9 +154,9 @@ func (t *teamPlanner) findRemovedNode(text string) (cluster.Name, bool) {
 	return "", false
 }
 
-// buildRecord converts the team file entry p into the state.Admin to store. The second argument is the
-// person's current entry. The fields that differ between the two entries become an AdminRequest, and
-// that request is applied to a copy of the stored state.Admin.
+// buildRecord converts the team file entry p into the state.Admin to store. The parameter present
+// is the person's current entry. The fields that differ between the two entries become an
+// AdminRequest, and that request is applied to a copy of the stored state.Admin.
 func (t *teamPlanner) buildRecord(p, present teamfile.Person) (*state.Admin, error) {
 	r := AdminRequest{Name: p.Name}
 	next := state.Admin{Name: p.Name}

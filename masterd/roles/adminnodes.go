@@ -143,7 +143,8 @@ func (c *NodeAccess) describeScope(s *state.State, a *state.Admin) []Message {
 }
 
 // warnOfFormerAccess warns that a person who loses access to nodes could have copied keys and secrets
-// from those nodes. The last argument lists the nodes that the person could access before the change.
+// from those nodes. The parameter was lists the nodes that the person could access before the
+// change.
 func (c *NodeAccess) warnOfFormerAccess(s *state.State, old *state.Admin, was []cluster.NodeID) []Message {
 	if len(c.Lost) == 0 {
 		return nil

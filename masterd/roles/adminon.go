@@ -36,8 +36,8 @@ func (r AdminRequest) changeScope(s *state.State, a *state.Admin) error {
 }
 
 // parseScope parses selectors such as tag:TAG and node:NAME into a scope, the set of nodes to which a
-// person's access is limited. A nil result means all nodes. The last argument is the person's current
-// scope. A selector may refer to a removed node only if the current scope lists that node.
+// person's access is limited. A nil result means all nodes. The parameter present is the person's
+// current scope. A selector may refer to a removed node only if the current scope lists that node.
 func parseScope(s *state.State, selectors []string, present *state.Scope) (*state.Scope, error) {
 	switch {
 	case len(selectors) == 0 || slices.Equal(selectors, []string{state.ScopeAll}):

@@ -28,9 +28,9 @@ type Daemon interface {
 	EvictionsChanged()
 	// AuthoritiesChanged is called when the CA certificates that the current Node trusts have changed.
 	AuthoritiesChanged()
-	// ViewTaken is called after each report from noded has been applied. Its argument is the current
-	// Node, or nil if this machine is not in a cluster.
-	ViewTaken(*Node)
+	// ViewTaken is called after each report from noded has been applied. The parameter self is the
+	// current Node, or nil if this machine is not in a cluster.
+	ViewTaken(self *Node)
 }
 
 // Config holds the dependencies of a Follower. All fields are required.

@@ -134,8 +134,8 @@ func (d *draft) adoptPerson(p personAccess, m *candmap.Map, known hashSet) {
 	}
 }
 
-// adoptLock takes over the autolock setting of the newest roster during a recovery. A nil argument
-// means that autolock is off. Autolock is also turned off if nobody is left who could unlock the
+// adoptLock takes over the autolock setting of the newest roster during a recovery. If newest is
+// nil, autolock is off. Autolock is also turned off if nobody is left who could unlock the
 // candidates.
 //
 // The candidates must then create new lock keys, because the old lock keys may be encrypted to somebody

@@ -25,8 +25,8 @@ const MaxScopeTags = 64
 // backups and the disks of candidates. So does a remote API permission above "read", because it allows
 // changing roles.
 //
-// The argument is the permission of the person's certificate, or empty if the person has no
-// certificate. The receiver may be nil.
+// The parameter permission is the permission of the person's certificate, or empty if the person
+// has no certificate. The receiver may be nil.
 func (a *Admin) CheckScopedPowers(permission cluster.Permission) error {
 	switch {
 	case a == nil || a.Scope == nil:

@@ -12,11 +12,11 @@ import (
 // adoptGrants is called when the cluster is recovered from an outdated state. It keeps removed grants
 // and revoked certificates from becoming valid again.
 //
-// The argument is the newest roster, which has a digest of each node's grants. If the state's grants
-// for a node do not match that digest, the node keeps its current files until the administrator
-// confirms the node's grants. If the service CAs or their revocations do not match the roster,
-// adoptGrants sets Grants.Held. But if the roster has no service CAs at all, the state's service CAs
-// are removed.
+// The parameter newest is the newest roster, which has a digest of each node's grants. If the
+// state's grants for a node do not match that digest, the node keeps its current files until the
+// administrator confirms the node's grants. If the service CAs or their revocations do not match
+// the roster, adoptGrants sets Grants.Held. But if the roster has no service CAs at all, the
+// state's service CAs are removed.
 func (d *draft) adoptGrants(newest *candmap.Roster) {
 	var trust cluster.Digest
 	if set := newest.Settings(); set != nil {

@@ -64,9 +64,9 @@ func (g *Grants) item(c *grants.Grant) *grants.Item {
 	return item.Sealed()
 }
 
-// deriveGrants computes the grants that each node receives, and stores them in s.lists. The argument is
-// the previous state, or nil. If a node's grants cannot have changed, the result from the previous
-// state is reused.
+// deriveGrants computes the grants that each node receives, and stores them in s.lists. The
+// parameter before is the previous state, or nil. If a node's grants cannot have changed, the
+// result from the previous state is reused.
 func (s *State) deriveGrants(before *State) {
 	s.lists = nil
 	if s.Grants == nil {

@@ -21,8 +21,8 @@ type ReplacedSecret struct {
 
 // followReplacedSecrets tracks secret values that a former master candidate knows. It adds a
 // ReplacedSecret for each systemd unit that stops receiving such a value. That happens when the secret
-// gets a new value, or when no grant delivers the secret to the unit any more. The argument holds the
-// grants as they were before the command, and is nil if there were none.
+// gets a new value, or when no grant delivers the secret to the unit any more. The parameter before
+// holds the grants as they were before the command, and is nil if there were none.
 func (d *draft) followReplacedSecrets(before *Grants) {
 	if before == nil || d.FeatureLevel < remaining.LevelReplacedSecrets {
 		return

@@ -41,8 +41,8 @@ type LostRole struct {
 	Time        time.Time      `json:"time"`
 }
 
-// WithRequest returns a copy of r that records a request to renew the CA. The argument supplies the
-// request's options, Vouched and Exposed.
+// WithRequest returns a copy of r that records a request to renew the CA. The parameter order
+// supplies the request's options, Vouched and Exposed.
 func (r GrantRotation) WithRequest(order GrantRotation) GrantRotation {
 	r.Requested = true
 	r.Vouched = order.Vouched
@@ -51,9 +51,9 @@ func (r GrantRotation) WithRequest(order GrantRotation) GrantRotation {
 }
 
 // WithLoss returns a copy of r that records that somebody other than a candidate knows all keys of the
-// CA. The argument lists the demoted nodes that know the keys, if any. The CA then needs another root
-// certificate. The administrator's earlier confirmation does not cover that certificate, so Vouched is
-// cleared.
+// CA. The parameter lost lists the demoted nodes that know the keys, if any. The CA then needs
+// another root certificate. The administrator's earlier confirmation does not cover that
+// certificate, so Vouched is cleared.
 func (r GrantRotation) WithLoss(lost []LostRole) GrantRotation {
 	earlier := slices.DeleteFunc(slices.Clone(r.Lost), func(old LostRole) bool {
 		return slices.ContainsFunc(lost, func(l LostRole) bool { return l.Node == old.Node })
@@ -219,7 +219,7 @@ func (d *draft) followLostRoles(before *State) {
 }
 
 // recordExposure records that somebody other than a master candidate knows all secrets and the keys of
-// all service CAs. The arguments, if any, are the demoted nodes that have this knowledge.
+// all service CAs. The parameter lost lists the demoted nodes that have this knowledge, if any.
 func (d *draft) recordExposure(lost ...LostRole) {
 	if d.Grants == nil {
 		return

@@ -18,9 +18,9 @@ type Unissuable struct {
 	Reason error
 }
 
-// CheckIssuable checks that a node can get a certificate for grant i. The first argument is the node's
-// list of grants. The check fails if the certificate's subject would be too long, or if a name in the
-// certificate would collide with another node's.
+// CheckIssuable checks that a node can get a certificate for grant i. The parameter list is the
+// node's list of grants. The check fails if the certificate's subject would be too long, or if a
+// name in the certificate would collide with another node's.
 func (s *State) CheckIssuable(list *grants.List, i *grants.Item) error {
 	var others []*Node
 	if i.HasShortIdentity() {

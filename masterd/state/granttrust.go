@@ -84,8 +84,9 @@ func (a *GrantAuthority) adoptRoots(trusted [][]byte, ends time.Time) {
 	a.Known = true
 }
 
-// adoptRevoked merges the revocation list that the nodes have into the CA's own list. The last two
-// arguments give the expiry of the added entries, as a date and as a value of RunningTime.Total.
+// adoptRevoked merges the revocation list that the nodes have into the CA's own list. The
+// parameters until and keep give the expiry of the added entries, as a date and as a value of
+// RunningTime.Total.
 func (a *GrantAuthority) adoptRevoked(theirs grants.Revocations, until time.Time, keep time.Duration) {
 	bySerial := func(x, y Revoked) int { return slices.Compare(x.Serial[:], y.Serial[:]) }
 	all := slices.Clone(a.Revoked)

@@ -113,8 +113,8 @@ func (s *State) checkCapableOption(name cluster.Name, capable *bool) error {
 // node's last name. If a remote user renamed and then removed the node, the administrator could add the
 // machine under its usual name without the mark.
 //
-// The second argument is the node's previous name. Call checkRename after linkJob, which determines
-// whether the request is remote.
+// The parameter former is the node's previous name. Call checkRename after linkJob, which
+// determines whether the request is remote.
 func (d *draft) checkRename(n *Node, former cluster.Name) error {
 	if n.Name == former || !n.mayHaveScopedPeople() || !d.isRemote() {
 		return nil

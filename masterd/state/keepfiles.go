@@ -90,8 +90,8 @@ func (d *draft) decideKeepsRevoked(before *State, old, n *Node) bool {
 	return n.KeepsRevoked || (!old.Flags.Offline && d.mayLoseGrants(before, old, n) && before.hasRestoredGrants(n.UUID))
 }
 
-// mayLoseGrants reports whether a change to a node may take a grant from the node. The last two
-// arguments are the node before and after the change.
+// mayLoseGrants reports whether a change to a node may take a grant from the node. The parameters
+// old and n are the node before and after the change.
 //
 // A state that was recovered from old data may lack some grants, and their node selectors are unknown.
 // So the result is also true if any possible selector, such as a tag, stops matching the node.

@@ -29,8 +29,8 @@ func (s *State) FindRecovery(epoch uint64) *candmap.Map {
 	return m
 }
 
-// findBasis returns the map from which a cluster recovery continued. The argument is the map that the
-// recovery created.
+// findBasis returns the map from which a cluster recovery continued. The parameter first is the map
+// that the recovery created.
 //
 // The chain may have dropped the wanted map. findBasis then returns false and a substitute: the last
 // map of the old epoch that changed the signing keys. The substitute lists the same signing keys, so it
@@ -48,8 +48,8 @@ func (s *State) findBasis(first *candmap.Map) (basis ChainEntry, exact bool) {
 }
 
 // VerifyOverruled verifies a node's claim to have a map that was unknown when the cluster was
-// recovered. The first two arguments are the version and the hash of the claimed map. docs holds the
-// parts of that map's roster.
+// recovered. The parameters at and hash are the version and the hash of the claimed map. docs holds
+// the parts of that map's roster.
 //
 // The signed maps in envs must form a chain that ends at the claimed map. The chain must start at the
 // map from which the recovery continued. An earlier start would prove nothing, because former voters

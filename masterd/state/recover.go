@@ -224,10 +224,11 @@ func (d *draft) adopt(m *candmap.Map, roster *candmap.Roster) {
 	d.adoptDemotions(old)
 }
 
-// adoptDemotions is called when the cluster is recovered from an outdated state. The argument holds the
-// nodes of that state. Nodes that have been demoted since then are barred from automatic promotion. The
-// administrator may have distrusted any of these nodes, and a roster does not show why a node was
-// demoted. If the roles come from a Ganeti cluster, storeGanetiRole bars the nodes instead.
+// adoptDemotions is called when the cluster is recovered from an outdated state. The parameter old
+// holds the nodes of that state. Nodes that have been demoted since then are barred from automatic
+// promotion. The administrator may have distrusted any of these nodes, and a roster does not show
+// why a node was demoted. If the roles come from a Ganeti cluster, storeGanetiRole bars the nodes
+// instead.
 func (d *draft) adoptDemotions(old map[cluster.NodeID]*Node) {
 	recordsDemotions := d.FeatureLevel >= LevelAnswers && d.Ganeti == nil
 

@@ -21,10 +21,10 @@ func hasCert(list [][]byte, der []byte) bool {
 	return slices.ContainsFunc(list, func(c []byte) bool { return bytes.Equal(c, der) })
 }
 
-// IsCAReplaced reports whether the cluster's CA was replaced after s was saved. The arguments are the
-// newest known map and its roster. The result is true if s lacks that map, and the roster has a
-// different issuing CA than s. In that case the CA key in s may have leaked, and the key of the newer
-// CA is lost.
+// IsCAReplaced reports whether the cluster's CA was replaced after s was saved. The parameters
+// newest and roster are the newest known map and its roster. The result is true if s lacks that
+// map, and the roster has a different issuing CA than s. In that case the CA key in s may have
+// leaked, and the key of the newer CA is lost.
 func (s *State) IsCAReplaced(newest *candmap.Verified, roster *candmap.Roster) bool {
 	e, ok := s.Entry(newest.At())
 	contained := ok && e.Hash == newest.Hash
@@ -70,7 +70,8 @@ func (d *draft) adoptCAs(r Revival) {
 }
 
 // ListCAWarnings returns warnings for the administrator about the cluster CA after a recovery from s.
-// The arguments are the recovered state, the newest map that the recovery used, and that map's roster.
+// The parameters next, newest and roster are the recovered state, the newest map that the recovery
+// used, and that map's roster.
 func (s *State) ListCAWarnings(next *State, newest *candmap.Verified, roster *candmap.Roster) (lines []string) {
 	if !s.IsCAReplaced(newest, roster) {
 		return nil

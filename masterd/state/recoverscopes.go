@@ -15,7 +15,7 @@ import (
 // kept only if they select exactly the nodes that the newest map lists.
 
 // adoptMarks sets each node's WasScoped and Isolation when the cluster is recovered from an outdated
-// state. The arguments are the newest map and the nodes of the outdated state.
+// state. The parameters m and old are the newest map and the nodes of the outdated state.
 //
 // An isolated node has none of a candidate's keys or data. The outdated state cannot prove that this is
 // still true, so a node counts as isolated in only two cases:
@@ -97,9 +97,10 @@ func adoptScope(m *candmap.Map, name string, old *Admin, known hashSet) *Scope {
 }
 
 // adoptUnlistedScope chooses a person's scope during a cluster recovery if the newest map does not list
-// the person. The arguments are the person's saved record and the hashes from the newest roster. If the
-// hashes show that the saved scope has changed, the result is an empty scope. A nil scope would give
-// access to all nodes as soon as the administrator adds a key for the person.
+// the person. The parameters old and known are the person's saved record and the hashes from the
+// newest roster. If the hashes show that the saved scope has changed, the result is an empty scope.
+// A nil scope would give access to all nodes as soon as the administrator adds a key for the
+// person.
 func adoptUnlistedScope(old *Admin, known hashSet) *Scope {
 	if old.Scope == nil || known.has(describeScopeAccess(old)) {
 		return old.Scope
@@ -139,7 +140,8 @@ func (d *draft) pinScopes(m *candmap.Map) {
 }
 
 // ListScopeWarnings returns warnings for the administrator about people's scopes after a recovery from
-// s. The arguments are the recovered state and the newest map that the recovery used.
+// s. The parameters next and newest are the recovered state and the newest map that the recovery
+// used.
 func (s *State) ListScopeWarnings(next *State, newest *candmap.Map) (lines []string) {
 	if name, ok := s.findMarkedMachine(next, newest); ok {
 		lines = append(lines, fmt.Sprintf("This machine may be the former %s, on which a scoped person was root. If it is, "+
@@ -154,8 +156,8 @@ func (s *State) ListScopeWarnings(next *State, newest *candmap.Map) (lines []str
 }
 
 // findMarkedMachine checks whether the cluster is being recovered on a machine on which a person with a
-// scope may have been root. If so, it returns the machine's former node name. The arguments are the
-// recovered state and the newest map.
+// scope may have been root. If so, it returns the machine's former node name. The parameters next
+// and newest are the recovered state and the newest map.
 //
 // Such nodes are marked with WasScoped. The new master's host keys are compared with those of marked
 // nodes, and its addresses with those of marked nodes that were removed. Names need no comparison,
@@ -183,8 +185,8 @@ func (s *State) findMarkedMachine(next *State, newest *candmap.Map) (_ cluster.N
 }
 
 // describePinned returns a warning that a cluster recovery has replaced a person's scope with an
-// explicit list of nodes. The warning explains how to set selectors again. The first two arguments are
-// the person's records after and before the recovery; the second may be nil.
+// explicit list of nodes. The warning explains how to set selectors again. The parameters a and old
+// are the person's records after and before the recovery; old may be nil.
 func (s *State) describePinned(a, old *Admin, newest *candmap.Map) string {
 	why := "the older state does not have the selectors"
 	selectors := []string{"SELECTOR"}

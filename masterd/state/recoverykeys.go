@@ -34,7 +34,8 @@ func (c *RecoveryChange) apply(d *draft) error {
 }
 
 // proof checks that enough of the old recovery keys have signed the new map, and returns the
-// signatures. The arguments are the state before the command and the new map's payload.
+// signatures. The parameters before and payload are the state before the command and the new map's
+// payload.
 func (c *RecoveryChange) proof(before *State, payload []byte) ([]candmap.Signature, *cluster.Error) {
 	if payload == nil {
 		return nil, conflict("these are the cluster's recovery keys already")

@@ -65,8 +65,8 @@ func (d *draft) setRecoveryRecipients(fingerprints []string) error {
 }
 
 // recordRecipientOwner finds the given person's keys in d.RecoveryRecipients, and stores the person's
-// name with each of them. It does nothing if the argument is nil. The name stays even after the person
-// has been removed and the state has dropped its record of the removal.
+// name with each of them. It does nothing if the person a is nil. The name stays even after the
+// person has been removed and the state has dropped its record of the removal.
 func (d *draft) recordRecipientOwner(a *Admin) {
 	if a == nil || len(d.RecoveryRecipients.Keys) == 0 {
 		return

@@ -19,9 +19,9 @@ type Expiry struct {
 }
 
 // computeExpiry returns when a node stops accepting the credentials in map m if the node never receives
-// a newer map. The second argument is the time at which the cluster replaced m. The last beacon for m
-// keeps m valid for one more lease. During that lease, the node may keep extending the expiry of the
-// SSH keys.
+// a newer map. The parameter replaced is the time at which the cluster replaced m. The last beacon
+// for m keeps m valid for one more lease. During that lease, the node may keep extending the expiry
+// of the SSH keys.
 func computeExpiry(m *candmap.Map, replaced time.Time, authorize cluster.SSHAuthorize) Expiry {
 	calls := replaced.Add(m.Lease())
 	e := Expiry{People: calls.Add(m.PeopleLease()), Nodes: calls.Add(m.SSHLease()), Calls: calls}
@@ -49,8 +49,8 @@ func (e Expiry) extend(o Expiry) Expiry {
 	return Expiry{times.PickLaterExpiry(e.People, o.People), times.PickLaterExpiry(e.Nodes, o.Nodes), times.PickLaterExpiry(e.Calls, o.Calls)}
 }
 
-// FindExpiry returns when a node stops accepting the revoked key k. Zero means never. The second
-// argument is the newest map version that the node is known to have received.
+// FindExpiry returns when a node stops accepting the revoked key k. Zero means never. The parameter
+// held is the newest map version that the node is known to have received.
 func (r *Revocations) FindExpiry(k *RevokedKey, held cluster.Version) time.Time {
 	end := k.Expires
 	for _, l := range r.Leases {
@@ -73,8 +73,8 @@ func (r *Revocations) ListLongerLeases(held cluster.Version) (list []Expiry) {
 	return list
 }
 
-// recordLeases adds an EarlierLease if the map with the given version has shortened a lease. The last
-// two arguments are the expiry times under the old and the new leases.
+// recordLeases adds an EarlierLease if the map with the given version has shortened a lease. The
+// parameters earlier and present are the expiry times under the old and the new leases.
 func (r *Revocations) recordLeases(version cluster.Version, earlier, present Expiry) {
 	if present.extend(earlier) == present {
 		return

@@ -155,7 +155,7 @@ func (r *Revocations) takeBackMachine(n *Node) {
 	r.Cleared = append(slices.Clip(r.Cleared), ClearedNodes{c, []cluster.NodeID{n.UUID}})
 }
 
-// inheritPlaces extends key revocations to the given node. The second argument lists the earlier
+// inheritPlaces extends key revocations to the given node. The parameter former lists the earlier
 // identities of the node's machine. Each revocation that applies to one of these identities then
 // applies to the node too.
 func (r *Revocations) inheritPlaces(node cluster.NodeID, former []RemovedMachine) {

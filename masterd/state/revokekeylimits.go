@@ -109,7 +109,7 @@ func (r *Revocations) keepLaxestOptions(step *mapStep) {
 	}
 }
 
-// addKey returns p extended by the key with the given fingerprint. The second argument describes the
+// addKey returns p extended by the key with the given fingerprint. The parameter was describes the
 // access that earlier maps gave to that key. addKey modifies p.Options in place.
 func (p NarrowedPerson) addKey(key string, was NarrowedPerson) NarrowedPerson {
 	if len(p.Keys) == 0 {

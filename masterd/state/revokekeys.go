@@ -75,7 +75,7 @@ func newMapStep(prev, next *candmap.Map, expiry Expiry, places memberPlaces) *ma
 
 // followMap updates r for the change from one candidate map to the next. It records the keys that the
 // new map revokes, restricts or gives an expiry date. If the new map lists a revoked key again, the
-// key's record is dropped. The two SSHAuthorize arguments specify how sshd obtains the authorized keys
+// key's record is dropped. The parameters was and is specify how sshd obtains the authorized keys
 // under the old and the new map.
 func (r *Revocations) followMap(prev, next *candmap.Map, was, is cluster.SSHAuthorize, places memberPlaces, level int) {
 	expiry := computeExpiry(prev, next.Issued, was)
@@ -150,9 +150,9 @@ func scheduleExpiry(k listedKey, old *listedKey, next *candmap.Map, e Expiry) Re
 	return k
 }
 
-// replaceKeys updates r.Keys. The first argument holds the fingerprints of the records to drop, and the
-// second holds the records to add. A new record replaces any older record for the same key. The later
-// of their Expires times is kept, because a node may have missed both changes.
+// replaceKeys updates r.Keys. The parameter given holds the fingerprints of the records to drop,
+// and changed holds the records to add. A new record replaces any older record for the same key.
+// The later of their Expires times is kept, because a node may have missed both changes.
 func (r *Revocations) replaceKeys(given map[string]bool, changed []RevokedKey) {
 	// Do not record certificates that were only replaced by a renewal. They stop working within one
 	// lease, and the renewal's job reports the nodes that lag behind.

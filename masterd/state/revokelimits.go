@@ -48,7 +48,7 @@ func (p *NarrowedPerson) LimitsKey(fingerprint string) bool {
 }
 
 // LosesPlaces reports whether earlier maps allowed logins from a network that is now excluded. The
-// argument is the person's current list of source networks.
+// parameter present is the person's current list of source networks.
 func (p *NarrowedPerson) LosesPlaces(present []netip.Prefix) bool {
 	return !coversPlaces(present, p.Was)
 }
@@ -90,8 +90,8 @@ func (r *Revocations) followLimits(step *mapStep) {
 }
 
 // findFormerName returns the name under which the previous map lists the keys of p. The result differs
-// from p.Name if the new map renames the person. The second argument holds the previous map's people by
-// name.
+// from p.Name if the new map renames the person. The parameter had holds the previous map's people
+// by name.
 func (step *mapStep) findFormerName(p *candmap.Person, had map[string]*candmap.Person) string {
 	if had[p.Name] != nil {
 		return p.Name
@@ -130,8 +130,8 @@ func (r *Revocations) describeEarlierAccess(old, p *candmap.Person, step *mapSte
 	return was
 }
 
-// isLimitedBy reports whether the person's current map entry, which is the argument, allows less than
-// the earlier access recorded in p.
+// isLimitedBy reports whether the person's current map entry, which is the parameter now, allows
+// less than the earlier access recorded in p.
 func (p *NarrowedPerson) isLimitedBy(now *candmap.Person) bool {
 	endsEarlier := p.Readmitted && !times.PickEarlierExpiry(now.Until, p.Expires).Equal(p.Expires)
 	return p.LosesPlaces(now.From) || len(selectLaxer(p.Options, now)) > 0 || endsEarlier

@@ -29,7 +29,8 @@ func (d *draft) listReplaced(before *State) []*Node {
 
 // recordReplaced records the former machine of a node that was added again on different hardware. The
 // former machine gets an ID of its own, and the records about that machine move from the node's UUID to
-// the new ID. The arguments are the node and the state as they were before the change.
+// the new ID. The parameters old and before are the node and the state as they were before the
+// change.
 func (d *draft) recordReplaced(old *Node, before *State) {
 	r := &d.Revocations
 	id := remaining.DeriveMachineID(old.UUID, old.Incarnation)

@@ -30,10 +30,10 @@ func (r *Revocations) replaceSightings(changed map[cluster.NodeID][]remaining.Si
 	}
 }
 
-// inheritSightings is called when a removed machine joins again as the given node. The second argument
-// lists the machine's earlier identities. The machine's stored reports of revoked access that may still
-// work are transferred to the node. If the administrator has dismissed the machine from the list of
-// remaining access, the reports are deleted instead.
+// inheritSightings is called when a removed machine joins again as the given node. The parameter
+// former lists the machine's earlier identities. The machine's stored reports of revoked access
+// that may still work are transferred to the node. If the administrator has dismissed the machine
+// from the list of remaining access, the reports are deleted instead.
 func (r *Revocations) inheritSightings(node cluster.NodeID, former []RemovedMachine) {
 	for _, m := range former {
 		if slices.Contains(r.Dismissed, remaining.IdentifyMachine(m.Node)) {

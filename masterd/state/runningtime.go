@@ -94,9 +94,10 @@ func joinKeeps(a, b time.Duration) time.Duration {
 // hasRunOut reports whether the cluster's running time has reached keep, the expiry of a record.
 func (s *State) hasRunOut(keep time.Duration) bool { return s.Running.Total >= resolveKeep(keep) }
 
-// mayPrune reports whether a record can be dropped because its certificates have expired. The first two
-// arguments give the expiry as a date and as a value of RunningTime.Total. From feature level
-// clocks.Level on, both must have been reached. Below that level, the date alone decides.
+// mayPrune reports whether a record can be dropped because its certificates have expired. The
+// parameters until and keep give the expiry as a date and as a value of RunningTime.Total. From
+// feature level clocks.Level on, both must have been reached. Below that level, the date alone
+// decides.
 func (s *State) mayPrune(until time.Time, keep time.Duration, now time.Time) bool {
 	return !now.Before(until) && (s.FeatureLevel < clocks.Level || s.hasRunOut(keep))
 }

@@ -89,8 +89,8 @@ func (s *State) readSafeguards() safeguards {
 }
 
 // adoptSwitches updates the on/off security settings when the cluster is recovered from an outdated
-// state. The argument holds the hashes from the newest roster. If a hash shows that a setting had its
-// stricter value, the setting gets that value. No setting is ever relaxed.
+// state. The parameter known holds the hashes from the newest roster. If a hash shows that a
+// setting had its stricter value, the setting gets that value. No setting is ever relaxed.
 func (d *draft) adoptSwitches(known hashSet) {
 	for _, s := range settings.ListIn(settings.InMarks) {
 		if v := strictValue(s); known.has(describeSwitch(s, v)) {
@@ -100,8 +100,8 @@ func (d *draft) adoptSwitches(known hashSet) {
 }
 
 // ListWeakened returns a message for each security setting that a recovery from s has relaxed. The
-// arguments are the recovered state, the newest map and that map's roster. The roster is nil if s
-// contains the newest map.
+// parameters next, newest and roster are the recovered state, the newest map and that map's roster.
+// The roster is nil if s contains the newest map.
 //
 // A setting is relaxed if its recovered value is more permissive than its value in s or in the newest
 // map. If s is older than that map, the roster may not show a setting's latest value. Such settings are

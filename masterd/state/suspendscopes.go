@@ -53,8 +53,8 @@ func identifyScope(c *Scope) string {
 }
 
 // identifyOptions returns the fingerprint of one of the person's SSH keys, followed by the key's
-// current options. The second argument selects the key: its first word is the fingerprint. The result
-// is "" if the person does not have that key.
+// current options. The parameter value selects the key: its first word is the fingerprint. The
+// result is "" if the person does not have that key.
 func identifyOptions(a *Admin, value string) string {
 	key, _, _ := strings.Cut(value, " ")
 	if !hasKey(a.SSH, key) {

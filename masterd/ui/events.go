@@ -23,7 +23,7 @@ type auditLine struct {
 }
 
 // listEvents converts lines of this node's audit log to events for the status page, newest first. It
-// leaves out routine work. The last argument is this node's name.
+// leaves out routine work. The parameter self is this node's name.
 func listEvents(lines []json.RawMessage, s *state.State, self cluster.Name) []Event {
 	out := []Event{}
 	for _, text := range slices.Backward(lines) {

@@ -74,7 +74,7 @@ func (v *Vault) newestLocked() ed25519.PrivateKey {
 	return v.signing
 }
 
-// orderLocked carries out o, the master's request about signing keys. The second argument is the
+// orderLocked carries out o, the master's request about signing keys. The parameter listed is the
 // signing key that this node's map lists. If o.Keep is that key, the previous key is destroyed. If this
 // node's newest key is in o.Avoid, a new key is created.
 func (v *Vault) orderLocked(o *rpc.SigningOrder, listed candmap.SigningKey) error {

@@ -36,9 +36,9 @@ func mayBeDueToClock(err error) bool {
 }
 
 // askClocks compares the clocks of the nodes and stores the findings in c. Most nodes have already
-// reported their time when they were queried for their state. The map argument holds the errors of
-// those queries. If an error suggests a wrong clock, askClocks first reads that node's clock with a
-// separate call.
+// reported their time when they were queried for their state. The parameter failed holds the errors
+// of those queries. If an error suggests a wrong clock, askClocks first reads that node's clock
+// with a separate call.
 func (c *check) askClocks(ctx context.Context, failed map[cluster.NodeID]error) {
 	ctx, cancel := context.WithTimeout(ctx, c.scaleTimeout())
 	defer cancel()

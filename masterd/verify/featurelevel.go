@@ -14,7 +14,7 @@ import (
 )
 
 // askVersions queries the release of each online node's noded, and stores the replies in c.versions.
-// The map argument holds the errors of an earlier query. Nodes that timed out in that query are
+// The parameter failed holds the errors of an earlier query. Nodes that timed out in that query are
 // skipped.
 func (c *check) askVersions(ctx context.Context, failed map[cluster.NodeID]error) {
 	c.versions = map[cluster.NodeID]rpc.VersionReply{}

@@ -141,8 +141,8 @@ func (c *check) listNotTimedOut(failed map[cluster.NodeID]error) []*state.Node {
 }
 
 // askStates queries the state of all online nodes, stores the replies in c.answers, and returns the
-// errors by node. The map argument holds the errors of the previous round. Nodes that timed out in that
-// round are skipped.
+// errors by node. The parameter before holds the errors of the previous round. Nodes that timed out
+// in that round are skipped.
 func (c *check) askStates(ctx context.Context, before map[cluster.NodeID]error) map[cluster.NodeID]error {
 	ctx, cancel := context.WithTimeout(ctx, c.scaleTimeout())
 	defer cancel()

@@ -62,9 +62,9 @@ func (c *check) checkGossip(found map[cluster.NodeID]rpc.NodeFacts) {
 // cannot reach by gossip. Earlier releases list all the peers that they can reach instead.
 func (c *check) listsUnreached() bool { return c.s.FeatureLevel >= state.LevelLeaders }
 
-// findUnreached reads from a node's report f which peers the node cannot reach by gossip. The map
-// argument assigns an index to each peer of interest. The result holds the sorted indexes of the
-// unreachable peers.
+// findUnreached reads from a node's report f which peers the node cannot reach by gossip. The
+// parameter at assigns an index to each peer of interest. The result holds the sorted indexes of
+// the unreachable peers.
 func (c *check) findUnreached(f rpc.NodeFacts, at map[cluster.NodeID]int) (lost []int) {
 	if c.listsUnreached() {
 		for _, id := range f.Unreached {

@@ -10,8 +10,8 @@ import (
 	"rolekey/rpc"
 )
 
-// HookSaver is an optional extension of Asker. It runs hooks like Asker.Hooks, but skips the nodes that
-// are known to have no hook scripts. The hooks.Idle argument lists those nodes.
+// HookSaver is an optional extension of Asker. It runs hooks like Asker.Hooks, but skips the nodes
+// that are known to have no hook scripts. The parameter idle lists those nodes.
 type HookSaver interface {
 	HooksExcept(ctx context.Context, idle *hooks.Idle, away func(cluster.NodeID) bool) hooks.Report
 }

@@ -74,8 +74,8 @@ func (c *check) writeSection(format string, args ...any) {
 // not store the notice in the Report.
 func (c *check) writeRemark(text string) { c.writeLine(textform.VerifyNoticePrefix + text) }
 
-// reportNotice writes an informational message and stores it in the Report. The optional arguments are
-// the names of the administrators whom the message mentions.
+// reportNotice writes an informational message and stores it in the Report. The optional parameter
+// people holds the names of the administrators whom the message mentions.
 func (c *check) reportNotice(text string, people ...string) {
 	f := makeNotice(strings.TrimSuffix(text, "."))
 	f.People = people

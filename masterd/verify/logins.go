@@ -261,8 +261,8 @@ func (c *check) tryLogin(ctx context.Context, l *login) verdict {
 	return verdict{}
 }
 
-// isTimeout reports whether the login failed because the target did not answer. The argument is the
-// duration of the attempt. A refusal is not a timeout, however late it arrives.
+// isTimeout reports whether the login failed because the target did not answer. The parameter took
+// is the duration of the attempt. A refusal is not a timeout, however late it arrives.
 func (l *login) isTimeout(took time.Duration) bool {
 	return l.problem != "" && took >= unansweredAfter && (l.obstacle == fault.Unreachable || l.obstacle == fault.TooSlow)
 }

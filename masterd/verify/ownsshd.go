@@ -22,8 +22,8 @@ type ownOffer struct {
 // planOwnOffers plans the test in which each node offers unauthorized keys to its own sshd.
 //
 // The map may deny SSH access to some candidates. Each node tests just one of those candidates, so that
-// one connection is enough. The argument counts the runs of verify, and rotates the choice. With the
-// AllPairs option, each node tests all those candidates, up to rpc.MaxProbeTargets.
+// one connection is enough. The parameter turn counts the runs of verify, and rotates the choice.
+// With the AllPairs option, each node tests all those candidates, up to rpc.MaxProbeTargets.
 func (c *check) planOwnOffers(turn int) (all []*ownOffer) {
 	var barred []cluster.NodeID
 	for _, e := range c.held.Candidates {

@@ -179,9 +179,9 @@ func isAnswered(r rpc.ProbeReply) bool {
 
 const untestedCause = "some unauthorized attempts could not be made"
 
-// reportProbe reports the result of probe p. The map argument tracks the source nodes that were already
-// reported as running a release too old for probes. The last argument is true if the target refused all
-// of the master's own test calls.
+// reportProbe reports the result of probe p. The parameter old tracks the source nodes that were
+// already reported as running a release too old for probes. The parameter refuses is true if the
+// target refused all of the master's own test calls.
 func (c *check) reportProbe(p *peerProbe, old map[cluster.NodeID]bool, refuses bool) {
 	warn := func(code, text string) {
 		c.addFinding("WARNING", code, "node", string(p.from.Name), text).groupUnder(untestedCause)
@@ -272,7 +272,7 @@ func (c *check) reportProbeLogins(p *peerProbe, about string, warn func(code, te
 
 // reportPeerClaim reports that, according to node p.from, node p.to did not properly refuse an
 // unauthorized attempt. p.from may be lying, so the finding names it as the source of the claim. The
-// last argument is true if p.to refused the master's own test calls.
+// parameter refuses is true if p.to refused the master's own test calls.
 func (c *check) reportPeerClaim(p *peerProbe, code, what string, refuses bool) *Finding {
 	own := "the master's own attempts there were not refused either"
 	if refuses {
@@ -353,8 +353,8 @@ func (c *check) offerMap(ctx context.Context, n *state.Node, what string, env ca
 }
 
 // checkRejection checks that a test call was refused with one of the given error codes. It returns nil
-// if so, and a single failure otherwise. The first argument describes the certificate or map that the
-// call offered.
+// if so, and a single failure otherwise. The parameter what describes the certificate or map that
+// the call offered.
 func checkRejection(what string, err error, want ...cluster.Code) []probeFailure {
 	switch code := cluster.CodeOf(err); {
 	case err == nil:

@@ -62,9 +62,9 @@ func describeBlockFault(p fault.Fault) string {
 }
 
 // reportRefusedPeople reports administrators whose keys are refused by the sshd on node n. The finding
-// is an error if all of a person's keys are refused, and a warning otherwise. The map argument holds
-// the earlier findings about that sshd, indexed by problem text, so that a refusal can be grouped with
-// its cause.
+// is an error if all of a person's keys are refused, and a warning otherwise. The parameter known
+// holds the earlier findings about that sshd, indexed by problem text, so that a refusal can be
+// grouped with its cause.
 func (c *check) reportRefusedPeople(n *state.Node, a rpc.NodeState, known map[string]*Finding) {
 	for _, p := range c.held.ListPeopleOn(n.UUID) {
 		var prints, reasons []string

@@ -10,9 +10,9 @@ import (
 	"rolekey/pki"
 )
 
-// checkExpiry reports a certificate that has expired or expires soon, and returns the finding. The last
-// argument is the expiry time. The result is nil if the certificate remains valid for at least
-// certWarning.
+// checkExpiry reports a certificate that has expired or expires soon, and returns the finding. The
+// parameter ends is the expiry time. The result is nil if the certificate remains valid for at
+// least certWarning.
 func (c *check) checkExpiry(code, kind, name, what string, ends time.Time) *Finding {
 	left := ends.Sub(c.readExpiryClock())
 	severity := "WARNING"

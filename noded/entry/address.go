@@ -16,7 +16,7 @@ import (
 // ownAddresses determines the addresses at which other nodes will reach this node. It uses the first of
 // these sources that is available:
 //
-//   - the addresses from the command line, passed as the first argument
+//   - the addresses from the command line, passed as the parameter said
 //   - the addresses in noded.toml
 //   - the machine's address, if there is only one
 //   - the source address that the machine would use to call the given masters
@@ -80,7 +80,7 @@ func onlyAddress(found []netip.Addr) ([]netip.Addr, error) {
 }
 
 // callsFrom returns the source address that this machine would use to call one of the given masters,
-// trying the masters in order. The second argument lists the machine's addresses, and only a global
+// trying the masters in order. The parameter found lists the machine's addresses, and only a global
 // unicast address from that list qualifies. If none qualifies, the result is the zero Addr.
 func (i *Installer) callsFrom(masters []netip.AddrPort, found []netip.Addr) netip.Addr {
 	four, six := reachable(found)

@@ -74,8 +74,8 @@ func (h *Runner) find(folder string) []script {
 }
 
 // unsafe checks the type, owner and mode of the file at path. It returns the reason for distrusting the
-// file, or "" if the file is safe. The last two arguments are a test for the expected file type, and
-// the name of that type for the message.
+// file, or "" if the file is safe. The parameters kind and want are a test for the expected file
+// type, and the name of that type for the message.
 func (h *Runner) unsafe(path string, kind func(fs.FileMode) bool, want string) string {
 	info, err := os.Lstat(path)
 	if err != nil {

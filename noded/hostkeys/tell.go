@@ -24,10 +24,10 @@ import (
 // larger offset.
 const maxPostdating = 5 * time.Minute
 
-// tell sends the master a signed statement of sshd's configured host keys and port. The last argument
-// is true if these values match the roster. If they differ, the method first checks that the running
-// sshd really uses the new values, because a changed configuration takes effect only when sshd is
-// restarted.
+// tell sends the master a signed statement of sshd's configured host keys and port. The parameter
+// same is true if these values match the roster. If they differ, the method first checks that the
+// running sshd really uses the new values, because a changed configuration takes effect only when
+// sshd is restarted.
 func (w *Watch) tell(ctx context.Context, n *candmap.RosterNode, own found, port uint16, same bool) error {
 	if !same {
 		if err := w.shows(ctx, n, own.keys, port); err != nil {

@@ -210,8 +210,8 @@ func (w *Watch) ListPending(ctx context.Context) []pending.Work {
 }
 
 // due reports whether it is time to send the master a statement of sshd's host keys and port. The
-// argument is a summary of that statement. The result is false if the master has recently answered the
-// same statement, or if a retry delay is still running.
+// parameter what is a summary of that statement. The result is false if the master has recently
+// answered the same statement, or if a retry delay is still running.
 func (w *Watch) due(what string) bool {
 	now := w.cfg.Now()
 	switch {

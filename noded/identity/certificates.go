@@ -37,8 +37,8 @@ type Config struct {
 	// Ask requests a certificate from the master. A request with an empty Kind only notifies the master
 	// that this node has joined.
 	Ask func(context.Context, rpc.CertificateRequest) ([]byte, error)
-	// Candidate asks the local masterd to install a new master candidate certificate. If the
-	// certificate argument is nil, masterd instead creates the key for the next such certificate.
+	// Candidate asks the local masterd to install a new master candidate certificate. If
+	// certificate is nil, masterd instead creates the key for the next such certificate.
 	Candidate func(ctx context.Context, certificate []byte) (rpc.CandidateKeys, error)
 }
 
@@ -98,8 +98,8 @@ func (c *Certificates) pair(kind string) *Pair {
 // name returns this node's current name.
 func (c *Certificates) name() string { return string(c.cfg.Identity.NameIn(c.cfg.View())) }
 
-// use installs cert in p and logs the renewal. The caller must have verified cert. The last two
-// arguments describe the previous and the new certificate.
+// use installs cert in p and logs the renewal. The caller must have verified cert. The parameters
+// old and id describe the previous and the new certificate.
 func (c *Certificates) use(p *Pair, kind string, cert *x509.Certificate, old, id pki.Identity) error {
 	if err := p.install(cert); err != nil {
 		return err

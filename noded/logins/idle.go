@@ -28,8 +28,8 @@ const (
 )
 
 // findPossibleFiles determines which auth files may belong to each login, and stores them in
-// auth.possible. It does so only for authenticated logins whose own file is unknown. The last argument
-// is the time at which the logins were listed; files created later are ignored.
+// auth.possible. It does so only for authenticated logins whose own file is unknown. The parameter
+// listed is the time at which the logins were listed; files created later are ignored.
 func (s *Sessions) findPossibleFiles(logins []*login, uid int, listed time.Time) {
 	taken := map[fileID]bool{}
 	var idle []*login

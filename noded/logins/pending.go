@@ -98,7 +98,7 @@ func (s *Sessions) choosePause() time.Duration {
 }
 
 // noteOldest records a lower bound for the start times of the SSH connections that may have used a
-// revoked key. The argument is a time since boot.
+// revoked key. The parameter began is a time since boot.
 func (s *Sessions) noteOldest(began time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

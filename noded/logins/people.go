@@ -13,10 +13,10 @@ import (
 // by the key alone. If sshd does not reveal the key of a session, the session stays open and is
 // reported.
 
-// RevokePeople schedules the termination of the sessions of people who have lost access. The arguments
-// list the authorized people before and after a change. A session is ended if its key was removed, or
-// if its client address has ceased to be allowed for that key. RevokePeople reports whether it added
-// anything to the pending revocation.
+// RevokePeople schedules the termination of the sessions of people who have lost access. The
+// parameters old and next list the authorized people before and after a change. A session is ended
+// if its key was removed, or if its client address has ceased to be allowed for that key.
+// RevokePeople reports whether it added anything to the pending revocation.
 func (s *Sessions) RevokePeople(old, next []sshkeys.Person) bool {
 	for _, p := range next {
 		s.reinstateKeys(p.Keys)

@@ -50,7 +50,7 @@ func (r *record) findDoubts(connection string) owners {
 }
 
 // keepDoubts forgets which revoked keys a connection may have used (see addDoubts), once the connection
-// has closed. The argument holds the names of the connections that are still open.
+// has closed. The parameter open holds the names of the connections that are still open.
 func (r *record) keepDoubts(open map[string]bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

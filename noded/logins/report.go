@@ -64,7 +64,7 @@ func (s *Sessions) noteUnknown(r rpc.LoginsReport) bool {
 }
 
 // countEnded increments the number of connections that were ended because of one revoked key or node.
-// The first argument is the key's fingerprint or the node's UUID.
+// The parameter key is the key's fingerprint or the node's UUID.
 //
 // Each connection is counted once, even if it has to be ended twice. That can happen if sshd forks a
 // process after noded has listed the processes, and the new process forks again.

@@ -44,9 +44,9 @@ func (r revocation) clone() revocation {
 }
 
 // Revoke schedules the termination of the sessions of nodes that have lost their authorization. The
-// arguments list the authorized nodes before and after a change. Revoke also cancels the pending
-// revocation of keys that are authorized again. It reports whether it added anything to the pending
-// revocation.
+// parameters old and next list the authorized nodes before and after a change. Revoke also cancels
+// the pending revocation of keys that are authorized again. It reports whether it added anything to
+// the pending revocation.
 func (s *Sessions) Revoke(old, next []sshkeys.Authorized) bool {
 	for _, a := range next {
 		s.reinstateKeys(a.Keys)
@@ -56,8 +56,8 @@ func (s *Sessions) Revoke(old, next []sshkeys.Authorized) bool {
 }
 
 // noteFormerNodes records in s.formerNodes the addresses of the nodes that have lost their SSH
-// authorization. It deletes the entries of nodes that are authorized again. The arguments list the
-// authorized nodes before and after a change.
+// authorization. It deletes the entries of nodes that are authorized again. The parameters old and
+// next list the authorized nodes before and after a change.
 func (s *Sessions) noteFormerNodes(old, next []sshkeys.Authorized) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -123,10 +123,10 @@ func (s *Sessions) Expire(list []sshkeys.Authorized, ago time.Duration) {
 }
 
 // findLostAccess returns the node keys and addresses that lose their authorization in a change. The
-// arguments list the authorized nodes before and after the change. findLostAccess compares keys, not
-// roles: a node that was demoted and promoted again has a new key, so the sessions of its old key are
-// ended. During a key renewal both keys are authorized for a while, so the sessions of the old key stay
-// open.
+// parameters old and next list the authorized nodes before and after the change. findLostAccess
+// compares keys, not roles: a node that was demoted and promoted again has a new key, so the
+// sessions of its old key are ended. During a key renewal both keys are authorized for a while, so
+// the sessions of the old key stay open.
 //
 // Nodes may share a key, and such a key does not show which node opened a session. So a key is left out
 // of the result if a node that remains authorized has the key, before or after the change. The sessions

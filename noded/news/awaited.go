@@ -50,9 +50,9 @@ func (a *awaited) awaitDelivery(ctx context.Context) (candmap.Ack, bool) {
 }
 
 // takeAwaited checks whether the message d contains the map that the method Trust is waiting for. It
-// returns true if that map is present and was accepted. The last two arguments are the result of the
-// normal verification of d. If that verification failed, takeAwaited puts the map in force anyway,
-// since the administrator has confirmed the map's hash.
+// returns true if that map is present and was accepted. The parameters ack and refused are the
+// result of the normal verification of d. If that verification failed, takeAwaited puts the map in
+// force anyway, since the administrator has confirmed the map's hash.
 func (f *Feed) takeAwaited(ctx context.Context, d *rpc.MapDelivery, ack candmap.Ack, refused error) (candmap.Ack, bool) {
 	a := f.awaited.Load()
 	if a == nil {

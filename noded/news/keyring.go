@@ -53,7 +53,7 @@ func digestsOf(keys []cluster.Secret) (out []cluster.Digest) {
 func (r *keyring) listDigests() []cluster.Digest { return digestsOf(*r.held.Load()) }
 
 // chooseKeys returns the keys that have the given digests, in the order of the digests. It looks for
-// the keys in its second argument.
+// the keys in the parameter known.
 func chooseKeys(wanted []cluster.Digest, known []cluster.Secret) (keys []cluster.Secret) {
 	for _, d := range wanted {
 		i := slices.Index(digestsOf(known), d)
@@ -65,9 +65,9 @@ func chooseKeys(wanted []cluster.Digest, known []cluster.Secret) (keys []cluster
 }
 
 // selectKeys switches to the gossip keys that the roster lists. It looks for these keys among this
-// node's current keys and in a reply from the master. The two arguments are the single key and the list
-// of keys in that reply. A master below feature level 3 sends only the single key. That key is adopted
-// if the roster lists no gossip keys.
+// node's current keys and in a reply from the master. The parameters one and all are the single key
+// and the list of keys in that reply. A master below feature level 3 sends only the single key.
+// That key is adopted if the roster lists no gossip keys.
 func (r *keyring) selectKeys(one []byte, all [][]byte) error {
 	r.changeMu.Lock()
 	defer r.changeMu.Unlock()

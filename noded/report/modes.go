@@ -114,8 +114,8 @@ func (g guarded) repairMode() (err error) {
 	return errors.Join(err, f.Chmod(info.Mode().Perm()&g.maxMode))
 }
 
-// userOf returns the user ID of the owner of dir. If dir cannot be examined, it returns its second
-// argument.
+// userOf returns the user ID of the owner of dir. If dir cannot be examined, it returns the
+// parameter otherwise.
 func userOf(dir string, otherwise int) int {
 	if info, err := os.Lstat(dir); err == nil {
 		if st, ok := info.Sys().(*syscall.Stat_t); ok {

@@ -24,9 +24,9 @@ type keyLine struct {
 }
 
 // ShutKeys finds those of the given node keys that sshd refuses although they are in authorized_keys. A
-// key is refused if each of its lines has expired or excludes the node's address. The first argument
-// holds the contents of all key files that sshd reads. Keys without any line are left out, because the
-// node's state report covers them.
+// key is refused if each of its lines has expired or excludes the node's address. The parameter
+// texts holds the contents of all key files that sshd reads. Keys without any line are left out,
+// because the node's state report covers them.
 func ShutKeys(texts [][]byte, wanted []sshkeys.Authorized, now time.Time) (shut []rpc.ShutKey) {
 	var all []keyLine
 	for _, text := range texts {

@@ -218,9 +218,9 @@ func (k *Keys) wantsSSH(r rpc.KeyCreateRequest) bool {
 	return v.Map != nil && slices.ContainsFunc(v.Map.Candidates, func(c candmap.Candidate) bool { return len(c.SSH) > 0 })
 }
 
-// createSSH provides the SSH key that o requests, and adds the public key to the reply (the first
-// argument). If o requests the cluster's shared key and this node lacks that key, createSSH instead
-// adds a recipient key, to which the master must encrypt the shared key.
+// createSSH provides the SSH key that o requests, and adds the public key to the reply (the
+// parameter keys). If o requests the cluster's shared key and this node lacks that key, createSSH
+// instead adds a recipient key, to which the master must encrypt the shared key.
 func (k *Keys) createSSH(keys *rpc.CandidateKeys, o *rpc.SSHKeyOrder, d *rootkey.Draft) error {
 	id := k.cfg.Identity
 	if o == nil {

@@ -113,8 +113,8 @@ func (s *Set) unseal(o rpc.SSHKeyOrder, c sshkeys.SealContext) (cluster.Secret, 
 }
 
 // makeRoom makes room for one more key, since the set holds at most two. If the set is full, makeRoom
-// destroys one key: preferably a key that is missing from the map, or else the older key. The first
-// argument holds the keys in the set, and the second holds this node's keys in the map.
+// destroys one key: preferably a key that is missing from the map, or else the older key. The
+// parameter list holds the keys in the set, and listed holds this node's keys in the map.
 func (s *Set) makeRoom(list []Key, listed []cluster.SSHKey, node cluster.NodeID) error {
 	if len(list) < 2 {
 		return nil

@@ -10,8 +10,8 @@ import (
 // inMemoryName is the placeholder for an in-memory key in a list of destroyed files.
 const inMemoryName = "ssh key in memory"
 
-// Retire destroys the keys that the map has stopped listing for this node. The first argument holds the
-// keys that the map currently lists.
+// Retire destroys the keys that the map has stopped listing for this node. The parameter listed
+// holds the keys that the map currently lists.
 //
 // A key that has never been in the map may be about to be added, so Retire normally keeps it. Such a
 // key is destroyed only if a newer key in the map has replaced it, or if it predates the given time.

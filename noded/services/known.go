@@ -68,7 +68,7 @@ var errOtherMap = cluster.Errorf(cluster.CodeConflict, "the master's answer is n
 	WithHint("the next map may be on its way; the node tries again automatically")
 
 // complete computes the digests of k and validates its content. The digests must match those from the
-// map, which are in the argument want. That argument may be nil if the digests have been checked
+// map, which are in the argument want. That parameter may be nil if the digests have been checked
 // before.
 func (k *known) complete(self Self, want *Want) error {
 	for _, i := range k.List.Items {

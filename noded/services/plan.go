@@ -317,7 +317,7 @@ func (c *change) differs(have held) bool {
 }
 
 // valuesOf returns the digests of the secrets and file texts that are already installed, so that the
-// master need not send them again. It leaves out the digests in its second argument.
+// master need not send them again. It leaves out the digests in the parameter but.
 func valuesOf(files map[string]made, but []cluster.Digest) []cluster.Digest {
 	have := []cluster.Digest{}
 	for _, name := range slices.Sorted(maps.Keys(files)) {

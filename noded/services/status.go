@@ -50,8 +50,9 @@ func (s *status) begin() {
 // end records that the update of the grants' files has finished.
 func (s *status) end() { s.change(func() { s.busy = false }) }
 
-// follow records k as the current grants. The last argument is true if all removals and revocations
-// have been applied. Only then does the status take over the digests from the argument want.
+// follow records k as the current grants. The parameter gone is true if all removals and
+// revocations have been applied. Only then does the status take over the digests from the argument
+// want.
 func (s *status) follow(k *known, want Want, gone bool) {
 	s.change(func() {
 		if want.List != s.list {
@@ -137,7 +138,7 @@ func problemOf(err error) (problem, cause string) {
 	return err.Error(), cause
 }
 
-// setProblem copies the fields Problem and Cause from its second argument into the grant's report, if
+// setProblem copies the fields Problem and Cause from the parameter why into the grant's report, if
 // such a report exists. The caller must hold s.mu.
 func (s *status) setProblem(grant string, why rpc.GrantReport) {
 	if r, ok := s.reports[grant]; ok {

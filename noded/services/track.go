@@ -51,8 +51,8 @@ func (r *reloadsOnly) ReportUnits(...string) ([]rpc.UnitReport, []rpc.ServiceRep
 	return r.State(), nil
 }
 
-// trackGrants passes the grants in k to the Tracker. The last argument lists the grants that are about
-// to be removed. They are reported as having no files.
+// trackGrants passes the grants in k to the Tracker. The parameter lost lists the grants that are
+// about to be removed. They are reported as having no files.
 func (f *Follower) trackGrants(k *known, disk map[string]held, lost []string) {
 	var list []units.Grant
 	for _, i := range k.List.Items {

@@ -113,7 +113,7 @@ func (f *Follower) loadGrants(ctx context.Context, want Want) (*known, map[clust
 
 // fetch requests this node's grants from the master, verifies them against the digests from the map,
 // and caches them. It also returns the secrets and file texts in the reply, by digest. The reply
-// contains those that are not installed yet, and those whose digests are in the last argument.
+// contains those that are not installed yet, and those whose digests are in the parameter absent.
 func (f *Follower) fetch(ctx context.Context, want Want, absent []cluster.Digest) (*known, map[cluster.Digest][]byte, error) {
 	if want.Master.IsZero() {
 		return nil, nil, errNoMaster

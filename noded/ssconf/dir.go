@@ -24,8 +24,8 @@ type Dir struct {
 // If a text is missing or too long, it removes the file rather than leave an outdated value.
 func (d Dir) Write(texts map[string]string) error { return d.Change(nil, texts) }
 
-// Change is like Write, but skips the files whose text is unchanged. It assumes that its first argument
-// holds the current texts of the files. If that argument is nil, Change checks all files.
+// Change is like Write, but skips the files whose text is unchanged. It assumes that the parameter
+// before holds the current texts of the files. If that parameter is nil, Change checks all files.
 func (d Dir) Change(before, texts map[string]string) error {
 	var errs []error
 	for _, name := range Names {

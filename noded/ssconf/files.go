@@ -79,9 +79,9 @@ func (f *Files) writeView(check bool) error {
 	return err
 }
 
-// renderChanges returns the file contents for f.shown. The argument is the previous view (map and
-// roster). Most new maps leave the roster unchanged, and renderChanges then renders only the files that
-// depend on the map.
+// renderChanges returns the file contents for f.shown. The parameter before is the previous view
+// (map and roster). Most new maps leave the roster unchanged, and renderChanges then renders only
+// the files that depend on the map.
 func (f *Files) renderChanges(before *candmap.View) map[string]string {
 	if f.wrote == nil || f.shown.Map == nil || f.shown.Roster != before.Roster {
 		return Render(f.shown, buildinfo.Version())

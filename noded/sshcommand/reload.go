@@ -54,9 +54,9 @@ const (
 )
 
 // awaitReloaded waits, for at most reloadTime, until the sshd process pid has finished reloading. The
-// last argument lists sshd's listening sockets from before the reload. The reload is finished when sshd
-// listens only on new sockets, and sshd.Listeners finds the process again. By then sshd is ready to
-// handle further signals.
+// parameter before lists sshd's listening sockets from before the reload. The reload is finished
+// when sshd listens only on new sockets, and sshd.Listeners finds the process again. By then sshd
+// is ready to handle further signals.
 func awaitReloaded(pid int, pidFile string, all bool, before []string) {
 	ctx, cancel := slack.WithTimeout(context.Background(), reloadTime)
 	defer cancel()

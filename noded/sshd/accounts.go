@@ -70,7 +70,7 @@ func (s *Server) askAboutAccount(ctx context.Context, l sshkeys.Login, groups []
 }
 
 // sampleAccounts returns a sample of the local accounts that pass the given filter. It leaves out root
-// and the account in its first argument.
+// and the account in the parameter own.
 //
 // The sample has up to maxAccounts accounts with a login shell, followed by one without. The account
 // without a shell is included because it can still forward ports. It also stands in for the accounts of

@@ -14,8 +14,8 @@ func (s *Server) ConfigFile() string {
 	return cmp.Or(s.cfg.Overrides.SSHDConfig, s.cfg.Paths.SSHDConfig())
 }
 
-// configFiles returns glob patterns for sshd's configuration files. The argument is nil if sshd has not
-// been queried successfully yet; the result then has only the usual locations.
+// configFiles returns glob patterns for sshd's configuration files. The parameter set is nil if
+// sshd has not been queried successfully yet; the result then has only the usual locations.
 func (s *Server) configFiles(set *Settings) []string {
 	main := s.ConfigFile()
 	patterns := []string{main, main + ".d/*"} // most systems keep their drop-ins in this directory

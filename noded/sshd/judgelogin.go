@@ -11,7 +11,7 @@ import (
 )
 
 // JudgeLogin returns the reasons why sshd would refuse a login with the given keys, or would read no
-// key file for that login. The address argument is the login's source, an address of this machine.
+// key file for that login. The parameter from is the login's source, an address of this machine.
 //
 // The keys need only have their type set. If the list of keys is empty, the result has the reasons that
 // apply to every key. The machine need not be in a cluster.

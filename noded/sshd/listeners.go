@@ -14,8 +14,8 @@ import (
 )
 
 // Listeners returns the process IDs of listening sshd processes. If pidFile identifies a running sshd,
-// only that process is returned. Otherwise the boolean argument decides: with true, the result is every
-// listening sshd of the machine; with false, it is nil.
+// only that process is returned. Otherwise the parameter all decides: with true, the result is
+// every listening sshd of the machine; with false, it is nil.
 func Listeners(pidFile string, all bool) []int {
 	if pid, ok := listener(pidFile); ok {
 		return []int{pid}

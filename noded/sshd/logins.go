@@ -58,8 +58,8 @@ func (l *Logins) ListPossibleFiles() []string {
 }
 
 // read adds to l the key files that sshd reads for the given account under the configuration c. The
-// last argument is the authorized_keys setting of noded.toml. If that setting specifies a file, the
-// file is put first.
+// parameter named is the authorized_keys setting of noded.toml. If that setting specifies a file,
+// the file is put first.
 func (l *Logins) read(c sshkeys.Config, a sshkeys.Account, v sshkeys.Version, named string) error {
 	all, err := c.AllAuthorizedKeys(a)
 	l.lax = len(c.AuthorizedKeysFile) > 0 && !c.StrictModes
@@ -99,9 +99,9 @@ func (l *Logins) read(c sshkeys.Config, a sshkeys.Account, v sshkeys.Version, na
 	return nil
 }
 
-// expandNamed expands the % tokens in its last argument, the authorized_keys setting of noded.toml, as
-// sshd does for AuthorizedKeysFile. It returns "" if the setting is empty, is a glob pattern or has an
-// unknown token.
+// expandNamed expands the % tokens in the parameter named, the authorized_keys setting of
+// noded.toml, as sshd does for AuthorizedKeysFile. It returns "" if the setting is empty, is a glob
+// pattern or has an unknown token.
 func (l *Logins) expandNamed(c sshkeys.Config, a sshkeys.Account, named string) string {
 	if named == "" {
 		return ""

@@ -44,10 +44,10 @@ func peersOf(v *candmap.View, self cluster.NodeID) (p peers) {
 	return p
 }
 
-// sourcesOf returns the addresses from which a candidate is expected to log in. Its arguments are the
-// networks from which the candidate is accepted, and the candidate's own addresses. The result has each
-// network that consists of a single address, and each of the candidate's addresses that lies in one of
-// the networks.
+// sourcesOf returns the addresses from which a candidate is expected to log in. The parameters
+// accepted and own are the networks from which the candidate is accepted, and the candidate's own
+// addresses. The result has each network that consists of a single address, and each of the
+// candidate's addresses that lies in one of the networks.
 func sourcesOf(accepted []netip.Prefix, own []netip.Addr) (from []netip.Addr) {
 	for _, p := range accepted {
 		if p.IsSingleIP() {

@@ -72,8 +72,8 @@ func (s *Server) Current(ctx context.Context) (*Settings, error) {
 }
 
 // CurrentFor is like Current, but also sets which logins are evaluated. From this call on,
-// Settings.Logins describes whether the candidates in v's map can log in to the local node. The last
-// argument is the local node's ID.
+// Settings.Logins describes whether the candidates in v's map can log in to the local node. The
+// parameter node is the local node's ID.
 func (s *Server) CurrentFor(ctx context.Context, v *candmap.View, node cluster.NodeID) (*Settings, error) {
 	s.expect(peersOf(v, node))
 	return s.Current(ctx)

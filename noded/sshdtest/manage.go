@@ -8,9 +8,10 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// Manage lets the code under test query and configure this sshd. Both arguments are paths to create.
-// The first becomes a script that runs sshd with this server's configuration. The second becomes a
-// symbolic link to the directory that the option "Include dropins/*.conf" refers to.
+// Manage lets the code under test query and configure this sshd. Both program and dropIns are paths
+// to create. The path program becomes a script that runs sshd with this server's configuration. The
+// path dropIns becomes a symbolic link to the directory that the option "Include dropins/*.conf"
+// refers to.
 func (d *Server) Manage(program, dropIns string) {
 	d.t.Helper()
 	words := d.Command().Args

@@ -10,15 +10,15 @@ import (
 )
 
 // Program writes a fake sshd script to path. When run with -V, the script prints the given version.
-// Otherwise it imitates sshd -T by printing a file, whose path is the last argument.
+// Otherwise it imitates sshd -T by printing a file, whose path is config.
 func Program(t *testing.T, path, version, config string) {
 	t.Helper()
 	WriteScript(t, path, fmt.Sprintf("#!/bin/sh\ncase \"$*\" in -V) echo '%s' >&2; exit 1;; esac\ncat '%s'\n", version, config))
 }
 
 // Matching writes a script to path that imitates sshd -T for a configuration with a Match block. The
-// last two arguments are the script's output: one for logins from the given address, and one for all
-// other logins.
+// parameters matched and others are the script's output: one for logins from the given address, and
+// one for all other logins.
 //
 // While a file named "broken" exists in the returned directory, the script fails with a configuration
 // error. The script appends the arguments of each query to the file "asked" in that directory.

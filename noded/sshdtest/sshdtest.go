@@ -77,7 +77,7 @@ func OwnAddress() string {
 }
 
 // Start runs an sshd on a free port of addr until the test ends. The argument options holds additional
-// lines for sshd's configuration. The remaining arguments are names of client keys. Start generates
+// lines for sshd's configuration. The parameter keys holds names of client keys. Start generates
 // each of these keys and adds it to authorized_keys.
 func Start(t *testing.T, addr string, options string, keys ...string) *Server {
 	t.Helper()

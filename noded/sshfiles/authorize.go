@@ -213,8 +213,8 @@ func (f *Files) recordSSHDState(set *sshd.Settings) {
 // chooseExpiry decides when sshd should stop accepting the nodes' keys in authorized_keys. It returns
 // that time, and the options for formatting the keys' lines.
 //
-// The last argument is true if the nodes' entries have changed since the last attempt to write the
-// file. The lines must then be rewritten anyway, so a fresh map also renews their expiry time.
+// The parameter changed is true if the nodes' entries have changed since the last attempt to write
+// the file. The lines must then be rewritten anyway, so a fresh map also renews their expiry time.
 func (f *Files) chooseExpiry(v *candmap.View, set *sshd.Settings, t Trust, changed bool) (time.Time, sshkeys.Options) {
 	now := f.cfg.Now()
 	options := set.Options
@@ -226,8 +226,9 @@ func (f *Files) chooseExpiry(v *candmap.View, set *sshd.Settings, t Trust, chang
 	return until, options
 }
 
-// write writes the block to the key files, and records the result in f.keys. The last two arguments
-// describe the nodes' keys in the block: their expiry time, and a string that identifies their entries.
+// write writes the block to the key files, and records the result in f.keys. The parameters until
+// and keys describe the nodes' keys in the block: their expiry time, and a string that identifies
+// their entries.
 func (f *Files) write(ctx context.Context, set *sshd.Settings, block sshkeys.Block, until time.Time, keys string) error {
 	reports, err := f.writeBlock(ctx, set, block)
 	f.keys.tried = keys
@@ -254,7 +255,7 @@ func (f *Files) write(ctx context.Context, set *sshd.Settings, block sshkeys.Blo
 	return err
 }
 
-// recordRepairs logs and counts the repairs of the key files. The boolean argument is true if the
+// recordRepairs logs and counts the repairs of the key files. The parameter same is true if the
 // cluster's block of keys is the same as at the last write. In that case, a file that had to be changed
 // counts as repaired.
 func (f *Files) recordRepairs(reports map[string]sshkeys.Report, same bool) {

@@ -108,8 +108,8 @@ func peopleLease(m *candmap.Map, until, now time.Time, t Trust) time.Time {
 // listAdmitted returns the people whose access has not expired. It caps each expiry time at the end of
 // the lease.
 //
-// The final argument is the latest time at which the cluster confirmed the map. Access that had expired
-// by then stays expired, even if the local clock is set back.
+// The parameter last is the latest time at which the cluster confirmed the map. Access that had
+// expired by then stays expired, even if the local clock is set back.
 func listAdmitted(people []candmap.Person, lease, now, last time.Time) []sshkeys.Person {
 	ended := now
 	if last.After(now) {

@@ -73,7 +73,7 @@ func isMissing(err error) bool {
 }
 
 // ListSharedFiles returns those key files of this machine's sshd that other nodes of the given cluster
-// write. The last argument is this node's ID.
+// write. The parameter own is this node's ID.
 func ListSharedFiles(set *sshd.Settings, id cluster.UUID, own cluster.NodeID) (list []rpc.SharedFile, err error) {
 	return selectShared(set.Reads(), id, own)
 }
@@ -123,10 +123,10 @@ func (k *presenceKeeper) describeOwn(file string) presenceFile {
 // keepPresence creates or renews this node's presence file, a marker which shows that the node writes
 // the given key file.
 //
-// The boolean argument is true if this node writes that key file for the first time. In that case, all
-// other nodes' presence files in the directory are deleted, because they may be left over from when
-// this machine had another node ID. Nodes that really share the directory recreate their presence
-// files.
+// The parameter first is true if this node writes that key file for the first time. In that case,
+// all other nodes' presence files in the directory are deleted, because they may be left over from
+// when this machine had another node ID. Nodes that really share the directory recreate their
+// presence files.
 func (k *presenceKeeper) keepPresence(file string, first bool) {
 	others, _ := listForeignPresence(filepath.Dir(file), k.cfg.Node) // RootKeys reports the error
 	k.deleteUnrenewed(others, first)

@@ -183,9 +183,9 @@ func clipOptions(names []string) (list []string) {
 	return list
 }
 
-// truncateKeys cuts out.Keys to rpc.MaxRootKeys entries if more keys than that were found. The second
-// argument is the total number found. Keys that a map has ever listed are kept in preference to others,
-// because the revoked keys are among them.
+// truncateKeys cuts out.Keys to rpc.MaxRootKeys entries if more keys than that were found. The
+// parameter all is the total number found. Keys that a map has ever listed are kept in preference
+// to others, because the revoked keys are among them.
 func (f *Files) truncateKeys(out *rpc.RootKeysReply, all int) {
 	if all <= rpc.MaxRootKeys {
 		return

@@ -21,9 +21,9 @@ type Sources struct {
 // SourcesOf returns a Sources that chooses among the node's addresses in the roster r. Only addresses
 // that this machine really has are used.
 //
-// The first argument gives the machine's addresses. If it is empty, they are read from the network
-// interfaces. If the roster has none of the machine's addresses, the Sources chooses among those in the
-// first argument.
+// The parameter listed gives the machine's addresses. If it is empty, they are read from the
+// network interfaces. If the roster has none of the machine's addresses, the Sources chooses among
+// the listed addresses.
 func SourcesOf(listed []netip.Addr, r *candmap.Roster, node cluster.NodeID) Sources {
 	s := Sources{route: routeFrom}
 	here := listed

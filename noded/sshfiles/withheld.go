@@ -56,8 +56,8 @@ func (f *Files) loadWithheld(holders []string) {
 // recordWithheld saves the list of keys that the map allows but that "noded deny" blocks on this node.
 // The argument "allowed" has the people from the map, and "admitted" has what f.filter left of them.
 //
-// The last argument is false if the key files could not be written. In that case a key that has just
-// been unblocked stays in the list, since the key has no line yet.
+// The parameter written is false if the key files could not be written. In that case a key that has
+// just been unblocked stays in the list, since the key has no line yet.
 func (f *Files) recordWithheld(holders []string, allowed, admitted []sshkeys.Person, written bool) error {
 	next, lines := listLimits(allowed), listLimits(admitted)
 	for print := range lines {

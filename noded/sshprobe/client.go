@@ -105,7 +105,7 @@ func clientArgs(at paths.Layout, config string, missing bool, node cluster.Name)
 }
 
 // includeAdvice returns instructions for including dropIn in the given ssh configuration file. The
-// boolean argument is true if that configuration file does not exist.
+// parameter missing is true if that configuration file does not exist.
 func includeAdvice(config string, missing bool, dropIn string) string {
 	line := fmt.Sprintf("'Include %s/*.conf'", filepath.Dir(dropIn))
 	if missing {
@@ -114,9 +114,9 @@ func includeAdvice(config string, missing bool, dropIn string) string {
 	return fmt.Sprintf("put %s at the beginning of %s", line, config)
 }
 
-// plainProblems compares the output of ssh -G, its first argument, with the wanted settings, and
-// describes the differences. The last argument is the fix to suggest if ssh does not read the file
-// dropIn at all.
+// plainProblems compares the output of ssh -G, the parameter said, with the wanted settings, and
+// describes the differences. The parameter advice is the fix to suggest if ssh does not read the
+// file dropIn at all.
 func plainProblems(said string, want rpc.SSHWay, dropIn, advice string) (problems []string) {
 	has := map[string][]string{}
 	for line := range strings.Lines(said) {

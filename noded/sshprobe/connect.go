@@ -116,7 +116,7 @@ func (n Network) dialFrom(from netip.Addr) dialer {
 var errConnect = errors.New("connect")
 
 // probeWith logs in to the sshd at t, which must present one of the host keys in t.Keys. It then passes
-// the client to the callback in the last argument, which may be nil. sshd must send its first bytes
+// the client to the callback in the parameter use, which may be nil. sshd must send its first bytes
 // within callTime; after that, only ctx limits the time.
 func probeWith(ctx context.Context, t rpc.SSHTarget, user string, dial dialer, auth ssh.AuthMethod, use func(*ssh.Client) error) error {
 	if len(t.Keys) == 0 {

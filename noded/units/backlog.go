@@ -93,7 +93,7 @@ func (b backlog) isUrgent(now time.Time) bool {
 // isLastChance reports whether the unit's loaded certificate is so close to expiry that the unit must
 // be restarted even though no master answers.
 //
-// The second argument, a number from 0 to 1, staggers the restarts of different nodes. At 0, the
+// The parameter place, a number from 0 to 1, staggers the restarts of different nodes. At 0, the
 // threshold for the remaining validity is half of computeMargin. At 1, it is a tenth.
 func (b backlog) isLastChance(now time.Time, place float64) bool {
 	v, ok := b.findLoaded()

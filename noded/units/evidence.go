@@ -187,8 +187,8 @@ func (e *evidence) noteStatus(s unitctl.Status, asked, now time.Duration) {
 // there is nothing to report. A revocation list is reported only if the unit read the list during
 // startup, because many programs never read one.
 //
-// The last argument is true if systemd does not answer. noded then cannot tell whether the unit read
-// the file during startup, so the part may be reported as still loading.
+// The parameter silent is true if systemd does not answer. noded then cannot tell whether the unit
+// read the file during startup, so the part may be reported as still loading.
 func (e *evidence) judgePart(part grants.Part, now time.Duration, silent bool) rpc.UnopenedState {
 	r := e.Parts[part]
 	waited := now - max(r.Changed, r.reloaded)

@@ -83,9 +83,9 @@ func (r *Reloader) describeRestart(u *unit) rpc.UnitReport {
 	return report
 }
 
-// ReportUnits queries systemd once for the status of the grants' units and of any units given as
-// arguments. The first result is what [Reloader.State] returns at that moment. The second describes
-// each queried unit. If there are no units, systemctl is not run.
+// ReportUnits queries systemd once for the status of the grants' units and of any units in the
+// parameter further. The first result is what [Reloader.State] returns at that moment. The second
+// describes each queried unit. If there are no units, systemctl is not run.
 func (r *Reloader) ReportUnits(further ...string) (unloaded []rpc.UnitReport, services []rpc.ServiceReport) {
 	names := r.listNames(further)
 	if len(names) == 0 {

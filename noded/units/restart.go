@@ -117,9 +117,9 @@ func (r *Reloader) failRestart(u *unit, err error) {
 	}
 }
 
-// restartUnit restarts u, and checks that the unit really was restarted. The last two arguments are the
-// unit's status before the restart, and the time at which that status was queried. Changes older than
-// that time are removed from the unit's backlog.
+// restartUnit restarts u, and checks that the unit really was restarted. The parameters before and
+// began are the unit's status before the restart, and the time at which that status was queried.
+// Changes older than that time are removed from the unit's backlog.
 //
 // Afterwards the restart still counts as in progress, normally until watchUnit sees that the unit
 // works; see isInTurn.

@@ -165,8 +165,8 @@ func (r *Reloader) markDue(u *unit) {
 
 func (u *unit) needsReload() bool { return u.held > 0 || u.Backlog.hasKind(kindReload) }
 
-// addReload schedules a reload of u. The argument is the monotonic time at which the change of the
-// unit's files was completed.
+// addReload schedules a reload of u. The parameter at is the monotonic time at which the change of
+// the unit's files was completed.
 func (u *unit) addReload(at time.Duration) {
 	u.Backlog.addChange(change{Kind: kindReload, At: at})
 	u.reload.resetFailures()

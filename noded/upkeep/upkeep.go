@@ -128,7 +128,7 @@ func (u *Upkeep) Authorize(ctx context.Context) error {
 }
 
 // revokeWritten marks as revoked the keys that authorized_keys allows but v does not, and reports
-// whether it marked any new key. The last argument lists the people whom v allows.
+// whether it marked any new key. The parameter admitted lists the people whom v allows.
 //
 // revokeWritten reads the file because comparing maps would miss some keys: this node may never have
 // received one of the maps, somebody may have restored an old file, or a person's access may have
@@ -252,8 +252,8 @@ func chooseRound(v *candmap.View) time.Duration {
 }
 
 // followKeys brings authorized_keys and the SSH sessions up to date with v. Normally it skips a file
-// that was already written for v. It checks the file anyway if the last argument is true, if the map
-// has become fresh or stale, or if the wall clock has jumped.
+// that was already written for v. It checks the file anyway if the parameter check is true, if the
+// map has become fresh or stale, or if the wall clock has jumped.
 func (u *Upkeep) followKeys(ctx context.Context, v *candmap.View, check bool) (keysErr error) {
 	last := u.followed.Load()
 

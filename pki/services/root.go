@@ -39,13 +39,13 @@ type Root struct {
 // Format implements fmt.Formatter. It prints a placeholder for every verb, to hide the key.
 func (Root) Format(f fmt.State, _ rune) { _, _ = f.Write([]byte("Root([redacted])")) }
 
-// NewRoot generates a key and a self-signed root certificate for a service CA. The first two arguments
-// are the names of the CA and of the cluster.
+// NewRoot generates a key and a self-signed root certificate for a service CA. The parameters
+// authority and of are the names of the CA and of the cluster.
 func NewRoot(authority string, of cluster.Name, now time.Time) (*Root, error) {
 	return NewRootFrom(authority, of, now.Add(-backdate), now)
 }
 
-// NewRootFrom is like NewRoot, but takes the certificate's NotBefore as its third argument.
+// NewRootFrom is like NewRoot, but takes the certificate's NotBefore as the parameter from.
 func NewRootFrom(authority string, of cluster.Name, from, now time.Time) (*Root, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

@@ -32,8 +32,8 @@ func listOptionNames(f *pflag.FlagSet) (names []string) {
 	return names
 }
 
-// matchPrefix returns the names that start with its second argument. If one name matches exactly, only
-// that name is returned.
+// matchPrefix returns the names that start with the parameter name. If one name matches exactly,
+// only that name is returned.
 func matchPrefix(names []string, name string) []string {
 	if slices.Contains(names, name) {
 		return []string{name}

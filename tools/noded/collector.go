@@ -16,7 +16,7 @@ const (
 )
 
 // adaptGCPercent sets GOGC according to the size of the live heap, and arranges to be called again
-// after the next garbage collection. The argument is the current value of GOGC.
+// after the next garbage collection. The parameter last is the current value of GOGC.
 func adaptGCPercent(last int) {
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	percent := defaultGCPercent

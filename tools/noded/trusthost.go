@@ -13,7 +13,7 @@ import (
 )
 
 // checkTokenNode returns an error if the join token appears to be meant for a different machine. It
-// compares the token's node name with the second argument, the value of --node-name. Without that
+// compares the token's node name with the parameter given, the value of --node-name. Without that
 // option, it uses the machine's host name. If the host name differs, a user at a terminal can confirm
 // the join anyway.
 func checkTokenNode(token, given string, std streams) error {
@@ -48,8 +48,8 @@ func checkTokenNode(token, given string, std streams) error {
 	}
 }
 
-// checkGivenName checks that the value of --node-name (the first argument) matches the node name in the
-// join token (the second). The part of the node name before the first dot also counts as a match.
+// checkGivenName checks that the value of --node-name (given) matches the node name in the join
+// token (name). The part of the node name before the first dot also counts as a match.
 func checkGivenName(given, name string) error {
 	want, err := cluster.ParseName(given)
 	if err != nil {

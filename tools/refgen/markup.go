@@ -65,9 +65,9 @@ func convertInline(text, path string) string {
 	return markup + escapes.Replace(text[done:])
 }
 
-// formatLink returns a reStructuredText link to the target. The second argument is the page that will
-// contain the link. The link's text is the target's file name, because the reader of a man page cannot
-// follow links.
+// formatLink returns a reStructuredText link to the target. The parameter from is the page that
+// will contain the link. The link's text is the target's file name, because the reader of a man
+// page cannot follow links.
 func formatLink(target, from string) string {
 	label, section, _ := strings.Cut(target, "#")
 	if section != "" {

@@ -71,7 +71,7 @@ func (p *page) addDefinitions(entries []entry) {
 	}
 }
 
-// requireEntries returns its argument unchanged, but records an error if the list is empty. The entries
+// requireEntries returns entries unchanged, but records an error if the list is empty. The entries
 // are read from Go declarations, so an empty list means that these declarations have moved.
 func (p *page) requireEntries(entries []entry) []entry {
 	if len(entries) == 0 {

@@ -20,7 +20,7 @@ const overloadVar = "ROLEKEY_OVERLOAD"
 // CPU count, because a test cluster spends part of its time waiting.
 func countSlots() int { return runtime.GOMAXPROCS(0) * 3 / 2 }
 
-// runClusters runs the packages whose tests start real daemons. The first argument lists the
+// runClusters runs the packages whose tests start real daemons. The parameter long lists the
 // long-running packages, which start first and are split into parts. By default, up to countSlots
 // processes run at once. Each process runs one test at a time, so a test that has started never waits
 // for another.

@@ -20,7 +20,7 @@ const (
 
 // DescribePromotion returns the finding that announces a node's promotion. The finding's text consists
 // of the given verb, the node's name, and a description of what a candidate may do. If candidates have
-// no SSH keys, pass cluster.ReachNone as the last argument.
+// no SSH keys, pass cluster.ReachNone as reach.
 func DescribePromotion(verb string, node cluster.Name, reach cluster.SSHReach) finding.Finding {
 	powers := "it may call every node, log in there as root, and become the master"
 	switch reach {

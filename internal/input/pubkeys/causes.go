@@ -139,7 +139,7 @@ func explainLine(text string) error {
 }
 
 // explainKey returns an error that tells the user why an input line was rejected. It is for lines that
-// contain at least the start of a key. The second argument is the type of that key.
+// contain at least the start of a key. The parameter name is the type of that key.
 func explainKey(text, name string) error {
 	if err := checkType(name); err != nil {
 		return err

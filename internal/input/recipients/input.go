@@ -238,8 +238,9 @@ func joinFolded(text string) (Recipient, bool) {
 	return r, err == nil
 }
 
-// parseLoneWord parses an input line as an age or "openpgp:" key. The arguments are the original line
-// and its normalized content. It returns an error if the line contains a second key.
+// parseLoneWord parses an input line as an age or "openpgp:" key. The parameters line and word are
+// the original line and its normalized content. It returns an error if the line contains a second
+// key.
 func parseLoneWord(line, word string) (Recipient, error) {
 	if len(keyStart().FindAllString(word, 2)) > 1 || otherStart().MatchString(line) {
 		return Recipient{}, errSeveralInLine

@@ -108,7 +108,7 @@ func (n *Node) isSelectedBy(selectors []string) bool {
 }
 
 // intersectSources intersects two "from" lists, which limit the source addresses of a person's logins.
-// The first argument is the cluster's list, and the second is the team file's. ok is false if the
+// The parameter present is the cluster's list, and wanted is the team file's. ok is false if the
 // cluster's list allows some addresses but the intersection is empty.
 func (l nodeList) intersectSources(present, wanted []string) (from []string, ok bool) {
 	allowed := l.listNetworks(wanted...)

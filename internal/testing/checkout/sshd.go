@@ -62,8 +62,8 @@ var installers = []string{
 }
 
 // FormatSSHNotice returns a notice that SSH was not tested, with instructions for installing sshd. The
-// argument is the error from FindSSHD. The demo and the tests print the notice both when they start and
-// when they finish.
+// parameter cause is the error from FindSSHD. The demo and the tests print the notice both when
+// they start and when they finish.
 func FormatSSHNotice(cause error) string {
 	install := installers[0]
 	for _, command := range installers {

@@ -61,8 +61,8 @@ func CheckIdle[N any](nodes []N, run func(N) (string, error)) error {
 }
 
 // readIdle fetches the status of a node. It returns an error if the node has pending work, or is a
-// cluster member whose map differs from another node's. The last argument is that other node's status,
-// and may be nil.
+// cluster member whose map differs from another node's. The parameter other is that other node's
+// status, and may be nil.
 func readIdle[N any](node N, run func(N) (string, error), other *status) (*status, error) {
 	out, err := run(node)
 	if err != nil {

@@ -46,8 +46,8 @@ func PlanConfirmation(in Input) (c state.RevocationsConfirm, ok bool) {
 	return c, len(c.Secrets)+len(c.Sightings)+len(c.RootKeys)+len(c.Cleared)+len(c.Locked)+len(c.Erased) > 0
 }
 
-// groupClearances groups the nodes that have completed the same revocations. The argument holds each
-// node's clearance, the record of its completed revocations.
+// groupClearances groups the nodes that have completed the same revocations. The parameter all
+// holds each node's clearance, the record of its completed revocations.
 //
 // The largest group comes first. That group's Nodes field is nil, which means all nodes that are in no
 // other group. The second result is true if any node's clearance differs from the one saved in the

@@ -139,10 +139,11 @@ func (m *member) addConnection(k *state.RevokedKey, c rpc.SSHConnection, reason 
 // addUnreportedConnections handles a node whose Rolekey release is too old to report connections. It
 // records that each person with a pending revocation may still be connected.
 //
-// If the node's sshd does not reveal which key a connection uses, the argument gives the reason. An
-// empty argument means that the node has closed the revoked keys' connections, except perhaps idle
-// shared (multiplexed) connections. In that case the access is recorded with the severity Waiting: it
-// stays listed until the node is upgraded, but does not make "gnt-cluster verify" fail.
+// If the node's sshd does not reveal which key a connection uses, the parameter problem gives the
+// reason. An empty problem means that the node has closed the revoked keys' connections, except
+// perhaps idle shared (multiplexed) connections. In that case the access is recorded with the
+// severity Waiting: it stays listed until the node is upgraded, but does not make "gnt-cluster
+// verify" fail.
 func (m *member) addUnreportedConnections(problem string) {
 	for _, k := range slices.Concat(m.pending, m.listNarrowedKeys()) {
 		mayHaveConnections := isPersonalSSHKey(k) && m.reported.Covers(k)

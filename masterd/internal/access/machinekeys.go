@@ -100,8 +100,8 @@ func (s rootKeySearch) addLines(m *member, r *rpc.RootKeysReply) {
 }
 
 // mayComeFrom reports whether the machine with key k may satisfy the from= option of an authorized_keys
-// line. The second argument holds the addresses in that option. A machine can have addresses that the
-// cluster has not recorded, so only the addresses of other nodes are ruled out.
+// line. The parameter from holds the addresses in that option. A machine can have addresses that
+// the cluster has not recorded, so only the addresses of other nodes are ruled out.
 func (s rootKeySearch) mayComeFrom(k rootAccountKey, from []netip.Addr) bool {
 	mayBeOwn := func(address netip.Addr) bool { return s.findOtherOwner(k, address) == nil }
 	return len(from) == 0 || slices.ContainsFunc(from, mayBeOwn)

@@ -75,8 +75,8 @@ func ListQuestions(in Input) map[cluster.NodeID]Questions {
 }
 
 // planReport determines whether the master needs a new access report from the node, and why. The
-// argument must cover all revocations so far. A failed or missing check is normally a reason for
-// another request, but not if the node is set offline.
+// parameter newest must cover all revocations so far. A failed or missing check is normally a
+// reason for another request, but not if the node is set offline.
 func (m *member) planReport(newest state.Clearance) (q Questions) {
 	r := m.heard.Report
 	q.Fresh = r == nil || newest.Version.Newer(m.reported.Version) || newest.Time.After(m.reported.Time)

@@ -133,8 +133,8 @@ func (a *assessment) describeSourceOnMachine(machine *state.RemovedMachine, caus
 	return list
 }
 
-// noteMachineGaps records, in its first argument, which removed machines could not be checked for the
-// given keys. Only people's SSH keys are considered.
+// noteMachineGaps records, in the parameter all, which removed machines could not be checked for
+// the given keys. Only people's SSH keys are considered.
 //
 // A machine without an entry in the list of remaining access is skipped. Either the administrator has
 // dismissed such a machine, or the keys on the machine have expired.
@@ -160,9 +160,9 @@ func (a *assessment) noteMachineGaps(all gaps, keys []*state.RevokedKey) {
 	}
 }
 
-// noteUnsearchedMachines records removed machines as "not checked" in its first argument. When a node
-// loses its role, the other machines are searched for that node's own SSH keys, but a removed machine
-// cannot be searched.
+// noteUnsearchedMachines records removed machines as "not checked" in the parameter all. When a
+// node loses its role, the other machines are searched for that node's own SSH keys, but a removed
+// machine cannot be searched.
 //
 // If a node name is given, only that node's keys are considered. A removed machine without an entry in
 // the list of remaining access is skipped, as in noteMachineGaps.

@@ -106,9 +106,9 @@ type connection struct {
 	from netip.AddrPort
 }
 
-// NewReport builds a Report from a node's reply. The last argument is the time at which the master sent
-// the request. The first argument must describe the node as it was before that time, because the reply
-// may not reflect a map that the node acknowledged later.
+// NewReport builds a Report from a node's reply. The parameter asked is the time at which the
+// master sent the request. The parameter before must describe the node as it was before that time,
+// because the reply may not reflect a map that the node acknowledged later.
 func NewReport(before Node, reply rpc.AccessReport, asked time.Time) *Report {
 	r := &Report{
 		AccessReport: limitReport(reply),
@@ -141,10 +141,10 @@ func NewReport(before Node, reply rpc.AccessReport, asked time.Time) *Report {
 	return r
 }
 
-// followUnknownSessions determines which revoked keys can be ruled out for SSH sessions whose key is
-// unknown. The result is the field refusedSessions of a new report, and r is the previous report. The
-// first argument lists the new report's sessions. The second covers the keys that sshd was refusing at
-// the time of r.
+// followUnknownSessions determines which revoked keys can be ruled out for SSH sessions whose key
+// is unknown. The result is the field refusedSessions of a new report, and r is the previous
+// report. The parameter next lists the new report's sessions. The parameter since covers the keys
+// that sshd was refusing at the time of r.
 //
 // A session that r does not list is assumed to have begun after r, so the refused keys are ruled out.
 // This does not apply if r has an unfinished login or a connection with an unknown key, because the

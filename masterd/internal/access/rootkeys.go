@@ -83,9 +83,10 @@ func (r RootKeys) hasKey(fingerprint string) bool {
 // on a current or removed node.
 func (in Input) knowsRootKeys(node cluster.NodeID) bool { return in.RootKeys[node].Complete }
 
-// noteRootKeyGaps records, in its argument, what could not be checked about the root account's own SSH
-// keys on machines that have lost their role. There are two cases. The master may not know which keys
-// such a machine has. Or another node may not have reported whether it accepts these keys.
+// noteRootKeyGaps records, in the parameter all, what could not be checked about the root account's
+// own SSH keys on machines that have lost their role. There are two cases. The master may not know
+// which keys such a machine has. Or another node may not have reported whether it accepts these
+// keys.
 func (a *assessment) noteRootKeyGaps(all gaps) {
 	if !a.State.Params.SSHSetup {
 		return

@@ -143,7 +143,7 @@ func (m *member) describeSighting(f exposure) remaining.Sighting {
 // saved in the replicated state. It returns the current sightings of each node or removed machine whose
 // saved sightings are outdated. The result is limited to what fits into one raft command.
 //
-// The argument holds the sightings of the current nodes, and is modified.
+// The parameter members holds the sightings of the current nodes, and is modified.
 func (a *assessment) selectUnstoredSightings(
 	members map[cluster.NodeID][]remaining.Sighting,
 ) map[cluster.NodeID][]remaining.Sighting {

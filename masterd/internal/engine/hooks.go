@@ -56,8 +56,8 @@ func (r *Run) ignoresHooks() bool {
 }
 
 // PrepareCommit runs the pre hooks and cancels the waiting jobs that must not run after this one. n is
-// the target node, or nil. The last argument is true if n is losing its role. If PrepareCommit fails,
-// the operation has not made its change.
+// the target node, or nil. The parameter loses is true if n is losing its role. If PrepareCommit
+// fails, the operation has not made its change.
 func (r *Run) PrepareCommit(ctx context.Context, n *state.Node, loses bool) error {
 	if r.ignoresHooks() {
 		r.Log(" - INFO: No hooks run for this change, as requested")
@@ -68,9 +68,9 @@ func (r *Run) PrepareCommit(ctx context.Context, n *state.Node, loses bool) erro
 	return r.CancelOvertaken(ctx)
 }
 
-// runPreHooks runs the pre hooks, and returns an error if a hook vetoes the operation. The last
-// argument is true if node n is losing its role; no hooks then run on n. The hooks run only once, even
-// if the operation is planned again.
+// runPreHooks runs the pre hooks, and returns an error if a hook vetoes the operation. The
+// parameter loses is true if node n is losing its role; no hooks then run on n. The hooks run only
+// once, even if the operation is planned again.
 func (r *Run) runPreHooks(ctx context.Context, n *state.Node, loses bool) error {
 	op, ok := r.describeHook(n)
 	if !ok || r.idle != nil {

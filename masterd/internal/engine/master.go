@@ -41,9 +41,9 @@ type Backend interface {
 	// DescribeTrust builds n's entry for the job's list of unreachable nodes. It is used when n's
 	// services have not applied a change. The entry holds the expiry times of n's RPC and SSH leases.
 	//
-	// The second argument is true if n responds. A responding node that has confirmed the newest map
-	// has already stopped trusting older maps. Both expiry times are then set to the time of the node's
-	// last confirmation.
+	// The parameter answers is true if n responds. A responding node that has confirmed the newest
+	// map has already stopped trusting older maps. Both expiry times are then set to the time of
+	// the node's last confirmation.
 	DescribeTrust(n *state.Node, answers bool) state.Unreachable
 	// Dismiss delivers the newest map to a node that has been removed.
 	Dismiss(ctx context.Context, gone *state.Node) error

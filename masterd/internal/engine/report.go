@@ -132,7 +132,7 @@ func (r *Run) RecordFindings(list finding.List) {
 // RecordAccess stores the given entries of remaining access (revoked access that may still work) as
 // findings of the operation with index op.
 //
-// The function argument selects the pending entries that make the job incomplete. A nil function
+// The parameter awaits selects the pending entries that make the job incomplete. A nil function
 // selects none. All other entries are advisory. They get the severity Warning, except in a dry run or
 // on an unreachable node.
 //

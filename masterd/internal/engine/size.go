@@ -73,8 +73,8 @@ func keepNewestLines(log []state.LogLine) []state.LogLine {
 	return kept
 }
 
-// FindTail returns the start index of the longest suffix of the list that fits two limits. The first
-// limit is the maximum number of entries, and the second is their maximum total size. The given
+// FindTail returns the start index of the longest suffix of the list that fits two limits. The
+// parameter most is the maximum number of entries, and room is their maximum total size. The given
 // function returns the size of one entry.
 func FindTail[T any](list []T, most, room int, size func(T) int) int {
 	for i, entry := range slices.Backward(list) {

@@ -94,8 +94,8 @@ type Table struct {
 	// The engine itself calls the following functions, in this order, before a job ends, so that no
 	// operation can forget them.
 
-	// Settle waits until the services on the nodes have applied the job's changes. The last argument is
-	// the error of the job's operations, or nil.
+	// Settle waits until the services on the nodes have applied the job's changes. The parameter
+	// failed is the error of the job's operations, or nil.
 	Settle func(ctx context.Context, r *Run, failed error)
 
 	// NeedsOnlyMap reports whether the job is complete on node n as soon as n confirms the map, however

@@ -69,7 +69,7 @@ func adviseRecording(s *state.State) finding.Remedy {
 
 // describeRevokedRecipients returns a notice that revoked keys can decrypt the recovery key. The notice
 // lists the owners of the revoked keys, and states whether any other key can decrypt the recovery key.
-// The last argument is the phrase to use for a revoked key in the notice.
+// The parameter what is the phrase to use for a revoked key in the notice.
 func describeRevokedRecipients(s *state.State, k readiness.RecoveryKey, what string) finding.Finding {
 	var about []finding.Subject
 	for _, r := range k.Recipients {

@@ -22,9 +22,9 @@ func FormatOfflineCommand(n *state.Node) string {
 	return "gnt-node modify --offline=yes " + name
 }
 
-// AdviseOffline returns the remedy that sets n offline. The second argument tells the user when to
-// apply the remedy. If n is a candidate, the remedy warns that another node may be promoted. That
-// matters because a promoted node gains root access to the other nodes.
+// AdviseOffline returns the remedy that sets n offline. The parameter condition tells the user when
+// to apply the remedy. If n is a candidate, the remedy warns that another node may be promoted.
+// That matters because a promoted node gains root access to the other nodes.
 func AdviseOffline(n *state.Node, condition string) finding.Remedy {
 	if n.Flags.MasterCandidate {
 		condition += " (this may promote another node to master candidate)"

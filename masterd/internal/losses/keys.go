@@ -44,8 +44,8 @@ type comparison struct {
 	scopes        map[[2]string]bool // caches the result of losesNodes for each pair of old and new scope
 }
 
-// compareKey returns the ways in which SSH key k loses access. The other two arguments describe the
-// key's owner before and after the change.
+// compareKey returns the ways in which SSH key k loses access. The parameters was and is describe
+// the key's owner before and after the change.
 func (c comparison) compareKey(k cluster.SSHKey, was, is *state.Admin) (kind Kind) {
 	if was.Name != is.Name {
 		kind = Owner
@@ -71,8 +71,9 @@ func (c comparison) compareKey(k cluster.SSHKey, was, is *state.Admin) (kind Kin
 	return kind
 }
 
-// losesNodes reports whether an SSH key loses access to at least one node. The arguments describe the
-// key's owner before and after the change. Nodes that have left the cluster are ignored.
+// losesNodes reports whether an SSH key loses access to at least one node. The parameters was and
+// is describe the key's owner before and after the change. Nodes that have left the cluster are
+// ignored.
 func (c comparison) losesNodes(was, is *state.Admin) bool {
 	if c.after.LogsIn(is, c.now) {
 		return false

@@ -10,7 +10,7 @@ import (
 )
 
 // DiffFields compares the JSON fields of two values of the same type. It returns the old and the new
-// values of the fields that differ. A nil argument is treated as having no fields.
+// values of the fields that differ. If before or after is nil, it is treated as having no fields.
 func DiffFields(before, after any) (was, is audit.Values) {
 	a, b := listFields(before), listFields(after)
 

@@ -52,8 +52,8 @@ func assumeNodes(s *state.State, names []string, people []teamfile.Person) (*sta
 }
 
 // dropAssumedNodes removes the references to placeholder nodes from the change c, so that c can be
-// validated against the real state s. The last argument is the state with the placeholders, as returned
-// by assumeNodes.
+// validated against the real state s. The parameter assumed is the state with the placeholders, as
+// returned by assumeNodes.
 func dropAssumedNodes(s *state.State, c state.AdminsChange, assumed *state.State) state.AdminsChange {
 	keepReal := func(ids []cluster.NodeID) (kept []cluster.NodeID) {
 		for _, id := range ids {

@@ -118,7 +118,7 @@ func (d *Driver) Replace(ctx context.Context, authority string, commit Commit) e
 }
 
 // beginRecord returns the record of CA a's current rotation. If the CA is not being rotated,
-// beginRecord returns its last argument, with the start time set to the current time.
+// beginRecord returns the parameter order, with the start time set to the current time.
 func beginRecord(in *rotation.Input, a *state.GrantAuthority, order state.GrantRotation) state.GrantRotation {
 	if record, ok := in.FindRotation(a); ok {
 		return record
@@ -127,8 +127,8 @@ func beginRecord(in *rotation.Input, a *state.GrantAuthority, order state.GrantR
 	return order
 }
 
-// carryOut commits the given rotation step. The state.GrantRotation argument describes the rotation of
-// the affected CA, and is ignored if the step applies to all CAs.
+// carryOut commits the given rotation step. The parameter record describes the rotation of the
+// affected CA, and is ignored if the step applies to all CAs.
 func (d *Driver) carryOut(ctx context.Context, in *rotation.Input, change rotation.Change, record state.GrantRotation, commit Commit) error {
 	first := in.State.Grants.Authority(change.Authorities[0])
 	if change.Step == state.AuthoritiesFinish && first.Rotation == nil {

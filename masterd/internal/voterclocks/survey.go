@@ -47,9 +47,9 @@ type Survey struct {
 	now       time.Time
 }
 
-// ReadClocks reads the clocks of the voters that must sign a change of the map. The last two arguments
-// are the current map and the next map, which may be the same. ReadClocks returns as soon as enough
-// voters agree with the given master's clock.
+// ReadClocks reads the clocks of the voters that must sign a change of the map. The parameters held
+// and next are the current map and the next map, which may be the same. ReadClocks returns as soon
+// as enough voters agree with the given master's clock.
 func (r Reader) ReadClocks(ctx context.Context, master cluster.NodeID, held, next *candmap.Map) Survey {
 	s := Survey{
 		state:     r.State,
@@ -121,7 +121,7 @@ func (s Survey) hasReading(id cluster.NodeID) bool {
 }
 
 // listUnread returns the nodes that have no clock reading. It considers all voters, and any further
-// nodes passed as arguments.
+// nodes in the parameter also.
 func (s Survey) listUnread(also ...cluster.NodeID) []cluster.NodeID {
 	ids := append(slices.Concat(s.groups...), also...)
 	slices.SortFunc(ids, state.CompareID)

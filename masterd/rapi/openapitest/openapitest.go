@@ -92,8 +92,8 @@ func (c *Checker) Check(r *http.Request, body []byte, status int, header http.He
 }
 
 // checkRefusal checks the response to a request that matches no route of the specification. The
-// response must have an error status and a well-formed error body. The last argument is the error from
-// the route lookup.
+// response must have an error status and a well-formed error body. The parameter why is the error
+// from the route lookup.
 func (c *Checker) checkRefusal(status int, answer []byte, why error) error {
 	if status < 400 {
 		return fmt.Errorf("the document does not have it (%w), and the answer is %d", why, status)

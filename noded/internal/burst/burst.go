@@ -28,8 +28,8 @@ func ChooseInterval(nodes int) time.Duration {
 type Pacer struct{ last time.Time }
 
 // ChoosePause returns how long the calling loop should wait before it handles the new view v. The
-// second argument is the minimum delay, which applies after a quiet period. During a burst of maps, the
-// delay grows so that iterations are separated by the interval from ChooseInterval.
+// parameter least is the minimum delay, which applies after a quiet period. During a burst of maps,
+// the delay grows so that iterations are separated by the interval from ChooseInterval.
 func (p *Pacer) ChoosePause(v *candmap.View, least time.Duration) time.Duration {
 	if v.Roster == nil {
 		return least

@@ -84,7 +84,7 @@ func findName(list []rpc.Denial, name string) int {
 }
 
 // Filter returns the given list of people without the denied keys. A person who is left without a key
-// is omitted. Filter does not modify its argument.
+// is omitted. Filter does not modify the slice people.
 func (d *Denials) Filter(people []sshkeys.Person) []sshkeys.Person {
 	denials := d.List()
 	if len(denials) == 0 {

@@ -84,7 +84,7 @@ func (h *History) RecordMap(m *candmap.Map) {
 }
 
 // RecordBlock adds keys that an earlier noded process wrote to the cluster's block in authorized_keys.
-// Keys that are already known from a map are left unchanged. The second argument is the version of the
+// Keys that are already known from a map are left unchanged. The parameter at is the version of the
 // current map.
 func (h *History) RecordBlock(keys []cluster.SSHKey, at cluster.Version) {
 	h.mu.Lock()

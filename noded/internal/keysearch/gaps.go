@@ -84,8 +84,9 @@ func FormatNotes(gaps []unchecked.Check) (notes []string) {
 }
 
 // DescribeUnfinished returns a placeholder result for a key search that has not finished. The
-// placeholder marks everything as unchecked, and reports no key as refused by sshd. The first argument
-// is the result of the previous search, or nil. The keys found by that search are carried over.
+// placeholder marks everything as unchecked, and reports no key as refused by sshd. The parameter
+// last is the result of the previous search, or nil. The keys found by that search are carried
+// over.
 func DescribeUnfinished(last *rpc.KeySearch, why error) *rpc.KeySearch {
 	out := &rpc.KeySearch{NodeKeys: true, Unchecked: []unchecked.Check{describeUnasked("", why), describeUnread("", why), unlistedConnections}}
 	out.Notes = FormatNotes(out.Unchecked)

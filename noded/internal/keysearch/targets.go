@@ -86,9 +86,9 @@ var errPenalty = errors.New("a refused key could make it block an address that i
 // fail2ban block addresses that fail to authenticate. IPv6 has no spare loopback address, so an IPv6
 // wildcard listener is tried over IPv4 first.
 //
-// p holds sshd's PerSourcePenalties settings, and the last argument says whether those settings are
-// known. connectTCP returns errPenalty if the test could make sshd block an address that other clients
-// use.
+// p holds sshd's PerSourcePenalties settings, and the parameter known says whether those settings
+// are known. connectTCP returns errPenalty if the test could make sshd block an address that other
+// clients use.
 func connectTCP(ctx context.Context, at netip.AddrPort, p sshkeys.Penalties, known bool) (net.Conn, error) {
 	blocks := p != sshkeys.Penalties{}
 	if at.Addr().Is4() || at.Addr().IsUnspecified() {

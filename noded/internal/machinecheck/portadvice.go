@@ -53,8 +53,8 @@ func planMoves(conflicts []conflict, all []endpoint, table *socketTable) (moves 
 
 func (e endpoint) hasSetting(o endpoint) bool { return e.daemon == o.daemon && e.key == o.key }
 
-// adviseOnPort returns the remedy for the port conflict c. The second argument holds the proposed new
-// ports.
+// adviseOnPort returns the remedy for the port conflict c. The parameter moves holds the proposed
+// new ports.
 //
 // The [ports] table of noded.toml takes effect only at the moment when the machine becomes a node. So
 // the remedy edits that table only if the machine is not a node yet. A single command then changes all

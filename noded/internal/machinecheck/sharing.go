@@ -127,7 +127,8 @@ var sharedKinds = []string{
 }
 
 // explainSharing returns the reason why other machines may see the file at path, or "" if there is
-// none. The other two arguments are the account's home directory and the node's state directory.
+// none. The parameters home and state are the account's home directory and the node's state
+// directory.
 //
 // The state directory holds the node's identity, so it is specific to this node. A file from the same
 // directory tree is therefore considered unshared too.

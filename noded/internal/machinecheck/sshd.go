@@ -108,8 +108,8 @@ func checkAccount(m *Machine, r *result) bool {
 	return err == nil
 }
 
-// adviseOnAccount returns a remedy that sets the SSH user in noded.toml. The argument is the account
-// that noded is currently managing.
+// adviseOnAccount returns a remedy that sets the SSH user in noded.toml. The parameter name is the
+// account that noded is currently managing.
 func (m *Machine) adviseOnAccount(name string) remedies {
 	path := m.Paths.NodedConfig()
 	text, _ := os.ReadFile(path) // if the file is missing, the suggested command creates it

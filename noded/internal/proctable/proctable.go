@@ -42,9 +42,9 @@ var (
 // the returned Look, each process unrelated to SSH is reread only once.
 func BeginFull() Look { return Look{processes.SinceBoot(), math.MaxInt64} }
 
-// IsCurrent reports whether cached information about a process is recent enough for l. The first
-// argument is the time at which the information was read, measured since boot. isBystander is true for
-// a process unrelated to SSH.
+// IsCurrent reports whether cached information about a process is recent enough for l. The
+// parameter read is the time at which the information was read, measured since boot. isBystander is
+// true for a process unrelated to SSH.
 func (l Look) IsCurrent(read time.Duration, isBystander bool) bool {
 	if isBystander {
 		return read >= l.bystanders
@@ -165,8 +165,8 @@ func (l *List) findServing() map[int]bool {
 	return serving
 }
 
-// readEntry reads the given process from /proc, and returns nil if the process has exited. The second
-// argument is the cached entry of the process, or nil.
+// readEntry reads the given process from /proc, and returns nil if the process has exited. The
+// parameter last is the cached entry of the process, or nil.
 func (t *Table) readEntry(id processes.ID, last *Entry, now time.Duration) *Entry {
 	if last != nil && !last.IsBystander && last.BelongsToSSHD() {
 		// Reuse the old Image hash for a known sshd process. No cached data about sshd processes

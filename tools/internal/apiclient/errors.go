@@ -51,7 +51,7 @@ func (e *silentError) Unwrap() error { return e.error }
 func IsSilent(err error) bool { return errors.As(err, new(*silentError)) }
 
 // explainSilentDaemons returns the error for a masterd that does not answer, with a hint on how to
-// start it. The argument is true if noded does not answer either.
+// start it. The parameter both is true if noded does not answer either.
 func explainSilentDaemons(both bool) error {
 	if both {
 		return &silentError{errSilent.WithHint("noded does not answer either: systemctl start rolekey-noded rolekey-masterd")}

@@ -39,8 +39,8 @@ func (e *TunnelError) Error() string { return e.Cause.Error() }
 // Unwrap returns the cause for errors.As.
 func (e *TunnelError) Unwrap() error { return e.Cause }
 
-// NewTunneled returns a client that sends its requests to the current master through t. The last
-// argument is the client of this machine's daemons, or nil if the command must not use them.
+// NewTunneled returns a client that sends its requests to the current master through t. The
+// parameter here is the client of this machine's daemons, or nil if the command must not use them.
 func NewTunneled(at paths.Layout, t Tunnel, here *Client) *Client {
 	c := &Client{Layout: at, base: "http://masterd", tunnel: t, here: here, follows: true}
 	transport := c.newSocketTransport()

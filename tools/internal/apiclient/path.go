@@ -23,8 +23,8 @@ func CheckPath(path string) error {
 	return nil
 }
 
-// explainName returns a usage error that states which naming rule the given name breaks. The first
-// argument is the segment before the name in the API path, such as "nodes".
+// explainName returns a usage error that states which naming rule the given name breaks. The
+// parameter collection is the segment before the name in the API path, such as "nodes".
 func explainName(collection, name string) error {
 	switch collection {
 	case "administrators":

@@ -140,9 +140,9 @@ func isMasterUnreached(err error) bool {
 }
 
 // PollJob sends a GET request about an existing job. It keeps trying for JobLimit while a master is
-// being elected or a daemon restarts. If the last argument is true, the caller has submitted the job
-// itself, so the job must exist. "Not found" is then retried too, because the candidate that answers
-// may not have received the job yet.
+// being elected or a daemon restarts. If own is true, the caller has submitted the job itself, so
+// the job must exist. "Not found" is then retried too, because the candidate that answers may not
+// have received the job yet.
 func (c *Client) PollJob(ctx context.Context, path string, in, out any, own bool) error {
 	r := Request{Method: http.MethodGet, Path: path, In: in, Out: out, ID: rpc.NewRequestID()}
 	return Retry(ctx, func(bool) error {

@@ -28,8 +28,8 @@ var optionSynonyms = map[string]string{
 	"expires": "until", "pubkey": "ssh-key", "scope": "on", "host": "via", "server": "via",
 }
 
-// SuggestCommands returns the commands that the user may have meant. Its arguments are a command, and
-// the unknown subcommand name that the user typed after that command.
+// SuggestCommands returns the commands that the user may have meant. The parameters parent and
+// typed are a command, and the unknown subcommand name that the user typed after that command.
 func SuggestCommands(parent *cobra.Command, typed string) []string {
 	var names, synonyms, longer, deeper []string
 	for _, c := range listVisible(parent) {

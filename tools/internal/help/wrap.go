@@ -18,9 +18,9 @@ func measureText(text string) int {
 	return utf8.RuneCountInString(strings.ReplaceAll(text, "gnt-", "rolekey "))
 }
 
-// wrapWords joins words into lines, wrapping at Width. The first argument is a prefix for the first
-// line. The other lines are indented by the given number of spaces. The given mark is appended to every
-// line but the last.
+// wrapWords joins words into lines, wrapping at Width. The parameter first is a prefix for the
+// first line. The other lines are indented by the given number of spaces. The given mark is
+// appended to every line but the last.
 func wrapWords(first string, words []string, indent int, mark string) string {
 	if len(words) == 0 {
 		return ""

@@ -10,14 +10,14 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// condenseDownNodes shortens its first argument, the findings to display on a terminal, and reports
-// whether it did. A node that is down causes several findings, each with its own expiry times and
-// remedies. These findings are merged, so that the user sees the main remedies and a single deadline by
-// which revoked access on that node expires.
+// condenseDownNodes shortens the parameter shown, the findings to display on a terminal, and
+// reports whether it did. A node that is down causes several findings, each with its own expiry
+// times and remedies. These findings are merged, so that the user sees the main remedies and a
+// single deadline by which revoked access on that node expires.
 //
-// The deadline must never be too early. So it is computed from the second argument, which also includes
-// the hidden findings. For the same reason, nothing is merged if the master has dropped findings to
-// save space.
+// The deadline must never be too early. So it is computed from the parameter all, which also
+// includes the hidden findings. For the same reason, nothing is merged if the master has dropped
+// findings to save space.
 func (j *Job) condenseDownNodes(shown, all finding.List) (list finding.List, isCondensed bool) {
 	isShortened := len(all.SelectCode(finding.CodeShortened)) > 0
 	if j.OnlyServices || isShortened {

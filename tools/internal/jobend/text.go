@@ -32,8 +32,8 @@ func (b *textBuilder) addLines(isNote bool, texts ...string) {
 // formatText returns the lines of text output: the result, then the findings, and finally a note if the
 // cluster will finish the change by itself.
 //
-// The first argument has the findings to show, and is modified. The second has all findings, including
-// the hidden ones.
+// The parameter shown has the findings to show, and is modified. The parameter all has all
+// findings, including the hidden ones.
 func (e Ending) formatText(shown, all finding.List, reader finding.Reader) []Line {
 	open := selectOpen(shown)
 	b := &textBuilder{isOpen: len(open) > 0}

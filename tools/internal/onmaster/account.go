@@ -23,7 +23,7 @@ func FormatAsRoot(account, command string) string {
 }
 
 // ListAccounts returns the SSH user names to try on a host, in order, when the user has not specified
-// one. The last argument is an account that has already worked in this cluster, or "".
+// one. The parameter proven is an account that has already worked in this cluster, or "".
 //
 // If ssh's configuration sets a user name specifically for this host, that name comes first. The
 // account that has worked comes next, and then root. If there is neither such a name nor such an

@@ -33,7 +33,7 @@ func (e accountError) Unwrap() error { return e.cause }
 
 // DependsOnAccount reports whether a failed ssh command might succeed with a different account. That is
 // the case if the login was refused, or if the remote command failed for an account that needs sudo.
-// The last two arguments are ssh's exit code and error output.
+// The parameters exit and said are ssh's exit code and error output.
 func DependsOnAccount(account string, exit int, said string) bool {
 	if exit == sshFailed {
 		return isLoginRefused(said)
@@ -46,8 +46,8 @@ func isLoginRefused(said string) bool {
 }
 
 // explainFailure returns the error for an ssh process that ended before the remote "rolekey dial-stdio"
-// answered. The last two arguments are ssh's exit code and error output. A retry can help only if the
-// returned error has the code cluster.CodeUnavailable.
+// answered. The parameters exit and said are ssh's exit code and error output. A retry can help
+// only if the returned error has the code cluster.CodeUnavailable.
 func explainFailure(to login, exit int, said string) error {
 	failed := describeFailure(to, exit, said)
 	if DependsOnAccount(to.account, exit, said) {
@@ -77,7 +77,7 @@ func describeFailure(to login, exit int, said string) *cluster.Error {
 }
 
 // explainLogin returns the error for the case that the SSH login succeeded, but "rolekey dial-stdio"
-// did not run. The second argument is ssh's error output.
+// did not run. The parameter said is ssh's error output.
 func explainLogin(to login, said string) *cluster.Error {
 	if textform.IsUnknownCommand(said, RelayCommand) {
 		return cluster.Errorf(cluster.CodeUnsupportedFormat, "%s runs a release of Rolekey before 0.3.0, which does not serve --on-master", to.host).

@@ -34,7 +34,7 @@ var hostForm = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(?:([A-Za-z0-9_][A-Za-z0-9_.-]{0,63})@)?([A-Za-z0-9_:][A-Za-z0-9_.:-]{0,252})$`)
 })
 
-// NewVia returns a Link that finds the master by asking the given hosts. The argument is a
+// NewVia returns a Link that finds the master by asking the given hosts. The parameter via is a
 // comma-separated list of [USER@]HOST.
 func NewVia(via string) (*Link, error) {
 	v := &viaSearch{Link: newLink(), aliases: map[cluster.Name]string{}}

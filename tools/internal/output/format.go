@@ -49,8 +49,8 @@ func (f *Format) SelectFields(defaults []string) []string {
 	return names
 }
 
-// CompleteFields returns the shell completions for a comma-separated list of field names. The second
-// argument is the list as typed so far, with an incomplete last element.
+// CompleteFields returns the shell completions for a comma-separated list of field names. The
+// parameter typed is the list as typed so far, with an incomplete last element.
 func CompleteFields(names []string, typed string) []string {
 	before := typed[:max(strings.LastIndexByte(typed, ','), strings.IndexByte(typed, '+'))+1]
 	var out []string

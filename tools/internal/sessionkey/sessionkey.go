@@ -61,9 +61,9 @@ func (p Proc) find(pid, nesting int) string {
 }
 
 // findAttached returns the SSH key fingerprint of the clients that are attached to a tmux or screen
-// server. The first two arguments are the server's process ID and the clients' process name. A client
-// is attached if the server has the client's terminal open. The result is "" if there are no clients or
-// their keys differ.
+// server. The parameters server and client are the server's process ID and the clients' process
+// name. A client is attached if the server has the client's terminal open. The result is "" if
+// there are no clients or their keys differ.
 func (p Proc) findAttached(server int, client string, nesting int) string {
 	if nesting < 0 {
 		return ""

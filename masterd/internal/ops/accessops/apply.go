@@ -129,7 +129,7 @@ func runTeamStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) er
 // the job's result. If requested, it disables the authorized_keys lines and kills the processes of
 // revoked keys. It also gives advice, and warns about authorized_keys lines that Rolekey did not write.
 //
-// The state argument must have the change applied. The last argument is for a dry run, in which the
+// The state next must have the change applied. The parameter lost is for a dry run, in which the
 // current state does not record the revocations. It maps each person to the fingerprints of the keys
 // that would be revoked.
 func followUpOnTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest, next *state.State, lost map[string][]string) [][2]string {

@@ -50,8 +50,8 @@ type closingResult struct {
 }
 
 // closeAccess applies the options --unmanaged-too and --kill-processes, if requested, to the person's
-// revoked SSH keys. It returns (kind, value) pairs for the job's result. The last argument holds the
-// fingerprints of the keys that op itself revokes.
+// revoked SSH keys. It returns (kind, value) pairs for the job's result. The parameter lost holds
+// the fingerprints of the keys that op itself revokes.
 func closeAccess(ctx context.Context, r *engine.Run, op *adminRequest, lost []string) (results [][2]string) {
 	if !op.closesAccess() {
 		return nil

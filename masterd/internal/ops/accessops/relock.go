@@ -58,9 +58,9 @@ func relockData(ctx context.Context, r *engine.Run, left *engine.Checkpoint) err
 }
 
 // warnOfOldCopies warns that a revoked key can still decrypt earlier backups and disk copies. The
-// argument owners says whose key was revoked, as in accessNote.Person. The last argument is true if a
-// candidate has yet to re-encrypt its data with new keys. The warning then advises repeating the
-// remedies later.
+// argument owners says whose key was revoked, as in accessNote.Person. The parameter again is true
+// if a candidate has yet to re-encrypt its data with new keys. The warning then advises repeating
+// the remedies later.
 func warnOfOldCopies(r *engine.Run, owners string, again bool) {
 	remedies := []finding.Remedy{finding.RunInCluster("gnt-cluster renew-crypto --all").WithCondition("if somebody may have them")}
 	if names := listSecrets(r.State()); names != "" {
@@ -82,9 +82,9 @@ func warnOfOldCopies(r *engine.Run, owners string, again bool) {
 	r.ReportWarning("old-copies", about, "with "+key+", earlier backups and copies of disks can still be decrypted", remedies...)
 }
 
-// reportNotLocked reports that candidate n has not applied an autolock change to its disk. The error
-// argument is the cause. A nil error means that n did lock its data, but only after the job had renewed
-// the cluster's keys.
+// reportNotLocked reports that candidate n has not applied an autolock change to its disk. The
+// parameter why is the cause. A nil error means that n did lock its data, but only after the job
+// had renewed the cluster's keys.
 func reportNotLocked(r *engine.Run, n *state.Node, text string, why error, remedies ...finding.Remedy) {
 	r.ReportWithResult(finding.Finding{
 		Code:     "not-locked",

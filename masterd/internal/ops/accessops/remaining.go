@@ -68,7 +68,7 @@ func isRoleChangeDone(r *engine.Run, request opcode.Request) bool {
 }
 
 // isProvedOn reports whether the job is complete on node n, given that n has confirmed the new map. The
-// list argument describes the revoked access that may still work. Two conditions must hold:
+// parameter list describes the revoked access that may still work. Two conditions must hold:
 //
 //   - The job needs nothing from n except that n applies the map.
 //   - Any entries for n in the list are merely informational (severity remaining.Listed).

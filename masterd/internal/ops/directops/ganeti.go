@@ -62,9 +62,9 @@ func limitFindings(list []state.GanetiFinding) []state.GanetiFinding {
 
 // TakesGrants reports whether any node loses its grants by being absent from the given Ganeti roles.
 //
-// The last argument is true if the request is a retry. The first attempt may already have revoked a
-// node's grants. So for a retry, an absent node also qualifies if it is already marked as removed from
-// Ganeti.
+// The parameter repeated is true if the request is a retry. The first attempt may already have
+// revoked a node's grants. So for a retry, an absent node also qualifies if it is already marked as
+// removed from Ganeti.
 func TakesGrants(s *state.State, roles wire.GanetiRoles, repeated bool) bool {
 	return s.Grants != nil && slices.ContainsFunc(s.SortedNodes(), func(n *state.Node) bool {
 		isListed := slices.Contains(roles.Candidates, n.Name) || slices.Contains(roles.Regular, n.Name)

@@ -35,8 +35,8 @@ type heldPlan struct {
 // before a cluster recovery until the administrator confirms the node. planForNodes queries such nodes
 // and compares against their actual files.
 //
-// If the last argument is true, each node that stays held gets a warning that describes what a
-// confirmation would do.
+// If explain is true, each node that stays held gets a warning that describes what a confirmation
+// would do.
 func planForNodes(ask AskNode, before, after *state.State, explain bool) wire.GrantsPlan {
 	plan := compareGrants(before, after)
 	held := slices.DeleteFunc(before.SortedNodes(), func(n *state.Node) bool { return n.HeldGrants.IsZero() || !before.HasUnknownFiles(n) })
@@ -133,8 +133,8 @@ func compareHeld(node cluster.Name, report *rpc.GrantsReport, gets *grants.List)
 const maxHeldGrants = 4096
 
 // planRemoval records in p that the node will delete its files of the named grant, unless there is a
-// replacement. The second argument is the replacement, or nil. A replacement is ignored if its secret
-// or file has not been set.
+// replacement. The parameter item is the replacement, or nil. A replacement is ignored if its
+// secret or file has not been set.
 func (p *heldPlan) planRemoval(name string, item *grants.Item) {
 	if item == nil || item.LacksValue() {
 		p.Removed = append(p.Removed, name)

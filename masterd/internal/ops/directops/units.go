@@ -82,8 +82,8 @@ type reloadCheck struct {
 }
 
 // WarnOfReloads checks the systemd units that grants are configured to reload, and returns a warning
-// for each unit that does not support reloading. If the last argument is true, it also warns about the
-// nodes that did not respond.
+// for each unit that does not support reloading. If unknown is true, it also warns about the nodes
+// that did not respond.
 func WarnOfReloads(ctx context.Context, askUnits AskUnits, s *state.State, unknown bool) (warnings []string) {
 	if askUnits == nil {
 		return []string{"this daemon cannot ask the nodes whether their units can reload"}

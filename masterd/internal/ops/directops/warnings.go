@@ -115,7 +115,7 @@ func explainNoFetch(s *state.State, person string) string {
 	return "there is no administrator " + person + "; gnt-cluster admin list shows them"
 }
 
-// explainEmptySelector checks one selector of a grant, passed as the last argument. It returns "" if
+// explainEmptySelector checks one selector of a grant, passed as the parameter to. It returns "" if
 // the selector gives the grant to a node or a person, and otherwise explains what is wrong. The slice
 // of Facts describes all nodes.
 func explainEmptySelector(s *state.State, all []grants.Facts, to string) string {

@@ -199,7 +199,7 @@ func listProblems(want rpc.GrantsSettleRequest, list *grants.List, r rpc.GrantsR
 
 // judgeGrant compares the installed grant g with the list of grants that the node should have. It
 // returns a description of the problem, or "" if there is none. Missing and outdated files are reported
-// only if the first argument is true.
+// only if full is true.
 func judgeGrant(full bool, list *grants.List, g rpc.GrantReport) string {
 	if list == nil {
 		return ""

@@ -36,7 +36,7 @@ func WarnOfGrantsByName(r *engine.Run, n *state.Node, name cluster.Name) {
 }
 
 // warnOfUnissuable warns about the grants that n keeps after being renamed, but whose certificates
-// cannot be issued for the new name. The last parameter describes the node after the rename.
+// cannot be issued for the new name. The parameter "is" describes the node after the rename.
 func warnOfUnissuable(r *engine.Run, s *state.State, n *state.Node, name cluster.Name, is *grants.Facts) {
 	has := s.GrantsOf(n.UUID)
 	renamed := &grants.List{Node: n.UUID, Name: name, Addresses: has.Addresses, Items: has.Items}

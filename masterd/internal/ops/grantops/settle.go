@@ -45,9 +45,9 @@ func listAffectedNodes(before, after *state.State) (nodes []*state.Node) {
 }
 
 // SettleGrants waits until the nodes have removed the files of revoked grants and have the newest
-// certificate revocation lists. It reports the nodes that are still out of date. The last argument is
-// the job's error, or nil. SettleGrants waits even if the job has failed, because the job may have
-// committed changes.
+// certificate revocation lists. It reports the nodes that are still out of date. The parameter
+// failed is the job's error, or nil. SettleGrants waits even if the job has failed, because the job
+// may have committed changes.
 func SettleGrants(ctx context.Context, r *engine.Run, failed error) {
 	before := r.Began
 	s := r.State()
@@ -110,8 +110,8 @@ func warnOfUnpublished(r *engine.Run, before, s *state.State) {
 }
 
 // reportManual reports the services that the administrator must reload by hand. Their nodes run without
-// systemd, for example in containers. The job does not wait for these reloads. The argument is true if
-// the job has revoked certificates; the finding is then a warning.
+// systemd, for example in containers. The job does not wait for these reloads. The parameter
+// revoked is true if the job has revoked certificates; the finding is then a warning.
 func (g *servicesWait) reportManual(revoked bool) {
 	var manual []string
 	for _, n := range g.State().SortedNodes() {
@@ -173,8 +173,8 @@ func (g *servicesWait) reportMissed(nodes []*state.Node) {
 }
 
 // addUnreachable adds or updates n's entry in the given list, to record that n's services are out of
-// date. The string argument is the reason, and is empty if the node does not respond. The time argument
-// is the expiry of the node's service certificates.
+// date. The parameter why is the reason, and is empty if the node does not respond. The parameter
+// until is the expiry of the node's service certificates.
 func addUnreachable(r *engine.Run, list []state.Unreachable, n *state.Node, why string, until *time.Time) []state.Unreachable {
 	at := slices.IndexFunc(list, func(u state.Unreachable) bool { return u.Node == string(n.Name) })
 	if at < 0 {

@@ -20,9 +20,9 @@ import (
 // such restarts.
 func isRestartWaiting(u rpc.UnitReport) bool { return u.Restart && u.Pending }
 
-// reportUnits reports the services that have died or have a pending restart. The argument is true if
-// the job has revoked certificates. In that case, services that still use an older revocation list are
-// reported too.
+// reportUnits reports the services that have died or have a pending restart. The parameter revoked
+// is true if the job has revoked certificates. In that case, services that still use an older
+// revocation list are reported too.
 func (g *servicesWait) reportUnits(revoked bool) {
 	s := g.State()
 	var dead, stale []string
@@ -75,8 +75,8 @@ func (g *servicesWait) reportUnits(revoked bool) {
 }
 
 // reportBlocked warns about the services whose pending restart is blocked. It returns the other
-// services, which are only waiting for the master's permission to restart. The last argument maps each
-// unit to the nodes on which its restart is pending.
+// services, which are only waiting for the master's permission to restart. The parameter due maps
+// each unit to the nodes on which its restart is pending.
 func (g *servicesWait) reportBlocked(s *state.State, due map[string][]*state.Node) (waiting []string) {
 	for _, unit := range slices.Sorted(maps.Keys(due)) {
 		var services []string

@@ -11,8 +11,8 @@ import (
 )
 
 // MakeSSHOrder returns the specification of the SSH key that a node must have. If a shared key is
-// given, the node must use that key. Otherwise the node must have a key of its own. The last argument
-// lists the keys that are being replaced.
+// given, the node must use that key. Otherwise the node must have a key of its own. The parameter
+// avoid lists the keys that are being replaced.
 func MakeSSHOrder(s *state.State, shared *cluster.SSHKey, avoid []cluster.SSHKey) *rpc.SSHKeyOrder {
 	set := s.Params.SSH()
 	o := &rpc.SSHKeyOrder{SSHKeySpec: set.KeySpec(), Storage: set.Storage, Avoid: avoid, Shared: shared}
@@ -51,8 +51,8 @@ func CheckSSH(n *state.Node, o *rpc.SSHKeyOrder, keys []cluster.SSHKey) error {
 }
 
 // ListEntryKeys returns the SSH keys to list in the map for a new candidate. If the candidates share
-// keys, it returns the shared keys. Otherwise it returns the second argument, which holds the keys that
-// the node has reported. The result is nil if Rolekey does not manage SSH.
+// keys, it returns the shared keys. Otherwise it returns the parameter answered, which holds the
+// keys that the node has reported. The result is nil if Rolekey does not manage SSH.
 func ListEntryKeys(s *state.State, answered []cluster.SSHKey) []cluster.SSHKey {
 	switch listed := roles.ListedSharedKeys(s); {
 	case !s.Params.SSHSetup:

@@ -74,8 +74,8 @@ func modifyNode(ctx context.Context, r *engine.Run, op ops.NodeModifyRequest) (j
 // end a node's maintenance, and expect the node to be promoted if the candidate pool has room. This is
 // the only case in which a request with master_candidate=false promotes a node.
 //
-// The last argument is the plan without a promotion. That plan is returned unchanged if the node is not
-// to be promoted.
+// The parameter regular is the plan without a promotion. That plan is returned unchanged if the
+// node is not to be promoted.
 func planEndOfMaintenance(
 	ctx context.Context, r *engine.Run, s *state.State, req roles.Modify, regular roles.Plan,
 ) roles.Plan {

@@ -51,8 +51,8 @@ func PreviewPool(ctx context.Context, r *engine.Run, s *state.State, left cluste
 }
 
 // chooseForPool picks nodes to fill the candidate pool, and returns their names. It passes eligible
-// nodes to the given callback until enough calls have succeeded. The final arguments are nodes that are
-// leaving the pool, and so do not count towards its size.
+// nodes to the given callback until enough calls have succeeded. The parameter leaving lists nodes
+// that are leaving the pool, and so do not count towards its size.
 //
 // If the job came over the remote API, nodes are picked only if that API is allowed to promote.
 func chooseForPool(

@@ -45,9 +45,10 @@ func findRenewalStart(s *state.State, now time.Time) time.Time {
 	return since
 }
 
-// mustReplace reports whether a renewal must replace a certificate. The arguments are the certificate's
-// issue time, the renewal's start time and the current time. The result is true if the certificate
-// predates the renewal, or is dated so far ahead that its issuer's clock was wrong.
+// mustReplace reports whether a renewal must replace a certificate. The parameters issued, since
+// and now are the certificate's issue time, the renewal's start time and the current time. The
+// result is true if the certificate predates the renewal, or is dated so far ahead that its
+// issuer's clock was wrong.
 func mustReplace(issued, since, now time.Time) bool {
 	return issued.Before(computeCutoff(since)) || issued.After(now.Add(2*renewAhead))
 }
@@ -71,9 +72,9 @@ func chooseIssueTime(since, now time.Time) time.Time {
 // chooseRenewBefore returns the RenewBefore time for node n, after a renewal has failed to replace the
 // node's certificates of the given kinds.
 //
-// The result is normally the last argument, the renewal's start time. If that time came from a clock
-// that was behind, the certificates may appear to be newer. Their latest issue time is then returned,
-// so that they are still replaced. A zero start time gives a zero result.
+// The result is normally the parameter since, the renewal's start time. If that time came from a
+// clock that was behind, the certificates may appear to be newer. Their latest issue time is then
+// returned, so that they are still replaced. A zero start time gives a zero result.
 func chooseRenewBefore(n *state.Node, kinds []string, since time.Time) time.Time {
 	if since.IsZero() {
 		return since

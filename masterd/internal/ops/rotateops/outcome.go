@@ -22,9 +22,9 @@ const (
 	countsCandidates = "master candidates"
 )
 
-// logRenewed logs a line of the form "Renewed <what> on 3 of 5 <counted>". The two string arguments
-// describe the renewed key or certificate, and give the plural noun for the nodes. Only nodes that the
-// renewal covers are counted, and isRenewed decides which of them were renewed.
+// logRenewed logs a line of the form "Renewed <what> on 3 of 5 <counted>". The parameter what
+// describes the renewed key or certificate, and counted gives the plural noun for the nodes. Only
+// nodes that the renewal covers are counted, and isRenewed decides which of them were renewed.
 func (n *renewal) logRenewed(r *engine.Run, what, counted string, nodes []*state.Node, isRenewed func(*state.Node) bool) {
 	done, all := 0, 0
 	for _, node := range nodes {

@@ -64,8 +64,8 @@ func renewMissedSigning(ctx context.Context, r *engine.Run) error {
 	return replaceSigning(ctx, r, left, true)
 }
 
-// replaceSigning replaces the signing keys that are listed in left.Renew.Signing. The last argument is
-// true if the state already records that the owners of these keys have missed a renewal.
+// replaceSigning replaces the signing keys that are listed in left.Renew.Signing. The parameter
+// marked is true if the state already records that the owners of these keys have missed a renewal.
 func replaceSigning(ctx context.Context, r *engine.Run, left *checkpoint, marked bool) error {
 	if len(listOldSigners(r, left)) > 0 {
 		if r.IsCanceling() {
@@ -158,8 +158,8 @@ func describeMissed(r *engine.Run, missed map[cluster.NodeID]error) (list []stri
 }
 
 // commitSigning commits a single map that lists the given new signing keys. It also marks the
-// candidates that failed to create a key, so that their keys are renewed later. The last argument is
-// true if those candidates are already marked.
+// candidates that failed to create a key, so that their keys are renewed later. The parameter
+// marked is true if those candidates are already marked.
 func commitSigning(ctx context.Context, r *engine.Run, fresh map[cluster.NodeID]candmap.SigningKey, missed map[cluster.NodeID]error, marked bool) error {
 	s := r.State()
 	var body state.NodesCerts

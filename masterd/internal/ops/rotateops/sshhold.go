@@ -100,8 +100,8 @@ func (g *SSHRotation) limitHold(ctx context.Context) (limit context.Context, sto
 }
 
 // listUnsettled asks the nodes to wait for the SSH logins in progress that may need the old keys. It
-// returns the nodes that did not confirm the end of that wait. If the last argument is true, the nodes
-// check their outgoing ssh processes. Otherwise they check their incoming logins.
+// returns the nodes that did not confirm the end of that wait. If clients is true, the nodes check
+// their outgoing ssh processes. Otherwise they check their incoming logins.
 func (g *SSHRotation) listUnsettled(ctx context.Context, at cluster.Version, nodes []cluster.NodeID, clients bool) (left []cluster.NodeID) {
 	end, _ := ctx.Deadline()
 	req := rpc.SSHSettleRequest{Version: at, Clients: clients, WaitMS: time.Until(end).Milliseconds()}

@@ -106,8 +106,9 @@ func listFormat4Items(m wire.Map) []output.Item {
 	return append(items, output.Item{Key: "Nodes that are or were in a scope", Value: len(m.Scopes.Nodes)}, output.Item{Key: "Scopes", Value: sets})
 }
 
-// omitUnconfirmed returns its second argument as the value of a cell in a node's table row. It returns
-// nil instead if the node's map version is 0, which means that the node has not confirmed any map.
+// omitUnconfirmed returns the parameter fact as the value of a cell in a node's table row. It
+// returns nil instead if the node's map version is 0, which means that the node has not confirmed
+// any map.
 func omitUnconfirmed(version uint64, fact any) any {
 	if version == 0 {
 		return nil
@@ -122,8 +123,8 @@ func describeRecovery(r wire.MapRecovery) string {
 	return fmt.Sprintf("with %d of %d keys", r.Threshold, len(r.Keys))
 }
 
-// newMapTable returns the table of nodes for "gnt-cluster map". The argument supplies the column InMap:
-// it maps the name of each candidate to "candidate" or "voter".
+// newMapTable returns the table of nodes for "gnt-cluster map". The parameter votes supplies the
+// column InMap: it maps the name of each candidate to "candidate" or "voter".
 func newMapTable(votes map[string]string) *output.Table[wire.MapNode] {
 	t := &output.Table[wire.MapNode]{Columns: []output.Column[wire.MapNode]{
 		{Name: "name", Title: "Node", Value: func(n wire.MapNode) any { return n.Name }},

@@ -34,8 +34,8 @@ func ExplainMisuse(cmd *cobra.Command, args []string, fault string) error {
 }
 
 // NameOnly is like ExactArgs(1), for commands that take a name and read a secret from elsewhere. An
-// extra argument may be that secret, so the error does not print it. The first parameter says what the
-// secret is called, and the second tells the user how to supply the secret.
+// extra argument may be that secret, so the error does not print it. The parameter what says what
+// the secret is called, and the parameter instead tells the user how to supply the secret.
 func NameOnly(what, instead string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) > 1 {

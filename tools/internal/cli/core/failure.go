@@ -129,9 +129,9 @@ func shortenCallError(text string, err error) string {
 	return strings.Replace(text, call.Error(), output.EscapeBlock(cause), 1)
 }
 
-// ExtractMessage returns the text of err in a shorter form. The second argument is a cluster.Error that
-// err wraps, and its part of the text is reduced to its field Message. Context that was added by
-// wrapping, such as a file name, is kept.
+// ExtractMessage returns the text of err in a shorter form. The parameter coded is a cluster.Error
+// that err wraps, and its part of the text is reduced to its field Message. Context that was added
+// by wrapping, such as a file name, is kept.
 func ExtractMessage(err error, coded *cluster.Error) string {
 	return strings.Replace(err.Error(), coded.Error(), coded.Message, 1)
 }

@@ -70,6 +70,6 @@ func (a *App) SuggestNodes(ctx context.Context, err error, ref string) error {
 	return err
 }
 
-// BuildNodePath returns the API path of the given node, followed by the second argument. The node may
-// be given by its short name, without the domain.
+// BuildNodePath returns the API path of the given node, followed by rest. The node may be given by
+// its short name, without the domain.
 func BuildNodePath(ref, rest string) string { return "/2/nodes/" + url.PathEscape(ref) + rest }

@@ -54,8 +54,8 @@ func (a *App) markUnconfirmed(v any) (any, error) {
 	return list, nil
 }
 
-// insertMember inserts a field at the beginning of a JSON object. The second argument consists of the
-// opening brace and that field. A value that is not an object is returned unchanged.
+// insertMember inserts a field at the beginning of a JSON object. The parameter begin consists of
+// the opening brace and that field. A value that is not an object is returned unchanged.
 func insertMember(object json.RawMessage, begin []byte) json.RawMessage {
 	rest, ok := bytes.CutPrefix(object, []byte("{"))
 	switch {

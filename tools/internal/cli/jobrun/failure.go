@@ -34,8 +34,8 @@ func (j *State) DecodeError(id int64) error {
 
 // decodeFailure converts the result of a job's failed operation to an error. It returns nil if the
 // result is not an error of a known kind. The result is in Ganeti's format, which has no field for a
-// hint. So the hint is parsed from the job's error text (the second argument), where the hint follows
-// the message.
+// hint. So the hint is parsed from the job's error text (the parameter text), where the hint
+// follows the message.
 func decodeFailure(result json.RawMessage, text string) error {
 	kind, args := decodeException(result)
 	if len(args) == 0 {

@@ -57,9 +57,9 @@ type decrypter struct {
 	gpg        func(message []byte) ([]byte, error)
 }
 
-// NewDecrypter returns a decrypter with the private keys from the files in f.Identities. The last
-// arguments are the command's other input files, so that NewDecrypter can check that at most one file
-// is standard input. The caller must call ClearKeys when done.
+// NewDecrypter returns a decrypter with the private keys from the files in f.Identities. The
+// parameter other lists the command's other input files, so that NewDecrypter can check that at
+// most one file is standard input. The caller must call ClearKeys when done.
 func NewDecrypter(ctx context.Context, a *core.App, f KeyFlags, stdin io.Reader, other ...string) (*decrypter, error) {
 	if piped := slices.DeleteFunc(slices.Concat(f.Keys, f.Identities, other), func(s string) bool { return s != "-" }); len(piped) > 1 {
 		return nil, core.UsageErrorf("Standard input can contain only one file")

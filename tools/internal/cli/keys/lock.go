@@ -39,8 +39,8 @@ func (f *LockFlags) AddFlags(cmd *cobra.Command) {
 	s.StringVar(&f.proof, "proof", "", "with --autolock=yes: the code that you decrypted (- for standard input)")
 }
 
-// CheckFlags returns an error for an invalid combination of flags. The argument is true if the command
-// also changes settings other than autolock.
+// CheckFlags returns an error for an invalid combination of flags. The parameter others is true if
+// the command also changes settings other than autolock.
 func (f *LockFlags) CheckFlags(others bool) error {
 	switch {
 	case f.On == nil && (f.identity != "" || f.proof != ""):

@@ -171,7 +171,7 @@ type FieldReport struct {
 }
 
 // NewListFieldsCommand returns the command list-fields, which prints the available fields of the given
-// table. The last argument is the noun for one row, such as "node" or "job".
+// table. The parameter what is the noun for one row, such as "node" or "job".
 func NewListFieldsCommand[T any](a *core.App, table *query.Table[T], what string) *cobra.Command {
 	var noHeaders bool
 	var separator string

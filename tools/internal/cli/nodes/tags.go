@@ -107,8 +107,8 @@ func isNodeName(ctx context.Context, a *core.App, word string) bool {
 // MaxTagFile limits the size of a file with tags. A job could not accept more data than this.
 const MaxTagFile = 64 << 10
 
-// withFile returns the given tags plus those in a file, which has one tag per line. The second argument
-// is the file's name. If that name is empty, the tags are returned unchanged.
+// withFile returns the given tags plus those in a file, which has one tag per line. The parameter
+// from is the file's name. If that name is empty, the tags are returned unchanged.
 func withFile(tags []string, from string, stdin io.Reader) ([]string, error) {
 	if from == "" {
 		return tags, nil

@@ -195,8 +195,8 @@ func summarizeRemoval(changes [][2]string) (credentials string, others [][2]stri
 	return " (" + strings.Join(names, ", ") + ")", others
 }
 
-// summarizeAccess adds a summary of remaining access to e, the command's final report. The second
-// argument lists the people whom the command has removed.
+// summarizeAccess adds a summary of remaining access to e, the command's final report. The
+// parameter removed lists the people whom the command has removed.
 //
 // A summary is needed if somebody was removed, or if a check for remaining access gave no result. The
 // summary is omitted if a finding already marks the change as incomplete.

@@ -203,8 +203,9 @@ func checkUsers(ctx context.Context, a *core.App, users []importedUser) error {
 }
 
 // undoImport cleans up after a failed import. It tries to remove the users that the import has added,
-// and reports which lines of the users file remain imported. The last three arguments are the users
-// stored so far, the user that could not be stored, and the error for that user.
+// and reports which lines of the users file remain imported. The parameters stored, failed and
+// cause are the users stored so far, the user that could not be stored, and the error for that
+// user.
 func undoImport(ctx context.Context, a *core.App, stored []importedUser, failed importedUser, cause error) {
 	var left []string
 	hasMaster := !core.MayLackMaster(cause)

@@ -178,9 +178,9 @@ func findExcludedConnection(ctx context.Context, a *core.App, present, next []wi
 	return "", addr
 }
 
-// keepsPlaces reports whether each of a person's previously allowed networks (first argument) lies
-// within one of the new networks (second argument). An empty first list means that logins were allowed
-// from anywhere, and yields false.
+// keepsPlaces reports whether each of a person's previously allowed networks (was) lies within one
+// of the new networks (next). If the list was is empty, logins were allowed from anywhere, and the
+// result is false.
 func keepsPlaces(was, next []netip.Prefix) bool {
 	return len(was) > 0 && !slices.ContainsFunc(was, func(p netip.Prefix) bool {
 		return !slices.ContainsFunc(next, func(n netip.Prefix) bool { return n.Bits() <= p.Bits() && n.Contains(p.Addr()) })

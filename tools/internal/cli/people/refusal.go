@@ -83,7 +83,7 @@ func reportTeamError(a *core.App, out TeamRefused, cause error) error {
 func isAnsweredHere(a *core.App) bool { return a.GetUnconfirmed() != nil }
 
 // listLeavers returns the names of the people who lose all access through the given revocations. If
-// there are no such people, the second argument is returned as a fallback.
+// there are no such people, the parameter otherwise is returned as a fallback.
 func listLeavers(losses []teamfile.Loss, otherwise []string) (names []string) {
 	for _, l := range losses {
 		if l.After == nil {

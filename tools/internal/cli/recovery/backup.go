@@ -132,9 +132,9 @@ func recordBackup(ctx context.Context, a *core.App, note *readiness.BackupNote) 
 	}
 }
 
-// printBackup prints which map a backup contains, and who can decrypt the backup. The last argument is
-// true if the backup itself was written to standard output. The description then goes to standard
-// error.
+// printBackup prints which map a backup contains, and who can decrypt the backup. The parameter
+// piped is true if the backup itself was written to standard output. The description then goes to
+// standard error.
 func printBackup(a *core.App, about rpc.BackupReply, piped bool) error {
 	if a.AsJSON && !piped {
 		return a.PrintJSON(about)

@@ -163,7 +163,7 @@ func isCorrectable(err error) bool {
 }
 
 // applyEdited shows what the edited grant definitions would change, asks for confirmation, and applies
-// the definitions. If the last argument is true, the confirmation is skipped.
+// the definitions. If the parameter yes is true, the confirmation is skipped.
 func applyEdited(ctx context.Context, a *core.App, e *editSession, yes bool) error {
 	text, err := readGrants(a, e.path)
 	if err != nil {

@@ -80,8 +80,8 @@ func (f *fetcher) fetchCredential(ctx context.Context, limit time.Duration) (*pe
 }
 
 // askMaster makes one attempt to send the certificate request r to the master. If no master is
-// available, the error is marked as retryable, and the last argument sets how long the retries may go
-// on. If only the master's reply was lost, a retry issues a second certificate, and the first is never
+// available, the error is marked as retryable, and limit sets how long the retries may go on. If
+// only the master's reply was lost, a retry issues a second certificate, and the first is never
 // used.
 func (f *fetcher) askMaster(ctx context.Context, r *apiclient.Request, limit time.Duration) error {
 	err := f.learnCandidates(ctx)
@@ -122,8 +122,8 @@ func (f *fetcher) checkCredential(ctx context.Context, c *personCredential) (wir
 }
 
 // askCandidates sends the request r to one master candidate after another, until a candidate answers or
-// rejects the request. That candidate is tried first the next time. The last argument is the timeout
-// for each candidate. If all candidates are unavailable, the first error is returned.
+// rejects the request. That candidate is tried first the next time. The parameter limit is the
+// timeout for each candidate. If all candidates are unavailable, the first error is returned.
 func (f *fetcher) askCandidates(ctx context.Context, r *apiclient.Request, limit time.Duration) (first error) {
 	record := &f.folder.record
 	for _, url := range removeRepeats(append(slices.Clone(record.Candidates), record.URL)) {

@@ -20,8 +20,8 @@ import (
 const maxValueInput = 4*grants.MaxValue + 2
 
 // readValue reads the content of a secret or file from the path in args[1], or from standard input. If
-// the last argument (--exact) is true, the encoding and the line endings are left unchanged. Errors
-// never quote the content.
+// exact (--exact) is true, the encoding and the line endings are left unchanged. Errors never quote
+// the content.
 func readValue(a *core.App, k valueKind, args []string, exact bool) ([]byte, error) {
 	path := "-"
 	if len(args) > 1 {

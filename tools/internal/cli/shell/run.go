@@ -165,8 +165,8 @@ func runSSH(ctx context.Context, ssh string, w sshTask) sshResult {
 }
 
 // explainBarredLogin returns an explanation for the user if the cluster's --ssh-reach setting forbids
-// logins from this node. The argument is the error that noded returned when asked for ssh settings. For
-// nil and for unrelated errors, the result is "".
+// logins from this node. The parameter refusal is the error that noded returned when asked for ssh
+// settings. For nil and for unrelated errors, the result is "".
 func explainBarredLogin(refusal error) string {
 	switch cluster.CodeOf(refusal) {
 	case cluster.CodeForbidden:

@@ -91,7 +91,7 @@ func describeFor(format string, nodes []node) string {
 	return fmt.Sprintf(format, joinNames(nodes))
 }
 
-// describeIf returns the formatted text if the first argument is true, and "" otherwise.
+// describeIf returns the formatted text if needed is true, and "" otherwise.
 func describeIf(needed bool, format string, args ...any) string {
 	if !needed {
 		return ""

@@ -135,7 +135,8 @@ func (s *survey) listNotes() []string {
 }
 
 // listWarnings returns warnings about conditions that may make the adoption fail or be less secure. The
-// argument holds the SSH keys with which nodes can log in to each other independently of Rolekey.
+// parameter found holds the SSH keys with which nodes can log in to each other independently of
+// Rolekey.
 func (s *survey) listWarnings(found machinekeys.Result) []string {
 	warnings := append([]string{}, found.DescribeUnproved()...)
 	for _, k := range found.Keys {

@@ -52,7 +52,7 @@ func (a *app) newReleaseCommand() *cobra.Command {
 
 // findPersonLogin returns SSH options that offer the user's personal keys in addition to this machine's
 // keys. The personal keys come from the user's SSH agent and from the key file named by --identity. The
-// arguments are the value of that flag, and whether the flag was set.
+// parameters identity and given are the value of that flag, and whether the flag was set.
 func (a *app) findPersonLogin(identity string, given bool) (login host.SSHOptions, err error) {
 	login = host.SSHOptions{Layout: a.layout, Agent: os.Getenv("SSH_AUTH_SOCK")}
 	if !given {

@@ -27,9 +27,9 @@ func (c *Cluster) ShareKey(lines ...string) {
 	}
 }
 
-// MakeIdentity returns the signed Identity that the given node would report for one of its SSH keys.
-// The second argument is the public key, which must come from MakeKey. The third is the path to report
-// for the private key.
+// MakeIdentity returns the signed Identity that the given node would report for one of its SSH
+// keys. The parameter line is the public key, which must come from MakeKey. The parameter file is
+// the path to report for the private key.
 func MakeIdentity(node cluster.Name, line, file string) ganeti.Identity {
 	found, _ := signers.Load(DescribeLine(line).Fingerprint)
 	signer := found.(ssh.Signer)

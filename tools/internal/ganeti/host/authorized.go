@@ -111,8 +111,8 @@ func (l *Local) RetireKeys(ctx context.Context, fingerprints []string) error {
 }
 
 // splitLines splits the content of an authorized_keys file into the text to keep and the lines to
-// remove. A line is removed if its key has one of the given fingerprints. The first argument identifies
-// a Rolekey cluster, and the lines that this cluster manages are always kept.
+// remove. A line is removed if its key has one of the given fingerprints. The parameter owner
+// identifies a Rolekey cluster, and the lines that this cluster manages are always kept.
 func splitLines(owner sshkeys.Owner, text []byte, fingerprints []string) (kept []byte, retired [][]byte) {
 	chosen := map[int]bool{}
 	for _, k := range owner.ListForeignKeys(text, nil) {

@@ -91,8 +91,7 @@ func (l *Local) saveLines(name string, lines []byte) error {
 	return writeOwnFile(l.inState(name), appendMissingLines(text, lines), 0o600, nil)
 }
 
-// appendMissingLines appends the lines of the second argument to the first, skipping lines that are
-// already present.
+// appendMissingLines appends the given lines to text, skipping lines that are already present.
 func appendMissingLines(text, lines []byte) []byte {
 	have := map[string]bool{}
 	for line := range bytes.Lines(endLine(text)) {

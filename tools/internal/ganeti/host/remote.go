@@ -38,7 +38,7 @@ func NewRemote(name cluster.Name, node ganeti.Node, opts SSHOptions) *Remote {
 	return &Remote{name, node, opts}
 }
 
-// Connect returns a Machine for every node in cfg. The second and third arguments are this node's
+// Connect returns a Machine for every node in cfg. The parameters local and self are this node's
 // Machine and name. Each other node gets a new Remote.
 func Connect(cfg ganeti.Config, local ganeti.Machine, self cluster.Name, opts SSHOptions) map[cluster.Name]ganeti.Machine {
 	machines := map[cluster.Name]ganeti.Machine{}

@@ -29,10 +29,10 @@ type Client struct {
 
 var errNoMajority = cluster.Errorf(cluster.CodeNoQuorum, "Rolekey has no majority")
 
-// read gets the API resource at path from the master, and decodes it into the last argument. If the
-// request to the master fails, read tries this node's masterd instead, but still returns the first
-// error. An answer that no majority has confirmed also yields an error. The boolean result reports
-// whether any answer was decoded.
+// read gets the API resource at path from the master, and decodes it into out. If the request to
+// the master fails, read tries this node's masterd instead, but still returns the first error. An
+// answer that no majority has confirmed also yields an error. The boolean result reports whether
+// any answer was decoded.
 func (c Client) read(ctx context.Context, path string, out any) (known bool, err error) {
 	limited, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()

@@ -81,7 +81,8 @@ func (n Node) CopiesRoles(ctx context.Context) bool {
 // number.
 //
 // The node is trusted if Rolekey has recorded it as a Ganeti candidate. It is also trusted if the local
-// copy of Ganeti's configuration, the last argument, is up to date and lists the node as the master.
+// copy of Ganeti's configuration, the parameter own, is up to date and lists the node as the
+// master.
 func mayBeMaster(name cluster.Name, v View, own ganeti.Config) bool {
 	return v.FindRecord(name).Role == cluster.GanetiCandidate || (own.Master == name && CheckConfig(own, v.Record) == "")
 }

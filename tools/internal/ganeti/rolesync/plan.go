@@ -106,8 +106,8 @@ func CheckConfig(cfg ganeti.Config, record wire.Ganeti) string {
 	return ""
 }
 
-// FindRole returns the role that Ganeti's configuration gives to a Rolekey node. The second argument
-// holds the node's name and the role that Rolekey last copied from Ganeti.
+// FindRole returns the role that Ganeti's configuration gives to a Rolekey node. The parameter
+// stored holds the node's name and the role that Rolekey last copied from Ganeti.
 //
 // There are two cases for a node that is missing from cfg. If a role was copied earlier, the result is
 // GanetiRemoved. If not, the node was never in Ganeti, and the result is "".

@@ -137,7 +137,7 @@ func (r *run) hasCaughtUp(node cluster.Name, list remaining.List) bool {
 // listAccessTasks takes a list of revoked access that may still work. It converts the entries that need
 // the administrator's attention into findings, one for each cause.
 //
-// The second argument lists nodes that have not applied the change. The caller has already reported
+// The parameter late lists nodes that have not applied the change. The caller has already reported
 // these nodes, so they are not reported again as unreachable.
 func (r *run) listAccessTasks(list remaining.List, late []cluster.Name) (tasks finding.List) {
 	for _, e := range list {

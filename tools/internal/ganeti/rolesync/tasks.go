@@ -40,9 +40,9 @@ func (r *run) needsAttention(f finding.Finding) bool {
 	return f.Severity != finding.OK && f.Severity != finding.Busy
 }
 
-// selectTasks returns the findings that need the administrator's attention. The second argument lists
-// the nodes that reportJobs already reports as lagging. A finding about unreachable nodes is dropped if
-// it mentions only those nodes.
+// selectTasks returns the findings that need the administrator's attention. The parameter late
+// lists the nodes that reportJobs already reports as lagging. A finding about unreachable nodes is
+// dropped if it mentions only those nodes.
 func (r *run) selectTasks(list finding.List, late []cluster.Name) (tasks finding.List) {
 	isUnnamed := func(node string) bool { return !slices.Contains(late, cluster.Name(node)) }
 	for _, f := range list {

@@ -119,8 +119,8 @@ func (c *comparison) describeCerts(certs map[string]string) string {
 	return list + " is stale: Ganeti's RPC there refuses " + c.nameSurplus(c.Config.CandidateCerts, certs)
 }
 
-// nameSurplus returns the comma-separated names of the nodes whose certificate is in the first argument
-// but not in the second. Both arguments map node UUIDs to certificate digests.
+// nameSurplus returns the comma-separated names of the nodes whose certificate is in list but not
+// in other. Both map node UUIDs to certificate digests.
 func (c *comparison) nameSurplus(list, other map[string]string) string {
 	var names []string
 	for uuid, digest := range list {
