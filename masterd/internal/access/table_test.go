@@ -32,7 +32,7 @@ type statedLimit struct {
 
 var statedLimits = []statedLimit{
 	{
-		sentence: "What a member has reported about a key that is still valid is known only to the present master.",
+		sentence: "What a node has reported about a key that is still valid is known only to the present master.",
 		promises: []promise{knownHasNoDate},
 		applies: func(h *history) bool {
 			return h.sequence == fateFailoverLoss && (h.fate == fallsSilent || h.fate == isSetOffline)
