@@ -82,7 +82,9 @@ const (
 	// The machine has no candidate map, because it has not joined a cluster or its stored map is damaged.
 	// "noded trust" replaces a damaged map.
 	CodeNoMap Code = "no_map"
-	// No majority of the voters is reachable. See docs/troubleshooting.rst#there-is-no-master.
+	// No majority of the voters can be reached, can store changes, or agrees with the master's clock. A
+	// change that was already submitted may still take effect later. See
+	// docs/troubleshooting.rst#there-is-no-master.
 	CodeNoQuorum Code = "no_quorum"
 	// A daemon is starting or does not answer, or a master is being elected. Try again, and check that the
 	// daemon runs.

@@ -22,7 +22,9 @@ var ExitCodes = []ExitCode{
 		"The status command also exits with 3 when it has a warning or lacks information. " +
 		"The command noded join exits with 3 when the master cannot reach the new node, " +
 		"and noded deny does so when the person is not completely locked out."},
-	{4, "The cluster has no quorum: a majority of the voters cannot be reached. Nothing can be changed, and any output may be out of date."},
+	{4, "The cluster has no quorum: no majority of the voters can be reached, can store changes, or agrees with the master's clock. " +
+		"Any output may be out of date. " +
+		"A change that the command has submitted may still take effect later, so check gnt-job list after the repair."},
 	{5, "This machine does not belong to a cluster."},
 	{11, "This node is not the master. The message says which node is."},
 	{13, "The command needed a confirmation and did not get it."},
