@@ -1,5 +1,6 @@
 # The remote API, described for programs; docs/rapi.rst is for people. Tests hold
-# every path and every real answer against this document, in both directions.
+# every path, every member of the Go types and every real answer against this document,
+# in both directions. docs/openapi.yaml is a symbolic link to masterd/rapi/openapi.yaml.
 openapi: 3.0.3
 info:
   title: Rolekey's remote API
@@ -1517,7 +1518,7 @@ components:
         created: {type: string, format: date-time}
         expires: {type: string, format: date-time}
         actor: {type: string}
-        person: {type: string, nullable: true, description: Whose SSH session or certificate submitted it. Only for the permission admin.}
+        person: {type: string, nullable: true, deprecated: true, description: "Never sent. It is listed so that generated clients keep the field."}
         master_capable: {type: boolean, nullable: true}
         vm_capable: {type: boolean, nullable: true}
         secondary_ip: {type: string}
@@ -1612,11 +1613,13 @@ components:
         code: {type: integer, description: "the HTTP status"}
         message: {type: string}
         explain: {type: string}
-        reason: {allOf: [{$ref: "#/components/schemas/Code"}], description: "Rolekey's stable code"}
+        reason: {allOf: [{$ref: "#/components/schemas/Code"}], description: "Rolekey's stable code. no_quorum does not mean that nothing happened: the voters may answer but be unable to store changes, and a job may still run later."}
         hint: {type: string}
-        node: {type: string, description: "for not_master: which node is"}
+        node: {type: string, description: "the master's name, with not_master and possibly with changes_stopped"}
         master_url: {type: string, description: "where that serves RAPI, by its name"}
         unsure: {type: boolean, description: "the request may have been carried out"}
+        clocks_differ: {type: boolean, description: "with no_quorum: the error lasts until the voters' clocks are set. The message says whether anything was committed."}
+        changes_stopped: {type: boolean, description: "with no_quorum: the error lasts until a voter is repaired, for example one whose disk is full. The request may still take effect then."}
     Failover:
       description: "Failover is the body of a request to make another candidate the master."
       type: object
@@ -1912,7 +1915,7 @@ components:
           additionalProperties: false
           required: [kind, name]
           properties:
-            kind: {type: string, description: "person, node, rapi-user, cluster or authority"}
+            kind: {type: string, description: "person, node, rapi-user, cluster, authority or secret"}
             name: {type: string}
         credential: {type: string, description: "such as ssh-key, connection, process, recipient-key or certificate"}
         keys: {type: array, items: {type: string}, description: "SHA256 fingerprints of SSH keys"}
@@ -1938,6 +1941,8 @@ components:
         healthy: {type: integer, description: "The number of nodes without any condition."}
         remaining: {type: integer, nullable: true, description: "The number of entries of remaining access; null: not known."}
         last_verify: {type: string, format: date-time}
+        not_checked: {type: array, description: "The checks for remaining access that gave no answer.", items: {$ref: "#/components/schemas/Finding"}}
+        not_searched: {type: array, description: "The reasons and remedies for not_checked.", items: {$ref: "#/components/schemas/Finding"}}
         services:
           type: object
           description: "The units of all grants by their evidence, once for each node. Absent if no grant names a unit."
@@ -2326,6 +2331,133 @@ components:
         master_address: {nullable: true, allOf: [{$ref: "#/components/schemas/AddressState"}], description: "absent: the cluster has none"}
         refusals: {type: object, nullable: true, additionalProperties: {type: integer}, description: "by reason, since start"}
         host_keys: {type: array, nullable: true, items: {$ref: "#/components/schemas/SSHKey"}, description: "that its sshd is configured with; absent: not known"}
+        too_few_answers: {type: boolean, description: "the node refuses changes of the voters, because it was out of contact and too few nodes have confirmed its map since"}
+        overruled: {$ref: "#/components/schemas/OverruledMap"}
+        masterd_locked: {type: boolean, description: "masterd waits for somebody to unlock the candidate keys"}
+        masterd_needs_upgrade: {type: string, description: "describes data from a newer release that masterd has found"}
+        masterd_damage: {type: string, description: "why masterd cannot use raft's files"}
+        block_faults: {type: array, items: {$ref: "#/components/schemas/Fault"}, description: "block_problems with codes"}
+        strict_penalties: {type: boolean, description: "sshd would block a source address because of the failing logins that verify makes"}
+        ssh_verdicts: {type: array, items: {$ref: "#/components/schemas/SSHVerdict"}, description: "one for each candidate that should have SSH access to the node; absent: not known"}
+        people: {type: array, items: {$ref: "#/components/schemas/SSHKey"}, description: "people's keys in the managed block"}
+        people_until: {type: string, format: date-time, description: "when sshd stops accepting people's keys, unless the node receives another map or beacon"}
+        denied: {type: array, items: {$ref: "#/components/schemas/Denial"}, description: "people whom root on the node has locked out; their keys are not in people"}
+        security_keys: {type: array, items: {$ref: "#/components/schemas/SecurityKeyLine"}, description: "the options of the security keys in people"}
+        refused_keys: {type: array, items: {$ref: "#/components/schemas/RefusedKey"}, description: "people's keys that sshd's configuration refuses"}
+        held_keys: {type: array, items: {$ref: "#/components/schemas/HeldSSHKey"}, description: "SSH keys for which the node has the private key"}
+        gossip_keys: {type: array, items: {$ref: "#/components/schemas/Digest"}, description: "identifies the gossip keys that the node accepts; it sends with the first"}
+        roots: {type: array, items: {$ref: "#/components/schemas/Digest"}, description: "hashes of the CA certificates that the node trusts"}
+        no_ganeti: {type: boolean, description: "the node knows that Ganeti is not installed"}
+        sshd_unit: {type: string, description: "sshd's systemd unit, ssh or sshd; absent: not known"}
+        ssh_ports: {type: array, items: {type: integer, minimum: 0, maximum: 65535}, description: "sshd's ports, if it does not listen on the port in the roster"}
+        sshd_stopped: {type: boolean, description: "the node is certain that its sshd does not listen on the network"}
+        probes_own_sshd: {type: boolean, description: "the node can test its own sshd for verify"}
+        ssh_account: {type: string, description: "the account to which the cluster's keys give access; absent: not known"}
+        ssh_other_account: {type: boolean, description: "ssh_account is not the account as which noded runs"}
+        ssh_notes: {type: array, items: {type: string}, description: "what is unusual about sshd without being a fault"}
+        readiness: {$ref: "#/components/schemas/NodeReadiness"}
+    OverruledMap:
+      description: "A map that a recovery or restore did not know, and whose changes it has undone."
+      type: object
+      additionalProperties: false
+      required: [version, hash, candidates, unlisted]
+      properties:
+        version: {$ref: "#/components/schemas/Version"}
+        hash: {$ref: "#/components/schemas/Digest"}
+        candidates: {type: array, nullable: true, items: {$ref: "#/components/schemas/NodeRef"}, description: "the master candidates in that map"}
+        unlisted: {type: array, nullable: true, items: {$ref: "#/components/schemas/NodeRef"}, description: "current nodes that the roster of that map lacks; a long list is truncated"}
+    NodeRef:
+      description: "Identifies a node."
+      type: object
+      additionalProperties: false
+      required: [uuid, name]
+      properties:
+        uuid: {$ref: "#/components/schemas/UUID"}
+        name: {$ref: "#/components/schemas/Name"}
+    Fault:
+      description: "A problem that a node reports. Decide by code; the text may change."
+      type: object
+      additionalProperties: false
+      required: [code, text]
+      properties:
+        code: {type: string}
+        text: {type: string}
+        setting: {type: string, description: "the sshd_config keyword that causes the fault"}
+        place: {type: string, description: "where the setting is configured, as FILE:LINE"}
+        key_type: {type: string, description: "a type of key that sshd would accept"}
+        key_bits: {type: integer, description: "the size for key_type; absent: its default size"}
+    SSHVerdict:
+      description: "What happens, according to sshd's configuration, when a candidate logs in."
+      type: object
+      additionalProperties: false
+      required: [node]
+      properties:
+        node: {$ref: "#/components/schemas/UUID"}
+        refused: {type: array, items: {type: string}, description: "why sshd refuses the login; absent: it allows the login"}
+        forced: {type: string, description: "the ForceCommand that replaces the requested command, with file and line"}
+    Denial:
+      description: "A person whom root on a node has locked out of that node."
+      type: object
+      additionalProperties: false
+      required: [name, keys, since]
+      properties:
+        name: {type: string}
+        keys: {type: array, nullable: true, items: {type: string}, description: "SHA256 fingerprints"}
+        since: {type: string, format: date-time, description: "when the last of the keys was denied"}
+    SecurityKeyLine:
+      description: "The options that Rolekey wrote into authorized_keys for a person's security key."
+      type: object
+      additionalProperties: false
+      required: [fingerprint]
+      properties:
+        fingerprint: {type: string}
+        no_touch_required: {type: boolean}
+        verify_required: {type: boolean}
+    RefusedKey:
+      description: "A key that sshd refuses although it is authorized."
+      type: object
+      additionalProperties: false
+      required: [key, why]
+      properties:
+        key: {$ref: "#/components/schemas/SSHKey"}
+        why: {type: array, nullable: true, items: {type: string}, description: "the reasons, with setting, file and line"}
+    HeldSSHKey:
+      description: "One of root's SSH keys for which a node has the private key."
+      type: object
+      additionalProperties: false
+      required: [key, storage]
+      properties:
+        key: {$ref: "#/components/schemas/SSHKey"}
+        storage: {type: string, description: "where the private key is kept: file or agent"}
+    NodeReadiness:
+      description: "How well one node is prepared for an emergency."
+      type: object
+      additionalProperties: false
+      properties:
+        has_emergency_key: {type: boolean, description: "an SSH key opens the node without Rolekey; absent: not known"}
+        emergency_keys: {type: array, nullable: true, items: {type: string}, description: "the fingerprints of such keys; administrators' keys come last"}
+        unsure_keys: {type: array, nullable: true, items: {type: string}, description: "the fingerprints of keys for which the node cannot tell whether they open it"}
+        obstacle: {$ref: "#/components/schemas/EmergencyKeyObstacle"}
+        account: {type: string, description: "the account in which people log in"}
+        backup: {$ref: "#/components/schemas/BackupNote"}
+    EmergencyKeyObstacle:
+      description: "One reason why a key does not count as an emergency key."
+      type: object
+      additionalProperties: false
+      required: [cause]
+      properties:
+        cause: {type: string, description: "such as setting, file or forced-command"}
+        place: {type: string, description: "the setting, file or line"}
+        unsure: {type: boolean, description: "the key may work in spite of the obstacle"}
+    BackupNote:
+      description: "The last backup that a node made. It is empty if none is recorded."
+      type: object
+      additionalProperties: false
+      properties:
+        time: {type: string, format: date-time}
+        version: {allOf: [{$ref: "#/components/schemas/Version"}], description: "of the newest map in the backup"}
+        index: {type: integer, minimum: 0, description: "the raft log index of the state in the backup"}
+        keys: {type: string, format: byte, description: "shortened digests that identify the keys in the backup"}
     PendingHostKeys:
       description: "PendingHostKeys are what a master candidate says that its sshd has, and the roster has not."
       type: object
