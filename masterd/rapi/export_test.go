@@ -2,6 +2,7 @@ package rapi
 
 import (
 	"maps"
+	"reflect"
 	"slices"
 	"testing"
 	"time"
@@ -43,3 +44,10 @@ func PublicPaths(b Backend) []string {
 
 // IsOn reads the value of a flag.
 var IsOn = isOn
+
+// The types of answers that package wire does not have.
+var (
+	UnknownJobType = reflect.TypeFor[unknownJob]()
+	JobLinkType    = reflect.TypeFor[link[int64]]()
+	NodeLinkType   = reflect.TypeFor[link[cluster.Name]]()
+)
