@@ -90,6 +90,22 @@ func TestCheckpointsKeepTheirStoredForm(t *testing.T) {
 	}
 }
 
+// TestReplacedKeysNeedLevel13 checks that a checkpoint has the form of release 0.8.0 at that release's
+// feature level.
+func TestReplacedKeysNeedLevel13(t *testing.T) {
+	w := newWorld(t, 5, 3)
+	w.lab.S.FeatureLevel = 12
+	id := w.submit(setCluster(toShared))
+	w.dieAfterCommit(id)
+
+	if data := string(w.job(id).Data); !strings.Contains(data, `"ssh-roll"`) || strings.Contains(data, `"replaces"`) {
+		t.Errorf("got the checkpoint %s, want one with the step ssh-roll and without replaces", data)
+	}
+	if j := w.finish(id); j.Status != state.JobSuccess {
+		t.Errorf("the next master: job is %s: %s", j.Status, j.Error)
+	}
+}
+
 // resumeStored records a job as an earlier master has left it after its commit, and finishes it.
 func (w *world) resumeStored(op, data string) *state.Job {
 	w.t.Helper()
