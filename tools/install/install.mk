@@ -48,13 +48,18 @@ stage_package = $(MAKE) -s stage VERSION='$(VERSION)' STAGE=$(PACKAGING)/stage S
 	PREFIX=/usr SYSCONFDIR=/etc UNITDIR=/usr/lib/systemd/system DOCDIR=/usr/share/doc/rolekey >&2
 # Function of the package's name, its format, the architecture and the directory for the result.
 build_package = GOARCH=$(3) $(GOBUILD) '$(LINK)' -o $(PACKAGING)/$(3)/rolekey ./tools/rolekey; \
-	tools/install/package/build.sh $(1) $(2) $(PACKAGING) $(3) $(NFPM) '$(VERSION)' $(4)
+	tools/install/package/build.sh $(1) $(2) $(PACKAGING) $(3) '$(NFPM)' '$(VERSION)' $(4)
+
+# The name and address that the packages give as their maintainer.
+export MAINTAINER = Rolekey maintainers <maintainers@rolekey.example>
+# Make downloads and builds nfpm, unless NFPM names an installed program.
+OWN_NFPM := $(filter .cache/tools/%,$(NFPM))
 
 .PHONY: deb rpm deb-client rpm-client
-deb: $(NFPM) ## Build the Debian package in bin/packages, for GOARCH.
-rpm: $(NFPM) ## Build the RPM package there.
-deb-client: $(NFPM) ## Build the Debian package for workstations there.
-rpm-client: $(NFPM) ## Build the RPM package for workstations there.
+deb: $(OWN_NFPM) ## Build the Debian package in bin/packages, for GOARCH; NFPM=nfpm uses an installed nfpm.
+rpm: $(OWN_NFPM) ## Build the RPM package there.
+deb-client: $(OWN_NFPM) ## Build the Debian package for workstations there.
+rpm-client: $(OWN_NFPM) ## Build the RPM package for workstations there.
 deb rpm deb-client rpm-client:
 	@$(call stage_package,$(if $(findstring -client,$@),,$(SPHINX)))
 	@arch=$$($(GO) env GOARCH); $(call build_package,rolekey$(findstring -client,$@),$(@:-client=),$$arch,$(BIN)/packages)
@@ -73,19 +78,32 @@ build_macos = GOOS=darwin GOARCH=$(1) CGO_ENABLED=0 $(GOBUILD) '$(LINK)' -o $(PA
 macos-client: ## Build the archives of the client for macOS in bin/packages, for ARCHES.
 	@for arch in $(ARCHES); do $(call build_macos,$$arch,$(BIN)/packages); done
 
+# The file with the SSH key that signs the release. Only make's command line sets it, because a variable
+# of this name in the environment may be meant for something else.
+export SIGNING_KEY =
+
 .PHONY: release
-release: committed docs $(NFPM) ## Build all packages and macOS clients for ARCHES, the source archive and checksums in bin/release.
+release: committed signing-key docs $(OWN_NFPM) ## Build all packages and source archives in bin/release; SIGNING_KEY=FILE signs their checksums.
 	@rm -rf bin/release
 	@$(call stage_package,$(SPHINX))
 	@for arch in $(ARCHES); do for name in rolekey rolekey-client; do for format in deb rpm; do \
 	$(call build_package,$$name,$$format,$$arch,bin/release); done; done; done
 	@for arch in $(ARCHES); do $(call build_macos,$$arch,bin/release); done
-	@tools/install/package/release.sh bin/release '$(VERSION)' $(ARCHES:%=$(PACKAGING)/%/rolekey) $(ARCHES:%=$(PACKAGING)/macos-%/rolekey)
+	@tools/install/package/sources.sh bin/release '$(VERSION)'
+	@tools/install/package/modules.sh $(ARCHES:%=$(PACKAGING)/%/rolekey) $(ARCHES:%=$(PACKAGING)/macos-%/rolekey) >bin/release/modules.txt
+	@tools/install/package/sign.sh bin/release "$$SIGNING_KEY"
 
 .PHONY: committed
 committed:
 	@[ -e .git ] && [ -z "$$(git status --porcelain)" ] || \
 	{ echo "A release needs a git clone without uncommitted changes, so that its packages match its source archive." >&2; exit 1; }
+
+# A wrong path is reported before the build, which takes minutes. The message does not repeat the value,
+# which may be the key itself.
+.PHONY: signing-key
+signing-key:
+	@[ -z "$$SIGNING_KEY" ] || { [ -f "$$SIGNING_KEY" ] && [ -r "$$SIGNING_KEY" ]; } || \
+	{ echo "SIGNING_KEY is not a readable file. Give the path of an SSH key." >&2; exit 1; }
 
 .PHONY: uninstall
 uninstall: ## Remove what make install installed; configuration, keys and logs stay.

@@ -66,24 +66,33 @@ func TestPackageWithoutGit(t *testing.T) {
 		dir := fetchSource(t, root, cloneScript+"; rm -rf .git")
 		checkDeb(t, dir, in(t, dir, versionScript))
 	})
-	t.Run("version of the packager", func(t *testing.T) {
-		const version = "9.8.7+local1"
+	t.Run("version and name of the packager", func(t *testing.T) {
+		const version, maintainer = "9.8.7+local1", `Zoë O'Neil: "ops" #1 <ops@example.com>`
 		dir := fetchSource(t, root, `git -C "$1" archive HEAD | tar -x`)
-		rpm := in(t, dir, "make", "-s", "rpm", "PROGRAMS=rolekey", "VERSION="+version)
+		rpm := in(t, dir, "make", "-s", "rpm", "PROGRAMS=rolekey", "VERSION="+version, "MAINTAINER="+maintainer)
 		if !strings.HasPrefix(filepath.Base(rpm), "rolekey-"+version+".") {
 			t.Errorf("the package is %s", rpm)
 		}
 		if _, err := exec.LookPath("rpm"); err == nil {
-			if got := in(t, dir, "rpm", "--dbpath", t.TempDir(), "-qp", "--queryformat", "%{VERSION}", rpm); got != version {
-				t.Errorf("rpm reads the version %s", got)
+			if got := in(t, dir, "rpm", "--dbpath", t.TempDir(), "-qp", "--queryformat", "%{VERSION} %{PACKAGER}", rpm); got != version+" "+maintainer {
+				t.Errorf("rpm reads the version and packager %s", got)
 			}
 		}
-		checkDeb(t, dir, version, "VERSION="+version)
+
+		deb := checkDeb(t, dir, version, "VERSION="+version, "MAINTAINER="+maintainer)
+		if got := in(t, dir, "dpkg-deb", "-f", deb, "Maintainer"); got != maintainer {
+			t.Errorf("the package has the maintainer %s, want %s", got, maintainer)
+		}
+		changelog := in(t, dir, "sh", "-c", `dpkg-deb --fsys-tarfile "$0" | tar -xO ./usr/share/doc/rolekey/changelog.gz | zcat`, deb)
+		if !strings.Contains(changelog, " -- "+maintainer+"  ") {
+			t.Errorf("the changelog lacks the maintainer %s:\n%s", maintainer, changelog)
+		}
 	})
 }
 
-// checkDeb builds the Debian package in a source, and compares all that names its version.
-func checkDeb(t *testing.T, source, want string, settings ...string) {
+// checkDeb builds the Debian package in a source, compares all that names its version, and returns the
+// package's path within the source.
+func checkDeb(t *testing.T, source, want string, settings ...string) string {
 	t.Helper()
 	deb := in(t, source, "make", append([]string{"-s", "deb", "PROGRAMS=rolekey"}, settings...)...)
 	if got := in(t, source, "dpkg-deb", "-f", deb, "Version"); got != want {
@@ -92,6 +101,7 @@ func checkDeb(t *testing.T, source, want string, settings ...string) {
 	unpacked := t.TempDir()
 	in(t, source, "dpkg-deb", "-x", deb, unpacked)
 	checkInstalledVersion(t, unpacked, want)
+	return deb
 }
 
 // checkInstalledVersion checks the program and the manuals below a folder.
@@ -114,6 +124,23 @@ func TestPackageRefusesVersion(t *testing.T) {
 		out, err := exec.Command("package/build.sh", "rolekey", c[0], t.TempDir(), "amd64", "false", c[1], t.TempDir()).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), "VERSION="+c[1]+": the version of a package") {
 			t.Errorf("%s of version %s: %v\n%s", c[0], c[1], err, out)
+		}
+	}
+}
+
+// TestPackageRefusesMaintainerAndMissingNfpm: build.sh names the setting that is wrong.
+func TestPackageRefusesMaintainerAndMissingNfpm(t *testing.T) {
+	for maintainer, want := range map[string]string{
+		"":                                  "MAINTAINER must be",
+		"ops@example.com":                   "MAINTAINER must be",
+		"Ops <ops>":                         "MAINTAINER must be",
+		"Ops\nDepends: x <ops@example.com>": "MAINTAINER must be",
+		"Ops <ops@example.com>":             "NFPM=missing-nfpm: there is no such program",
+	} {
+		cmd := exec.Command("package/build.sh", "rolekey", "deb", t.TempDir(), "amd64", "missing-nfpm", "1.2", t.TempDir())
+		cmd.Env = append(os.Environ(), "MAINTAINER="+maintainer)
+		if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), want) {
+			t.Errorf("MAINTAINER=%q: got %v and %q, want an error with %q", maintainer, err, out, want)
 		}
 	}
 }

@@ -64,7 +64,7 @@ doc=$share/doc/$package
 if [ "$format" = deb ]; then
 	rm "$doc/LICENSE"
 	printf '%s (%s) unstable; urgency=medium\n\n  * See CHANGELOG.rst.\n\n -- %s  %s\n' \
-		"$package" "$VERSION" "$(sed -n 's/^maintainer: //p' "$here/common.yaml")" "$(LC_ALL=C date -uRd "@$SOURCE_DATE_EPOCH")" |
+		"$package" "$VERSION" "$MAINTAINER" "$(LC_ALL=C date -uRd "@$SOURCE_DATE_EPOCH")" |
 		gzip -9n >"$doc/changelog.gz"
 	mkdir -p "$share/lintian/overrides"
 	print_overrides >"$share/lintian/overrides/$package"

@@ -1,6 +1,6 @@
 #!/bin/bash
 # build.sh NAME deb|rpm WORK ARCH NFPM VERSION DIR: makes the package NAME in DIR, of the files below
-# WORK/stage and the program WORK/ARCH/rolekey, and prints its path.
+# WORK/stage and the program WORK/ARCH/rolekey, and prints its path. The environment sets MAINTAINER.
 # Nothing in it depends on the time or the place of the build.
 set -euo pipefail
 name=$1 format=$2 work=$3 nfpm=$5 out=$7
@@ -13,6 +13,18 @@ form='^[0-9][0-9A-Za-z.+~]*$'
 [ "$format" = rpm ] || form='^[0-9][0-9A-Za-z.+~]*(-[0-9A-Za-z.+~]+)?$'
 if ! [[ $VERSION =~ $form ]]; then
 	echo "VERSION=$VERSION: the version of a package begins with a digit, and has only letters, digits and . + ~" >&2
+	exit 1
+fi
+
+# The value becomes one line of the package's control file and of its changelog.
+form='^[^<>[:space:][:cntrl:]][^<>[:cntrl:]]* <[^<>@[:space:]]+@[^<>@[:space:]]+>$'
+if ! [[ ${MAINTAINER-} =~ $form ]]; then
+	echo "MAINTAINER must be a name and an address, such as 'Operations <ops@example.com>'" >&2
+	exit 1
+fi
+
+if ! command -v "$nfpm" >/dev/null; then
+	echo "NFPM=$nfpm: there is no such program. Install nfpm, or leave out NFPM to let make download it." >&2
 	exit 1
 fi
 

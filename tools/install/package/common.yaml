@@ -5,6 +5,6 @@ version: ${VERSION}
 version_schema: none
 section: admin
 priority: optional
-maintainer: Rolekey maintainers <maintainers@rolekey.example>
+maintainer: ${MAINTAINER}
 license: Apache-2.0
 disable_globbing: true
