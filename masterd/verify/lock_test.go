@@ -155,3 +155,17 @@ func TestStoppedMasterdExplainsMissingSSHKey(t *testing.T) {
 		})
 	}
 }
+
+// TestMasterdThatIsDownExplainsMissingSSHKey checks that verify, like status, reports a stopped masterd
+// instead of the SSH key even if the candidate's disk is intact.
+func TestMasterdThatIsDownExplainsMissingSSHKey(t *testing.T) {
+	f := lockedField(t)
+	f.at(2).Client, f.at(2).PrivateKey, f.at(2).PublicKey = nil, false, nil
+	f.wantOne("master daemon does not answer", "rolekey-masterd", RepairNone)
+
+	f = newField(t)
+	f.at(2).Client, f.at(2).PrivateKey, f.at(2).PublicKey = nil, false, nil
+	if _, lines := f.run(); len(lines) != 2 {
+		t.Errorf("without autolock: got %q, want masterd and the SSH key as separate errors", lines)
+	}
+}

@@ -168,11 +168,11 @@ func (c *check) checkClientCertificate(n *state.Node, a rpc.NodeState) {
 }
 
 // reportForeignCertificate reports that node n uses the certificate of another node, a candidate. Until
-// the map lists a new certificate, n can impersonate that candidate. The last argument is true if n is
-// a candidate itself.
-func (c *check) reportForeignCertificate(n *state.Node, owner *candmap.Candidate, candidate bool) {
+// the map lists a new certificate, n can impersonate that candidate. isCandidate is true if n is a
+// candidate itself.
+func (c *check) reportForeignCertificate(n *state.Node, owner *candmap.Candidate, isCandidate bool) {
 	var f *Finding
-	if candidate {
+	if isCandidate {
 		c.rejectedByPeers[n.UUID] = true
 		f = c.reportNode(n, CodeClientCert, "Master candidate '%s' is using a certificate of another node which is master candidate %s.", n.Name, owner.Name)
 		c.setRekeyRemedy(f, n)
@@ -225,9 +225,7 @@ func (c *check) checkKeys() {
 			c.keyless[n.UUID] = true
 		case entry != nil && !a.PrivateKey && a.MasterdLocked: // the candidate gets an SSH key once it is unlocked
 			c.keyless[n.UUID] = true
-		case entry != nil && !hasListedKey && c.s.Lock.On && a.MasterdDamage != "":
-			// Under autolock, a candidate loses its SSH key at each reboot, and gets a new one only while its
-			// masterd works. checkVoters reports the damaged or reverted disk that has stopped masterd.
+		case entry != nil && !hasListedKey && rateMasterd(a).ExplainsMissingSSHKey(c.s):
 			c.keyless[n.UUID] = true
 		case entry != nil && !a.PrivateKey && c.ask.IsUnlocking(n.UUID):
 			c.keyless[n.UUID] = true
@@ -253,6 +251,17 @@ func (c *check) checkKeys() {
 	})
 
 	c.reportOutdatedSSHKeys()
+}
+
+// rateMasterd returns the condition of a candidate's masterd according to a, the answer of the
+// candidate's noded. Other checks report each case of health.MasterdSilent: checkVoters a damaged or
+// reverted disk, and checkClientCertificate a masterd that has key files, but shows no certificate.
+func rateMasterd(a rpc.NodeState) health.Masterd {
+	isStopped := a.MasterKeys && len(a.Client) == 0 && !a.MasterdLocked
+	if isStopped || a.MasterdDamage != "" {
+		return health.MasterdSilent
+	}
+	return health.MasterdWorks
 }
 
 // reportOutdatedSSHKeys warns about candidates whose SSH key does not match the cluster's settings yet.

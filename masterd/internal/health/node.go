@@ -149,11 +149,7 @@ func (f *Facts) examineCandidate(n *state.Node, c *Contact) (list symptoms) {
 
 	lacksKey := c.NoSSHKey && !isStarting
 	list.addIf(lacksKey && c.Unlocking, Unlocking, "")
-
-	// Under autolock, a candidate gets its SSH key only while its masterd works. The missing key is then
-	// a consequence of MasterdDown, and has no remedy of its own.
-	keyAwaitsMasterd := f.State.Lock.On && c.Masterd == MasterdSilent
-	list.addIf(lacksKey && !c.Unlocking && !keyAwaitsMasterd, NoSSHKey, "")
+	list.addIf(lacksKey && !c.Unlocking && !c.Masterd.ExplainsMissingSSHKey(f.State), NoSSHKey, "")
 	return list
 }
 
