@@ -2,21 +2,20 @@ package roles
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
-	"strings"
 
 	"rolekey/cluster"
 	"rolekey/internal/finding/textform"
+	"rolekey/masterd/internal/majority"
 	"rolekey/masterd/state"
 )
 
-// VotersAfterLoss returns the map's voters, sorted, after the node in the argument leaver has lost its
+// VotersAfterLoss returns the map's voters, sorted, after leaver has lost its
 // candidate role. It returns nil if that node is not a voter.
 //
 // It picks the largest possible odd number of the remaining voters, preferring the leader and then
 // reachable nodes. Other candidates are not considered, because they would first have to become voters
-// in raft. If no voter is left, the result is just the leader. If the callback is nil, all nodes are
+// in raft. If no voter is left, the result is just the leader. If reachable is nil, all nodes are
 // treated as reachable.
 func VotersAfterLoss(current []cluster.NodeID, leaver, leader cluster.NodeID, reachable func(cluster.NodeID) bool) []cluster.NodeID {
 	if !contains(current, leaver) {
@@ -48,43 +47,11 @@ func pickVoters(voters []cluster.NodeID, leader cluster.NodeID, reachable func(c
 	return best
 }
 
-// CheckLoss refuses to demote the given node if the reachable voters have no majority without it. The
-// callback returns a node's name for the error message.
-//
-// Two sets of voters are checked, each only if it contains the node. The map's voters need a majority
-// to sign the map that demotes the node. Raft's voters need a majority because the old configuration
-// stays in effect until the node is removed, and the node might not cooperate.
+// CheckLoss refuses to demote leaver if the reachable voters of the map or of raft have no majority
+// without it. name returns a node's name for the error message.
 func CheckLoss(v View, leaver cluster.NodeID, name func(cluster.NodeID) cluster.Name) error {
-	v = v.sorted()
-	for _, voters := range [][]cluster.NodeID{v.MapVoters, v.RaftVoters} {
-		if !contains(voters, leaver) {
-			continue
-		}
-
-		need := len(voters)/2 + 1
-		var up, down []string
-		var why strings.Builder
-		for _, id := range without(voters, leaver) {
-			if v.reachable(id) {
-				up = append(up, string(name(id)))
-			} else {
-				down = append(down, string(name(id)))
-				if v.Trouble != nil && v.Trouble(id) != "" {
-					fmt.Fprintf(&why, "; %s: %s", name(id), v.Trouble(id))
-				}
-			}
-		}
-		if len(up) >= need {
-			continue
-		}
-
-		e := refuse(WrongState, "Node %s cannot lose its role now: of %d voters %d must agree without it, and only %d can be reached (%s)%s",
-			name(leaver), len(voters), need, len(up), strings.Join(up, ", "), why.String())
-		if len(down) == 0 {
-			return e.withHint("The voters are being changed. Try again in a moment.")
-		}
-		return e.withHint("Bring %s back, or first set nodes offline that will not come back: %s",
-			strings.Join(down, ", "), textform.FormatOfflineCommand("NODE"))
+	if short := majority.View(v).FindShortfall(leaver, name); short != nil {
+		return &PrereqError{Class: WrongState, Msg: short.Text, Hint: short.Advise(textform.FormatOfflineCommand("NODE"))}
 	}
 	return nil
 }

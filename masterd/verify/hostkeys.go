@@ -59,7 +59,7 @@ func (c *check) checkHostKeys() {
 			joinFingerprints(a.HostKeys), joinFingerprints(n.HostKeys), n.Name).
 			setCause("sshd has other host keys than the roster; noded reports them within a minute", joinFingerprints(a.HostKeys))
 		f.setRemedies(RepairNone,
-			c.runWithSSHDUnit(n, restartSSHD).WithCondition("if you have changed the key files"),
+			finding.RunOnNode(n.Name, c.formatSSHDRestart(n)).WithCondition("if you have changed the key files"),
 			runInCluster("gnt-node add --readd %s", n.Name).WithCondition("if the machine was installed again (this revokes its present keys)"))
 		c.recordCause(f, fault.UnknownHostKey, n.UUID, cluster.NodeID{})
 	})
@@ -91,22 +91,21 @@ func (c *check) reportPendingHostKeys(n *state.Node, p *state.PendingHostKeys) {
 // machine with Ganeti those keys are therefore kept, and Rolekey is set to use only the Ed25519 key.
 const (
 	restartSSHD    = "{ systemctl restart ssh || systemctl restart sshd; }"
-	replaceAllKeys = "rm -f /etc/ssh/ssh_host_* && ssh-keygen -A && " + restartSSHD
+	replaceAllKeys = "rm -f /etc/ssh/ssh_host_* && ssh-keygen -A"
 	replaceEd25519 = "rm -f /etc/ssh/ssh_host_ed25519_key /etc/ssh/ssh_host_ed25519_key.pub && " + makeEd25519
-	makeEd25519    = "ssh-keygen -q -t ed25519 -N '' -f /etc/ssh/ssh_host_ed25519_key && " + restartSSHD
+	makeEd25519    = "ssh-keygen -q -t ed25519 -N '' -f /etc/ssh/ssh_host_ed25519_key"
 	useEd25519     = `f=/etc/rolekey/noded.toml && { grep -qs '^\[ssh]' "$f" || printf '\n[ssh]\n' >>"$f"; } && ` +
 		`sed -i --follow-symlinks -e '/^host_keys *=/d' -e '/^\[ssh]/a host_keys = ["/etc/ssh/ssh_host_ed25519_key.pub"]' "$f" && ` +
 		`systemctl restart rolekey-noded`
 )
 
-// runWithSSHDUnit returns a remedy that runs the given command on n. The command may contain the
-// snippet restartSSHD, which tries both usual names of sshd's systemd unit, ssh and sshd. If the node
-// has reported the right name, the snippet is replaced by a restart of that unit.
-func (c *check) runWithSSHDUnit(n *state.Node, command string) finding.Remedy {
+// formatSSHDRestart returns the command that restarts sshd on n. Unless the node has reported the name
+// of sshd's systemd unit, the command tries both usual names, ssh and sshd.
+func (c *check) formatSSHDRestart(n *state.Node) string {
 	if unit := c.answers[n.UUID].SSHDUnit; unit == "ssh" || unit == "sshd" {
-		command = strings.ReplaceAll(command, restartSSHD, "systemctl restart "+unit)
+		return "systemctl restart " + unit
 	}
-	return finding.RunOnNode(n.Name, command)
+	return restartSSHD
 }
 
 // setSharedKeysRemedy sets the remedy for a node that shares SSH host keys with other nodes. Ganeti
@@ -114,16 +113,16 @@ func (c *check) runWithSSHDUnit(n *state.Node, command string) finding.Remedy {
 // it has no Ganeti.
 func (c *check) setSharedKeysRemedy(f *Finding, n *state.Node, keys []cluster.SSHKey) {
 	ed25519 := slices.DeleteFunc(slices.Clone(keys), func(k cluster.SSHKey) bool { return k.Type != ssh.KeyAlgoED25519 })
-	command := useEd25519
+	command, thenRestart := useEd25519, " && "+c.formatSSHDRestart(n)
 	switch _, owner := c.findClonedKey(n, ed25519); {
 	case c.answers[n.UUID].NoGaneti:
-		command = replaceAllKeys
+		command = replaceAllKeys + thenRestart
 	case owner != nil:
-		command = replaceEd25519 + " && " + useEd25519
+		command = replaceEd25519 + thenRestart + " && " + useEd25519
 	case len(ed25519) == 0:
-		command = makeEd25519 + " && " + useEd25519
+		command = makeEd25519 + thenRestart + " && " + useEd25519
 	}
-	f.setRemedies(RepairNone, c.runWithSSHDUnit(n, command).
+	f.setRemedies(RepairNone, finding.RunOnNode(n.Name, command).
 		WithCondition("to replace the shared keys (SSH clients outside the cluster may then warn of a changed key)"))
 }
 

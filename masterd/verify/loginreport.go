@@ -295,7 +295,7 @@ func (c *check) adviseOnLogin(n *state.Node, o fault.Code) []finding.Remedy {
 	default:
 		return []finding.Remedy{
 			journal.WithCondition("to see why"),
-			c.runWithSSHDUnit(n, restartSSHD).WithCondition("then, if its configuration is good (sshd otherwise stays down)"),
+			finding.RunOnNode(n.Name, c.formatSSHDRestart(n)).WithCondition("then, if its configuration is good (sshd otherwise stays down)"),
 		}
 	}
 }

@@ -20,10 +20,10 @@ func TestSharedHostKeysBesideGaneti(t *testing.T) {
 		keys     []cluster.SSHKey
 		want     string
 	}{
-		"no Ganeti":      {true, []cluster.SSHKey{rsa, own}, replaceAllKeys},
+		"no Ganeti":      {true, []cluster.SSHKey{rsa, own}, replaceAllKeys + " && " + restartSSHD},
 		"own Ed25519":    {false, []cluster.SSHKey{rsa, own}, useEd25519},
-		"shared Ed25519": {false, []cluster.SSHKey{rsa, others}, replaceEd25519 + " && " + useEd25519},
-		"no Ed25519":     {false, []cluster.SSHKey{rsa}, makeEd25519 + " && " + useEd25519},
+		"shared Ed25519": {false, []cluster.SSHKey{rsa, others}, replaceEd25519 + " && " + restartSSHD + " && " + useEd25519},
+		"no Ed25519":     {false, []cluster.SSHKey{rsa}, makeEd25519 + " && " + restartSSHD + " && " + useEd25519},
 	} {
 		s, id := newField(t).lab.S, statetest.ID(4)
 		check := &check{s: s, answers: map[cluster.NodeID]rpc.NodeState{id: {NoGaneti: c.noGaneti}}}

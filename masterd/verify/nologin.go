@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -57,7 +58,7 @@ func (c *check) reportStoppedSSHDs(all []*login) {
 		c.stoppedSSHD[n.UUID] = true
 		c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name), "sshd does not listen, so nobody can log in, not even with an emergency key").
 			setRemedies(RepairNone,
-				c.runWithSSHDUnit(n, restartSSHD),
+				finding.RunOnNode(n.Name, c.formatSSHDRestart(n)),
 				runOnNode(n.Name, "journalctl --unit=ssh --unit=sshd --lines=50").WithCondition("if it does not start"))
 	})
 }

@@ -11,9 +11,9 @@ func FormatOfflineCommand(candidate string) string {
 // Beside Ganeti, this is how a candidate that is down gives up its role. Rolekey's command alone would
 // leave the node a candidate in Ganeti, and keep it demoted in Rolekey.
 //
-// The command has its full path, because "rolekey" prints a bare "gnt-node" as "rolekey node".
+// Rolekey has a gnt-node too, so messages always name Ganeti's programs by their full paths.
 func FormatGanetiOfflineCommand(candidate string) string {
-	return "/usr/sbin/" + FormatOfflineCommand(candidate)
+	return fmt.Sprintf("/usr/sbin/gnt-node modify --offline=yes --auto-promote %s", candidate)
 }
 
 // GanetiFailoverCommand is Ganeti's command that makes the candidate on which it runs Ganeti's master.
