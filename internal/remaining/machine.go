@@ -49,6 +49,8 @@ func IdentifyMachine(node cluster.NodeID) string { return "machine-" + ShortenTo
 // DeriveMachineID returns a synthetic node ID for a machine that has been replaced by other hardware.
 // The ID is derived from the node's ID and the incarnation (installation number) that the node had on
 // the old machine. The cluster state stores the result, so the hashed text must not change.
+//
+// Only the state assigns this ID. Other code looks it up with package masterd/internal/machines.
 func DeriveMachineID(node cluster.NodeID, incarnation uint64) cluster.NodeID {
 	sum := cluster.DigestOf(fmt.Appendf(nil, "replaced machine %s %d", node, incarnation))
 	return cluster.NodeID(sum[:len(node)])

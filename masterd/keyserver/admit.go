@@ -11,6 +11,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
+	"rolekey/masterd/internal/machines"
 	"rolekey/masterd/state"
 	"rolekey/pki"
 	"rolekey/rpc"
@@ -245,7 +246,11 @@ func (s *Server) welcome(body rpc.AdmitBody, pin cluster.Digest) (rpc.AdmitReply
 // findReplacedMachine returns the previous machine of node n, if n was re-added and its last admission
 // replaced a machine. Otherwise it returns nil.
 func findReplacedMachine(st *state.State, n *state.Node) *remaining.ReplacedMachine {
-	id := remaining.DeriveMachineID(n.UUID, n.Incarnation-1)
+	id, isReplaced := machines.Installation{Node: n.UUID, Incarnation: n.Incarnation - 1}.Locate(st)
+	if !isReplaced {
+		return nil
+	}
+
 	for _, m := range st.Revocations.Machines {
 		if m.Node == id {
 			return &remaining.ReplacedMachine{ID: remaining.IdentifyMachine(id), Addresses: m.Addresses}

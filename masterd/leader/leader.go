@@ -118,7 +118,7 @@ func New(cfg Config) *Leader {
 
 	l.calls = requireCalls(cfg.Nodes, cfg.Log)
 	l.push = newPusher(&l.cfg)
-	l.access = newAccessWatch()
+	l.access = newAccessWatch(func() *state.State { return l.cfg.Raft.State() })
 	l.rootKeys = newRootKeyWatch()
 	l.rotator = rotator.New(worker{cfg.Nodes, l})
 	l.rotator.IsReachable = l.isReachable

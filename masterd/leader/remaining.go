@@ -10,6 +10,7 @@ import (
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/internal/access"
+	"rolekey/masterd/internal/machines"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -31,6 +32,8 @@ var (
 // accessWatch stores what the nodes have reported to this master about remaining access: revoked keys
 // that may still work, and their sessions.
 type accessWatch struct {
+	getState func() *state.State // returns the newest state, and does not block
+
 	mu    sync.Mutex
 	nodes map[cluster.NodeID]accessAnswers
 
@@ -88,8 +91,9 @@ type accessAnswers struct {
 	busy   int             // number of requests in progress
 }
 
-func newAccessWatch() *accessWatch {
+func newAccessWatch(getState func() *state.State) *accessWatch {
 	return &accessWatch{
+		getState:   getState,
 		nodes:      map[cluster.NodeID]accessAnswers{},
 		proofs:     map[*[]string]bool{},
 		commitLock: make(chan struct{}, 1),
@@ -126,15 +130,20 @@ func (w *accessWatch) updateAnswers(n *state.Node, change func(*accessAnswers)) 
 }
 
 // followIncarnation resets the stored answers of n if the node has been added again since it gave these
-// answers. The old answers move to an ID derived for the node's previous machine. forgetRemoved keeps
-// the old answers if other hardware has replaced that machine, and otherwise drops them later. The
-// caller must hold w.mu.
+// answers. If other hardware has replaced the node's machine, the old answers move to the former
+// machine's ID. The caller must hold w.mu.
 func (w *accessWatch) followIncarnation(n *state.Node) {
-	if a, ok := w.nodes[n.UUID]; ok && a.incarnation < n.Incarnation {
-		a.busy = 0 // requests in progress will not update the moved entry, so do not count them
-		w.nodes[remaining.DeriveMachineID(n.UUID, a.incarnation)] = a
-		w.nodes[n.UUID] = accessAnswers{incarnation: n.Incarnation}
+	a, ok := w.nodes[n.UUID]
+	if !ok || a.incarnation >= n.Incarnation {
+		return
 	}
+
+	former, isReplaced := machines.Installation{Node: n.UUID, Incarnation: a.incarnation}.Locate(w.getState())
+	if isReplaced {
+		a.busy = 0 // requests in progress will not update the moved entry, so do not count them
+		w.nodes[former] = a
+	}
+	w.nodes[n.UUID] = accessAnswers{incarnation: n.Incarnation}
 }
 
 // listRevocations returns st.ListRevocations. At older feature levels the result has to be computed, so

@@ -12,11 +12,11 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/pending"
-	"rolekey/internal/remaining"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/masterd/internal/access"
+	"rolekey/masterd/internal/machines"
 	"rolekey/masterd/internal/required"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -125,8 +125,8 @@ func (w *rootKeyWatch) followReplacement(st *state.State, id cluster.NodeID) {
 			continue
 		}
 
-		former := remaining.DeriveMachineID(id, w.incarnations[id])
-		if _, isReplaced := st.WasRemoved(former); isReplaced {
+		former, isReplaced := machines.Installation{Node: id, Incarnation: w.incarnations[id]}.Locate(st)
+		if isReplaced {
 			w.keys[former] = keys
 			delete(w.keys, id)
 			delete(w.problems, id)

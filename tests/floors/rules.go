@@ -88,6 +88,7 @@ var layers = map[string][]layer{
 			packages: []string{
 				"masterd/backup", "masterd/bootstrap", "masterd/consensus", "masterd/keyserver", "masterd/lock",
 				"masterd/peers", "masterd/recovery", "masterd/signer", "masterd/vault", "masterd/internal/unsure",
+				"masterd/internal/machines",
 			},
 			why: "a candidate stores, signs and recovers without the master's logic",
 		},
@@ -214,6 +215,8 @@ var pure = map[string]string{
 	"masterd/internal/access":   "the list of remaining access follows from state, reports and time",
 	"masterd/internal/health":   "every surface shows the same assessment",
 	"masterd/internal/losses":   "what people lose follows from two states and the time",
+	"masterd/internal/machines": "a machine's ID follows from the state",
+	"masterd/internal/majority": "the planner uses it",
 	"masterd/internal/rotation": "any master must continue a rotation in the same way",
 	"masterd/internal/restarts": "a turn follows from state, reports and time",
 	"masterd/internal/votes":    "the reasons for refusing a vote are values",

@@ -90,8 +90,8 @@ func (in Input) indexMachineKeys(isWanted func(rootAccountKey) bool) map[string]
 }
 
 // indexDemotions returns, for each node that was a master candidate, the version of the map that last
-// revoked its certificate. The result has the same version under the ID that the node's machine gets if
-// it is replaced.
+// revoked its certificate. The result has the same version under the ID of the machine that had the
+// certificate, if that machine was replaced.
 func (in Input) indexDemotions() map[cluster.NodeID]cluster.Version {
 	demoted := map[cluster.NodeID]cluster.Version{}
 
@@ -104,11 +104,8 @@ func (in Input) indexDemotions() map[cluster.NodeID]cluster.Version {
 		}
 
 		demoted[k.Node] = k.Version
-		n := in.State.Node(k.Node)
-		mayBeReplaced := n == nil || n.Incarnation > k.Incarnation
-		if mayBeReplaced {
-			demoted[remaining.DeriveMachineID(k.Node, k.Incarnation)] = k.Version
-		}
+		machine, _ := findHolder(k).Locate(in.State)
+		demoted[machine] = k.Version
 	}
 	return demoted
 }

@@ -6,6 +6,7 @@ import (
 
 	"rolekey/internal/remaining"
 	"rolekey/internal/safetext"
+	"rolekey/masterd/internal/machines"
 	"rolekey/masterd/state"
 )
 
@@ -24,7 +25,7 @@ func (a *assessment) addRemovedMachine(out entries, m *state.RemovedMachine) {
 
 	for _, fingerprint := range m.Keys {
 		k := a.byFingerprint[fingerprint]
-		isForeignSSHKey := k != nil && k.Credential == remaining.SSHKey && !wasHeldBy(k, m)
+		isForeignSSHKey := k != nil && k.Credential == remaining.SSHKey && !findHolder(k).HasID(m.Node)
 		if isForeignSSHKey {
 			a.addKeyOnMachine(out, m, k)
 		}
@@ -43,9 +44,10 @@ func (a *assessment) addRemovedMachine(out entries, m *state.RemovedMachine) {
 	}
 }
 
-// wasHeldBy reports whether the removed or replaced machine m held the key k as a master candidate.
-func wasHeldBy(k *state.RevokedKey, m *state.RemovedMachine) bool {
-	return k.Node == m.Node || (k.Incarnation > 0 && remaining.DeriveMachineID(k.Node, k.Incarnation) == m.Node)
+// findHolder returns the machine that held the key k as a master candidate. If k is a person's key, the
+// result matches no machine.
+func findHolder(k *state.RevokedKey) machines.Installation {
+	return machines.Installation{Node: k.Node, Incarnation: k.Incarnation}
 }
 
 // describeMachine returns a record of the remaining access on the removed machine m. Such a machine
