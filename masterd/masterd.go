@@ -15,6 +15,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/audit"
 	"rolekey/internal/buildinfo"
+	"rolekey/internal/monitor"
 	"rolekey/internal/newer"
 	"rolekey/internal/sdnotify"
 	"rolekey/internal/task"
@@ -101,7 +102,7 @@ func (d *Daemon) Run(ctx context.Context, ready func()) error {
 	}
 
 	defer d.audit.Start(ctx, buildinfo.Version())()
-	watched, err := d.newMonitor()
+	watched, err := monitor.New(d.configureMonitor())
 	if err != nil {
 		return errors.Join(err, l.Close())
 	}

@@ -77,9 +77,9 @@ var metricDescs = []monitor.Desc{
 	metricRotation, metricVerify, metricBackup,
 }
 
-// newMonitor creates the HTTP server for the metrics and health checks.
-func (d *Daemon) newMonitor() (*monitor.Server, error) {
-	return monitor.New(monitor.Config{
+// configureMonitor returns the configuration of the HTTP server for /metrics, /healthz and /readyz.
+func (d *Daemon) configureMonitor() monitor.Config {
+	return monitor.Config{
 		Addr:    d.cfg.MetricsAddress,
 		Clients: d.cfg.metricsClients,
 		Common:  d.common,
@@ -87,17 +87,13 @@ func (d *Daemon) newMonitor() (*monitor.Server, error) {
 		Collect: d.collect,
 		Ready:   d.ready,
 		Log:     d.log.Named("monitor"),
-	})
+	}
 }
 
 // MonitorHandler returns the handler of /metrics, /healthz and /readyz, for a program that runs
 // the daemon without a metrics address.
 func (d *Daemon) MonitorHandler() (http.Handler, error) {
-	s, err := d.newMonitor()
-	if err != nil {
-		return nil, err
-	}
-	return s.Handler(), nil
+	return monitor.NewHandler(d.configureMonitor())
 }
 
 func (d *Daemon) common() monitor.Common {

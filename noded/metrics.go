@@ -43,9 +43,9 @@ var metricDescs = []monitor.Desc{
 	metricSSH, metricGrantEnd, metricGrantDue, metricGrantFail, metricReloads, metricReceived, metricNews, metricDropped,
 }
 
-// newMonitor creates the HTTP server for /metrics, /healthz and /readyz.
-func (d *Daemon) newMonitor() (*monitor.Server, error) {
-	return monitor.New(monitor.Config{
+// configureMonitor returns the configuration of the HTTP server for /metrics, /healthz and /readyz.
+func (d *Daemon) configureMonitor() monitor.Config {
+	return monitor.Config{
 		Addr:    d.cfg.MetricsAddress,
 		Clients: d.cfg.metricsClients,
 		Common:  d.common,
@@ -54,17 +54,13 @@ func (d *Daemon) newMonitor() (*monitor.Server, error) {
 		Ready:   d.ready,
 		Fault:   d.findKeyProblem,
 		Log:     d.log.Named("monitor"),
-	})
+	}
 }
 
 // MonitorHandler returns the handler of /metrics, /healthz and /readyz, for a program that runs
 // the daemon without a metrics address.
 func (d *Daemon) MonitorHandler() (http.Handler, error) {
-	s, err := d.newMonitor()
-	if err != nil {
-		return nil, err
-	}
-	return s.Handler(), nil
+	return monitor.NewHandler(d.configureMonitor())
 }
 
 func (d *Daemon) common() monitor.Common {

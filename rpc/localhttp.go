@@ -33,9 +33,7 @@ const (
 // sent as {}. Errors have the same form as over the network.
 func HandleLocal[T any](m *http.ServeMux, verb, path string, h func(ctx context.Context, req *T) (any, error)) {
 	m.HandleFunc(verb+" "+path, func(w http.ResponseWriter, r *http.Request) {
-		r.Body = http.MaxBytesReader(w, r.Body, localBody)
-		id := RequestID(r.Header)
-		r.Header.Set(RequestIDHeader, id) // so that an error reply and the audit log use the same ID
+		ctx := beginLocalCall(w, r)
 
 		var req T
 		if r.ContentLength != 0 {
@@ -45,7 +43,6 @@ func HandleLocal[T any](m *http.ServeMux, verb, path string, h func(ctx context.
 			}
 		}
 
-		ctx := audit.WithCaller(context.WithValue(r.Context(), localKey{}, r), LocalCaller(r, id))
 		out, err := h(ctx, &req)
 		if err != nil {
 			refuseLocal(w, r, err)
@@ -53,6 +50,15 @@ func HandleLocal[T any](m *http.ServeMux, verb, path string, h func(ctx context.
 		}
 		answerLocal(w, r, out)
 	})
+}
+
+// beginLocalCall limits the size of r's body and gives r a request ID. It returns the context for the
+// call's handler, which identifies the caller to the audit log.
+func beginLocalCall(w http.ResponseWriter, r *http.Request) context.Context {
+	r.Body = http.MaxBytesReader(w, r.Body, localBody)
+	id := RequestID(r.Header)
+	r.Header.Set(RequestIDHeader, id) // so that an error reply and the audit log use the same ID
+	return audit.WithCaller(context.WithValue(r.Context(), localKey{}, r), LocalCaller(r, id))
 }
 
 type localKey struct{}
@@ -283,6 +289,14 @@ func (c *LocalClient) Do(ctx context.Context, verb, path string, req, resp any) 
 		body = bytes.NewReader(text)
 	}
 
+	return c.exchange(ctx, verb, path, body, func(answer *http.Response) error {
+		return decodeLocalReply(answer.Body, resp)
+	})
+}
+
+// exchange sends a request with the JSON in body, which may be nil. If the daemon accepts the request,
+// exchange passes the answer to read. Otherwise it returns the daemon's refusal.
+func (c *LocalClient) exchange(ctx context.Context, verb, path string, body io.Reader, read func(*http.Response) error) error {
 	r, err := http.NewRequestWithContext(ctx, verb, "http://local"+path, body)
 	if err != nil {
 		return fmt.Errorf("make local call: %w", err)
@@ -299,7 +313,7 @@ func (c *LocalClient) Do(ctx context.Context, verb, path string, req, resp any) 
 	if answer.StatusCode != http.StatusOK {
 		return readRefusal(answer.StatusCode, answer.Body, "")
 	}
-	return decodeLocalReply(answer.Body, resp)
+	return read(answer)
 }
 
 func decodeLocalReply(body io.Reader, resp any) error {

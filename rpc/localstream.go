@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-
-	"rolekey/internal/audit"
 )
 
 // aboutHeader is the HTTP response header that carries JSON metadata about a streamed reply.
@@ -19,9 +17,7 @@ const aboutHeader = "Rolekey-About"
 // response is aborted.
 func HandleLocalStream[T any](m *http.ServeMux, verb, path string, h func(ctx context.Context, req *T) (about any, write func(io.Writer) error, err error)) {
 	m.HandleFunc(verb+" "+path, func(w http.ResponseWriter, r *http.Request) {
-		r.Body = http.MaxBytesReader(w, r.Body, localBody)
-		id := RequestID(r.Header)
-		r.Header.Set(RequestIDHeader, id) // so that an error reply and the audit log use the same ID
+		ctx := beginLocalCall(w, r)
 
 		var req T
 		if err := decodeBody(r, &req); err != nil {
@@ -29,7 +25,7 @@ func HandleLocalStream[T any](m *http.ServeMux, verb, path string, h func(ctx co
 			return
 		}
 
-		about, write, err := h(audit.WithCaller(context.WithValue(r.Context(), localKey{}, r), LocalCaller(r, id)), &req)
+		about, write, err := h(ctx, &req)
 		if err != nil {
 			refuseLocal(w, r, err)
 			return
@@ -49,36 +45,21 @@ func HandleLocalStream[T any](m *http.ServeMux, verb, path string, h func(ctx co
 	})
 }
 
-// Stream makes a call that HandleLocalStream serves. It decodes the reply's metadata into the argument
-// about, and copies the reply's body to the given writer.
+// Stream makes a call that HandleLocalStream serves. It decodes the reply's metadata into about, and
+// copies the reply's body to the writer to.
 func (c *LocalClient) Stream(ctx context.Context, verb, path string, req, about any, to io.Writer) error {
 	text, err := json.Marshal(req)
 	if err != nil {
 		return fmt.Errorf("encode request: %w", err)
 	}
 
-	r, err := http.NewRequestWithContext(ctx, verb, "http://local"+path, bytes.NewReader(text))
-	if err != nil {
-		return fmt.Errorf("make local call: %w", err)
-	}
-	r.Header["Content-Type"] = contentJSON
-	AddSessionKey(r)
-
-	answer, err := c.http.Do(r)
-	if err != nil {
-		return wrapUnanswered(err)
-	}
-	defer answer.Body.Close()
-
-	if answer.StatusCode != http.StatusOK {
-		return readRefusal(answer.StatusCode, answer.Body, "")
-	}
-
-	if err := json.Unmarshal([]byte(answer.Header.Get(aboutHeader)), about); err != nil {
-		return fmt.Errorf("read local answer: %w", err)
-	}
-	if _, err := io.Copy(to, answer.Body); err != nil {
-		return fmt.Errorf("read local answer: %w", err)
-	}
-	return nil
+	return c.exchange(ctx, verb, path, bytes.NewReader(text), func(answer *http.Response) error {
+		if err := json.Unmarshal([]byte(answer.Header.Get(aboutHeader)), about); err != nil {
+			return fmt.Errorf("read local answer: %w", err)
+		}
+		if _, err := io.Copy(to, answer.Body); err != nil {
+			return fmt.Errorf("read local answer: %w", err)
+		}
+		return nil
+	})
 }

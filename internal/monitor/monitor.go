@@ -85,6 +85,15 @@ func New(cfg Config) (*Server, error) {
 	return s, err
 }
 
+// NewHandler returns the handler of the server that New would return, for a caller that serves it itself.
+func NewHandler(cfg Config) (http.Handler, error) {
+	s, err := New(cfg)
+	if err != nil {
+		return nil, err
+	}
+	return s.Handler(), nil
+}
+
 func handler(list ...prometheus.Collector) (http.Handler, error) {
 	r := prometheus.NewRegistry()
 	for _, c := range list {

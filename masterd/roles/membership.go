@@ -35,30 +35,18 @@ func PlanRemove(s *state.State, ref string) (Plan, error) {
 // PlanJoin plans what happens when a newly added node first contacts the master. The node is promoted
 // if it is eligible and the candidate pool has room. Otherwise the plan has no steps.
 func PlanJoin(s *state.State, id cluster.NodeID) (Plan, error) {
-	n := s.Node(id)
-	if n == nil {
-		return Plan{}, refuse(UnknownEntity, "Node '%s' not known", id)
-	}
-
-	p := Plan{
-		Node:     n.UUID,
-		Name:     n.Name,
-		OldFlags: n.Flags,
-		NewFlags: n.Flags,
-		OldRole:  s.Role(id),
-		NewRole:  s.Role(id),
-		Results:  []Flag{},
-	}
-
-	if n.Flags.MasterCandidate || !eligible(n) || !roomForOne(s, id) {
-		return p, nil
-	}
-	return promote(p), nil
+	return planPromotionIf(s, id, func(n *state.Node) bool { return eligible(n) && roomForOne(s, id) })
 }
 
 // PlanPromote plans the promotion of a node that PlanPool chose. The plan is empty if the
 // node is already a candidate, or may no longer become one.
 func PlanPromote(s *state.State, id cluster.NodeID) (Plan, error) {
+	return planPromotionIf(s, id, eligible)
+}
+
+// planPromotionIf plans the promotion of node id. The plan has no steps if the node is already a
+// candidate, or if mayPromote returns false for it.
+func planPromotionIf(s *state.State, id cluster.NodeID, mayPromote func(*state.Node) bool) (Plan, error) {
 	n := s.Node(id)
 	if n == nil {
 		return Plan{}, refuse(UnknownEntity, "Node '%s' not known", id)
@@ -74,7 +62,7 @@ func PlanPromote(s *state.State, id cluster.NodeID) (Plan, error) {
 		Results:  []Flag{},
 	}
 
-	if n.Flags.MasterCandidate || !eligible(n) {
+	if n.Flags.MasterCandidate || !mayPromote(n) {
 		return p, nil
 	}
 	return promote(p), nil
