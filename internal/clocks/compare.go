@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/safetext"
 )
 
 // maxDescribed is the maximum number of clock readings listed in one message.
@@ -83,22 +82,6 @@ func countDiffering(readings, others []Reading, limit time.Duration) []int {
 // IsWrong reports whether node's clock is listed in c.Wrong.
 func (c Comparison) IsWrong(node cluster.Name) bool {
 	return slices.ContainsFunc(c.Wrong, func(r Reading) bool { return r.Node == node })
-}
-
-// Describe returns a human-readable account of which clocks are wrong and what times they show. now is
-// the time on the local clock. It returns "" if the clocks do not differ.
-func (c Comparison) Describe(now time.Time) string {
-	if !c.Differ {
-		return ""
-	}
-	if len(c.Wrong) == 0 {
-		return undecided + c.DescribeTimes(now)
-	}
-	var parts []string
-	for _, r := range c.Wrong {
-		parts = append(parts, fmt.Sprintf("the clock of %s %s", r.Node, c.DescribeWrong(r, now)))
-	}
-	return safetext.JoinItems(parts, maxDescribed, "; ")
 }
 
 // DescribeWrong describes how far the clock r is off, in words that can follow "the clock of NODE",

@@ -53,14 +53,15 @@ func TestCompareBlamesOnlyAgainstAMajority(t *testing.T) {
 }
 
 func TestDescribeGivesBothTimes(t *testing.T) {
-	for want, readings := range map[string][]Reading{
-		"": makeReadings(0, 1),
-		"the clock of n1 is 3 days behind most others: it shows 2026-03-01T12:00:00Z when they show 2026-03-04T12:00:00Z":       makeReadings(0, 3*86400, 3*86400),
-		"the clocks differ, and no majority shows which is wrong: n1 shows 2026-03-01T12:00:00Z, n2 shows 2026-03-01T12:00:09Z": makeReadings(0, 9),
-	} {
-		if got := Compare(readings, 5*time.Second).Describe(noon); got != want {
-			t.Errorf("got %q, want %q", got, want)
-		}
+	c := Compare(makeReadings(0, 3*86400, 3*86400), 5*time.Second)
+	want := "is 3 days behind most others: it shows 2026-03-01T12:00:00Z when they show 2026-03-04T12:00:00Z"
+	if got := c.DescribeWrong(c.Wrong[0], noon); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+
+	want = "n1 shows 2026-03-01T12:00:00Z, n2 shows 2026-03-01T12:00:09Z"
+	if got := Compare(makeReadings(0, 9), 5*time.Second).DescribeTimes(noon); got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 

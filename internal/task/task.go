@@ -45,16 +45,13 @@ type Group struct {
 	err    error
 }
 
-// New returns an empty Group whose tasks are canceled when ctx is done.
+// New returns an empty Group whose tasks are canceled when ctx is done. If a task fails, its error is
+// the cause of the other tasks' context.
 func New(ctx context.Context) *Group {
 	g := &Group{}
 	g.ctx, g.cancel = context.WithCancelCause(ctx)
 	return g
 }
-
-// Context returns the context of the tasks. Its cause is the error of the first task that
-// failed.
-func (g *Group) Context() context.Context { return g.ctx }
 
 // Go runs fn in a new goroutine as a task of the group. If fn fails, its error is prefixed with name.
 func (g *Group) Go(name string, fn func(ctx context.Context) error) {

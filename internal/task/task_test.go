@@ -25,7 +25,7 @@ func TestFirstErrorCancelsOthersAndIsNamed(t *testing.T) {
 	if !errors.Is(err, errBoom) || err.Error() != "listener: boom" {
 		t.Errorf("Wait: %v", err)
 	}
-	if cause := context.Cause(g.Context()); cause != err {
+	if cause := context.Cause(g.ctx); cause != err {
 		t.Errorf("cause %v, want %v", cause, err)
 	}
 }

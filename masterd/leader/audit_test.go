@@ -2,6 +2,7 @@ package leader
 
 import (
 	"encoding/json"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -129,7 +130,8 @@ func TestGrantsInAudit(t *testing.T) {
 func TestEveryOperationIsAudited(t *testing.T) {
 	s := statetest.New(t).S
 	var withoutCommand []string
-	for _, op := range ops.ListAll() {
+	for _, id := range slices.Sorted(maps.Keys(ops.Table)) {
+		op := ops.Table[id]
 		c, wantOp := committed{before: s, after: s, kind: op.Kind}, op.Kind
 		switch op.Kind {
 		case "":

@@ -32,11 +32,11 @@ func TestG9AutolockNeedsAProof(t *testing.T) {
 		if len(p.Messages) != 2 || p.Messages[0].Name != "alice" || p.Messages[1].Problem == "" || p.Messages[1].Sealed != "" {
 			t.Fatalf("messages %+v", p.Messages)
 		}
-		plain, err := recipients.Decrypt([]byte(p.Messages[0].Sealed), []byte(id.String()), nil)
+		plain, err := recipients.Open([]byte(p.Messages[0].Sealed), id)
 		if err != nil {
 			t.Fatal(err)
 		}
-		return strings.TrimSpace(string(plain.Reveal()))
+		return strings.TrimSpace(string(plain))
 	}
 	old := code()
 	for _, body := range []string{`{"on":true}`, `{"on":true,"proof":"aaaa-aaaa-aaaa-aaaa"}`, `{}`, `{"on":true,"shared":"age1"}`, `{"shared":"age1"}`} {

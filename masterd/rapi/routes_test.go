@@ -20,9 +20,8 @@ import (
 func TestEveryWritingRouteIsDeclared(t *testing.T) {
 	for _, r := range rapi.Routes(newBench(t, 1).Backend) {
 		reads := r.Verb == http.MethodGet || r.Path == "/2/query/{what}"
-		declared := slices.ContainsFunc(ops.ListAll(), func(i ops.Info) bool {
-			return i.ID == r.Op.ID && i.Needs == r.Op.Needs && i.OverRAPI == r.Op.OverRAPI
-		})
+		op, isKnown := ops.Table[r.Op.ID]
+		declared := isKnown && op.Needs == r.Op.Needs && op.OverRAPI == r.Op.OverRAPI
 		if declared == reads {
 			t.Errorf("%s %s has the declaration %q: all writing routes need one from package ops, and only they", r.Verb, r.Path, r.Op.ID)
 		}

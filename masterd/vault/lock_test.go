@@ -52,8 +52,7 @@ func (p people) open(v *Vault, name string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	key, err := recipients.Decrypt(copies[0], []byte(p[name].String()), nil)
-	return key.Reveal(), err
+	return recipients.Open(copies[0], p[name])
 }
 
 // start is a masterd that starts on the files that lie there. step may make a write fail.

@@ -54,11 +54,11 @@ func (n *Node) Unlock(p *Person) error {
 	if err := masterd.Do(n.c.t.Context(), "GET", rpc.LocalUnlock+"?name="+p.Name, nil, &sealed); err != nil {
 		return err
 	}
-	key, err := recipients.Decrypt(sealed.Copies[0], []byte(p.id.String()), nil)
+	key, err := recipients.Open(sealed.Copies[0], p.id)
 	if err != nil {
 		return err
 	}
-	return masterd.Do(n.c.t.Context(), "POST", rpc.LocalUnlock, rpc.UnlockRequest{Key: key.Reveal()}, nil)
+	return masterd.Do(n.c.t.Context(), "POST", rpc.LocalUnlock, rpc.UnlockRequest{Key: key}, nil)
 }
 
 var errNotLocked = errors.New("it does not wait for anybody to unlock it")

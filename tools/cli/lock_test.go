@@ -84,11 +84,11 @@ func TestAutolockByCode(t *testing.T) {
 	if r.code != ExitDeclined || !strings.HasPrefix(r.out, "-----BEGIN AGE ENCRYPTED FILE-----") || !strings.Contains(r.err, "--proof CODE") {
 		t.Fatalf("%+v", r)
 	}
-	plain, err := recipients.Decrypt([]byte(r.out), []byte(id.String()), nil)
+	plain, err := recipients.Open([]byte(r.out), id)
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.want(Cluster, "modify", "--autolock=yes", "--proof", string(plain.Reveal()))
+	m.want(Cluster, "modify", "--autolock=yes", "--proof", string(plain))
 }
 
 func TestUnlockKeyIsPrintedOnce(t *testing.T) {

@@ -299,11 +299,15 @@ func TestLockKeyIsReadWhole(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	secret, err := recipients.Decrypt([]byte(sealed), identity, nil)
+	ids, err := recipients.Identities(identity, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	key := string(secret.Reveal())
+	secret, err := recipients.Open([]byte(sealed), ids...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	key := string(secret)
 	typo := key[:17] + map[bool]string{true: "b", false: "a"}[key[17] == 'a'] + key[18:]
 	for in, want := range map[string]string{
 		strings.ToUpper(key):                              "",

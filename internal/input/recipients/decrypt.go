@@ -10,7 +10,6 @@ import (
 	"filippo.io/age"
 	"filippo.io/age/armor"
 
-	"rolekey/cluster"
 	"rolekey/internal/input/usertext"
 )
 
@@ -22,21 +21,6 @@ const (
 	ageHeader = "age-encryption.org/"
 	maxSealed = 1 << 20
 )
-
-// Decrypt returns the secret in a file that Encrypt made for an age or ssh key. See
-// [Identities] for the identity file and the passphrase. If the file is for another key,
-// the error is ErrOtherIdentity.
-func Decrypt(sealed, identityFile []byte, passphrase func() ([]byte, error)) (cluster.Secret, error) {
-	ids, err := Identities(identityFile, passphrase)
-	if err != nil {
-		return cluster.Secret{}, err
-	}
-	plain, err := Open(sealed, ids...)
-	if err != nil {
-		return cluster.Secret{}, fmt.Errorf("decrypt: %w", err)
-	}
-	return cluster.NewSecret(plain), nil
-}
 
 // IsAge reports whether a file is encrypted with age.
 func IsAge(file []byte) bool {
@@ -65,7 +49,8 @@ func containsText(file []byte, mark string) bool {
 }
 
 // Open decrypts an age-encrypted file with one of the given identities (private keys). The file may be
-// binary or armored, and must not exceed maxSealed bytes.
+// binary or armored, and must not exceed maxSealed bytes. If it is for another key, the error is
+// ErrOtherIdentity.
 func Open(sealed []byte, ids ...age.Identity) ([]byte, error) {
 	if len(sealed) > maxSealed {
 		return nil, fmt.Errorf("it is larger than %d bytes", maxSealed)

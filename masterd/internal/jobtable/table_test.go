@@ -12,9 +12,12 @@ import (
 
 func TestEveryJobHasOnePlan(t *testing.T) {
 	var declared, bound []string
-	for _, op := range ops.List() {
-		declared = append(declared, op.ID)
+	for _, op := range ops.Table {
+		if !op.Has(ops.WithoutJob) {
+			declared = append(declared, op.ID)
+		}
 	}
+	slices.Sort(declared)
 	for _, op := range Table.Operations {
 		bound = append(bound, op.ID)
 	}
@@ -35,8 +38,8 @@ func TestStoredStepsHaveCode(t *testing.T) {
 }
 
 func TestJobsForRootAloneFailOverRAPI(t *testing.T) {
-	for _, op := range ops.List() {
-		if op.OverRAPI {
+	for _, op := range ops.Table {
+		if op.OverRAPI || op.Has(ops.WithoutJob) {
 			continue
 		}
 		w := newWorld(t, 3, 2)

@@ -9,9 +9,7 @@
 package ops
 
 import (
-	"cmp"
 	"encoding/json"
-	"maps"
 	"slices"
 	"time"
 
@@ -152,17 +150,17 @@ type Job[R any] struct {
 	Unreadable string
 }
 
-// table has all declared operations, by ID.
-var table = map[string]Info{}
+// Table has all declared operations, by ID. It must not be modified after the package is initialized.
+var Table = map[string]Info{}
 
 func addToTable(i Info) {
-	if _, twice := table[i.ID]; twice || i.Level == 0 || i.Permission == "" {
+	if _, twice := Table[i.ID]; twice || i.Level == 0 || i.Permission == "" {
 		panic("ops: " + i.ID + " is declared twice, or without feature level or permission")
 	}
 	if i.Act == "" && !i.Has(ChangesNothing) {
 		panic("ops: " + i.ID + " has no line in the audit log")
 	}
-	table[i.ID] = i
+	Table[i.ID] = i
 }
 
 // declare registers an operation that runs as a job, and returns its completed declaration.
@@ -172,19 +170,9 @@ func declare[R any](j Job[R]) *Job[R] {
 	return &j
 }
 
-// ListAll returns the declarations of all operations, sorted by ID.
-func ListAll() []Info {
-	return slices.SortedFunc(maps.Values(table), func(a, b Info) int { return cmp.Compare(a.ID, b.ID) })
-}
-
-// List returns the declarations of all jobs, sorted by ID.
-func List() []Info {
-	return slices.DeleteFunc(ListAll(), func(i Info) bool { return i.Has(WithoutJob) })
-}
-
 // Lookup returns the declaration of the operation that body encodes, or the zero Info if the operation
 // is unknown.
-func Lookup(body json.RawMessage) Info { return table[opcode.ID(body)] }
+func Lookup(body json.RawMessage) Info { return Table[opcode.ID(body)] }
 
 // HasTrait reports whether any operation of a job has any of the traits.
 func HasTrait(j *state.Job, t Trait) bool {

@@ -78,7 +78,10 @@ func TestRevocationsAgreeWithTheState(t *testing.T) {
 		`"force":true`, `"remove":true`, `"new":true`, `"from":["192.0.2.0/24"]`, `"offline":true`, `"offline":false`, `"master_candidate":false`,
 		`"rapi_may_promote":false`, `"rapi_may_promote":true`, `"kind":"node","name":"n2"`, `"kind":"cluster"`,
 	}
-	for _, op := range List() {
+	for _, op := range Table {
+		if op.Has(WithoutJob) {
+			continue
+		}
 		for _, m := range members {
 			body := fmt.Appendf(nil, `{"OP_ID":%q,%s}`, op.ID, m)
 			if got := op.IsRevocation(body); got != opcode.ParseRequest(body).IsRevocation() {
