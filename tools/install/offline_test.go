@@ -24,12 +24,8 @@ func TestVendoredArchiveBuildsWithoutNetwork(t *testing.T) {
 	in(t, clone, "make", "-s", nfpm)
 	path := filepath.Join(clone, filepath.Dir(nfpm)) + ":" + os.Getenv("PATH")
 
-	printed := regexp.MustCompile(`    \$ tar -xf \S*vendored.*\n(    \$ .*\n)+`).FindString(read(t, "../../docs/install.rst"))
-	if printed == "" {
-		t.Fatal("install.rst lacks the commands for the archive with the modules")
-	}
 	installed, modules := t.TempDir(), t.TempDir()
-	script := strings.ReplaceAll(printed, "    $ ", "") + `make install DESTDIR="$1"`
+	script := readPrintedCommands(t, "-vendored.tar.gz") + `make install DESTDIR="$1"`
 	in(t, download, "unshare", "--net", "env", "PATH="+path, "GOMODCACHE="+modules, "MAKEFLAGS=", "bash", "-ec", script, "bash", installed)
 
 	source, unpacked := filepath.Join(download, "rolekey-"+version), t.TempDir()

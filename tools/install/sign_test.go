@@ -4,11 +4,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
 	"rolekey/internal/testing/suite"
-	"rolekey/tests/kit"
 )
 
 // newSigningKey returns the path of a new private SSH key. The public key has the suffix ".pub".
@@ -21,23 +21,28 @@ func newSigningKey(t *testing.T) string {
 	return filepath.Join(dir, "key")
 }
 
+// readPrintedCommands returns the console block of install.rst that contains words, without its prompts.
+func readPrintedCommands(t *testing.T, words string) string {
+	t.Helper()
+	blocks := regexp.MustCompile(`code-block:: console\n\n((?:    .*\n)+)`)
+	for _, block := range blocks.FindAllStringSubmatch(read(t, "../../docs/install.rst"), -1) {
+		if strings.Contains(block[1], words) {
+			return regexp.MustCompile(`(?m)^    \$ `).ReplaceAllString(block[1], "")
+		}
+	}
+	t.Fatalf("install.rst has no command with %q", words)
+	return ""
+}
+
 // checkDownload runs the commands of "Check a download" in dir, for a user who trusts the public half of
 // key. It returns their output, and whether they accepted the download.
 func checkDownload(t *testing.T, dir, key string) (output string, ok bool) {
 	t.Helper()
-	steps, err := kit.Commands(read(t, "../../docs/install.rst"), "Check a download")
-	if err != nil {
-		t.Fatal(err)
-	}
 	home := t.TempDir()
 	in(t, home, "cp", key+".pub", "packager.pub")
 
 	// Like a user's terminal, the shell goes on after a command has failed.
-	var script strings.Builder
-	for _, step := range steps {
-		script.WriteString(step.Command + "\n")
-	}
-	cmd := exec.Command("bash", "-c", script.String())
+	cmd := exec.Command("bash", "-c", readPrintedCommands(t, "ssh-keygen -Y verify"))
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "HOME="+home)
 	out, err := cmd.CombinedOutput()
