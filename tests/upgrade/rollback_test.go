@@ -34,7 +34,7 @@ var refusedFile = regexp.MustCompile(`.*(/var/lib/rolekey/\S+: (json:|.*upgrade 
 func wantNoRefusedFile(t *testing.T, r Release, log string) {
 	t.Helper()
 	for _, line := range refusedFile.FindAllString(log, -1) {
-		// 0.4.0 and 0.5.0 need this member; see "Upgrading from 0.3.0" in CHANGELOG.rst.
+		// 0.4.0 and 0.5.0 need this member; see "From 0.3.0" in docs/upgrade.rst.
 		if r.Version != "0.3.0" || !strings.Contains(line, `logins.json: json: unknown field \"logins\"`) {
 			t.Errorf("%s refuses a file: %s", r.Version, line)
 		}
