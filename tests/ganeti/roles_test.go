@@ -111,9 +111,13 @@ func (w *world) failRolekeyOver(t *testing.T) {
 	})
 }
 
+// moveRolekeyMaster makes the node named to Rolekey's master. That node may have the role already,
+// because any voter can win the election after an earlier step has stopped the majority.
 func (w *world) moveRolekeyMaster(t *testing.T, to string) {
 	t.Helper()
-	Must(t, w.findRolekeyMaster(t), "rolekey cluster master-failover --to "+to+".example.com")
+	if master := w.findRolekeyMaster(t); master.Name != to {
+		Must(t, master, "rolekey cluster master-failover --to "+to+".example.com")
+	}
 	if got := Must(t, w.master, "rolekey cluster getmaster"); !strings.HasPrefix(got, to) {
 		t.Fatalf("Rolekey's master is %s", got)
 	}
