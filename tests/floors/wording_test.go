@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// textformFile writes and parses the messages whose wording is protocol.
-const textformFile = "internal/finding/textform/textform.go"
+// textformDir is the package that writes and parses the messages whose wording is protocol.
+const textformDir = "internal/finding/textform/"
 
 // readsOtherText lists the files that match words which are not Rolekey's messages, and whose they are.
 var readsOtherText = map[string]string{
@@ -152,8 +152,8 @@ func TestNoDecisionByWording(t *testing.T) {
 				continue
 			}
 			matching[s.path] = true
-			if s.path != textformFile && readsOtherText[s.path] == "" {
-				t.Errorf("%s:%d decides by wording: use a code or a member; what an older release wrote is parsed in %s", s.path, fset.Position(n.Pos()).Line, textformFile)
+			if !strings.HasPrefix(s.path, textformDir) && readsOtherText[s.path] == "" {
+				t.Errorf("%s:%d decides by wording: use a code or a member; what an older release wrote is parsed in %s", s.path, fset.Position(n.Pos()).Line, textformDir)
 			}
 		}
 	}
