@@ -60,7 +60,7 @@ deb: $(OWN_NFPM) ## Build the Debian package in bin/packages, for GOARCH; NFPM=n
 rpm: $(OWN_NFPM) ## Build the RPM package there.
 deb-client: $(OWN_NFPM) ## Build the Debian package for workstations there.
 rpm-client: $(OWN_NFPM) ## Build the RPM package for workstations there.
-deb rpm deb-client rpm-client:
+deb rpm deb-client rpm-client: maintainer
 	@$(call stage_package,$(if $(findstring -client,$@),,$(SPHINX)))
 	@arch=$$($(GO) env GOARCH); $(call build_package,rolekey$(findstring -client,$@),$(@:-client=),$$arch,$(BIN)/packages)
 
@@ -83,7 +83,7 @@ macos-client: ## Build the archives of the client for macOS in bin/packages, for
 export SIGNING_KEY =
 
 .PHONY: release
-release: committed signing-key docs $(OWN_NFPM) ## Build all packages and source archives in bin/release; SIGNING_KEY=FILE signs their checksums.
+release: committed signing-key maintainer docs $(OWN_NFPM) ## Build all packages and source archives in bin/release; SIGNING_KEY=FILE signs their checksums.
 	@rm -rf bin/release
 	@$(call stage_package,$(SPHINX))
 	@for arch in $(ARCHES); do for name in rolekey rolekey-client; do for format in deb rpm; do \
@@ -104,6 +104,11 @@ committed:
 signing-key:
 	@[ -z "$$SIGNING_KEY" ] || { [ -f "$$SIGNING_KEY" ] && [ -r "$$SIGNING_KEY" ]; } || \
 	{ echo "SIGNING_KEY is not a readable file. Give the path of an SSH key." >&2; exit 1; }
+
+# A wrong MAINTAINER is also reported before the build.
+.PHONY: maintainer
+maintainer:
+	@tools/install/package/checkmaintainer.sh
 
 .PHONY: uninstall
 uninstall: ## Remove what make install installed; configuration, keys and logs stay.

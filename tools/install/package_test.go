@@ -145,6 +145,16 @@ func TestPackageRefusesMaintainerAndMissingNfpm(t *testing.T) {
 	}
 }
 
+// The targets take minutes, so they must check MAINTAINER before they compile anything.
+func TestMakeChecksMaintainerFirst(t *testing.T) {
+	for _, target := range []string{"deb", "rpm", "deb-client", "rpm-client"} {
+		out, err := exec.Command("make", "-s", "-C", "../..", target, "MAINTAINER=ops", "GO=false").CombinedOutput()
+		if err == nil || !strings.Contains(string(out), "MAINTAINER must be") {
+			t.Errorf("make %s: got %v and %q, want an error about MAINTAINER", target, err, out)
+		}
+	}
+}
+
 // gnt-cluster command and gnt-cluster ssh need the client, on which the server's package need not depend.
 func TestNodePackageRecommendsTheSSHClient(t *testing.T) {
 	got := read(t, "package/rolekey.yaml")

@@ -16,12 +16,7 @@ if ! [[ $VERSION =~ $form ]]; then
 	exit 1
 fi
 
-# The value becomes one line of the package's control file and of its changelog.
-form='^[^<>[:space:][:cntrl:]][^<>[:cntrl:]]* <[^<>@[:space:]]+@[^<>@[:space:]]+>$'
-if ! [[ ${MAINTAINER-} =~ $form ]]; then
-	echo "MAINTAINER must be a name and an address, such as 'Operations <ops@example.com>'" >&2
-	exit 1
-fi
+"$here/checkmaintainer.sh"
 
 if ! command -v "$nfpm" >/dev/null; then
 	echo "NFPM=$nfpm: there is no such program. Install nfpm, or leave out NFPM to let make download it." >&2
