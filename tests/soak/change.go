@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"rolekey/internal/testing/lab"
@@ -54,32 +53,25 @@ func newChanger(ctx context.Context, c *kit.Cluster) (*changer, error) {
 	return ch, nil
 }
 
-// fillHistory makes as many small jobs as the cluster remembers. Later jobs replace them, so
-// the history grows no more.
+// fillHistory changes roles without a pause, as often as the cluster remembers jobs. Later jobs replace
+// these, so the history grows no more. Smaller jobs would not do: the history would grow until role
+// changes had replaced them all.
 func (ch *changer) fillHistory(ctx context.Context) error {
-	const clients = 8
-	errs := make([]error, clients)
-	var all sync.WaitGroup
-	for i := range clients {
-		all.Go(func() {
-			for n := 0; n < state.MaxEndedJobs/clients+1 && errs[i] == nil; n++ {
-				errs[i] = ch.modify(ctx, ch.free[0], "vm_capable", n%2 == 1)
-			}
-		})
+	for range state.MaxEndedJobs {
+		if err := ch.changeRole(ctx); err != nil {
+			return err
+		}
 	}
-	all.Wait()
-	return errors.Join(errs...)
+	return nil
 }
 
-// change promotes a node, or demotes the one that was promoted last, and waits until it is
-// time for the next change.
-func (ch *changer) change(ctx context.Context) error {
+// changeAtPace changes a role, and waits until it is time for the next change.
+func (ch *changer) changeAtPace(ctx context.Context) error {
 	next := time.After(pace)
-	n := ch.free[ch.made/2%len(ch.free)]
-	if err := ch.modify(ctx, n, "master_candidate", ch.made%2 == 0); err != nil {
+	if err := ch.changeRole(ctx); err != nil {
 		return err
 	}
-	ch.made++
+
 	select {
 	case <-next:
 		return nil
@@ -88,13 +80,17 @@ func (ch *changer) change(ctx context.Context) error {
 	}
 }
 
-func (ch *changer) modify(ctx context.Context, n lab.Node, flag string, on bool) error {
-	job, err := ch.rapi.Modify(ctx, n.Name, map[string]bool{flag: on})
+// changeRole promotes a node, or demotes the one that was promoted last.
+func (ch *changer) changeRole(ctx context.Context) error {
+	n, promote := ch.free[ch.made/2%len(ch.free)], ch.made%2 == 0
+	job, err := ch.rapi.Modify(ctx, n.Name, map[string]bool{"master_candidate": promote})
 	if err == nil {
 		err = ch.rapi.Wait(ctx, job)
 	}
 	if err != nil {
-		return fmt.Errorf("%s=%t on %s: %w", flag, on, n.Name, err)
+		return fmt.Errorf("master_candidate=%t on %s: %w", promote, n.Name, err)
 	}
+
+	ch.made++
 	return nil
 }

@@ -72,6 +72,7 @@ func soak(ctx context.Context, dir string, long time.Duration) error {
 		return err
 	}
 	defer ch.rapi.Close()
+	fmt.Println("Filling the history of jobs first. That takes a few minutes.")
 	if err := ch.fillHistory(ctx); err != nil {
 		return err
 	}
@@ -82,7 +83,7 @@ func soak(ctx context.Context, dir string, long time.Duration) error {
 	for told := time.Duration(0); time.Since(began) < long; {
 		next := time.Now().Add(every)
 		for time.Now().Before(next) {
-			if err := ch.change(ctx); err != nil {
+			if err := ch.changeAtPace(ctx); err != nil {
 				return err
 			}
 		}
@@ -96,5 +97,5 @@ func soak(ctx context.Context, dir string, long time.Duration) error {
 			fmt.Println(s.line(now))
 		}
 	}
-	return judge(all)
+	return judge(all, long)
 }

@@ -27,7 +27,8 @@ type figure struct {
 	slack float64
 }
 
-// The figures are sums of all nodes, except maps: that is the longest chain of a node.
+// The figures are sums of all nodes, except the numbers of maps and snapshots, which are the largest
+// number on one node.
 const (
 	nodedMemory = iota
 	masterdMemory
@@ -37,6 +38,7 @@ const (
 	logs // bytes for each role change
 	authorities
 	recent
+	snapshots
 	count
 )
 
@@ -49,6 +51,7 @@ var figures = [count]figure{
 	logs:          {"log KiB/change", 0.10, 1},
 	authorities:   {"authorities", 0, 0},
 	recent:        {"recent maps", 0, 1},
+	snapshots:     {"snapshots", 0, 1},
 }
 
 // sample holds all figures at one moment.
@@ -74,7 +77,9 @@ func take(ctx context.Context, c *kit.Cluster, changes int) (s sample, err error
 			}
 		}
 		at := paths.Layout{Root: n.Root}
-		s[disk] += folderSize(at.StateDir()) / (1 << 20)
+		stored, spare := measureSnapshots(at)
+		s[snapshots] = max(s[snapshots], stored)
+		s[disk] += (folderSize(at.StateDir()) - spare) / (1 << 20)
 		written += folderSize(at.LogDir()) + folderSize(n.Log(lab.Noded)) + folderSize(n.Log(lab.Masterd))
 		a, r := chain(at)
 		s[authorities], s[recent] = max(s[authorities], a), max(s[recent], r)
@@ -143,6 +148,19 @@ func folderSize(path string) (bytes float64) {
 		return nil
 	})
 	return bytes
+}
+
+// measureSnapshots returns the number of a node's snapshots, and the size of all but the largest. That
+// size is left out of the disk's figure, because each voter adds its second snapshot at a random time
+// in the first quarter of an hour. The number reveals snapshots that are never deleted.
+func measureSnapshots(at paths.Layout) (number, spareBytes float64) {
+	files, _ := filepath.Glob(filepath.Join(at.SnapshotDir(), "*.snap")) // the pattern is valid
+	var total, largest float64
+	for _, file := range files {
+		size := folderSize(file)
+		total, largest = total+size, max(largest, size)
+	}
+	return float64(len(files)), total - largest
 }
 
 // chain counts the maps that a node keeps: those that changed the authority, and others.
