@@ -22,6 +22,7 @@ const (
 	longLogins    = "10 logins of 1 s"
 	busyRest      = 2500 * time.Millisecond // noded's last sweep follows a revocation by a second
 	processAgeing = 12 * time.Second        // noded reads younger processes each time
+	peakDemotions = 3                       // for each sample of noded's peak memory
 	sshToBusy     = "ssh -n -F /dev/null -i /root/ann -o BatchMode=yes -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -o LogLevel=error "
 )
 
@@ -154,25 +155,44 @@ func (c *busyCluster) readWork(t testing.TB) (millis, reads float64) {
 	return millis / 1000, reads
 }
 
-// compareManyKeys measures noded's peak memory during demotions while root has 10 MB of keys.
+// compareManyKeys measures noded's peak memory while root has 10 MB of keys, on both clusters in turns.
+// A peak depends on when the garbage collector runs, so each round measures a new process.
 func compareManyKeys(t testing.TB, pair []*busyCluster, rounds int) {
 	var keys strings.Builder
 	for n := 0; keys.Len() < 10e6; n++ {
 		keys.WriteString(makeKeyLine(t, n))
 	}
-	var peaks [2]float64
-	for i, c := range pair {
-		edit := "systemctl stop rolekey-noded && %s /root/.ssh/authorized_keys && systemctl start rolekey-noded"
-		c.busy.Must(t, fmt.Sprintf(edit, "cat >>"), keys.String())
-		for range rounds { // a report that lists only some of the keys gives exit status 3
-			c.master.Must(t, "for role in yes no; do gnt-node modify -C $role "+c.changed.Name+" || [ $? = 3 ] || exit; done")
-			pause(t, busyRest)
+
+	peaks, order := map[*busyCluster][]float64{}, slices.Clone(pair)
+	var ratios []float64
+	for round := range rounds {
+		for _, c := range order {
+			peaks[c] = append(peaks[c], c.measurePeakMemory(t, keys.String()))
 		}
-		if _, err := fmt.Sscan(c.busy.Must(t, "awk '/^VmHWM/ {print $2 / 1024}' "+nodedFolder+"/status"), &peaks[i]); err != nil {
-			t.Fatal(err)
-		}
-		c.busy.Must(t, fmt.Sprintf(edit, "sed -i '/ user[0-9]*@example.com$/d'"))
-		show("10 MB of keys, noded's peak memory: "+c.name, "MiB", []float64{peaks[i]})
+		ratios = append(ratios, peaks[pair[1]][round]/peaks[pair[0]][round])
+		slices.Reverse(order)
 	}
-	showWithTarget("10 MB of keys, noded's peak memory / that of "+pair[0].name, "times", []float64{peaks[1] / peaks[0]}, releaseShare)
+
+	for _, c := range pair {
+		show("10 MB of keys, noded's peak memory: "+c.name, "MiB", peaks[c])
+	}
+	showWithTarget("10 MB of keys, noded's peak memory / that of "+pair[0].name, "times", ratios, releaseShare)
+}
+
+// measurePeakMemory restarts the busy node's noded with keys added to root's, and returns its peak
+// memory in MiB after some demotions. It removes the keys again.
+func (c *busyCluster) measurePeakMemory(t testing.TB, keys string) (peak float64) {
+	edit := "systemctl stop rolekey-noded && %s /root/.ssh/authorized_keys && systemctl start rolekey-noded"
+	c.busy.Must(t, fmt.Sprintf(edit, "cat >>"), keys)
+
+	for range peakDemotions { // a report that lists only some of the keys gives exit status 3
+		c.master.Must(t, "for role in yes no; do gnt-node modify -C $role "+c.changed.Name+" || [ $? = 3 ] || exit; done")
+		pause(t, busyRest)
+	}
+	if _, err := fmt.Sscan(c.busy.Must(t, "awk '/^VmHWM/ {print $2 / 1024}' "+nodedFolder+"/status"), &peak); err != nil {
+		t.Fatal(err)
+	}
+
+	c.busy.Must(t, fmt.Sprintf(edit, "sed -i '/ user[0-9]*@example.com$/d'"))
+	return peak
 }
