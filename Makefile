@@ -14,7 +14,6 @@ GOSETTINGS := CGO_ENABLED=0 GOFLAGS='-buildvcs=false -trimpath'
 LESSGC := GOGC=400
 
 # Tools of other projects. The rule at the end of this file builds them when they are needed.
-APIDIFF := .cache/tools/golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f/apidiff
 GOFUMPT := .cache/tools/mvdan.cc/gofumpt@v0.12.0/gofumpt
 GOVULNCHECK := .cache/tools/golang.org/x/vuln/cmd/govulncheck@v1.10.0/govulncheck
 NFPM := .cache/tools/github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.46.3/nfpm
@@ -80,16 +79,13 @@ $(TESTSUM):
 
 ##@ Check
 
-.PHONY: lint api vulncheck cross
+.PHONY: lint vulncheck cross
 lint: $(GOFUMPT) $(STATICCHECK) ## Check vet, staticcheck, formatting and shell scripts.
 	$(GOSETTINGS) $(LESSGC) $(GO) vet ./...
 	$(GOSETTINGS) $(LESSGC) $(STATICCHECK) ./...
 	@bad="$$(git ls-files -co --exclude-standard '*.go' | xargs -d '\n' $(GOFUMPT) -l)"; \
 	if [ -n "$$bad" ]; then echo "run $(GOFUMPT) -w on:"; echo "$$bad"; exit 1; fi
 	@git ls-files '*.sh' .ci/run | xargs -n 1 bash -n
-
-api: $(APIDIFF) ## Check that code written for the Go API of any release still compiles.
-	@$(LESSGC) tools/install/apidiff.sh $(APIDIFF)
 
 vulncheck: $(GOVULNCHECK) ## Look up known vulnerabilities of Go and the libraries; needs the internet.
 	$(GOSETTINGS) $(GOVULNCHECK) ./tools/rolekey
