@@ -34,4 +34,5 @@ package cluster
 //	13 the result of the last verify, with the nodes that it missed and its failed
 //	   logins; the addresses of a removed or replaced machine in its tombstone; the
 //	   SSH keys that a change of the settings replaces
-const FeatureLevel = 13
+//	14 records of what people have created and of the keys that nodes have held
+const FeatureLevel = 14

@@ -20,6 +20,7 @@ import (
 // releasedLists has the SHA-256 digest of the list of each released level. An entry never changes.
 var releasedLists = map[int]string{
 	12: "72fb6551d74df092c863491da39c8c4d4676f662863179cf9d0336d82c7083af",
+	13: "79eeeefdb7a3a2a12bd6bcf5d598ed558206c20f48ccb2864cf7fdc2ccceb600",
 }
 
 // firstList is the level of the first list, which also covers all lower levels.
