@@ -266,7 +266,7 @@ func collectRemaining(add monitor.Add, list remaining.List) {
 		{remaining.Listed, remaining.KnownRoot}:      0,
 		{remaining.Listed, remaining.RemovedMachine}: 0,
 	}
-	for _, e := range list {
+	for _, e := range list.OmitNotices() {
 		counts[kind{e.Severity, e.Reason}]++
 	}
 

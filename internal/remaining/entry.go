@@ -203,11 +203,20 @@ const (
 	// Listed entries do not affect any exit status. "gnt-cluster verify" reports them as warnings, and
 	// they can be dismissed.
 	Listed Severity = "listed"
+	// Notices only inform. They affect no exit status and no color, "gnt-cluster verify" does not warn
+	// of them, and the metric rolekey_remaining_access does not count them. They can be dismissed.
+	Notice Severity = "notice"
 )
+
+// LevelNotices is the lowest feature level at which all nodes know the severity Notice.
+const LevelNotices = 14
 
 // IsDismissible reports whether the administrator may remove entries of this severity from the list of
 // remaining access.
-func (s Severity) IsDismissible() bool { return s == Waiting || s == Listed }
+func (s Severity) IsDismissible() bool { return s == Waiting || s == Listed || s == Notice }
+
+// IsPending reports whether entries of this severity mean that a removal is not yet complete.
+func (s Severity) IsPending() bool { return s != Listed && s != Notice }
 
 // Entry is one revoked credential that may still work on one node.
 type Entry struct {
@@ -314,8 +323,26 @@ func (l List) OmitReason(r Reason) List {
 	return slices.DeleteFunc(slices.Clone(l), func(e Entry) bool { return e.Reason == r })
 }
 
+// OmitNotices returns a copy of l without the entries whose severity is Notice.
+func (l List) OmitNotices() List {
+	return slices.DeleteFunc(slices.Clone(l), func(e Entry) bool { return e.Severity == Notice })
+}
+
+// ConvertForLevel returns a copy of l that all nodes of a cluster at the given feature level read
+// correctly. Below LevelNotices it has Listed in place of Notice, because a node takes a severity that it
+// does not know for the most serious one.
+func (l List) ConvertForLevel(level int) List {
+	out := slices.Clone(l)
+	for i, e := range out {
+		if e.Severity == Notice && level < LevelNotices {
+			out[i].Severity = Listed
+		}
+	}
+	return out
+}
+
 // IsPending reports whether l has an entry that is more severe than Listed. Such an entry means that
 // access remains on a cluster node, so a removal is not yet complete.
 func (l List) IsPending() bool {
-	return slices.ContainsFunc(l, func(e Entry) bool { return e.Severity != Listed })
+	return slices.ContainsFunc(l, func(e Entry) bool { return e.Severity.IsPending() })
 }

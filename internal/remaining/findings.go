@@ -44,7 +44,7 @@ func (e Entry) AsFinding() finding.Finding {
 	f := finding.Finding{
 		Code:     finding.Code("remaining-" + e.Reason),
 		Severity: finding.Warning,
-		Advisory: e.Severity == Listed,
+		Advisory: !e.Severity.IsPending(),
 		Subjects: e.listSubjects(),
 		People:   e.People,
 		Until:    e.Until,
@@ -92,6 +92,9 @@ func (e Entry) AsFinding() finding.Finding {
 	}
 	if !e.Severity.IsDismissible() {
 		f.Severity = finding.Error
+	}
+	if e.Severity == Notice {
+		f.Severity = finding.OK
 	}
 	return f
 }

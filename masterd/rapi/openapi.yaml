@@ -1921,7 +1921,7 @@ components:
         keys: {type: array, items: {type: string}, description: "SHA256 fingerprints of SSH keys"}
         node: {type: string, description: "absent if the credential works outside the cluster"}
         reason: {type: string, description: "see docs/remaining-access.rst"}
-        severity: {type: string, enum: [open, waiting, listed]}
+        severity: {type: string, enum: [open, waiting, listed, notice]}
         detail: {type: string}
         until: {type: string, format: date-time, nullable: true, description: "when it expires"}
         end_unknown: {type: string, description: "why until is not known, if a clock is wrong"}

@@ -31,8 +31,8 @@ func (u *JobUpdate) SetRemaining(list remaining.List, level int) error {
 		return nil
 	}
 
+	list = list.ConvertForLevel(level)
 	if level < clocks.Level {
-		list = slices.Clone(list)
 		for i, e := range list {
 			list[i].Detail, list[i].EndUnknown = e.AppendDoubt(e.Detail), ""
 		}
@@ -141,7 +141,7 @@ func orderRoundRobin(list remaining.List) []int {
 }
 
 func rankSeverity(e remaining.Entry) int {
-	return slices.Index([]remaining.Severity{remaining.Listed, remaining.Waiting, remaining.Open}, e.Severity)
+	return slices.Index([]remaining.Severity{remaining.Notice, remaining.Listed, remaining.Waiting, remaining.Open}, e.Severity)
 }
 
 // summarizeRemaining returns a placeholder for entries that are missing from a list of remaining

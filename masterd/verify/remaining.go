@@ -34,7 +34,7 @@ func (c *check) gatherWithRemaining(ctx context.Context) {
 // reportRemaining reports the revoked credentials that may still work (the remaining access), and the
 // people who are locked out of individual nodes with "noded deny".
 func (c *check) reportRemaining() {
-	list := c.remaining.OmitReason(remaining.KnownRoot) // checkRotations reports CA keys that may be known
+	list := c.remaining.OmitNotices().OmitReason(remaining.KnownRoot) // checkRotations reports CA keys that may be known
 	if len(list) > 0 {
 		c.writeSection("Verifying revocations")
 	}

@@ -133,8 +133,8 @@ func (r *Run) RecordFindings(list finding.List) {
 // findings of the operation with index op.
 //
 // The parameter awaits selects the pending entries that make the job incomplete. A nil function
-// selects none. All other entries are advisory. They get the severity Warning, except in a dry run or
-// on an unreachable node.
+// selects none. All other entries are advisory. They get the severity Warning, except for notices,
+// in a dry run or on an unreachable node.
 //
 // The findings are not logged, because older commands already print the job's list of remaining access.
 func (r *Run) RecordAccess(op int, list remaining.List, awaits func(remaining.Entry) bool) {
@@ -146,7 +146,7 @@ func (r *Run) RecordAccess(op int, list remaining.List, awaits func(remaining.En
 	for i, f := range list.ListFindings() {
 		e := list[i]
 		f.Advisory = f.Advisory || awaits == nil || !awaits(e)
-		if f.Advisory && !r.DryRun && !isLate[string(e.Node)] {
+		if f.Advisory && e.Severity != remaining.Notice && !r.DryRun && !isLate[string(e.Node)] {
 			f.Severity = finding.Warning
 		}
 

@@ -188,12 +188,12 @@ func (f *Facts) rateLeadership() finding.Severity {
 }
 
 // RateRemaining returns the severity that an entry of the list of remaining access has in the cluster's
-// status. The result is OK for a machine that was removed from the cluster. Access to such a machine
-// gives no access to the cluster, and the master has no way to see that the machine has stopped
-// accepting a key.
+// status. The result is OK for a notice, and for a machine that was removed from the cluster. Access to
+// such a machine gives no access to the cluster, and the master has no way to see that the machine has
+// stopped accepting a key.
 func RateRemaining(e remaining.Entry) finding.Severity {
 	switch {
-	case e.Reason == remaining.RemovedMachine:
+	case e.Severity == remaining.Notice, e.Reason == remaining.RemovedMachine:
 		return finding.OK
 	case e.IsAwaited:
 		return finding.Busy

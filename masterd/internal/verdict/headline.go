@@ -76,7 +76,7 @@ func describeProblems(h *health.Assessment, list finding.List, level finding.Sev
 		return "A change is on its way. It needs no action."
 	case level != finding.OK: // a service CA's key is exposed, and its rotation has not begun
 		return "Revoked access may still work; gnt-cluster remaining lists it."
-	case slices.ContainsFunc(h.Remaining, remaining.Entry.IsLasting):
+	case slices.ContainsFunc(h.Remaining.OmitNotices(), remaining.Entry.IsLasting):
 		return "Revoked access that does not expire may remain on a removed machine."
 	}
 	return ""

@@ -71,9 +71,9 @@ func isRoleChangeDone(r *engine.Run, request opcode.Request) bool {
 // parameter list describes the revoked access that may still work. Two conditions must hold:
 //
 //   - The job needs nothing from n except that n applies the map.
-//   - Any entries for n in the list are merely informational (severity remaining.Listed).
+//   - Any entries for n in the list are merely informational.
 func isProvedOn(r *engine.Run, n *state.Node, list remaining.List) bool {
-	isOpen := func(e remaining.Entry) bool { return e.Node == n.Name && e.Severity != remaining.Listed }
+	isOpen := func(e remaining.Entry) bool { return e.Node == n.Name && e.Severity.IsPending() }
 	return NeedsOnlyMap(r, n) && !slices.ContainsFunc(list, isOpen)
 }
 

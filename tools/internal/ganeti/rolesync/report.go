@@ -115,7 +115,7 @@ func isRemainingAccess(f finding.Finding) bool {
 // a revoked credential that may still work.
 //
 // An entry about the target's own credential is always included. Two more kinds are included if one of
-// the given jobs has a finding with the same code: entries about a shared credential, and entries about
+// the given jobs warns with the same code: entries about a shared credential, and entries about
 // access that remains on the target, for example to its disk.
 func (r *run) concernsTarget(e remaining.Entry, jobs []endedJob) bool {
 	if e.Holder == (remaining.Holder{Kind: remaining.Node, Name: string(r.target.Name)}) {
@@ -123,14 +123,16 @@ func (r *run) concernsTarget(e remaining.Entry, jobs []endedJob) bool {
 	}
 
 	isShared := e.Holder.Kind != remaining.Node && e.Holder.Kind != remaining.Person
-	namesReason := func(job endedJob) bool { return len(job.Findings.SelectCode(e.AsFinding().Code)) > 0 }
+	namesReason := func(job endedJob) bool {
+		return job.Findings.SelectCode(e.AsFinding().Code).FindWorst() != finding.OK
+	}
 	return (isShared || e.Node == r.target.Name) && slices.ContainsFunc(jobs, namesReason)
 }
 
 // hasCaughtUp reports whether the node answers the master and has applied all revocations. It judges
 // the latter by the given list of remaining access, ignoring informational entries.
 func (r *run) hasCaughtUp(node cluster.Name, list remaining.List) bool {
-	isOpen := func(e remaining.Entry) bool { return e.Node == node && e.Severity != remaining.Listed }
+	isOpen := func(e remaining.Entry) bool { return e.Node == node && e.Severity.IsPending() }
 	return r.view.FindMember(node).Reachable && !slices.ContainsFunc(list, isOpen)
 }
 
