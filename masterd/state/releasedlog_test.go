@@ -50,6 +50,16 @@ func TestLevel12Vector(t *testing.T) {
 	checkReleasedLog(t, "0.8.0", `"replaced":[{"secret":"token"`, `"machines":[{"node":"1507c263-`, `"root_keys":{"1507c263-`)
 }
 
+// TestLevel13Vector is the same for release 0.9.0. Its log has the commands to which level 14 gives further
+// effects, so the test fails if such an effect is applied at level 13.
+//
+// The log takes a secret from a node, removes a person who has a join token and an API user, and replaces
+// an SSH key that is also a recipient key. It demotes a candidate, sets a secret back to the value that the
+// candidate knows, drops a CA, and takes a name from a certificate. It then ends two runs of verify.
+func TestLevel13Vector(t *testing.T) {
+	checkReleasedLog(t, "0.9.0", `"last_verify":{`, `"person":"bob"`, `"addresses":["10.77.0.4"]`)
+}
+
 // checkReleasedLog replays the vector of a release, whose second snapshot must have the members.
 func checkReleasedLog(t *testing.T, release string, members ...string) {
 	read := func(name string) []byte {
