@@ -58,6 +58,7 @@ func (m *member) serveState(ctx context.Context, _ *rpc.Request) (any, error) {
 	s.HostKeys = m.hosts.Seen()
 	s.SSHPorts, s.SSHDStopped = m.inspectSSHPorts(ctx)
 	s.NoGaneti = !machinecheck.HasGaneti(m.cfg.Paths)
+	s.GanetiMaster = machinecheck.ReadGanetiMaster(m.cfg.Paths)
 	s.SSHDUnit = machinecheck.FindSSHDUnit(m.cfg.Paths)
 	s.GossipKeys = m.feed.GossipKeys()
 	s.Roots = m.certs.RootDigests()

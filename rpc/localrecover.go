@@ -169,9 +169,13 @@ type Revived struct {
 	Behind  bool           `json:"behind"`
 	Removed []cluster.Name `json:"removed"` // nodes that are in the stored state but not in the newest roster
 
-	// Again lists the former candidates that are to be promoted again. If Locks is true, the
-	// administrator must promote them manually.
-	Again []cluster.Name `json:"again"`
+	// Again lists the former candidates. They are regular nodes until the administrator promotes them or,
+	// if FollowsGaneti is true, until Ganeti confirms their role.
+	Again         []cluster.Name `json:"again"`
+	FollowsGaneti bool           `json:"follows_ganeti,omitempty"`
+
+	// Withheld lists the grants for which a node in Again gets nothing new until it is promoted.
+	Withheld []string `json:"withheld,omitempty"`
 
 	// Jobs is the number of jobs that fail because the recovery interrupts them.
 	Jobs int `json:"jobs"`
@@ -180,8 +184,8 @@ type Revived struct {
 	Strings int  `json:"strings"`
 	Locks   bool `json:"locks,omitempty"` // whether autolock is on, so that candidates lock their data
 
-	// StayOut names the nodes that lost the candidate role after the state was stored. They are not
-	// promoted automatically.
+	// StayOut names the nodes that lost the candidate role after the state was stored, or by being set
+	// offline. They are not promoted automatically.
 	StayOut []cluster.Name `json:"stay_out,omitempty"`
 
 	// Unlocks is true if the recovery turns autolock off, because nobody has a recipient key with which

@@ -104,6 +104,10 @@ type NodeState struct {
 	GossipKeys []cluster.Digest `json:"gossip_keys,omitempty"`
 	Roots      []cluster.Digest `json:"roots,omitempty"` // SHA-256 hashes of the CA certificates that the node trusts
 
+	// GanetiMaster is the node that Ganeti on this machine takes for its master. It is empty if the
+	// machine is no node of Ganeti, and in releases up to 0.9.0.
+	GanetiMaster cluster.Name `json:"ganeti_master,omitempty"`
+
 	// NoGaneti is true if the node knows that Ganeti is not installed.
 	NoGaneti      bool     `json:"no_ganeti,omitempty"`
 	SSHDUnit      string   `json:"sshd_unit,omitempty"`      // sshd's systemd unit, "ssh" or "sshd"; empty if unknown

@@ -23,7 +23,7 @@ func (s *Server) Grants(call Call, req rpc.GrantsRequest) (rpc.GrantsReply, erro
 		return rpc.GrantsReply{}, err
 	}
 	list := st.GrantsOf(n.UUID)
-	return rpc.GrantsReply{List: *list, Trust: *known.trust, CRLs: known.crls, Values: lacking(st.Grants, list, req.Have)}, nil
+	return rpc.GrantsReply{List: *list, Trust: *known.trust, CRLs: known.crls, Values: lacking(st, n, req.Have)}, nil
 }
 
 // grantee returns the current state and the calling node, or an error if that node may not receive its
@@ -56,24 +56,24 @@ func (s *Server) grantee(call Call) (*state.State, *state.Node, error) {
 
 func certified(i *grants.Item) bool { return i.Authority() != "" }
 
-// lacking returns the contents of the secrets and files in l that a node still needs. The parameter
-// have lists the digests of the contents that the node already has.
-func lacking(g *state.Grants, l *grants.List, have []cluster.Digest) []rpc.GrantValue {
+// lacking returns the contents of the secrets and files that node n still needs and may receive. The
+// parameter have lists the digests of the contents that the node already has.
+func lacking(st *state.State, n *state.Node, have []cluster.Digest) []rpc.GrantValue {
 	had := map[cluster.Digest]bool{}
 	for _, d := range have {
 		had[d] = true
 	}
 
 	values := []rpc.GrantValue{}
-	for _, i := range l.Items {
-		if i.Value.IsZero() || had[i.Value] {
+	for _, i := range st.GrantsOf(n.UUID).Items {
+		if i.Value.IsZero() || had[i.Value] || st.IsWithheldUntilPromotion(n, i.Name) {
 			continue
 		}
 
 		had[i.Value] = true
-		v := g.Value(state.ValueSecret, i.Secret)
+		v := st.Grants.Value(state.ValueSecret, i.Secret)
 		if i.File != "" {
-			v = g.Value(state.ValueFile, i.File)
+			v = st.Grants.Value(state.ValueFile, i.File)
 		}
 		if content := v.Content.Reveal(); len(content) >= grants.SaltSize {
 			values = append(values, rpc.GrantValue{Salt: content[:grants.SaltSize], Value: content[grants.SaltSize:]})

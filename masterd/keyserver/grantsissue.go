@@ -167,6 +167,10 @@ func (o *order) checkAnyIssuable(st *state.State) (err error) {
 }
 
 func checkIssuable(st *state.State, list *grants.List, i *grants.Item) error {
+	if n := st.Node(list.Node); st.IsWithheldUntilPromotion(n, i.Name) {
+		return cluster.Errorf(cluster.CodeConflict, "grant %s is withheld since the recovery, until node %s is promoted", i.Name, n.Name).
+			WithHint("on the master: gnt-cluster status")
+	}
 	if err := st.CheckIssuable(list, i); err != nil {
 		return cluster.Errorf(cluster.CodeConflict, "%v", err).WithHint("on the master: gnt-cluster grants edit")
 	}

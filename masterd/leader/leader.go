@@ -109,7 +109,6 @@ func New(cfg Config) *Leader {
 		workLocks:  newLocks(),
 		refused:    make(chan struct{}, 1),
 		reconcilerState: reconcilerState{
-			promotionQueued:  map[cluster.NodeID]time.Time{},
 			isolationAsked:   map[cluster.NodeID]time.Time{},
 			overruledAudited: map[cluster.NodeID]cluster.Digest{},
 			replacedFor:      map[cluster.NodeID]mapReplacement{},
@@ -207,6 +206,7 @@ func (l *Leader) runTerm(ctx context.Context) error {
 	g.Go("health", l.watchNodes)
 	g.Go("voters", l.moveVoters)
 	g.Go("recovery", l.collectOverruled)
+	g.Go("promotions", l.promoteFormerCandidates)
 	g.Go("level", l.followLevel)
 	g.Go("access", l.followAccess)
 	g.Go("root keys", l.followRootKeys)

@@ -37,12 +37,12 @@ func (l *Leader) recallOverruled(st *state.State) overruled {
 	return all
 }
 
-// listOverruled is like recallOverruled, but also writes each newly reported map to the audit log. It
-// is meant for the reconciler.
-func (l *Leader) listOverruled(st *state.State) overruled {
+// auditOverruled writes each newly reported overruled map to the audit log.
+func (l *Leader) auditOverruled(context.Context) {
+	st := l.cfg.Raft.State()
 	all := l.recallOverruled(st)
 	if len(all) == 0 {
-		return all
+		return
 	}
 
 	for _, n := range st.SortedNodes() {
@@ -57,7 +57,6 @@ func (l *Leader) listOverruled(st *state.State) overruled {
 		l.overruledAudited[n.UUID] = o.Hash
 		l.cfg.Audit.Write(audit.Event{Act: audit.MapOverruled, Target: string(n.Name), Before: o.Values()})
 	}
-	return all
 }
 
 // blocksPromotion reports whether, after a recovery of the cluster, the promotion of node id must be

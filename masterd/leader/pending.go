@@ -98,15 +98,13 @@ func (l *Leader) listLevelWork(st *state.State) []pending.Work {
 	return pending.Report(pending.FeatureLevel, "", "it rises when all nodes run this release")
 }
 
+// listPromotionWork returns the promotions that a sync with Ganeti has confirmed after a recovery.
 func (l *Leader) listPromotionWork(st *state.State) (list []pending.Work) {
-	if st.Lock.On {
+	if st.Ganeti == nil || st.Ganeti.Recovered {
 		return nil
 	}
-	knew := l.recallOverruled(st)
-	for _, n := range selectWanted(st, st.Again()) {
-		if !knew.blocksPromotion(n.UUID) && l.isUpToDate(n.UUID) {
-			list = append(list, pending.Report(pending.Recovery, n.Name, "")...)
-		}
+	for _, n := range l.listPromotable(st) {
+		list = append(list, pending.Report(pending.Recovery, n.Name, "")...)
 	}
 	return list
 }

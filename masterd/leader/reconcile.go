@@ -23,7 +23,7 @@ const reconcilePause = time.Second
 func (l *Leader) runReconciler(ctx context.Context) error {
 	for {
 		l.runEach(ctx, l.replaceMisdated, l.replaceForNodes, l.publishHead, l.updateLagging, l.recheckOfflineNodes,
-			l.commitTick, l.ensureCredentials, l.promoteAgain, l.ensureIsolation, l.archiveJobs)
+			l.commitTick, l.ensureCredentials, l.auditOverruled, l.ensureIsolation, l.archiveJobs)
 		if err := wake.Pause(ctx, l.chooseReconcilePause(), l.wake); err != nil {
 			return err
 		}
@@ -153,7 +153,6 @@ type reconcilerState struct {
 	rotationQueued   time.Time                         // when a job was last queued to replace SSH keys
 	rotationWait     time.Duration                     // minimum delay before the next SSH key job
 	archived         time.Time                         // when archiveJobs last checked for old jobs
-	promotionQueued  map[cluster.NodeID]time.Time      // when promoteAgain last tried to promote each node
 	isolationAsked   map[cluster.NodeID]time.Time      // when ensureIsolation last tried each node
 	overruledAudited map[cluster.NodeID]cluster.Digest // by node, hash of the pre-recovery map last logged for audit
 	replacedFor      map[cluster.NodeID]mapReplacement // nodes for which a future-dated map was replaced

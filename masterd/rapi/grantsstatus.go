@@ -13,6 +13,7 @@ import (
 	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/task"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/internal/ops/directops"
 	"rolekey/masterd/internal/restarts"
 	"rolekey/masterd/rapi/wire"
@@ -133,6 +134,10 @@ func compareGrants(s *state.State, n *state.Node, report *rpc.GrantsReport, now 
 			continue
 		}
 
+		if s.IsWithheldUntilPromotion(n, f.Item.Name) {
+			g.Status = wire.GrantProblem
+			g.Problem = health.WithheldUntilPromotion + "; if you trust the machine: gnt-node promote " + string(n.Name)
+		}
 		if f.Missing && f.Item.LacksValue() {
 			g.Problem = "it has no value yet: " + directops.FormatSetCommand(f.Item.Secret, f.Item.File)
 		}

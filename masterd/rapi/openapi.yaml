@@ -2347,6 +2347,7 @@ components:
         held_keys: {type: array, items: {$ref: "#/components/schemas/HeldSSHKey"}, description: "SSH keys for which the node has the private key"}
         gossip_keys: {type: array, items: {$ref: "#/components/schemas/Digest"}, description: "identifies the gossip keys that the node accepts; it sends with the first"}
         roots: {type: array, items: {$ref: "#/components/schemas/Digest"}, description: "hashes of the CA certificates that the node trusts"}
+        ganeti_master: {type: string, description: "the node that Ganeti on this machine takes for its master"}
         no_ganeti: {type: boolean, description: "the node knows that Ganeti is not installed"}
         sshd_unit: {type: string, description: "sshd's systemd unit, ssh or sshd; absent: not known"}
         ssh_ports: {type: array, items: {type: integer, minimum: 0, maximum: 65535}, description: "sshd's ports, if it does not listen on the port in the roster"}

@@ -10,6 +10,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/lists"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/state"
 	"rolekey/masterd/vault"
@@ -228,7 +229,9 @@ func changes(own *state.State, newest *candmap.Verified, roster *candmap.Roster,
 	}
 	for _, n := range next.Again() {
 		r.Again = append(r.Again, n.Name)
+		r.Withheld = lists.AppendNew(r.Withheld, next.ListWithheldUntilPromotion(n)...)
 	}
+	r.FollowsGaneti = next.FollowsGanetiAfterRecovery()
 
 	for id, j := range next.Jobs {
 		if old := own.Jobs[id]; old != nil && old.Status != j.Status {

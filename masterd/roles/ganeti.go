@@ -60,7 +60,8 @@ func (m *modification) planHold(p *Plan) {
 // provided that the feature level supports this. If the node is explicitly demoted before or during the
 // maintenance, the flag stays set afterwards.
 func (m *modification) beginHold(p *Plan) {
-	demotes := m.adminDemotes || is(m.asked.MasterCapable, false)
+	needsApproval := m.n.AwaitsPromotion() && !m.s.FollowsGanetiAfterRecovery()
+	demotes := m.adminDemotes || is(m.asked.MasterCapable, false) || needsApproval
 	isMaintenance := m.recordsMaintenance() && !demotes && !m.hasLastingHold()
 
 	if !m.n.Ganeti.Held || m.n.Ganeti.Maintenance != isMaintenance {

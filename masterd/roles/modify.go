@@ -235,7 +235,7 @@ func (m *modification) promoteIfWanted() {
 	}
 
 	if m.n.StaysOut && !becomesCapable {
-		m.addInfo("Not promoting the node to master candidate: an administrator has demoted it")
+		m.addInfo("Not promoting the node to master candidate: an administrator or a recovery has demoted it")
 		return
 	}
 	if !MayPromote(m.s, r.RAPI) {
@@ -304,6 +304,7 @@ func (m *modification) buildPlan() (Plan, error) {
 	m.planStaysOut(&p)
 	m.planHold(&p)
 	m.planIsolation(&p)
+	m.planEndOfWait(&p)
 	p.setSteps(m.req.adjustsPool())
 	return p, nil
 }
@@ -327,6 +328,24 @@ func (m *modification) planStaysOut(p *Plan) {
 		p.StaysOut = new(true)
 		p.Messages = append(p.Messages,
 			info("Node %s stays out of the candidate pool until an administrator promotes it", m.n.Name))
+	}
+}
+
+// planEndOfWait bars a node from automatic promotion if the plan ends its wait for a promotion after a
+// recovery without promoting it, for example by setting it offline. The end of the maintenance or the
+// filling of the pool would otherwise promote a node that no administrator has checked.
+func (m *modification) planEndOfWait(p *Plan) {
+	if !m.n.AwaitsPromotion() || p.NewFlags.MasterCandidate || m.s.FeatureLevel < state.LevelAnswers {
+		return
+	}
+
+	changesRole := p.NewFlags.Offline || p.NewFlags.Drained || !p.NewFlags.MasterCapable
+	changesNode := p.NewFlags != p.OldFlags || p.Held != nil
+	endsWait := changesRole || (changesNode && m.s.FeatureLevel < state.LevelAwaitedPromotion)
+	if endsWait && p.StaysOut == nil {
+		p.StaysOut = new(true)
+		p.Messages = append(p.Messages, info("Node %s was a candidate before the recovery, "+
+			"and stays out of the candidate pool until an administrator promotes it", m.n.Name))
 	}
 }
 

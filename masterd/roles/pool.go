@@ -40,7 +40,8 @@ func Pool(s *state.State, except ...cluster.NodeID) PoolStats {
 
 // eligible reports whether the node may be promoted automatically.
 func eligible(n *state.Node) bool {
-	return n.Flags.MasterCapable && !n.Flags.Offline && !n.Flags.Drained && !n.StaysOut && n.Isolation != state.IsolationEnding
+	isAvailable := n.Flags.MasterCapable && !n.Flags.Offline && !n.Flags.Drained
+	return isAvailable && !n.StaysOut && !n.AwaitsPromotion() && n.Isolation != state.IsolationEnding
 }
 
 // StayOutNotice returns a message that lists the nodes that are kept out of the candidate pool because
@@ -69,9 +70,7 @@ func roomForOne(s *state.State, except ...cluster.NodeID) bool {
 // try them, and the number of promotions wanted. Nodes beyond that number are fallbacks for unreachable
 // ones. PlanPool never demotes a node, even if the pool is too large.
 //
-// Nodes that have not joined yet come last, because they may never join. Nodes that were candidates
-// before a recovery are left out: the master promotes them separately, or an administrator must check
-// them first.
+// Nodes that have not joined yet come last, because they may never join.
 func PlanPool(s *state.State, except ...cluster.NodeID) (candidates []cluster.NodeID, want int) {
 	p := Pool(s, except...)
 	want = p.Should - p.Now
@@ -82,7 +81,7 @@ func PlanPool(s *state.State, except ...cluster.NodeID) (candidates []cluster.No
 	var late []cluster.NodeID
 	for _, n := range s.SortedNodes() {
 		switch {
-		case n.Flags.MasterCandidate || n.WasCandidate || !eligible(n) || contains(except, n.UUID):
+		case n.Flags.MasterCandidate || !eligible(n) || contains(except, n.UUID):
 		case n.Joined:
 			candidates = append(candidates, n.UUID)
 		default:

@@ -59,10 +59,12 @@ func (c *NodeChange) apply(d *draft) error {
 
 // setFlags sets the node's flags to f, and records in WasCandidate whether a node that is offline was a
 // candidate before. Older releases do not record that, so it is done only from feature level
-// LevelSettings on.
+// LevelSettings on. From LevelAwaitedPromotion on, a node that awaits its promotion after a recovery
+// keeps WasCandidate if its role stays the same.
 func (n *Node) setFlags(f cluster.Flags, level int) {
 	was := n.Flags.MasterCandidate || n.WasCandidate
-	n.WasCandidate = level >= LevelSettings && was && f.Offline && f.MasterCapable
+	keepsWaiting := level >= LevelAwaitedPromotion && n.AwaitsPromotion() && !f.MasterCandidate && !f.Drained
+	n.WasCandidate = level >= LevelSettings && was && (f.Offline || keepsWaiting) && f.MasterCapable
 	n.Flags = f
 }
 

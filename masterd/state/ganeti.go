@@ -77,7 +77,7 @@ func (n *Node) IsInGanetiCluster() bool {
 
 // IsHeldFromSync reports whether "rolekey ganeti sync" must not promote the node to master candidate.
 // The result is also true for a node that lost the candidate role through a cluster recovery. Promoting
-// such a node is left to the master, because the master can tell whether the promotion is safe.
+// such a node is left to the master or, with autolock, to the administrator.
 func (n *Node) IsHeldFromSync() bool {
 	return n.Ganeti.Held || n.Flags.Drained || n.Flags.Offline || !n.Flags.MasterCapable || n.WasCandidate
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // facts returns the properties of the node that determine which grants it receives. A node that a
-// recovery demoted keeps the grants of a candidate, because the master promotes it again. A node that
+// recovery demoted keeps the grants of a candidate, but see State.IsWithheldUntilPromotion. A node that
 // Ganeti has removed is treated as offline, and receives nothing.
 func (n *Node) facts() grants.Facts {
 	flags := n.Flags

@@ -31,11 +31,12 @@ type Node struct {
 	Tags        []string         `json:"tags"`
 
 	// WasCandidate is set if the node lost the candidate role by being set offline or through a
-	// recovery. It becomes a candidate again when it is set online, or answers after the recovery.
+	// recovery. In the first case it becomes a candidate again when it is set online. For the second,
+	// see AwaitsPromotion.
 	WasCandidate bool `json:"was_candidate,omitempty"`
 
-	// StaysOut is set after an administrator has demoted the node. Only an administrator
-	// can promote it again.
+	// StaysOut is set after an administrator has demoted the node, or if a node that was a candidate
+	// before a recovery has been drained or offline. Only an administrator can promote it again.
 	StaysOut bool `json:"stays_out,omitempty"`
 
 	// RenewBefore is set if the node has missed a certificate renewal. Its certificates issued before

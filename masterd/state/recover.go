@@ -204,6 +204,7 @@ func (d *draft) adopt(m *candmap.Map, roster *candmap.Roster) {
 	for _, n := range roster.Nodes() {
 		d.adoptNode(n, m)
 	}
+	d.adoptFormerCandidates(roster)
 	d.adoptMarks(m, old)
 
 	d.adoptParams(m)
@@ -224,6 +225,19 @@ func (d *draft) adopt(m *candmap.Map, roster *candmap.Roster) {
 	d.adoptDemotions(old)
 }
 
+// adoptFormerCandidates marks the nodes that had lost the candidate role through an earlier recovery, or
+// by being set offline, according to the newest roster. The outdated state may not know of that.
+func (d *draft) adoptFormerCandidates(roster *candmap.Roster) {
+	hashes := readHashes(roster.Settings())
+	for id, n := range d.Nodes { // the nodes may be modified, because adoptNode has copied them
+		mayWait := !n.Flags.MasterCandidate && n.Flags.MasterCapable && !n.Flags.Drained
+		if mayWait && hashes.has(accessItem{Waiting: id}) {
+			n.WasCandidate = true
+			n.StaysOut = false
+		}
+	}
+}
+
 // adoptDemotions is called when the cluster is recovered from an outdated state. The parameter old
 // holds the nodes of that state. Nodes that have been demoted since then are barred from automatic
 // promotion. The administrator may have distrusted any of these nodes, and a roster does not show
@@ -236,7 +250,9 @@ func (d *draft) adoptDemotions(old map[cluster.NodeID]*Node) {
 		switch was := old[id]; {
 		case n.Flags.MasterCandidate:
 			n.StaysOut = false
-		case recordsDemotions && was != nil && was.Flags.MasterCandidate:
+		case n.AwaitsPromotion():
+		case recordsDemotions && was != nil && (was.Flags.MasterCandidate || was.WasCandidate):
+			n.WasCandidate = false
 			n.StaysOut = true
 		}
 	}
@@ -344,8 +360,9 @@ func (d *draft) endJobs() {
 	}
 }
 
-// install makes r.Self the master and the only candidate. The other candidates lose their keys, but get
-// WasCandidate set, so that the new master promotes them again when they answer.
+// install makes r.Self the master and the only candidate. The other candidates lose their keys, and
+// await their promotion (Node.AwaitsPromotion). A candidate that had been set offline does not get its
+// role back when it is set online.
 func (d *draft) install(r Revival, newest *candmap.Map) error {
 	if r.Replace != nil {
 		if err := d.replace(*r.Replace); err != nil {
@@ -368,6 +385,15 @@ func (d *draft) install(r Revival, newest *candmap.Map) error {
 	d.Master = r.Self
 	// Drop the shared SSH key, because the demoted nodes know it. The new master creates another one.
 	d.Shared = nil
+
+	for id, old := range d.Nodes {
+		if old.WasCandidate && old.Flags.Offline && d.FeatureLevel >= LevelAnswers {
+			n := *old
+			n.WasCandidate = false
+			n.StaysOut = true
+			d.Nodes[id] = &n
+		}
+	}
 
 	for id, old := range d.Nodes {
 		if (id != r.Self && old.Keys == nil && !old.Flags.MasterCandidate) || (id == r.Self && old.Voter) {
@@ -433,13 +459,4 @@ func (d *draft) replace(n Node) error {
 
 	d.Nodes[n.UUID] = &n
 	return n.checkCandidateCert()
-}
-
-// Again returns the regular nodes that were candidates before a recovery and must be promoted again
-// when they answer, sorted by UUID. It leaves out offline nodes, which are promoted when they are set
-// online.
-func (s *State) Again() []*Node {
-	return s.selectNodesByID(func(n *Node) bool {
-		return n.WasCandidate && !n.Flags.MasterCandidate && !n.Flags.Offline && !n.Flags.Drained && n.Flags.MasterCapable
-	})
 }

@@ -228,7 +228,7 @@ func TestG4ReturnedRole(t *testing.T) {
 		"a candidate, demoted":         {keep, demote, true},
 		"a candidate, set offline":     {keep, setOffline, true},
 		"offline":                      {setOffline, keep, false},
-		"offline, demoted":             {setOffline, demote, true},
+		"offline, demoted":             {setOffline, demote, false}, // the recovery has ended its claim to the role
 		"not promoted again":           {recoverOnce, keep, false},
 		"not promoted again, demoted":  {recoverOnce, demote, true},
 		"not promoted again, promoted": {recoverOnce, func(l *statetest.Lab) { l.Promote(4) }, false},

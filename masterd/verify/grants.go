@@ -3,6 +3,7 @@ package verify
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"rolekey/cluster"
@@ -136,6 +137,15 @@ func (c *check) reportGrants(severity, text string) *Finding {
 // "gnt-cluster grants confirm".
 func (c *check) reportUnconfirmed() {
 	for _, n := range c.s.SortedNodes() {
+		if n.AwaitsPromotion() {
+			text := health.FormerCandidate.Describe().Text
+			detail := health.DescribeFormerCandidate(c.s, n)
+			c.addFinding("WARNING", CodeClusterConfig, "node", string(n.Name), strings.TrimSuffix(text+"; "+detail, "; ")).
+				setCondition(health.FormerCandidate).
+				setCause(text, detail).
+				setRemedies(RepairNone, health.FormerCandidate.ListRemedies(n)...)
+		}
+
 		names, renamed := c.s.Withheld(n.UUID)
 		switch {
 		case !n.HeldGrants.IsZero():

@@ -81,6 +81,12 @@ func (c *check) checkGrant(n *state.Node, i *grants.Item, r rpc.GrantsReport) {
 	if i.LacksValue() {
 		return // checkGrantValues reports the missing value
 	}
+	if c.s.IsWithheldUntilPromotion(n, i.Name) { // reportUnconfirmed reports that its files are not renewed
+		if at := slices.IndexFunc(r.Grants, func(g rpc.GrantReport) bool { return g.Name == i.Name }); at >= 0 {
+			c.checkGrantExpiry(n, &r.Grants[at], false)
+		}
+		return
+	}
 	if err := c.s.CheckIssuable(c.s.GrantsOf(n.UUID), i); err != nil {
 		c.reportNode(n, CodeNodeGrant, "grant %s: it can get no certificate: %v", i.Name, err).
 			setCause("grant "+i.Name+": it can get no certificate", err.Error()).

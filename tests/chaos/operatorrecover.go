@@ -160,8 +160,15 @@ func (o *operator) revokeAndInspect(ctx context.Context, e Event) (err error) {
 }
 
 // continueFromOlderState runs a recovery or a restore, and lets the other nodes return. Until they have,
-// the cluster cannot know what they had revoked.
+// the cluster cannot know what they had revoked. It then promotes the former candidates.
 func (o *operator) continueFromOlderState(ctx context.Context, e Event, command func() (warnings string, err error)) error {
+	var former []int
+	for node := range o.plan.Nodes {
+		if o.isCandidate(node) {
+			former = append(former, node)
+		}
+	}
+
 	endOpening := o.beginOpening("")
 	warnings, err := command()
 	if err := errors.Join(err, o.mendAll(ctx)); err != nil {
@@ -170,6 +177,11 @@ func (o *operator) continueFromOlderState(ctx context.Context, e Event, command 
 	returned, err := o.awaitHeard(ctx)
 	o.awaitListed(ctx, func() {})
 	endOpening()
+	for _, node := range former { // root trusts these machines
+		if !o.isCandidate(node) {
+			o.do(ctx, role(o.world.Nodes()[node], judge.Candidate))
+		}
+	}
 	if err != nil || len(o.scopes) == 0 {
 		return err
 	}

@@ -53,7 +53,7 @@ func (w *world) bootFormerMaster(master string) {
 	w.Check(w.Start(w.Ctx, "node1"))
 	w.runShell(master, "gnt-cluster redist-conf")
 	if nodes := w.runShell(master, "gnt-node list"); strings.Contains(nodes, "node1.") {
-		w.T.Errorf("node1 is a member, so the master may promote it:\n%s", nodes)
+		w.T.Errorf("node1 is still a member:\n%s", nodes)
 	}
 	for _, node := range []string{"node2", "node3", "node4"} {
 		if w.admitsFirstMaster(node) {

@@ -162,22 +162,6 @@ func TestRecoveryBesideGaneti(t *testing.T) {
 	})
 }
 
-// Sync cannot reach the master while Ganeti's master is no candidate, so nothing may wait for it.
-func TestRecoveryNeedsNoGanetiSync(t *testing.T) {
-	suite.Require(t, suite.Slow)
-	recoverable(t, 3, Options{}, func(_ *testing.T, c *Cluster, id age.Identity) {
-		c.adoptGaneti()
-		c.Settle()
-		left, lost := c.lose()
-		c.goOn(left, id)
-		c.Heal()
-		for _, n := range lost {
-			n.Start()
-		}
-		c.allAgain(3)
-	})
-}
-
 func TestRestoreKeepsTheRecordOfGaneti(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	id, err := NewIdentity()

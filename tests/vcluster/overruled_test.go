@@ -89,12 +89,6 @@ func TestG3OverruledDecisionsAreTold(t *testing.T) {
 			}
 		}
 		c.vouch(rest...)
-		c.Await(3*Limit, func() error {
-			st, err := c.State()
-			if err == nil && len(st.Candidates()) != 3 {
-				err = errors.New("nobody is promoted although local root vouched for the map")
-			}
-			return err
-		})
+		c.allAgain(4)
 	})
 }

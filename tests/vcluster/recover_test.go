@@ -94,9 +94,19 @@ func TestRecoverLostMajority(t *testing.T) {
 	}
 }
 
-// allAgain waits until all old candidates are candidates again, with new keys.
+// allAgain promotes the former candidates as root does after a recovery, unless Ganeti decides about
+// them. It waits until the cluster has the given number of candidates.
 func (c *Cluster) allAgain(size int) {
 	c.t.Helper()
+	c.Settle()
+	st, err := c.State()
+	c.must(err)
+	for _, n := range st.Again() {
+		if !st.FollowsGanetiAfterRecovery() {
+			c.Must(Candidate(c.ByID(n.UUID), true))
+		}
+	}
+
 	c.Await(3*Limit, func() error {
 		st, err := c.State()
 		if err != nil {

@@ -191,7 +191,7 @@ func (c *Cluster) steady(until func() error) {
 }
 
 // TestRecoverDisturbsNoService: two of three voters are lost and return later. At every moment
-// the services of all nodes accept one another, and nothing needs root.
+// the services of all nodes accept one another, and root need not confirm any grants.
 func TestRecoverDisturbsNoService(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	recoverable(t, 4, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
@@ -203,13 +203,7 @@ func TestRecoverDisturbsNoService(t *testing.T) {
 		for _, n := range lost {
 			n.Start()
 		}
-		c.steady(func() error {
-			st, err := c.State()
-			if err == nil && len(st.Candidates()) != 3 {
-				err = errors.New("there are candidates to come")
-			}
-			return err
-		})
+		c.steady(c.Check)
 		c.allAgain(3)
 		for range 60 {
 			c.must(c.inTouch())

@@ -162,13 +162,7 @@ func TestG4RecoverySuspendsWhatWasRevoked(t *testing.T) {
 		})
 
 		c.vouch(c.Nodes...)
-		c.Await(3*Limit, func() error {
-			st, err := c.State()
-			if err == nil && len(st.Voters()) != 3 {
-				err = errors.New("voters are to come")
-			}
-			return err
-		})
+		c.allAgain(3)
 		left.Restart()
 		c.awaitReturned(all...)
 		c.must(errors.Join(n4.has("token", false), n4.has("web", true)))

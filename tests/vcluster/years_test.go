@@ -257,8 +257,8 @@ func TestWholeClusterExpired(t *testing.T) {
 				return n.local.Do(c.t.Context(), "POST", rpc.LocalTrust, rpc.TrustRequest{Hash: mustView(c, c.Node(1)).Map.Hash()}, nil)
 			})
 		}
-		c.allAgain(3)
 		c.Await(10*time.Minute, c.young)
+		c.allAgain(3)
 	})
 }
 

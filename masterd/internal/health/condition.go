@@ -14,35 +14,36 @@ type Condition string
 
 // The conditions that a node can have. Descriptions explains each of them.
 const (
-	Fork           Condition = "fork"
-	NeedsTrust     Condition = "needs-trust"
-	Evicted        Condition = "evicted"
-	Unreachable    Condition = "unreachable"
-	TooSlow        Condition = "slow"
-	CannotWrite    Condition = "cannot-write"
-	MasterdDown    Condition = "masterd-down"
-	RefusesLog     Condition = "refuses-log"
-	NotEnforcing   Condition = "not-enforcing"
-	Behind         Condition = "behind"
-	Stale          Condition = "stale"
-	WrongClock     Condition = Condition(clocks.CodeWrong)
-	GrantsHeld     Condition = "grants-held"
-	Locked         Condition = "locked"
-	CannotStore    Condition = "cannot-store"
-	NoSSHKey       Condition = "no-ssh-key"
-	SSHDRefuses    Condition = "sshd-refuses"
-	Overruled      Condition = "overruled"
-	Denying        Condition = "denying"
-	GrantsWithheld Condition = "grants-withheld"
-	NewHostKeys    Condition = "new-host-keys"
-	WrongHostKeys  Condition = "wrong-host-keys"
-	NotJoined      Condition = "not-joined"
-	Offline        Condition = "offline"
-	Unknown        Condition = "unknown"
-	Joining        Condition = "joining"
-	Unlocking      Condition = "unlocking"
-	Updating       Condition = "updating"
-	Healthy        Condition = "ok"
+	Fork            Condition = "fork"
+	NeedsTrust      Condition = "needs-trust"
+	Evicted         Condition = "evicted"
+	Unreachable     Condition = "unreachable"
+	TooSlow         Condition = "slow"
+	CannotWrite     Condition = "cannot-write"
+	MasterdDown     Condition = "masterd-down"
+	RefusesLog      Condition = "refuses-log"
+	NotEnforcing    Condition = "not-enforcing"
+	Behind          Condition = "behind"
+	Stale           Condition = "stale"
+	WrongClock      Condition = Condition(clocks.CodeWrong)
+	GrantsHeld      Condition = "grants-held"
+	Locked          Condition = "locked"
+	CannotStore     Condition = "cannot-store"
+	NoSSHKey        Condition = "no-ssh-key"
+	SSHDRefuses     Condition = "sshd-refuses"
+	Overruled       Condition = "overruled"
+	Denying         Condition = "denying"
+	GrantsWithheld  Condition = "grants-withheld"
+	FormerCandidate Condition = "former-candidate"
+	NewHostKeys     Condition = "new-host-keys"
+	WrongHostKeys   Condition = "wrong-host-keys"
+	NotJoined       Condition = "not-joined"
+	Offline         Condition = "offline"
+	Unknown         Condition = "unknown"
+	Joining         Condition = "joining"
+	Unlocking       Condition = "unlocking"
+	Updating        Condition = "updating"
+	Healthy         Condition = "ok"
 )
 
 // Description holds the severity and the human-readable explanation of a condition.
@@ -74,6 +75,7 @@ var descriptions = []Description{
 	{CannotStore, finding.Error, "cannot store the cluster's data"},
 	{WrongClock, finding.Error, "has a clock that differs from most others"},
 	{Denying, finding.Warning, "denies people locally"},
+	{FormerCandidate, finding.Warning, "was a master candidate before the recovery, and is a regular node until it is promoted"},
 	{GrantsWithheld, finding.Warning, "waits for root to confirm its grants"},
 	{NewHostKeys, finding.Warning, "has new host keys or a new SSH port that you must accept or reject"},
 	{WrongHostKeys, finding.Warning, "still has host keys or an SSH port that you rejected"},

@@ -108,6 +108,8 @@ func compareGanetiRole(s *state.State, n *state.Node) (d GanetiDifference, diffe
 		}
 	case isCandidate || role == cluster.GanetiRegular:
 		return d, false
+	case n.AwaitsPromotion():
+		return d, false // the node has the condition FormerCandidate
 	case n.IsHeldFromSync():
 		d.Warning, d.Level = true, finding.OK
 		d.Text = "is a master candidate in Ganeti, but lost that role here, so it cannot serve as Ganeti's master"

@@ -156,6 +156,9 @@ func (f *Facts) examineCandidate(n *state.Node, c *Contact) (list symptoms) {
 func (f *Facts) examineGrants(n *state.Node) (list symptoms) {
 	names, renamed := f.State.Withheld(n.UUID)
 	list.addIf(!n.HeldGrants.IsZero(), GrantsHeld, "")
+	if n.AwaitsPromotion() {
+		list = append(list, symptom{FormerCandidate, DescribeFormerCandidate(f.State, n)})
+	}
 	list.addIf(len(names) > 0, GrantsWithheld, "withheld: "+strings.Join(names, ", "))
 	list.addIf(renamed, GrantsWithheld, "its certificates have its former name or addresses")
 	return list

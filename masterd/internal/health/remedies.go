@@ -98,6 +98,8 @@ func (c Condition) ListRemedies(n *state.Node) []finding.Remedy {
 		return list{adviseInCluster("to see what that map had", "gnt-cluster verify")}
 	case GrantsHeld, GrantsWithheld:
 		return list{adviseInCluster("if its grants are right", "gnt-cluster grants confirm "+name)}
+	case FormerCandidate:
+		return adviseOnFormerCandidate(n)
 	case NewHostKeys:
 		return list{
 			adviseInCluster("if you changed them on that machine", "gnt-node accept-host-keys "+name),

@@ -61,6 +61,7 @@ func ListFaults(s *state.State, n *state.Node, r *rpc.GrantsReport, now time.Tim
 			list = append(list, Fault{n.Name, FaultStray, ""})
 		case f.Item.LacksValue():
 			list = append(list, Fault{n.Name, FaultNoValue, f.Item.Name})
+		case s.IsWithheldUntilPromotion(n, f.Item.Name): // the node's health status reports this
 		case f.Status != FilesOK:
 			list = append(list, Fault{n.Name, FaultFiles, f.Item.Name})
 		case f.Item.Unit() == "" && service.JudgeEvidence(s.Grants) == grants.EvidenceFailed:

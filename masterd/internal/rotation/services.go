@@ -124,6 +124,9 @@ func (c *caRotation) judgeReport(s service, r *rpc.GrantsReport) service {
 		return s
 	case c.hasFiles(s, r):
 		return c.judgeEvidence(judgeUnit(s, r), r)
+	case c.phase != grants.PhaseTrust && c.issuesFor(s) && c.in.State.IsWithheldUntilPromotion(s.node, s.Grant):
+		s.repairs = health.FormerCandidate.ListRemedies(s.node)
+		return s.withProgress(failed, "its new certificate is "+health.WithheldUntilPromotion)
 	case barred != nil && c.phase != grants.PhaseTrust:
 		s.repairs = []finding.Remedy{finding.RunInCluster("gnt-cluster grants edit").WithCondition("to correct grant " + s.Grant)}
 		return s.withProgress(failed, "it cannot get a certificate: "+quoteNode(barred.Error()))

@@ -5,6 +5,8 @@ import (
 	"io"
 	"os"
 
+	"rolekey/cluster"
+	"rolekey/internal/atomicfile"
 	"rolekey/internal/paths"
 )
 
@@ -31,6 +33,22 @@ func HasGaneti(at paths.Layout) bool {
 		}
 	}
 	return false
+}
+
+// ReadGanetiMaster returns the name of Ganeti's master according to this machine's ssconf file. It
+// returns "" if that file is missing or invalid.
+func ReadGanetiMaster(at paths.Layout) cluster.Name {
+	const maxSize = 1024
+	text, err := atomicfile.ReadPlain(at.In("/var/lib/ganeti/ssconf_master_node"), maxSize)
+	if err != nil {
+		return ""
+	}
+
+	name, err := cluster.ParseName(string(bytes.TrimSpace(text)))
+	if err != nil {
+		return ""
+	}
+	return name
 }
 
 // isGanetiScript reports whether path is a script that mentions Ganeti. This distinguishes Ganeti's

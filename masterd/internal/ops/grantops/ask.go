@@ -12,6 +12,7 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/internal/restarts"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -120,6 +121,9 @@ func (g *servicesWait) awaitNode(ctx context.Context, n *state.Node) (report *rp
 			if len(why) == 0 {
 				return report, nil, true
 			}
+			if names := listWithheld(s, n.UUID); len(names) > 0 && g.full {
+				why = append(why, health.WithheldUntilPromotion+": "+strings.Join(names, ", "))
+			}
 		} else {
 			why = []string{"it does not have the newest map yet"}
 		}
@@ -128,6 +132,14 @@ func (g *servicesWait) awaitNode(ctx context.Context, n *state.Node) (report *rp
 			return report, why, false
 		}
 	}
+}
+
+// listWithheld returns the grants that node id does not get until it is promoted after a recovery.
+func listWithheld(s *state.State, id cluster.NodeID) []string {
+	if n := s.Node(id); n != nil {
+		return s.ListWithheldUntilPromotion(n)
+	}
+	return nil
 }
 
 // MakeSettleRequest returns the request that asks node id whether its services are up to date. It holds

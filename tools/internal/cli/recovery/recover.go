@@ -312,21 +312,30 @@ func printConsequences(a *core.App, printf func(format string, args ...any), r r
 			"To lock them again: gnt-cluster admin modify NAME --recipient KEY, then gnt-cluster modify --autolock=yes")
 	}
 
-	if r.Locks {
-		// With autolock, former candidates are not promoted again automatically, because a machine
-		// running from a stolen disk must not become a candidate.
-		a.ListNames("Regular, because the cluster locks its disks (to promote one: gnt-node modify --master-candidate=yes NODE):", r.Again)
-	} else {
-		a.ListNames("Regular at first, and promoted again when they answer:", r.Again)
-	}
-	a.ListNames("Demoted, drained or set offline since this state was stored, "+
-		"and out of the candidate pool until you run gnt-node promote NODE:", r.StayOut)
+	printFormerCandidates(a, r)
+	a.ListNames("Demoted, drained or set offline, and out of the candidate pool until you run gnt-node promote NODE:", r.StayOut)
 
 	if r.Jobs > 0 {
 		printf("%d jobs fail with the error \"interrupted by recovery\".", r.Jobs)
 	}
 	if r.Strings > 0 {
 		printf("%d join tokens that are not known to be used are revoked.", r.Strings)
+	}
+}
+
+// printFormerCandidates prints the nodes that lose the candidate role, and how they get it back.
+func printFormerCandidates(a *core.App, r rpc.RecoverReply) {
+	if r.FollowsGaneti {
+		a.ListNames("Regular at first; Ganeti's master is promoted when it answers, "+
+			"and the others when rolekey ganeti sync confirms them:", r.Again)
+	} else {
+		a.ListNames("Regular until you decide (if you trust the machine: gnt-node promote NODE; "+
+			"if it is gone, stolen or broken into: gnt-node remove NODE):", r.Again)
+	}
+
+	if len(r.Withheld) > 0 {
+		a.PrintWarning("Until its promotion, such a node keeps its files of these grants, "+
+			"and gets no new secret, file or certificate for them: %s", strings.Join(r.Withheld, ", "))
 	}
 }
 
