@@ -3,6 +3,8 @@ package masterd
 import (
 	"context"
 	"io"
+	"maps"
+	"slices"
 
 	"go.uber.org/zap"
 
@@ -10,6 +12,7 @@ import (
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/audit"
 	"rolekey/internal/buildinfo"
+	"rolekey/internal/input/recipients"
 	"rolekey/internal/readiness"
 	"rolekey/masterd/backup"
 	"rolekey/masterd/internal/health"
@@ -82,6 +85,7 @@ func (d *Daemon) backupFor(keys []string) (b *backup.Backup, about rpc.BackupRep
 	about.Note = health.DescribeBackup(b.State, b.Header.Version, b.Header.Index, b.Header.Created)
 
 	if len(keys) > 0 {
+		about.Revoked = slices.Sorted(maps.Keys(b.State.FindEndedLogins(d.cfg.Now(), recipients.ListFingerprints(keys...)...)))
 		return b, about, func(w io.Writer) (io.WriteCloser, error) { return pki.EncryptTo(w, keys) }, nil
 	}
 	to, err := backup.Administrators(b.State, d.cfg.Now())

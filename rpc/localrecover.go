@@ -101,6 +101,10 @@ type BackupReply struct {
 	// Note describes the backup. After storing the backup, the caller sends Note to readiness.NotePath,
 	// so that the backup is recorded.
 	Note *readiness.BackupNote `json:"note,omitempty"`
+
+	// Revoked holds the fingerprints of the request's Recipients that are revoked, expired or suspended as
+	// logins.
+	Revoked []string `json:"revoked,omitempty"`
 }
 
 // BackupReaders describes who can decrypt a backup. The field Names lists the administrators who can.

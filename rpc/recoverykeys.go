@@ -44,4 +44,7 @@ type RecoveryKeysReply struct {
 	// WantsRecipients asks the caller to set RecoveryKeysRequest.Recipients in its second call. It is
 	// true at feature level 9 or higher.
 	WantsRecipients bool `json:"wants_recipients,omitempty"`
+
+	// Revoked holds those of the request's Recipients that are revoked, expired or suspended as logins.
+	Revoked []string `json:"revoked,omitempty"`
 }

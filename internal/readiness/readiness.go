@@ -58,6 +58,9 @@ const (
 	KindServiceCA   KeyKind = "service-ca"
 	KindSecret      KeyKind = "secret"
 	KindRecoveryKey KeyKind = "recovery-key"
+
+	// KindRevocation stands for all keys and other access in the backup that have been revoked since.
+	KindRevocation KeyKind = "revocation"
 )
 
 // EmergencyKey lists the nodes that are not known to have an emergency key, an SSH key that works

@@ -127,6 +127,9 @@ const (
 	// removed: a person's recipient key, or the cluster's own unlock key. Start the node and run
 	// "gnt-cluster unlock", so that this key stops working for the node's data.
 	OldLock Reason = "old-lock"
+	// An SSH key that is revoked as a login still unlocks the master candidates, usually because it was the
+	// last usable recipient key. Give a person another recipient key, or run "gnt-cluster unlock-key new".
+	StillRecipient Reason = "still-recipient"
 	// A machine that was removed from the cluster receives no more revocations, so it accepts the keys
 	// in its last candidate map until they expire. Run "noded leave --yes --delete-admin-keys" there,
 	// unless the machine has joined again. Then dismiss the entry, because the master cannot see that

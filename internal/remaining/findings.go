@@ -80,6 +80,9 @@ func (e Entry) AsFinding() finding.Finding {
 	if e.Reason == DemotionIgnored {
 		f.Text = "a node keeps its access, because its demotion in Ganeti is not copied"
 	}
+	if e.Reason == StillRecipient {
+		f.Text = "a revoked SSH key is still a recipient key"
+	}
 	if e.Reason == LeftRunning {
 		f.Text = "processes that were started with a revoked key are still running"
 	}

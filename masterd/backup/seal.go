@@ -20,17 +20,23 @@ type Readers struct {
 }
 
 // Administrators returns the public keys in s to which a backup can be encrypted: the administrators'
-// recipient keys and the cluster's unlock key. It skips keys that are unusable at the given time, and
-// administrators whose access has expired by then. It returns an error if no key is left.
+// recipient keys and the cluster's unlock key. It skips keys that are unusable at the given time,
+// administrators whose access has expired by then, and SSH keys that have stopped being logins. It returns
+// an error if no key is left.
 func Administrators(s *state.State, now time.Time) (Readers, error) {
 	var out Readers
-	for _, r := range s.Recipients() {
+	registered := s.ListRegisteredRecipients()
+	ended := s.FindEndedLogins(now, state.IdentifyLogins(registered)...)
+	for _, r := range registered {
 		name := r.Name
 		if name == state.SharedRecipient {
 			name = "the unlock key"
 		}
 
 		key, err := recipients.Load(r.Key, now)
+		if _, ok := ended[key.Fingerprint]; ok {
+			err = errors.New("the key is revoked, expired or suspended as a login")
+		}
 		if a := s.Admin(r.Name); a != nil && a.Expired(now) {
 			err = errors.New("all access of this administrator has expired")
 		}

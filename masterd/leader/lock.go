@@ -24,8 +24,8 @@ type lockWatch struct {
 }
 
 // ensureLocks does the periodic work for autolock, which keeps the candidates' data locked on disk. It
-// removes the recipient keys of administrators whose access has expired. The candidates then lock their
-// data with new keys.
+// removes the recipient keys of administrators whose access has expired, and those that are revoked as
+// logins. The candidates then lock their data with new keys.
 //
 // A candidate may have been unreachable when --autolock=yes was given. Once such a candidate has locked
 // its data, ensureLocks queues the job that completes the command.
@@ -43,9 +43,10 @@ func (l *Leader) ensureLocks(ctx context.Context) {
 
 	for _, a := range st.Admins {
 		if a.Recipient != "" && a.Expired(now) {
-			l.removeRecipient(ctx, st, a)
+			l.removeRecipient(ctx, st, state.Recipient{Name: a.Name, Key: a.Recipient}, "the access of an administrator has expired")
 		}
 	}
+	l.removeRevokedRecipients(ctx, now)
 
 	wouldFailAgain := l.locks.wait > 0 && len(st.CA.Old) > 0 && !st.HasRoomForCA()
 	if !st.Lock.On || wouldFailAgain || now.Sub(l.locks.queued).Abs() < l.locks.wait || !l.hasLateLock(ctx, st) {
@@ -59,17 +60,36 @@ func (l *Leader) ensureLocks(ctx context.Context) {
 	}
 }
 
-// removeRecipient removes the recipient key of administrator a, and logs the result. With autolock on,
-// the state refuses to remove the last recipient key, because nobody could unlock the cluster
-// afterwards.
-func (l *Leader) removeRecipient(ctx context.Context, st *state.State, a state.Admin) {
-	a.Recipient = ""
-	change := state.AdminChange{Name: a.Name, Set: &a, Was: st.AdminChanged(a.Name)}
-	_, _, err := l.Change(ctx, state.KindAdmin, change, state.Meta{Actor: selfActor, RequestID: rpc.NewRequestID()})
+// removeRevokedRecipients removes the registered recipient keys that are revoked as logins. The state has
+// such keys if the login was a node's, or was revoked below feature level state.LevelRevokedRecipients.
+func (l *Leader) removeRevokedRecipients(ctx context.Context, now time.Time) {
+	st := l.cfg.Raft.State()
+	revoked, _ := st.SplitRecipients(st.ListRegisteredRecipients())
+	for _, r := range revoked {
+		st = l.cfg.Raft.State() // the removal of one key may have removed the others, too
+		if slices.Contains(st.ListRegisteredRecipients(), r) && !st.NeedsRevokedRecipients(now) {
+			l.removeRecipient(ctx, st, r, "an SSH key is revoked as a login")
+		}
+	}
+}
+
+// removeRecipient removes the registered recipient key r, and logs the reason and the result. With
+// autolock on, the state refuses a change after which nobody could unlock the cluster.
+func (l *Leader) removeRecipient(ctx context.Context, st *state.State, r state.Recipient, reason string) {
+	meta := state.Meta{Actor: selfActor, RequestID: rpc.NewRequestID()}
+	var err error
+	if old := st.Admin(r.Name); old != nil {
+		a := *old
+		a.Recipient = ""
+		_, _, err = l.Change(ctx, state.KindAdmin, state.AdminChange{Name: a.Name, Set: &a, Was: st.AdminChanged(a.Name)}, meta)
+	} else {
+		_, _, err = l.Change(ctx, state.KindLock, state.LockChange{Shared: new("")}, meta)
+	}
+
 	if err == nil {
-		l.cfg.Log.Info("the access of an administrator has expired, and the recipient key is removed", zap.String("name", a.Name))
+		l.cfg.Log.Info(reason+", and the recipient key is removed", zap.String("name", r.Name))
 	} else if ctx.Err() == nil {
-		l.cfg.Log.Warn("the access of an administrator has expired, and the recipient key is still in use", zap.String("name", a.Name), zap.Error(err))
+		l.cfg.Log.Warn(reason+", and the recipient key is still in use", zap.String("name", r.Name), zap.Error(err))
 	}
 }
 

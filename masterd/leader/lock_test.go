@@ -106,7 +106,7 @@ func TestEndedAccessWasChanged(t *testing.T) {
 		if _, _, err := r.l.Change(t.Context(), state.KindAdmin, state.AdminChange{Name: "bob"}, state.Meta{Actor: "root"}); err != nil {
 			t.Fatal(err)
 		}
-		r.l.removeRecipient(t.Context(), old, *old.Admin("bob"))
+		r.l.removeRecipient(t.Context(), old, state.Recipient{Name: "bob", Key: "age1bob"}, "expired")
 		if got := r.l.cfg.Raft.State().Admin("bob"); got != nil {
 			t.Errorf("bob was removed, and is back: %+v", got)
 		}

@@ -2,6 +2,8 @@ package leader
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
@@ -32,6 +34,7 @@ func (l *Leader) ReplaceRecovery(ctx context.Context, r *rpc.RecoveryKeysRequest
 	}
 
 	reply.Version, reply.Hash = result.Version, result.Hash
+	reply.Revoked = slices.Sorted(maps.Keys(st.FindEndedLogins(l.now(), r.Recipients...)))
 	for _, id := range o.missed {
 		if n := l.cfg.Raft.State().Node(id); n != nil {
 			reply.Missed = append(reply.Missed, n.Name)

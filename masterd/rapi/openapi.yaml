@@ -1969,7 +1969,7 @@ components:
             state: {type: string, enum: [unknown, none, current, outdated]}
             time: {type: string, format: date-time}
             node: {type: string}
-            newer: {type: array, description: "What the backup lacks.", items: {type: string, enum: [cluster-ca, service-ca, secret, recovery-key]}}
+            newer: {type: array, description: "What the backup lacks.", items: {type: string, enum: [cluster-ca, service-ca, secret, recovery-key, revocation]}}
             authority_changes: {type: integer, description: "Changes of the voters or their keys since the backup."}
             unknown_on: {type: array, description: "Candidates that may have made a later backup.", items: {type: string}}
         emergency_key:

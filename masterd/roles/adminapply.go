@@ -58,6 +58,8 @@ type teamPlanner struct {
 	s    *state.State
 	now  time.Time
 	plan TeamPlan
+
+	recipients teamRecipients
 }
 
 // PlanTeam plans replacing the list of administrators with r.People. Any error is a *PrereqError. If
@@ -69,6 +71,7 @@ func PlanTeam(s *state.State, r TeamRequest, now time.Time) (TeamPlan, error) {
 		return TeamPlan{}, err
 	}
 
+	t.recipients = t.findRevokedRecipients()
 	if err := t.collectRefusals(t.planMember); err != nil {
 		return TeamPlan{}, err
 	}
@@ -76,6 +79,7 @@ func PlanTeam(s *state.State, r TeamRequest, now time.Time) (TeamPlan, error) {
 	slices.SortFunc(t.plan.People, func(a, b MemberPlan) int { return strings.Compare(a.Name, b.Name) })
 
 	t.markRenames()
+	t.markRevokedUnlockKey()
 	t.warnOfPassedKeys()
 	t.warnOfSuspended()
 

@@ -33,7 +33,8 @@ func (p *TeamPlan) ListRevokedKeys(m MemberPlan) []cluster.SSHKey {
 
 // RevokesRecipient reports whether a person loses a recipient key that no other person gets.
 func (p *TeamPlan) RevokesRecipient(m MemberPlan) bool {
-	return m.LostRecipient() && !slices.ContainsFunc(p.People, func(o MemberPlan) bool { return o.Next != nil && o.Next.Recipient == m.Old.Recipient })
+	isPassedOn := slices.ContainsFunc(p.People, func(o MemberPlan) bool { return o.Next != nil && o.Next.Recipient == m.Old.Recipient })
+	return m.takesRecipient || (m.LostRecipient() && !isPassedOn)
 }
 
 // setsLimit reports whether a change to a person's access adds one of these restrictions:

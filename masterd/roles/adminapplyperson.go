@@ -27,6 +27,7 @@ func (t *teamPlanner) planMember(p teamfile.Person) error {
 		return err
 	}
 
+	namesRevoked := t.omitRevokedRecipient(&p, present)
 	hasCert := t.s.RAPI.AdminNamed(p.Name) != nil
 	if old == nil && !hasCert && len(p.Keys) == 0 && p.Recipient == "" {
 		t.addMessage(warnOfFile("%s has neither a key in force nor a certificate, and is not added", teamfile.Place{Name: p.Name}))
@@ -44,7 +45,7 @@ func (t *teamPlanner) planMember(p teamfile.Person) error {
 		return nil
 	case next.Expired(t.now):
 		t.addMessage(info("The access of %s expired at %s, so the keys open nothing", p.Name, next.Until.Format(time.RFC3339)))
-	case len(next.SSH) == 0 && next.Recipient == "" && !hasCert:
+	case len(next.SSH) == 0 && next.Recipient == "" && !hasCert && !namesRevoked:
 		return placeError(teamfile.Place{Name: p.Name},
 			refuse(WrongState, "%s would have no access left", p.Name).withHint("To remove the person, delete the table"))
 	}

@@ -56,15 +56,18 @@ type AdminPlan struct {
 	Messages []Message
 	Results  [][2]string // the changes, as [field, value] pairs
 	Nodes    NodeAccess
+
+	takesRecipient bool // a key in Lost is dropped as another person's recipient key, or as the unlock key
 }
 
 // NoOp reports whether the record of the person stays as it is.
 func (p *AdminPlan) NoOp() bool { return len(p.Results) == 0 }
 
 // LostRecipient reports whether the plan removes or replaces the person's recipient key, the public key
-// to which secrets are encrypted.
+// to which secrets are encrypted, or revokes an SSH key of the person that is another recipient's key.
 func (p *AdminPlan) LostRecipient() bool {
-	return p.Old.Recipient != "" && (p.Next == nil || p.Next.Recipient != p.Old.Recipient)
+	losesOwn := p.Old.Recipient != "" && (p.Next == nil || p.Next.Recipient != p.Old.Recipient)
+	return losesOwn || p.takesRecipient
 }
 
 // GotRecipient reports whether the plan gives a recipient key, to which secrets are encrypted, to a
@@ -112,6 +115,13 @@ func PlanAdmin(s *state.State, r AdminRequest, cert bool, now time.Time) (AdminP
 
 	p.Next = &next
 	p.Lost = WithoutSSHKeys(p.Old.SSH, next.SSH)
+
+	// Decide this first, so that dropping a revoked recipient key cannot cause the refusal below.
+	keepsNothing := len(next.SSH) == 0 && next.Recipient == "" && !cert
+	if err := p.dropRevokedRecipients(s, r, now); err != nil {
+		return p, err
+	}
+
 	if next.Expired(now) {
 		p.Messages = append(p.Messages,
 			warnOfPerson("access-expired", r.Name,
@@ -124,7 +134,7 @@ func PlanAdmin(s *state.State, r AdminRequest, cert bool, now time.Time) (AdminP
 	p.warnOfExpiry(s, now)
 	p.compare(s)
 
-	if len(next.SSH) == 0 && next.Recipient == "" && !cert {
+	if keepsNothing && !p.NoOp() {
 		return p, refuse(WrongState, "%s would have no access left", r.Name).withHint("If the person is to lose all access: gnt-cluster admin remove %s", r.Name)
 	}
 	return p, r.checkLast(s, &next, now)
@@ -174,6 +184,9 @@ func planAdminRemoval(s *state.State, r AdminRequest, now time.Time) (AdminPlan,
 		p.Old = *old
 		p.Lost = old.SSH
 		p.Nodes = CompareNodeAccess(s, old, nil, now)
+	}
+	if err := p.dropRevokedRecipients(s, r, now); err != nil {
+		return p, err
 	}
 
 	p.compare(s)
@@ -275,13 +288,16 @@ func (r AdminRequest) changeRecipient(a *state.Admin, now time.Time) error {
 }
 
 // checkLast refuses a change that removes the last SSH login to the master, unless r.Force is set. With
-// autolock, it also refuses to remove the last recipient key. next is the person's new record, or nil
-// if the person is removed.
+// autolock, it also refuses to remove the last recipient key, unless that key stays for unlocking because
+// it is revoked as a login. next is the person's new record, or nil if the person is removed.
 func (r AdminRequest) checkLast(s *state.State, next *state.Admin, now time.Time) error {
 	after := losses.PreviewPerson(s, r.Name, next, now)
 	if s.Lock.On && len(after.Recipients()) == 0 { // Force is ignored here, because the state would reject the change
-		return refuse(WrongState, "%s has the last recipient key, and without one nobody could unlock the master candidates", r.Name).
-			withHint("First make one for a safe: gnt-cluster unlock-key new. Or give one to another person: gnt-cluster admin modify NAME --recipient KEY")
+		hint := "First make one for a safe: gnt-cluster unlock-key new. Or give one to another person: gnt-cluster admin modify NAME --recipient KEY"
+		if old := s.Admin(r.Name); old != nil && isRevokedLogin(after, old.Recipient) { // only below LevelRevokedRecipients
+			hint += ". To revoke the logins at once: gnt-cluster admin modify " + r.Name + " --remove-ssh-key all"
+		}
+		return refuse(WrongState, "%s has the last recipient key, and without one nobody could unlock the master candidates", r.Name).withHint("%s", hint)
 	}
 
 	if r.Force {

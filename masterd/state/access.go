@@ -53,6 +53,10 @@ func (a Access) Without(b Access) Access {
 // currently valid passwords, certificates and other access, and the status of autolock.
 func (s *State) setAccess(out *candmap.Settings) {
 	out.Access = append(joinHashes(s.listAccessItems()...), s.joinGrantHashes()...)
+	for _, r := range s.Lock.Kept {
+		out.Access = append(out.Access, joinHashes(accessItem{Shared: r.Key})...)
+	}
+
 	if s.Lock.Generation > 0 {
 		out.Lock = &candmap.Lock{On: s.Lock.On, Generation: s.Lock.Generation}
 	}
@@ -66,6 +70,7 @@ func (d *draft) adoptAccess(m *candmap.Map, set *candmap.Settings) {
 	if m.People == nil || set == nil {
 		d.Admins = nil
 		d.Lock.Shared = ""
+		d.Lock.Kept = nil
 		d.adoptLock(nil)
 		return
 	}
@@ -90,6 +95,7 @@ func (d *draft) adoptAccess(m *candmap.Map, set *candmap.Settings) {
 	if !known.has(accessItem{Shared: d.Lock.Shared}) {
 		d.Lock.Shared = ""
 	}
+	d.Lock.Kept = selectRecords(d.Lock.Kept, func(r Recipient) bool { return known.has(accessItem{Shared: r.Key}) })
 
 	d.suspendUnconfirmedGrants(m, known)
 	d.adoptSwitches(known)

@@ -112,6 +112,7 @@ func (s *State) AdminChanged(name string) (last time.Time) {
 }
 
 func (c *AdminChange) apply(d *draft) error {
+	before := *d.State
 	old := d.Admin(c.Name)
 	// Before the person's keys change, record the person as the owner of any of them that can decrypt
 	// the recovery key. The owner may still be unrecorded if the person was added by a cluster
@@ -139,7 +140,7 @@ func (c *AdminChange) apply(d *draft) error {
 		d.Lock.renew()
 	}
 
-	if err := d.checkLock(); err != nil {
+	if err := d.settleRecipients(&before); err != nil {
 		return err
 	}
 	return d.linkJob(c.Job)

@@ -66,7 +66,7 @@ func (c *AdminsChange) apply(d *draft) (err error) {
 		return err
 	}
 	names := c.ListNames()
-	had := d.Recipients()
+	before := *d.State
 	if len(slices.Compact(slices.Clone(names))) < len(names) {
 		return badFormat("the change names a person twice")
 	}
@@ -93,11 +93,11 @@ func (c *AdminsChange) apply(d *draft) (err error) {
 	d.Admins = notEmpty(kept)
 	d.mapMayChange = true
 	has := d.Recipients()
-	if slices.ContainsFunc(had, func(r Recipient) bool { return !slices.Contains(has, r) }) {
+	if slices.ContainsFunc(before.Recipients(), func(r Recipient) bool { return !slices.Contains(has, r) }) {
 		d.Lock.renew()
 	}
 
-	if err := d.checkLock(); err != nil {
+	if err := d.settleRecipients(&before); err != nil {
 		return err
 	}
 	return d.linkJob(c.Job)

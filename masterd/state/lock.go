@@ -23,6 +23,11 @@ type Lock struct {
 	// Exposed lists the candidates whose disks may reveal the cluster's keys to anybody who has the
 	// disk. Autolock did not yet protect these candidates when the keys were created.
 	Exposed []cluster.NodeID `json:"exposed,omitempty"`
+
+	// Kept lists the former recipient keys that are revoked as logins, but still unlock the candidates
+	// because no other key could. No backup is encrypted to them. It is empty below feature level
+	// LevelRevokedRecipients.
+	Kept []Recipient `json:"kept,omitempty"`
 }
 
 // LockChange changes the status of autolock. Nil fields change nothing. Turning autolock on puts all
@@ -46,6 +51,11 @@ const SharedRecipient = "_unlock-key"
 
 // Recipients returns the keys to which the lock keys are encrypted.
 func (s *State) Recipients() []Recipient {
+	return append(s.ListRegisteredRecipients(), s.Lock.Kept...)
+}
+
+// ListRegisteredRecipients returns the cluster's unlock key and the recipient keys of the people.
+func (s *State) ListRegisteredRecipients() []Recipient {
 	var out []Recipient
 	if s.Lock.Shared != "" {
 		out = append(out, Recipient{SharedRecipient, s.Lock.Shared})
@@ -66,6 +76,7 @@ func (l *Lock) renew() {
 }
 
 func (c *LockChange) apply(d *draft) error {
+	before := *d.State
 	if c.Shared != nil {
 		if len(*c.Shared) > MaxRecipient {
 			return badFormat("recipient key of %d bytes, the limit is %d", len(*c.Shared), MaxRecipient)
@@ -89,7 +100,7 @@ func (c *LockChange) apply(d *draft) error {
 		d.Lock.Exposed = slices.Clone(*c.Exposed)
 	}
 
-	if err := d.checkLock(); err != nil {
+	if err := d.settleRecipients(&before); err != nil {
 		return err
 	}
 	d.mapMayChange = true
@@ -104,6 +115,15 @@ func (d *draft) expose() {
 			d.Lock.Exposed = append(d.Lock.Exposed, n.UUID)
 		}
 	}
+}
+
+// settleRecipients completes a change of people or of autolock to the state before. It drops the
+// recipient keys that are revoked as logins, and checks that somebody can still unlock the candidates.
+func (d *draft) settleRecipients(before *State) error {
+	next := d.DropRevokedRecipients(before, d.now)
+	d.Admins = next.Admins
+	d.Lock = next.Lock
+	return d.checkLock()
 }
 
 // checkLock returns an error if autolock is on but there is no recipient key with which somebody could

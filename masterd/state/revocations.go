@@ -49,6 +49,10 @@ type Revocations struct {
 	// Sightings holds the revoked access that each current or removed node has reported as still
 	// present. It is recorded from feature level 11 on.
 	Sightings map[cluster.NodeID][]remaining.Sighting `json:"sightings,omitempty"`
+
+	// Last is the version of the newest map that took any access away; read it with HasRevokedSince. It
+	// is recorded from feature level 14 on.
+	Last cluster.Version `json:"last,omitzero"`
 }
 
 // RevokedKey records an SSH key or a candidate's client certificate that a map has revoked, or an SSH

@@ -41,6 +41,7 @@ func (d *draft) recordRevocations(before *State) {
 	r.followDisks(before, d.State)
 	r.followRecipients(before, d.State)
 	r.followGrants(d.lostGrants, d.State)
+	r.followLast(before, d.State)
 }
 
 // listNewMaps returns the maps that have been added to d.Chain since the given earlier state. Only a
@@ -315,14 +316,19 @@ func (r *Revocations) followRecipients(before, after *State) {
 	}
 	r.Recipients = dropRecords(r.Recipients, func(k RevokedRecipient) bool { return listed[k.Key] })
 
-	for _, p := range before.Recipients() {
+	removed := dropRecords(before.Recipients(), func(p Recipient) bool { return listed[cluster.DigestOf([]byte(p.Key))] })
+	logins := after.FindRevokedLogins(IdentifyLogins(removed)...)
+	for _, p := range removed {
 		k := RevokedRecipient{describePerson(p.Name), cluster.DigestOf([]byte(p.Key)), after.Lock.Generation, after.headMap.At(), after.headMap.Issued}
 		if p.Name == SharedRecipient {
 			k.Holder = remaining.UnlockKey
 		}
-		if !listed[k.Key] {
-			r.Recipients = append(slices.Clip(r.Recipients), k)
+
+		// A key that is revoked as a login is in the hands of its holder, whoever listed it as a recipient.
+		if login, ok := logins[IdentifyLogin(p.Key)]; ok && after.FeatureLevel >= LevelRevokedRecipients {
+			k.Holder = login.Holder
 		}
+		r.Recipients = append(slices.Clip(r.Recipients), k)
 	}
 	r.limitRecipients()
 }

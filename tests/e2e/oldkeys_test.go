@@ -7,7 +7,7 @@ import (
 	"rolekey/internal/testing/suite"
 )
 
-// TestMachinesOldKeys uses real logins and backups to check what commands say about the keys that they
+// TestMachinesOldKeys uses real logins to check what commands say about the keys that they
 // replace. Each step builds on the previous one.
 func TestMachinesOldKeys(t *testing.T) {
 	suite.Require(t, suite.Slow)
@@ -41,13 +41,4 @@ gnt-cluster modify --autolock=yes --identity alice
 gnt-cluster modify --ssh-setup=yes
 gnt-cluster command -M 'echo key files: $(grep -rl "PRIVATE KEY" /var/lib/rolekey/ssh | wc -l)'`,
 		"node1.example: key files: 0", "node2.example: key files: 0")
-
-	const tryBackup = `gnt-cluster backup - >backup
-gnt-cluster backup --verify backup --identity alice >/dev/null && echo "backup: opens" || echo "backup: closed"`
-	want("the revoked SSH key stays a recipient key", `ssh-keygen -q -t ed25519 -N "" -f new
-gnt-cluster admin modify alice --ssh-key alice.pub
-gnt-cluster admin modify alice --ssh-key new.pub
-`+tryBackup, "gnt-cluster admin modify alice --recipient KEY", "backup: opens")
-
-	want("the advice is followed", "gnt-cluster admin modify alice --recipient new.pub\n"+tryBackup, "backup: closed")
 }

@@ -2,6 +2,8 @@ package runbooks
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"os"
 	"path/filepath"
 	"strings"
@@ -48,7 +50,11 @@ func TestBackup(t *testing.T) {
 	for _, n := range []string{"node1", "node2"} {
 		w.Check(w.Kill(w.Ctx, n, lab.All))
 	}
-	piped := w.WantExit(0, "node3", "gnt-cluster", "backup", "-", "--recipient", to)
+	w.WaitUntil("node3 knows that it is cut off", func(ctx context.Context) error {
+		r, err := w.Sh(ctx, "node3", "gnt-cluster", "backup", file)
+		return cmp.Or(err, r.Want(3))
+	})
+	piped := w.WantExit(3, "node3", "gnt-cluster", "backup", "-", "--recipient", to)
 	read := w.must1(w.Feed(w.Ctx, "node3", piped.Stdout, "gnt-cluster", "backup", "--verify", "-", "--identity", key))
 	w.Check(read.Want(0))
 }

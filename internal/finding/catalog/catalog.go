@@ -68,7 +68,8 @@ var Topics = []Topic{
 		"origin-moves": "A person is allowed to log in from a node whose addresses are changing. " +
 			"Their logins from that node must come from its new addresses.",
 		"rapi-user-stays":      "A user of the remote API has the removed person's name, and can still log in with a password.",
-		"revoked-key-decrypts": "The change revokes a key that remains a recipient key, so the key still decrypts new backups and unlocks master candidates.",
+		"recipient-revoked":    "A recipient key is dropped or left out, because it is an SSH key that is revoked as a login.",
+		"revoked-key-decrypts": "The change takes a recipient key from one person, but another has it too, so it still decrypts new backups and unlocks master candidates.",
 		"revoked-key-returns":  "The change authorizes a key that was revoked earlier.",
 		"secrets-known": "Private keys or secrets may be known to others. " +
 			"Either a person or node that loses access could read them, " +
@@ -196,9 +197,12 @@ var Topics = []Topic{
 		"backup-missing": "No master candidate has a record of a backup.",
 		"backup-unknown": "No backup is known, " +
 			"but one may have been made before an upgrade or a recovery, or on a candidate that does not answer.",
-		"backup-outdated":   "A CA, a secret or the recovery key is newer than the last known backup.",
-		"backup-far-behind": "Since the last known backup, the voters or their keys have changed at least half as often as a restore can follow.",
-		"no-emergency-key":  "No SSH key outside Rolekey's control lets root log in to these nodes. Revoked keys do not count.",
+		"backup-outdated":          "A CA, a secret, the recovery key or a revocation is newer than the last known backup.",
+		"backup-cut-off":           "The backup was written by a candidate that has not heard from a master, so it may lack recent changes.",
+		"backup-no-recipient":      "The last recipient key is revoked, so a backup fails without --recipient.",
+		"encrypted-to-revoked-key": "The backup or recovery key was written, but is encrypted to an SSH key that is revoked as a login.",
+		"backup-far-behind":        "Since the last known backup, the voters or their keys have changed at least half as often as a restore can follow.",
+		"no-emergency-key":         "No SSH key outside Rolekey's control lets root log in to these nodes. Revoked keys do not count.",
 		"personal-emergency-key": "The only SSH keys that open these nodes without Rolekey are everyday keys of administrators. " +
 			"Such a line keeps working after its owner is removed.",
 		"single-voter": "Only one node votes, so no other can take over by itself. " +

@@ -185,6 +185,15 @@ func (f *File) Locate(message string) string {
 	return f.path
 }
 
+// AddLine prefixes a warning from the master with the file position that Locate finds for it. A warning
+// that begins with no Place is returned unchanged.
+func (f *File) AddLine(warning string) string {
+	if at := f.Locate(warning); at != f.path {
+		return at + ": " + warning
+	}
+	return warning
+}
+
 // AddLines prefixes each line of an error message from the master with the file position that Locate
 // finds for it.
 func (f *File) AddLines(message string) string {

@@ -76,6 +76,7 @@ func (a *assessment) listEntries() (listed, dismissed remaining.List) {
 	}
 	a.addOtherSources(out)
 	a.addDisks(out)
+	a.addRevokedRecipients(out)
 	for i := range a.Revocations.Machines {
 		a.addRemovedMachine(out, &a.Revocations.Machines[i])
 	}

@@ -21,7 +21,7 @@ const manyAuthorityChanges = candmap.MaxChain / 2
 
 var keyKindNames = map[readiness.KeyKind]string{
 	readiness.KindClusterCA: "the cluster's CA", readiness.KindServiceCA: "a CA for services",
-	readiness.KindSecret: "a secret", readiness.KindRecoveryKey: "the recovery key",
+	readiness.KindSecret: "a secret", readiness.KindRecoveryKey: "the recovery key", readiness.KindRevocation: "a revocation",
 }
 
 // keyID identifies a CA, secret or recovery key that a backup should contain. Backups are checked by
@@ -114,6 +114,10 @@ func listNewerKinds(s *state.State, note *readiness.BackupNote) (kinds []readine
 			kinds = append(kinds, k.kind)
 		}
 	}
+
+	if s.HasRevokedSince(note.Version) {
+		kinds = append(kinds, readiness.KindRevocation)
+	}
 	return slices.Compact(kinds)
 }
 
@@ -141,4 +145,30 @@ func listBackupNotices(s *state.State, b readiness.Backup) (list finding.List) {
 		list = append(list, makeNotice("backup-far-behind", nil, text, remedy))
 	}
 	return list
+}
+
+// warnOfNoRecipient returns a warning if a revocation has left no key to which a backup can be encrypted
+// by default. A cluster that never had such a key, or has given it up without revoking a login, gets no
+// warning.
+func warnOfNoRecipient(s *state.State) finding.List {
+	revoked, valid := s.SplitRecipients(s.ListRegisteredRecipients())
+	if len(valid) > 0 || (len(revoked)+len(s.Lock.Kept) == 0 && !hasLostRecipientWithLogin(s)) {
+		return nil
+	}
+
+	f := makeNotice("backup-no-recipient", nil, "the last recipient key is revoked, so a backup fails without --recipient",
+		finding.RunInCluster("gnt-cluster admin modify NAME --recipient KEY").WithCondition("to give a person one"))
+	f.Severity = finding.Warning
+	return finding.List{f}
+}
+
+// hasLostRecipientWithLogin reports whether the holder of the recipient key that was removed last has
+// also lost a login.
+func hasLostRecipientWithLogin(s *state.State) bool {
+	r := s.ListRevocations()
+	if len(r.Recipients) == 0 {
+		return false
+	}
+	last := r.Recipients[len(r.Recipients)-1]
+	return slices.ContainsFunc(r.Keys, func(k state.RevokedKey) bool { return k.Holder == last.Holder && k.Ends.IsZero() })
 }

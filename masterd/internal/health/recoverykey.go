@@ -29,11 +29,23 @@ func assessRecoveryKey(s *state.State, now time.Time) readiness.RecoveryKey {
 		}
 	}
 
+	var fingerprints []string
+	for _, to := range recorded {
+		fingerprints = append(fingerprints, to.Fingerprint)
+	}
+	ended := s.FindEndedLogins(now, fingerprints...)
+
 	for _, to := range recorded {
 		r := readiness.Recipient{Fingerprint: to.Fingerprint, Person: owners[to.Fingerprint]}
-		if r.Person == "" && to.Person != "" {
+		if login, ok := ended[to.Fingerprint]; ok {
+			r.Person = login.Holder.Name
+			r.Revoked = true
+		} else if r.Person == "" && to.Person != "" {
 			r.Person = to.Person
 			r.Revoked = true
+		}
+
+		if r.Revoked {
 			k.State = readiness.Outdated
 		}
 		k.Recipients = append(k.Recipients, r)

@@ -46,6 +46,9 @@ type Change struct {
 	// LastRecipient means that the change leaves no usable recipient key, although there was one
 	// before. Recipient keys decrypt backups and locked disks.
 	LastRecipient bool
+	// RevokesRecipient means that a recipient key is revoked as a login. Such a key stays for unlocking
+	// the candidates if it is the last one.
+	RevokesRecipient bool
 }
 
 // Compare returns the access that people lose between two states, evaluated at the given time.
@@ -53,10 +56,15 @@ type Change struct {
 // If a node leaves the cluster, the access to that node is ignored. But if a person was allowed to log
 // in from that node, the removal of that source address is reported as a loss.
 func Compare(before, after *state.State, now time.Time) Change {
+	_, had := before.SplitRecipients(before.ListRegisteredRecipients())
+	_, has := after.SplitRecipients(after.ListRegisteredRecipients())
+	revoked, _ := after.SplitRecipients(had)
+
 	return Change{
-		Losses:        slices.Concat(compareKeys(before, after, now), compareOthers(before, after)),
-		LastLogin:     CanAnybodyLogIn(before, now) && !CanAnybodyLogIn(after, now),
-		LastRecipient: (len(before.Recipients()) > 0 && len(after.Recipients()) == 0) || (!canUnlock(after, now) && canUnlock(before, now)),
+		Losses:           slices.Concat(compareKeys(before, after, now), compareOthers(before, after)),
+		LastLogin:        CanAnybodyLogIn(before, now) && !CanAnybodyLogIn(after, now),
+		LastRecipient:    (len(had) > 0 && len(has) == 0) || (!canUnlock(after, has, now) && canUnlock(before, had, now)),
+		RevokesRecipient: len(revoked) > 0,
 	}
 }
 
@@ -87,12 +95,13 @@ func (c Change) SumKept(person string) (sum Kind) {
 
 // ListGuardedKeys returns the kinds of keys ("SSH key", "recipient key") for which the change removes
 // the last usable key. Such a change is allowed only if it is forced. Recipient keys are listed only if
-// hasAutolock is true, because a cluster without autolock works without them.
+// hasAutolock is true, because a cluster without autolock works without them. They are not listed if
+// the change revokes one as a login, because nothing may refuse that revocation.
 func (c Change) ListGuardedKeys(hasAutolock bool) (kinds []string) {
 	if c.LastLogin {
 		kinds = append(kinds, "SSH key")
 	}
-	if c.LastRecipient && hasAutolock {
+	if c.LastRecipient && hasAutolock && !c.RevokesRecipient {
 		kinds = append(kinds, "recipient key")
 	}
 	return kinds
@@ -110,10 +119,10 @@ func CanLogIn(s *state.State, a *state.Admin, at time.Time) bool {
 	return s.LogsIn(a, at) && HasPlace(s, a)
 }
 
-// canUnlock reports whether anybody has a recipient key that has not expired and is usable for
+// canUnlock reports whether one of the given recipient keys of s has not expired and is usable for
 // encryption.
-func canUnlock(s *state.State, now time.Time) bool {
-	return slices.ContainsFunc(s.Recipients(), func(r state.Recipient) bool {
+func canUnlock(s *state.State, keys []state.Recipient, now time.Time) bool {
+	return slices.ContainsFunc(keys, func(r state.Recipient) bool {
 		a := s.Admin(r.Name)
 		return (a == nil || !a.Expired(now)) && recipients.Try(r.Key) == nil
 	})

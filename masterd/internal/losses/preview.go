@@ -30,7 +30,7 @@ func PreviewPeople(s *state.State, c state.AdminsChange, now time.Time) *state.S
 	names := c.ListNames()
 	next.Admins = append(slices.DeleteFunc(slices.Clone(s.Admins), func(a state.Admin) bool { return slices.Contains(names, a.Name) }), c.Set...)
 	next.RAPI.Admins = slices.DeleteFunc(slices.Clone(s.RAPI.Admins), func(a state.RAPIAdmin) bool { return slices.Contains(c.Remove, a.Name) })
-	return &next
+	return next.DropRevokedRecipients(s, now)
 }
 
 // PreviewPerson returns a copy of s, for use with Compare, in which the named person has the given

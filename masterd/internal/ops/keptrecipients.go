@@ -3,94 +3,36 @@ package ops
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"rolekey/internal/finding"
-	"rolekey/internal/input/recipients"
 	"rolekey/masterd/state"
 )
 
 // WarnOfKeptRecipients compares the states before and after a change of people. It returns a warning
-// for each recipient key that stays in use although the change revokes the same key, either as an SSH
-// key or as the recipient key of another person. Whoever has that key can still decrypt new backups and
-// unlock the candidates.
+// for each recipient key that the change takes from one person, but that another person or the unlock key
+// also has. Whoever has that key can still decrypt new backups and unlock the candidates. Keys that are
+// revoked as logins get no warning, because they stop being recipient keys for everybody.
 func WarnOfKeptRecipients(before, after *state.State) (list finding.List) {
-	revoked := indexLostKeys(before, after)
-	if len(revoked) == 0 {
-		return nil
+	had, has := before.ListRegisteredRecipients(), after.ListRegisteredRecipients()
+	lost := map[string]string{}
+	for _, r := range had {
+		if !slices.Contains(has, r) {
+			lost[r.Key] = r.Name
+		}
+	}
+	for _, r := range has {
+		if !slices.Contains(had, r) { // the key passes to another person, as when a team file renames somebody
+			delete(lost, r.Key)
+		}
 	}
 
-	for _, kept := range after.Recipients() {
-		if holder, ok := revoked[identifyRecipient(kept.Key)]; ok {
+	_, valid := after.SplitRecipients(has)
+	for _, kept := range valid {
+		if holder, ok := lost[kept.Key]; ok {
 			list = append(list, describeKeptRecipient(kept, holder))
 		}
 	}
 	return list
-}
-
-// keyUse is a key in one of its two functions: for SSH logins, or as a recipient key.
-type keyUse struct {
-	id          string // the fingerprint of an SSH key, or the result of identifyRecipient
-	isRecipient bool
-}
-
-// indexLostKeys maps the ID of each key that the change takes from a person to that person's name. It
-// omits a key that another person gets for the same use, as when a team file renames somebody.
-func indexLostKeys(before, after *state.State) map[string]string {
-	was, is := indexAdmins(before), indexAdmins(after)
-	gained := map[keyUse]bool{}
-	for _, a := range after.Admins {
-		for _, use := range listOnlyIn(a, was[a.Name]) {
-			gained[use] = true
-		}
-	}
-
-	lost := map[string]string{}
-	for _, a := range before.Admins {
-		for _, use := range listOnlyIn(a, is[a.Name]) {
-			if !gained[use] {
-				lost[use.id] = a.Name
-			}
-		}
-	}
-	return lost
-}
-
-// indexAdmins maps the people of s by name. State.Admin cannot be used, because the people of a
-// previewed state are not sorted.
-func indexAdmins(s *state.State) map[string]state.Admin {
-	index := make(map[string]state.Admin, len(s.Admins))
-	for _, a := range s.Admins {
-		index[a.Name] = a
-	}
-	return index
-}
-
-// listOnlyIn returns the keys of a that other lacks.
-func listOnlyIn(a, other state.Admin) (list []keyUse) {
-	for _, k := range a.SSH {
-		if !slices.ContainsFunc(other.SSH, k.Equal) {
-			list = append(list, keyUse{id: k.Fingerprint()})
-		}
-	}
-
-	if a.Recipient != "" && a.Recipient != other.Recipient {
-		list = append(list, keyUse{id: identifyRecipient(a.Recipient), isRecipient: true})
-	}
-	return list
-}
-
-// identifyRecipient returns the fingerprint of a recipient key that is an SSH key. Other kinds of keys
-// are identified by their text, because parsing OpenPGP keys would slow down every removal.
-func identifyRecipient(text string) string {
-	if !strings.HasPrefix(text, "ssh-") {
-		return text
-	}
-	key, err := recipients.Parse(text)
-	if err != nil {
-		return text
-	}
-	return key.Fingerprint
 }
 
 // describeKeptRecipient returns the warning that the key which was revoked from the person named holder

@@ -91,6 +91,9 @@ func (k ProofKey) PlanLock(s *state.State, req wire.LockSet, dryRun bool, now ti
 		if err != nil {
 			return ops.LockRequest{}, ops.RefuseInput("The unlock key cannot be used: %v", err)
 		}
+		if len(s.FindRevokedLogins(key.Fingerprint)) > 0 {
+			return ops.LockRequest{}, ops.RefuseInput("The key %s is revoked as a login, so it cannot be the unlock key", key.Fingerprint)
+		}
 		return ops.LockRequest{Shared: &key.Text}, nil
 	case *req.On && !s.Lock.On && (req.Proof != "" || !dryRun) && !k.checkCode(req.Proof, s.Recipients(), now):
 		return ops.LockRequest{}, cluster.Errorf(cluster.CodeConflict,

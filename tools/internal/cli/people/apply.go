@@ -151,10 +151,13 @@ func applyTeam(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.Fi
 }
 
 // submitTeam sends a team file to the master and returns the master's plan. If the master rejects a
-// part of the file, the error includes the line number.
+// part of the file or warns of one, the message includes the line number.
 func submitTeam(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.File) (out teamApplied, err error) {
 	out.TeamPlan, err = sendTeam(ctx, a, f,
 		wire.TeamApply{Team: wire.Team{People: file.People, Version: f.version}, Readmit: f.readmit, AssumeNodes: f.assumed})
+	for i, warning := range out.Warnings {
+		out.Warnings[i] = file.AddLine(warning)
+	}
 	return out, addLines(file, err)
 }
 

@@ -10,17 +10,20 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/finding"
 	"rolekey/internal/input/usertext"
 	"rolekey/internal/readiness"
 	"rolekey/masterd/backup"
 	"rolekey/rpc"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/keyinput"
+	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 )
 
@@ -115,7 +118,42 @@ func writeBackup(ctx context.Context, a *core.App, path string, recipients []str
 	if path != "-" && !a.AsJSON {
 		a.PrintNote("Wrote %s.", path)
 	}
-	return printBackup(a, about, path == "-")
+
+	e := jobend.Ending{Findings: listBackupProblems(about), Verdict: "The backup is written, but should be replaced."}
+	if a.AsJSON && path != "-" {
+		e.JSON = about
+	} else {
+		printBackup(a, about, path == "-")
+	}
+	return a.End(ctx, e)
+}
+
+// listBackupProblems returns the reasons why the command exits with 3 although it has written the backup.
+func listBackupProblems(about rpc.BackupReply) (list finding.List) {
+	if !about.Fresh {
+		list = append(list, finding.Finding{
+			Code:     "backup-cut-off",
+			Severity: finding.Warning,
+			Text: "this candidate has not heard from a master, so the backup may lack recent changes, " +
+				"and be encrypted to a key that has been revoked since",
+			Remedies: []finding.Remedy{finding.GiveAdvice("make another backup on the master").WithCondition("if the cluster has one")},
+		})
+	}
+	if len(about.Revoked) > 0 {
+		list = append(list, describeRevokedReaders("the backup", about.Revoked, "make another backup without that key, and delete this one"))
+	}
+	return list
+}
+
+// describeRevokedReaders returns the finding that a file, which the phrase what names, is encrypted to
+// the revoked SSH keys with the given fingerprints.
+func describeRevokedReaders(what string, fingerprints []string, advice string) finding.Finding {
+	return finding.Finding{
+		Code:     "encrypted-to-revoked-key",
+		Severity: finding.Warning,
+		Text:     what + " is encrypted to an SSH key that is revoked as a login: " + strings.Join(fingerprints, ", "),
+		Remedies: []finding.Remedy{finding.GiveAdvice(advice)},
+	}
 }
 
 // recordBackupTimeout is how long the command waits for masterd to record on its disk that a backup was
@@ -135,11 +173,7 @@ func recordBackup(ctx context.Context, a *core.App, note *readiness.BackupNote) 
 // printBackup prints which map a backup contains, and who can decrypt the backup. The parameter
 // piped is true if the backup itself was written to standard output. The description then goes to
 // standard error.
-func printBackup(a *core.App, about rpc.BackupReply, piped bool) error {
-	if a.AsJSON && !piped {
-		return a.PrintJSON(about)
-	}
-
+func printBackup(a *core.App, about rpc.BackupReply, piped bool) {
 	print := a.PrintData
 	if piped {
 		// Use a warning rather than a note, because it matters for security who can read the backup.
@@ -155,11 +189,6 @@ func printBackup(a *core.App, about rpc.BackupReply, piped bool) error {
 			a.PrintWarning("Not encrypted to %s", l)
 		}
 	}
-
-	if !about.Fresh {
-		a.PrintWarning("This candidate has not heard from a master within the lease. The cluster may have changed without it.")
-	}
-	return nil
 }
 
 // printSealedKey prints the OpenPGP message embedded in the backup or recovery key file at path.

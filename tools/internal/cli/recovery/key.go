@@ -207,5 +207,10 @@ func putRecoveryKey(ctx context.Context, a *core.App, next rpc.RecoveryKeysReque
 		})
 	}
 
+	if len(done.Revoked) > 0 {
+		e.Verdict = "Replace it again."
+		e.Findings = append(e.Findings,
+			describeRevokedReaders("the new recovery key", done.Revoked, "run the command again with the new recovery key and other recipients"))
+	}
 	return a.End(ctx, e)
 }
