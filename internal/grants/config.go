@@ -81,6 +81,11 @@ type Certificate struct {
 	// they default to the first DNS name and "Rolekey", respectively.
 	CommonName    string   `json:"common_name,omitempty"`
 	Organizations []string `json:"organizations,omitempty"`
+
+	// KeepsVariables is true if the subject contains a variable, such as ${name}, which is not expanded.
+	// It is false in a grant that was stored below LevelVariables, because the master and the node must
+	// derive the same subject. The variable is then expanded like any template.
+	KeepsVariables bool `json:"keeps_variables,omitempty"`
 }
 
 // Lifetime returns how long a certificate is valid.

@@ -159,6 +159,7 @@ func (e *grantTable) describeCertificate(forPeople bool) *Certificate {
 	for _, n := range names {
 		c.Names = append(c.Names, canonicalName(n))
 	}
+	c.KeepsVariables = c.HasVariable()
 	c.Use = unique(use, nil)
 	c.Seconds = int64(lifetime / time.Second)
 	return c

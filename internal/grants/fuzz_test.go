@@ -59,7 +59,7 @@ func FuzzRender(f *testing.F) {
 	f.Add("{{name}}{addresses", "a")
 	f.Fuzz(func(t *testing.T, text, name string) {
 		parsed, err := cluster.ParseName(name)
-		if err != nil {
+		if err != nil || grants.HasVariable(text) {
 			return
 		}
 		l := listOf(parsed)

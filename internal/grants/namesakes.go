@@ -26,7 +26,7 @@ func (i *Item) CheckDistinct(own, other *List) error {
 	taken := other.listIdentities(i.Certificate.Authority)
 	key := keyCommonName
 	for _, text := range append([]string{i.Certificate.CommonName}, i.Certificate.Names...) {
-		if name := expandName(text, string(own.Name)); isShortIdentity(text) && slices.Contains(taken, name) {
+		if name := i.Certificate.expandSubject(text, string(own.Name)); isShortIdentity(text) && slices.Contains(taken, name) {
 			return wrong(locateGrant(i.Name)(key), "nodes %s and %s would both be %q: use %s, or rename one of them", own.Name, other.Name, name, TemplateName)
 		}
 		key = keyNames
@@ -43,7 +43,7 @@ func (l *List) listIdentities(authority string) (names []string) {
 			continue
 		}
 		for _, text := range append([]string{c.CommonName}, c.Names...) {
-			if name := expandName(text, string(l.Name)); name != text {
+			if name := c.expandSubject(text, string(l.Name)); name != text {
 				names = append(names, name)
 			}
 		}

@@ -27,12 +27,25 @@ type Subject struct {
 // HasSubject reports whether the grant sets a common name or organizations.
 func (c *Certificate) HasSubject() bool { return c.CommonName != "" || len(c.Organizations) > 0 }
 
+// HasVariable reports whether the common name or an organization contains a variable, such as ${name}.
+func (c *Certificate) HasVariable() bool {
+	return HasVariable(c.CommonName) || slices.ContainsFunc(c.Organizations, HasVariable)
+}
+
+// expandSubject expands the templates in text, a common name or an organization, for the named holder.
+func (c *Certificate) expandSubject(text, holder string) string {
+	if !c.KeepsVariables {
+		return expandName(text, holder)
+	}
+	return expandTemplates(text, TemplateName, holder, TemplateShortName, ShortenName(holder))
+}
+
 // ResolveSubject returns the certificate's subject with its templates expanded for holder, the name of
 // a node or person.
 func (c *Certificate) ResolveSubject(holder string) Subject {
-	s := Subject{CommonName: expandName(c.CommonName, holder)}
+	s := Subject{CommonName: c.expandSubject(c.CommonName, holder)}
 	for _, o := range c.Organizations {
-		s.Organizations = append(s.Organizations, expandName(o, holder))
+		s.Organizations = append(s.Organizations, c.expandSubject(o, holder))
 	}
 	s.Organizations = distinct(s.Organizations)
 	return s
@@ -55,21 +68,21 @@ func CheckSubjectPart(text string) error {
 
 // checkSubjectTemplate validates a common name or an organization as it is written in the grants file,
 // before expansion. templates lists the templates that it may contain.
-func checkSubjectTemplate(text string, templates []string) error {
+func (c *Certificate) checkSubjectTemplate(text string, templates []string) error {
 	if err := checkTemplates(text, templates...); err != nil {
 		return err
 	}
-	if shortest := expandName(text, shortestName); shortest != text && utf8.RuneCountInString(shortest) > MaxSubjectPart {
+	if shortest := c.expandSubject(text, shortestName); shortest != text && utf8.RuneCountInString(shortest) > MaxSubjectPart {
 		return fmt.Errorf("%.200q has more than %d characters with every name", text, MaxSubjectPart)
 	}
-	return CheckSubjectPart(expandName(text, shortestName))
+	return CheckSubjectPart(c.expandSubject(text, shortestName))
 }
 
 // checkSubject validates the grant's common_name and organizations keys. templates lists the templates
 // that they may contain.
 func (c *Certificate) checkSubject(at keyPath, templates ...string) error {
 	if c.CommonName != "" {
-		if err := checkSubjectTemplate(c.CommonName, templates); err != nil {
+		if err := c.checkSubjectTemplate(c.CommonName, templates); err != nil {
 			return wrong(at(keyCommonName), "%v", err)
 		}
 	}
@@ -78,7 +91,7 @@ func (c *Certificate) checkSubject(at keyPath, templates ...string) error {
 		return wrong(at(keyOrganizations), "want 1 to %d organizations", MaxOrganizations)
 	}
 	for _, o := range c.Organizations {
-		if err := checkSubjectTemplate(o, templates); err != nil {
+		if err := c.checkSubjectTemplate(o, templates); err != nil {
 			return wrong(at(keyOrganizations), "%v", err)
 		}
 	}

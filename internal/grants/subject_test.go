@@ -155,9 +155,6 @@ func TestShortNameInFiles(t *testing.T) {
 		if got := (&grants.Item{ShortName: on}).Render("{short_name} {name}", listOf("db1.lab")); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
-		if found := (&grants.Grant{ShortName: on}).FindVariable([]byte("${short_name}")); (found != "") != on {
-			t.Errorf("replaced: %t, variable %q", on, found)
-		}
 	}
 }
 

@@ -1,7 +1,6 @@
 package grants
 
 import (
-	"bytes"
 	"fmt"
 	"regexp"
 	"slices"
@@ -15,6 +14,10 @@ const (
 	TemplateShortName = "{short_name}" // the node's name up to the first dot
 	TemplateAddresses = "{addresses}"  // the node's IP addresses: space-separated in a file, one entry each in a certificate
 )
+
+// LevelVariables is the feature level from which all nodes leave a shell variable alone. A variable is a
+// template that follows a dollar sign, such as ${name}.
+const LevelVariables = 14
 
 // shortestName is a minimal dummy node name. It is substituted into templates in order to validate the
 // text around them.
@@ -30,6 +33,23 @@ func ShortenName(name string) string {
 // Replacing them one after the other is safe, because a name cannot itself contain a template.
 func expandName(text, name string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(text, TemplateName, name), TemplateShortName, ShortenName(name))
+}
+
+// expandTemplates replaces the templates in text, except those that follow a dollar sign. pairs holds
+// each template followed by its value.
+func expandTemplates(text string, pairs ...string) string {
+	var variables []string
+	for pair := range slices.Chunk(pairs, 2) {
+		variables = append(variables, "$"+pair[0], "$"+pair[0])
+	}
+	return strings.NewReplacer(append(variables, pairs...)...).Replace(text)
+}
+
+// HasVariable reports whether text contains a template that follows a dollar sign.
+func HasVariable(text string) bool {
+	return slices.ContainsFunc([]string{TemplateName, TemplateShortName, TemplateAddresses}, func(template string) bool {
+		return strings.Contains(text, "$"+template)
+	})
 }
 
 func hasTemplate(text string) bool { return strings.ContainsAny(text, "{}") }
@@ -65,31 +85,23 @@ func checkTemplates(text string, allowed ...string) error {
 // HasTemplates reports whether the item is a file in which nodes replace the templates.
 func (i *Item) HasTemplates() bool { return i.File != "" && !i.Verbatim }
 
-// FindVariable searches text, the content of the grant's file, for a shell variable that collides with
-// a template, such as ${name}. It returns that variable, or "" if there is none. Nodes would expand the
-// template and leave a stray dollar sign.
-func (g *Grant) FindVariable(text []byte) string {
-	templates := []string{TemplateName, TemplateAddresses}
-	if g.ShortName {
-		templates = append(templates, TemplateShortName)
-	}
-	for _, template := range templates {
-		if bytes.Contains(text, []byte("$"+template)) {
-			return "$" + template
-		}
-	}
-	return ""
-}
-
-// Render replaces the templates in the text of the item's file.
+// Render replaces the templates in the text of the item's file, except those that follow a dollar sign.
 func (i *Item) Render(text string, l *List) string {
 	addresses := make([]string, len(l.Addresses))
 	for n, a := range l.Addresses {
 		addresses[n] = a.String()
 	}
+
 	pairs := []string{TemplateName, string(l.Name), TemplateAddresses, strings.Join(addresses, " ")}
 	if i.ShortName {
 		pairs = append(pairs, TemplateShortName, ShortenName(string(l.Name)))
 	}
-	return strings.NewReplacer(pairs...).Replace(text)
+	return expandTemplates(text, pairs...)
+}
+
+// MayHaveExpandedVariable reports whether rendered, the item's file on l's node, has a dollar sign
+// before the node's name or addresses. That is what a release before 0.10.0 makes of a variable.
+func (i *Item) MayHaveExpandedVariable(rendered string, l *List) bool {
+	return i.HasTemplates() &&
+		(strings.Contains(rendered, "$"+ShortenName(string(l.Name))) || strings.Contains(rendered, "$"+i.Render(TemplateAddresses, l)))
 }

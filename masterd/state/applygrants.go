@@ -49,6 +49,9 @@ func revealRoots(roots []NewRoot) (out []newRootWire) {
 func (c GrantsChange) wire() any { return grantsWire{c.Text, c.Config, revealRoots(c.New), c.Was} }
 
 func (c *grantsWire) level() int {
+	if slices.ContainsFunc(c.Config.Grants, func(g grants.Grant) bool { return g.Certificate != nil && g.Certificate.KeepsVariables }) {
+		return grants.LevelVariables
+	}
 	if slices.ContainsFunc(c.Config.Grants, func(g grants.Grant) bool { return g.AlsoTrust != "" || g.Check != "" }) {
 		return LevelEvidence
 	}

@@ -385,9 +385,9 @@ func TestFileWithoutTemplates(t *testing.T) {
 		for _, step := range []struct {
 			verbatim bool
 			want     string
-		}{{false, "echo $db1.example"}, {true, "echo ${name}"}, {false, "echo $db1.example"}} {
+		}{{false, "echo db1.example"}, {true, "echo {name}"}, {false, "echo db1.example"}} {
 			w.change(func() {
-				w.values["script"] = "echo ${name}"
+				w.values["script"] = "echo {name}"
 				w.grants = []grants.Grant{{Name: "tool", File: "script", Verbatim: step.verbatim}}
 			})
 			n.settled(t)

@@ -35,6 +35,10 @@ type made struct {
 	ShortName bool           `json:"short_name,omitempty"`
 	Sum       cluster.Digest `json:"sum,omitzero"`      // digest of the resulting file content
 	Renewal   uint64         `json:"renewal,omitempty"` // the grant's renewal counter when its certificate was issued
+
+	// KeepsVariables is true if the file was rendered by a release that expands no variable, such as
+	// ${name}. It is set only for a file whose content alone does not show that.
+	KeepsVariables bool `json:"keeps_variables,omitempty"`
 }
 
 // change is a new set of files for a grant.
@@ -245,6 +249,7 @@ func (p *plan) value(k *known, i *grants.Item, have held, values map[cluster.Dig
 	made := k.madeOf(i)
 	text := have.files[valueFile(i)]
 	made.Sum = cluster.DigestOf(text)
+	made.KeepsVariables = i.MayHaveExpandedVariable(string(text), &k.List)
 	r.Outdated = !r.Missing && !made.sameContent(&have.made)
 	if r.Missing || r.Outdated || have.faults {
 		var ok bool
@@ -257,6 +262,7 @@ func (p *plan) value(k *known, i *grants.Item, have held, values map[cluster.Dig
 			text = []byte(i.Render(string(text), &k.List))
 		}
 		made.Sum = cluster.DigestOf(text)
+		made.KeepsVariables = i.MayHaveExpandedVariable(string(text), &k.List)
 	}
 
 	next := change{i, map[string][]byte{valueFile(i): text}, made}
@@ -307,7 +313,8 @@ func (k *known) describeKeptPair(i *grants.Item, have held) made {
 
 // sameContent reports whether m and o describe the same file content.
 func (m *made) sameContent(o *made) bool {
-	return m.Value == o.Value && m.Sum == o.Sum && m.Name == o.Name && m.ShortName == o.ShortName && slices.Equal(m.Addresses, o.Addresses)
+	return m.Value == o.Value && m.Sum == o.Sum && m.Name == o.Name && m.ShortName == o.ShortName &&
+		m.KeepsVariables == o.KeepsVariables && slices.Equal(m.Addresses, o.Addresses)
 }
 
 // differs reports whether c needs to be written, because the files on disk have different content or

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/cluster"
 	"rolekey/internal/grants"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
@@ -105,7 +106,8 @@ func TestValuesAreStoredWhole(t *testing.T) {
 	}
 }
 
-// TestVariablesInFiles: whichever comes last, the file or its grant, warns of ${name}.
+// TestVariablesInFiles: whichever comes last, the file or its grant, warns of ${name} while
+// nodes may run a release that expands it.
 func TestVariablesInFiles(t *testing.T) {
 	m := granting(t)
 	const grant = "[grant.tool]\nto = [\"all\"]\nfile = \"script\"\n"
@@ -120,5 +122,10 @@ func TestVariablesInFiles(t *testing.T) {
 	m.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelVerbatim})
 	if r := m.script(Cluster, "grants", "apply", verbatim); r.code != ExitOK || r.err != "" || !strings.Contains(r.out, "~tool") {
 		t.Errorf("%+v", r)
+	}
+
+	m.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: cluster.FeatureLevel})
+	if r := m.script(Cluster, "grants", "apply", file(t, grant)); r.code != ExitOK || r.err != "" {
+		t.Errorf("all nodes leave variables alone: %+v", r)
 	}
 }

@@ -103,6 +103,7 @@ func parseGrants(s *state.State, text string) (*grants.Config, error) {
 	if err != nil {
 		return nil, wrapParseError(err)
 	}
+
 	config.Qualify(func(ref string) (cluster.Name, bool) {
 		n := s.Find(ref)
 		if n == nil {
@@ -110,6 +111,12 @@ func parseGrants(s *state.State, text string) (*grants.Config, error) {
 		}
 		return n.Name, true
 	})
+
+	for _, g := range config.Grants {
+		if g.Certificate != nil && s.FeatureLevel < grants.LevelVariables {
+			g.Certificate.KeepsVariables = false
+		}
+	}
 	return config, nil
 }
 

@@ -1,7 +1,6 @@
 package directops
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 	"strings"
@@ -37,23 +36,21 @@ func listAllWarnings(s *state.State, now time.Time) []string {
 	return out
 }
 
-// findVariables returns a warning for each grant whose file or certificate subject contains text like
-// ${name}. Such text looks like a shell variable, but its {name} part is expanded as a template.
+// findVariables returns a warning for each grant whose certificate subject contains a variable, such as
+// ${name}, which is most likely a misspelled template. It warns of a variable in a file only while the
+// cluster may have nodes that expand it.
 func findVariables(s *state.State) (out []string) {
 	for _, g := range s.Grants.Config.Grants {
-		if c := g.Certificate; c != nil && strings.Contains(fmt.Sprint(c.CommonName, c.Organizations), "${") {
-			out = append(out, fmt.Sprintf("grant %s: the subject keeps the dollar sign before its template. Write {name}, not ${name}", g.Name))
+		if g.Certificate != nil && g.Certificate.HasVariable() {
+			out = append(out, fmt.Sprintf("grant %s: to put the holder's name into the subject, write {name}, not ${name}", g.Name))
 		}
 
 		v := s.Grants.Value(state.ValueFile, g.File)
-		if v == nil || g.Verbatim {
-			continue
-		}
-		if found := g.FindVariable(v.Content.Reveal()[grants.SaltSize:]); found != "" {
+		mayBeExpanded := v != nil && !g.Verbatim && s.FeatureLevel < grants.LevelVariables
+		if mayBeExpanded && grants.HasVariable(string(v.Content.Reveal()[grants.SaltSize:])) {
 			out = append(out,
-				fmt.Sprintf("grant %s: the file %s contains %s, and each node replaces %s by its own. "+
-					"To keep it, add templates = false to the grant",
-					g.Name, g.File, found, found[1:]))
+				fmt.Sprintf("grant %s: nodes with a release before 0.10.0 replace the placeholder after $ in the file %s. "+
+					"Upgrade them, or add templates = false to the grant", g.Name, g.File))
 		}
 	}
 	return out
@@ -64,7 +61,12 @@ func findVariables(s *state.State) (out []string) {
 func findKeptShortNames(s *state.State) (out []string) {
 	for _, g := range s.Grants.Config.Grants {
 		v := s.Grants.Value(state.ValueFile, g.File)
-		if v != nil && !g.Verbatim && !g.ShortName && bytes.Contains(v.Content.Reveal()[grants.SaltSize:], []byte(grants.TemplateShortName)) {
+		if v == nil || g.Verbatim || g.ShortName {
+			continue
+		}
+
+		text := string(v.Content.Reveal()[grants.SaltSize:])
+		if strings.Count(text, grants.TemplateShortName) > strings.Count(text, "$"+grants.TemplateShortName) {
 			out = append(out,
 				fmt.Sprintf("grant %s: the file %s contains %s, which stays as it is. "+
 					"To have each node replace it, add templates = true to the grant",
