@@ -152,6 +152,8 @@ const (
 	//   - "grant-issue" records certificates for a node's services, and is followed by a grants_issued event.
 	//     "person-issue" records a certificate for the person "target", with its "grant", CA ("authority"),
 	//     serial number ("serial") and expiry (not_after).
+	//   - "narrowed-revoke" lists the grants and nodes whose earlier certificates are revoked, because they have
+	//     a name, an organization or a use that was taken from them.
 	//   - "restart-turn" shows a systemd unit and the node whose turn it is to restart that unit.
 	//     "restart-override" shows the nodes that root allowed to restart the unit although it was still down
 	//     elsewhere. It also lists the nodes where the unit was down.

@@ -177,6 +177,11 @@ const (
 	// (crl.pem) accept the certificate until it expires or its CA's key is replaced. Wait, or dismiss the
 	// entry if all your programs read the revocation list.
 	OnlyExpires Reason = "can-only-expire"
+	// A name, an organization or a use was taken from a node's certificate, and the earlier certificates
+	// still have it. Rolekey revokes them when the service is confirmed to use the new certificate, so restart
+	// a unit that is unconfirmed. Otherwise the entry disappears when they expire or the node loses the
+	// grant. If the only cause is a new name or address of the node, the entry is a notice.
+	NarrowedCertificate Reason = "narrowed-certificate"
 	// The cluster was recovered from a state that predates the revocation. This reason also appears if,
 	// after a recovery, a node keeps the files of a grant that does not apply to the node any more. The
 	// node keeps them because they may be the only copy of a secret. If you restored a backup and no

@@ -77,6 +77,9 @@ func (e Entry) AsFinding() finding.Finding {
 			f.Text = "a machine that has lost its role is still logged in with a key of its own"
 		}
 	}
+	if e.Reason == NarrowedCertificate {
+		f.Text = "an earlier certificate still has a name, an organization or a use that was taken from it"
+	}
 	if e.Reason == DemotionIgnored {
 		f.Text = "a node keeps its access, because its demotion in Ganeti is not copied"
 	}

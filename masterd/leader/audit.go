@@ -59,6 +59,12 @@ func (c committed) buildEvent() (audit.Event, bool) {
 	case state.RestartTurnChange:
 		e.Target = b.Unit
 		e.After = audit.Values{"node": string(c.before.NameOf(b.Node))}
+	case state.NarrowedRevoke:
+		var services []string
+		for _, s := range b.Services {
+			services = append(services, s.Grant+" on "+string(c.before.NameOf(s.Node)))
+		}
+		e.Target = strings.Join(services, ", ")
 	case state.OverruledReport:
 		e.Target = ops.JoinNodeNames(c.before, b.Heard)
 	case state.SetVoters:

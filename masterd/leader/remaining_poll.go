@@ -162,6 +162,7 @@ func (l *Leader) pollAccess(ctx context.Context) (settled bool) {
 	if len(due) > 0 || settled {
 		l.askNodes(ctx, in, due)
 		l.storeConfirmations(ctx)
+		l.revokeNarrowed(ctx)
 	}
 	return settled
 }

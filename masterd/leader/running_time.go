@@ -48,10 +48,10 @@ func (c *runningClock) isTickDue(s *state.State) bool {
 
 // commitTick commits a state.Tick if one is needed. The tick stores the cluster's running time, and
 // causes certificate revocation lists that are dated in the future to be replaced. Only a cluster with
-// service CAs needs either.
+// service CAs, dormant or in use, needs either.
 func (l *Leader) commitTick(ctx context.Context) {
 	st := l.cfg.Raft.State()
-	if st.FeatureLevel < clocks.Level || len(rotation.ListAuthorities(st)) == 0 {
+	if st.FeatureLevel < clocks.Level || len(rotation.ListAuthorities(st))+len(st.Grants.ListDormant()) == 0 {
 		return
 	}
 

@@ -129,6 +129,7 @@ func (s *State) step(c Command) (*draft, *cluster.Error) {
 	}
 
 	d.startRunningDate()
+	d.pruneDormant()
 	if err := d.deriveMap(s); err != nil {
 		return nil, asError(err)
 	}

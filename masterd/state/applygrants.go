@@ -15,7 +15,7 @@ import (
 type GrantsChange struct {
 	Text   string
 	Config grants.Config
-	New    []NewRoot      // a root certificate for each service CA that does not exist yet
+	New    []NewRoot      // a root certificate for each service CA that is not in use; ignored for a dormant CA
 	Was    cluster.Digest // digest of the grants file that is being replaced
 }
 
@@ -90,7 +90,7 @@ func (c *grantsWire) apply(d *draft) error {
 	d.mapMayChange = true
 	g.Renewals = dropRecords(g.Renewals, func(r GrantRenewal) bool { return g.Config.Grant(r.Grant) == nil })
 
-	if err := g.followAuthorities(c.New, d.now); err != nil {
+	if err := d.followAuthorities(c.New); err != nil {
 		return err
 	}
 	d.followReplacedSecrets(before.Grants)
@@ -137,35 +137,62 @@ func (d *draft) moveGrants(next *grants.Config) {
 	g.Moved = slices.DeleteFunc(moved, func(m MovedGrant) bool { return d.mayPrune(m.Until, m.Keep, d.now) })
 }
 
-// followAuthorities makes g.Authorities match the list of service CAs in g.Config. It drops the CAs
-// that are not listed, and creates the listed CAs that are missing. The argument fresh supplies the
-// root certificates for the new CAs.
-func (g *Grants) followAuthorities(fresh []newRootWire, now time.Time) error {
+// followAuthorities makes d.Grants.Authorities match the list of service CAs in d.Grants.Config. The CAs
+// that are not listed become dormant. A listed CA that is missing returns if it is dormant, and is
+// otherwise created with its root certificate in fresh.
+func (d *draft) followAuthorities(fresh []newRootWire) error {
+	g := d.Grants
+	wasHeld := !g.Held.IsZero()
+
 	var out []GrantAuthority
-	// g.Held is set if the state was recovered from old data and may lack revocations. Keep g.Held only
-	// if an existing CA stays, because a new CA has no revocations that could be missing.
-	held := cluster.Digest{}
+	hasOldAuthority := false
 	for _, name := range g.Config.Authorities {
 		if a := g.Authority(name); a != nil {
 			out = append(out, *a)
-			held = g.Held
+			hasOldAuthority = true
 			continue
 		}
 
-		at := slices.IndexFunc(fresh, func(r newRootWire) bool { return r.Authority == name })
-		if at < 0 {
-			return badFormat("grants: the new authority %.80q has no certificate", name)
-		}
-		root, err := fresh[at].root()
+		hasOldAuthority = hasOldAuthority || g.FindDormant(name) != nil
+		a, err := d.obtainAuthority(name, fresh)
 		if err != nil {
 			return err
 		}
-
-		out = append(out, GrantAuthority{Name: name, Roots: []GrantRoot{root}, Number: 1, Updated: now.Truncate(time.Second)})
+		a.IsAfterRecovery = wasHeld && d.FeatureLevel >= LevelDormant
+		out = append(out, a)
 	}
 
-	g.Authorities, g.Held = out, held
+	for _, a := range g.Authorities {
+		if !slices.Contains(g.Config.Authorities, a.Name) {
+			d.makeDormant(a, wasHeld)
+		}
+	}
+	g.Authorities = out
+
+	// g.Held is set if the state was recovered from old data and may lack revocations. A new CA has no
+	// revocations that could be missing.
+	if !hasOldAuthority {
+		g.Held = cluster.Digest{}
+	}
 	return nil
+}
+
+// obtainAuthority returns the dormant CA with the given name or, if there is none, a new CA with its
+// root certificate in fresh.
+func (d *draft) obtainAuthority(name string, fresh []newRootWire) (GrantAuthority, error) {
+	if d.Grants.FindDormant(name) != nil {
+		return d.wakeAuthority(name), nil
+	}
+
+	at := slices.IndexFunc(fresh, func(r newRootWire) bool { return r.Authority == name })
+	if at < 0 {
+		return GrantAuthority{}, badFormat("grants: the new authority %.80q has no certificate", name)
+	}
+	root, err := fresh[at].root()
+	if err != nil {
+		return GrantAuthority{}, err
+	}
+	return GrantAuthority{Name: name, Roots: []GrantRoot{root}, Number: 1, Updated: d.now.Truncate(time.Second)}, nil
 }
 
 func (r *newRootWire) root() (GrantRoot, error) {

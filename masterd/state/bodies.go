@@ -55,6 +55,7 @@ const (
 	KindPersonIssue        = "person-issue"
 	KindGrantsConfirm      = "grants-confirm"
 	KindGrantRenewal       = "grant-renewal"
+	KindNarrowedRevoke     = "narrowed-revoke"
 	KindTick               = "tick"
 	KindRestartTurn        = "restart-turn"
 	KindRestartOverride    = "restart-override"
@@ -109,6 +110,7 @@ var kinds = map[string]func([]byte) (body, error){
 	KindPersonIssue:        reader[PersonIssue](),
 	KindGrantsConfirm:      reader[GrantsConfirm](),
 	KindGrantRenewal:       reader[GrantRenewal](),
+	KindNarrowedRevoke:     reader[NarrowedRevoke](),
 	KindTick:               reader[Tick](),
 	KindRestartTurn:        reader[RestartTurnChange](),
 	KindRestartOverride:    reader[RestartOverrideChange](),

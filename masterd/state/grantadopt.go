@@ -16,7 +16,7 @@ import (
 // state's grants for a node do not match that digest, the node keeps its current files until the
 // administrator confirms the node's grants. If the service CAs or their revocations do not match
 // the roster, adoptGrants sets Grants.Held. But if the roster has no service CAs at all, the
-// state's service CAs are removed.
+// state's service CAs become dormant.
 func (d *draft) adoptGrants(newest *candmap.Roster) {
 	var trust cluster.Digest
 	if set := newest.Settings(); set != nil {
@@ -67,11 +67,9 @@ func (d *draft) adoptGrants(newest *candmap.Roster) {
 	if trust.IsZero() {
 		// The newest roster has no service CAs, so they were removed. The recovery must not bring them
 		// back.
-		d.Grants.Config.Grants = slices.DeleteFunc(slices.Clone(d.Grants.Config.Grants), func(g grants.Grant) bool { return g.Authority() != "" })
-		d.Grants.Config.Authorities = nil
-		d.Grants.Config.Renew = nil
-		d.Grants.Authorities = nil
-		d.Grants.catalog = nil
+		for _, name := range d.Grants.Config.Authorities {
+			d.dropOutdatedAuthority(name)
+		}
 	}
 }
 

@@ -41,7 +41,7 @@ func (s *State) checkGrants() error {
 			return fmt.Errorf("authority %s is not well formed", g.Authorities[i].Name)
 		}
 	}
-	return errors.Join(g.checkValues(), s.checkPeople())
+	return errors.Join(g.checkValues(), s.checkPeople(), s.checkDormant(), s.checkNarrowed())
 }
 
 func (i *Issued) valid() bool {

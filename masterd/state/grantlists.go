@@ -116,6 +116,7 @@ func (d *draft) ownGrants() {
 		*g = *d.Grants
 	}
 	g.Authorities, g.Values = slices.Clone(g.Authorities), slices.Clone(g.Values)
+	g.Dormant = slices.Clone(g.Dormant)
 	d.Grants = g
 	d.ownsGrants = true
 }

@@ -177,6 +177,12 @@ func (s *State) ListRevokedSince(before *State) []PersonCertificate {
 	for _, c := range before.ListPersonCertificates() {
 		valid[c] = c.Revoked.IsZero()
 	}
+	for _, a := range before.Grants.ListDormant() {
+		for _, c := range a.People {
+			valid[c] = c.Revoked.IsZero()
+		}
+	}
+
 	return selectRecords(s.ListPersonCertificates(), func(c PersonCertificate) bool {
 		isRevoked := !c.Revoked.IsZero()
 		c.Revoked = time.Time{}

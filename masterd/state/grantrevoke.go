@@ -22,12 +22,15 @@ func (d *draft) followGrants(before *State) error {
 	d.followLostRoles(before)
 	if before.Grants != nil {
 		d.revokeLost(before)
+		d.followDormant(before)
+		d.followNarrowed(before)
 	}
 	if err := d.followPeople(); err != nil {
 		return err
 	}
 
 	if d.ownsGrants {
+		d.Grants.endRecoveryMarks()
 		d.shareRevocations()
 		d.limitRevoked()
 		d.Grants.trust = d.Grants.Trust().Digest()
@@ -78,8 +81,12 @@ func (d *draft) revokeLost(before *State) {
 		}
 
 		for _, i := range items {
+			issuers := selectRecords(d.Grants.issuersOf(i), func(name string) bool { return !d.deferRevocation(before, name, node, i) })
+			if len(issuers) == 0 {
+				continue
+			}
+
 			serials := d.listSerials(node, i.Name)
-			issuers := d.Grants.issuersOf(i)
 			d.collectLostGrant(node.Name, i.Name, serials, before.Grants.listIssuingRoots(issuers...))
 			for _, name := range issuers {
 				lost[name] = append(lost[name], serials...)
@@ -117,15 +124,24 @@ func (g *Grants) issuersOf(i *grants.Item) []string {
 	return names
 }
 
+// findRevoker returns the CA with the given name, which may be dormant, or nil if there is none.
+func (g *Grants) findRevoker(name string) *GrantAuthority {
+	if a := g.FindDormant(name); a != nil {
+		return &a.GrantAuthority
+	}
+	return g.Authority(name)
+}
+
 // revoke adds serials to the revocation list of the named CA, and drops the entries whose certificates
 // have expired.
 func (d *draft) revoke(authority string, serials []Revoked) {
-	if len(serials) == 0 || d.Grants.Authority(authority) == nil {
+	if len(serials) == 0 || d.Grants.findRevoker(authority) == nil {
 		return
 	}
 
 	d.ownGrants()
-	a := d.Grants.Authority(authority)
+	a := d.Grants.findRevoker(authority)
+	a.Routine = nil
 	all := slices.DeleteFunc(slices.Concat(a.Revoked, serials), func(r Revoked) bool { return d.mayPrune(r.Until, r.Keep, d.now) })
 	slices.SortFunc(all, func(x, y Revoked) int {
 		// Among entries with the same serial number, put the one that expires last first, so that

@@ -226,6 +226,7 @@ func (d *draft) recordExposure(lost ...LostRole) {
 	}
 
 	d.ownGrants()
+	d.exposeDormant(lost)
 	for i, v := range d.Grants.Values {
 		if v.Kind == ValueSecret && d.FeatureLevel >= LevelEvidence {
 			d.exposeSecret(&d.Grants.Values[i], lost)

@@ -38,6 +38,14 @@ type Grants struct {
 	// the CAs.
 	Held cluster.Digest `json:"held,omitzero"`
 
+	// Dormant holds the CAs that the grants file has dropped, oldest first. It is recorded from feature
+	// level LevelDormant on.
+	Dormant []DormantAuthority `json:"dormant,omitempty"`
+
+	// Narrowed describes the valid certificates that assert more than their grants allow, sorted by node
+	// and grant. It is recorded from feature level LevelNarrowed on.
+	Narrowed []NarrowedCertificates `json:"narrowed,omitempty"`
+
 	// These are derived from the other fields.
 	catalog *grants.Catalog // reset to nil when Config, Authorities or Values change
 	trust   cluster.Digest
@@ -68,6 +76,13 @@ type GrantAuthority struct {
 
 	// LeftBehind lists the services whose confirmation the last rotation did not wait for.
 	LeftBehind []LeftBehind `json:"left_behind,omitempty"`
+
+	// Routine is set if the latest revocations only follow from new names or addresses of nodes.
+	Routine *RoutineRevocations `json:"routine,omitempty"`
+
+	// IsAfterRecovery is set while Grants.Held is, if a grants file has added the CA or brought it back
+	// since the recovery. It is recorded from feature level LevelDormant on.
+	IsAfterRecovery bool `json:"after_recovery,omitempty"`
 }
 
 // GrantRoot is one root certificate of a service CA, with its private key.
@@ -210,15 +225,24 @@ func (g *Grants) trustDigest() cluster.Digest {
 
 // grantSecrets is the part of a snapshot with the secrets of Grants.
 type grantSecrets struct {
-	Keys   [][]byte `json:"keys,omitempty"`   // private keys, in the order of the CAs and their root certificates
+	Keys   [][]byte `json:"keys,omitempty"`   // private keys of the root certificates, in the order of listKeyHolders
 	Values [][]byte `json:"values,omitempty"` // contents of Grants.Values, in the same order
+}
+
+// listKeyHolders returns all CAs whose keys the state holds: those in use, followed by the dormant ones.
+func (g *Grants) listKeyHolders() []GrantAuthority {
+	all := slices.Clone(g.Authorities)
+	for _, a := range g.Dormant {
+		all = append(all, a.GrantAuthority)
+	}
+	return all
 }
 
 func (g *Grants) reveal() (out grantSecrets) {
 	if g == nil {
 		return out
 	}
-	for _, a := range g.Authorities {
+	for _, a := range g.listKeyHolders() {
 		for _, r := range a.Roots {
 			out.Keys = append(out.Keys, r.Key.Reveal())
 		}
@@ -239,7 +263,7 @@ func (s *State) takeGrants(w grantSecrets) error {
 
 	g := s.Grants
 	keys := w.Keys
-	for _, a := range g.Authorities {
+	for _, a := range g.listKeyHolders() {
 		if len(a.Roots) == 0 || len(a.Roots) > len(keys) {
 			return fmt.Errorf("authority %.80q lacks a root or its key", a.Name)
 		}

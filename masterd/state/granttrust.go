@@ -31,31 +31,47 @@ func (a *GrantAuthority) findRoot(cert []byte) int {
 	return slices.IndexFunc(a.Roots, func(r GrantRoot) bool { return bytes.Equal(r.Cert, cert) })
 }
 
-// adoptTrust takes over the root certificates and revocations that the nodes have, after a recovery. A
-// CA that had been removed since the state was saved gets a new root certificate, so that none of its
-// old certificates becomes valid again.
+// adoptTrust takes over the root certificates and revocations that the nodes have, after a recovery. No
+// certificate of a CA that was dropped after the state was saved may become valid again. Such a CA
+// becomes dormant or, below LevelDormant, gets a new root certificate.
 func (c *authoritiesWire) adoptTrust(d *draft) error {
 	if !d.Grants.CanAdopt(c.Newest) {
 		return conflict("this is not what the nodes trust, or the state lacks its keys")
 	}
 
 	replace := authoritiesWire{Step: AuthoritiesReplace, New: c.New}
-	for i := range d.Grants.Authorities {
-		a := &d.Grants.Authorities[i]
-		if theirs := c.Newest.Authority(a.Name); theirs != nil {
+	for _, name := range d.Grants.Config.Authorities {
+		a := d.Grants.Authority(name)
+		switch theirs := c.Newest.Authority(name); {
+		case theirs != nil:
 			// Assume the longest lifetime, because the certificates issued after the state was saved
 			// are unknown.
 			until := d.now.Add(grants.MaxLifetime)
 			a.adoptRoots(theirs.Roots, until)
 			a.adoptRevoked(theirs.Revoked, until, d.computeKeep(grants.MaxLifetime))
 			d.bumpList(a)
-		} else if err := replace.change(d, a, time.Time{}); err != nil {
-			return err
+		case a.IsAfterRecovery:
+			// The nodes cannot know the CA yet.
+		case d.FeatureLevel >= LevelDormant:
+			d.dropOutdatedAuthority(name)
+		default:
+			if err := replace.change(d, a, time.Time{}); err != nil {
+				return err
+			}
 		}
 	}
 
 	d.Grants.Held = cluster.Digest{}
 	return nil
+}
+
+// endRecoveryMarks clears GrantAuthority.IsAfterRecovery in all CAs, unless g.Held is still set.
+func (g *Grants) endRecoveryMarks() {
+	if g.Held.IsZero() {
+		for i := range g.Authorities {
+			g.Authorities[i].IsAfterRecovery = false
+		}
+	}
 }
 
 // adoptRoots sets a.Roots to the given root certificates. The first of them issues new certificates.
@@ -99,4 +115,5 @@ func (a *GrantAuthority) adoptRevoked(theirs grants.Revocations, until time.Time
 	a.Revoked = all
 	a.Number = max(a.Number, theirs.Number)
 	a.LastRevoked = time.Time{}
+	a.Routine = nil
 }

@@ -115,6 +115,9 @@ type LostGrant struct {
 	// Roots lists the root certificates that may have issued the revoked certificates, and that
 	// services may still trust. It is empty if they are unknown.
 	Roots []IssuingRoot `json:"roots,omitempty"`
+
+	// IsRoutine is set if the certificates were revoked only because the node has a new name or address.
+	IsRoutine bool `json:"routine,omitempty"`
 }
 
 // RemovedMachine is a former node, or the former machine of a node that was added again on other hardware.

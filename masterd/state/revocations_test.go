@@ -47,7 +47,7 @@ func TestLostGrantsOfNode(t *testing.T) {
 	lose(2, "node2", "web", time.Hour)
 	now = now.Add(time.Hour)
 	lose(3, "node1", "db", time.Hour)
-	if got, want := fmt.Sprint(r.Grants), "[{{node node1} [db web] 1.3 2026-01-01 03:00:00 +0000 UTC 0s []}]"; got != want {
+	if got, want := fmt.Sprint(r.Grants), "[{{node node1} [db web] 1.3 2026-01-01 03:00:00 +0000 UTC 0s [] false}]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -393,7 +393,7 @@ func (r *Revocations) followGrants(lost map[cluster.Name]LostGrant, s *State) {
 	r.Grants = selectRecords(r.Grants, func(g LostGrant) bool {
 		matters := !s.mayPrune(g.Expires, g.Keep, s.headMap.Issued)
 		again, ok := lost[cluster.Name(g.Holder.Name)]
-		if ok = ok && again.Holder == g.Holder; ok && matters {
+		if ok = ok && again.Holder == g.Holder && !g.IsRoutine; ok && matters {
 			lost[cluster.Name(g.Holder.Name)] = again.merge(g)
 		}
 		return !ok && matters

@@ -34,7 +34,7 @@ func joinRoots(a, b []IssuingRoot) []IssuingRoot {
 	return slices.Concat(a, selectRecords(b, func(r IssuingRoot) bool { return !slices.Contains(a, r) }))
 }
 
-// forgetFormerRoots drops the records of revoked certificates that can only have been issued by retired
+// forgetFormerRoots drops the records of revoked or narrowed certificates that can only have been issued by retired
 // root certificates of the CA a. Call it only when the CA's rotation has finished, because until then
 // services may still trust those root certificates.
 func (d *draft) forgetFormerRoots(a *GrantAuthority) {
@@ -50,6 +50,7 @@ func (d *draft) forgetFormerRoots(a *GrantAuthority) {
 		}
 	}
 	d.Revocations.Grants = kept
+	d.forgetNarrowedRoots(isFormer)
 
 	d.Grants.People = dropRecords(d.Grants.People, func(c PersonCertificate) bool {
 		return !c.Revoked.IsZero() && !c.IsAssumed() && isFormer(IssuingRoot{c.Authority, c.Root})

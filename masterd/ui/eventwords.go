@@ -82,6 +82,7 @@ var changeActions = map[string]string{
 	state.KindGrantsConfirm:    "confirm the grants of {target}",
 	state.KindGrantRenewal:     "request new certificates for the grant {target}",
 	state.KindRestartOverride:  "allow a restart of {target}",
+	state.KindNarrowedRevoke:   "revoke replaced certificates of services",
 	state.KindAuthorities:      "update an authority for services",
 	state.KindRemainingDismiss: "dismiss remaining access",
 	state.KindReturnedConfirm:  "confirm the access of {target}",

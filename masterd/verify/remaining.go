@@ -94,7 +94,7 @@ func classifyEntry(e remaining.Entry) (code, kind, name string) {
 	switch {
 	case e.Holder.Kind == remaining.Person:
 		return CodeClusterConfig, "administrator", e.Holder.Name
-	case e.Reason == remaining.OnlyExpires:
+	case e.Reason == remaining.OnlyExpires, e.Reason == remaining.NarrowedCertificate:
 		return CodeClusterGrant, "cluster", ""
 	case e.Reason == remaining.StaleCRL:
 		return CodeNodeGrant, "node", string(e.Node)

@@ -22,7 +22,7 @@ import (
 const backdate = grants.Backdate
 
 const (
-	organization  = "Rolekey"
+	organization  = grants.DefaultOrganization
 	maxNamePart   = 64 // maximum length of a subject attribute, such as the common name (X.520)
 	keyIDBytes    = 20
 	shortIDBytes  = 4

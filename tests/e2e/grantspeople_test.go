@@ -54,7 +54,6 @@ printf '[authority.kube]\n[grant.kubectl]\nto = ["admin:erin"]\ncertificate = "k
 	if r, err := w.Sh(w.Ctx, first, "sh", "-c", fetch+" --kubectl"); err != nil || r.Code == 0 || r.Stdout != "" {
 		t.Errorf("after her removal: %v: exit code %d", err, r.Code)
 	}
-	w.script(w.FindMaster(), `echo '# none' | gnt-cluster grants apply -
-gnt-cluster remaining --entries | sed -n 's/^.*Remedy.*replace the root.*remaining dismiss //p' | xargs gnt-cluster remaining dismiss`)
+	w.script(w.FindMaster(), "echo '# none' | gnt-cluster grants apply -")
 	w.VerifyCluster()
 }

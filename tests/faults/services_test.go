@@ -2,20 +2,20 @@ package faults
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
-
-	"rolekey/internal/remaining"
 )
 
 // served is what the nodes get for their services while a fault needs that.
 const served = `
-[authority.services]
+[authority.CA]
 [grant.web]
 to = ["all"]
-certificate = "services"
+certificate = "CA"
 use = ["server"]
 names = ["{name}"]
 [grant.token]
@@ -23,35 +23,25 @@ to = ["all"]
 secret = "token"
 `
 
+// authorities counts the CAs. Each test has its own, because a dormant CA would return with its history.
+var authorities int
+
 // grant describes served and more, and waits until the nodes have it. After the test, services
 // get nothing.
 func (w *world) grant(code int, more string) error {
 	if !w.granting {
+		authorities++
+	}
+	text := strings.ReplaceAll(served, "CA", fmt.Sprint("services", authorities))
+
+	if !w.granting {
 		w.granting = true
-		w.T.Cleanup(func() { w.Check(errors.Join(w.describe(0, "# none\n"), w.dismissCertificates())) })
-		if err := errors.Join(w.describe(0, served), w.secret("token")); err != nil {
+		w.T.Cleanup(func() { w.Check(w.describe(0, "# none\n")) })
+		if err := errors.Join(w.describe(0, text), w.secret("token")); err != nil {
 			return err
 		}
 	}
-	return w.describe(code, served+more)
-}
-
-// dismissCertificates takes the revoked certificates off the list of remaining access.
-func (w *world) dismissCertificates() error {
-	r, err := w.verify()
-	if err != nil {
-		return err
-	}
-	var ids []string
-	for _, e := range r.Remaining {
-		if e.Reason == remaining.OnlyExpires {
-			ids = append(ids, e.ID)
-		}
-	}
-	if len(ids) == 0 {
-		return nil
-	}
-	return w.command(0, append([]string{"gnt-cluster", "remaining", "dismiss"}, ids...)...)
+	return w.describe(code, text+more)
 }
 
 func (w *world) describe(code int, text string) error {
@@ -132,7 +122,7 @@ func TestGrantsLeaveNothing(t *testing.T) {
 	w := open(t)
 	w.Check(w.grant(0, ""))
 	w.clean()
-	w.Check(errors.Join(w.describe(0, "# none\n"), w.dismissCertificates()))
+	w.Check(w.describe(0, "# none\n"))
 	w.clean()
 	for _, node := range []string{"node1", "node4"} {
 		if list, err := os.ReadDir(w.layout(node).GrantsDir()); err != nil || len(list) > 0 {

@@ -84,6 +84,7 @@ func (a *assessment) listEntries() (listed, dismissed remaining.List) {
 	a.addKeysOfPeople(out)
 
 	a.addServiceCertificates(out)
+	a.addNarrowedCertificates(out)
 	a.addPersonCertificates(out)
 	a.visitStaleServices(out.add)
 	a.addKnownRoots(out)

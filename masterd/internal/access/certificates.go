@@ -1,6 +1,8 @@
 package access
 
 import (
+	"slices"
+
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/internal/safetext"
@@ -53,7 +55,7 @@ func (a *assessment) describePersonCertificate(c *state.PersonCertificate) expos
 // expired yet.
 func (a *assessment) addServiceCertificates(out entries) {
 	for _, g := range a.Revocations.Grants {
-		if a.hasPassed(g.Expires) {
+		if a.hasPassed(g.Expires) || a.areAuthoritiesDropped(g.Roots) {
 			continue
 		}
 
@@ -62,7 +64,7 @@ func (a *assessment) addServiceCertificates(out entries) {
 			what = "the revoked certificates of grant " + safetext.JoinItems(g.Grants, maxNames, ", ")
 		}
 
-		out.add(exposure{
+		f := exposure{
 			entryKey:   entryKey{holder: g.Holder, reason: remaining.OnlyExpires, class: remaining.Certificate},
 			severity:   remaining.Listed,
 			credential: remaining.Certificate,
@@ -70,6 +72,18 @@ func (a *assessment) addServiceCertificates(out entries) {
 			until:      g.Expires,
 			detail:     "programs that do not read the newest crl.pem accept " + what,
 			remedies:   []finding.Remedy{adviseDismissal("if all programs read it, or no copy of the key exists")},
-		})
+		}
+		if g.IsRoutine {
+			f.severity = remaining.Notice
+			f.qualifier = routineQualifier
+		}
+		out.add(f)
 	}
+}
+
+// areAuthoritiesDropped reports whether roots is not empty, and the grants file names none of their CAs.
+// No node receives such root certificates.
+func (in Input) areAuthoritiesDropped(roots []state.IssuingRoot) bool {
+	isInUse := func(r state.IssuingRoot) bool { return in.State.Grants.Authority(r.Authority) != nil }
+	return len(roots) > 0 && !slices.ContainsFunc(roots, isInUse)
 }

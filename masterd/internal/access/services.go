@@ -30,6 +30,10 @@ type Services struct {
 	CRLs    map[string]restarts.Loading // whether each grant's service has loaded its revocation lists
 	Secrets map[string]restarts.Loading // whether each unit has loaded its secrets
 
+	// Issues holds the batch number of the certificate that each grant's service is confirmed to use. It
+	// has only the grants with narrowed certificates.
+	Issues map[string]uint64
+
 	// IsSilent is true if the master's last call to the node has failed. The other fields then describe
 	// an earlier report, if any.
 	IsSilent bool
@@ -46,6 +50,7 @@ func NewServices(st *state.State, id cluster.NodeID, r *rpc.GrantsReport, refute
 		Follows: r.List == list.Digest(),
 		CRLs:    map[string]restarts.Loading{},
 		Secrets: map[string]restarts.Loading{},
+		Issues:  findIssuesInUse(st, id, r),
 	}
 
 	hasLists := st.Grants != nil && r.Trust == st.Roster().Settings().Grants
@@ -140,7 +145,8 @@ func (a *assessment) visitStaleServices(visit func(exposure)) {
 }
 
 // listNodesWithPendingServices returns the nodes that the master must query because their services are not yet
-// known to have loaded the current revocation lists or secrets. The result may contain duplicates.
+// known to have loaded the current revocation lists, secrets or certificates. The result may contain
+// duplicates.
 func (a *assessment) listNodesWithPendingServices() (ids []cluster.NodeID) {
 	for _, c := range a.listCRLReaders() {
 		if !a.areServicesKnown(c.node.UUID) || a.judgeCRLReader(c) != restarts.LoadingDone {
@@ -155,7 +161,7 @@ func (a *assessment) listNodesWithPendingServices() (ids []cluster.NodeID) {
 			}
 		}
 	}
-	return ids
+	return append(ids, a.listNodesWithNarrowed()...)
 }
 
 // findRevokedExpiries maps the name of each service CA to the time at which its last revoked certificate
@@ -182,7 +188,7 @@ func (a *assessment) findRevokedExpiries() map[string]time.Time {
 // the reason.
 func (c crlReader) describeStale(loading restarts.Loading) exposure {
 	detail, remedies := c.explainStale(loading)
-	return exposure{
+	f := exposure{
 		entryKey: entryKey{
 			holder: remaining.Holder{Kind: remaining.Authority, Name: c.authority.Name},
 			node:   c.node.UUID,
@@ -197,6 +203,20 @@ func (c crlReader) describeStale(loading restarts.Loading) exposure {
 		detail:     detail,
 		remedies:   append(remedies, adviseDismissal("if the program reads the list by itself, or reads none, as Kubernetes does")),
 	}
+
+	if c.lacksOnlyRoutine() {
+		f.severity = remaining.Notice
+	} else if routine := c.authority.Routine; routine != nil {
+		f.revocation.number = int64(routine.Number) // a routine revocation does not undo a dismissal
+	}
+	return f
+}
+
+// lacksOnlyRoutine reports whether the service is known to have loaded all revocations, except perhaps
+// those that follow from new names or addresses of nodes.
+func (c crlReader) lacksOnlyRoutine() bool {
+	routine := c.authority.Routine
+	return routine != nil && !slices.Contains(routine.Behind, c.node.UUID)
 }
 
 // explainStale returns the text and the remedies for a service that may lack the newest revocation list

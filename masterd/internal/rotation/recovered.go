@@ -28,7 +28,7 @@ func planRecovered(in *Input) Plan {
 	for i := range g.Authorities {
 		r := describeRecovered(in, &g.Authorities[i])
 		r.NeedsStep = hopeless
-		harmless = harmless && len(r.Awaited) == 0
+		harmless = harmless && len(r.Awaited) == 0 && !g.Authorities[i].IsAfterRecovery
 		if areAllSilent && !hopeless {
 			r.Repairs = adviseOnSilence(in.State.Node(p.Ask[0]))
 		}

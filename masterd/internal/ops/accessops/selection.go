@@ -186,7 +186,8 @@ func makeRenewalSelection(s *state.State, op ops.RenewRequest) *selection {
 	}
 	covers := func(e remaining.Entry) bool {
 		ofNode := (e.Holder.Kind == remaining.Node && e.Holder.Name != string(e.Node)) || e.Holder == remaining.SharedSSHKey
-		return (ofNode && e.Reason != remaining.OnlyExpires) || decryptsDisk(e)
+		isOfService := e.Reason == remaining.OnlyExpires || e.Reason == remaining.NarrowedCertificate
+		return (ofNode && !isOfService) || decryptsDisk(e)
 	}
 	return &selection{covers: covers, awaits: func(e remaining.Entry) bool { return op.ClusterCertificate && decryptsDisk(e) }, fresh: true}
 }

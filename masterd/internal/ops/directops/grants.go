@@ -49,6 +49,7 @@ func (c GrantsChange) PlanEffect(s *state.State, ask AskNode, now time.Time) (Ef
 	addScopedPeople(&plan, s, next)
 	plan.Units = planUnits(s, next)
 	plan.Warnings = append(plan.Warnings, c.listWarnings(s, next, now)...)
+	plan.Warnings = append(plan.Warnings, describeNarrowed(s, next, now)...)
 	return Effect{GrantsPlan: plan, Next: next, Follow: next.Head().Version != s.Head().Version, Revokes: revokesCertificates(s, next)}, nil
 }
 
@@ -69,10 +70,12 @@ func (c GrantsChange) listWarnings(s, next *state.State, now time.Time) []string
 		known := listAllWarnings(s, now)
 		return slices.DeleteFunc(listAllWarnings(next, now), func(w string) bool { return slices.Contains(known, w) })
 	}
+
+	warnings := listAllWarnings(next, now)
 	if c.DryRun {
-		return slices.Concat(listAllWarnings(next, now), warnOfUnsetValues(next), WarnOfRevokedPeople(s, next))
+		warnings = append(warnings, warnOfUnsetValues(next)...)
 	}
-	return append(listAllWarnings(next, now), WarnOfRevokedPeople(s, next)...)
+	return slices.Concat(warnings, describeAuthorityChanges(s, next), WarnOfRevokedPeople(s, next))
 }
 
 // PlanGrants returns the change that replaces the cluster's grants file with req.Text.
@@ -83,6 +86,11 @@ func PlanGrants(s *state.State, req wire.GrantsPut, now time.Time) (GrantsChange
 	}
 
 	c := state.GrantsChange{Text: req.Text, Config: *config, Was: cluster.DigestOf([]byte(s.GrantsText()))}
+	if c.New, err = generateRoots(s, c.Config.Authorities, now); err != nil {
+		return GrantsChange{}, err
+	}
+	c = keepDroppedAuthorities(s, c, now)
+
 	made := s.Grants != nil && s.Grants.Held.IsZero() && s.GrantsText() == req.Text && reflect.DeepEqual(c.Config, s.Grants.Config)
 	if req.Was != "" && !made {
 		if err := c.Was.UnmarshalText([]byte(req.Was)); err != nil {
@@ -90,9 +98,6 @@ func PlanGrants(s *state.State, req wire.GrantsPut, now time.Time) (GrantsChange
 		}
 	}
 
-	if c.New, err = generateRoots(s, c.Config.Authorities, now); err != nil {
-		return GrantsChange{}, err
-	}
 	return GrantsChange{Command: ops.GrantsApply.MakeCommand(c), DryRun: req.DryRun, Made: made}, nil
 }
 
@@ -126,8 +131,8 @@ func wrapParseError(err error) error {
 	return cluster.Errorf(cluster.CodeBadFormat, "%v", err).WithHint("%s", cluster.HintOf(err))
 }
 
-// generateRoots creates a root certificate and key for each service CA in names that does not exist
-// yet.
+// generateRoots creates a root certificate and key for each service CA in names that is not in use.
+// That includes a dormant CA, which may be deleted before the change is committed.
 func generateRoots(s *state.State, names []string, now time.Time) (roots []state.NewRoot, err error) {
 	for _, name := range names {
 		if s.Grants.Authority(name) != nil {

@@ -1,6 +1,7 @@
 package grantops
 
 import (
+	"fmt"
 	"strings"
 
 	"rolekey/cluster"
@@ -45,6 +46,17 @@ func warnOfUnissuable(r *engine.Run, s *state.State, n *state.Node, name cluster
 			r.ReportWarning("rename-stops-certificate", finding.AboutNode(n.Name, err.Error()),
 				"with the new name, it gets no further certificate for grant "+i.Name)
 		}
+	}
+}
+
+// DryRunNarrowed says in a dry run which certificates lose a node's name or address if the state
+// becomes next.
+func DryRunNarrowed(r *engine.Run, next *state.State) {
+	if next.FeatureLevel < state.LevelNarrowed {
+		return
+	}
+	for _, n := range next.ListNarrowedSince(r.State(), r.Now()) {
+		r.LogDryRun(fmt.Sprintf("list the earlier certificates of grant %s as a notice, and revoke them when the service uses the new one", n.Grant))
 	}
 }
 

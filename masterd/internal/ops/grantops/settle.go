@@ -238,7 +238,7 @@ func (g *servicesWait) warnOfAccepting(before *state.State) {
 
 // FindRevokedExpiry returns the latest expiry time of the certificates that were revoked between the
 // two states, or the zero time if there are none. If the first state is nil, it considers all revoked
-// certificates.
+// certificates. Otherwise it ignores a CA whose revocations only follow from new names or addresses.
 func FindRevokedExpiry(before, after *state.State) (last time.Time) {
 	if after.Grants == nil {
 		return last
@@ -248,6 +248,9 @@ func FindRevokedExpiry(before, after *state.State) (last time.Time) {
 		var known []state.Revoked
 		if before != nil {
 			if old := before.Grants.Authority(a.Name); old != nil {
+				if a.HasOnlyRoutineSince(old) {
+					continue
+				}
 				known = old.Revoked
 			}
 		}

@@ -175,6 +175,7 @@ func commitAddress(ctx context.Context, r *engine.Run, n *state.Node, change sta
 		for _, res := range results {
 			r.LogDryRun(fmt.Sprintf("set %s of node %s to %s", res[0], n.Name, res[1]))
 		}
+		grantops.DryRunNarrowed(r, r.SimulateCommand(state.KindNodeAddress, change))
 		return json.Marshal(results)
 	}
 
