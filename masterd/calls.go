@@ -80,6 +80,11 @@ func (c calls) Alive(ctx context.Context, candidate cluster.NodeID) error {
 	return c.peers.Alive(ctx, candidate)
 }
 
+// FindDiskFault implements required.ByLeader.
+func (c calls) FindDiskFault(ctx context.Context, candidate cluster.NodeID) (string, error) {
+	return c.peers.FindDiskFault(ctx, candidate)
+}
+
 // order makes an RPC call that changes a node. The node may refuse because its map is stale, for
 // example after a restart. In that case, this method sends out a beacon to refresh the map, and repeats
 // the call.

@@ -61,6 +61,10 @@ type SeenReply struct {
 	// Disk explains why the node cannot store raft's log. It is empty if the node reports no such fault.
 	Disk string `json:"disk,omitempty"`
 
+	// DiskFault explains why the node could not store the next change. Unlike Disk, it also covers faults
+	// that do not keep the node from voting. Releases up to 0.9.0 omit it.
+	DiskFault string `json:"disk_fault,omitempty"`
+
 	// Evicted lists the candidates that the replying node refuses because its administrator has evicted
 	// them.
 	Evicted []cluster.NodeID `json:"evicted,omitempty"`

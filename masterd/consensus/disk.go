@@ -1,9 +1,11 @@
 package consensus
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -57,6 +59,16 @@ func (n *Node) Disk() string {
 		return s.Problem()
 	}
 	return ""
+}
+
+// FindDiskFault describes why this node could not store the next change, or returns "". Unlike Disk, it
+// also reports faults that only prevent new files, such as maps and snapshots. The node can still vote
+// with these, so they must not affect elections.
+func (n *Node) FindDiskFault() string {
+	if s, ok := n.cfg.Stable.(*Store); ok {
+		return cmp.Or(s.Problem(), checkNewFiles(filepath.Dir(s.path)))
+	}
+	return n.Disk()
 }
 
 // mentionDisk adds a pointer to this node's disk to err, the error of a commit, if that disk has a

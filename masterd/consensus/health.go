@@ -121,6 +121,25 @@ func (s *Store) Problem() string {
 	return fmt.Sprintf("%s: %v", s.path, err)
 }
 
+// minInodes is the number of free inodes below which a file system counts as full. A change replaces a
+// few files, and needs a temporary file for each.
+const minInodes = 8
+
+// checkNewFiles describes why no file could be created in dir, because its file system is read-only or
+// out of inodes, or the directory is immutable. It returns "" otherwise, and writes nothing.
+func checkNewFiles(dir string) string {
+	if err := unix.Access(dir, unix.W_OK); errors.Is(err, unix.EROFS) || errors.Is(err, unix.EPERM) {
+		return fmt.Sprintf("%s: %v", dir, err)
+	}
+
+	// A file system that allocates inodes on demand, such as btrfs, reports a total of zero.
+	var st unix.Statfs_t
+	if unix.Statfs(dir, &st) == nil && st.Files > 0 && st.Ffree < minInodes {
+		return fmt.Sprintf("%s: %v: %d inodes are free", dir, syscall.ENOSPC, st.Ffree)
+	}
+	return ""
+}
+
 // measureFreeSpace returns how many bytes this process can still write to the file system that contains
 // path. ok is false if that is unknown.
 func measureFreeSpace(path string) (bytes uint64, ok bool) {

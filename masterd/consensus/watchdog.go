@@ -49,6 +49,10 @@ func (n *Node) watchDisk(ctx context.Context) {
 			n.savedCommitIndex.Store(done)
 		}
 
+		if !leads {
+			n.testIdleDisk(ctx)
+		}
+
 		if !leads && !n.hasUnsavedCommits() {
 			n.awaitDiskWork(ctx, roles)
 			tick.Reset(round)
@@ -125,11 +129,24 @@ func (n *Node) noteCommits() {
 	}
 }
 
-// awaitDiskWork blocks until the commit index advances, this node's raft role changes, or ctx is done.
+// maxDiskIdle is how long a follower's disk may go without a write before it is tested.
+const maxDiskIdle = 15 * time.Second
+
+// testIdleDisk writes the commit index if nothing was written for maxDiskIdle. Only a write shows that a
+// disk has begun to fail or hang, or works again. Node.Disk reports the result.
+func (n *Node) testIdleDisk(ctx context.Context) {
+	if a := n.readActivity(); !a.isWriting && a.silence >= maxDiskIdle {
+		_ = n.storeCommitIndex(ctx) // the store records the error
+	}
+}
+
+// awaitDiskWork blocks until the commit index advances, this node's raft role changes, maxDiskIdle has
+// passed, or ctx is done.
 func (n *Node) awaitDiskWork(ctx context.Context, roles <-chan raft.Observation) {
 	select {
 	case <-roles:
 	case <-n.commits:
+	case <-time.After(maxDiskIdle):
 	case <-ctx.Done():
 	}
 }

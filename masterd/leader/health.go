@@ -71,7 +71,9 @@ func (l *Leader) describeContacts(st *state.State) (_ map[cluster.NodeID]health.
 
 		out.Code = c.code
 		if id == l.cfg.Self {
-			out.Disk = l.cfg.Raft.Disk()
+			out.Disk = l.cfg.Raft.FindDiskFault()
+		} else if seen.answering {
+			out.Disk = l.disks.getFault(n)
 		}
 		out.Silence = c.silence
 		out.Unlocking = st.Lock.On && seen.isUnlocking(now)

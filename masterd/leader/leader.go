@@ -75,6 +75,7 @@ type Leader struct {
 
 	// The remaining fields hold the state of individual tasks, and are documented with their types.
 	watch      nodeWatch
+	disks      diskFaults
 	unrecorded unrecorded
 	running    runningClock
 	restarts   restartQueues
@@ -204,6 +205,7 @@ func (l *Leader) runTerm(ctx context.Context) error {
 	g.Go("beacons", l.sendBeacons)
 	g.Go("reconcile", l.runReconciler)
 	g.Go("health", l.watchNodes)
+	g.Go("disks", l.watchDisks)
 	g.Go("voters", l.moveVoters)
 	g.Go("recovery", l.collectOverruled)
 	g.Go("promotions", l.promoteFormerCandidates)

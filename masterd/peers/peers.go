@@ -8,6 +8,7 @@
 package peers
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"fmt"
@@ -98,6 +99,16 @@ func (p *Peers) Alive(ctx context.Context, peer cluster.NodeID) error {
 		err = fmt.Errorf("%w: %.300s", consensus.ErrNotStored, seen.Disk)
 	}
 	return err
+}
+
+// FindDiskFault asks a candidate's masterd why it could not store the next change. The result is empty
+// if it could.
+func (p *Peers) FindDiskFault(ctx context.Context, peer cluster.NodeID) (string, error) {
+	if p.evicts(peer) {
+		return "", errEvicted
+	}
+	seen, err := p.Ask(ctx, peer)
+	return cmp.Or(seen.Disk, seen.DiskFault), err
 }
 
 // Sign asks another voter for its signature. A signature of a map is also recorded, so that a restored

@@ -114,6 +114,7 @@ func (p *Peers) ServeSeen(_ context.Context, q *rpc.Request) (any, error) {
 	n := p.raft.Load()
 	stance := n.Stance()
 	reply := rpc.SeenReply{Last: n.LastIndex(), Now: stance.Term, Leads: &stance.Leads, Led: stance.Led, Disk: n.Disk(), Evicted: p.Evicted()}
+	reply.DiskFault = n.FindDiskFault()
 	reply.Follows = encodeOffice(stance.Follows)
 	reply.Voted = encodeOffice(stance.Voted)
 	reply.Heir = encodeOffice(stance.Heir)

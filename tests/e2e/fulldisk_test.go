@@ -2,15 +2,17 @@ package e2e
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 
 	"rolekey/internal/testing/suite"
 )
 
-// TestG7MachinesFullDiskOfVoter fills the disk of one of three voters. A change that needs its
-// vote is refused at once, with the reason. Everything else works, also after a restart
-// of the voter's masterd. With room on the disk, the voter recovers.
+// TestG7MachinesFullDiskOfVoter fills the disk of one of three voters. The status says so while
+// the cluster is idle. A change that needs its vote is refused at once, with the reason. Everything
+// else works, also after a restart of the voter's masterd. With room on the disk, the voter recovers.
+// It is then found out of inodes, and recovers again.
 func TestG7MachinesFullDiskOfVoter(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := machines(t)
@@ -25,6 +27,8 @@ func TestG7MachinesFullDiskOfVoter(t *testing.T) {
 
 	_, err := w.Sh(w.Ctx, full.Name, "sh", "-c", "cat /dev/zero >"+data+"/fill; rm -rf /run/rolekey-disk")
 	w.Check(err)
+	w.awaitHealth(full.Name, "cannot-store")
+	w.expect(1, "no space left on device", w.FindMaster(), "", "gnt-cluster", "status")
 	r := w.admin(1, "gnt-node", "modify", "-C", "no", leaving.Name)
 	for _, want := range []string{full.Name, data, "no space left on device"} {
 		if !strings.Contains(r.Stderr, want) {
@@ -39,6 +43,14 @@ func TestG7MachinesFullDiskOfVoter(t *testing.T) {
 
 	_, err = w.Sh(w.Ctx, full.Name, "rm", data+"/fill")
 	w.Check(err)
+	w.awaitHealth(full.Name, "ok")
+
+	w.script(full.Name, "mount -o remount,nr_inodes=$(stat -f -c '%c - %d + 2' "+data+" | xargs expr) "+data)
+	w.awaitHealth(full.Name, "cannot-store")
+	w.expect(1, "inodes are free", w.FindMaster(), "", "gnt-cluster", "status")
+	w.script(full.Name, "mount -o remount,nr_inodes=10000 "+data)
+	w.awaitHealth(full.Name, "ok")
+
 	w.WaitUntil("the voter counts again", func(ctx context.Context) error {
 		r, err := w.tryAdmin("gnt-node", "modify", "-C", "no", leaving.Name)
 		if err != nil {
@@ -47,6 +59,18 @@ func TestG7MachinesFullDiskOfVoter(t *testing.T) {
 		return r.Want(0)
 	})
 	w.WaitUntilIdle()
+}
+
+// awaitHealth waits until the list of nodes shows the given health for a node.
+func (w *world) awaitHealth(node, want string) {
+	w.T.Helper()
+	w.WaitUntil(node+" is "+want, func(context.Context) error {
+		r, err := w.tryAdmin("gnt-node", "list", "--no-headers", "-o", "health", node)
+		if got := strings.TrimSpace(r.Stdout); err == nil && got != want {
+			return fmt.Errorf("its health is %q", got)
+		}
+		return err
+	})
 }
 
 // offline runs a script on a machine while its daemons are stopped.

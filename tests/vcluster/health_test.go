@@ -50,6 +50,7 @@ var healthFaults = []healthFault{
 	{"the keys cannot be written", false, blockKeys, nextBeacon, "cannot-write", ui.LevelError, "cannot write its SSH keys", []string{"CannotWrite"}, "ERROR"},
 	{"a clock is ahead", false, stepClock, nextBeacon, "stale", ui.LevelError, "does not trust its map", []string{"NodeUnhealthy", "Stale"}, "ERROR"},
 	{"a voter's disk is full", true, fillDisk, 30 * time.Second, "cannot-store", ui.LevelError, "cannot store", []string{"NodeUnhealthy"}, "ERROR"},
+	{"an idle voter's disk is read-only", true, protectDisk, 45 * time.Second, "cannot-store", ui.LevelError, "cannot store", []string{"NodeUnhealthy"}, "ERROR"},
 	{"a node is set offline", false, setOffline, 0, "offline", ui.LevelWarning, "is set offline", nil, "NOTICE"},
 	{"root denies a person", false, denyPerson, nextBeacon, "denying", ui.LevelWarning, "denies people locally", []string{"NodeUnhealthy"}, "WARNING"},
 	{"grants are withheld", false, withholdGrants, time.Second, "grants-withheld", ui.LevelWarning, "waits for root to confirm its grants", []string{"NodeUnhealthy", "RemainingAccessListed"}, "WARNING"},
@@ -109,6 +110,8 @@ func fillDisk(w *ward, n *Node) func() {
 	defer w.Cluster.change(state.KindNodeChange, state.NodeChange{Node: n.ID, AddTags: []string{"full"}}) // something to store
 	return n.Full()
 }
+
+func protectDisk(_ *ward, n *Node) func() { return n.ReadOnly() }
 
 func denyPerson(w *ward, n *Node) func() {
 	deny := func(undo bool) {

@@ -27,6 +27,9 @@ type Missing struct {
 // Alive returns [ErrMissing].
 func (Missing) Alive(context.Context, cluster.NodeID) error { return ErrMissing }
 
+// FindDiskFault returns [ErrMissing].
+func (Missing) FindDiskFault(context.Context, cluster.NodeID) (string, error) { return "", ErrMissing }
+
 // FetchOverruledClaim returns [ErrMissing].
 func (Missing) FetchOverruledClaim(context.Context, cluster.NodeID) (rpc.OverruledClaim, error) {
 	return rpc.OverruledClaim{}, ErrMissing

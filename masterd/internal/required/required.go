@@ -30,6 +30,8 @@ type ByLeader interface {
 	FetchMachineKeys(ctx context.Context, to rpc.Target) (rpc.MachineKeysReply, error)
 	DisableLines(ctx context.Context, node cluster.NodeID, r rpc.DisableLinesRequest) (rpc.DisableLinesReply, error)
 	KillLeftovers(ctx context.Context, node cluster.NodeID, r rpc.KillLeftoversRequest) (rpc.KillLeftoversReply, error)
+	// FindDiskFault asks a candidate why it could not store the next change. The result is empty if it could.
+	FindDiskFault(ctx context.Context, candidate cluster.NodeID) (string, error)
 	// HasLostConnection reports whether a connection to the node's noded has been closed. It does not
 	// contact the node.
 	HasLostConnection(node cluster.NodeID, idle time.Duration) bool

@@ -1,0 +1,57 @@
+package leader
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/task"
+	"rolekey/internal/wake"
+	"rolekey/masterd/state"
+)
+
+// diskRound is the interval at which the master asks the other candidates about their disks. An idle
+// cluster appends nothing to raft's log, so raft itself would notice a fault only at the next change. The
+// beacons would not do either, because their interval grows with the lease.
+const diskRound = 10 * time.Second
+
+// diskFaults holds the latest answer of each other candidate about its disk; an empty text means no fault.
+type diskFaults struct {
+	byNode atomic.Pointer[map[cluster.NodeID]string]
+}
+
+func (d *diskFaults) getFault(n *state.Node) string {
+	if faults := d.byNode.Load(); faults != nil {
+		return (*faults)[n.UUID]
+	}
+	return ""
+}
+
+// watchDisks keeps l.disks up to date until ctx is done.
+func (l *Leader) watchDisks(ctx context.Context) error {
+	for {
+		l.askAboutDisks(ctx)
+		if err := task.Pause(ctx, wake.Align(diskRound)); err != nil {
+			return err
+		}
+	}
+}
+
+// askAboutDisks replaces l.disks with the answers of the candidates whose masterd answers raft. If one of
+// them does not answer this call, its last answer stays.
+func (l *Leader) askAboutDisks(ctx context.Context) {
+	others := slices.DeleteFunc(slices.Clone(l.cfg.Raft.State().Candidates()), func(n *state.Node) bool {
+		return n.UUID == l.cfg.Self || !l.cfg.Raft.IsAnswering(l.findServerID(n.UUID))
+	})
+
+	faults := map[cluster.NodeID]string{}
+	for _, r := range task.Collect(others, task.Unlimited, func(n *state.Node) (string, error) { return l.calls.FindDiskFault(ctx, n.UUID) }) {
+		faults[r.Item.UUID] = sanitizeText(r.Value)
+		if r.Err != nil {
+			faults[r.Item.UUID] = l.disks.getFault(r.Item)
+		}
+	}
+	l.disks.byNode.Store(&faults)
+}
