@@ -139,17 +139,17 @@ func (c Config) keyRefusals(keys []cluster.SSHKey) (list fault.List) {
 	for _, k := range keys {
 		list = append(list, c.listKindFaults(k)...)
 	}
-	for _, path := range c.listRevocationFiles() {
+	for _, path := range c.ListRevocationFiles() {
 		list = append(list, c.listRevocationFaults(path, keys)...)
 	}
 	slices.SortFunc(list, func(a, b fault.Fault) int { return strings.Compare(a.Text, b.Text) })
 	return slices.Compact(list)
 }
 
-// listRevocationFiles returns the paths in sshd's RevokedKeys setting. From OpenSSH 10.3 on, the
+// ListRevocationFiles returns the paths in sshd's RevokedKeys setting. From OpenSSH 10.3 on, the
 // setting may have several paths. In sshd's output, they look like a single path with spaces. So the
 // whole value is treated as one path if such a file exists, and is split at the spaces otherwise.
-func (c Config) listRevocationFiles() []string {
+func (c Config) ListRevocationFiles() []string {
 	value := c.readValue("RevokedKeys")
 	switch {
 	case value == "none":

@@ -41,7 +41,6 @@ type Reach struct {
 	// forbidden tracks test logins with this node's own keys, made while the map forbids such logins.
 	// The targets must refuse them.
 	forbidden sshprobe.Strangers
-	plainSSH  sshprobe.Client
 }
 
 // New returns a Reach with the given configuration.

@@ -12,6 +12,7 @@ import (
 	"rolekey/noded/internal/noderef"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshfiles"
+	"rolekey/noded/sshprobe"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
@@ -116,7 +117,7 @@ func (r *Reach) Problems(ctx context.Context) []string {
 		if err != nil {
 			return nil // "gnt-cluster verify" reports this error separately
 		}
-		return r.plainSSH.Problems(ctx, r.cfg.Paths, account.Home, r.cfg.Now(), way)
+		return sshprobe.ListClientProblems(ctx, r.cfg.Paths, account.Home, way)
 	}
 	return nil
 }

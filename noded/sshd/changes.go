@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
+	"time"
 )
 
 // ConfigFile returns the path of sshd's main configuration file, sshd_config.
@@ -28,7 +30,8 @@ func (s *Server) configFiles(set *Settings) []string {
 // Files returns glob patterns for the files on which the given settings depend, and for the files that
 // sshd reads keys from.
 func (s *Server) Files(set *Settings) []string {
-	files := append(s.configFiles(set), set.Reads()...)
+	files := slices.Concat(s.configFiles(set), set.Reads(), []string{"/etc/passwd", "/etc/group", s.cfg.Paths.In("/etc/shadow")})
+	files = append(files, set.revocationFiles...)
 	if !set.Options.ExpiryZ {
 		files = append(files, s.localtime())
 	}
@@ -40,7 +43,8 @@ func (s *Server) Files(set *Settings) []string {
 const optionsSeparator = "\x00"
 
 // newStamp returns a fingerprint for detecting changes to sshd's program, configuration files, host
-// keys and options, and to the managed account. It ignores the drop-ins that noded itself writes.
+// keys, lists of revoked keys and options, and to the managed account, its groups and the lock on its password. It ignores the
+// drop-ins that noded itself writes.
 func (s *Server) newStamp() string {
 	files := []string{s.programPath()}
 	for _, p := range s.configFiles(s.found) {
@@ -51,7 +55,10 @@ func (s *Server) newStamp() string {
 		for _, private := range s.found.conf.HostKey {
 			files = append(files, private+".pub")
 		}
-		files = append(files, s.cfg.Overrides.HostKeys...)
+		files = slices.Concat(files, s.cfg.Overrides.HostKeys, s.found.conf.ListRevocationFiles())
+		if s.found.Logins != nil {
+			files = append(files, s.found.revocationFiles...)
+		}
 	}
 
 	own := []string{s.cfg.Paths.SSHDDropIn(), s.cfg.Paths.SSHDAuthInfo()}
@@ -59,10 +66,35 @@ func (s *Server) newStamp() string {
 	var b strings.Builder
 	for _, path := range slices.Compact(files) {
 		if info, err := os.Stat(path); err == nil && !slices.Contains(own, path) {
-			fmt.Fprintf(&b, "%s %d %d\n", path, info.Size(), info.ModTime().UnixNano())
+			fmt.Fprintln(&b, path, info.Size(), info.ModTime().UnixNano(), readChangeTime(info).UnixNano())
 		}
 	}
 
 	account, _ := s.Account() // Server.ask reports this error
-	return fmt.Sprint(b.String(), optionsSeparator, s.runningOptions(), account)
+	return fmt.Sprint(b.String(), optionsSeparator, s.runningOptions(), account, s.describeVisitor(account))
+}
+
+// readChangeTime returns the inode change time of a file. Unlike the modification time, it also changes
+// when a file is replaced by a copy that preserves times.
+func readChangeTime(info os.FileInfo) time.Time {
+	if st, ok := info.Sys().(*syscall.Stat_t); ok {
+		return time.Unix(st.Ctim.Unix())
+	}
+	return info.ModTime()
+}
+
+// Generation identifies the configuration with which sshd runs. It is comparable.
+type Generation struct {
+	answer int   // see Settings.Answer
+	loaded int64 // modification time of the pid file, which sshd rewrites when it starts or reloads
+}
+
+// ReadGeneration returns a value that changes when the settings are read again, and when sshd starts or
+// reloads. What sshd has answered under another Generation may be outdated.
+func (s *Settings) ReadGeneration() Generation {
+	g := Generation{answer: s.Answer}
+	if info, err := os.Stat(s.PidFile()); err == nil {
+		g.loaded = info.ModTime().UnixNano()
+	}
+	return g
 }

@@ -30,6 +30,8 @@ type Logins struct {
 	unread   string     // the key file set in noded.toml, if sshd does not read it for the account
 	chosen   bool       // true if each element of lists starts with the key file set in noded.toml
 	lax      bool       // sshd runs with StrictModes no
+
+	revocationFiles []string // the files in RevokedKeys, on whose content the verdicts depend
 }
 
 // Reads returns the paths of the files that sshd reads keys from.
@@ -63,6 +65,7 @@ func (l *Logins) ListPossibleFiles() []string {
 func (l *Logins) read(c sshkeys.Config, a sshkeys.Account, v sshkeys.Version, named string) error {
 	all, err := c.AllAuthorizedKeys(a)
 	l.lax = len(c.AuthorizedKeysFile) > 0 && !c.StrictModes
+	l.revocationFiles = appendNonEmpty(l.revocationFiles, c.ListRevocationFiles()...)
 
 	chosen := l.expandNamed(c, a, named)
 	switch {

@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"rolekey/noded/internal/proctable"
@@ -113,8 +112,8 @@ func (s *Server) findLastChange(set *Settings) (last time.Time) {
 
 	for _, path := range paths {
 		for _, info := range statWithLinks(path) {
-			if st, ok := info.Sys().(*syscall.Stat_t); ok && time.Unix(st.Ctim.Unix()).After(last) {
-				last = time.Unix(st.Ctim.Unix())
+			if changed := readChangeTime(info); changed.After(last) {
+				last = changed
 			}
 		}
 	}

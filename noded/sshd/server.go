@@ -15,7 +15,7 @@ import (
 )
 
 // Server is this machine's sshd. Its settings are read when they are first needed, and
-// read again after a failure and after a change of sshd or its configuration.
+// read again after a failure and after a change of sshd, its configuration or the managed account.
 type Server struct {
 	cfg     Config
 	host    *systemd.Host // nil if the machine does not run systemd

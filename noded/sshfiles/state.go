@@ -26,6 +26,7 @@ func (f *Files) State(ctx context.Context, v *candmap.View, out *rpc.NodeState) 
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
+	f.recheckSSHD(ctx, v)
 	if account, err := f.cfg.SSHD.Account(); err == nil && sshd.Managed(v) {
 		out.SSHAccount = account.Name
 		out.SSHOtherAccount = account.UID != os.Geteuid()
@@ -80,6 +81,23 @@ func (f *Files) State(ctx context.Context, v *candmap.View, out *rpc.NodeState) 
 	out.Foreign = slices.DeleteFunc(out.Foreign, func(print string) bool {
 		return slices.ContainsFunc(out.People, func(k cluster.SSHKey) bool { return sshkeys.Fingerprint(k) == print })
 	})
+}
+
+// RecheckSSHD updates the result of Warnings, if sshd's configuration or the account has changed since
+// the last call of Authorize.
+func (f *Files) RecheckSSHD(ctx context.Context, v *candmap.View) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.recheckSSHD(ctx, v)
+}
+
+func (f *Files) recheckSSHD(ctx context.Context, v *candmap.View) {
+	if hasAuthorized := f.fromSSHD.files != nil; !hasAuthorized || !sshd.Managed(v) {
+		return
+	}
+	if set, err := f.cfg.SSHD.Current(ctx); err == nil { // Authorize reports an error
+		f.recordSSHDState(set)
+	}
 }
 
 // stateOfFile reads the key file at path, and adds the cluster's keys in that file to the given

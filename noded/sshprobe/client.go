@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"rolekey/cluster"
@@ -20,56 +19,27 @@ import (
 	"rolekey/rpc"
 )
 
-// Client checks the configuration of the ssh(1) client. It caches the result until one of the known
-// configuration files changes. Since ssh may read other files as well, the cache also expires after
-// clientCacheTime.
-type Client struct {
-	mu    sync.Mutex
-	stamp string // cache key: the expected settings, and the sizes and times of the files
-	at    time.Time
-	said  []string // the cached result of Problems
-}
+const clientTimeout = 3 * time.Second
 
-const (
-	clientCacheTime = 10 * time.Minute
-	clientTimeout   = 3 * time.Second
-)
-
-// Problems returns the reasons why a plain "ssh NODE", without options, would not use the settings in
-// want. It runs ssh -G, which prints the configuration and makes no connection. home is root's home
-// directory.
-func (p *Client) Problems(ctx context.Context, at paths.Layout, home string, now time.Time, want rpc.SSHWay) []string {
+// ListClientProblems returns the reasons why a plain "ssh NODE", without options, would not use the
+// settings in want. It runs ssh -G, which prints the configuration and makes no connection. home is root's
+// home directory.
+//
+// The result is not cached, because ssh may include any file and run any command (Match exec).
+func ListClientProblems(ctx context.Context, at paths.Layout, home string, want rpc.SSHWay) []string {
 	program, err := exec.LookPath("ssh")
 	if err != nil {
 		return nil // ssh is not installed
 	}
 
-	config := at.In("/etc/ssh/ssh_config")
-	dropIn := at.SSHDropIn()
-	stamp := fmt.Sprint(want)
-	for _, f := range []string{config, filepath.Join(home, ".ssh", "config"), filepath.Dir(dropIn), dropIn} {
-		if info, err := os.Stat(f); err == nil {
-			stamp += fmt.Sprintln(f, info.Size(), info.ModTime().UnixNano())
-		}
+	ctx, cancel := slack.WithTimeout(ctx, clientTimeout)
+	defer cancel()
+
+	problems := askSSH(ctx, program, at, home, want)
+	if len(problems) > 0 && ctx.Err() != nil {
+		return []string{"root's ssh did not print its configuration in time: the machine is busy, or a 'Match exec' hangs"}
 	}
-
-	p.mu.Lock()
-	defer p.mu.Unlock()
-
-	if p.stamp != stamp || now.Sub(p.at).Abs() > clientCacheTime {
-		ctx, cancel := slack.WithTimeout(ctx, clientTimeout)
-		defer cancel()
-		said := askSSH(ctx, program, at, home, want)
-		if len(said) > 0 && ctx.Err() != nil { // ssh timed out; do not cache this result
-			return []string{"root's ssh did not print its configuration in time: the machine is busy, or a 'Match exec' hangs"}
-		}
-
-		p.stamp = stamp
-		p.at = now
-		p.said = said
-	}
-
-	return p.said
+	return problems
 }
 
 func askSSH(ctx context.Context, program string, at paths.Layout, home string, want rpc.SSHWay) []string {

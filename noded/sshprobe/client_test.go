@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"rolekey/internal/paths"
 	"rolekey/internal/testing/suite"
@@ -51,9 +50,8 @@ func TestNoSystemConfiguration(t *testing.T) {
 		t.Fatal(err)
 	}
 	write(dropIn, "Host node2.example\nUser root\nHostKeyAlias node2.example\nIdentityFile /var/lib/rolekey/ssh/id\n")
-	var client Client
 	problems := func() string {
-		return strings.Join(client.Problems(t.Context(), at, at.RootHome(), time.Now(), want), "\n")
+		return strings.Join(ListClientProblems(t.Context(), at, at.RootHome(), want), "\n")
 	}
 	line := fmt.Sprintf("Include %s/*.conf", filepath.Dir(dropIn))
 	if got, says := problems(), fmt.Sprintf("root's ssh does not read %s: create the missing file %s with the line '%s'", dropIn, config, line); got != says {
@@ -62,5 +60,11 @@ func TestNoSystemConfiguration(t *testing.T) {
 	write(config, line+"\n")
 	if got := problems(); got != "" {
 		t.Errorf("with the line: %q", got)
+	}
+	write(filepath.Join(filepath.Dir(dropIn), "0.conf"), "")
+	problems()
+	write(filepath.Join(filepath.Dir(dropIn), "0.conf"), "User nobody\n")
+	if problems() == "" {
+		t.Error("got no problem after an edit of an included file, want one about the user")
 	}
 }

@@ -97,14 +97,13 @@ func TestSlowSSHD(t *testing.T) {
 	}
 }
 
-// TestSlowSSHIsAskedAgain: an ssh that ran out of time has not refused its configuration.
-func TestSlowSSHIsAskedAgain(t *testing.T) {
+// TestSlowSSHHasNotRefused: an ssh that ran out of time has not refused its configuration.
+func TestSlowSSHHasNotRefused(t *testing.T) {
 	suite.RequirePrograms(t, "ssh")
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
-	var c Client
-	got := c.Problems(over, paths.Layout{Root: t.TempDir()}, t.TempDir(), time.Now(), rpc.SSHWay{Name: "node2.example"})
-	if len(got) != 1 || !strings.Contains(got[0], "in time") || c.said != nil {
-		t.Errorf("%q, and %q is kept", got, c.said)
+	got := ListClientProblems(over, paths.Layout{Root: t.TempDir()}, t.TempDir(), rpc.SSHWay{Name: "node2.example"})
+	if len(got) != 1 || !strings.Contains(got[0], "in time") {
+		t.Errorf("got %q, want a timeout", got)
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/internal/unchecked"
+	"rolekey/noded/sshd"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
@@ -50,6 +51,7 @@ type Query struct {
 	// empty Key or Account means that it is unknown.
 	Connections []rpc.AccountKey
 	Again       bool
+	Generation  sshd.Generation // of the configuration that ListFiles uses
 }
 
 // Accounts searches the authorized keys files of accounts other than root, and caches the results. The
@@ -73,10 +75,8 @@ type content struct {
 	further     []rpc.AccountKey // the other keys, which are reported only as far as the report has room
 	authorities cluster.Digest   // digest of the keys in cert-authority lines; zero if there are none
 	authority   rpc.AccountKey   // the first line with cert-authority
-	// privilege is the reason why the account can become root, as of the time when its files were read.
-	// It is empty for an unprivileged account. Unknown keys are preferred only in privileged accounts.
-	privilege string
-	err       error // read error; if set, keys may be incomplete
+	basis       string           // see describeBasis
+	err         error            // read error; if set, keys may be incomplete
 }
 
 // Found is the result of a search in other accounts.
@@ -105,7 +105,8 @@ func (s *Accounts) AddSources(r *rpc.RootKeysReply) {
 }
 
 // Search looks for revoked keys in the accounts other than root. It uses cached results where possible,
-// but always retries the accounts that it could not read last time.
+// but always reads the accounts that it could not read last time, and those that are known to be able to
+// become root.
 func (s *Accounts) Search(ctx context.Context, q Query) Found {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -280,7 +281,7 @@ func (s *Accounts) updateContents(ctx context.Context, q Query, accounts []accou
 	for _, a := range accounts {
 		c, ok := s.contents[a.Name]
 		next[a.Name] = c
-		if outdated || !ok || c.err != nil || c.privilege != a.privilege {
+		if outdated || !ok || c.err != nil || a.isAdmin || c.basis != describeBasis(q, a) {
 			due = append(due, a)
 		}
 	}
@@ -292,7 +293,7 @@ func (s *Accounts) updateContents(ctx context.Context, q Query, accounts []accou
 			err = fmt.Errorf("%s: %w", due[i].Home, err)
 		}
 		c.err = err
-		c.privilege = due[i].privilege
+		c.basis = describeBasis(q, due[i])
 		if err != nil {
 			c.addEarlier(next[due[i].Name])
 		}
@@ -301,6 +302,10 @@ func (s *Accounts) updateContents(ctx context.Context, q Query, accounts []accou
 
 	s.contents = next
 }
+
+// describeBasis returns a text that changes with whatever decides which key files a has, and which of
+// their keys are preferred: its home, groups and privilege, and sshd's configuration.
+func describeBasis(q Query, a account) string { return fmt.Sprint(a, q.Generation) }
 
 // addEarlier merges the results of an earlier search into c after a failed read, so that the failure
 // does not make reported keys appear to be gone.

@@ -2,6 +2,7 @@ package keysearch
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -54,6 +55,8 @@ type Offers struct {
 	offered time.Time         // when the last test round ended
 	gaps    []unchecked.Check // sshd listeners that the last round could not test
 	backlog chan struct{}     // closed when the background round ends; nil if none is running
+
+	generation sshd.Generation // the configuration of sshd to which the refusals in answers belong
 }
 
 type answer struct {
@@ -65,16 +68,31 @@ func (a answer) isMissing() bool { return !a.Refused && a.AcceptedBy == "" }
 
 // Ask reports whether sshd accepts each of the most recently revoked keys, and which of sshd's
 // listeners could not be tested. It tests the keys that are new, were accepted before, or got no
-// answer. Keys that sshd has refused are retested only if q requests it.
+// answer. Keys that sshd has refused are retested only if q requests it, or if sshd or its configuration
+// has changed.
 //
 // If q.IsProof is set, a command that revokes access is waiting for the result. Ask then waits only for
 // q.Keys and for keys that were accepted before, and tests the others in the background.
 func (o *Offers) Ask(ctx context.Context, server *sshd.Server, lost Lost, q accessquery.Query) ([]rpc.KeyOffer, []unchecked.Check) {
 	ctx, cancel := slack.WithTimeout(ctx, offerTime)
 	defer cancel()
+
+	if set, err := server.Settings(ctx); err == nil { // listTargets reports an error
+		o.followSSHD(set.ReadGeneration())
+	}
 	return o.updateAnswers(ctx, lost, q, func(ctx context.Context, due []cluster.SSHKey) outcome {
 		return o.offerKeys(ctx, listTargets(ctx, server, lost.ListValid), due)
 	})
+}
+
+// followSSHD discards the refusals that sshd has given under another generation than g.
+func (o *Offers) followSSHD(g sshd.Generation) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if g != o.generation {
+		o.generation = g
+		maps.DeleteFunc(o.answers, func(_ string, a answer) bool { return a.Refused })
+	}
 }
 
 type offerFunc func(context.Context, []cluster.SSHKey) outcome
