@@ -141,6 +141,7 @@ func (m *member) searchKeys(ctx context.Context, q accessquery.Query, hasOtherSo
 		IsPersonKey: m.ssh.IsPersonKey,
 		Connections: m.logins.ListOtherAccounts(ctx),
 		Again:       q.Again,
+		Generation:  set.ReadGeneration(),
 		ListFiles: func(ctx context.Context, a sshkeys.Account, groups []string) ([]string, error) {
 			files, err := m.sshd.ListKeyFilesOf(ctx, a, groups)
 			return slices.DeleteFunc(files, isRootsFile), err

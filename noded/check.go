@@ -179,9 +179,9 @@ func (d *Daemon) checkEntry(ctx context.Context) error {
 
 // checkForVerify runs the machine checks for "gnt-cluster verify" and returns their findings. It skips
 // a check if that command gets the same information in another way.
-func (m *member) checkForVerify(ctx context.Context) []rpc.CheckFinding {
+func (m *member) checkForVerify(ctx context.Context) (_ []rpc.CheckFinding, isIncomplete bool) {
 	if m.cfg.simulated {
-		return nil
+		return nil, false
 	}
 
 	ctx, cancel := detachCheck(ctx)
@@ -201,7 +201,7 @@ func (m *member) checkForVerify(ctx context.Context) []rpc.CheckFinding {
 		}
 	}
 
-	return reply.Findings
+	return reply.Findings, len(reply.Unchecked) > 0
 }
 
 // addMasterdDamage adds an error to reply if this node is a candidate whose masterd cannot serve

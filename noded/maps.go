@@ -41,10 +41,15 @@ func (m *member) putMap(ctx context.Context, q *rpc.Request) (any, error) {
 		return nil, err
 	}
 
+	isRepeated := m.keeper.View() == before && q.Grant.Tier == rpc.TierMaster
+	if isRepeated {
+		m.ssh.RecheckSSHD(ctx, before)
+	}
+
 	r := m.ack(ack)
 	m.inform(ctx, q, &r, m.keeper.View() == before || len(ack.Faults) > 0)
-	if v := m.keeper.View(); v == before && q.Grant.Tier == rpc.TierMaster {
-		addFaults(&r, m.rederive(ctx, v))
+	if isRepeated {
+		addFaults(&r, m.rederive(ctx, before))
 	}
 	return r, nil
 }

@@ -127,7 +127,7 @@ func (m *member) serveFacts(ctx context.Context, q *rpc.Request) (any, error) {
 	f.Derived = m.ssh.Differences(ctx, m.keeper.View())
 	f.Shut = m.shutKeys(ctx)
 	f.Plain = m.reach.Problems(ctx)
-	f.Machine = m.checkForVerify(ctx)
+	f.Machine, f.MachineUnchecked = m.checkForVerify(ctx)
 	f.StartFiles = m.checkStartFiles(ctx)
 	f.NoHooks = !m.hooks.Has(rpc.HookClusterVerify, rpc.HooksPost)
 

@@ -38,6 +38,8 @@ type NodeFacts struct {
 	// did not put them.
 	Copies []KeyCopy `json:"copies"`
 
+	// MachineUnchecked is true if one of the checks for Machine was incomplete.
+	MachineUnchecked bool `json:"machine_unchecked,omitempty"`
 	// Unsearched lists the directories that have too many files to be searched completely for private
 	// keys.
 	Unsearched []string `json:"unsearched,omitempty"`

@@ -1,6 +1,9 @@
 // Package lastverify defines what the replicated state keeps of the newest finished run of gnt-cluster
-// verify. The status shows that run's findings and the nodes that it missed, and the next run repeats
+// verify. The status shows the open findings and the nodes that the run missed, and the next run repeats
 // its failed logins. The record is separate from the job, so that the job can be archived like any other.
+//
+// A finding is open until its check has run again on its node, the check does not apply any more, or the
+// node is removed or added again. So a run passes on the earlier findings whose checks it has not made.
 //
 // The types are a stored format. The package is pure.
 package lastverify
@@ -33,6 +36,10 @@ type Result struct {
 	Nodes []Node `json:"nodes,omitempty"`
 
 	FailedLogins []Login `json:"failed_logins,omitempty"`
+
+	// Open is copied from the Coverage. It is nil if the job ended below LevelOpen. The errors and warnings
+	// in Findings are then open until the next run.
+	Open OpenList `json:"open,omitzero"`
 }
 
 // Node ties a name in a Result to a member of the cluster. The member may be renamed later, and another
@@ -58,6 +65,17 @@ type Coverage struct {
 	// FailedLogins lists the permitted logins whose most recent attempt failed, in this run or an
 	// earlier one. It has at most MaxLogins entries.
 	FailedLogins []Login `json:"failed_logins,omitempty"`
+
+	// Open lists the open findings of this run and of earlier ones. It is nil below LevelOpen.
+	Open OpenList `json:"open,omitzero"`
+}
+
+// FindLevel returns the feature level that c needs.
+func (c *Coverage) FindLevel() int {
+	if c.Open != nil {
+		return LevelOpen
+	}
+	return Level
 }
 
 // Login is an SSH login from a master candidate to one address of a node.

@@ -7,7 +7,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/clocks"
-	"rolekey/internal/lastverify"
 	"rolekey/internal/remaining"
 )
 
@@ -66,7 +65,7 @@ func (u *JobUpdate) hasUnknownEnd() bool {
 
 func (u *JobUpdate) level() int {
 	if u.Coverage != nil {
-		return lastverify.Level
+		return u.Coverage.FindLevel()
 	}
 	if u.hasUnknownEnd() {
 		return clocks.Level

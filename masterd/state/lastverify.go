@@ -35,6 +35,22 @@ func (s *State) FindLastVerify() *lastverify.Result {
 	return nil
 }
 
+// AsMember returns the identity under which verify's open findings refer to n. It is zero if n is nil.
+func (n *Node) AsMember() lastverify.Member {
+	if n == nil {
+		return lastverify.Member{}
+	}
+	return lastverify.Member{ID: n.UUID, Incarnation: n.Incarnation}
+}
+
+// FindMember returns the node that m refers to, or nil if that node has been removed or added again.
+func (s *State) FindMember(m lastverify.Member) *Node {
+	if n := s.Node(m.ID); n != nil && n.Incarnation == m.Incarnation {
+		return n
+	}
+	return nil
+}
+
 // hasSucceededAs reports whether the job has ended with success, and its only operation has the ID op.
 func (j *Job) hasSucceededAs(op string) bool {
 	return j.Status == JobSuccess && len(j.Ops) == 1 && opcode.ID(j.Ops[0]) == op
@@ -49,7 +65,7 @@ func (s *State) isVerifyResult(j *Job) bool {
 // makeVerifyResult builds the result of the finished verify job j. removed lists the nodes that have
 // left the cluster since j ended.
 func (s *State) makeVerifyResult(j *Job, c lastverify.Coverage, removed []cluster.Name) *lastverify.Result {
-	r := &lastverify.Result{Job: j.ID, End: j.End, FailedLogins: c.FailedLogins}
+	r := &lastverify.Result{Job: j.ID, End: j.End, FailedLogins: c.FailedLogins, Open: c.Open}
 	r.OK = len(j.OpResult) > 0 && json.Unmarshal(j.OpResult[0], &r.OK) == nil && r.OK
 	r.Findings, _ = j.ListFindings() // jobs store no findings below feature level LevelFindings
 
@@ -86,6 +102,9 @@ func (u *JobUpdate) storeVerify(j *Job, d *draft) error {
 	}
 	if len(c.Missed) > MaxNodes || len(c.FailedLogins) > lastverify.MaxLogins {
 		return cluster.Errorf(cluster.CodeTooLarge, "job %d: more than %d missed nodes or %d failed logins", j.ID, MaxNodes, lastverify.MaxLogins)
+	}
+	if c.Open.MeasureJSON() > lastverify.MaxOpenBytes {
+		return cluster.Errorf(cluster.CodeTooLarge, "job %d: open findings over %d bytes", j.ID, lastverify.MaxOpenBytes)
 	}
 
 	if d.FeatureLevel >= lastverify.Level && d.isVerifyResult(j) {

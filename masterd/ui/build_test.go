@@ -137,14 +137,15 @@ func TestLastVerify(t *testing.T) {
 	)
 	s := f.build()
 	v := s.Verify
-	if v == nil || v.OK || v.Remedy != "close it" || !strings.HasPrefix(v.Summary, "1 error on 1 node") || len(v.Findings) != 2 {
+	const again = "to check again: gnt-cluster verify"
+	if v == nil || v.OK || v.Remedy != "close it; "+again || !strings.HasPrefix(v.Summary, "1 error on 1 node") || len(v.Findings) != 2 {
 		t.Fatalf("%+v", v)
 	}
-	if v.Findings[0] != (Problem{Level: LevelError, Text: "node3.lab.test: a <b>file</b> is open (last verify)", Remedy: "close it"}) ||
-		v.Findings[1] != (Problem{Level: LevelWarning, Text: "node4.lab.test: its clock: 3 s (last verify)"}) {
+	if v.Findings[0] != (Problem{Level: LevelError, Text: "node3.lab.test: a <b>file</b> is open (last verify)", Remedy: v.Remedy}) ||
+		v.Findings[1] != (Problem{Level: LevelWarning, Text: "node4.lab.test: its clock: 3 s (last verify)", Remedy: again}) {
 		t.Errorf("%+v", v.Findings)
 	}
-	if s.Level != LevelError || len(s.Problems) != 2 || s.Problems[0].Remedy != "close it" || !strings.Contains(s.Problems[0].Text, "is open") {
+	if s.Level != LevelError || len(s.Problems) != 2 || s.Problems[0].Remedy != v.Remedy || !strings.Contains(s.Problems[0].Text, "is open") {
 		t.Errorf("%+v", s.Problems)
 	}
 	f.verified(true, "* Summary", "  No errors. 5 nodes answered.")

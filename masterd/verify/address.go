@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"rolekey/internal/lastverify"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -8,6 +9,8 @@ import (
 // checkAddress checks that the master holds the cluster address (its extra IP address), and that no
 // other node does.
 func (c *check) checkAddress() {
+	defer c.beginCheck(lastverify.CheckAddress)()
+
 	want := c.s.Params.MasterAddress
 	if want == nil {
 		return

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"rolekey/cluster"
+	"rolekey/internal/lastverify"
 	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -75,8 +76,9 @@ func (c *check) planSSH(a *attempts, turn int) {
 // that a target node refuses its calls.
 //
 // The function picks a rotating sample of the probes, or all of them with the AllPairs option. If no
-// candidate logs in to a target, it also picks one probe for that target. A target is excluded if a
-// failed login would make its sshd block the source node.
+// candidate logs in to a target, it also picks one probe for that target. It adds the probes whose login
+// was admitted in an earlier run. A target is excluded if a failed login would make its sshd block the
+// source node.
 //
 // A sample is enough, because each candidate already offers an unknown key before logging in. The extra
 // logins matter only if an sshd treats other clients differently, or if no candidate tests that sshd.
@@ -86,8 +88,10 @@ func (c *check) chooseLoginProbes(a *attempts, turn int) {
 		tried[l.to] = true
 	}
 	n := (len(c.answers) + nodesPerLogin - 1) / nodesPerLogin
+	admitted := c.listOpenLinks(lastverify.CheckUnknownKey)
 	for i, p := range a.probes {
 		p.login = c.opts.AllPairs || !tried[p.to] || (i-turn*n%len(a.probes)+len(a.probes))%len(a.probes) < n
+		p.login = p.login || slices.Contains(admitted, link{p.from.UUID, p.to.UUID})
 		p.login = p.login && !c.hasStrictPenalties(p.to)
 		tried[p.to] = true
 	}

@@ -7,6 +7,7 @@ import "rolekey/internal/task"
 func (c *check) runEach(checks ...func()) {
 	for _, one := range checks {
 		if err := task.ContainFunc(one); err != nil {
+			c.hasPanicked = true
 			c.addFinding("ERROR", CodeClusterConfig, "cluster", "", "A check was not completed: "+err.Error()).
 				setRemedy(RepairNone, "this is a bug of Rolekey: report it with this line")
 		}

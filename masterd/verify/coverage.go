@@ -65,15 +65,21 @@ func (c *check) listEarlierFailures() (list []*login) {
 }
 
 // addRepeats adds the logins that failed in earlier runs to planned, if both their nodes have answered.
-// Each run picks other sources, so without the repeats a finding would disappear without a repair.
+// It also adds those that should have failed, but did not. Each run picks other sources, so without the
+// repeats a finding would stay after its repair.
 func (c *check) addRepeats(planned []*login) []*login {
 	isPlanned := map[lastverify.Login]bool{}
 	for _, l := range planned {
 		isPlanned[l.identify()] = true
 	}
 
+	repeats := c.listEarlierFailures()
+	for _, l := range slices.Concat(c.listOpenLinks(lastverify.CheckUnknownKey), c.listOpenLinks(lastverify.CheckForbiddenLogin)) {
+		repeats = append(repeats, &login{from: c.s.Node(l.from), to: c.s.Node(l.to)})
+	}
+
 	sources := c.listSources()
-	for _, l := range c.listEarlierFailures() {
+	for _, l := range repeats {
 		if _, hasAnswered := c.answers[l.to.UUID]; hasAnswered && slices.Contains(sources, l.from) && !isPlanned[l.identify()] {
 			isPlanned[l.identify()] = true
 			planned = append(planned, l)

@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -11,6 +12,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/fault"
+	"rolekey/internal/lastverify"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
@@ -29,6 +31,7 @@ func (c *check) checkFacts() {
 			return
 		}
 
+		defer c.beginCheck(lastverify.CheckFiles)()
 		c.reportStartFiles(n)
 		if c.isWiped(n) { // the loss explains the faults of the node's own files
 			f.Unsaved, f.Derived, f.Plain = nil, nil, nil
@@ -49,14 +52,14 @@ func (c *check) checkFacts() {
 				// because the ssh configuration refers to that key.
 				break
 			}
-			c.reportNode(n, CodeNodeSSH, "%s", d).
+			c.reportNode(n, CodeNodeSSH, "%s", d).setCheck(lastverify.CheckDerivedFiles).
 				groupUnder("files for ssh differ from the roster").setRemedies(RepairNode, repairRemedy)
 		}
 
 		for _, p := range f.Plain {
 			if len(f.Derived) == 0 && !c.keyless[n.UUID] {
 				// Warn only if no differing SSH file or missing key already explains why ssh fails.
-				c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name), p).
+				c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name), p).setCheck(lastverify.CheckDerivedFiles).
 					groupUnder("plain ssh to other nodes may fail").
 					setRemedies(RepairNone,
 						giveAdvice("correct ssh's configuration on the node; the cluster's own commands ssh, command and copyfile are not affected"))
@@ -206,6 +209,8 @@ func (c *check) reportFactsErrors(failed map[cluster.NodeID]error) {
 // reportKeyCopies reports copies of a candidate's private SSH key that were found on n, in places where
 // somebody must have put them by hand.
 func (c *check) reportKeyCopies(n *state.Node, f rpc.NodeFacts) {
+	defer c.beginCheck(lastverify.CheckKeyCopies)()
+
 	for _, k := range f.Copies {
 		owner := "a master candidate"
 		for _, e := range c.held.Candidates {
@@ -233,6 +238,8 @@ const kindFile finding.Kind = "file"
 
 // compareFiles compares the files that must be equal on all nodes.
 func (c *check) compareFiles(found map[cluster.NodeID]rpc.NodeFacts) {
+	defer c.beginCheck(lastverify.CheckDerivedFiles)()
+
 	names := map[string]bool{}
 	for _, f := range found {
 		for name := range f.Files {
@@ -272,40 +279,50 @@ func (c *check) compareFile(name string, found map[cluster.NodeID]rpc.NodeFacts)
 // compareFileOn compares the named file across nodes, and reports missing or differing copies. A node
 // is included only if its release satisfies the given predicate.
 func (c *check) compareFileOn(name string, found map[cluster.NodeID]rpc.NodeFacts, runs func(software string) bool) {
-	var missing []string
-	holders := map[cluster.Digest][]string{}
+	var missing []*state.Node
+	holders := map[cluster.Digest][]*state.Node{}
 	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
-		f, ok := found[n.UUID]
-		if !ok || a.Version != c.held.At() || len(f.Unsaved) > 0 || c.isWiped(n) || !runs(a.Software) {
-			// Skip nodes that are not comparable. An old map, a full disk or a lost directory is
-			// already reported.
+		if !c.hasComparableFiles(n) || !runs(a.Software) {
 			return
 		}
-		if d, ok := f.Files[name]; ok {
-			holders[d] = append(holders[d], string(n.Name))
+		if d, ok := found[n.UUID].Files[name]; ok {
+			holders[d] = append(holders[d], n)
 		} else {
-			missing = append(missing, string(n.Name))
+			missing = append(missing, n)
 		}
 	})
 
 	if len(missing) > 0 {
-		c.reportError(CodeClusterFileCheck, "cluster", "", "File %s is missing from node(s) %s", name, joinNames(missing)).
-			addSubjects(kindFile, name).setCause("missing from some nodes", joinNames(missing)).setRemedies(RepairPush, pushRemedy)
+		c.reportError(CodeClusterFileCheck, "cluster", "", "File %s is missing from node(s) %s", name, joinNodes(missing)).setNodes(missing).
+			addSubjects(kindFile, name).setCause("missing from some nodes", joinNodes(missing)).setRemedies(RepairPush, pushRemedy)
 	}
 
 	if len(holders) < 2 {
 		return
 	}
 
-	variants := make([]string, 0, len(holders))
-	for _, d := range slices.SortedFunc(maps.Keys(holders), func(a, b cluster.Digest) int {
-		return strings.Compare(holders[a][0], holders[b][0])
-	}) {
-		variants = append(variants, fmt.Sprintf("variant %d on %s", len(variants)+1, joinNames(holders[d])))
+	groups := slices.SortedFunc(maps.Values(holders), func(a, b []*state.Node) int { return cmp.Compare(a[0].Name, b[0].Name) })
+	variants := make([]string, len(groups))
+	for i, nodes := range groups {
+		variants[i] = fmt.Sprintf("variant %d on %s", i+1, joinNodes(nodes))
+	}
+
+	// The nodes that differ from the largest group are at fault. If no group is largest, any node may be.
+	slices.SortStableFunc(groups, func(a, b []*state.Node) int { return len(b) - len(a) })
+	if len(groups[0]) > len(groups[1]) {
+		groups = groups[1:]
 	}
 
 	c.reportError(CodeClusterFileCheck, "cluster", "", "File %s found with %d different checksums (%s)", name, len(holders), strings.Join(variants, "; ")).
+		setNodes(slices.Concat(groups...)).
 		addSubjects(kindFile, name).setCause("not the same on all nodes", strings.Join(variants, "; ")).setRemedies(RepairPush, pushRemedy)
+}
+
+// hasComparableFiles reports whether n has reported its files, and could write them from the newest map.
+// Other checks report an old map, a full disk and a lost directory.
+func (c *check) hasComparableFiles(n *state.Node) bool {
+	f, ok := c.facts[n.UUID]
+	return ok && c.answers[n.UUID].Version == c.held.At() && len(f.Unsaved) == 0 && !c.isWiped(n)
 }
 
 // reportJoinTokens reports join tokens with which machines can still join.

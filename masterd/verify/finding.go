@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -44,6 +45,13 @@ type Finding struct {
 	// typed is the structured form of the finding, which jobs store. It is nil if the Finding was not
 	// created by Run.
 	typed *finding.Finding
+
+	// Open holds the entries under which the state keeps the finding until its check has run again. It is
+	// empty for a problem that the master monitors continuously.
+	Open lastverify.OpenList
+
+	check  lastverify.Check
+	places []place
 }
 
 // AsFinding returns f in the structured form that jobs store. In that form, findings with the same
@@ -70,6 +78,9 @@ type Report struct {
 
 	// Coverage lists the nodes that the run missed, and the logins that the next run must repeat.
 	Coverage lastverify.Coverage
+
+	// Kept lists the open findings of earlier runs whose checks this run has not repeated.
+	Kept lastverify.OpenList
 
 	codes bool
 }
@@ -115,9 +126,14 @@ func (c *check) addFinding(severity, code, kind, name, text string) *Finding {
 		return f
 	}
 
+	f.check = cmp.Or(c.current, lastverify.CheckCluster)
+	f.places = []place{{}}
 	if n := c.s.NodeByName(cluster.Name(name)); n != nil && kind == "node" {
 		f.Node = n.UUID
+		f.check = cmp.Or(c.current, lastverify.CheckState)
+		f.places[0].node = n
 	}
+
 	c.findings = append(c.findings, f)
 	c.pending = f
 	return f

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
+	"rolekey/internal/lastverify"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -37,10 +38,12 @@ func (c *check) checkGossip(found map[cluster.NodeID]rpc.NodeFacts) {
 	alone := func(n *state.Node) bool { return len(all) > 2 && (by[n] >= len(all)-1 || len(lost[n]) >= len(all)-1) }
 	for i, n := range all {
 		var missing []string
+		var places []place
 		for _, o := range lost[n] {
 			said := slices.Contains(all[:i], o) && slices.Contains(lost[o], n)
 			if alone(n) || (!alone(o) && !said) {
 				missing = append(missing, string(o.Name))
+				places = append(places, place{node: n, peer: o})
 			}
 		}
 		if alone(n) && len(missing) == 0 {
@@ -48,12 +51,15 @@ func (c *check) checkGossip(found map[cluster.NodeID]rpc.NodeFacts) {
 		}
 
 		if len(missing) > 0 {
-			c.addFinding("WARNING", CodeNodeNet, "node", string(n.Name),
+			f := c.addFinding("WARNING", CodeNodeNet, "node", string(n.Name),
 				fmt.Sprintf("gossip does not reach %s: is port %d open between them, tcp and udp?",
 					joinNames(missing), n.Ports.Gossip)).
-				setCause("gossip does not reach all nodes", "it does not reach "+joinNames(missing)).
-				setRemedy(RepairNone, "open port %d, tcp and udp, between %s and %s", n.Ports.Gossip,
-					n.Name, map[bool]string{true: "the others", false: joinNames(missing)}[alone(n)])
+				setCause("gossip does not reach all nodes", "it does not reach "+joinNames(missing)).setCheck(lastverify.CheckGossip)
+			f.setRemedy(RepairNone, "open port %d, tcp and udp, between %s and %s", n.Ports.Gossip,
+				n.Name, map[bool]string{true: "the others", false: joinNames(missing)}[alone(n)])
+			if !alone(n) {
+				f.places = places[:min(len(places), maxNamesInLine)]
+			}
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
+	"rolekey/internal/lastverify"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
@@ -29,6 +30,7 @@ type grantReports struct {
 	background task.Fanout
 	asked      map[cluster.NodeID]rpc.GrantsSettleRequest
 	answers    map[cluster.NodeID]task.Result[*state.Node, rpc.GrantsReport]
+	checked    map[cluster.NodeID]bool // nodes whose report checkGrants has compared with their grants
 }
 
 // askGrants starts fetching a grants report from every responsive node in the background. In parallel,
@@ -90,6 +92,7 @@ func (c *check) checkGrants(r *grantReports) {
 	}
 
 	latest, _ := c.view()
+	r.checked = map[cluster.NodeID]bool{}
 	c.forEachAnswer(func(n *state.Node, _ rpc.NodeState) {
 		asked, ok := r.asked[n.UUID]
 		switch err := r.answers[n.UUID].Err; {
@@ -97,9 +100,10 @@ func (c *check) checkGrants(r *grantReports) {
 		case c.isWiped(n): // the files of its services are lost, too, and the remedy is the same
 		case err != nil:
 			c.reportNode(n, CodeNodeRPC, "while asking what its services have: %s", describeError(err)).
-				setCause("noded does not report what its services have", describeError(err))
+				setCause("noded does not report what its services have", describeError(err)).setCheck(lastverify.CheckServices)
 		default:
 			c.checkServices(n, asked, r.answers[n.UUID].Value)
+			r.checked[n.UUID] = true
 		}
 	})
 
@@ -136,6 +140,8 @@ func (c *check) reportGrants(severity, text string) *Finding {
 // reportUnconfirmed reports nodes whose grants are frozen or withheld until the administrator runs
 // "gnt-cluster grants confirm".
 func (c *check) reportUnconfirmed() {
+	defer c.beginCheck(lastverify.CheckCluster)()
+
 	for _, n := range c.s.SortedNodes() {
 		if n.AwaitsPromotion() {
 			text := health.FormerCandidate.Describe().Text
@@ -175,6 +181,8 @@ func (c *check) reportUnconfirmed() {
 // person's scope selects nodes by tag or name. If a change over the remote API makes a node match, the
 // person gets access only after the administrator confirms the change.
 func (c *check) reportWithheldScopes() {
+	defer c.beginCheck(lastverify.CheckCluster)()
+
 	for _, n := range c.s.SortedNodes() {
 		if selectors := c.s.ListWithheldSelectors(n); len(selectors) > 0 {
 			c.addFinding("WARNING", CodeNodeGrant, "node", string(n.Name),

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
+	"rolekey/internal/lastverify"
 	"rolekey/masterd/hooks"
 	"rolekey/rpc"
 )
@@ -19,7 +20,14 @@ type HookSaver interface {
 // checkHooks runs the cluster-verify scripts on all nodes, and adds their results to the
 // report.
 func (c *check) checkHooks(ctx context.Context) {
+	defer c.beginCheck(lastverify.CheckHooks)()
+
 	report := c.runHooks(ctx)
+	c.withoutHooks = map[cluster.Name]bool{}
+	for _, r := range report {
+		c.withoutHooks[r.Node] = c.withoutHooks[r.Node] || r.Unasked != ""
+	}
+
 	report = slices.DeleteFunc(report, func(r hooks.Result) bool {
 		return r.Unasked != "" && !c.hasAnswered(r.Node) // unresponsive nodes are already reported
 	})

@@ -10,6 +10,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/fault"
+	"rolekey/internal/lastverify"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -68,6 +69,8 @@ func (c *check) checkHostKeys() {
 }
 
 func (c *check) reportPendingHostKeys(n *state.Node, p *state.PendingHostKeys) {
+	defer c.beginCheck(lastverify.CheckCluster)()
+
 	what := "has new host keys that you must accept or reject"
 	if p.Rejected {
 		what = "still has host keys that were rejected"
@@ -164,6 +167,8 @@ func (c *check) reportSharedHostKey(n *state.Node, k cluster.SSHKey, other clust
 
 // reportClones warns of nodes for which the roster lists the same host key. They can impersonate each other.
 func (c *check) reportClones() {
+	defer c.beginCheck(lastverify.CheckCluster)()
+
 	holder := map[string]cluster.Name{}
 	for _, n := range c.s.SortedNodes() {
 		for _, k := range n.HostKeys {

@@ -7,6 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/lastverify"
 	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -26,8 +27,9 @@ type inboundProbe struct {
 	err      error
 }
 
-// planInbound selects up to maxInbound nodes that will try to connect to the master: the voters, and a
-// random sample of the other nodes. It considers only nodes with the newest map and roster.
+// planInbound selects up to maxInbound nodes that will try to connect to the master: the voters, the
+// nodes that could not connect in an earlier run, and a random sample of the other nodes.
+// It considers only nodes with the newest map and roster.
 func (c *check) planInbound() (all []*inboundProbe) {
 	master := c.s.Node(c.held.Master)
 	if master == nil || c.s.FeatureLevel < levelInbound {
@@ -43,10 +45,17 @@ func (c *check) planInbound() (all []*inboundProbe) {
 		return all
 	}
 
+	hasFailed := map[cluster.NodeID]bool{}
+	for _, e := range c.listEarlier() {
+		hasFailed[e.Node.ID] = hasFailed[e.Node.ID] || e.Check == lastverify.CheckConnection
+	}
+
 	rand.Shuffle(len(all), func(a, b int) { all[a], all[b] = all[b], all[a] })
 	voters := slices.DeleteFunc(slices.Clone(all), func(p *inboundProbe) bool { return !p.from.Voter })
 	others := slices.DeleteFunc(all, func(p *inboundProbe) bool { return p.from.Voter })
-	return slices.Concat(voters, others)[:maxInbound]
+	failed := slices.DeleteFunc(slices.Clone(others), func(p *inboundProbe) bool { return !hasFailed[p.from.UUID] })
+	others = slices.DeleteFunc(others, func(p *inboundProbe) bool { return hasFailed[p.from.UUID] })
+	return slices.Concat(voters, failed, others)[:maxInbound]
 }
 
 // hasNewestRoster reports whether the node that gave the answer a has the newest map and roster, which
@@ -67,13 +76,15 @@ func (c *check) probeInbound(ctx context.Context, all []*inboundProbe) {
 // reportInbound reports the nodes that cannot connect to the master. This is a warning rather than an
 // error, because revocations still reach those nodes.
 func (c *check) reportInbound(all []*inboundProbe) {
+	defer c.beginCheck(lastverify.CheckConnection)()
+
 	var unasked []string
 	for _, p := range all {
 		if p.err != nil {
 			unasked = append(unasked, string(p.from.Name))
 		} else if why := p.reply.MasterdError; why != "" {
 			cause := "cannot connect to " + string(p.to.Name) + " for certificates, grants and gossip keys"
-			c.addFinding("WARNING", CodeNodeNet, "node", string(p.from.Name), cause+": "+why).setCause(cause, why).
+			c.addFinding("WARNING", CodeNodeNet, "node", string(p.from.Name), cause+": "+why).setCause(cause, why).setPeer(p.to).
 				setRemedy(RepairNone, "let all nodes reach %s through firewalls and NAT; it uses %s", p.to.Name, finding.DescribePorts(p.to.Ports))
 		}
 	}

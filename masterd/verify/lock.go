@@ -11,6 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/input/recipients"
+	"rolekey/internal/lastverify"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
@@ -48,7 +49,9 @@ func (c *check) checkLocks(ctx context.Context) {
 		return
 	}
 
+	defer c.beginCheck(lastverify.CheckLock)()
 	replies := c.askLocks(ctx)
+	c.locks = replies
 	c.reportUnlockers(usable, replies)
 	c.reportEnrolled(replies)
 
@@ -56,12 +59,13 @@ func (c *check) checkLocks(ctx context.Context) {
 		a, answers := c.answers[n.UUID]
 		switch reply, err := replies[n.UUID].LockReply, replies[n.UUID].err; {
 		case slices.Contains(c.s.Lock.Exposed, n.UUID) && (!answers || a.MasterdLocked || err != nil):
-			c.reportNode(n, CodeNodeKey, "Its disk is readable, with the keys that make it a master candidate%s", formatReason(err)).
+			c.reportNode(n, CodeNodeKey, "Its disk is readable, with the keys that make it a master candidate%s", formatReason(err)).setCheck(lastverify.CheckCluster).
 				setRemedies(RepairNone,
 					giveAdvice("bring %s back, then the master renews these keys", n.Name),
 					health.AdviseOffline(n, "if its disk is lost"))
 		case slices.Contains(c.s.Lock.Exposed, n.UUID):
 			c.reportNode(n, CodeNodeKey, "Its disk may still hold readable keys of the cluster, because it was locked after they were made").
+				setCheck(lastverify.CheckCluster).
 				setRemedies(RepairLock, repairRemedy, runInCluster("gnt-cluster modify --autolock=yes").WithCondition("or"))
 		case !answers || a.MasterdLocked || c.rejectedByPeers[n.UUID] || c.hasFaultyMasterdFiles(n) ||
 			cluster.CodeOf(err) == cluster.CodeUnavailable || c.isLockListed(n): // other checks report these problems

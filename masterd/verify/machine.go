@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"rolekey/internal/lastverify"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -9,11 +10,17 @@ import (
 // not listed use CodeNodeFileCheck.
 var machineCodes = map[rpc.CheckName]string{rpc.CheckPorts: CodeNodeNet, rpc.CheckSharing: CodeNodeSSH}
 
+// hasFailedWrite reports whether a node's answer a or its facts f suggest that it cannot write a file.
+func hasFailedWrite(a rpc.NodeState, f rpc.NodeFacts) bool {
+	return len(a.BlockProblems)+len(f.Unsaved) > 0
+}
+
 // reportMachine reports the problems that the checks of the "noded check" command found on n.
 func (c *check) reportMachine(n *state.Node, a rpc.NodeState, f rpc.NodeFacts) {
-	failedWrite := len(a.BlockProblems)+len(f.Unsaved) > 0
+	defer c.beginCheck(lastverify.CheckMachine)()
+
 	for _, found := range f.Machine {
-		if found.Check == rpc.CheckFiles && failedWrite { // the failed write is reported separately, with its cause
+		if found.Check == rpc.CheckFiles && hasFailedWrite(a, f) { // the failed write is reported separately, with its cause
 			continue
 		}
 

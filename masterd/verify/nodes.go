@@ -9,6 +9,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/finding/fault"
+	"rolekey/internal/lastverify"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -119,7 +120,7 @@ func (c *check) checkCertificates() {
 			if other, ok := users[d]; ok && c.held.ByClient(d) == nil {
 				// Shared certificates that are in the map are left to reportForeignCertificate, which
 				// can identify the owner.
-				c.reportNode(n, CodeClientCert, "uses the same candidate certificate as node %s", other).
+				c.reportNode(n, CodeClientCert, "uses the same candidate certificate as node %s", other).setCheck(lastverify.CheckMasterd).
 					setRemedies(RepairNone, runInCluster("gnt-cluster renew-crypto --new-node-certificates --node %s", other))
 			}
 			users[d] = n.Name
@@ -130,6 +131,8 @@ func (c *check) checkCertificates() {
 }
 
 func (c *check) checkClientCertificate(n *state.Node, a rpc.NodeState) {
+	defer c.beginCheck(lastverify.CheckMasterd)()
+
 	entry := c.held.Candidate(n.UUID)
 	foreign := false
 	for _, d := range a.Client {
@@ -193,6 +196,10 @@ func (c *check) reportForeignCertificate(n *state.Node, owner *candmap.Candidate
 func (c *check) checkKeys() {
 	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
 		entry := c.held.Candidate(n.UUID)
+		if entry != nil { // which keys a candidate must have depends on the condition of its masterd
+			defer c.beginCheck(lastverify.CheckMasterd)()
+		}
+
 		switch {
 		case entry != nil:
 		case len(a.KeyFiles) > 0:
@@ -268,6 +275,8 @@ func rateMasterd(a rpc.NodeState) health.Masterd {
 // This happens if a candidate did not answer when keys were replaced, or if the master's own node
 // cannot generate its new key.
 func (c *check) reportOutdatedSSHKeys() {
+	defer c.beginCheck(lastverify.CheckCluster)()
+
 	behind, _ := roles.SSHBehind(c.s)
 	for _, id := range behind {
 		if n := c.s.Node(id); n != nil {
@@ -285,12 +294,17 @@ const (
 	extraKeyCause   = "authorized_keys has keys that the map does not list for the node"
 )
 
+// isUnread reports whether the node that gave the answer a has problems with authorized_keys and lists no
+// keys. The file then counts as unreadable, and its problems are reported instead of every missing key.
+func (c *check) isUnread(a rpc.NodeState) bool {
+	return len(a.Authorized) == 0 && (!c.forbidsReach() || len(a.People) == 0) && len(a.BlockProblems) > 0
+}
+
 // checkAuthorizedKeys compares a node's authorized keys with those of the map.
 func (c *check) checkAuthorizedKeys(n *state.Node, a rpc.NodeState) {
-	// If the node reports problems with authorized_keys and no keys, treat the file as unreadable. The
-	// problems are then reported instead of every missing key.
-	unread := len(a.Authorized) == 0 && (!c.forbidsReach() || len(a.People) == 0) && len(a.BlockProblems) > 0
+	defer c.beginCheck(lastverify.CheckAuthorizedKeys)()
 
+	unread := c.isUnread(a)
 	var want []cluster.SSHKey
 	for _, e := range c.held.Candidates {
 		if c.forbidsReach() || (c.held.SSHReach == cluster.ReachMaster && e.UUID != c.held.Master) {

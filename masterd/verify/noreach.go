@@ -3,6 +3,7 @@ package verify
 import (
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/lastverify"
 	"rolekey/rpc"
 )
 
@@ -16,6 +17,8 @@ func (c *check) forbidsReach() bool {
 // nodes. Each successful login is an error. A login that got no decision from sshd causes only a
 // notice, because such a site may well block SSH connections between its nodes.
 func (c *check) reportForbiddenLogins(all []*login) {
+	defer c.beginCheck(lastverify.CheckForbiddenLogin)()
+
 	undecided := 0
 	for _, l := range all {
 		switch l.ownKey {
@@ -23,7 +26,7 @@ func (c *check) reportForbiddenLogins(all []*login) {
 			c.count.refusedLogins++
 		case rpc.LoginAdmitted:
 			c.reportNode(l.to, CodeNodeSSH, "node '%s' says that it can log in here as root, although ssh_reach is none", l.from.Name).
-				setCause("a node can log in as root, although ssh_reach is none", "according to "+string(l.from.Name)).
+				setCause("a node can log in as root, although ssh_reach is none", "according to "+string(l.from.Name)).setPeer(l.from).
 				setRemedies(RepairNone, adviseOnNodeKey(l.from.Name)...)
 		default:
 			undecided++

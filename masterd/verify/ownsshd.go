@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"rolekey/cluster"
+	"rolekey/internal/lastverify"
+	"rolekey/internal/lists"
 	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -23,15 +25,11 @@ type ownOffer struct {
 //
 // The map may deny SSH access to some candidates. Each node tests just one of those candidates, so that
 // one connection is enough. The parameter turn counts the runs of verify, and rotates the choice.
-// With the AllPairs option, each node tests all those candidates, up to rpc.MaxProbeTargets.
+// With the AllPairs option, each node tests all those candidates, up to rpc.MaxProbeTargets. A key that
+// the node accepted in an earlier run is always tested.
 func (c *check) planOwnOffers(turn int) (all []*ownOffer) {
-	var barred []cluster.NodeID
-	for _, e := range c.held.Candidates {
-		if c.forbidsReach() || (c.held.SSHReach == cluster.ReachMaster && e.UUID != c.held.Master) {
-			barred = append(barred, e.UUID)
-		}
-	}
-
+	barred := c.listBarred()
+	accepted := c.listOpenLinks(lastverify.CheckOwnSSHD)
 	each := min(len(barred), 1)
 	if c.opts.AllPairs {
 		each = min(len(barred), rpc.MaxProbeTargets)
@@ -43,12 +41,28 @@ func (c *check) planOwnOffers(turn int) (all []*ownOffer) {
 		}
 
 		o := &ownOffer{node: n}
-		for k := range each {
-			o.keysOf = append(o.keysOf, barred[(turn+i+k)%len(barred)])
+		for _, l := range accepted {
+			if l.to == n.UUID && slices.Contains(barred, l.from) {
+				o.keysOf = lists.AppendNew(o.keysOf, l.from)
+			}
 		}
+		for k := range each {
+			o.keysOf = lists.AppendNew(o.keysOf, barred[(turn+i+k)%len(barred)])
+		}
+		o.keysOf = o.keysOf[:min(len(o.keysOf), rpc.MaxProbeTargets)]
 		all = append(all, o)
 	}
 	return all
+}
+
+// listBarred returns the candidates to which the map denies SSH access.
+func (c *check) listBarred() (barred []cluster.NodeID) {
+	for _, e := range c.held.Candidates {
+		if c.forbidsReach() || (c.held.SSHReach == cluster.ReachMaster && e.UUID != c.held.Master) {
+			barred = append(barred, e.UUID)
+		}
+	}
+	return barred
 }
 
 // makeOwnOffers asks the nodes to test their own sshd, and stores each result in the corresponding
@@ -75,6 +89,8 @@ func (c *check) makeOwnOffers(ctx context.Context, all []*ownOffer) {
 // authorized_keys line with from= could refuse the key over loopback and still accept it from
 // elsewhere.
 func (c *check) reportOwnOffers(all []*ownOffer) {
+	defer c.beginCheck(lastverify.CheckOwnSSHD)()
+
 	var unasked []string
 	var why string
 	for _, o := range all {
@@ -118,7 +134,7 @@ func (c *check) reportAcceptedCandidates(o *ownOffer) {
 	for _, id := range o.keysOf {
 		if e := c.held.Candidate(id); slices.Contains(o.result.Accepted, id) && !slices.ContainsFunc(e.SSH, isInFile) {
 			c.reportNode(o.node, CodeNodeSSH, "its sshd accepts the SSH key of node '%s' for root, although ssh_reach is %s", e.Name, c.held.SSHReach).
-				setCause("sshd accepts the key of a node that ssh_reach excludes", "the key of "+string(e.Name)).
+				setCause("sshd accepts the key of a node that ssh_reach excludes", "the key of "+string(e.Name)).setPeer(c.s.Node(id)).
 				setRemedies(RepairNone, adviseOnNodeKey(e.Name)...)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/lastverify"
 	"rolekey/internal/safetext"
 	"rolekey/internal/task"
 	"rolekey/masterd/state"
@@ -36,6 +37,18 @@ type strayKeys struct {
 	lines           []strayLine
 	shared          sharedKeys
 	incompleteNodes []string // names of the nodes that could not list all of their keys
+	searched        map[cluster.NodeID]extent
+}
+
+// isWanted reports whether the search covers the administrator's key with the given fingerprint. If the
+// fingerprint is empty, it reports whether the nodes are searched at all.
+func (k *strayKeys) isWanted(fingerprint string) bool {
+	for _, p := range k.people {
+		if fingerprint == "" || p.key.Fingerprint() == fingerprint {
+			return true
+		}
+	}
+	return false
 }
 
 // personKey is an administrator's SSH key, together with the owner's name and scope.
@@ -55,7 +68,7 @@ type strayLine struct {
 // findKeys starts a background search of all responsive nodes for administrators' keys in lines that
 // Rolekey did not write. No node is queried if there are no keys to search for.
 func (c *check) findKeys(ctx context.Context) *strayKeys {
-	k := &strayKeys{shared: sharedKeys{map[string][]keyPlace{}, map[string][]keyPlace{}}}
+	k := &strayKeys{shared: sharedKeys{map[string][]keyPlace{}, map[string][]keyPlace{}}, searched: map[cluster.NodeID]extent{}}
 	if c.s.FeatureLevel < state.LevelPeople {
 		return k
 	}
@@ -106,7 +119,8 @@ func (k *strayKeys) addReply(n *state.Node, reply rpc.RootKeysReply, err error) 
 	k.mu.Lock()
 	defer k.mu.Unlock()
 
-	if err != nil || len(reply.Problems) > 0 {
+	k.searched[n.UUID] = rateExtent(err == nil, len(reply.Problems) == 0)
+	if k.searched[n.UUID] != complete {
 		k.incompleteNodes = append(k.incompleteNodes, node)
 	}
 	for _, r := range reply.Keys {
@@ -148,14 +162,26 @@ func (c *check) reportStrayLines(lines []strayLine) {
 // reportLines adds one finding that lists the locations of the given authorized_keys lines. There must
 // be at least one line, and all lines must contain the same administrator's key.
 func (c *check) reportLines(severity, text string, lines []strayLine) *Finding {
+	const foreign = "in lines that Rolekey did not write: "
 	var places []string
+	byNode := map[string][]string{}
 	for _, l := range lines {
 		places = append(places, l.place+" on "+l.node)
+		byNode[l.node] = append(byNode[l.node], l.place+" on "+l.node)
 	}
-	const foreign = "in lines that Rolekey did not write: "
+
 	f := c.reportPerson(severity, lines[0].name, text+". "+sshkeys.Fingerprint(lines[0].key)+" is "+foreign+joinNames(places)).
 		setCause(text, foreign+safetext.JoinNames(places, finding.MaxNamed))
 	f.setRemedies(RepairNone, giveAdvice("remove these lines on the nodes"), runInCluster("gnt-cluster admin found").WithCondition("to list all of them"))
+
+	f.setCheck(lastverify.CheckRootKeys).places = nil
+	for _, name := range slices.Sorted(maps.Keys(byNode)) {
+		f.places = append(f.places, place{
+			node:   c.s.NodeByName(cluster.Name(name)),
+			key:    lines[0].key.Fingerprint(),
+			detail: foreign + safetext.JoinNames(byNode[name], finding.MaxNamed),
+		})
+	}
 	return f
 }
 

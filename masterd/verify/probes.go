@@ -11,6 +11,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/lastverify"
 	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -70,7 +71,7 @@ func (c *check) reportRejections(a *attempts) {
 			if f.code == CodeNodeRPC {
 				text = "noded does not answer the test of its refusals"
 			}
-			c.reportNode(n, f.code, "%s", f.text).groupUnder(text)
+			c.reportNode(n, f.code, "%s", f.text).groupUnder(text).setCheck(lastverify.CheckRefusedCalls)
 		}
 	})
 
@@ -121,7 +122,8 @@ func (c *check) makeProbeAttempts(ctx context.Context, all []*peerProbe) []attem
 }
 
 // planProbes chooses the target nodes for each regular node's unauthorized test calls. The choice
-// rotates every 15 seconds, so that later runs test different pairs.
+// rotates every 15 seconds, so that later runs test different pairs. The pairs that led to a finding in an
+// earlier run are added.
 func (c *check) planProbes() []*peerProbe {
 	nodes := c.listAnswering()
 	each := min(targetsEach, len(nodes)-1)
@@ -129,11 +131,14 @@ func (c *check) planProbes() []*peerProbe {
 		each = len(nodes) - 1
 	}
 
+	canProbe := func(from *state.Node) bool {
+		return c.isProbeSource(from) && c.answers[from.UUID].Version == c.held.At()
+	}
 	shift := int(c.now.Unix() / 15 % 1024)
 	var all []*peerProbe
 	for k := range each {
 		for i, from := range nodes {
-			if c.held.Candidate(from.UUID) != nil || !from.Joined || c.answers[from.UUID].Version != c.held.At() {
+			if !canProbe(from) {
 				continue
 			}
 			// The target is 1 to len(nodes)-1 positions after the source, so a node never probes
@@ -142,7 +147,20 @@ func (c *check) planProbes() []*peerProbe {
 			all = append(all, &peerProbe{from: from, to: nodes[(i+1+(shift+k)%others)%len(nodes)]})
 		}
 	}
+
+	for _, l := range slices.Concat(c.listOpenLinks(lastverify.CheckRefusedCalls), c.listOpenLinks(lastverify.CheckUnknownKey)) {
+		from, to := c.s.Node(l.from), c.s.Node(l.to)
+		isPlanned := slices.ContainsFunc(all, func(p *peerProbe) bool { return p.from == from && p.to == to })
+		if !isPlanned && canProbe(from) && slices.Contains(nodes, to) {
+			all = append(all, &peerProbe{from: from, to: to})
+		}
+	}
 	return all
+}
+
+// isProbeSource reports whether n is a node in service whose calls and logins the others must refuse.
+func (c *check) isProbeSource(n *state.Node) bool {
+	return c.held.Candidate(n.UUID) == nil && n.Joined && !n.Flags.Offline
 }
 
 func (c *check) runProbe(ctx context.Context, p *peerProbe) verdict {
@@ -258,6 +276,7 @@ func (c *check) reportProbeLogins(p *peerProbe, about string, warn func(code, te
 		if !c.acceptsAnyKey[p.to.UUID] {
 			c.acceptsAnyKey[p.to.UUID] = true
 			c.reportPeerClaim(p, CodeNodeSSH, "could log in here as root with a key that nobody authorized", refuses).
+				setCheck(lastverify.CheckUnknownKey).
 				setCause(anyKeyCause, "according to "+string(p.from.Name)).setRemedies(RepairNone, c.adviseOnAnyKey(p.to)...)
 		}
 	default:
@@ -279,7 +298,7 @@ func (c *check) reportPeerClaim(p *peerProbe, code, what string, refuses bool) *
 		own = "the master's own attempts there were refused"
 	}
 	f := c.reportNode(p.to, code, "node '%s' says that it %s; %s", p.from.Name, what, own).
-		groupUnder("another node says that it does not refuse what it must")
+		groupUnder("another node says that it does not refuse what it must").setCheck(lastverify.CheckRefusedCalls).setPeer(p.from)
 	f.setRemedies(RepairNone,
 		giveAdvice("either %s or %s is compromised or defective: compare their programs with those of the other nodes", p.to.Name, p.from.Name),
 		giveAdvice("the audit log of %s shows with request id %s what it refused", p.to.Name, c.id),
@@ -298,6 +317,12 @@ type masterProbes struct {
 	problems []probeFailure // why some attempts were impossible
 	found    map[cluster.NodeID][]probeFailure
 	refused  int // number of calls that were correctly refused
+}
+
+// hasTested reports whether all of the master's test calls reached the node, and got an answer.
+func (m masterProbes) hasTested(node cluster.NodeID) bool {
+	failures, isAsked := m.found[node]
+	return isAsked && len(m.problems) == 0 && !slices.ContainsFunc(failures, func(f probeFailure) bool { return f.code == CodeNodeRPC })
 }
 
 // probeFromMaster checks that every responsive node refuses three simulated attacks: a forged map, a

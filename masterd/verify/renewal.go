@@ -5,6 +5,7 @@ import (
 	"encoding/pem"
 	"time"
 
+	"rolekey/internal/lastverify"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/pki"
@@ -38,6 +39,8 @@ func (c *check) checkExpiry(code, kind, name, what string, ends time.Time) *Find
 // checkIssued checks the certificates in the state, whether or not their nodes answer, and
 // reports nodes that a renewal has not reached.
 func (c *check) checkIssued() {
+	defer c.beginCheck(lastverify.CheckCluster)()
+
 	for _, n := range c.s.SortedNodes() {
 		if cert, err := x509.ParseCertificate(n.Certs.Candidate); n.Keys != nil && err == nil && !n.Flags.Offline {
 			c.checkExpiry(CodeClientCert, "node", string(n.Name), "its candidate certificate", cert.NotAfter)

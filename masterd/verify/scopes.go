@@ -7,6 +7,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/lastverify"
 	"rolekey/internal/remaining"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
@@ -93,7 +94,14 @@ func (c *check) reportSharedKeys(k *strayKeys) {
 		}
 		text := fmt.Sprintf("an SSH key that Rolekey does not manage defeats scopes. The private half of %s is in %s, and %s accepts it for root",
 			print, describePlaces(from), describePlaces(to))
-		c.addFinding("WARNING", CodeClusterConfig, "cluster", "", text).
+
+		var nodes []*state.Node
+		for _, p := range slices.Concat(k.shared.private[print], k.shared.public[print]) {
+			if from[p] || to[p] {
+				nodes = append(nodes, p.node)
+			}
+		}
+		c.addFinding("WARNING", CodeClusterConfig, "cluster", "", text).setCheck(lastverify.CheckRootKeys).setNodes(nodes).
 			setRemedy(RepairNone, "delete the private key on the nodes in scopes, and remove its lines on the others")
 	}
 }

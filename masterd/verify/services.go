@@ -8,6 +8,7 @@ import (
 
 	"rolekey/internal/finding"
 	"rolekey/internal/grants"
+	"rolekey/internal/lastverify"
 	"rolekey/masterd/internal/restarts"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -16,6 +17,8 @@ import (
 // checkServices compares r, the report of node n about its services' files and units, with what the
 // node's grants specify.
 func (c *check) checkServices(n *state.Node, want rpc.GrantsSettleRequest, r rpc.GrantsReport) {
+	defer c.beginCheck(lastverify.CheckServices)()
+
 	list := c.s.GrantsOf(n.UUID)
 	told := len(c.findings)
 	if n.HeldGrants.IsZero() {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"rolekey/internal/finding"
+	"rolekey/internal/lastverify"
 	"rolekey/internal/startfiles"
 	"rolekey/masterd/state"
 )
@@ -28,6 +29,9 @@ func (c *check) reportStartFiles(n *state.Node) {
 		loss := c.describeLoss(n, fault.Kind)
 		cause := loss.DescribeCause()
 		f := c.reportNode(n, CodeNodeFileCheck, "%s: %s", cause, fault.Text).setCause(cause, fault.Text)
+		if fault.Kind != startfiles.NodeFile && fault.Kind != startfiles.Foreign && fault.Kind != startfiles.Config {
+			f.setCheck(lastverify.CheckMasterd)
+		}
 		remedies := c.listStartRemedies(fault.Kind)
 
 		switch fault.Kind {

@@ -7,6 +7,7 @@ import (
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/safetext"
+	"rolekey/masterd/state"
 )
 
 // writeSummary ends the report with the number of errors and warnings, and the most severe error.
@@ -58,6 +59,14 @@ const maxNamesInLine = 20
 
 // joinNames joins up to maxNamesInLine names for a message, and replaces the rest with a count.
 func joinNames(names []string) string { return safetext.JoinNames(names, maxNamesInLine) }
+
+func joinNodes(nodes []*state.Node) string {
+	var names []string
+	for _, n := range nodes {
+		names = append(names, string(n.Name))
+	}
+	return joinNames(names)
+}
 
 func formatCount(n int, what string) string {
 	if n == 1 {

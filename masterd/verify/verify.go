@@ -21,6 +21,7 @@ import (
 	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/textform"
+	"rolekey/internal/lastverify"
 	"rolekey/internal/readiness"
 	"rolekey/internal/remaining"
 	"rolekey/internal/task"
@@ -102,6 +103,10 @@ type check struct {
 	voting    roles.View // the voters, as checkVoters found them
 	idle      hooks.Idle // nodes known to have no hook scripts for verify
 
+	locks        map[cluster.NodeID]lockAnswer // the answers of the candidates that checkLocks has asked
+	withoutHooks map[cluster.Name]bool         // nodes that could not be asked to run their hook scripts
+	hasPanicked  bool                          // a check was not completed, so no earlier finding may end
+
 	nodes   []*state.Node // cached result of listOnline
 	nodesOf *state.State  // the state for which the result of listOnline was cached
 }
@@ -109,8 +114,9 @@ type check struct {
 // reported holds the findings and notices that a run has produced so far.
 type reported struct {
 	findings  []*Finding
-	pending   *Finding       // the most recent finding, if it has not been written yet
-	counts    map[string]int // number of findings per severity and object
+	current   lastverify.Check // the check to which new findings belong; see beginCheck
+	pending   *Finding         // the most recent finding, if it has not been written yet
+	counts    map[string]int   // number of findings per severity and object
 	causes    []cause
 	notices   finding.List
 	repeats   map[string]int // number of lines per cause
@@ -168,12 +174,14 @@ func Run(ctx context.Context, ask Asker, view View, op json.RawMessage, now func
 	keys := c.findKeys(trying)
 	services := c.askGrants(trying)
 
+	var made []*login // all test logins; reportLogins removes some from a
 	c.checkConsistency(ctx)
 	c.runEach(
 		func() { c.checkVoters(ctx) },
 		c.checkNodeStatus,
 		func() {
 			c.finishAttempts(trying, a)
+			made = a.logins
 			c.reportInbound(a.inbound)
 			c.reportVoterLinks(a.voterLinks)
 			c.reportSSH(a)
@@ -192,10 +200,22 @@ func Run(ctx context.Context, ask Asker, view View, op json.RawMessage, now func
 
 	c.reportMissing(missing)
 	c.writeRepeats()
+
+	ran := c.collectEvidence(a, made, keys, services)
+	c.attributeFindings(ran)
+	kept := c.selectKept(ran)
+	c.reportKept(kept)
+
 	c.reportOmitted()
 	c.writeSummary()
-	left := c.describeCoverage(a.logins)
-	return Report{Findings: c.findings, Remaining: c.remaining, Notices: c.notices, Coverage: left, codes: c.opts.ErrorCodes}, ctx.Err()
+	return Report{
+		Findings:  c.findings,
+		Remaining: c.remaining,
+		Notices:   c.notices,
+		Coverage:  c.describeCoverage(made),
+		Kept:      kept,
+		codes:     c.opts.ErrorCodes,
+	}, ctx.Err()
 }
 
 // checkConsistency compares the nodes with the replicated state.
@@ -231,6 +251,8 @@ func (c *check) reportNode(n *state.Node, code, format string, args ...any) *Fin
 
 // checkConfig checks that the replicated state is consistent and matches the map.
 func (c *check) checkConfig(ctx context.Context) {
+	defer c.beginCheck(lastverify.CheckCluster)()
+
 	c.writeSection("Verifying cluster config")
 	c.awaitPublished(ctx)
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
+	"rolekey/internal/lastverify"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -47,6 +48,8 @@ func (c *check) hasWorkingMasterd(id cluster.NodeID) bool {
 // reportVoterLinks warns of each voter that cannot connect to another voter. This is not an error,
 // because the cluster works for as long as its master does.
 func (c *check) reportVoterLinks(all []*inboundProbe) {
+	defer c.beginCheck(lastverify.CheckConnection)()
+
 	if c.s.FeatureLevel < levelInbound && len(c.voting.MapVoters) > 1 {
 		c.reportNotice("Not checked: whether the voters can connect to each other (the feature level is too low).")
 	}
@@ -57,7 +60,7 @@ func (c *check) reportVoterLinks(all []*inboundProbe) {
 			unasked = append(unasked, string(p.from.Name))
 		} else if why := p.reply.MasterdError; why != "" {
 			cause := "cannot connect to the voter " + string(p.to.Name) + ", so the election of a new master may fail"
-			c.addFinding("WARNING", CodeNodeNet, "node", string(p.from.Name), cause+": "+why).setCause(cause, why).
+			c.addFinding("WARNING", CodeNodeNet, "node", string(p.from.Name), cause+": "+why).setCause(cause, why).setPeer(p.to).
 				setRemedy(RepairNone, "let all master candidates reach TCP port %d of %s through firewalls and NAT", p.to.Ports.Masterd, p.to.Name)
 		}
 	}

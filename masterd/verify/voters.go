@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/lastverify"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/roles"
@@ -15,6 +16,8 @@ import (
 // checkVoters checks that raft's members match the candidates and voters in the map, and that each
 // candidate is able to take part in raft.
 func (c *check) checkVoters(ctx context.Context) {
+	defer c.beginCheck(lastverify.CheckCluster)()
+
 	c.writeSection("Verifying voters")
 	v := c.awaitVoters(ctx)
 	c.voting = v
@@ -50,7 +53,7 @@ func (c *check) checkVoters(ctx context.Context) {
 			c.setRekeyRemedy(f, c.s.Node(id))
 		case v.Trouble != nil && v.Trouble(id) != "":
 			c.reportError(CodeClusterConfig, "node", c.nameNode(id), "It cannot vote: %s", v.Trouble(id)).
-				setCause("cannot vote", v.Trouble(id)).
+				setCondition(health.CannotStore).setCause("cannot vote", v.Trouble(id)).
 				setRemedy(RepairNone, diskRemedy, c.nameNode(id))
 		case !v.Reachable(id):
 			f := c.addFinding("WARNING", CodeClusterConfig, "node", c.nameNode(id),

@@ -7,10 +7,11 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/kit"
 )
 
 // TestStatusKeepsWhatVerifyFound: a stray copy of a candidate's key stays in the status when the jobs
-// are archived, after a dry run and under another master, until a verify finds that it is gone.
+// are archived, after a dry run, after a verify that misses the node and under another master, until a verify finds that it is gone.
 func TestStatusKeepsWhatVerifyFound(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
@@ -30,6 +31,13 @@ func TestStatusKeepsWhatVerifyFound(t *testing.T) {
 	w.expect(1, found, w.FindMaster(), "", "gnt-cluster", "status")
 	w.Check(w.LoginWith(w.Ctx, stray, holder, w.FindNode("node5")))
 
+	w.Check(w.Kill(w.Ctx, holder.Name, "noded"))
+	w.verify(1)
+	w.Check(w.Start(w.Ctx, holder.Name))
+	w.awaitHealth(holder.Name, "ok")
+	w.expect(1, found, w.FindMaster(), "", "gnt-cluster", "status")
+	w.Check(w.LoginWith(w.Ctx, stray, holder, w.FindNode("node5")))
+
 	w.Check(os.Remove(stray))
 	w.admin(0, "gnt-cluster", "verify", "--repair", "--dry-run")
 	w.admin(0, "gnt-cluster", "master-failover", "--to", w.pickOtherCandidate().Name)
@@ -38,6 +46,35 @@ func TestStatusKeepsWhatVerifyFound(t *testing.T) {
 
 	w.VerifyCluster()
 	w.expect(0, "All is well", w.FindMaster(), "", "gnt-cluster", "status")
+}
+
+// TestMachinesPlainVerifyKeepsAnOpenSSHD: an sshd admits any key, but only from other machines. Only the
+// command that the status prints ends that finding.
+func TestMachinesPlainVerifyKeepsAnOpenSSHD(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	w := machines(t)
+	from, to := w.FindNode("node2"), w.FindNode("node3") // node2 has no key of the cluster
+	w.script(to.Name, `printf '#!/bin/sh\necho "$@"\n' >/etc/ssh/any-key; chmod 755 /etc/ssh/any-key`)
+	t.Cleanup(func() { w.script(to.Name, "rm /etc/ssh/any-key") })
+	w.configure(to, "", "Match Address *,!127.0.0.0/8,!::1\nAuthorizedKeysCommand /etc/ssh/any-key %t %k\nAuthorizedKeysCommandUser root")
+	w.script(from.Name, "ssh-keygen -q -t ed25519 -N '' -f /tmp/unknown")
+	t.Cleanup(func() { w.script(from.Name, "rm /tmp/unknown*") })
+
+	const found = "sshd lets root log in with a key that nobody authorized (last verify)"
+	w.verify(1, "--failing-logins")
+	w.wantVerify(0, "Not checked again")
+	w.expect(1, found, w.FindMaster(), "", "gnt-cluster", "status")
+	w.Check(w.LoginWith(w.Ctx, from.File("/tmp/unknown"), from, to))
+
+	w.script(to.Name, "echo '#!/bin/sh' >/etc/ssh/any-key")
+	w.Check(kit.ShutOut(w.LoginWith(w.Ctx, from.File("/tmp/unknown"), from, to)))
+	w.wantVerify(0)
+	w.expect(1, "gnt-cluster verify --failing-logins", w.FindMaster(), "", "gnt-cluster", "status")
+
+	w.verify(0, "--failing-logins")
+	if r, err := w.tryAdmin("gnt-cluster", "status"); err != nil || strings.Contains(r.Stdout, found) {
+		t.Errorf("after the repair and its check: got the error %v, or the finding in:\n%s", err, r.Stdout)
+	}
 }
 
 // TestVerifyRepeatsAFailedLogin: an sshd runs no command for one of three candidates. Every plain verify

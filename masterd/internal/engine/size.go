@@ -53,7 +53,11 @@ func (r *Run) BuildUpdate() state.JobUpdate {
 		u.Unreachable = &short
 	}
 
-	if room := maxUpdate - MeasureJSON(u); u.Status.Ended() {
+	room := maxUpdate - MeasureJSON(u)
+	if u.Coverage != nil {
+		room += u.Coverage.Open.MeasureJSON() // verify's open findings have a limit of their own
+	}
+	if u.Status.Ended() {
 		u.SetFindings(r.Job, r.listFinalFindings(), room)
 	} else if len(r.reports) > 0 {
 		u.SetFindings(r.Job, r.listInterimFindings(), min(room, maxInterimFindings))

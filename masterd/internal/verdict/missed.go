@@ -38,16 +38,6 @@ func listMissed(r *lastverify.Result, h *health.Assessment) (names []string) {
 	return names
 }
 
-// listDeparted returns the names in r of the nodes that have left the cluster since that verify job.
-func listDeparted(r *lastverify.Result, s *state.State) (names []string) {
-	for _, was := range r.Nodes {
-		if findMember(s, was) == nil {
-			names = append(names, string(was.Name))
-		}
-	}
-	return names
-}
-
 // findMember returns the node of s that was refers to. It returns nil if that node has been removed, even
 // if it was added again.
 func findMember(s *state.State, was lastverify.Node) *state.Node {

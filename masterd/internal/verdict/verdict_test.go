@@ -127,7 +127,8 @@ func TestFindingsKeepTheirRemedies(t *testing.T) {
 	cure := []finding.Remedy{finding.RunInCluster("a"), finding.RunInCluster("b")}
 	w.addVerify(true, finding.Finding{Severity: finding.Warning, Text: "one", Remedies: cure}, finding.Finding{Severity: finding.Warning, Text: "two", Remedies: cure})
 	v, _ := Judge(health.Assess(w.Facts))
-	if len(v.Findings) != 2 || !slices.Equal(v.Findings[1].Remedies, cure) {
+	want := append(cure[:2:2], finding.RunInCluster("gnt-cluster verify").WithCondition("to check again"))
+	if len(v.Findings) != 2 || !slices.Equal(v.Findings[1].Remedies, want) {
 		t.Errorf("the findings are %+v", v.Findings)
 	}
 }

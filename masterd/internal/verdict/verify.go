@@ -3,7 +3,6 @@ package verdict
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"rolekey/cluster"
@@ -11,8 +10,6 @@ import (
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/health"
-	"rolekey/masterd/rapi/wire"
-	"rolekey/masterd/state"
 )
 
 const (
@@ -32,8 +29,8 @@ type Verify struct {
 	OK      bool
 	Summary string
 
-	// Open lists the job's errors and warnings that may still apply. It omits problems that the master
-	// monitors continuously.
+	// Open lists the errors and warnings of this job and earlier ones that may still apply. It omits
+	// problems that the master monitors continuously.
 	Open finding.List
 
 	// missed lists the nodes that the job could not check, and that the next job could.
@@ -47,42 +44,38 @@ func findLastVerify(h *health.Assessment) *Verify {
 	}
 
 	v := &Verify{Job: r.Job, Time: r.End, OK: r.OK, Summary: "its report is archived", missed: listMissed(r, h)}
-	remedies := []finding.Remedy{finding.RunInCluster("gnt-cluster verify").WithCondition("to check again")}
+	var remedies []finding.Remedy
 	if h.State.Jobs[r.Job] != nil {
 		showJob := fmt.Sprintf("gnt-job info %d", r.Job)
 		v.Summary = "see " + showJob
 		remedies = append(remedies, finding.RunInCluster(showJob).WithCondition("to read them"))
 	}
+	for _, f := range r.Findings.SelectCode(textform.CodeVerifySummary) {
+		v.Summary = safetext.Line(f.Text) + "."
+	}
 
-	found := r.Findings
-	if !v.OK && found.FindWorst() != finding.Error {
-		found = append(slices.Clip(found), finding.Finding{
+	open := listOpen(r, h.State)
+	if !v.OK && r.Findings.FindWorst() != finding.Error {
+		open = append(open, openFinding{Finding: finding.Finding{
 			Code:     codeVerifyFailed,
 			Severity: finding.Error,
 			Text:     "there were errors, which may be resolved by now",
 			Remedies: remedies,
-		})
+		}})
 	}
 
-	removed := listDeparted(r, h.State)
-	for _, f := range found {
-		repaired := v.OK && f.Severity == finding.Error
+	open = slices.DeleteFunc(open, func(f openFinding) bool {
 		misdated := f.Code == codeClusterCert && r.End.Sub(h.Now) > maxVerifyLead
-		if f.Code == textform.CodeVerifySummary {
-			v.Summary = safetext.Line(f.Text) + "."
-		} else if f.Severity.Rank() > finding.Busy.Rank() && !repaired && !misdated && !isWatched(f, h) && !isOver(f, h.Now, removed) {
-			f.Text += " (last verify)"
-			v.Open = append(v.Open, f)
-		}
-	}
-
-	v.Open = groupFindings(v.Open)
+		hasExpired := f.Until != nil && f.Until.Before(h.Now)
+		return misdated || hasExpired || isWatched(f.Finding, h)
+	})
+	v.Open = describeOpen(open)
 	return v
 }
 
-// isWatched reports whether the master's continuous health assessment h supersedes f, a finding of the
-// last verify job. A finding about sshd is superseded only while h shows the same problem, because
-// verify checks sshd more thoroughly than the master does.
+// isWatched reports whether the master's continuous health assessment h supersedes f, a finding of
+// verify. A finding about sshd is superseded only while h shows the same problem, because verify checks
+// sshd more thoroughly than the master does.
 func isWatched(f finding.Finding, h *health.Assessment) bool {
 	if c := health.Condition(f.Code); c == health.SSHDRefuses || c == health.CannotWrite {
 		return f.Omitted == 0 && !slices.ContainsFunc(f.ListNames(finding.KindNode), func(name string) bool {
@@ -94,24 +87,7 @@ func isWatched(f finding.Finding, h *health.Assessment) bool {
 	if f.Code == codeNodeTime {
 		return areClocksKnown(f, h)
 	}
-	if slices.Contains(wire.GanetiCodes, wire.GanetiCode(f.Code)) || hasWatchedRemedy(f) {
-		return true
-	}
-	family, _, _ := strings.Cut(string(f.Code), "-")
-	return health.IsCondition(f.Code) || f.Code == health.CodeRotation || f.Code == health.CodeReturned || family == "remaining"
-}
-
-// hasWatchedRemedy reports whether f is about unaccepted SSH host keys or about the custom certificate
-// of the remote API. The finding's code does not show this: verify uses the same codes for other
-// problems, and released codes cannot change. The function therefore compares f's remedies with those
-// that package health gives for the two problems.
-func hasWatchedRemedy(f finding.Finding) bool {
-	watched := health.AdviseRAPICertificate()
-	for _, name := range f.ListNames(finding.KindNode) {
-		n := &state.Node{Name: cluster.Name(name)}
-		watched = slices.Concat(watched, health.NewHostKeys.ListRemedies(n), health.WrongHostKeys.ListRemedies(n))
-	}
-	return slices.ContainsFunc(f.Remedies, func(r finding.Remedy) bool { return slices.Contains(watched, r) })
+	return health.IsMonitored(f)
 }
 
 // areClocksKnown reports whether the master has a clock reading for every node that finding f may
@@ -136,11 +112,4 @@ func areClocksKnown(f finding.Finding, h *health.Assessment) bool {
 		_, known := h.FindReading(n)
 		return !known
 	})
-}
-
-// isOver reports whether a finding has expired, or is only about nodes that have been removed.
-func isOver(f finding.Finding, now time.Time, removed []string) bool {
-	nodes := f.ListNames(finding.KindNode)
-	isMember := func(node string) bool { return !slices.Contains(removed, node) }
-	return (f.Until != nil && f.Until.Before(now)) || (len(nodes) > 0 && f.Omitted == 0 && !slices.ContainsFunc(nodes, isMember))
 }

@@ -342,7 +342,7 @@ function showVerify() {
   if (!v) return fill("verify", v, note("Nobody has verified this cluster yet. On the master, as root: rolekey cluster verify"));
   const p = make("p", "", make("span", "state", v.summary));
   p.dataset.level = v.findings.length ? v.findings[0].level : v.ok ? "ok" : "partial";
-  const rest = v.findings.length ? ". What may still hold is listed at the top, until the next verify." : ".";
+  const rest = v.findings.length ? ". What may still hold is listed at the top, until it is checked again." : ".";
   fill("verify", v, p, make("p", "note", `Job ${v.job}, `, when(v.time), rest));
 }
 

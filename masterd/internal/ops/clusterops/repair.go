@@ -12,6 +12,7 @@ import (
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/fault"
 	"rolekey/internal/finding/textform"
+	"rolekey/internal/lastverify"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
@@ -24,41 +25,59 @@ import (
 	"rolekey/masterd/verify"
 )
 
+// repairResult is the result of a verify job after its repairs.
+type repairResult struct {
+	isOK     bool         // every error is repaired, or has a repair job queued
+	findings finding.List // what is left, and what was repaired
+
+	// open lists the findings that the second verification has not shown to be repaired. That includes
+	// those whose repair job is queued, because the job may fail.
+	open lastverify.OpenList
+}
+
 // repairFindings repairs the findings in report that can be repaired safely, and logs what the
-// administrator must do about the others. The boolean result is true if every error is repaired or has
-// a repair job queued. The returned findings describe what is left and what was repaired. Logins that
-// fail in the check after the repairs are added to report.Coverage.
+// administrator must do about the others. Logins that fail in the check after the repairs are added to
+// report.Coverage.
 //
 // It stores no checkpoint: a new master verifies again, and every repair is safe to repeat.
-func repairFindings(ctx context.Context, r *engine.Run, op wire.Verify, report *verify.Report) (bool, finding.List, error) {
+func repairFindings(ctx context.Context, r *engine.Run, op wire.Verify, report *verify.Report) (repairResult, error) {
 	r.Log(textform.VerifySectionPrefix + "Repairing")
 	if err := r.FlushLog(ctx); err != nil {
-		return false, nil, err
+		return repairResult{}, err
 	}
 
 	m := repairer{r: r, op: op, report: *report, done: map[string]error{}, loggedLines: map[string]bool{}, lines: map[string]int{}}
 	if err := m.makeRepairs(ctx); err != nil {
-		return false, nil, err
+		return repairResult{}, err
 	}
 	report.Coverage.AddLogins(m.second.failedLogins...)
 
 	var cured, left finding.List
+	open := listOpen(m.second.newErrors)
 	whole := len(m.second.newErrors) == 0
 	for _, f := range report.Findings {
 		if m.reportRepair(f) {
 			cured = append(cured, f.AsFinding())
 		} else {
 			left = append(left, f.AsFinding())
+			open = append(open, f.Open...)
 			whole = whole && (!f.Error() || m.isQueued(f))
 		}
 		if err := r.FlushLog(ctx); err != nil {
-			return false, nil, err
+			return repairResult{}, err
 		}
 	}
 
 	for _, f := range m.second.newErrors {
 		m.logRow(f.Severity, f, f.Text)
 		left = append(left, f.AsFinding())
+	}
+
+	// An outcome belongs to no check, so it stays until the next verify.
+	for _, f := range m.outcomes {
+		if f.Severity == finding.Warning {
+			open = append(open, lastverify.Open{Check: lastverify.CheckCluster, Node: findSubject(r.State(), f).AsMember(), Finding: f})
+		}
 	}
 
 	found := slices.Concat(left, m.outcomes, report.Notices)
@@ -70,7 +89,15 @@ func repairFindings(ctx context.Context, r *engine.Run, op wire.Verify, report *
 		found = slices.DeleteFunc(found, func(f finding.Finding) bool { return f.Code == textform.CodeVerifySummary })
 		found = append(found, textform.MakeVerifySummary(summary))
 	}
-	return whole, found, r.FlushLog(ctx)
+	return repairResult{whole, found, open}, r.FlushLog(ctx)
+}
+
+// findSubject returns the first node that f is about, or nil.
+func findSubject(s *state.State, f finding.Finding) *state.Node {
+	if names := f.ListNames(finding.KindNode); len(names) > 0 {
+		return s.NodeByName(cluster.Name(names[0]))
+	}
+	return nil
 }
 
 // summarizeRepairs returns the summary line for the repairs, given the number of repaired problems and

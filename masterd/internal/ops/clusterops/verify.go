@@ -10,6 +10,7 @@ import (
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
+	"rolekey/masterd/verify"
 )
 
 // errInterrupted is the error for a verification that was interrupted by a change of master. The new
@@ -48,12 +49,21 @@ func verifyCluster(ctx context.Context, r *engine.Run, op wire.Verify) (json.Raw
 		found = append(found, f.AsFinding())
 	}
 	found = append(found, report.Notices...)
+	open := listOpen(report.Findings)
 
 	if op.Repair && len(report.Findings) > 0 {
 		if !r.DryRun {
 			r.Update.Data = noteRepairing
 		}
-		if ok, found, err = repairFindings(ctx, r, op, &report); err != nil {
+		left, err := repairFindings(ctx, r, op, &report)
+		if err != nil {
+			return nil, err
+		}
+		ok, found, open = left.isOK, left.findings, left.open
+	}
+
+	if r.State().FeatureLevel >= lastverify.LevelOpen {
+		if report.Coverage.Open, err = lastverify.Merge(report.Kept, open); err != nil {
 			return nil, err
 		}
 	}
@@ -66,4 +76,11 @@ func verifyCluster(ctx context.Context, r *engine.Run, op wire.Verify) (json.Raw
 		return nil, err
 	}
 	return json.Marshal(ok)
+}
+
+func listOpen(findings []*verify.Finding) (open lastverify.OpenList) {
+	for _, f := range findings {
+		open = append(open, f.Open...)
+	}
+	return open
 }

@@ -1,0 +1,121 @@
+package verify
+
+import (
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/lastverify"
+	"rolekey/masterd/internal/health"
+	"rolekey/masterd/state"
+)
+
+// place is where a check has found a problem.
+type place struct {
+	node, peer *state.Node // see lastverify.Open; either may be nil
+	key        string      // see lastverify.Open
+
+	// detail replaces the detail of the finding's first subject, unless it is empty.
+	detail string
+}
+
+// beginCheck attributes the findings that are added from this call on to the given check, until the
+// returned function is called.
+//
+// Outside such a section, a finding about a node belongs to lastverify.CheckState, and any other finding to
+// lastverify.CheckCluster.
+func (c *check) beginCheck(name lastverify.Check) (end func()) {
+	outer := c.current
+	c.current = name
+	return func() { c.current = outer }
+}
+
+// setCheck attributes f to the given check.
+func (f *Finding) setCheck(name lastverify.Check) *Finding {
+	f.check = name
+	return f
+}
+
+// setPeer records that the node peer took part in the check that found f.
+func (f *Finding) setPeer(peer *state.Node) *Finding {
+	for i := range f.places {
+		f.places[i].peer = peer
+	}
+	return f
+}
+
+// setNodes makes f stay open until its check has been repeated on each of the nodes.
+func (f *Finding) setNodes(nodes []*state.Node) *Finding {
+	f.places = nil
+	for _, n := range nodes {
+		f.places = append(f.places, place{node: n})
+	}
+	return f
+}
+
+// attributeFindings sets the Open field of each finding of this run. It leaves out the problems that the
+// master monitors, such as wrong clocks, because the status shows their current state.
+func (c *check) attributeFindings(ran *evidence) {
+	for _, f := range c.findings {
+		if f.Code == CodeNodeTime || health.IsMonitored(*f.typed) {
+			continue
+		}
+
+		for _, p := range f.places {
+			e := lastverify.Open{Check: f.check, Node: p.node.AsMember(), Peer: p.peer.AsMember(), Key: p.key, Finding: *f.typed}
+			if p.detail != "" {
+				first := e.Finding.Subjects[0]
+				first.Detail = sanitizeText(p.detail)
+				e.Finding.Subjects = []finding.Subject{first}
+			}
+			e.Partial = p.node != nil && ran.rateCheck(e) != complete
+			f.Open = append(f.Open, e)
+		}
+	}
+}
+
+// listEarlier returns the open findings of earlier runs.
+func (c *check) listEarlier() lastverify.OpenList {
+	if c.s.LastVerify == nil {
+		return nil
+	}
+	return c.s.LastVerify.Open
+}
+
+// selectKept returns the open findings of earlier runs whose checks this run has not repeated.
+func (c *check) selectKept(ran *evidence) (kept lastverify.OpenList) {
+	for _, e := range c.listEarlier() {
+		hasLeft := e.Node != (lastverify.Member{}) && c.s.FindMember(e.Node) == nil
+		if !hasLeft && (c.hasPanicked || !ran.hasRepeated(e)) {
+			kept = append(kept, e)
+		}
+	}
+	return kept
+}
+
+// reportKept adds a notice if the status will show findings of earlier runs that this report lacks.
+func (c *check) reportKept(kept lastverify.OpenList) {
+	var found lastverify.OpenList
+	for _, f := range c.findings {
+		found = append(found, f.Open...)
+	}
+	if len(kept.OmitRepeated(found)) > 0 {
+		c.reportNotice("Not checked again: some findings of an earlier verify; gnt-cluster status lists them.")
+	}
+}
+
+// link is a test in which one node contacts another.
+type link struct{ from, to cluster.NodeID }
+
+// listOpenLinks returns the tests from a Peer to a Node that led to the open findings of the given check.
+// A run picks its pairs of nodes in turn, and must add these to repeat the check. Tests that need
+// --failing-logins are returned only with that option.
+func (c *check) listOpenLinks(name lastverify.Check) (links []link) {
+	if name.NeedsFailingLogins() && !c.opts.FailingLogins {
+		return nil
+	}
+	for _, e := range c.listEarlier() {
+		if e.Check == name && c.s.FindMember(e.Node) != nil && c.s.FindMember(e.Peer) != nil {
+			links = append(links, link{e.Peer.ID, e.Node.ID})
+		}
+	}
+	return links
+}
