@@ -1,6 +1,7 @@
 package masterd
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/netip"
@@ -25,6 +26,8 @@ func (d *Daemon) Admit(ctx context.Context, spec rapi.AdmitSpec) (rapi.AdmitResu
 	if err := m.Ready(); err != nil {
 		return rapi.AdmitResult{}, err
 	}
+
+	before := m.node.State()
 	if l := m.office.holder(); l != nil {
 		if err := mayAdmit(ctx, l, spec); err != nil {
 			return rapi.AdmitResult{}, err
@@ -44,6 +47,12 @@ func (d *Daemon) Admit(ctx context.Context, spec rapi.AdmitSpec) (rapi.AdmitResu
 		return rapi.AdmitResult{}, err
 	}
 
+	// The author's access may have ended while the request was under way, for example during the hooks.
+	// That change did not revoke this token, so keep its secret from the caller.
+	if state.HasLostAuthor(rec, before, m.node.State()) {
+		return rapi.AdmitResult{}, cmp.Or(d.RevokeAdmission(ctx, rec.ID, spec.Actor, spec.Request), errAuthorLost)
+	}
+
 	held := m.keeper.View().Map
 	token, err := pki.NewToken(pki.TokenFields{
 		Cluster:    held.Cluster,
@@ -55,6 +64,8 @@ func (d *Daemon) Admit(ctx context.Context, spec rapi.AdmitSpec) (rapi.AdmitResu
 	})
 	return rapi.AdmitResult{Token: token, Record: rec}, err
 }
+
+var errAuthorLost error = cluster.Errorf(cluster.CodeForbidden, "your access has ended while the join token was being made")
 
 // mayAdmit runs the administrator's hooks for adding the node that spec describes. It returns an error
 // if they refuse.

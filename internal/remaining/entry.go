@@ -173,6 +173,11 @@ const (
 	// A former master candidate knows the SSH key that the candidates share, because that key was not replaced,
 	// for example with --no-rotate. Run "gnt-cluster renew-crypto --new-ssh-keys", or dismiss the entry.
 	KnownSharedKey Reason = "known-shared-key"
+	// The person set the password of an API user that does not have the person's name. The user keeps
+	// working, because a service may depend on it. Set a new password with "gnt-cluster rapi-user passwd
+	// NAME", remove the user, or dismiss the entry. The entry is waiting if the user has the permission
+	// write or admin, and listed otherwise.
+	KnownPassword Reason = "known-password"
 	// A certificate of a service or person is revoked, but programs that do not read the revocation list
 	// (crl.pem) accept the certificate until it expires or its CA's key is replaced. Wait, or dismiss the
 	// entry if all your programs read the revocation list.

@@ -80,6 +80,9 @@ func (e Entry) AsFinding() finding.Finding {
 	if e.Reason == NarrowedCertificate {
 		f.Text = "an earlier certificate still has a name, an organization or a use that was taken from it"
 	}
+	if e.Reason == KnownPassword {
+		f.Text = "a person without access may know the password of an API user"
+	}
 	if e.Reason == DemotionIgnored {
 		f.Text = "a node keeps its access, because its demotion in Ganeti is not copied"
 	}

@@ -2,6 +2,7 @@ package keyserver
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -148,7 +149,7 @@ func (s *Server) prepare(call Call, body rpc.AdmitBody) (state.NodeAdmit, error)
 	if err := rec.Check(s.now(), body.Name, call.Remote, identity.Pin); err != nil {
 		return state.NodeAdmit{}, err
 	}
-	if err := checkTokenDate(rec, s.now()); err != nil {
+	if err := cmp.Or(checkTokenDate(rec, s.now()), st.CheckTokenAuthor(rec, s.now())); err != nil {
 		return state.NodeAdmit{}, err
 	}
 

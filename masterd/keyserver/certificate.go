@@ -80,6 +80,9 @@ func (s *Server) firstContact(ctx context.Context, call Call) error {
 		// another job.
 		return err
 	}
+	if err := st.CheckTokenAuthor(rec, s.now()); err != nil {
+		return err
+	}
 
 	// Queue the job for the new node before marking the token as used. In the opposite order, a crash
 	// in between would lose the job.

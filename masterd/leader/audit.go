@@ -2,6 +2,7 @@ package leader
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"rolekey/internal/input/recipients"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/state"
+	"rolekey/pki"
 	"rolekey/sshkeys"
 )
 
@@ -212,14 +214,39 @@ func (c committed) buildEvents() (list []audit.Event) {
 			list = append(list, e)
 		}
 	}
+	return append(list, c.buildHoldingEvents()...)
+}
+
+// buildHoldingEvents returns an event for each user of the remote API and each join token that the
+// command has ended together with somebody's access, as if each had been ended separately.
+func (c committed) buildHoldingEvents() (list []audit.Event) {
+	if !slices.Contains([]string{state.KindAdmin, state.KindAdmins, state.KindRAPIAdmin, state.KindRAPIUser}, c.kind) {
+		return nil
+	}
+
+	add := func(part committed) {
+		e, _ := part.buildEvent() // both kinds are always recorded
+		list = append(list, e)
+	}
+
+	ended := state.FindEndedHoldings(c.before, c.after)
+	for _, u := range ended.Users {
+		if c.after.RAPI.User(u.Name) == nil {
+			add(committed{c.before, c.after, state.KindRAPIUser, state.RAPIUserChange{Name: u.Name}, c.result})
+		}
+	}
+	for _, t := range ended.Tokens {
+		if c.after.Admissions[t.ID].State == pki.RecordRevoked {
+			add(committed{c.before, c.after, state.KindAdmissionRevoke, state.AdmissionRevoke{ID: t.ID}, c.result})
+		}
+	}
 	return list
 }
 
 // noteAddedOrRemoved sets after["administrator"] to "added" or "removed" if the command c created or
 // deleted the named administrator, rather than modifying an existing one.
 func noteAddedOrRemoved(after audit.Values, c committed, name string) {
-	has := func(s *state.State) bool { return s.Admin(name) != nil || s.RAPI.AdminNamed(name) != nil }
-	switch was, is := has(c.before), has(c.after); {
+	switch was, is := c.before.HasPerson(name), c.after.HasPerson(name); {
 	case is && !was:
 		after["administrator"] = "added"
 	case was && !is:

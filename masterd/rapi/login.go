@@ -115,7 +115,7 @@ func (l *Logins) checkLogin(ctx context.Context, s *state.State, peer netip.Pref
 	}
 
 	u := s.RAPI.User(name)
-	if s.IsSuspended(state.ReturnedPassword, name) {
+	if u != nil && s.IsUserRefused(*u, l.now()) {
 		u = nil
 	}
 	if u != nil {

@@ -1403,6 +1403,7 @@ components:
       properties:
         canceled_jobs: {type: array, items: {type: integer}}
         revoked: {$ref: "#/components/schemas/PeopleRevoked"}
+        revoked_tokens: {type: array, items: {$ref: "#/components/schemas/Name"}, description: "the nodes whose join tokens were revoked with their author"}
     JobID: {type: integer, minimum: 1, description: "Number of a job, never used again."}
     UUID: {type: string, pattern: "^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$"}
     Digest: {type: string, pattern: "^[0-9a-f]{64}$", description: "SHA-256."}
@@ -1495,6 +1496,7 @@ components:
         certificate: {type: string, format: byte, nullable: true, description: "DER"}
         ca: {type: string, format: byte, nullable: true, description: "DER, by which RAPI's servers are verified"}
         revoked: {$ref: "#/components/schemas/PeopleRevoked"}
+        ended: {type: array, items: {$ref: "#/components/schemas/Finding"}, description: "the join tokens, users and passwords that a lower permission affects"}
     AdministratorSet:
       description: "AdministratorSet is the body of a request for an administrator's certificate."
       type: object
@@ -3102,6 +3104,9 @@ components:
         permission: {$ref: "#/components/schemas/Permission"}
         changed: {type: string, format: date-time}
         suspended: {type: boolean, description: "refused since a recovery, until root confirms the user"}
+        expired: {type: boolean, description: "refused while the access of the person with this name is expired"}
+        set_by: {type: string, description: "the person who last set the password; absent: not known"}
+        exposed: {type: boolean, description: "the access of set_by has ended, has expired or is suspended"}
     UserSet:
       description: "UserSet is the body of a request to add or change a user. Hash is of the password, as rapi.HashPassword or rapi.HashHA1 makes it."
       type: object
@@ -3110,6 +3115,7 @@ components:
       properties:
         permission: {$ref: "#/components/schemas/Permission"}
         hash: {type: string, format: byte, nullable: true, description: "empty: the password stays"}
+        password: {type: string, format: byte, nullable: true, description: "what hash was made of; if that is the present password, set_by and exposed stay"}
     Verify:
       description: "Verify is the body of a request to verify the cluster."
       type: object

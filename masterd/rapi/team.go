@@ -125,6 +125,6 @@ func (a *api) describeOpen(ctx context.Context, plan *wire.TeamPlan) error {
 
 	list, err := a.readRemaining(ctx, true)
 	plan.Remaining = list.SelectPeople()
-	plan.Findings = append(plan.Remaining.ListFindings().GroupByCause(), a.describeSearch(true).SelectCode(remaining.CodeNotChecked)...)
+	plan.Findings = append(plan.Remaining.ListLaterFindings().GroupByCause(), a.describeSearch(true).SelectCode(remaining.CodeNotChecked)...)
 	return err
 }

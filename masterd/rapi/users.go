@@ -1,11 +1,15 @@
 package rapi
 
 import (
+	"errors"
 	"net/http"
+	"slices"
 
 	"github.com/gorilla/mux"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/ops/directops"
 	"rolekey/masterd/rapi/wire"
@@ -19,7 +23,16 @@ func (a *api) listUsers(*http.Request) (any, error) {
 	}
 	list := []wire.User{}
 	for _, u := range s.RAPI.Users {
-		list = append(list, wire.User{Name: u.Name, Permission: u.Permission, Changed: u.Changed, Suspended: s.IsSuspended(state.ReturnedPassword, u.Name)})
+		_, isExposed := s.FindExposure(u, a.now())
+		list = append(list, wire.User{
+			Name:       u.Name,
+			Permission: u.Permission,
+			Changed:    u.Changed,
+			Suspended:  s.IsSuspended(state.ReturnedPassword, u.Name),
+			Expired:    s.HasExpiredOwner(u, a.now()),
+			SetBy:      u.SetBy,
+			Exposed:    isExposed,
+		})
 	}
 	return list, nil
 }
@@ -35,12 +48,17 @@ func (a *api) setUser(r *http.Request) (any, error) {
 		return nil, err
 	}
 
+	// Check the caller first, because the plan may compare passwords.
+	if err := checkCaller(r, ops.UserSet.Info); err != nil {
+		return nil, err
+	}
+
 	name := mux.Vars(r)["name"]
 	if err := CheckHash(cluster.NewSecret(body.Hash)); err != nil && len(body.Hash) > 0 {
 		return nil, badRequest(err.Error())
 	}
 
-	c, err := directops.PlanUser(s, name, body)
+	c, err := directops.PlanUser(s, name, body, getCaller(r).Person)
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +72,8 @@ func (a *api) removeUser(r *http.Request) (any, error) {
 
 // changeLogin commits c, a change of an API user or an administrator's certificate, without a job.
 // subject is the actor name of that user or certificate. If the change lowers the subject's permission,
-// changeLogin cancels the subject's waiting jobs and returns their IDs.
+// changeLogin cancels the subject's waiting jobs, ends the holdings that depend on the permission, and
+// returns a list of both.
 func (a *api) changeLogin(r *http.Request, subject string, c ops.Command) (any, error) {
 	before, err := a.b.State()
 	if err != nil {
@@ -72,8 +91,47 @@ func (a *api) changeLogin(r *http.Request, subject string, c ops.Command) (any, 
 		return nil, nil
 	}
 
-	if ids := a.cancelJobs(r, after.ListWaitingJobs(subject)); len(ids) > 0 {
-		return wire.CanceledJobs{IDs: ids}, nil
+	out := wire.CanceledJobs{IDs: append([]int64{}, a.cancelJobs(r, after.ListWaitingJobs(subject))...)}
+	out.Tokens, err = a.endHoldings(r, state.FindEndedHoldings(before, after), after)
+	if err != nil || len(out.IDs)+len(out.Tokens) == 0 {
+		return nil, err
 	}
-	return nil, nil
+	return out, nil
+}
+
+// endHoldings ends what s still has of the given holdings, which is all of them below
+// state.LevelHoldings. It returns the nodes whose join tokens had not expired.
+func (a *api) endHoldings(r *http.Request, ended state.Holdings, s *state.State) (nodes []cluster.Name, err error) {
+	for _, u := range ended.Users {
+		if s.RAPI.User(u.Name) != nil {
+			err = errors.Join(err, a.commitCommand(r, ops.UserRemove.MakeCommand(state.RAPIUserChange{Name: u.Name})))
+		}
+	}
+
+	for _, t := range ended.Tokens {
+		if s.Admissions[t.ID].State == t.State {
+			_, failed := runCall(a, r, ops.AdmissionRevoke, t.ID, a.commitAdmissionRevocation)
+			err = errors.Join(err, failed)
+		}
+		if a.now().Before(t.Expires) {
+			nodes = append(nodes, t.Name)
+		}
+	}
+	return nodes, err
+}
+
+// describeEndedAccess returns findings about the people whose access has ended since the state before:
+// their ended holdings, and the passwords that they have set.
+func (a *api) describeEndedAccess(before *state.State) finding.List {
+	after, err := a.b.State()
+	if err != nil {
+		return nil // the change is committed, and the status shows any remaining access
+	}
+
+	ended := state.FindEndedHoldings(before, after)
+	if len(ended.People) == 0 {
+		return nil
+	}
+	passwords := access.ListKnownPasswords(after, ended.People, a.now())
+	return slices.Concat(ops.DescribeEnded(before, ended, a.now()), passwords.ListFindings())
 }

@@ -173,7 +173,7 @@ func (t *teamPlanner) markRenames() {
 	for i := range t.plan.People {
 		to := &t.plan.People[i]
 		j := slices.IndexFunc(t.plan.People, func(from MemberPlan) bool {
-			return to.Added && from.Next == nil && !from.Renamed && sharesKey(&from.Old, to.Next)
+			return to.Added && from.Next == nil && !from.Renamed && from.Old.SharesKey(to.Next)
 		})
 		if j < 0 {
 			continue
@@ -204,10 +204,6 @@ func (t *teamPlanner) warnOfPassedKeys() {
 			}
 		}
 	}
-}
-
-func sharesKey(a, b *state.Admin) bool {
-	return len(WithoutSSHKeys(a.SSH, b.SSH)) < len(a.SSH) || (a.Recipient != "" && a.Recipient == b.Recipient)
 }
 
 func (t *teamPlanner) warnOfSuspended() {

@@ -37,6 +37,11 @@ func describeScopeAccess(a *Admin) accessItem { return accessItem{Scoped: a.Name
 type accessHash [candmap.MarkSize]byte
 
 func (m accessItem) computeHash() accessHash {
+	if u := m.User; u != nil {
+		// Leave out whose the user and its password are. That can change while the password stays valid.
+		m.User = &RAPIUser{Name: u.Name, Permission: u.Permission, Changed: u.Changed}
+	}
+
 	text, _ := json.Marshal(m) // cannot fail for these plain values
 	sum := cluster.DigestOf(text)
 	return accessHash(sum[:candmap.MarkSize])

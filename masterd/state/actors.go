@@ -36,17 +36,22 @@ func isRootActor(actor string) bool {
 	return !IsRemoteActor(actor) && actor != SelfActor && !strings.HasPrefix(actor, nodePrefix)
 }
 
+// parseRemoteActor returns the name in actor, a caller of the remote API. ok is false unless the actor is of
+// the kind that prefix denotes.
+func parseRemoteActor(actor, prefix string) (name string, ok bool) {
+	return strings.CutPrefix(strings.TrimSuffix(actor, remoteSuffix), prefix)
+}
+
 // LookUpPermission returns the current permission of actor, a caller of the remote API. It returns ""
 // if the actor's user or certificate does not exist.
 func (s *State) LookUpPermission(actor string) cluster.Permission {
 	if actor == GanetiSyncActor && s.Ganeti != nil {
 		return cluster.PermissionWrite
 	}
-	who := strings.TrimSuffix(actor, remoteSuffix)
-	if name, ok := strings.CutPrefix(who, userPrefix); ok && s.RAPI.User(name) != nil {
+	if name, ok := parseRemoteActor(actor, userPrefix); ok && s.RAPI.User(name) != nil {
 		return s.RAPI.User(name).Permission
 	}
-	if name, ok := strings.CutPrefix(who, certificatePrefix); ok && s.RAPI.AdminNamed(name) != nil {
+	if name, ok := parseRemoteActor(actor, certificatePrefix); ok && s.RAPI.AdminNamed(name) != nil {
 		return s.RAPI.AdminNamed(name).Permission
 	}
 	return ""

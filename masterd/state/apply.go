@@ -177,6 +177,7 @@ func (d *draft) deriveMap(before *State) error {
 		return err
 	}
 
+	d.followHoldings(before)
 	d.followLostMarks()
 	d.releaseGrants(before)
 	d.followFacts(before)

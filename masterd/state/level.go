@@ -152,8 +152,6 @@ func (c *NodesCerts) level() int { return LevelRenew }
 
 func (c *gossipKeysWire) level() int { return LevelRenew }
 
-func (c *rapiUserWire) level() int { return LevelRAPI }
-
 func (c *RAPIAdminChange) level() int { return LevelRAPI }
 
 func (c *rapiCertWire) level() int { return LevelRAPI }

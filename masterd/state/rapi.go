@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 	"strings"
@@ -31,6 +32,11 @@ type RAPIUser struct {
 	Permission cluster.Permission `json:"permission"`
 	Changed    time.Time          `json:"changed"`
 	Hash       cluster.Secret     `json:"-"` // bcrypt hash of the password
+
+	// The following fields are recorded from feature level LevelHoldings on.
+	SetBy   string    `json:"set_by,omitempty"` // the person who last set the password; empty if unknown
+	Exposed time.Time `json:"exposed,omitzero"` // when the access of SetBy ended; zero if it has not
+	Owner   string    `json:"owner,omitempty"`  // the new name of a renamed person who had the user's name
 }
 
 // RAPIAdmin is an administrator who uses the remote API with a client certificate. Only
@@ -48,15 +54,26 @@ type RAPIUserChange struct {
 	Name       string
 	Permission cluster.Permission
 	Hash       cluster.Secret
+	SetBy      string // the person who requests the change, if known; ignored if Hash is unchanged
 }
 
 type rapiUserWire struct {
 	Name       string             `json:"name"`
 	Permission cluster.Permission `json:"permission,omitempty"`
 	Hash       []byte             `json:"hash,omitempty"`
+	SetBy      string             `json:"set_by,omitempty"`
 }
 
-func (c RAPIUserChange) wire() any { return rapiUserWire{c.Name, c.Permission, c.Hash.Reveal()} }
+func (c RAPIUserChange) wire() any {
+	return rapiUserWire{c.Name, c.Permission, c.Hash.Reveal(), c.SetBy}
+}
+
+func (c *rapiUserWire) level() int {
+	if c.SetBy != "" {
+		return LevelHoldings
+	}
+	return LevelRAPI
+}
 
 // RAPIAdminChange adds or replaces an administrator's certificate. With a zero digest it
 // removes the certificate.
@@ -132,13 +149,34 @@ func (c *rapiUserWire) apply(d *draft) error {
 
 	users := slices.DeleteFunc(slices.Clone(d.RAPI.Users), func(u RAPIUser) bool { return u.Name == c.Name })
 	if len(c.Hash) > 0 {
-		users = append(users, RAPIUser{c.Name, c.Permission, d.now, cluster.NewSecret(c.Hash)})
+		users = append(users, c.makeUser(d, old))
 		slices.SortFunc(users, func(a, b RAPIUser) int { return strings.Compare(a.Name, b.Name) })
 	}
 
 	d.RAPI.Users = notEmpty(users)
 	d.mapMayChange = true
 	return d.RAPI.check()
+}
+
+// makeUser returns the record that replaces old, which is nil for a new user.
+func (c *rapiUserWire) makeUser(d *draft, old *RAPIUser) RAPIUser {
+	u := RAPIUser{Name: c.Name}
+	if old != nil {
+		u = *old
+	}
+	u.Permission = c.Permission
+	u.Changed = d.now
+	if bytes.Equal(u.Hash.Reveal(), c.Hash) {
+		return u
+	}
+
+	u.Hash = cluster.NewSecret(c.Hash)
+	u.SetBy = c.SetBy
+	u.Exposed = time.Time{}
+	if c.SetBy != "" && !d.HasPerson(c.SetBy) { // the person was removed while the request was under way
+		u.Exposed = d.now
+	}
+	return u
 }
 
 func (c *RAPIAdminChange) apply(d *draft) error {
@@ -189,6 +227,9 @@ func (r *RAPI) check() error {
 		}
 		if n := len(u.Hash.Reveal()); n < 20 || n > MaxRAPIHash || (i > 0 && r.Users[i-1].Name >= u.Name) {
 			return badFormat("user %s of the remote API: the hash is missing, or the list is not sorted", u.Name)
+		}
+		if max(len(u.SetBy), len(u.Owner)) > MaxActor {
+			return badFormat("user %s of the remote API: the name of a person is too long", u.Name)
 		}
 	}
 

@@ -139,6 +139,7 @@ func revive(s *State, r Revival) (*draft, *candmap.Map, error) {
 	if !contained {
 		d.adopt(newest, r.Roster)
 		d.adoptCAs(r)
+		d.recoverHoldings(s)
 	}
 	if !contained || r.Old {
 		d.revokeOpenTokens()

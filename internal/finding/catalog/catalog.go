@@ -38,11 +38,16 @@ var Topics = []Topic{
 		"receipt": "A summary of what the nodes did to enforce the removal of a person's SSH keys, or a node's loss of its role.",
 		"not-searched": "The search for remaining access may be incomplete. For example, " +
 			"noded did not test whether an sshd still accepts the revoked key, or did not read the key files of some accounts. " +
-			"The detail of a node names the file or setting, if there is one.",
+			"The detail of a node names the file or setting, if there is one. " +
+			"A removal also uses this code for join tokens and API users whose author is not known.",
 		"access-expired":  "The person's expiry time has passed, so their keys do not work.",
 		"access-kept":     "The team file was applied only in part (--revoke-only), and a person still has access that the file does not allow.",
 		"access-unlisted": "The master runs an older release that cannot list remaining access.",
-		"admission-open":  "A join token that the person created is still valid.",
+		"admission-ended": "The change ends a person's access, and so revokes the unused join tokens that the person or the person's API user has made.",
+		"admission-claimed": "A machine had begun to join with a token that the change revokes. " +
+			"The machine cannot finish, but its node stays in the cluster until you remove it.",
+		"holding-expires": "A person's join tokens, and the API user with the person's name, do not work while the person's access is expired.",
+		"holding-kept":    "A join token or an API user should have ended with a person's access, but the master could not commit that.",
 		"grants-name-person": "Grants still list the removed person, " +
 			"so anybody who is later added under that name can fetch certificates from those grants.",
 		"key-option-lost":  "The change removes the authorized_keys option verify-required or no-touch-required from a person's SSH key.",
@@ -67,9 +72,9 @@ var Topics = []Topic{
 		"last-origin-lost": "A person was allowed to log in only from the node that is being removed, and loses all SSH access.",
 		"origin-moves": "A person is allowed to log in from a node whose addresses are changing. " +
 			"Their logins from that node must come from its new addresses.",
-		"rapi-user-stays":      "A user of the remote API has the removed person's name, and can still log in with a password.",
 		"recipient-revoked":    "A recipient key is dropped or left out, because it is an SSH key that is revoked as a login.",
 		"revoked-key-decrypts": "The change takes a recipient key from one person, but another has it too, so it still decrypts new backups and unlocks master candidates.",
+		"rapi-user-ended":      "The change ends a person's access, and so removes the API user with the person's name.",
 		"revoked-key-returns":  "The change authorizes a key that was revoked earlier.",
 		"secrets-known": "Private keys or secrets may be known to others. " +
 			"Either a person or node that loses access could read them, " +

@@ -103,3 +103,14 @@ func MatchesPassword(kept cluster.Secret, user, password string) bool {
 	}
 	return bcrypt.CompareHashAndPassword(h, text) == nil
 }
+
+// IsSamePassword reports whether the stored hash kept and the new hash next are for the same password.
+// input is the password or HA1 hash from which next was computed. The result is false if only next is
+// based on an HA1 hash, because the two cannot be compared then.
+func IsSamePassword(kept, next cluster.Secret, user string, input []byte) bool {
+	if !bytes.HasPrefix(next.Reveal(), []byte(ha1Scheme)) {
+		return MatchesPassword(kept, user, string(input))
+	}
+	h, ok := bytes.CutPrefix(kept.Reveal(), []byte(ha1Scheme))
+	return ok && bcrypt.CompareHashAndPassword(h, input) == nil
+}

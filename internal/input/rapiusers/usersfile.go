@@ -25,6 +25,9 @@ func (l Line) HashPassword() (cluster.Secret, error) {
 	return computeHash(l.scheme, l.password.Reveal())
 }
 
+// Password returns the password or HA1 hash from which HashPassword computes its result.
+func (l Line) Password() cluster.Secret { return l.password }
+
 // ReadLines parses Ganeti's users file, as returned by usertext.Read. Each line has the form "name
 // password [options]". The password is plain text, or has a case-insensitive {cleartext} or {HA1}
 // prefix. The options are "read" and "write", separated by commas and optional spaces.

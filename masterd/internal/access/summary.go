@@ -220,6 +220,8 @@ func formatPlaces(list remaining.List) string {
 			nodes = append(nodes, e.Node)
 		case len(e.Nodes) > 0:
 			nodes = append(nodes, e.Nodes...)
+		case e.Reason == remaining.KnownPassword:
+			places = lists.AppendNew(places, "with the password of an API user")
 		case e.Credential == remaining.Certificate:
 			places = lists.AppendNew(places, "with revoked certificates")
 		default:

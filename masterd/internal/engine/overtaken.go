@@ -135,12 +135,11 @@ func (r *Run) ListCanceled() (texts []string) {
 }
 
 // checkSubmitter returns ErrCanceled for an uncommitted remote API job whose submitter has lost write
-// permission. Such a job can exist if its request was in flight while the user or certificate was being
-// removed.
+// permission. Such a job can exist if the submitter has expired, has ended with a person's access, or was
+// being removed while the request was in flight.
 func (r *Run) checkSubmitter() error {
 	j := r.Job
-	if !state.IsRemoteActor(j.Actor) || j.HasCommitted() || !r.IsRemoteJob() ||
-		r.State().LookUpPermission(j.Actor).Allows(cluster.PermissionWrite) {
+	if !state.IsRemoteActor(j.Actor) || j.HasCommitted() || !r.IsRemoteJob() || r.State().MayWrite(j.Actor, r.Now()) {
 		return nil
 	}
 	r.ReportWarning("submitter-revoked", nil, "This job is canceled, because its submitter has lost the permission for it")

@@ -23,6 +23,7 @@ var Table = &engine.Table{
 		grantops.WarnOfLostFiles(r, command)
 		accessops.WarnOfMapFormat(r, command)
 		accessops.WarnOfRecoveryKey(r, command)
+		accessops.WarnOfHoldings(r, command)
 	},
 	Settle:       grantops.SettleGrants,
 	NeedsOnlyMap: accessops.NeedsOnlyMap,

@@ -213,14 +213,3 @@ func TestRemovalNamesKeySources(t *testing.T) {
 		t.Errorf("log of the removal: %q", logOf(j))
 	}
 }
-
-func TestRemovalNamesRAPIUser(t *testing.T) {
-	w := newWorld(t, 1, 1)
-	w.finish(w.submit(admin("bob", `"new":true,"ssh":`+keyJSON(t, personalKey(t)))))
-	w.do(state.KindRAPIUser, state.RAPIUserChange{Name: "bob", Permission: cluster.PermissionRead, Hash: cluster.NewSecret([]byte(strings.Repeat("hash", 10)))})
-	for _, more := range []string{`,"dry_run":true`, "", ""} {
-		if j := w.finish(w.submit(admin("bob", `"remove":true,"force":true`+more))); !strings.Contains(logOf(j), "gnt-cluster rapi-user remove bob") {
-			t.Errorf("log %q", logOf(j))
-		}
-	}
-}

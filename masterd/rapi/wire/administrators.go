@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 )
 
 // Administrator describes a person who authenticates to the remote API with a client certificate.
@@ -74,6 +75,10 @@ type AdministratorCert struct {
 	// Revoked is set if replacing the person's client certificate also revoked service certificates.
 	// The person had fetched those service certificates with the old client certificate.
 	Revoked *PeopleRevoked `json:"revoked,omitempty"`
+
+	// Ended is set if the new certificate's lower permission ends the person's join tokens or API user, or
+	// leaves a password that the person has set.
+	Ended finding.List `json:"ended,omitempty"`
 }
 
 // AdministratorAccess is the body of a request to change a person's access. An absent field leaves the

@@ -22,7 +22,8 @@ var Steps = []engine.Step{
 	makeAdminStep(stepClose, func(ctx context.Context, r *engine.Run, op *adminRequest, left *engine.Checkpoint) {
 		left.Results = append(left.Results, closeAccess(ctx, r, op, op.former.Lost)...)
 	}),
-	makeAdminStep(stepAdvise, func(_ context.Context, r *engine.Run, op *adminRequest, _ *engine.Checkpoint) {
+	makeAdminStep(stepAdvise, func(ctx context.Context, r *engine.Run, op *adminRequest, _ *engine.Checkpoint) {
+		endHoldings(ctx, r, r.State())
 		adviseAfterRemoval(r, op, len(op.former.Lost) > 0)
 	}),
 	makeAdminStep(stepOtherLines, func(ctx context.Context, r *engine.Run, op *adminRequest, _ *engine.Checkpoint) {

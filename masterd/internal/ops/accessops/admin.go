@@ -163,6 +163,7 @@ func dryRunAdmin(ctx context.Context, r *engine.Run, op *adminRequest, p *roles.
 
 	left.Results = append(left.Results, closeAccess(ctx, r, op, op.former.Lost)...)
 	previewSummary(r, next)
+	endHoldings(ctx, r, next)
 	adviseAfterRemoval(r, op, len(p.Lost) > 0)
 	if op.touchesSSH() {
 		warnOfOtherLines(ctx, r, op, p.Next)
@@ -180,11 +181,11 @@ func planAdminSteps(r *engine.Run, op *adminRequest, p *roles.AdminPlan) *engine
 		left.Results = append(slices.Clip(left.Results), [2]string{opcode.ResultScope, string(text)})
 	}
 
+	if op.Remove || len(p.Lost) > 0 || op.On != nil || op.Certificate != nil {
+		left.AddStep(stepAdvise)
+	}
 	if op.closesAccess() {
 		left.AddStep(stepClose)
-	}
-	if op.Remove || len(p.Lost) > 0 {
-		left.AddStep(stepAdvise)
 	}
 	if p.LostRecipient() {
 		left.AddStep(stepRelock)

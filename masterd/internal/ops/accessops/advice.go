@@ -1,42 +1,24 @@
 package accessops
 
 import (
-	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	"rolekey/internal/finding"
-	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
-	"rolekey/pki"
 )
 
-// stepAdvise is the step that gives follow-up advice after a person or SSH keys have been removed. Its
-// value is stored in jobs, so it must not change.
+// stepAdvise is the step that ends a person's holdings, and gives follow-up advice, after the person may
+// have lost access. Its value is stored in jobs, so it must not change.
 const stepAdvise roles.StepKind = "farewell"
 
-// adviseAfterRemoval warns about things that the administrator must review after a person has lost
-// access: a remote API user with the same name, the person's unused join tokens, and the secrets that
-// the person could read. hadSSH is true if the person lost SSH keys.
+// adviseAfterRemoval warns of the secrets that a person could read. hadSSH is true if the person lost SSH
+// keys.
 func adviseAfterRemoval(r *engine.Run, op *adminRequest, hadSSH bool) {
-	s := r.State()
-	for _, u := range s.RAPI.Users {
-		if op.Remove && strings.EqualFold(u.Name, op.Name) {
-			r.ReportWarning("rapi-user-stays", finding.About(finding.KindPerson, op.Name),
-				fmt.Sprintf("the RAPI user %s (permission %s) stays, and can log in with a password", u.Name, u.Permission),
-				finding.RunInCluster("gnt-cluster rapi-user remove "+safetext.QuoteWord(u.Name)).WithCondition("if that is the same person"))
-		}
-	}
-
-	if op.Remove {
-		warnOfAdmissions(r, op.Name)
-	}
-
-	if names := listSecrets(s); names != "" && hadSSH {
+	if names := listSecrets(r.State()); names != "" && hadSSH {
 		r.ReportWarning("secrets-known", []finding.Subject{{Kind: finding.KindPerson, Name: op.Name, Detail: names}},
 			"whoever had the SSH keys could read the secrets of services", replaceSecrets)
 	}
@@ -48,23 +30,6 @@ func WarnOfRecoveryKey(r *engine.Run, command func() (kind string, body any)) {
 	if kind, body := command(); kind == state.KindAdmin || kind == state.KindAdmins {
 		for _, f := range health.WarnOfRecoveryKey(r.State(), r.SimulateCommand(kind, body), r.Now()) {
 			r.Report(f)
-		}
-	}
-}
-
-// warnOfAdmissions reports a warning for each still usable join token that the named person has
-// created.
-func warnOfAdmissions(r *engine.Run, person string) {
-	for _, a := range slices.SortedFunc(maps.Values(r.State().Admissions), func(a, b pki.Record) int { return a.Created.Compare(b.Created) }) {
-		if a.Person == person && a.State == pki.RecordOpen && r.Now().Before(a.Expires) {
-			r.Report(finding.Finding{
-				Code:     "admission-open",
-				Subjects: []finding.Subject{{Kind: finding.KindPerson, Name: person, Detail: "for " + string(a.Name)}},
-				Text:     "a machine can still join with a join token that the person has made",
-				Until:    new(a.Expires),
-				Advisory: true,
-				Remedies: []finding.Remedy{finding.RunInCluster("gnt-node tokens revoke " + a.ID.String())},
-			})
 		}
 	}
 }

@@ -133,6 +133,8 @@ func runTeamStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) er
 // current state does not record the revocations. It maps each person to the fingerprints of the keys
 // that would be revoked.
 func followUpOnTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest, next *state.State, lost map[string][]string) [][2]string {
+	endHoldings(ctx, r, next)
+
 	var items [][][2]string
 	var keyed []keyedPerson
 	for _, subject := range req.Subjects {

@@ -40,10 +40,7 @@ func makeSelection(s *state.State, raw json.RawMessage) *selection {
 	case id == opcode.ClusterAdmin:
 		return makeReturnSelection(s, raw)
 	case id == opcode.ClusterAdminApply:
-		// A team file defines the whole team, so select all people, including those who were removed
-		// earlier.
-		holds := func(e remaining.Entry) bool { return e.Holder.Kind == remaining.Person }
-		return &selection{covers: holds, awaits: holds, fresh: true}
+		return makeTeamSelection(request)
 	case id == opcode.ClusterRenewCrypto && err == nil && !renew.AfterRemoval && !renew.AuthoritiesDue:
 		return makeRenewalSelection(s, renew)
 	case request.EndsReach():
@@ -92,6 +89,18 @@ func makePeopleSelection(names ...string) *selection {
 	return &selection{covers: holds, awaits: holds, fresh: true}
 }
 
+// makeTeamSelection selects the remaining access of all people, including those who were removed earlier,
+// because a team file defines the whole team. An entry that only its own revocation awaits counts if the
+// request takes access from the entry's holder.
+func makeTeamSelection(request opcode.Request) *selection {
+	holds := func(e remaining.Entry) bool { return e.Holder.Kind == remaining.Person }
+	awaits := func(e remaining.Entry) bool {
+		isRevoked := slices.ContainsFunc(request.Subjects, func(p opcode.Subject) bool { return p.Revokes && p.Name == e.Holder.Name })
+		return holds(e) && (isRevoked || !e.Reason.IsAwaitedOnce())
+	}
+	return &selection{covers: holds, awaits: awaits, fresh: true}
+}
+
 // makeBastionSelection handles a node that is removed or gets new addresses. Some people may be allowed
 // to log in from that node (a bastion host), and so may lose access.
 //
@@ -104,7 +113,12 @@ func makeBastionSelection(s *state.State, ref string) *selection {
 			names = append(names, a.Name)
 		}
 	}
-	return makePeopleSelection(names...)
+
+	part := makePeopleSelection(names...)
+	if part != nil {
+		part.awaits = func(e remaining.Entry) bool { return part.covers(e) && !e.Reason.IsAwaitedOnce() }
+	}
+	return part
 }
 
 // isNarrowed reports whether earlier maps accepted the named person's keys from more source addresses,

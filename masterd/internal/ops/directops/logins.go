@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/input/rapiusers"
 	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/rapi/wire"
@@ -77,15 +78,21 @@ func CheckAdminRemoval(s *state.State, req ops.AdminRequest, now time.Time) erro
 }
 
 // PlanUser returns the command that creates or updates a user of the remote API. If req.Hash is empty,
-// the user must exist and keeps the current password.
-func PlanUser(s *state.State, name string, req wire.UserSet) (ops.Command, error) {
+// the user must exist and keeps the current password. person is who requests the change, or "" if that
+// is not known.
+func PlanUser(s *state.State, name string, req wire.UserSet, person string) (ops.Command, error) {
 	change := state.RAPIUserChange{Name: name, Permission: req.Permission, Hash: cluster.NewSecret(req.Hash)}
-	if len(req.Hash) == 0 {
-		u := s.RAPI.User(name)
-		if u == nil {
-			return ops.Command{}, cluster.Errorf(cluster.CodeNotFound, "there is no user %.64s of the remote API", name)
-		}
+	if s.FeatureLevel >= state.LevelHoldings {
+		change.SetBy = person
+	}
+
+	switch u := s.RAPI.User(name); {
+	case len(req.Hash) == 0 && u == nil:
+		return ops.Command{}, cluster.Errorf(cluster.CodeNotFound, "there is no user %.64s of the remote API", name)
+	case len(req.Hash) == 0:
 		change.Hash = u.Hash
+	case u != nil && len(req.Password) > 0 && rapiusers.IsSamePassword(u.Hash, change.Hash, name, req.Password):
+		change.Hash = u.Hash // the state recognizes an unchanged password by its hash
 	}
 	return ops.UserSet.MakeCommand(change), nil
 }

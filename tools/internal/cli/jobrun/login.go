@@ -10,13 +10,21 @@ import (
 )
 
 // ChangeLogin sends a request that changes or removes a user or a certificate of the remote API. It
-// prints the IDs of any waiting jobs that the master has canceled as a result.
+// prints the IDs of any waiting jobs that the master has canceled as a result, and the join tokens
+// that it has revoked.
 func ChangeLogin(ctx context.Context, a *core.App, verb, path string, body any) error {
 	var canceled wire.CanceledJobs
-	err := a.Client.Call(ctx, verb, path, body, &canceled)
-	if err != nil || len(canceled.IDs) == 0 {
+	if err := a.Client.Call(ctx, verb, path, body, &canceled); err != nil {
 		return err
 	}
+
+	for _, node := range canceled.Tokens {
+		a.PrintWarning("Revoked the join token for %s, which was made with this login.", node)
+	}
+	if len(canceled.IDs) == 0 {
+		return nil
+	}
+
 	ids := make([]string, len(canceled.IDs))
 	for i, id := range canceled.IDs {
 		ids[i] = strconv.FormatInt(id, 10)

@@ -201,7 +201,7 @@ func reportUnchangedTeam(ctx context.Context, a *core.App, out teamApplied, s jo
 	plan := out.TeamPlan
 	for _, e := range plan.Remaining {
 		isLate := slices.ContainsFunc(plan.Unreachable, func(u wire.Unreachable) bool { return u.Node == string(e.Node) })
-		if (remaining.List{e}).IsPending() && !isLate {
+		if (remaining.List{e}).IsPending() && !isLate && !e.Reason.IsAwaitedOnce() {
 			out.Incomplete = append(out.Incomplete, cmp.Or(string(e.Node), textform.WholeCluster))
 		}
 	}

@@ -129,7 +129,7 @@ func hashPasswords(ctx context.Context, a *core.App, users []rapiusers.Line) ([]
 // importedUser holds the API request that stores the user from one line of a users file.
 type importedUser struct {
 	line  int
-	path  string
+	name  string
 	body  wire.UserSet
 	isNew bool
 }
@@ -141,7 +141,11 @@ func planImport(existing []wire.User, users []rapiusers.Line, hashes []cluster.S
 	var added, replaced []importedUser
 	names := listUserNames(existing)
 	for i, u := range users {
-		r := importedUser{u.Number, buildUserPath(u.Name), wire.UserSet{Permission: u.Permission, Hash: hashes[i].Reveal()}, !slices.Contains(names, u.Name)}
+		r := importedUser{u.Number, u.Name, wire.UserSet{Permission: u.Permission, Hash: hashes[i].Reveal()}, !slices.Contains(names, u.Name)}
+		if slices.ContainsFunc(existing, func(old wire.User) bool { return old.Name == u.Name && old.Exposed }) {
+			r.body.Password = u.Password().Reveal()
+		}
+
 		if r.isNew {
 			added = append(added, r)
 		} else {
@@ -165,7 +169,7 @@ func storeUsers(ctx context.Context, a *core.App, users []importedUser) error {
 	for i, u := range users {
 		progress.SetStatus(fmt.Sprintf("Storing users: %d of %d", i, len(users)))
 		err := apiclient.Retry(ctx, func(bool) error {
-			err := jobrun.ChangeLogin(ctx, a, http.MethodPut, u.path, u.body)
+			err := storeUser(ctx, a, u.name, u.body)
 			if code := cluster.CodeOf(err); code == cluster.CodeNoQuorum || code == cluster.CodeUnavailable || code == cluster.CodeBusy {
 				return apiclient.MarkRetryable(err, apiclient.JobLimit)
 			}
@@ -189,11 +193,11 @@ func checkUsers(ctx context.Context, a *core.App, users []importedUser) error {
 	}
 
 	for _, u := range users {
-		err := a.Client.CheckSendable([]byte(u.path))
+		err := a.Client.CheckSendable([]byte(buildUserPath(u.name)))
 		// Skip the dry run at lower feature levels, where the master might ignore the dry-run parameter
 		// and store the user.
 		if err == nil && level >= state.LevelScopes {
-			err = a.Client.Call(ctx, http.MethodPut, jobrun.Submission{DryRun: true}.AddQuery(u.path), u.body, nil)
+			err = a.Client.Call(ctx, http.MethodPut, jobrun.Submission{DryRun: true}.AddQuery(buildUserPath(u.name)), u.body, nil)
 		}
 		if err != nil {
 			return fmt.Errorf("line %d: %w", u.line, err)
@@ -211,7 +215,7 @@ func undoImport(ctx context.Context, a *core.App, stored []importedUser, failed 
 	hasMaster := !core.MayLackMaster(cause)
 	for _, u := range stored {
 		if u.isNew && hasMaster {
-			hasMaster = jobrun.ChangeLogin(ctx, a, http.MethodDelete, u.path, nil) == nil
+			hasMaster = jobrun.ChangeLogin(ctx, a, http.MethodDelete, buildUserPath(u.name), nil) == nil
 			if hasMaster {
 				continue
 			}

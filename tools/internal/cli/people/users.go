@@ -17,6 +17,7 @@ import (
 	"rolekey/internal/input/rapiusers"
 	"rolekey/internal/input/usertext"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
 	"rolekey/tools/internal/cli/complete"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/flagvalue"
@@ -74,7 +75,7 @@ func newRAPIUserAddCommand(a *core.App) *cobra.Command {
 				}
 			}
 
-			if err := setUser(a, cmd, args[0], cluster.Permission(permission), file); err != nil {
+			if err := setUser(a, cmd, wire.User{Name: args[0]}, cluster.Permission(permission), file); err != nil {
 				return err
 			}
 
@@ -132,7 +133,7 @@ func newRAPIUserPasswdCommand(a *core.App) *cobra.Command {
 
 			p := cmp.Or(cluster.Permission(permission), u.Permission)
 			if permission == "" || file != "" {
-				return setUser(a, cmd, u.Name, p, file)
+				return setUser(a, cmd, u, p, file)
 			}
 			return jobrun.ChangeLogin(cmd.Context(), a, http.MethodPut, buildUserPath(u.Name), wire.UserSet{Permission: p})
 		},
@@ -156,17 +157,39 @@ func fetchUser(ctx context.Context, a *core.App, name string) (wire.User, error)
 		WithHint("gnt-cluster rapi-user list shows all")
 }
 
-func setUser(a *core.App, cmd *cobra.Command, name string, p cluster.Permission, file string) error {
-	password, err := readPassword(a, name, file)
+// setUser reads a password, and stores it with the permission p for the user u.
+func setUser(a *core.App, cmd *cobra.Command, u wire.User, p cluster.Permission, file string) error {
+	password, err := readPassword(a, u.Name, file)
 	if err != nil {
 		return err
 	}
 	defer clear(password)
+
 	hash, err := rapiusers.HashPassword(password)
 	if err != nil {
 		return &core.ExitError{Code: core.ExitFailed, Text: err.Error()}
 	}
-	return jobrun.ChangeLogin(cmd.Context(), a, http.MethodPut, buildUserPath(name), wire.UserSet{Permission: p, Hash: hash.Reveal()})
+
+	body := wire.UserSet{Permission: p, Hash: hash.Reveal()}
+	if u.Exposed {
+		body.Password = password
+	}
+	return storeUser(cmd.Context(), a, u.Name, body)
+}
+
+// storeUser sends the request that adds or changes the named user. It warns if the request has left an
+// exposed password in place.
+func storeUser(ctx context.Context, a *core.App, name string, body wire.UserSet) error {
+	err := jobrun.ChangeLogin(ctx, a, http.MethodPut, buildUserPath(name), body)
+	if err != nil || len(body.Password) == 0 {
+		return err
+	}
+
+	// The change is stored, so a failure to read it back is no failure of the command.
+	if u, err := fetchUser(ctx, a, name); err == nil && u.Exposed {
+		a.PrintWarning("The password of %s is still the one that %s set, so it stays in the list of remaining access.", name, u.SetBy)
+	}
+	return nil
 }
 
 // readPassword reads a password twice from the terminal, or once from a file.
@@ -252,17 +275,33 @@ func newRAPIUserRemoveCommand(a *core.App) *cobra.Command {
 			if !dryRun {
 				return jobrun.ChangeLogin(cmd.Context(), a, http.MethodDelete, buildUserPath(args[0]), nil)
 			}
-
-			u, err := fetchUser(cmd.Context(), a, args[0])
-			if err == nil {
-				a.PrintResult("Dry run: would remove user %s, who has the permission %s.", u.Name, u.Permission)
-			}
-			return err
+			return previewUserRemoval(cmd.Context(), a, args[0])
 		},
 	}
 
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show which user would be removed, but change nothing")
 	return cmd
+}
+
+// previewUserRemoval prints what the removal of the named user would do.
+func previewUserRemoval(ctx context.Context, a *core.App, name string) error {
+	u, err := fetchUser(ctx, a, name)
+	if err != nil {
+		return err
+	}
+
+	var tokens []wire.Admission
+	if err := a.Client.Get(ctx, "/2/admissions", &tokens); err != nil {
+		return err
+	}
+
+	a.PrintResult("Dry run: would remove user %s, who has the permission %s.", u.Name, u.Permission)
+	for _, t := range tokens {
+		if t.Actor == state.FormatUserActor(u.Name) && u.Permission == cluster.PermissionAdmin {
+			a.PrintResult("Dry run: would revoke the user's join token for %s.", t.Name)
+		}
+	}
+	return nil
 }
 
 func newRAPIUserListCommand(a *core.App) *cobra.Command {
@@ -271,6 +310,13 @@ func newRAPIUserListCommand(a *core.App) *cobra.Command {
 		{Name: "permission", Title: "Permission", Value: func(u wire.User) any { return u.Permission }},
 		{Name: "changed", Title: "Changed", Value: func(u wire.User) any { return u.Changed }},
 		{Name: "suspended", Title: "Suspended", Value: func(u wire.User) any { return u.Suspended }},
+		{Name: "expired", Title: "Expired", Value: func(u wire.User) any { return u.Expired }},
+		{Name: "set_by", Title: "SetBy", Value: func(u wire.User) any {
+			if u.SetBy == "" {
+				return nil
+			}
+			return u.SetBy
+		}},
 	}}
 	t.Defaults = t.ListNames()[:3]
 	t.JSONDefaults = t.ListNames()
@@ -289,6 +335,9 @@ func newRAPIUserListCommand(a *core.App) *cobra.Command {
 			for _, u := range users {
 				if u.Suspended {
 					warnOfSuspension(a, u.Name, "password")
+				}
+				if u.Expired {
+					a.PrintWarning("User %s is refused, because the access of the person with that name has expired.", u.Name)
 				}
 			}
 			return core.PrintTable(a, t, users)

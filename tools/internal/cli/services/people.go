@@ -99,13 +99,16 @@ func ListGrantItems(held []wire.PersonGrant) []output.Item {
 // command may also revoke the certificates that the administrator has fetched for grants. In that case,
 // AwaitRevoked first waits until the nodes have the new revocation lists.
 func AwaitRevoked(ctx context.Context, a *core.App, got wire.AdministratorCert) error {
-	e := jobend.Ending{JSON: got}
+	ended := got.Ended
+	got.Ended = nil // a.End adds all findings to the JSON itself
+
+	e := jobend.Ending{JSON: got, Findings: ended}
 	if got.Revoked == nil {
 		return a.End(ctx, e)
 	}
 
 	id := got.Revoked.Job
-	e.Findings = jobend.ConvertWarnings(got.Revoked.Warnings...)
+	e.Findings = append(e.Findings, jobend.ConvertWarnings(got.Revoked.Warnings...)...)
 	if id == 0 {
 		// No job tracks the delivery of the revocation lists. One of the master's warnings explains
 		// why.
