@@ -20,17 +20,20 @@ import (
 // accessItem is one item of access, such as a user or a certificate, in the form that is hashed for the
 // roster. Its encoding contains no secret.
 type accessItem struct {
-	User      *RAPIUser      `json:"user,omitempty"`
-	Admin     *Admin         `json:"admin,omitempty"`
-	Cert      *RAPIAdmin     `json:"cert,omitempty"`
-	Shared    string         `json:"shared,omitempty"` // the public half of the unlock key
-	Recipient *Recipient     `json:"recipient,omitempty"`
-	Until     time.Time      `json:"until,omitzero"` // expiry of a person whom the map does not list
-	Setting   string         `json:"setting,omitempty"`
-	Waiting   cluster.NodeID `json:"waiting,omitzero"` // a node that waits to become a candidate again
-	Scoped    string         `json:"scoped,omitempty"` // name of the person to whom Scope belongs
-	Scope     *Scope         `json:"scope,omitempty"`
+	User      *RAPIUser        `json:"user,omitempty"`
+	Admin     *Admin           `json:"admin,omitempty"`
+	Cert      *RAPIAdmin       `json:"cert,omitempty"`
+	Shared    string           `json:"shared,omitempty"` // the public half of the unlock key
+	Recipient *hashedRecipient `json:"recipient,omitempty"`
+	Until     time.Time        `json:"until,omitzero"` // expiry of a person whom the map does not list
+	Setting   string           `json:"setting,omitempty"`
+	Waiting   cluster.NodeID   `json:"waiting,omitzero"` // a node that waits to become a candidate again
+	Scoped    string           `json:"scoped,omitempty"` // name of the person to whom Scope belongs
+	Scope     *Scope           `json:"scope,omitempty"`
 }
+
+// hashedRecipient is a Recipient in the encoding that is hashed, whose member names are capitalized.
+type hashedRecipient struct{ Name, Key string }
 
 func describeScopeAccess(a *Admin) accessItem { return accessItem{Scoped: a.Name, Scope: a.Scope} }
 
@@ -96,7 +99,7 @@ func (s *State) describeAccess(name string, listed bool) personAccess {
 	if a == nil {
 		return p
 	}
-	p.recipient.Recipient = &Recipient{name, a.Recipient}
+	p.recipient.Recipient = &hashedRecipient{name, a.Recipient}
 	if !listed {
 		p.recipient.Until, p.cert.Until = a.Until, a.Until
 	}

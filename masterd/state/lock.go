@@ -41,8 +41,8 @@ type LockChange struct {
 
 // Recipient is a public key to which the lock keys are encrypted.
 type Recipient struct {
-	Name string // the key's owner, or SharedRecipient for the cluster's unlock key
-	Key  string
+	Name string `json:"name"` // the key's owner, or SharedRecipient for the cluster's unlock key
+	Key  string `json:"key"`
 }
 
 // SharedRecipient is the name of the cluster's own unlock key. No person can have it,

@@ -162,3 +162,29 @@ func TestHasRevokedSince(t *testing.T) {
 		})
 	}
 }
+
+// TestRecoverKeptRecipient: an outdated state keeps a revoked key for unlocking only if the newest map
+// still confirms that.
+func TestRecoverKeptRecipient(t *testing.T) {
+	l := newLabAt(t, state.LevelRevokedRecipients)
+	bob := person("bob", 1)
+	bob.Recipient = formatAsRecipient(bob.SSH[0])
+	putAdmin(l, bob)
+	l.Do(state.KindLock, state.LockChange{On: new(true)})
+	withLogin := l.S
+	l.Do(state.KindAdmin, state.AdminChange{Name: "bob"})
+	withKept := l.S
+	want := func(step string, old *state.State, text string) {
+		t.Helper()
+		if got := describeRecipients(mustRecover(t, old, revival(l, 1))); got != text {
+			t.Errorf("%s: got %s, want %s", step, got, text)
+		}
+	}
+
+	l.Add(4)
+	want("before the revocation", withLogin, "valid [], revoked [], kept []")
+	want("the key is still kept", withKept, "valid [], revoked [], kept [bob]")
+
+	putAdmin(l, state.Admin{Name: "carol", Recipient: "age1carol"})
+	want("the key has gone since", withKept, "valid [], revoked [], kept []")
+}
