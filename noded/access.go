@@ -53,6 +53,9 @@ type enforced struct {
 
 // serveAccess reports the ways into root's account that the map does not control.
 func (m *member) serveAccess(ctx context.Context, q *rpc.Request) (any, error) {
+	// Probe the keys as this report has seen them. Otherwise a line that was deleted just before the report,
+	// and put back before the next beacon, would not count as a change.
+	defer wake.Poke(m.keyHealth.wanted)
 	return m.reportAccess(ctx, accessquery.Parse(q.HTTP.URL.Query())), nil
 }
 

@@ -33,14 +33,16 @@ type keyHealth struct {
 	wanted  chan struct{}
 	probed  wake.Bell
 	problem atomic.Pointer[string]
+	changes keyChanges
 
 	emergencyKeys atomic.Pointer[readiness.Node] // only the fields about emergency keys are set
 	account       atomic.Pointer[string]         // name of the account that people log in to; nil if unknown
 }
 
-// answerKeyProbes probes the key files each time that findKeyProblem asks for it.
+// answerKeyProbes probes the key files for each signal on m.keyHealth.wanted.
 func (m *member) answerKeyProbes(ctx context.Context) error {
 	m.probeEmergencyKey(ctx)
+	m.probeRootKeys(ctx)
 
 	for {
 		select {
@@ -56,6 +58,7 @@ func (m *member) answerKeyProbes(ctx context.Context) error {
 		m.keyHealth.problem.Store(&problem)
 
 		m.probeEmergencyKey(ctx)
+		m.probeRootKeys(ctx)
 		m.keyHealth.probed.Ring()
 	}
 }

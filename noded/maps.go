@@ -149,4 +149,5 @@ func (m *member) inform(ctx context.Context, q *rpc.Request, r *rpc.MapAck, prob
 		r.KeysProblem = m.findKeyProblem(ctx)
 	}
 	r.Readiness = m.reportReadiness()
+	r.AccessRevision = m.readAccessRevision()
 }

@@ -174,6 +174,12 @@ type MapAck struct {
 	// emergency key. It is sent only to candidates.
 	Readiness readiness.Node `json:"readiness,omitzero"`
 
+	// AccessRevision increases when the node's AccessReport may have changed: after a change of sshd's
+	// configuration or of the keys that Rolekey did not write, and after an SSH login. It restarts with each
+	// Instance. It is zero if the node cannot tell, or runs a release before 0.10.0. It is sent only to
+	// candidates.
+	AccessRevision uint64 `json:"access_revision,omitempty"`
+
 	// Instance identifies this noded process, with the time since it started or joined. If this node is
 	// a candidate, Callers lists the noded processes that recently called it, each with the time since
 	// its last call. The master uses both to detect cloned machines. They are sent only to candidates.

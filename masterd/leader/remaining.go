@@ -37,10 +37,9 @@ type accessWatch struct {
 	mu    sync.Mutex
 	nodes map[cluster.NodeID]accessAnswers
 
-	// listRead and reportsRead are when a client last read the list of remaining access and the nodes'
-	// reports. The master polls to keep them up to date only while somebody reads them.
-	listRead, reportsRead time.Time
-	polled                time.Time // when pollAccess last ran
+	sessionsRead time.Time // when a client last read the SSH connections in the nodes' reports
+	polled       time.Time // when pollAccess last ran
+	needsReports bool      // whether the list of remaining access depended on the reports at that time
 
 	// proofs has an entry for each job that is verifying a revocation. The entry lists the fingerprints
 	// of the revoked keys; see beginProof.
@@ -89,6 +88,9 @@ type accessAnswers struct {
 	head   cluster.Version // version of the newest map when the last request began
 	pause  time.Duration   // delay before the next request, while the master still needs an answer
 	busy   int             // number of requests in progress
+
+	reportAsked time.Time      // when the last request for a report began
+	revision    accessRevision // what the node had signaled by then
 }
 
 func newAccessWatch(getState func() *state.State) *accessWatch {
@@ -161,12 +163,6 @@ func (w *accessWatch) listRevocations(st *state.State) state.Revocations {
 	return w.derived
 }
 
-func (w *accessWatch) noteRead(at *time.Time, now time.Time) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	*at = now
-}
-
 // observeAccess returns a snapshot of everything that this master has collected about remaining access,
 // as input for package access.
 func (l *Leader) observeAccess() access.Input {
@@ -236,12 +232,8 @@ func (l *Leader) observeNode(n *state.Node, head cluster.Version) access.Node {
 	return out
 }
 
-// Remaining implements access.Lister. As long as it is called regularly and there are revoked keys, the
-// master polls the nodes to keep their reports up to date; see pollAccess.
-func (l *Leader) Remaining() remaining.List {
-	l.access.noteRead(&l.access.listRead, l.now())
-	return access.ListRemaining(l.observeAccess())
-}
+// Remaining implements access.Lister.
+func (l *Leader) Remaining() remaining.List { return access.ListRemaining(l.observeAccess()) }
 
 // RefreshRemaining implements access.Lister.
 func (l *Leader) RefreshRemaining(ctx context.Context) remaining.List {
@@ -279,10 +271,13 @@ type NodeReport struct {
 }
 
 // ListAccessReports returns the last access report of every node, without I/O. As long as it is called
-// regularly, the master polls the nodes to keep the reports up to date. The caller must not modify the
-// reports.
+// regularly, the master polls the nodes often, to keep the reports' SSH connections up to date. The caller
+// must not modify the reports.
 func (l *Leader) ListAccessReports() map[cluster.NodeID]NodeReport {
-	l.access.noteRead(&l.access.reportsRead, l.now())
+	l.access.mu.Lock()
+	l.access.sessionsRead = l.now()
+	l.access.mu.Unlock()
+
 	out := map[cluster.NodeID]NodeReport{}
 	for id, n := range l.cfg.Raft.State().Nodes {
 		a := l.access.getAnswers(n)
@@ -300,7 +295,7 @@ func (w worker) RefreshRemaining(ctx context.Context) remaining.List {
 }
 
 // Remaining implements access.Lister.
-func (w worker) Remaining() remaining.List { return access.ListRemaining(w.l.observeAccess()) }
+func (w worker) Remaining() remaining.List { return w.l.Remaining() }
 
 // PreviewRemaining implements access.Lister.
 func (w worker) PreviewRemaining(ctx context.Context, next *state.State) remaining.List {
@@ -313,7 +308,7 @@ func (v verifier) RefreshRemaining(ctx context.Context) remaining.List {
 }
 
 // Remaining implements access.Lister.
-func (v verifier) Remaining() remaining.List { return worker(v).Remaining() }
+func (v verifier) Remaining() remaining.List { return v.l.Remaining() }
 
 // PreviewRemaining implements access.Lister.
 func (v verifier) PreviewRemaining(ctx context.Context, next *state.State) remaining.List {

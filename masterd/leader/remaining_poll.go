@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"slices"
 	"time"
 
 	"rolekey/cluster"
@@ -12,6 +13,7 @@ import (
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
+	"rolekey/rpc"
 )
 
 // Intervals for polling the nodes about remaining access in the background.
@@ -27,20 +29,45 @@ const (
 	minAccessPause = time.Second
 	maxAccessPause = 45 * time.Second
 
-	// maxRetryPause is the longest interval for retrying a check that gave no result on a node. It is
-	// long because on some machines the check never gives one.
-	maxRetryPause = time.Hour
+	// While the list of remaining access depends on the nodes' reports, the master also renews the reports
+	// of nodes that have answered all of its questions; see chooseReportInterval. In a large cluster, each
+	// interval is at least pollPerNode times the number of nodes.
+	minReportInterval = 10 * time.Second // for a node that signals a change
+	reportInterval    = 45 * time.Second // for a node without signals; exceeds the default interval of beacons
+	maxReportInterval = 5 * time.Minute  // for a node that signals no change
+	pollPerNode       = 50 * time.Millisecond
 
-	// Once a node has answered all of the master's questions, it is polled only for the sake of
-	// clients. This polling stops when no client has read the results for readerTimeout. The interval
-	// is listInterval if clients read the list of remaining access, and reportInterval if they read the
-	// nodes' reports. In a large cluster the interval is at least pollPerNode times the number of
-	// nodes.
-	readerTimeout  = 5 * time.Minute
-	listInterval   = 40 * time.Second
-	reportInterval = 10 * time.Second
-	pollPerNode    = 50 * time.Millisecond
+	// sessionsTimeout is how long the master polls all nodes at minReportInterval after the status page has
+	// shown their SSH connections. No verdict relies on this polling.
+	sessionsTimeout = 5 * time.Minute
 )
+
+// accessRevision identifies what a node has signaled about changes to its access report. number is zero
+// if the node gives no signal; see rpc.MapAck.AccessRevision.
+type accessRevision struct {
+	instance cluster.UUID
+	number   uint64
+}
+
+func readAccessRevision(ack *rpc.MapAck) accessRevision {
+	return accessRevision{ack.Instance.ID, ack.AccessRevision}
+}
+
+// chooseReportInterval returns how long after the last request the node's report must be renewed. c holds
+// the node's last acknowledgement.
+func (a *accessAnswers) chooseReportInterval(c *Contact, now time.Time) time.Duration {
+	signal := readAccessRevision(&c.Ack)
+	isSignalOld := now.Sub(c.At).Abs() >= reportInterval // long leases and offline nodes have too few beacons
+	hasMissedReport := a.ended > a.stored
+
+	switch {
+	case signal != a.revision:
+		return minReportInterval
+	case signal.number == 0, isSignalOld, hasMissedReport:
+		return reportInterval
+	}
+	return maxReportInterval
+}
 
 // noteRequest records the start of a request to the node, and increases the delay before the next one.
 // The backoff restarts if head, the version of the newest map, has changed since the last request.
@@ -48,7 +75,7 @@ func (a *accessAnswers) noteRequest(head cluster.Version, now time.Time) {
 	if head != a.head {
 		a.pause = 0
 	}
-	a.pause = task.Backoff{First: minAccessPause, Max: maxRetryPause}.Next(a.pause)
+	a.pause = task.Backoff{First: minAccessPause, Max: maxReportInterval}.Next(a.pause)
 	a.number++
 	a.busy++
 	a.asked = now
@@ -93,34 +120,56 @@ func (l *Leader) followAccess(ctx context.Context) error {
 }
 
 // isAccessDue reports whether pollAccess should run although the state has not changed. That is the
-// case if the last poll is too old, a retry was requested, a client is reading the results, or an
+// case if the last poll is too old, a retry was requested, a report must be renewed, or an
 // administrator's access has just expired.
 func (l *Leader) isAccessDue(st *state.State) bool {
 	l.access.mu.Lock()
-	defer l.access.mu.Unlock()
+	polled, needsReports := l.access.polled, l.access.needsReports
+	l.access.mu.Unlock()
+
 	now := l.now()
-	if now.Sub(l.access.polled).Abs() >= maxAccessPause || now.Sub(l.access.reportsRead).Abs() < readerTimeout {
+	waited := now.Sub(polled).Abs()
+	hasExpired := func(a state.Admin) bool { return a.Expired(now) && !a.Expired(polled) }
+	if waited >= maxAccessPause || slices.ContainsFunc(st.Admins, hasExpired) {
 		return true
 	}
 
-	// Each node is due listInterval after its last query. Commands also query nodes between two polls,
-	// so the nodes become due at different times. Look for due nodes more often than listInterval, or
-	// some would be polled much too late.
-	isListRead := now.Sub(l.access.listRead).Abs() < readerTimeout
-	if isListRead && now.Sub(l.access.polled).Abs() >= max(reportInterval, computeMinPollInterval(len(st.Nodes))) {
-		return true
+	// A poll examines all nodes, so limit how often the signals of a hostile node can cause one.
+	if waited < max(minReportInterval, computeMinPollInterval(len(st.Nodes))) {
+		return false
+	}
+	return len(l.selectOutdatedReports(st, needsReports, now)) > 0
+}
+
+// selectOutdatedReports returns the responsive nodes whose access report must be renewed. needsReports
+// says whether the list of remaining access depends on the reports.
+func (l *Leader) selectOutdatedReports(st *state.State, needsReports bool, now time.Time) map[cluster.NodeID]bool {
+	l.access.mu.Lock()
+	showsSessions := now.Sub(l.access.sessionsRead).Abs() < sessionsTimeout
+	l.access.mu.Unlock()
+	if !needsReports && !showsSessions {
+		return nil
 	}
 
-	for i := range st.Admins {
-		if st.Admins[i].Expired(now) && !st.Admins[i].Expired(l.access.polled) {
-			return true
+	outdated := map[cluster.NodeID]bool{}
+	for id, n := range st.Nodes {
+		c := l.push.contacts.getContact(id)
+		a := l.access.getAnswers(n)
+		interval := a.chooseReportInterval(&c, now)
+		if showsSessions {
+			interval = minReportInterval
+		}
+
+		isResponsive := !c.At.IsZero() && c.Failures == 0
+		if isResponsive && now.Sub(a.reportAsked).Abs() >= max(interval, computeMinPollInterval(len(st.Nodes))) {
+			outdated[id] = true
 		}
 	}
-	return false
+	return outdated
 }
 
 // pollAccess asks the nodes which revoked credentials may still work, and commits the revocations that
-// they confirm. It asks only the nodes whose next query is due. It returns true if no further query is
+// they confirm. It asks only the nodes whose next query is due. It returns true if no open question is
 // due within maxAccessPause. Unresponsive nodes are skipped; the reconciler notices when they are back.
 func (l *Leader) pollAccess(ctx context.Context) (settled bool) {
 	// Do not poll while a revocation job runs, since the job queries the nodes itself. A node that was
@@ -131,7 +180,9 @@ func (l *Leader) pollAccess(ctx context.Context) (settled bool) {
 	in := l.observeAccess()
 	l.access.forgetRemoved(in)
 	open := access.ListQuestions(in)
-	interval := l.choosePollInterval(in)
+	needsReports := in.NeedsReports()
+	l.access.notePoll(in.Now, needsReports)
+	outdated := l.selectOutdatedReports(in.State, needsReports, in.Now)
 
 	settled = true
 	due := map[cluster.NodeID]access.Questions{}
@@ -149,12 +200,11 @@ func (l *Leader) pollAccess(ctx context.Context) (settled bool) {
 		}
 
 		waited := in.Now.Sub(a.asked).Abs()
-		isRead := interval > 0 && waited >= interval
 		hasPaused := unsettled && waited >= max(pause, computeMinPollInterval(len(open)))
 		hasNewMap := a.head != heard.Ack.Version && (q.Fresh || hasOtherQuestions)
 		canAsk := a.busy == 0 && heard.Answers && heard.Ack.Version == in.State.Head().Version
-		if canAsk && (isRead || hasPaused || hasNewMap) {
-			q.Report = q.Report || isRead
+		if canAsk && (outdated[id] || hasPaused || hasNewMap) {
+			q.Report = q.Report || outdated[id]
 			due[id] = q
 		}
 	}
@@ -181,19 +231,13 @@ func isRevoking(st *state.State, now time.Time, maxAge time.Duration) bool {
 // computeMinPollInterval returns the minimum polling interval for the given number of nodes.
 func computeMinPollInterval(nodes int) time.Duration { return time.Duration(nodes) * pollPerNode }
 
-// choosePollInterval returns the polling interval for nodes from which no answer is outstanding, or 0
-// if they need not be polled. It also records the time of this poll.
-func (l *Leader) choosePollInterval(in access.Input) time.Duration {
-	l.access.mu.Lock()
-	defer l.access.mu.Unlock()
-	l.access.polled = in.Now
-	switch least := computeMinPollInterval(len(in.State.Nodes)); {
-	case in.Now.Sub(l.access.reportsRead).Abs() < readerTimeout:
-		return max(reportInterval, least)
-	case in.Now.Sub(l.access.listRead).Abs() < readerTimeout && in.NeedsReports():
-		return max(listInterval, least)
-	}
-	return 0
+// notePoll records the time of a poll, and whether the list of remaining access depended on the nodes'
+// reports at that time.
+func (w *accessWatch) notePoll(now time.Time, needsReports bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.polled = now
+	w.needsReports = needsReports
 }
 
 // forgetRemoved drops the stored answers of removed nodes once the list of remaining access does not

@@ -79,7 +79,15 @@ func (l *Leader) askNodes(ctx context.Context, in access.Input, questions map[cl
 // askNode sends the questions q to node n, and stores the answers. It first makes sure that the node
 // has the newest map, so that the answers describe the node after the revocation.
 func (l *Leader) askNode(ctx context.Context, st *state.State, n *state.Node, q access.Questions) {
-	number := l.access.updateAnswers(n, func(a *accessAnswers) { a.noteRequest(st.Head().Version, l.now()) }).number
+	ack := l.push.contacts.getContact(n.UUID).Ack
+	number := l.access.updateAnswers(n, func(a *accessAnswers) {
+		a.noteRequest(st.Head().Version, l.now())
+		if q.Report {
+			a.reportAsked = a.asked
+			a.revision = readAccessRevision(&ack)
+		}
+	}).number
+
 	defer l.access.updateAnswers(n, func(a *accessAnswers) {
 		a.busy--
 		if q.Report {

@@ -203,7 +203,12 @@ func (s *Sessions) awaitBacklog(ctx context.Context) {
 	}
 }
 
+// CountLogins returns the number of SSH logins, to any account, that the journal has reported since noded
+// started.
+func (s *Sessions) CountLogins() uint64 { return s.loginCount.Load() }
+
 func (s *Sessions) noteLogin(ctx context.Context, e systemd.Login) {
+	s.loginCount.Add(1)
 	s.logged.addEntry(e)
 	s.logged.noteProgress(e.Monotonic)
 	if d, err := s.cfg.SSHD(ctx); err == nil && !d.isNamed(e.Account) {

@@ -108,6 +108,7 @@ type Sessions struct {
 	logged      loginTable
 	lookups     chan lookup // requests for serveLookups; a send succeeds only while it is idle
 	quotas      loginQuotas
+	loginCount  atomic.Uint64 // see CountLogins
 	backlog     chan struct{} // closed by backlogRead
 	backlogRead func()        // ends the wait for the initial journal query; see awaitBacklog
 

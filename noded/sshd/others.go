@@ -23,10 +23,16 @@ type otherServers struct {
 	byArgs map[string]*Server
 }
 
+// list returns the servers in a stable order.
 func (o *otherServers) list() []*Server {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return slices.Collect(maps.Values(o.byArgs))
+
+	var list []*Server
+	for _, args := range slices.Sorted(maps.Keys(o.byArgs)) {
+		list = append(list, o.byArgs[args])
+	}
+	return list
 }
 
 // keepOnly removes from o all servers except the given ones.

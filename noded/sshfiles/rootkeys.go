@@ -41,6 +41,24 @@ func (f *Files) RootKeys(ctx context.Context) rpc.RootKeysReply {
 	}
 
 	found, err := f.cfg.SSHD.ListKeySources(ctx, set)
+	return f.readRootKeys(set, found, err)
+}
+
+// HashRootKeys returns a digest that changes with the result of RootKeys, and with sshd's configuration
+// files. It is much cheaper than RootKeys, but misses an sshd that was started after the last call of
+// RootKeys.
+func (f *Files) HashRootKeys(ctx context.Context) cluster.Digest {
+	set, err := f.cfg.SSHD.Current(ctx)
+	if err != nil {
+		return cluster.DigestOf([]byte(err.Error()))
+	}
+
+	found, err := f.cfg.SSHD.ListKnownKeySources(ctx, set)
+	return cluster.DigestOf(fmt.Appendln(nil, set.Stamp, f.readRootKeys(set, found, err)))
+}
+
+// readRootKeys reads the key files in found. err is the error, if any, from listing these sources.
+func (f *Files) readRootKeys(set *sshd.Settings, found sshd.KeySources, err error) rpc.RootKeysReply {
 	out := rpc.RootKeysReply{Sources: describeUnlisted(set, found), Problems: appendProblem(nil, err)}
 	out.NoLogin = found.NoLogin
 
