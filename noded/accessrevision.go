@@ -2,6 +2,7 @@ package noded
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
@@ -46,7 +47,8 @@ func (c *keyChanges) readCount() (count uint64, isCurrent bool) {
 	return c.count, c.count > 0 && time.Since(c.probed) < maxProbeAge
 }
 
-// probeRootKeys checks whether the keys and the sources of keys that Rolekey does not manage have changed.
+// probeRootKeys checks whether the keys and the sources of keys that Rolekey does not manage have changed,
+// for root and for the accounts that can become root.
 func (m *member) probeRootKeys(ctx context.Context) {
 	if !sshd.Managed(m.view()) {
 		return
@@ -56,7 +58,10 @@ func (m *member) probeRootKeys(ctx context.Context) {
 	defer cancel()
 
 	// After a panic no probe is recorded, so the master falls back to polling.
-	_ = task.ContainFunc(func() { m.keyHealth.changes.noteProbe(m.ssh.HashRootKeys(ctx)) })
+	_ = task.ContainFunc(func() {
+		text := fmt.Appendln(nil, m.ssh.HashRootKeys(ctx), m.accounts.StampFiles(ctx, m.cfg.Paths))
+		m.keyHealth.changes.noteProbe(cluster.DigestOf(text))
+	})
 }
 
 // readAccessRevision returns the value for rpc.MapAck.AccessRevision.

@@ -44,9 +44,9 @@ func (f *Files) RootKeys(ctx context.Context) rpc.RootKeysReply {
 	return f.readRootKeys(set, found, err)
 }
 
-// HashRootKeys returns a digest that changes with the result of RootKeys, and with sshd's configuration
-// files. It is much cheaper than RootKeys, but misses an sshd that was started after the last call of
-// RootKeys.
+// HashRootKeys returns a digest that changes with the result of RootKeys, and when sshd is reconfigured or
+// reloaded. It is much cheaper than RootKeys, but misses an sshd that was started after the last call
+// of RootKeys.
 func (f *Files) HashRootKeys(ctx context.Context) cluster.Digest {
 	set, err := f.cfg.SSHD.Current(ctx)
 	if err != nil {
@@ -54,7 +54,7 @@ func (f *Files) HashRootKeys(ctx context.Context) cluster.Digest {
 	}
 
 	found, err := f.cfg.SSHD.ListKnownKeySources(ctx, set)
-	return cluster.DigestOf(fmt.Appendln(nil, set.Stamp, f.readRootKeys(set, found, err)))
+	return cluster.DigestOf(fmt.Appendln(nil, set.ReadGeneration(), f.readRootKeys(set, found, err)))
 }
 
 // readRootKeys reads the key files in found. err is the error, if any, from listing these sources.

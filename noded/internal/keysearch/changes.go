@@ -1,0 +1,67 @@
+package keysearch
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+	"time"
+
+	"rolekey/internal/paths"
+	"rolekey/internal/slack"
+)
+
+// stampTime is how long StampFiles waits for the file systems.
+const stampTime = 100 * time.Millisecond
+
+// privilegeFiles are the usual places that decide which accounts exist and can become root.
+var privilegeFiles = []string{"/etc/passwd", "/etc/group", "/etc/sudoers", "/etc/sudoers.d"}
+
+// StampFiles returns a text that changes when a new search may find other keys in the accounts that are
+// known to be able to become root. It covers privilegeFiles, and the key files that the last search has
+// read for these accounts. It opens no file, and does not wait for a running search.
+func (s *Accounts) StampFiles(ctx context.Context, at paths.Layout) string {
+	var files []string
+	for _, path := range privilegeFiles {
+		files = append(files, at.In(path))
+	}
+	if found := s.adminFiles.Load(); found != nil {
+		files = append(files, *found...)
+	}
+
+	ctx, cancel := slack.WithTimeout(ctx, stampTime)
+	defer cancel()
+
+	stamp, err := s.stamps.beginRead(ctx, "", 1, func() (string, error) { return stampFiles(files), nil })(ctx)
+	if err != nil {
+		return err.Error() // a home on a dead server; the next search reports that
+	}
+	return stamp
+}
+
+func stampFiles(files []string) string {
+	var b strings.Builder
+	for _, path := range files {
+		info, err := os.Stat(path)
+		if err != nil {
+			continue
+		}
+		if st, ok := info.Sys().(*syscall.Stat_t); ok {
+			fmt.Fprintln(&b, path, st.Ino, st.Size, st.Ctim)
+		}
+	}
+	return b.String()
+}
+
+// noteAdminFiles records, for StampFiles, the key files of those accounts that are known to be able to
+// become root. The caller must hold s.mu.
+func (s *Accounts) noteAdminFiles(accounts []account) {
+	var files []string
+	for _, a := range accounts {
+		if a.isAdmin {
+			files = append(files, s.contents[a.Name].files...)
+		}
+	}
+	s.adminFiles.Store(&files)
+}
