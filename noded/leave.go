@@ -12,6 +12,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/remaining"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/noded/identity"
@@ -51,6 +52,9 @@ func (d *Daemon) leaveCluster(ctx context.Context, r *rpc.LeaveRequest) (any, er
 		return nil, fmt.Errorf("leave cluster: %w", err)
 	}
 	reply.Account, reply.Sessions = account, sessions
+	if id != nil {
+		reply.Machine = remaining.IdentifyInstallation(id.Node, id.Incarnation)
+	}
 
 	d.log.Warn("this node has left its cluster by order of local root")
 	for _, k := range reply.Kept {

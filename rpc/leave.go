@@ -8,6 +8,10 @@ import (
 
 // LeaveReply describes the SSH access that remains on a machine after it has left its cluster.
 type LeaveReply struct {
+	// Machine is the ID by which the machine can be dismissed from the cluster's list of remaining access.
+	// It is empty if the machine was no node.
+	Machine string `json:"machine,omitempty"`
+
 	// Account is the shared login account for which the keys are authorized. Empty means root.
 	Account string `json:"account,omitempty"`
 

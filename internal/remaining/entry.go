@@ -266,6 +266,10 @@ type Entry struct {
 	// access. The dismissal applies to all current and future entries.
 	Causes []string `json:"-"`
 
+	// Parts lists further IDs that a dismissal of the entry stores. They make the dismissal cover each part
+	// of the entry, such as a source of keys on one node, and no part that appears later.
+	Parts []string `json:"-"`
+
 	// CauseDetails holds a description of each cause if the entry has several. It includes the causes
 	// that Detail only counts and does not spell out.
 	CauseDetails map[string]string `json:"-"`

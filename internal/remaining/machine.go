@@ -46,6 +46,13 @@ func ShortenToID(text string) string {
 // removed machine at once.
 func IdentifyMachine(node cluster.NodeID) string { return "machine-" + ShortenToID(node.String()) }
 
+// IdentifyInstallation returns an ID by which the administrator can dismiss the machine that a node had in
+// one incarnation, whether the machine was removed or replaced. Unlike the result of IdentifyMachine for
+// the node's UUID, it never stands for another machine of the same node.
+func IdentifyInstallation(node cluster.NodeID, incarnation uint64) string {
+	return IdentifyMachine(DeriveMachineID(node, incarnation))
+}
+
 // DeriveMachineID returns a synthetic node ID for a machine that has been replaced by other hardware.
 // The ID is derived from the node's ID and the incarnation (installation number) that the node had on
 // the old machine. The cluster state stores the result, so the hashed text must not change.

@@ -123,7 +123,7 @@ func TestG4ReplacedMachine(t *testing.T) {
 		const path = "/2/remaining/dismiss"
 		refusal := c.Master().askForRefusal(http.MethodPost, path, `{"ids":["`+remaining.IdentifyMachine(n.ID)+`"]}`)
 		if !strings.HasSuffix(refusal.Hint, remaining.FormatDismissal(joined.Replaced.ID)) {
-			t.Errorf("got %#v for the ID that noded leave prints, want a refusal that names %s", refusal, joined.Replaced.ID)
+			t.Errorf("got %#v for the ID that noded leave of 0.9.0 prints, want a refusal that names %s", refusal, joined.Replaced.ID)
 		}
 
 		c.must(c.callMaster(http.MethodPost, path, wire.RemainingDismiss{IDs: []string{joined.Replaced.ID}}, &json.RawMessage{}))

@@ -280,12 +280,6 @@ func leaveCluster(ctx context.Context, root string, req rpc.LeaveRequest, asJSON
 		}
 	}
 
-	var status rpc.StatusReply
-	var dismiss string
-	if call(ctx, root, http.MethodGet, rpc.LocalStatus, nil, &status) == nil && !status.Node.IsZero() {
-		dismiss = remaining.FormatDismissal(remaining.IdentifyMachine(status.Node))
-	}
-
 	var left rpc.LeaveReply
 	err := call(ctx, root, http.MethodPost, rpc.LocalLeave, req, &left)
 	if cluster.CodeOf(err) == cluster.CodeConflict {
@@ -293,6 +287,11 @@ func leaveCluster(ctx context.Context, root string, req rpc.LeaveRequest, asJSON
 	}
 	if err != nil {
 		return err
+	}
+
+	var dismiss string
+	if left.Machine != "" {
+		dismiss = remaining.FormatDismissal(left.Machine)
 	}
 
 	if asJSON {

@@ -49,6 +49,8 @@ type assessment struct {
 	rootKeySearch *rootKeySearch                   // cache of getRootKeySearch
 	fullKeySearch *rootKeySearch                   // cache of getFullKeySearch
 	recentMaps    *health.RecentMaps
+
+	sourceDismissals sourceDismissals // cache of getSourceDismissals
 }
 
 // position holds the Version and Time of a state.Clearance, without its Except list, for use as a map

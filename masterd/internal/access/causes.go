@@ -2,6 +2,7 @@ package access
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"rolekey/internal/remaining"
@@ -23,6 +24,11 @@ const (
 	causeSession causeKind = "session"
 	causeSource  causeKind = "source"
 	causeAccount causeKind = "account" // one revoked key in one account
+
+	// IDs of these kinds are never shown. The dismissal of an entry stores them; see remaining.Entry.Parts.
+	partPlace     causeKind = "place"     // a source of keys on one machine; must sort before partSourceKey
+	partSourceKey causeKind = "sourcekey" // one revoked key in a source of keys
+	partOfEntry   causeKind = "part"      // see assessment.markAsPart
 )
 
 // makeCauseID hashes parts into the ID by which a cause of remaining access can be dismissed. The
@@ -31,11 +37,38 @@ func makeCauseID(kind causeKind, parts ...string) string {
 	return string(kind) + "-" + remaining.ShortenToID(strings.Join(parts, "\x00"))
 }
 
+// markAsPart returns f as a separate part of its entry, with the given name. A dismissal of the entry then
+// covers only the parts that the entry has at that time. f must not concern a person's key.
+func (a *assessment) markAsPart(f exposure, name string) exposure {
+	whole := computeID([]exposure{f}) // releases up to 0.9.0 have stored this ID
+	part := makeCauseID(partOfEntry, whole, name)
+
+	f.subjects = []string{part}
+	f.parts = []string{part}
+	f.wasDismissed = a.dismissed[part] || a.dismissed[whole]
+	return f
+}
+
 // identifySources returns the ID for dismissing the additional sources of keys that a node's sshd uses,
-// such as an AuthorizedKeysCommand. Nodes with the same sshd settings get the same ID. Release 0.3.0
-// does not send r.SourcesDigest.
-func identifySources(r *rpc.RootKeysReply) string {
-	return makeCauseID(causeSource, append([]string{r.SourcesDigest.String()}, r.Sources...)...)
+// such as an AuthorizedKeysCommand. Nodes get the same ID if they have the same sshd settings, and trust the
+// same certificate authorities. Release 0.3.0 does not send r.SourcesDigest.
+//
+// Releases up to 0.9.0 identified TrustedUserCAKeys by the name of its file alone. If such an ID is in
+// the set of dismissed IDs, it stays in use.
+func identifySources(r *rpc.RootKeysReply, dismissed map[string]bool) string {
+	settings := append([]string{r.SourcesDigest.String()}, r.Sources...)
+	if id := makeCauseID(causeSource, settings...); dismissed[id] {
+		return id
+	}
+
+	var authorities []string
+	for _, line := range r.Keys {
+		if slices.Contains(line.Options, "cert-authority") {
+			authorities = append(authorities, line.Key.Fingerprint())
+		}
+	}
+	slices.Sort(authorities)
+	return makeCauseID(causeSource, append(settings, slices.Compact(authorities)...)...)
 }
 
 // identifySession returns the ID for dismissing the named session on this node. It includes the boot

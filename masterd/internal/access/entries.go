@@ -104,6 +104,7 @@ func mergeExposures(id string, all []exposure) remaining.Entry {
 		e.Keys = append(e.Keys, f.keys...)
 		e.Nodes = append(e.Nodes, f.nodes...)
 		e.People = append(e.People, f.people...)
+		e.Parts = append(e.Parts, f.parts...)
 		if f.cause != "" {
 			e.Causes = lists.AppendNew(e.Causes, f.cause)
 		}
@@ -210,7 +211,17 @@ func hashEntry(all []exposure, suffix string) string {
 			text += f.cause
 		}
 	}
-	return remaining.ShortenToID(text)
+
+	var subjects []string
+	for _, f := range all {
+		subjects = append(subjects, f.subjects...)
+		if c.class != remaining.Process && (c.reason == remaining.OtherAccount || c.reason == remaining.Unidentified) {
+			// The dismissal of such an entry stores its causes. It must not hide a later key or connection.
+			subjects = append(subjects, f.cause)
+		}
+	}
+	slices.Sort(subjects)
+	return remaining.ShortenToID(text + strings.Join(slices.Compact(subjects), " "))
 }
 
 // findLatestExpiry returns the latest expiry time among the given elements. It returns nil if at least

@@ -22,7 +22,7 @@ type exposure struct {
 	hasNodeSeverity bool // severity is the default, which depends on whether the node is offline
 	isUnanswered    bool // the access was seen earlier and has not been checked again
 	isAwaited       bool // only a node's answer is missing, and is not overdue; see assessment.isAwaited
-	wasDismissed    bool // the access is on a removed machine, and was dismissed while the machine was a node
+	wasDismissed    bool // the dismissal of an entry with another ID covers the access
 
 	// The field credential is the kind of access that may currently work. It normally equals
 	// entryKey.class. Once a key has expired on the node, only the key's open connections remain, and
@@ -32,6 +32,10 @@ type exposure struct {
 	record     *state.RevokedKey // the revoked key, if exactly one is concerned; always set in member.exposures
 	revocation revocation
 	cause      string // ID for dismissing the underlying cause (see makeCauseID), or empty
+
+	// subjects is set if more access of the same kind can join the entry later. It names what this access
+	// concerns, and is hashed into the entry's ID. So a dismissal of that ID hides no later access.
+	subjects []string
 
 	expiry time.Time // when the credential expires, by the node's clock
 	until  time.Time // expiry to show to users; zero if the expiry is absent or unreliable
@@ -43,6 +47,7 @@ type exposure struct {
 	remedies []finding.Remedy
 	nodes    []cluster.Name
 	people   []string
+	parts    []string
 }
 
 // entryKey identifies an entry of the remaining-access list; exposures with equal keys are merged. All

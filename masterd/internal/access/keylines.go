@@ -60,13 +60,13 @@ func (n Node) listUnmanagedLines() (lines []rpc.RootKey) {
 
 // findSourceID returns the ID for dismissing the additional sources of keys that the node's sshd uses,
 // such as an AuthorizedKeysCommand. It returns "" if neither n.Report nor n.KeyFiles shows such a
-// source.
-func (n Node) findSourceID() string {
+// source. dismissed is the set of dismissed IDs.
+func (n Node) findSourceID(dismissed map[string]bool) string {
 	switch {
 	case n.Report != nil && n.Report.RootKeys.OtherKeys:
-		return identifySources(&n.Report.RootKeys)
+		return identifySources(&n.Report.RootKeys, dismissed)
 	case n.KeyFiles != nil && n.KeyFiles.OtherKeys:
-		return identifySources(n.KeyFiles)
+		return identifySources(n.KeyFiles, dismissed)
 	}
 	return ""
 }

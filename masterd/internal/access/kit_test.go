@@ -144,7 +144,7 @@ func (w *world) list() remaining.List { return ListRemaining(w.observe()) }
 func (w *world) dismissAll() {
 	var c state.RemainingDismiss
 	for _, e := range w.list() {
-		c.IDs = append(c.IDs, e.ID)
+		c.IDs = append(append(c.IDs, e.ID), e.Parts...)
 	}
 	w.Do(state.KindRemainingDismiss, c)
 }

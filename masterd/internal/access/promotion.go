@@ -33,12 +33,11 @@ func HasLeftScope(s *state.State, n *state.Node) bool {
 // root on all nodes.
 func ListScopedAccess(in Input, n *state.Node) remaining.List {
 	holders := indexScopedHolders(&in.Revocations, n)
-	report := in.Nodes[n.UUID].Report
 	return slices.DeleteFunc(ListRemaining(in), func(e remaining.Entry) bool {
 		hadNode, isScoped := holders[e.Holder]
 		if e.Reason == remaining.OtherSource {
-			// Such an entry covers several nodes, so use n's own report to see whether it applies.
-			appliesToNode := hadNode && report != nil && report.RootKeys.OtherKeys
+			// Such an entry covers several nodes, so check that it applies to n.
+			appliesToNode := hadNode && slices.Contains(e.Nodes, n.Name)
 			return !appliesToNode
 		}
 		mayBeRoot := isScoped && e.Node == n.Name && !isUnprivilegedAccount(e)

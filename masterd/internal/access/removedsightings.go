@@ -90,7 +90,11 @@ func (a *assessment) addSightingsOnMachine(out entries, machine *state.RemovedMa
 			continue
 		}
 
-		f.wasDismissed = a.dismissed[f.cause] || (f.severity.IsDismissible() && a.dismissed[a.identifyEntry(onMember[f.entryKey])])
+		if f.reason != remaining.OtherSource { // describeSourceOnMachine has judged those
+			f.wasDismissed = a.dismissed[f.cause] || (f.severity.IsDismissible() && a.dismissed[a.identifyEntry(onMember[f.entryKey])])
+		}
+
+		f.subjects = nil // a removed machine reports nothing new
 		f.entryKey = entryKey{holder: f.holder, reason: remaining.RemovedMachine, class: f.class}
 		f.detail = "at its last report, " + f.detail
 		f.until = f.expiry
@@ -126,6 +130,7 @@ func (a *assessment) describeSourceOnMachine(machine *state.RemovedMachine, caus
 			f := describeKey(k, remaining.OtherSource, remaining.SSHKey)
 			f.severity = remaining.Waiting
 			f.cause = cause
+			f.wasDismissed = a.wasSourceDismissed(machine, k, cause)
 			f.detail = "sshd had another source of keys, whose keys Rolekey cannot see"
 			list = append(list, f)
 		}

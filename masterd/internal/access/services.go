@@ -139,7 +139,7 @@ func (c crlReader) mayPredateRevocation() bool {
 func (a *assessment) visitStaleServices(visit func(exposure)) {
 	for _, c := range a.listCRLReaders() {
 		if loading := a.judgeCRLReader(c); loading.KeepsFormerFiles() {
-			visit(c.describeStale(loading))
+			visit(a.markAsPart(c.describeStale(loading), c.item.Name))
 		}
 	}
 }

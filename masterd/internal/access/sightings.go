@@ -100,7 +100,7 @@ func (m *member) noteSightings() {
 // noteSource adds a record to m.sighted if the node has reported that its sshd has an additional source
 // of keys, such as an AuthorizedKeysCommand.
 func (m *member) noteSource() {
-	if cause := m.heard.findSourceID(); cause != "" {
+	if cause := m.heard.findSourceID(m.dismissed); cause != "" {
 		m.sighted = append(m.sighted, remaining.Sighting{Reason: remaining.OtherSource, Credential: remaining.SSHKey, Cause: cause})
 	}
 }

@@ -32,7 +32,7 @@ func (w *world) dismissEntries(list remaining.List) int {
 			continue
 		}
 
-		ids = append(ids, e.ID)
+		ids = append(append(ids, e.ID), e.Parts...)
 		if slices.Contains([]remaining.Reason{remaining.Unidentified, remaining.LeftRunning, remaining.OtherAccount}, e.Reason) {
 			ids = append(ids, e.Causes...)
 		}

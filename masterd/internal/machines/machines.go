@@ -28,7 +28,7 @@ func (i Installation) Locate(s *state.State) (id cluster.NodeID, isReplaced bool
 	}
 
 	// The lists of tombstones and of removed machines are limited separately, so either may lack the ID.
-	id = remaining.DeriveMachineID(i.Node, i.Incarnation)
+	id = i.OwnID()
 	_, hasTombstone := s.WasRemoved(id)
 	if hasTombstone || slices.ContainsFunc(s.Revocations.Machines, func(m state.RemovedMachine) bool { return m.Node == id }) {
 		return id, true
@@ -39,5 +39,42 @@ func (i Installation) Locate(s *state.State) (id cluster.NodeID, isReplaced bool
 // HasID reports whether id, taken from a record in the state, is the node's UUID or the ID that the
 // machine gets when it is replaced. Unlike Locate, it does not search the state.
 func (i Installation) HasID(id cluster.NodeID) bool {
-	return id == i.Node || id == remaining.DeriveMachineID(i.Node, i.Incarnation)
+	return id == i.Node || id == i.OwnID()
 }
+
+// Identify returns the ID by which the administrator dismisses the removed machine whose records s keeps
+// under id.
+//
+// That is normally the ID that the state stores for the dismissal. But if the machine's node had other
+// hardware earlier, the stored ID is ambiguous: "noded leave" of releases up to 0.9.0 prints it on every
+// machine of the node. The result then includes the incarnation.
+func Identify(s *state.State, id cluster.NodeID) string {
+	if t, ok := s.WasRemoved(id); ok && t.Incarnation > 1 && len(ListReplaced(s, id, t.Incarnation)) > 0 {
+		return remaining.IdentifyInstallation(id, t.Incarnation)
+	}
+	return remaining.IdentifyMachine(id)
+}
+
+// ListReplaced returns the tombstones of the machines that node had before the given incarnation, and
+// that other hardware has replaced. The oldest comes first.
+func ListReplaced(s *state.State, node cluster.NodeID, incarnation uint64) (list []state.Tombstone) {
+	for _, t := range s.Removed {
+		if t.Incarnation < incarnation && t.UUID == remaining.DeriveMachineID(node, t.Incarnation) {
+			list = append(list, t)
+		}
+	}
+	return list
+}
+
+// ListOwnIDs returns the IDs of which one is the result of [Installation.OwnID] for the removed machine
+// whose records s keeps under id. The state does not say which: a replaced machine is kept under its own
+// ID, and the last machine of a removed node under the node's UUID.
+func ListOwnIDs(s *state.State, id cluster.NodeID) []cluster.NodeID {
+	if t, ok := s.WasRemoved(id); ok {
+		return []cluster.NodeID{id, Installation{id, t.Incarnation}.OwnID()}
+	}
+	return []cluster.NodeID{id}
+}
+
+// OwnID returns the ID that the machine gets when it is replaced. No other installation has it.
+func (i Installation) OwnID() cluster.NodeID { return remaining.DeriveMachineID(i.Node, i.Incarnation) }

@@ -67,6 +67,9 @@ type Accounts struct {
 	authorities atomic.Pointer[map[string]cluster.Digest]
 	files       readers[content]
 	homes       readers[[]os.DirEntry]
+
+	adminFiles atomic.Pointer[[]string] // see noteAdminFiles
+	stamps     readers[string]
 }
 
 // content is the result of reading one account's authorized keys files.
@@ -75,6 +78,7 @@ type content struct {
 	further     []rpc.AccountKey // the other keys, which are reported only as far as the report has room
 	authorities cluster.Digest   // digest of the keys in cert-authority lines; zero if there are none
 	authority   rpc.AccountKey   // the first line with cert-authority
+	files       []string         // the account's key files, whether they exist or not
 	basis       string           // see describeBasis
 	err         error            // read error; if set, keys may be incomplete
 }
@@ -120,6 +124,7 @@ func (s *Accounts) Search(ctx context.Context, q Query) Found {
 		accounts = append(accounts, s.guessDirectoryAccounts(ctx, rights)...)
 	}
 	s.updateContents(ctx, q, accounts)
+	s.noteAdminFiles(accounts)
 
 	var out Found
 	authorities := map[string]cluster.Digest{}
@@ -359,6 +364,7 @@ func (s *Accounts) beginAccount(ctx context.Context, q Query, a account, lost ma
 // Up to rpc.MaxAccountKeys of the remaining keys go into c.further, those of known people first.
 func readAccount(ctx context.Context, q Query, a account, lost map[string]bool) (c content, err error) {
 	files, err := q.ListFiles(ctx, a.Account, a.groups)
+	c.files = files
 
 	var ofPeople, unknown []rpc.AccountKey
 	seen := map[string]bool{}

@@ -9,6 +9,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
 	"rolekey/internal/safetext"
+	"rolekey/masterd/internal/machines"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/state"
 )
@@ -50,12 +51,18 @@ func ResolveHolder(s *state.State, ref string) (state.ReturnedConfirm, error) {
 func PlanDismissal(s *state.State, list remaining.List, ids []string) (ops.Command, remaining.List, error) {
 	var change state.RemainingDismiss
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
+		id, err := resolveMachine(s, id)
+		if err != nil {
+			return ops.Command{}, nil, err
+		}
+
 		stored, err := resolveDismissal(s, list, id)
 		if err != nil {
 			return ops.Command{}, nil, err
 		}
 		change.IDs = append(change.IDs, stored...)
 	}
+	change.IDs = slices.Compact(slices.Sorted(slices.Values(change.IDs)))
 
 	isDismissed := func(id string) bool { return slices.Contains(change.IDs, id) }
 	chosen := remaining.List{}
@@ -91,7 +98,7 @@ func describeCauses(e remaining.Entry, isDismissed func(string) bool) string {
 // from the list of remaining access. It returns nil if the ID is already dismissed.
 //
 // Dismissing an entry about a session or an account applies to the session or account itself. So the
-// result then also includes the IDs in the entry's Causes.
+// result then also includes the IDs in the entry's Causes. For other entries, it includes their Parts.
 func resolveDismissal(s *state.State, list remaining.List, id string) ([]string, error) {
 	i := slices.IndexFunc(list, func(e remaining.Entry) bool { return e.ID == id || slices.Contains(e.Causes, id) })
 	isMachine := func(t state.Tombstone) bool { return remaining.IdentifyMachine(t.UUID) == id && s.Node(t.UUID) == nil }
@@ -111,21 +118,47 @@ func resolveDismissal(s *state.State, list remaining.List, id string) ([]string,
 			WithHint("%s", list[i].Remedy)
 	case list[i].Reason == remaining.Unidentified || list[i].Reason == remaining.LeftRunning || list[i].Reason == remaining.OtherAccount:
 		return append([]string{id}, list[i].Causes...), nil
+	default:
+		return append([]string{id}, list[i].Parts...), nil
 	}
 	return []string{id}, nil
 }
 
+// resolveMachine converts the ID that "noded leave" prints on the last machine of a removed node to the ID
+// that the state stores for that machine. It returns other IDs unchanged, but refuses one that could mean
+// several machines of a removed node; see machines.Identify.
+func resolveMachine(s *state.State, id string) (string, error) {
+	for _, t := range s.Removed {
+		if s.Node(t.UUID) != nil {
+			continue
+		}
+
+		stored, own := remaining.IdentifyMachine(t.UUID), remaining.IdentifyInstallation(t.UUID, t.Incarnation)
+		if id == own {
+			if last, _ := s.WasRemoved(t.UUID); last.Incarnation != t.Incarnation {
+				continue // the stored ID stands for a later machine
+			}
+			return stored, nil
+		}
+		if id == stored && id != machines.Identify(s, t.UUID) && !slices.Contains(s.Revocations.Dismissed, id) {
+			return "", cluster.Errorf(cluster.CodeConflict, "%s can mean each of the machines that node %s has had", id, t.Name).
+				WithHint("gnt-cluster remaining shows each machine with its own ID")
+		}
+	}
+	return id, nil
+}
+
 // adviseOnUnknownID returns the error hint for an ID that is not in the list of remaining access.
 //
-// One case gets a special hint. If a node's machine has been replaced, "noded leave" prints the same ID
-// on the old and on the new machine. That ID is ambiguous, so it must not dismiss anything. The hint
-// then gives the command that dismisses the old machine.
+// One case gets a special hint. "noded leave" of releases up to 0.9.0 prints the same ID on all machines
+// that a node has had. The hint then gives the command that dismisses the node's former machine.
 func adviseOnUnknownID(s *state.State, id string) string {
 	for _, m := range slices.Backward(s.Revocations.Machines) {
 		n := s.NodeByName(m.Name)
-		own := remaining.IdentifyMachine(m.Node)
+		own := machines.Identify(s, m.Node)
 		isOfSuccessor := n != nil && remaining.IdentifyMachine(n.UUID) == id
-		if isOfSuccessor && len(m.Addresses) > 0 && !slices.Contains(s.Revocations.Dismissed, own) {
+		isDismissed := slices.Contains(s.Revocations.Dismissed, remaining.IdentifyMachine(m.Node))
+		if isOfSuccessor && len(m.Addresses) > 0 && !isDismissed {
 			return fmt.Sprintf("%s is a member; to dismiss its former machine at %s: %s",
 				n.Name, m.Addresses[0], remaining.FormatDismissal(own))
 		}
