@@ -38,6 +38,8 @@ const (
 var (
 	SharedSSHKey = Holder{Cluster, "shared-ssh-key"} // the SSH key that all master candidates share
 	UnlockKey    = Holder{Cluster, "unlock-key"}     // the spare key for autolock, meant to be kept in a safe
+	ClusterCA    = Holder{Cluster, "ca"}             // the cluster's own certificate authority
+	RAPIKey      = Holder{Cluster, "rapi"}           // the site's own certificate for the remote API
 	Forgotten    = Holder{Cluster, "history"}        // revocation records dropped from the state for lack of space
 	Recovery     = Holder{Cluster, "recovery"}       // revocations that a recovery may have undone
 	// Restore stands for revocations that a restore from a backup may have undone. It is used if no
@@ -68,8 +70,9 @@ const (
 	Password     Credential = "password" // the password of a remote API user
 	Grant        Credential = "grant"    // the files that were delivered to a node's services
 	RecoveryKey  Credential = "recovery-key"
-	RootKey      Credential = "root-key" // the private key with which a service CA signs certificates
-	SecretValue  Credential = "value"    // the value of a secret that grants distribute
+	RootKey      Credential = "root-key"   // the private key with which a CA signs certificates
+	ServerKey    Credential = "server-key" // the private key of a server's certificate
+	SecretValue  Credential = "value"      // the value of a secret that grants distribute
 )
 
 // Reason explains why a revoked credential may still work.
@@ -163,13 +166,23 @@ const (
 	// once the rotation has waited for a day. A unit that is unconfirmed may still trust the old key
 	// after the entry has gone, so restart it after the rotation.
 	KnownRoot Reason = "known-root"
-	// A former master candidate knows a secret that grants distribute. Former candidates include those
-	// that lost their role during "gnt-cluster recover". Set a new value with "gnt-cluster secret set
-	// NAME", or dismiss the entry. After that command, the entry stays while a running unit on an
-	// online node still needs a reload or restart for the secret. That includes reloads and restarts
-	// that have failed, are blocked or are seen to have no effect. Rolekey does not notice if you set
-	// the secret to an earlier value again. The secrets that a regular node knows are not listed.
+	// A former master candidate, or a node that has lost a grant, knows a secret that grants distribute.
+	// Former candidates include those that lost their role during "gnt-cluster recover". For any other
+	// node, the entry is a notice. Set a new value with "gnt-cluster secret set NAME", or dismiss the entry.
+	// After that command, a former candidate's entry stays while a running unit on an online node still
+	// needs a reload or restart for the secret. That includes reloads and restarts that have failed, are
+	// blocked or are seen to have no effect. The entry returns if any secret gets the known value again.
 	KnownSecret Reason = "known-secret"
+	// A former master candidate knows the key of your own certificate for the remote API, so it can pose as
+	// the API to clients whose connections it intercepts. Install a certificate with another key
+	// ("gnt-cluster renew-crypto --rapi-certificate FILE") and have the old one revoked, or dismiss this
+	// notice.
+	KnownRAPIKey Reason = "known-rapi-key"
+	// A former master candidate knows the key of the cluster's CA. That gives it no access to a node, but it
+	// can pose as the remote API to clients that trust this CA. The notice appears only if the API has users
+	// or certificates. Run "gnt-cluster renew-crypto --new-cluster-certificate" and give the clients the new
+	// CA, or dismiss the notice.
+	KnownClusterCA Reason = "known-cluster-ca"
 	// A former master candidate knows the SSH key that the candidates share, because that key was not replaced,
 	// for example with --no-rotate. Run "gnt-cluster renew-crypto --new-ssh-keys", or dismiss the entry.
 	KnownSharedKey Reason = "known-shared-key"
@@ -343,6 +356,11 @@ func (l List) OmitReason(r Reason) List {
 // OmitNotices returns a copy of l without the entries whose severity is Notice.
 func (l List) OmitNotices() List {
 	return slices.DeleteFunc(slices.Clone(l), func(e Entry) bool { return e.Severity == Notice })
+}
+
+// OmitSecrets returns a copy of l without the entries about the named secrets.
+func (l List) OmitSecrets(names []string) List {
+	return slices.DeleteFunc(slices.Clone(l), func(e Entry) bool { return e.Holder.Kind == Secret && slices.Contains(names, e.Holder.Name) })
 }
 
 // ConvertForLevel returns a copy of l that all nodes of a cluster at the given feature level read

@@ -39,6 +39,13 @@ var reasonPhrases = map[Reason]string{
 	Recovered:      " since the recovery",
 }
 
+// heldKeyTexts holds the texts of the notices about a key that a machine has held.
+var heldKeyTexts = map[Reason]string{
+	KnownSecret:    "a machine knows a secret that no grant gives it any more",
+	KnownRAPIKey:   "a former master candidate knows the key of your own certificate for the remote API",
+	KnownClusterCA: "a former master candidate knows the key of the cluster's CA, which clients of the remote API trust",
+}
+
 // AsFinding converts the entry to a finding, whose code is "remaining-" followed by e.Reason.
 func (e Entry) AsFinding() finding.Finding {
 	f := finding.Finding{
@@ -70,6 +77,9 @@ func (e Entry) AsFinding() finding.Finding {
 	}
 	if e.Reason == KnownSharedKey {
 		f.Text = "a former master candidate knows the SSH key that the candidates share"
+	}
+	if text, ok := heldKeyTexts[e.Reason]; ok && e.Severity == Notice {
+		f.Text = text
 	}
 	if e.Reason == MachineKey {
 		f.Text = "a machine that has lost its role can still log in with a key of its own"

@@ -835,7 +835,7 @@ paths:
           description: "Done."
           content:
             application/json:
-              schema: {$ref: "#/components/schemas/Nothing"}
+              schema: {$ref: "#/components/schemas/RAPICertificateKnown"}
         default: {$ref: "#/components/responses/Refusal"}
   /2/lock:
     put:
@@ -2603,6 +2603,7 @@ components:
         cut_off: {type: array, items: {type: string}, description: "grants whose services refuse others after the change, for a time or for good"}
         unconfirmed: {type: array, items: {type: string}, description: "for people: which units cannot confirm that they use new files, and how to change that"}
         unconfirmed_unchanged: {type: array, items: {type: string}, description: "those of unconfirmed that are only about grants that stay as they are"}
+        known: {type: array, items: {$ref: "#/components/schemas/Finding"}, description: "secrets that a machine knows after the change without receiving them"}
     GrantsUnitPlan:
       description: "GrantsUnitPlan says where a change reloads or restarts a unit."
       type: object
@@ -2975,6 +2976,15 @@ components:
           type: array
           items: {$ref: "#/components/schemas/RenewBehind"}
         authorities: {type: integer, description: "How many are trusted; two while one is changed."}
+        own_rapi_certificate: {type: boolean, description: "The remote API has a certificate of the site's own."}
+    RAPICertificateKnown:
+      description: "Null, unless a former master candidate knows the key of the certificate."
+      type: object
+      nullable: true
+      additionalProperties: false
+      required: [known]
+      properties:
+        known: {type: array, items: {$ref: "#/components/schemas/Finding"}, description: "the remaining access that the installation adds"}
     RenewBehind:
       description: "RenewBehind is a node that renewals have not reached."
       type: object

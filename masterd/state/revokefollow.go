@@ -21,6 +21,7 @@ func (d *draft) recordRevocations(before *State) {
 	if before.FeatureLevel < LevelVerbatim {
 		d.Revocations = before.deriveRevocations()
 	}
+	d.followKnownKeys(before)
 	if d.headMap == before.headMap {
 		return
 	}

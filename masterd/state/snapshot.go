@@ -51,6 +51,7 @@ type snapshotWire struct {
 	RAPI       rapiSecrets  `json:"rapi,omitzero"`
 	Renewal    renewSecrets `json:"renewal,omitzero"`
 	Grants     grantSecrets `json:"grants,omitzero"`
+	Salts      [][]byte     `json:"known_salts,omitempty"` // of the secrets in State.KnownKeys, in their order
 }
 
 // Format implements fmt.Formatter. It prints only a short description, because a state is
@@ -68,7 +69,10 @@ func (s *State) Format(f fmt.State, _ rune) {
 func EncodeSnapshot(s *State) ([]byte, error) {
 	w := snapshotWire{Format: Format}
 	if s.Founded() {
-		w = snapshotWire{Format, s, s.CA.Key.Reveal(), s.Gossip.Reveal(), revealShared(s.Shared), s.RAPI.reveal(), s.revealRenewal(), s.Grants.reveal()}
+		w = snapshotWire{
+			Format, s, s.CA.Key.Reveal(), s.Gossip.Reveal(),
+			revealShared(s.Shared), s.RAPI.reveal(), s.revealRenewal(), s.Grants.reveal(), s.revealSalts(),
+		}
 	}
 	b, err := marshal(w)
 	if err != nil {
@@ -122,7 +126,7 @@ func DecodeSnapshot(b []byte) (*State, error) {
 	s := w.State
 	if s == nil {
 		if len(w.CAKey)+len(w.GossipKey)+len(w.SharedKeys)+len(w.RAPI.Hashes)+len(w.RAPI.Key)+
-			len(w.Renewal.NextCAKey)+len(w.Renewal.GossipToo)+len(w.Grants.Keys)+len(w.Grants.Values) > 0 {
+			len(w.Renewal.NextCAKey)+len(w.Renewal.GossipToo)+len(w.Grants.Keys)+len(w.Grants.Values)+len(w.Salts) > 0 {
 			return nil, cluster.Errorf(cluster.CodeBadFormat, "decode snapshot: keys without a cluster")
 		}
 
@@ -138,7 +142,8 @@ func DecodeSnapshot(b []byte) (*State, error) {
 	}
 
 	s.CA.Key, s.Gossip = cluster.NewSecret(w.CAKey), cluster.NewSecret(w.GossipKey)
-	if err := errors.Join(s.takeShared(w.SharedKeys), s.RAPI.take(w.RAPI), s.takeRenewal(w.Renewal), s.takeGrants(w.Grants), s.restore()); err != nil {
+	err = errors.Join(s.takeShared(w.SharedKeys), s.RAPI.take(w.RAPI), s.takeRenewal(w.Renewal), s.takeGrants(w.Grants), s.takeSalts(w.Salts), s.restore())
+	if err != nil {
 		return nil, cluster.Errorf(cluster.CodeBadFormat, "decode snapshot: %v", err)
 	}
 	return s, nil

@@ -73,6 +73,10 @@ type State struct {
 	// below feature level lastverify.Level.
 	LastVerify *lastverify.Result `json:"last_verify,omitempty"`
 
+	// KnownKeys records which machines know a key or secret that they do not receive any more; read it with
+	// ListKnownKeys. It is empty below feature level LevelKnownKeys.
+	KnownKeys []KnownKey `json:"known_keys,omitempty"`
+
 	// These are derived from the other fields.
 	headMap *candmap.Map
 	roster  *candmap.Roster

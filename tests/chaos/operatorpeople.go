@@ -161,7 +161,7 @@ func (o *operator) applyRemedy(ctx context.Context, e judge.Entry) {
 	o.record.note(fmt.Sprintf("%9.3f remedy for %s: %s", o.world.Now().Seconds(), e, e.Remedy), "remedies")
 	name, isPerson := strings.CutPrefix(e.Holder, "person/")
 	switch {
-	case slices.Contains(o.removed, e.Node), e.Holder == "cluster/restore":
+	case slices.Contains(o.removed, e.Node), e.Holder == "cluster/restore", e.Holder == "cluster/ca":
 		_ = o.sendDismissal(ctx, e) // the entry stays if it fails
 	case isPerson && (strings.Contains(e.Remedy, "admin remove") || e.Reason == judge.ReasonRecovery):
 		_ = o.removePerson(ctx, name, strings.Contains(e.Remedy, "--unmanaged-too")) // the entry stays if it fails

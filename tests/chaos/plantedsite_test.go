@@ -268,3 +268,18 @@ func (s *plantedSite) dismissMachine(node int) {
 		s.change("gnt-cluster remaining dismiss " + strings.Join(ids, " "))
 	}
 }
+
+// dismissKnownCA dismisses the notices that a former candidate knows the key of the cluster's CA. The site has
+// them because the status page needs a user of the remote API.
+func (s *plantedSite) dismissKnownCA() {
+	var list struct{ Remaining []entryJSON }
+	if err := json.Unmarshal([]byte(s.change("gnt-cluster remaining --json").Output), &list); err != nil {
+		s.t.Fatal(err)
+	}
+
+	for _, e := range list.Remaining {
+		if e.Reason == "known-cluster-ca" {
+			s.change("gnt-cluster remaining dismiss " + e.ID)
+		}
+	}
+}

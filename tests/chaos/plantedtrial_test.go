@@ -248,6 +248,7 @@ func (r *trial) askEverything() {
 // unless it holds the findings of a verify, or names a node that a verify missed.
 func (r *trial) awaitQuiet() {
 	r.endAbsence()
+	r.dismissKnownCA()
 	if r.planted {
 		siteWait.UntilTrue(r.t, "the way to close", func() bool { return !r.tryWay() })
 	}

@@ -1,13 +1,16 @@
 package firststeps
 
 import (
+	"encoding/json"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"rolekey/internal/remaining"
 	"rolekey/internal/safetext"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/tests/kit"
 	"rolekey/tests/machines"
 )
@@ -114,9 +117,26 @@ func (n *newcomer) findMaster() string {
 	return strings.TrimSuffix(n.at["admin"].Must(n.T, addVia("gnt-cluster getmaster")), ".example.com\n")
 }
 
+// dismissKnownCA dismisses the notices that a former candidate knows the key of the cluster's CA. The
+// tutorial's cluster has them because it has a user of the remote API.
+func (n *newcomer) dismissKnownCA() {
+	n.Helper()
+	var list wire.Remaining
+	if err := json.Unmarshal([]byte(n.at["admin"].Must(n.T, addVia("gnt-cluster remaining --json"))), &list); err != nil {
+		n.Fatal(err)
+	}
+
+	for _, e := range list.Remaining {
+		if e.Reason == remaining.KnownClusterCA {
+			n.at["admin"].Must(n.T, addVia(remaining.FormatDismissal(e.ID)))
+		}
+	}
+}
+
 func (n *newcomer) wantHealthyCluster() {
 	n.Helper()
 	n.at["admin"].AwaitIdle(n.T)
+	n.dismissKnownCA()
 	screen := n.typeAtWorkstation(0, addVia("gnt-cluster verify && gnt-cluster status"))
 	if want := "... All is well. ... Remaining access: none ... Emergency key: on all nodes ..."; !matchesOutput(want, screen) {
 		n.Errorf("got\n%s\nwant %s", screen, want)

@@ -107,7 +107,7 @@ func TestRemovalNamesHeldSecrets(t *testing.T) {
 			wantLines(c.Job(dryRun), n, line)
 			wantLines(c.Must(Remove(n)), n, line)
 		}
-		c.wantEntries(remaining.KnownSecret)
+		c.wantEntries(remaining.KnownSecret, "the removed node", "the removed node", "the removed node")
 
 		wantLines(c.Must(Remove(candidate)), candidate, "a former master candidate knows", "Unless you trust", "secret set")
 	})

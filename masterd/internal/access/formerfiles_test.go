@@ -223,7 +223,7 @@ func TestListHeldSecrets(t *testing.T) {
 			step(w)
 		}
 
-		if got := strings.Join(ListHeldSecrets(w.S, w.S.Node(statetest.ID(4))), " "); got != c.want {
+		if got := strings.Join(w.S.ListHeldSecrets(w.S.Node(statetest.ID(4))), " "); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}

@@ -53,8 +53,16 @@ func (in Input) findLastLoss() (last cluster.Version) {
 	return last
 }
 
-// addKnownSecrets adds entries to out for the service secrets that a former master candidate knows.
+// addKnownSecrets adds entries to out for the secrets, and the keys of the cluster, that a machine knows
+// although it has lost its role or grant.
 func (in Input) addKnownSecrets(out entries) {
+	in.addExposedSecrets(out)
+	in.addSecretsInUse(out)
+	in.addHeldKeys(out)
+}
+
+// addExposedSecrets adds entries to out for the secrets whose current value a former master candidate knows.
+func (in Input) addExposedSecrets(out entries) {
 	if in.State.Grants == nil {
 		return
 	}
@@ -64,13 +72,19 @@ func (in Input) addKnownSecrets(out entries) {
 			continue
 		}
 
-		remedy := finding.RunInCluster("gnt-cluster secret set " + v.Name + " <FILE").WithCondition("to set another value")
-		f := describeKnownSecret(v.Name, v.Exposed, remedy)
+		f := describeKnownSecret(v.Name, v.Exposed, adviseNewValue(v.Name))
 		f.detail = "a former master candidate knows it, and Rolekey replaces no secret"
 		f.brief = new("")
 		out.add(f)
 	}
-	in.addSecretsInUse(out)
+}
+
+func adviseNewValue(secret string) finding.Remedy {
+	return finding.RunInCluster("gnt-cluster secret set " + secret + " <FILE").WithCondition("to set another value")
+}
+
+func describeSecretEntry(name string) entryKey {
+	return entryKey{holder: remaining.Holder{Kind: remaining.Secret, Name: name}, reason: remaining.KnownSecret, class: remaining.SecretValue}
 }
 
 // describeKnownSecret returns a record which states that a former master candidate knows the named
@@ -81,11 +95,7 @@ func (in Input) addKnownSecrets(out entries) {
 // secret gets a new value.
 func describeKnownSecret(name string, exposed time.Time, remedy finding.Remedy) exposure {
 	return exposure{
-		entryKey: entryKey{
-			holder: remaining.Holder{Kind: remaining.Secret, Name: name},
-			reason: remaining.KnownSecret,
-			class:  remaining.SecretValue,
-		},
+		entryKey:   describeSecretEntry(name),
 		severity:   remaining.Listed,
 		credential: remaining.SecretValue,
 		revocation: revocation{number: exposed.UnixMilli()},

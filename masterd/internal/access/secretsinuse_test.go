@@ -58,7 +58,7 @@ func exposeSecret(t *testing.T, level int, unit string) *world {
 // wantSecretEntry expects the list and the summary of node 2 to have the secret, or neither if detail is "".
 func (w *world) wantSecretEntry(t *testing.T, when, detail string) {
 	t.Helper()
-	got := w.list().SelectHolder(remaining.Holder{Kind: remaining.Secret, Name: "token"})
+	got := w.list().OmitNotices().SelectHolder(remaining.Holder{Kind: remaining.Secret, Name: "token"})
 	if (len(got) == 1) != (detail != "") || !strings.Contains(fmt.Sprint(got), detail) {
 		t.Errorf("%s: got %v, want %q", when, got, detail)
 	}

@@ -3,6 +3,7 @@ package wire
 import (
 	"time"
 
+	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 )
 
@@ -75,6 +76,9 @@ type GrantsPlan struct {
 	// UnconfirmedUnchanged repeats those messages of the field Unconfirmed that concern only unchanged
 	// grants.
 	UnconfirmedUnchanged []string `json:"unconfirmed_unchanged,omitempty"`
+
+	// Known describes the secrets that a machine knows after the change, although it does not receive them.
+	Known finding.List `json:"known,omitempty"`
 }
 
 // GrantsUnitPlan lists the nodes on which a change to the grants reloads or restarts a systemd unit.

@@ -96,8 +96,9 @@ func (e Ending) addFindings(b *textBuilder, paragraphs []paragraph, reader findi
 		// the notices that say what could not be checked.
 		isAboutUnknown := p.Code == remaining.CodeNotSearched || p.Code == readiness.CodeRecipientsUnknown
 		limitsResult := isAboutUnknown && !e.Quiet && e.Result != ""
+		isPreview := e.DryRun && isRemainingAccess(p.Finding) && !e.AsJSON // a dry run exists to show such effects
 		lines := slices.Insert(reader.FormatLines(p.Finding), 1, formatSubjects(p.late)...)
-		b.addLines(isNotice && !limitsResult, lines...)
+		b.addLines(isNotice && !limitsResult && !isPreview, lines...)
 
 		mayHideProblems := !isNotice && p.late == nil
 		isCut = isCut || (mayHideProblems && exceedsDisplay(p.Finding))

@@ -37,7 +37,7 @@ func recordProof(r *engine.Run, op int) remaining.List {
 		r.Log(" - RESULT: Node " + string(name) + " is a master candidate, so it has access to the cluster")
 		return nil
 	}
-	proof := r.Master.ProveLoss(access.Loss{Node: id, Name: name, Surveyed: r.Surveyed})
+	proof := r.Master.ProveLoss(access.Loss{Node: id, Name: name, Surveyed: r.Surveyed, Secrets: listRemovedSecrets(r, id)})
 	concernsNode := matchNode(name)
 	isUnrelated := func(e remaining.Entry) bool { return !concernsNode(e) && !proof.IsHeld(e) }
 	entries := slices.DeleteFunc(slices.Clone(r.Master.Remaining()), isUnrelated)

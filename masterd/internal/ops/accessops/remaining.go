@@ -32,7 +32,7 @@ func RecordRemaining(ctx context.Context, r *engine.Run) error {
 		if opcode.ParseRequest(raw).TakesRole() {
 			entries = mergeEntries(recordProof(r, i), entries)
 		}
-		list = append(list, entries...)
+		list = slices.Concat(list, entries, recordKnownKeys(r, i))
 
 		if len(opcode.ParseRequest(raw).ListRemovedPeople()) > 0 {
 			warnOfKeySources(r)

@@ -48,6 +48,7 @@ func (c GrantsChange) PlanEffect(s *state.State, ask AskNode, now time.Time) (Ef
 	plan := planForNodes(ask, s, next, explain)
 	addScopedPeople(&plan, s, next)
 	plan.Units = planUnits(s, next)
+	plan.Known = DescribeNewlyKnown(s, next)
 	plan.Warnings = append(plan.Warnings, c.listWarnings(s, next, now)...)
 	plan.Warnings = append(plan.Warnings, describeNarrowed(s, next, now)...)
 	return Effect{GrantsPlan: plan, Next: next, Follow: next.Head().Version != s.Head().Version, Revokes: revokesCertificates(s, next)}, nil

@@ -175,7 +175,12 @@ func commitAddress(ctx context.Context, r *engine.Run, n *state.Node, change sta
 		for _, res := range results {
 			r.LogDryRun(fmt.Sprintf("set %s of node %s to %s", res[0], n.Name, res[1]))
 		}
-		grantops.DryRunNarrowed(r, r.SimulateCommand(state.KindNodeAddress, change))
+
+		next := r.SimulateCommand(state.KindNodeAddress, change)
+		grantops.DryRunNarrowed(r, next)
+		if change.Name != nil { // a grant may select the node by its name
+			previewKnownKeys(r, next, n)
+		}
 		return json.Marshal(results)
 	}
 

@@ -30,6 +30,9 @@ func dryRunCommand(ctx context.Context, r *engine.Run, change roleChange, result
 	if err == nil && p.Remove {
 		warnOfHeldSecrets(r, p.Node)
 	}
+	if err == nil && (p.Remove || revokesRole(p)) {
+		previewKnownKeys(r, r.SimulateCommand(change.makeCommand(nil)), r.State().Node(p.Node))
+	}
 	if err == nil && p.Unmark {
 		previewLostKeys(ctx, r, r.SimulateCommand(change.makeCommand(nil)), r.State().Node(p.Node))
 	}

@@ -1,12 +1,15 @@
 package nodeops
 
 import (
+	"cmp"
 	"strings"
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/remaining"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/state"
 )
 
 // warnOfHeldSecrets reports the secrets that the regular node id holds, which its removal does not take
@@ -22,7 +25,7 @@ func warnOfHeldSecrets(r *engine.Run, id cluster.NodeID) (afterCommit func()) {
 	}
 
 	var text string
-	switch names := access.ListHeldSecrets(r.State(), n); len(names) {
+	switch names := r.State().ListHeldSecrets(n); len(names) {
 	case 0:
 		return func() {}
 	case 1:
@@ -43,4 +46,33 @@ func warnOfHeldSecrets(r *engine.Run, id cluster.NodeID) (afterCommit func()) {
 			withdraw()
 		}
 	}
+}
+
+// previewKnownKeys adds to the preview of a dry run the keys that node n would still know in the state
+// next. It leaves out the secrets that warnOfHeldSecrets names for a removal.
+func previewKnownKeys(r *engine.Run, next *state.State, n *state.Node) {
+	entries := access.ListKeysKnownTo(next, cmp.Or(next.NameOf(n.UUID), n.Name))
+	if next.Node(n.UUID) == nil {
+		entries = entries.OmitSecrets(r.State().ListHeldSecrets(n))
+	}
+	r.Preview = append(r.Preview, entries...)
+}
+
+// announceHeldSecrets reports the secrets that the regular node n holds, when n is about to be added again.
+// They enter the list of remaining access only when the next incarnation joins, which no job reports. The
+// secrets of an offline node are in that list already.
+func announceHeldSecrets(r *engine.Run, n *state.Node) {
+	names := r.State().ListHeldSecrets(n)
+	if len(names) == 0 || n.Flags.Offline {
+		return
+	}
+
+	r.Report(finding.Finding{
+		Code:     "secrets-known",
+		Severity: finding.OK,
+		Subjects: append(finding.AboutNode(n.Name, ""), finding.About(finding.Kind(remaining.Secret), names...)...),
+		Text:     "the node's present installation will still know the value after the node has joined again",
+		Advisory: true,
+		Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster secret set NAME <FILE").WithCondition("afterwards, unless you trust that installation")},
+	})
 }

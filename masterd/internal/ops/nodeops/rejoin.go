@@ -34,6 +34,7 @@ func readdNode(ctx context.Context, r *engine.Run, op ops.NodeRequest) (json.Raw
 		if err := awaitVoteLoss(ctx, r, n.Name); err != nil {
 			return nil, err
 		}
+		announceHeldSecrets(r, n)
 		return endUnchanged(ctx, r, n.UUID, [][2]string{})
 	}
 

@@ -98,6 +98,7 @@ func changeTags(ctx context.Context, r *engine.Run, n *state.Node, add, del []st
 			logTaggedAccess(r, next, n.UUID, add)
 			if len(del) > 0 {
 				previewLostKeys(ctx, r, next, n)
+				previewKnownKeys(r, next, n)
 			}
 		}
 		return result, nil

@@ -120,10 +120,10 @@ func awaitGrants(ctx context.Context, a *core.App, s jobrun.Submission, plan wir
 	out := GrantsChanged{plan, []wire.Unreachable{}}
 	warnings := jobend.ConvertWarnings(plan.Warnings...)
 	if plan.Job == 0 || (s.Submit && a.AsJSON) {
-		e := jobend.Ending{JSON: out, Printed: warnings}
+		e := jobend.Ending{JSON: out, Printed: warnings, Findings: plan.Known, DryRun: s.DryRun}
 		if plan.Job == 0 && len(plan.Nodes) > 0 && !s.DryRun {
 			// Nodes are affected, but no job tracks the delivery. One of plan.Warnings explains why.
-			e.Findings = finding.List{describeMissingJob()}
+			e.Findings = append(e.Findings, describeMissingJob())
 		}
 		return a.End(ctx, e)
 	}
@@ -132,6 +132,7 @@ func awaitGrants(ctx context.Context, a *core.App, s jobrun.Submission, plan wir
 		out.Unreachable = append(out.Unreachable, e.Job.Unreachable...)
 		e.JSON = out
 		e.Printed = warnings
+		e.Findings = append(e.Findings, plan.Known...)
 		e.Job.OnlyServices = true
 		return nil
 	})
