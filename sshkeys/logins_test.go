@@ -49,7 +49,7 @@ func TestFindConfigFile(t *testing.T) {
 }
 
 func TestSeveralRevocationFiles(t *testing.T) {
-	if got := ParseConfig("revokedkeys /a /b").listRevocationFiles(); !slices.Equal(got, []string{"/a", "/b"}) {
+	if got := ParseConfig("revokedkeys /a /b").ListRevocationFiles(); !slices.Equal(got, []string{"/a", "/b"}) {
 		t.Errorf("the files are %q", got)
 	}
 }
