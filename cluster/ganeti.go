@@ -23,3 +23,10 @@ const (
 	GanetiRegular   GanetiRole = "regular"
 	GanetiRemoved   GanetiRole = "removed"
 )
+
+// GanetiVersion identifies one version of a node's entry in Ganeti's configuration. Ganeti raises Serial
+// with each change of that entry.
+type GanetiVersion struct {
+	UUID   string `json:"uuid"`
+	Serial int64  `json:"serial_no"`
+}

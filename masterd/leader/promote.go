@@ -88,7 +88,7 @@ func (p *promoter) promoteNext(ctx context.Context) {
 // A node must enforce the newest map. By then it has destroyed its old keys, so it gets new ones. It is
 // left to an administrator if a map that was unknown to the recovery speaks against it.
 func (l *Leader) listPromotable(st *state.State) []*state.Node {
-	if !st.FollowsGanetiAfterRecovery() {
+	if !st.FollowsGanetiAfterRecovery() || st.Ganeti.Older {
 		return nil
 	}
 

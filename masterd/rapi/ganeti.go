@@ -63,6 +63,7 @@ func (a *api) getGaneti(*http.Request) (any, error) {
 		out.UUID = g.UUID
 		out.Serial = g.Serial
 		out.Recovered = g.Recovered
+		out.Older = g.Older
 		out.Report = describeGanetiReport(g.Report)
 	}
 	return out, nil
@@ -72,7 +73,13 @@ func listGanetiNodes(s *state.State) []wire.GanetiNode {
 	list := []wire.GanetiNode{}
 	for _, n := range s.SortedNodes() {
 		if n.Ganeti.Role != "" {
-			list = append(list, wire.GanetiNode{Name: n.Name, Role: n.Ganeti.Role, Held: n.IsHeldFromSync()})
+			list = append(list, wire.GanetiNode{
+				Name:            n.Name,
+				Role:            n.Ganeti.Role,
+				Held:            n.IsHeldFromSync(),
+				AwaitsPromotion: n.AwaitsPromotion(),
+				Version:         n.Ganeti.Version,
+			})
 		}
 	}
 	return list

@@ -2904,6 +2904,7 @@ components:
         nodes: {type: array, items: {$ref: "#/components/schemas/GanetiNode"}, description: "members that are or were nodes of Ganeti"}
         report: {$ref: "#/components/schemas/GanetiReport"}
         recovered: {type: boolean, description: "no roles have been stored since a recovery"}
+        older: {type: boolean, description: "Ganeti's configuration went back to an older version, so only demotions are copied"}
     GanetiAdoption:
       description: "With the stored UUID it may change the mode; another UUID is refused."
       type: object
@@ -2921,6 +2922,16 @@ components:
         name: {$ref: "#/components/schemas/Name"}
         role: {type: string, enum: [candidate, regular, removed]}
         held: {type: boolean, description: "sync does not promote the node"}
+        awaits_promotion: {type: boolean, description: "a recovery has taken the node's candidate role"}
+        version: {$ref: "#/components/schemas/GanetiVersion"}
+    GanetiVersion:
+      description: "One version of a node's entry in Ganeti's configuration."
+      type: object
+      additionalProperties: false
+      required: [uuid, serial_no]
+      properties:
+        uuid: {type: string}
+        serial_no: {type: integer}
     GanetiRoles:
       description: "All nodes of one configuration of Ganeti. A stored node in neither list counts as removed. Names that are no members are ignored."
       type: object
@@ -2928,7 +2939,9 @@ components:
       required: [uuid, serial_no, candidates]
       properties:
         uuid: {type: string}
-        serial_no: {type: integer, description: "not lower than the stored one, except with replaces"}
+        serial_no: {type: integer, description: "not lower than the stored one, except with replaces or after older"}
+        older: {type: boolean, description: "the configuration is older than the stored one; new candidates are held until a request has replaces"}
+        versions: {type: object, additionalProperties: {$ref: "#/components/schemas/GanetiVersion"}, description: "by node name"}
         replaces: {type: integer, description: "the stored serial number, if root accepts a lower one; new candidates are then held"}
         candidates: {type: array, items: {$ref: "#/components/schemas/Name"}}
         regular: {type: array, nullable: true, items: {$ref: "#/components/schemas/Name"}}
@@ -2953,7 +2966,7 @@ components:
       additionalProperties: false
       required: [code, text]
       properties:
-        code: {type: string, enum: [EGANETIROLE, EGANETIDEMOTED, EGANETIREMOVED, EGANETIKEY, EGANETICERTS, EGANETISETUP, EGANETIUNKNOWN]}
+        code: {type: string, enum: [EGANETIROLE, EGANETIDEMOTED, EGANETIOLDER, EGANETIREMOVED, EGANETIKEY, EGANETICERTS, EGANETISETUP, EGANETIUNKNOWN]}
         warning: {type: boolean, description: "otherwise it is an error"}
         node: {allOf: [{$ref: "#/components/schemas/Name"}], description: "absent: the cluster"}
         text: {type: string}

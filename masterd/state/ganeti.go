@@ -20,6 +20,10 @@ const LevelOlderGaneti = 9
 // records that a node is barred from promotion only because it was drained or set offline.
 const levelMaintenance = 11
 
+// LevelGanetiRegression is the feature level from which the state stores Ganeti.Older and
+// GanetiNode.Version.
+const LevelGanetiRegression = 14
+
 // Ganeti describes the Ganeti cluster that runs on the same machines and supplies the nodes' roles. The
 // value is immutable. Data about a single node is in Node.Ganeti instead, so that the data follows the
 // node when the node is renamed, added again or removed.
@@ -33,6 +37,11 @@ type Ganeti struct {
 	// roles are next stored. The saved state may lack recent demotions. So while Recovered is set, a
 	// demoted node may lack the flag GanetiNode.Held, which prevents automatic promotion.
 	Recovered bool `json:"recovered,omitempty"`
+
+	// Older is set when Ganeti's configuration has gone back to an older version, and cleared when the
+	// administrator accepts that configuration. It may lack a demotion, even after its serial number has
+	// caught up. So while Older is set, no node is promoted on Ganeti's word, and Serial never falls.
+	Older bool `json:"older,omitempty"`
 }
 
 // GanetiNode holds what the state records about one node's relation to the adopted Ganeti cluster.
@@ -44,6 +53,10 @@ type GanetiNode struct {
 
 	// Maintenance is true if Held is set only because the node was drained or set offline.
 	Maintenance bool `json:"maintenance,omitempty"`
+
+	// Version identifies the entry in Ganeti's configuration from which Role comes. For a removed node it
+	// is the last such entry. It is zero if it is not known.
+	Version cluster.GanetiVersion `json:"version,omitzero"`
 }
 
 // GanetiChange adopts a Ganeti cluster, or changes the mode of the adoption. The zero value ends the
@@ -166,7 +179,7 @@ func (d *draft) recoverGanetiRecord() {
 	}
 
 	for _, n := range d.SortedNodes() {
-		d.setGanetiNode(n, GanetiNode{Role: n.Ganeti.Role, Held: n.Ganeti.Held})
+		d.setGanetiNode(n, GanetiNode{Role: n.Ganeti.Role, Held: n.Ganeti.Held, Version: n.Ganeti.Version})
 	}
 }
 
@@ -202,12 +215,15 @@ func (s *State) checkGanetiRecord() error {
 		if n.Ganeti.Maintenance && (!n.Ganeti.Held || s.FeatureLevel < levelMaintenance) {
 			return errors.New("a node's maintenance has no hold, or is below its feature level")
 		}
+		if n.Ganeti.Version != (cluster.GanetiVersion{}) && s.FeatureLevel < LevelGanetiRegression {
+			return errors.New("a node's version in Ganeti is below its feature level")
+		}
 	}
 
 	switch {
 	case s.Ganeti == nil:
 		return nil
-	case s.FeatureLevel < LevelGaneti:
+	case s.FeatureLevel < LevelGaneti || (s.Ganeti.Older && s.FeatureLevel < LevelGanetiRegression):
 		return errors.New("a record of Ganeti below its feature level")
 	}
 	return s.Ganeti.check()

@@ -19,13 +19,22 @@ type GanetiRoles struct {
 	Candidates []cluster.Name `json:"candidates"`
 	Regular    []cluster.Name `json:"regular,omitempty"`
 
-	// Replaces is set to the currently stored serial number if the administrator accepts a
-	// configuration with a lower Serial. Otherwise it is zero.
+	// Replaces is set to the currently stored serial number if the administrator accepts an
+	// older configuration. Otherwise it is zero.
 	Replaces int64 `json:"replaces,omitempty"`
+
+	// Older says that the configuration is older than the stored one, and sets Ganeti.Older.
+	Older bool `json:"older,omitempty"`
+
+	// Versions identifies each node's entry in the configuration.
+	Versions map[cluster.Name]cluster.GanetiVersion `json:"versions,omitempty"`
 }
 
 func (c *GanetiRoles) level() int {
-	if c.Replaces != 0 {
+	switch {
+	case c.Older || len(c.Versions) > 0:
+		return LevelGanetiRegression
+	case c.Replaces != 0:
 		return LevelOlderGaneti
 	}
 	return LevelGaneti
@@ -43,13 +52,22 @@ func (c *GanetiRoles) apply(d *draft) error {
 	if err != nil {
 		return err
 	}
-	for _, n := range d.SortedNodes() {
-		d.storeGanetiRole(n, roles[n.Name], d.Ganeti.Recovered || c.Replaces != 0)
+	if err := c.checkVersions(); err != nil {
+		return err
 	}
 
 	next := *d.Ganeti
-	next.Serial = c.Serial
 	next.Recovered = false
+	next.Older = (next.Older || c.Older) && c.Replaces == 0
+	if !next.Older || c.Serial > next.Serial {
+		next.Serial = c.Serial
+	}
+
+	mayLackDemotion := d.Ganeti.Recovered || next.Older || c.Replaces != 0
+	for _, n := range d.SortedNodes() {
+		d.storeGanetiRole(n, roles[n.Name], c.Versions[n.Name], mayLackDemotion)
+	}
+
 	d.Ganeti = &next
 	// The roles come from Ganeti, even if the administrator sends them. A local change would count as
 	// the administrator's approval of the grants that nodes gain by it, so treat this change as one
@@ -59,18 +77,29 @@ func (c *GanetiRoles) apply(d *draft) error {
 }
 
 // checkSource checks that the roles come from the right Ganeti cluster. It also refuses a Ganeti
-// configuration with a lower serial number than the stored one, unless c.Replaces allows that. The same
-// configuration may be sent twice, because nodes may have joined this cluster in between.
+// configuration with a lower serial number than the stored one, unless the administrator accepts it
+// or only its demotions are copied. The same configuration may be sent twice, because nodes may have
+// joined this cluster in between.
 func (c *GanetiRoles) checkSource(s *State) error {
 	if err := s.CheckAdopted(); err != nil {
 		return err
 	}
-	isAccepted := c.Replaces == s.Ganeti.Serial && c.Serial >= 0
+	copiesOnlyDemotions := (c.Older || s.Ganeti.Older) && c.Replaces == 0
+	isAccepted := (c.Replaces == s.Ganeti.Serial || copiesOnlyDemotions) && c.Serial >= 0
 	if err := s.Ganeti.checkUUID(c.UUID); err != nil || c.Serial >= s.Ganeti.Serial || isAccepted {
 		return err
 	}
 	return conflict("Ganeti's configuration %d is older than the stored one, %d", c.Serial, s.Ganeti.Serial).
 		WithHint("on Ganeti's present master: rolekey ganeti status")
+}
+
+func (c *GanetiRoles) checkVersions() error {
+	for _, v := range c.Versions {
+		if !ganetiUUID().MatchString(v.UUID) || v.Serial < 0 {
+			return badFormat("a node's version has an invalid UUID or a negative serial number")
+		}
+	}
+	return nil
 }
 
 func (c *GanetiRoles) indexRoles() (map[cluster.Name]cluster.GanetiRole, error) {
@@ -97,14 +126,17 @@ func (c *GanetiRoles) indexRoles() (map[cluster.Name]cluster.GanetiRole, error) 
 //
 // mayLackDemotion says that this state or Ganeti's configuration is old, and may lack a demotion. A
 // node that is a candidate only in Ganeti may then have been demoted on purpose, so "rolekey ganeti
-// sync" is forbidden to promote that node. The exception is a node that is already due to be promoted
-// again (Node.WasCandidate).
-func (d *draft) storeGanetiRole(n *Node, role cluster.GanetiRole, mayLackDemotion bool) {
+// sync" is forbidden to promote that node. The exception is a node that has lost the role only by a
+// recovery or by being set offline (Node.WasCandidate).
+func (d *draft) storeGanetiRole(n *Node, role cluster.GanetiRole, version cluster.GanetiVersion, mayLackDemotion bool) {
 	if role == "" && n.Ganeti.Role != "" {
 		role = cluster.GanetiRemoved
 	}
 	next := *n
 	next.Ganeti.Role = role
+	if role != cluster.GanetiRemoved {
+		next.Ganeti.Version = version
+	}
 	next.WasCandidate = n.WasCandidate && role == cluster.GanetiCandidate
 	if mayLackDemotion && role == cluster.GanetiCandidate && !n.Flags.MasterCandidate && !n.WasCandidate {
 		next.Ganeti.setHold(true, false)
@@ -126,6 +158,9 @@ func (s *State) CheckSyncRole(n *Node, candidate bool) error {
 		return nil
 	case s.Ganeti.Recovered:
 		return conflict("Ganeti's roles have not been stored since the recovery").WithHint("on Ganeti's master: rolekey ganeti sync")
+	case s.Ganeti.Older:
+		return conflict("Ganeti's configuration went back to an older version, so sync promotes no node").
+			WithHint("on a master candidate, as root: rolekey ganeti sync --accept-older")
 	case n.IsHeldFromSync():
 		return conflict("node %s lost its role in Rolekey, so sync does not promote it", n.Name).WithHint("%s", FormatHeldRemedy(n))
 	}

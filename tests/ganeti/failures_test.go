@@ -52,17 +52,19 @@ func (w *world) failOverToOlder(t *testing.T) {
 	w.master = w.Node(3)
 	Must(t, w.Node(1), "install -m 600 /var/lib/rolekey/ssh/id copy")
 
-	const kept = "node1.example.com: it keeps its access"
-	w.wantOutput(t, 0, "gnt-node modify -C no --auto-promote node1", kept, acceptOlder)
-	wantTexts(t, Run(t, w.master, "rolekey cluster remaining --on-master").Stdout, "demotion in Ganeti is not copied", "node1.example.com", acceptOlder)
-	w.wantOutput(t, 1, status, kept, acceptOlder)
-	w.wantFailuresShown(t)
-	wantFailure(t, w.findRolekeyMaster(t), 1, "rolekey cluster verify", kept, acceptOlder)
-	wantLogin(t, w.Node(1), "copy", w.master)
-
-	w.wantOutput(t, 3, acceptOlder, "Demoted node1.example.com", "rolekey node promote node2.example.com")
+	const onlyDemotions = "copies only its demotions"
+	w.wantOutput(t, 0, "gnt-node modify -C no --auto-promote node1", onlyDemotions, acceptOlder)
 	scenario.WantRefusal(t, w.Node(1), onlyKey+"copy node3")
-	w.wantCandidates(t, "node3 node4")
+
+	// The serial number catches up, and node2 is still a candidate in this configuration.
+	Must(t, w.master, "for tag in a b c d e f g h i j k l; do gnt-cluster add-tags $tag; done")
+	w.wantOutput(t, 3, "rolekey ganeti sync", onlyDemotions, "node2.example.com is not promoted")
+	wantTexts(t, Run(t, w.master, "rolekey cluster status --on-master").Stdout, onlyDemotions, acceptOlder)
+	w.wantCandidates(t, "node3")
+
+	w.wantOutput(t, 3, acceptOlder, "Accepted Ganeti's older configuration", "rolekey node promote node2.example.com")
+	w.wantCandidates(t, "node3")
+	w.wantOutput(t, 0, "rolekey node promote node4.example.com --on-master")
 	w.wantOutput(t, 0, "rolekey node promote node2.example.com --on-master")
 	w.master.Await(t, secondVotes)
 	w.wantOutput(t, 0, status)

@@ -46,6 +46,9 @@ func CompareGaneti(s *state.State, now time.Time) (list []GanetiDifference) {
 		f := state.GanetiFinding{Code: string(wire.GanetiSetupDeficient), Text: c.Subject + " does not suit Ganeti: " + c.Reason, Remedy: c.Remedy}
 		list = append(list, GanetiDifference{GanetiFinding: f, Level: finding.Error})
 	}
+	if s.Ganeti.Older {
+		list = append(list, describeOlderConfiguration())
+	}
 	for _, n := range s.SortedNodes() {
 		if d, differs := compareGanetiRole(s, n); differs {
 			list = append(list, d)
@@ -144,6 +147,8 @@ func isOutdated(s *state.State, f state.GanetiFinding) bool {
 	switch n, code := s.NodeByName(f.Node), wire.GanetiCode(f.Code); {
 	case code == wire.GanetiNodeRemoved:
 		return n == nil
+	case code == wire.GanetiOlder: // the state shows whether that is still so
+		return true
 	case code == wire.GanetiDemotionIgnored:
 		return n == nil || !n.Flags.MasterCandidate
 	case code != wire.GanetiRoleDiffers:
@@ -156,6 +161,16 @@ func isOutdated(s *state.State, f state.GanetiFinding) bool {
 		return n == nil || !n.Flags.Offline || n.Ganeti.Role == ""
 	default:
 		return n != nil && n.Joined && n.MTime.After(s.Ganeti.Report.Time)
+	}
+}
+
+func describeOlderConfiguration() GanetiDifference {
+	const text = "Ganeti's configuration went back to an older version, so Rolekey copies only its demotions"
+	accept := finding.RunOnNode("", "rolekey ganeti sync --accept-older").WithCondition("to accept it, on a master candidate of Rolekey")
+	return GanetiDifference{
+		GanetiFinding: state.GanetiFinding{Code: string(wire.GanetiOlder), Warning: true, Text: text},
+		Level:         finding.Warning,
+		Remedies:      []finding.Remedy{accept},
 	}
 }
 

@@ -84,6 +84,9 @@ var (
 			if b.Replaces != 0 {
 				e.Target += " in place of " + strconv.FormatInt(b.Replaces, 10)
 			}
+			if b.Older {
+				e.Target += " of an older configuration"
+			}
 			e.Before, e.After = DiffFields(indexGanetiRoles(c.Before), indexGanetiRoles(c.After))
 		},
 	}

@@ -22,6 +22,10 @@ type Ganeti struct {
 	// Recovered is true from a cluster recovery until Ganeti's roles are next stored. While it is true,
 	// "rolekey ganeti sync" stores the roles even if they are unchanged.
 	Recovered bool `json:"recovered"`
+
+	// Older is true from the time when Ganeti's configuration goes back to an older version until the
+	// administrator accepts that configuration. Meanwhile only demotions are copied.
+	Older bool `json:"older,omitempty"`
 }
 
 // GanetiAdoption is the body of PUT /2/ganeti, which makes Rolekey start copying node roles from a
@@ -44,11 +48,17 @@ type GanetiNode struct {
 	// also be set after a cluster recovery, or after the administrator has accepted an older Ganeti
 	// configuration.
 	Held bool `json:"held"`
+
+	// AwaitsPromotion is true if a recovery has taken the node's candidate role, and the master or the
+	// administrator has yet to give it back. Held is then true as well.
+	AwaitsPromotion bool `json:"awaits_promotion,omitempty"`
+
+	Version cluster.GanetiVersion `json:"version,omitzero"` // the entry in Ganeti from which Role comes
 }
 
 // GanetiRoles is the body of PUT /2/ganeti/roles. It lists all nodes in one version of Ganeti's
 // configuration, by role. The request is refused if UUID differs from the stored UUID or Serial is
-// lower than the stored serial number (but see Replaces).
+// lower than the stored serial number (but see Replaces and Older).
 //
 // A stored node that is in neither list is treated as removed from Ganeti, and loses its grants. Names
 // that are not members of the Rolekey cluster are ignored.
@@ -63,6 +73,12 @@ type GanetiRoles struct {
 	// candidates that lack this role in Rolekey. Those nodes get GanetiNode.Held, so that "rolekey
 	// ganeti sync" does not promote them. Replaces needs feature level 9.
 	Replaces int64 `json:"replaces,omitempty"`
+
+	// Older reports that the configuration is older than the stored one. From then on, until a request
+	// has Replaces, Serial may be lower than the stored number, and new candidates get GanetiNode.Held.
+	// Older and Versions need feature level 14.
+	Older    bool                                   `json:"older,omitempty"`
+	Versions map[cluster.Name]cluster.GanetiVersion `json:"versions,omitempty"` // each node's entry in Ganeti
 }
 
 // GanetiRolesStored is the answer to PUT /2/ganeti/roles.
@@ -101,6 +117,9 @@ const (
 	// A node is no master candidate in Ganeti, but keeps that role in Rolekey, because Ganeti's master has an
 	// older configuration than Rolekey has seen. Run "rolekey ganeti sync --accept-older".
 	GanetiDemotionIgnored GanetiCode = "EGANETIDEMOTED"
+	// Ganeti's configuration went back to an older version, so Rolekey copies only its demotions. Run
+	// "rolekey ganeti sync --accept-older".
+	GanetiOlder GanetiCode = "EGANETIOLDER"
 	// Ganeti has removed a node that is still in the Rolekey cluster.
 	GanetiNodeRemoved GanetiCode = "EGANETIREMOVED"
 	// Rolekey has taken over SSH between Ganeti's nodes, but a node can still log in as root with a key that
@@ -118,6 +137,6 @@ const (
 
 // GanetiCodes lists all values of GanetiCode, the most serious first.
 var GanetiCodes = []GanetiCode{
-	GanetiKeyAuthorized, GanetiDemotionIgnored, GanetiRoleDiffers,
+	GanetiKeyAuthorized, GanetiDemotionIgnored, GanetiOlder, GanetiRoleDiffers,
 	GanetiNodeRemoved, GanetiCertsStale, GanetiSetupDeficient, GanetiUnchecked,
 }

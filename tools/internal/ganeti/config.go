@@ -33,4 +33,5 @@ type Node struct {
 	MasterCapable bool       `json:"master_capable"`
 	Offline       bool       `json:"offline"`
 	Drained       bool       `json:"drained"`
+	Serial        int64      `json:"serial_no,omitempty"` // rises with each change of this node's entry; 0 if unknown
 }

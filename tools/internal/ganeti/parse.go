@@ -43,6 +43,7 @@ type nodeEntry struct {
 	Primary       string `json:"primary_ip"`
 	Secondary     string `json:"secondary_ip"`
 	Group         string `json:"group"`
+	Serial        int64  `json:"serial_no"`
 	Candidate     *bool  `json:"master_candidate"`
 	MasterCapable *bool  `json:"master_capable"`
 	Offline       *bool  `json:"offline"`
@@ -191,6 +192,7 @@ func (f configFile) convertNode(id string, e nodeEntry) (Node, error) {
 		MasterCapable: *e.MasterCapable,
 		Offline:       *e.Offline,
 		Drained:       *e.Drained,
+		Serial:        max(e.Serial, 0),
 	}, nil
 }
 

@@ -12,10 +12,10 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// This file handles a Ganeti configuration whose serial number is lower than the one that Rolekey has
-// recorded. That can be legitimate, since Ganeti lets a candidate that has missed changes become its
-// master. But the outdated configuration of a previous master looks the same, so sync uses an older
-// configuration only if the administrator accepts it.
+// This file handles a Ganeti configuration that is older than the one that Rolekey has recorded. That can
+// be legitimate, since Ganeti lets a candidate that has missed changes become its master. But it may lack
+// a demotion, so sync follows it fully only after the administrator has accepted it. regression.go
+// handles the time until then.
 
 // AcceptCommand is the command with which the administrator accepts a Ganeti configuration that is
 // older than the one that Rolekey last copied.
@@ -26,19 +26,24 @@ const (
 	maxPolled   = 32
 )
 
-// IsOlder reports whether CheckConfig rejects cfg only because its serial number is lower than the one
-// that Rolekey has recorded.
+// IsOlder reports whether CheckConfig rejects cfg only because it is older than the configuration that
+// Rolekey has recorded. It is false once the regression itself is recorded.
 func IsOlder(cfg ganeti.Config, record wire.Ganeti) bool {
-	isLower := cfg.Serial < record.Serial
+	return CheckConfig(cfg, record) != "" && CheckConfig(cfg, acceptConfig(cfg, record)) == ""
+}
+
+// acceptConfig returns a copy of record by which cfg is not older.
+func acceptConfig(cfg ganeti.Config, record wire.Ganeti) wire.Ganeti {
 	record.Serial = cfg.Serial
-	return isLower && CheckConfig(cfg, record) == ""
+	record.Older = false
+	return forgetVersions(record)
 }
 
 // CanAcceptOlder reports whether the cluster has the feature level for AcceptCommand.
 func (v View) CanAcceptOlder() bool { return v.FeatureLevel >= acceptLevel }
 
-// PlanOlder returns the plan that applies if the administrator accepts cfg although its serial number
-// is lower than the recorded one. The plan promotes no node.
+// PlanOlder returns the plan that applies if the administrator accepts cfg although it is older
+// than the recorded configuration. The plan promotes no node.
 func PlanOlder(cfg ganeti.Config, v View) Plan {
 	var nodes []wire.GanetiNode
 	for _, m := range v.Members {
@@ -46,8 +51,8 @@ func PlanOlder(cfg ganeti.Config, v View) Plan {
 		n.Held = !m.Candidate
 		nodes = append(nodes, n)
 	}
-	v.Record.Serial = cfg.Serial
 	v.Record.Nodes = nodes
+	v.Record = acceptConfig(cfg, v.Record)
 	return MakePlan(cfg, v)
 }
 
@@ -99,18 +104,30 @@ func (p Poll) DescribeOutvoted(cfg ganeti.Config) string {
 	return fmt.Sprintf("most nodes do not take %s for Ganeti's master, but %s", cfg.Master, ganeti.JoinFirst(names))
 }
 
-// planAcceptance prepares a run for --accept-older. It returns nil if Ganeti's configuration is not
-// older than the one that Rolekey has recorded, or if the cluster's feature level is too low.
-//
-// It reads Rolekey's record first and the configuration second. In the opposite order, a hook could
-// store newer roles in between, and the configuration would wrongly appear to be older.
-func (p Pass) planAcceptance(ctx context.Context, root Cluster) (_ *run, err error) {
-	r := &run{cluster: root}
+// observeInOrder starts a run by reading Rolekey's record first and Ganeti's configuration second. In the
+// opposite order, a hook could store newer roles in between, and the configuration would wrongly appear
+// to be older.
+func (p Pass) observeInOrder(ctx context.Context, c Cluster) (_ *run, err error) {
+	r := &run{cluster: c}
 	if err := r.observeCluster(ctx); err != nil {
 		return nil, err
 	}
-	if r.cfg, err = p.Machine.ReadConfig(ctx); err != nil || !IsOlder(r.cfg, r.view.Record) || !r.view.CanAcceptOlder() {
+	r.cfg, err = p.Machine.ReadConfig(ctx)
+	return r, err
+}
+
+// planAcceptance prepares a run for --accept-older. It returns nil if there is no older configuration to
+// accept, or if the cluster's feature level is too low.
+func (p Pass) planAcceptance(ctx context.Context, root Cluster) (*run, error) {
+	r, err := p.observeInOrder(ctx, root)
+	if err != nil {
 		return nil, err
+	}
+
+	isRecorded := r.view.Record.Older && CheckConfig(r.cfg, r.view.Record) == ""
+	needsAcceptance := isRecorded || IsOlder(r.cfg, r.view.Record)
+	if !needsAcceptance || !r.view.CanAcceptOlder() {
+		return nil, nil
 	}
 
 	if poll := p.Machine.PollNodes(ctx, r.cfg); !poll.IsConfirmed() {
@@ -135,8 +152,10 @@ func (p Pass) storeOlder(ctx context.Context, cfg ganeti.Config) (*run, error) {
 		return nil, err
 	}
 
-	roles := ListRoles(r.cfg)
-	roles.Replaces = r.view.Record.Serial
+	replaces := r.view.Record.Serial
+	r.view.Record = acceptConfig(r.cfg, r.view.Record)
+	roles := r.listRoles()
+	roles.Replaces = replaces
 	if err := r.storeRoles(ctx, roles); err != nil || r.Ignored != "" {
 		return nil, err
 	}

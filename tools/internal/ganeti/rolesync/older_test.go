@@ -33,6 +33,7 @@ func TestRootAcceptsOlderConfiguration(t *testing.T) {
 		former, _ := w.ReadConfig(t.Context())
 		w.cfg.Master, w.cfg.Serial = w.Node(3).Name, 10 // it has missed the demotion of node2
 		w.setCandidates(2, 3, 4)
+		w.others = []cluster.Name{"other", "other"} // too few nodes confirm its master
 		for _, hook := range []bool{true, false} {
 			if r, err := w.runPass(hook); err != nil || r.Ignored == "" {
 				t.Fatalf("%+v, %v", r, err)
@@ -43,7 +44,6 @@ func TestRootAcceptsOlderConfiguration(t *testing.T) {
 		w.expectIgnoredDemotions(1)
 
 		accept := Pass{Machine: w, Self: w.cfg.Master, AcceptOlder: true}
-		w.others = []cluster.Name{"other", "other"}
 		if _, _, err := accept.Run(t.Context()); cluster.CodeOf(err) != cluster.CodeConflict {
 			t.Fatalf("with half of the nodes: %v", err)
 		}

@@ -53,7 +53,7 @@ type Pass struct {
 	// avoids resubmitting jobs that would fail because a node is down.
 	Timer bool
 	// AcceptOlder is set by --accept-older, with which the administrator accepts a Ganeti configuration
-	// whose serial number is lower than the recorded one.
+	// that is older than the recorded one.
 	AcceptOlder bool
 	Target      Target
 	Unreported  Unreported
@@ -94,7 +94,11 @@ func (p Pass) Run(ctx context.Context) (ganeti.Config, Result, error) {
 	if p.AcceptOlder {
 		return p.acceptOlder(ctx, cfg, opts)
 	}
+
 	r, err := p.copyRoles(ctx, cfg, opts)
+	if err == nil && r.Ignored != "" && r.Ignored != NotAdopted {
+		return p.followRegression(ctx, cfg, opts, r)
+	}
 	return cfg, r, err
 }
 
@@ -206,6 +210,13 @@ func (p Pass) Preview(ctx context.Context) (Plan, error) {
 	}
 
 	r := run{cluster: c, cfg: cfg}
-	err = r.replan(ctx)
-	return r.plan, err
+	if err := r.replan(ctx); err != nil || r.Ignored == "" {
+		return r.plan, err
+	}
+
+	older, err := p.planRegression(ctx, c)
+	if older == nil {
+		return r.plan, err
+	}
+	return older.plan, nil
 }

@@ -87,6 +87,7 @@ func TestHookGoesOnWithoutTheLock(t *testing.T) {
 func TestOldAndForeignConfigurationsAreIgnored(t *testing.T) {
 	runWorld(t, 3, func(t *testing.T, w *world) {
 		w.setCandidates(1)
+		w.others = []cluster.Name{"other", "other"} // most nodes name another master
 		for want, cfg := range map[string]struct {
 			uuid   string
 			serial int64

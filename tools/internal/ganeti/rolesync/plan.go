@@ -70,7 +70,12 @@ func MakePlan(cfg ganeti.Config, v View) Plan {
 		return Plan{Ignored: why}
 	}
 
+	cfg = keepMissingNodes(cfg, v.Record)
 	p := Plan{Store: v.Record.Recovered}
+	if v.Record.Older {
+		p.Blocked = []Issue{{Text: OnlyDemotionsText + "; to accept it: " + AcceptCommand}}
+	}
+
 	for _, m := range v.Members {
 		stored := v.FindRecord(m.Name)
 		role := FindRole(cfg, stored)
@@ -92,14 +97,16 @@ const NotAdopted = "this cluster has adopted no Ganeti"
 // CheckConfig checks Ganeti's configuration against Rolekey's adoption record. It returns the reason
 // why cfg must be ignored, or "" if its roles can be copied.
 func CheckConfig(cfg ganeti.Config, record wire.Ganeti) string {
-	switch {
+	switch older := findOlderNode(cfg, record); {
 	case record.Mode == "":
 		return NotAdopted
 	case cfg.UUID != record.UUID:
 		return fmt.Sprintf("it is that of Ganeti's cluster %s, but Rolekey has adopted %s", cfg.UUID, record.UUID)
-	case cfg.Serial < record.Serial:
+	case cfg.Serial < record.Serial && !record.Older:
 		return fmt.Sprintf("its serial number is %d, but Rolekey has the roles of %d; %s may no longer be Ganeti's master",
 			cfg.Serial, record.Serial, cfg.Master)
+	case older != "" && !record.Older:
+		return fmt.Sprintf("its entry for %s is older than the one whose role Rolekey has", older)
 	case !isCandidate(cfg, cfg.Master):
 		return fmt.Sprintf("its master %s is no master candidate", cfg.Master)
 	}
@@ -168,6 +175,7 @@ func (p *Plan) compareRole(v View, m Member, role cluster.GanetiRole) {
 
 func (p *Plan) addPromotion(v View, m Member) {
 	switch {
+	case v.FindRecord(m.Name).AwaitsPromotion: // the master or the administrator promotes it
 	case ExplainBlock(v, m) != "":
 		p.Blocked = append(p.Blocked, newBlockedIssue(v, m))
 	case m.Reachable:
@@ -182,7 +190,9 @@ func ExplainBlock(v View, m Member) string {
 	switch {
 	case m.Offline:
 		return "it is still offline in Rolekey, and gets no grants"
-	case v.FindRecord(m.Name).Held:
+	case v.FindRecord(m.Name).AwaitsPromotion:
+		return "it has not got its role back since Rolekey's recovery"
+	case v.FindRecord(m.Name).Held || v.Record.Older:
 		return "it was demoted, drained or set offline in Rolekey, or has its role from an older configuration of Ganeti"
 	case !m.Joined:
 		return "it has not joined Rolekey"

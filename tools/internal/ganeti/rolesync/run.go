@@ -148,7 +148,7 @@ func (r *run) copyRoles(ctx context.Context, opts Options) error {
 	r.awaited = append(r.awaited, r.view.ActiveJobs...)
 	promotes := !opts.OnlyNew || r.plan.Store || r.plan.TakesRoles() || r.hasTargetChanged()
 	if r.plan.Store || opts.AlwaysStore {
-		if err := r.storeRoles(ctx, ListRoles(r.cfg)); err != nil || r.Ignored != "" {
+		if err := r.storeRoles(ctx, r.listRoles()); err != nil || r.Ignored != "" {
 			return err
 		}
 	}

@@ -62,6 +62,9 @@ func Compare(s Survey) finding.List {
 		return listUnchecked(fmt.Sprintf("the configuration on %s is ignored: %s", s.Config.Master, why))
 	}
 
+	if s.View.Record.Older {
+		c.addWarning(wire.GanetiOlder, nil, rolesync.OnlyDemotionsText, c.adviseAcceptance())
+	}
 	for _, m := range s.View.Members {
 		c.checkMember(m)
 	}

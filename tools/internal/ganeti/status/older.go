@@ -11,8 +11,8 @@ import (
 	"rolekey/tools/internal/ganeti/rolesync"
 )
 
-// IsOlder reports whether sync ignores Ganeti's configuration only because its serial number is lower
-// than the one that Rolekey has recorded.
+// IsOlder reports whether sync ignores Ganeti's configuration only because it is older than the one
+// that Rolekey has recorded.
 func (s Survey) IsOlder() bool { return rolesync.IsOlder(s.Config, s.View.Record) }
 
 // CheckOlder returns the same report as Check, and true, if Ganeti's configuration is older than the
@@ -27,8 +27,8 @@ func (src Source) CheckOlder(ctx context.Context) (Report, bool) {
 	return Report{s, Compare(s)}, true
 }
 
-// addOlder adds the findings for a Ganeti configuration that sync ignores because its serial number is
-// too low. They include each node that keeps its access because its demotion or removal is not copied.
+// addOlder adds the findings for a Ganeti configuration that sync ignores because it is
+// older. They include each node that keeps its access because its demotion or removal is not copied.
 func (c *comparison) addOlder() {
 	if c.Poll.IsOutvoted() {
 		c.addError(wire.GanetiUnchecked, nil, "nothing was compared with Ganeti: "+c.Poll.DescribeOutvoted(c.Config),
@@ -55,8 +55,8 @@ func (c *comparison) addOlder() {
 	}
 
 	c.addError(wire.GanetiUnchecked, nil,
-		fmt.Sprintf("Ganeti's configuration is ignored, and so is every demotion: its serial number is %d, "+
-			"but Rolekey has the roles of %d, as after a failover to a candidate that missed changes",
+		fmt.Sprintf("Ganeti's configuration is ignored, and so is every demotion: it has the serial number %d, and is older "+
+			"than number %d, whose roles Rolekey has, as after a failover to a candidate that missed changes",
 			c.Config.Serial, c.View.Record.Serial), c.adviseAcceptance())
 }
 
