@@ -103,13 +103,17 @@ func announceLastKeys(r *engine.Run, lost losses.Change) (results [][2]string) {
 // hasRecipientExpired detects a harmless concurrent change to the named person.
 //
 // A person may have a recipient key, to which backups and disk keys are encrypted. When the person's
-// access expires, the master removes that key automatically. hasRecipientExpired reports whether this
-// has happened between the two states. The result is false if the person's certificate has changed too.
+// access expires, or the key is revoked as a login, the master removes that key automatically.
+// hasRecipientExpired reports whether this has happened between the two states. The result is false if
+// the person's certificate has changed too.
 func hasRecipientExpired(before, after *state.State, name string, now time.Time) bool {
 	was, is := before.Admin(name), after.Admin(name)
 	had, has := before.RAPI.AdminNamed(name), after.RAPI.AdminNamed(name)
 	isSameCert := had == has || (had != nil && has != nil && had.Changed.Equal(has.Changed) && had.Digest == has.Digest)
-	return was != nil && is != nil && was.Expired(now) && was.Recipient != "" && is.Recipient == "" && isSameCert
+	if was == nil || is == nil || was.Recipient == "" || is.Recipient != "" || !isSameCert {
+		return false
+	}
+	return was.Expired(now) || len(before.FindRevokedLogins(state.IdentifyLogin(was.Recipient))) > 0
 }
 
 // setsLimits reports whether the request sets an expiry time or restricts where the person may log in

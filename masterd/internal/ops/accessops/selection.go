@@ -203,7 +203,10 @@ func makeRenewalSelection(s *state.State, op ops.RenewRequest) *selection {
 		isOfService := e.Reason == remaining.OnlyExpires || e.Reason == remaining.NarrowedCertificate
 		return (ofNode && !isOfService) || decryptsDisk(e)
 	}
-	return &selection{covers: covers, awaits: func(e remaining.Entry) bool { return op.ClusterCertificate && decryptsDisk(e) }, fresh: true}
+	awaits := func(e remaining.Entry) bool {
+		return op.ClusterCertificate && decryptsDisk(e) && !e.Reason.IsAwaitedOnce()
+	}
+	return &selection{covers: covers, awaits: awaits, fresh: true}
 }
 
 func decryptsDisk(e remaining.Entry) bool { return e.Credential == remaining.RecipientKey }
