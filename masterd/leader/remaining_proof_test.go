@@ -97,13 +97,17 @@ func TestUnansweredOfferIsAskedWithGrowingPauses(t *testing.T) {
 		var got []int
 		for second := range 600 {
 			n.offers[0].Refused = second > 100
+			ack := n.leader.Contact(n.node.UUID).Ack
+			ack.AccessRevision = 1 // the node signals no change
+			n.leader.push.contacts.noteAnswer(n.node.UUID, ack, n.leader.now(), 0)
+
 			n.leader.pollAccess(t.Context())
 			if len(n.queries) > len(got) {
 				got = append(got, second)
 			}
 			time.Sleep(time.Second)
 		}
-		if want := []int{0, 1, 3, 7, 15, 31, 63, 127}; !slices.Equal(got, want) {
+		if want := []int{0, 1, 3, 7, 15, 31, 63, 127, 127 + int(maxReportInterval.Seconds())}; !slices.Equal(got, want) {
 			t.Errorf("got requests at the seconds %v, want %v", got, want)
 		}
 	})
