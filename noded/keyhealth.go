@@ -106,6 +106,9 @@ func describeEmergencyKeys(found emergency.Result) readiness.Node {
 	if len(found.Unsure) > 0 {
 		r.UnsureKeys = listFirst(found.Unsure)
 	}
+	if len(found.OfMachines) > 0 {
+		r.MachineKeys = listFirst(found.OfMachines)
+	}
 	return r
 }
 

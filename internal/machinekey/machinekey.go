@@ -71,6 +71,28 @@ func ReadFile(path string) ([]byte, error) {
 	return atomicfile.ReadPlain(target, maxFile)
 }
 
+// ReadPublicKey returns the public half of the private key in the file at path. It returns nil if the
+// machine cannot use that file by itself, because it is missing or damaged, or has a passphrase.
+func ReadPublicKey(path string) ssh.PublicKey {
+	text, _ := ReadFile(path) // an unreadable file has no key
+	defer clear(text)
+
+	public, hasPassphrase := sshparse.InspectPrivateKey(text)
+	if hasPassphrase {
+		return nil
+	}
+	if public != nil {
+		return public
+	}
+
+	// Formats other than OpenSSH's own store no separate public key.
+	signer, err := ssh.ParsePrivateKey(text)
+	if err != nil {
+		return nil
+	}
+	return signer.PublicKey()
+}
+
 // Sign signs a claim with a private key. The argument text is the content of the key file. Sign returns
 // the public key, and the signature in SSH wire format. The public key is nil if it cannot be extracted
 // from the file. If the file is empty or the key has a passphrase, Sign returns neither a signature nor

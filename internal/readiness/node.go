@@ -45,16 +45,20 @@ type Node struct {
 
 	// Obstacle is one reason why a key does not count as an emergency key, or nil.
 	Obstacle *Obstacle `json:"obstacle,omitempty"`
+
+	// MachineKeys lists the fingerprints of the keys that may open the node, but are no emergency keys
+	// because machines hold them. Releases before 0.10.0 list them among the other keys.
+	MachineKeys *[]string `json:"machine_keys,omitempty"`
 }
 
 // MaxEmergencyKeys is the maximum number of fingerprints in Node.EmergencyKeys, and in
 // Node.UnsureKeys. Longer lists are truncated.
 const MaxEmergencyKeys = 16
 
-// ListPossibleKeys returns the fingerprints in n.EmergencyKeys and n.UnsureKeys, at most MaxEmergencyKeys
-// of each.
+// ListPossibleKeys returns the fingerprints in n.EmergencyKeys, n.UnsureKeys and n.MachineKeys, at most
+// MaxEmergencyKeys of each.
 func (n Node) ListPossibleKeys() (list []string) {
-	for _, keys := range []*[]string{n.EmergencyKeys, n.UnsureKeys} {
+	for _, keys := range []*[]string{n.EmergencyKeys, n.UnsureKeys, n.MachineKeys} {
 		if keys != nil {
 			list = append(list, (*keys)[:min(len(*keys), MaxEmergencyKeys)]...)
 		}

@@ -2440,6 +2440,7 @@ components:
         has_emergency_key: {type: boolean, description: "an SSH key opens the node without Rolekey; absent: not known"}
         emergency_keys: {type: array, nullable: true, items: {type: string}, description: "the fingerprints of such keys; administrators' keys come last"}
         unsure_keys: {type: array, nullable: true, items: {type: string}, description: "the fingerprints of keys for which the node cannot tell whether they open it"}
+        machine_keys: {type: array, nullable: true, items: {type: string}, description: "the fingerprints of keys that do not count, because machines hold them"}
         obstacle: {$ref: "#/components/schemas/EmergencyKeyObstacle"}
         account: {type: string, description: "the account in which people log in"}
         backup: {$ref: "#/components/schemas/BackupNote"}

@@ -11,6 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/audit"
 	"rolekey/internal/wake"
+	"rolekey/noded/internal/emergency"
 	"rolekey/noded/internal/keyhistory"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
@@ -195,7 +196,9 @@ func (d *disabling) hasOtherEmergencyKey(ctx context.Context, set *sshd.Settings
 	for i, l := range logins {
 		logins[i] = l.AssumeAdmitted()
 	}
-	return slices.ContainsFunc(d.newEmergencySearch(set).Find(logins).Keys, func(k cluster.SSHKey) bool { return !d.isWanted(k) })
+
+	search := d.newEmergencySearch(set, emergency.ReadMachineKeys(d.cfg.Paths, set.Account).Has)
+	return slices.ContainsFunc(search.Find(logins).Keys, func(k cluster.SSHKey) bool { return !d.isWanted(k) })
 }
 
 // listUsable classifies the keys in the given content of the key file s. usable lists the administrators'

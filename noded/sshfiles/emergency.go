@@ -16,12 +16,12 @@ import (
 )
 
 // ListEmergencyKeys returns the fingerprints of the emergency keys: the keys that certainly open the
-// account by an unrestricted line that Rolekey did not write. Revoked keys are left out, and
-// administrators' keys come last.
+// account by an unrestricted line that Rolekey did not write. Revoked keys and machines' keys are left
+// out, and administrators' keys come last.
 //
 // isCertain is false if there is no such key, but a key may open the account nevertheless.
 func (f *Files) ListEmergencyKeys(ctx context.Context, set *sshd.Settings) (fingerprints []string, isCertain bool) {
-	found := f.findEmergencyKeys(ctx, set)
+	found := f.findEmergencyKeys(ctx, set, emergency.ReadMachineKeys(f.cfg.Paths, set.Account).Has)
 	found.Keys = f.sortPeopleLast(found.Keys)
 	found.Unsure = f.sortPeopleLast(found.Unsure)
 	emergency.Publish(ctx, found)
@@ -40,9 +40,10 @@ func (f *Files) sortPeopleLast(keys []cluster.SSHKey) []cluster.SSHKey {
 	return append(others, ofPeople...)
 }
 
-// findEmergencyKeys judges the unrestricted keys that Rolekey did not write.
-func (f *Files) findEmergencyKeys(ctx context.Context, set *sshd.Settings) emergency.Result {
-	search := f.newEmergencySearch(set)
+// findEmergencyKeys judges the unrestricted keys that Rolekey did not write. isOfMachine recognizes the
+// lines with machines' keys.
+func (f *Files) findEmergencyKeys(ctx context.Context, set *sshd.Settings, isOfMachine func(sshkeys.ForeignKey) bool) emergency.Result {
+	search := f.newEmergencySearch(set, isOfMachine)
 	logins := f.logins.List(ctx, f.cfg.SSHD, set, f.cfg.Paths)
 	found := search.Find(logins)
 	if len(found.Keys) == 0 {
@@ -62,7 +63,7 @@ func (f *Files) findEmergencyKeys(ctx context.Context, set *sshd.Settings) emerg
 	return found
 }
 
-func (f *Files) newEmergencySearch(set *sshd.Settings) emergency.Search {
+func (f *Files) newEmergencySearch(set *sshd.Settings, isOfMachine func(sshkeys.ForeignKey) bool) emergency.Search {
 	read := func(path string) ([]sshkeys.ForeignKey, error) {
 		text, err := readKeys(path)
 		if errors.Is(err, syscall.EISDIR) { // sshd skips a directory
@@ -73,7 +74,7 @@ func (f *Files) newEmergencySearch(set *sshd.Settings) emergency.Search {
 		}
 		return f.listForeignKeys(path, f.owner(), text), nil
 	}
-	return emergency.Search{Account: set.Account, Now: f.cfg.Now(), Read: read, IsRevoked: f.newRevocationCheck(set)}
+	return emergency.Search{Account: set.Account, Now: f.cfg.Now(), Read: read, IsRevoked: f.newRevocationCheck(set), IsOfMachine: isOfMachine}
 }
 
 // ListUnrestrictedKeys returns the keys in the files set.Targets that sshd accepts from any address,
@@ -101,9 +102,10 @@ func (f *Files) ListUnrestrictedKeys(set *sshd.Settings) []cluster.SSHKey {
 }
 
 // describeOwnKey returns a LeaveReply that says only whether the account certainly has an emergency key,
-// and if not, why.
+// and if not, why. A wrong answer can lock everybody out, and the master's knowledge of the other nodes'
+// keys is not at hand. So a key does not count if it may be a machine's.
 func (f *Files) describeOwnKey(ctx context.Context, set *sshd.Settings) rpc.LeaveReply {
-	found := f.findEmergencyKeys(ctx, set)
+	found := f.findEmergencyKeys(ctx, set, emergency.ReadMachineKeys(f.cfg.Paths, set.Account).MayHave)
 	if len(found.Keys) > 0 {
 		return rpc.LeaveReply{}
 	}

@@ -17,7 +17,8 @@ import (
 // not manage SSH.
 //
 // A node may mistake a revoked key for an emergency key: the key may have been revoked before the node
-// joined, or after the node's last report. So the reported keys are checked against the state.
+// joined, or after the node's last report. Nor does it know the keys of root on all other nodes. So the
+// reported keys are checked against the state.
 func assessEmergencyKey(s *state.State, nodes map[cluster.NodeID]readiness.Node, now time.Time) *readiness.EmergencyKey {
 	if !s.Params.SSHSetup {
 		return nil
@@ -34,7 +35,7 @@ func assessEmergencyKey(s *state.State, nodes map[cluster.NodeID]readiness.Node,
 			owner := owners[fingerprint]
 			return owner != nil && s.HasLogin(owner, now) && s.IsInScope(owner, n)
 		}
-		has, keys := nodes[n.UUID].HasEmergencyKey, nodes[n.UUID].EmergencyKeys
+		has, keys, unsure := nodes[n.UUID].HasEmergencyKey, nodes[n.UUID].EmergencyKeys, nodes[n.UUID].UnsureKeys
 		switch {
 		case has == nil || n.Flags.Offline:
 			k.UnknownOn = append(k.UnknownOn, n.Name)
@@ -45,7 +46,7 @@ func assessEmergencyKey(s *state.State, nodes map[cluster.NodeID]readiness.Node,
 			// emergency key.
 			k.UnknownOn = append(k.UnknownOn, n.Name)
 		case keys == nil || slices.ContainsFunc(*keys, isEmergencyKey):
-		case slices.ContainsFunc(nodes[n.UUID].ListPossibleKeys(), isEmergencyKey):
+		case unsure != nil && slices.ContainsFunc(*unsure, isEmergencyKey):
 			k.UnknownOn = append(k.UnknownOn, n.Name)
 		case slices.ContainsFunc(*keys, isPersonal):
 			k.PersonalOn = append(k.PersonalOn, n.Name)
@@ -59,13 +60,20 @@ func assessEmergencyKey(s *state.State, nodes map[cluster.NodeID]readiness.Node,
 }
 
 // indexKeyOwners maps the fingerprint of each SSH key to the administrator who owns it, or to nil if
-// the key is revoked. hasRevokedPeople reports whether any revoked key belonged to a person.
+// the key is revoked or a machine holds it. hasRevokedPeople reports whether any revoked key belonged to
+// a person.
 func indexKeyOwners(s *state.State, now time.Time) (owners map[string]*state.Admin, hasRevokedPeople bool) {
 	owners = map[string]*state.Admin{}
 	for _, k := range s.ListRevocations().Keys {
 		if k.Credential == remaining.SSHKey && k.IsRevoked(now) {
 			owners[k.Fingerprint] = nil
 			hasRevokedPeople = hasRevokedPeople || k.Holder.Kind == remaining.Person
+		}
+	}
+
+	for _, machine := range s.Revocations.RootKeys {
+		for fingerprint := range machine.Files {
+			owners[fingerprint] = nil
 		}
 	}
 

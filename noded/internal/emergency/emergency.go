@@ -54,6 +54,9 @@ type Result struct {
 	Keys   []cluster.SSHKey // keys that certainly open the account
 	Unsure []cluster.SSHKey // keys that may open it
 
+	// OfMachines holds the keys that may open the account, but belong to machines and so do not count.
+	OfMachines []cluster.SSHKey
+
 	// IsIncomplete is true if there may be further keys, because a key file could not be read.
 	IsIncomplete bool
 

@@ -21,12 +21,16 @@ type Search struct {
 
 	// IsRevoked reports whether the cluster has revoked a key. Such keys are left out of the result.
 	IsRevoked func(cluster.SSHKey) bool
+
+	// IsOfMachine reports whether a line has a machine's key. Such keys go into Result.OfMachines.
+	IsOfMachine func(sshkeys.ForeignKey) bool
 }
 
 // keyOutcome is the outcome of a login with one key.
 type keyOutcome struct {
 	key cluster.SSHKey
 	outcome
+	isOfMachine bool
 }
 
 // Find judges each key that has an unrestricted line. A key counts if it opens the account in every kind
@@ -35,6 +39,7 @@ func (s Search) Find(logins []Login) (r Result) {
 	var keys []cluster.SSHKey
 	var byLogin []map[string]outcome
 	failure := passed
+	ofMachines := map[string]bool{}
 	for _, l := range logins {
 		found, unread := s.judgeLines(l)
 		failure = failure.and(unread)
@@ -42,6 +47,7 @@ func (s Search) Find(logins []Login) (r Result) {
 		best := make(map[string]outcome, len(found))
 		for _, k := range found {
 			blob := string(k.key.Blob)
+			ofMachines[blob] = ofMachines[blob] || k.isOfMachine
 			before, isRepeated := best[blob]
 			if !isRepeated || k.verdict > before.verdict {
 				best[blob] = k.outcome
@@ -56,6 +62,13 @@ func (s Search) Find(logins []Login) (r Result) {
 	// Report the obstacle of the key that comes closest to counting.
 	for _, key := range keys {
 		o := combineLogins(byLogin, key)
+		if ofMachines[string(key.Blob)] {
+			if o.verdict != Refused {
+				r.OfMachines = append(r.OfMachines, key)
+			}
+			continue
+		}
+
 		switch o.verdict {
 		case Opens:
 			r.Keys = append(r.Keys, key)
@@ -115,7 +128,8 @@ func (s Search) judgeLines(l Login) (found []keyOutcome, unread outcome) {
 			}
 
 			if line.Unrestricted && !s.IsRevoked(line.Key) {
-				found = append(found, keyOutcome{line.Key, l.account.and(l.judgeKey(s.Account, line.Key)).and(usable).and(earlier).and(unread)})
+				o := l.account.and(l.judgeKey(s.Account, line.Key)).and(usable).and(earlier).and(unread)
+				found = append(found, keyOutcome{line.Key, o, s.IsOfMachine(line)})
 			} else if o := s.judgeForcedCommand(file.Path, usable, line); o != passed {
 				forced[blob] = earlier.and(o)
 			}

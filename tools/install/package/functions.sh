@@ -104,6 +104,27 @@ omit_forced() {
 		}'
 }
 
+# omit_machines copies the key lines in its input, except those of machines: root's own keys, the keys that
+# Ganeti lists, and the lines whose comment is root@NODE for a node of Ganeti.
+omit_machines() {
+	{
+		for name in id_rsa id_ecdsa id_ed25519; do
+			[ ! -f /root/.ssh/$name ] || ssh-keygen -y -P '' -f /root/.ssh/$name </dev/null || true
+		done
+		cat /var/lib/ganeti/ganeti_pub_keys || true
+		printf '\n'
+		sed 's/^\([^.]*\).*/NODE root@& root@\1/' /var/lib/ganeti/ssconf_node_list || true
+		printf '\n# LINES BEGIN\n'
+		cat
+	} 2>/dev/null | awk '
+		$0 == "# LINES BEGIN" { begun = 1; next }
+		!begun { for (i = 1; i <= NF; i++) if ($i ~ /^AAAA/ || $1 == "NODE" && i > 1) machine[$i] = 1; next }
+		{
+			for (i = 1; i <= NF; i++) if ($i in machine) next
+			print
+		}'
+}
+
 # has_strict_mode FILE: whether FILE has an owner and a mode that sshd's StrictModes surely accepts. The
 # owner may be the shared account that noded has recorded, except in root's home.
 has_strict_mode() {
@@ -113,10 +134,11 @@ has_strict_mode() {
 }
 
 # own_keys FILE: whether authorized_keys has a key that lets its owner in without Rolekey, as far as the
-# file shows. The rule is that of sshkeys.UnrestrictedKeys, without revoked keys and forced commands.
+# file shows. The rule is that of sshkeys.UnrestrictedKeys, without revoked keys, machines' keys and
+# forced commands.
 own_keys() {
 	has_strict_mode "$1" || return 1
-	omit_forced "$1" | grep -v ' rolekey:[^ ]*$' |
+	omit_forced "$1" | grep -v ' rolekey:[^ ]*$' | omit_machines |
 		grep -Ei '^[[:space:]]*((restrict|(no-)?(pty|user-rc|(agent|port|x11)-forwarding))[,[:space:]]+)*(ssh|ecdsa|sk)-' |
 		ssh-keygen -l -f - 2>/dev/null |
 		awk '$NF ~ /^\((ED25519|ECDSA)(-SK)?\)$/ || $NF == "(RSA)" && $1 >= 2048 { print $2 }' |

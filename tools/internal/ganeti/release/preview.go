@@ -71,8 +71,7 @@ func (r *run) printLosses(ctx context.Context) {
 }
 
 // listNodesWithoutEmergencyKey returns the nodes on which the administrator has no emergency key, meaning an
-// unrestricted key for root that belongs to neither Ganeti nor Rolekey. "noded leave" does not warn
-// about these nodes, because it mistakes Ganeti's keys for the administrator's.
+// unrestricted key for root that belongs to neither Ganeti nor Rolekey.
 func (s *survey) listNodesWithoutEmergencyKey() (names []string) {
 	known := ganeti.CollectKeys(s.cfg, s.facts)
 	for _, n := range s.listReached() {

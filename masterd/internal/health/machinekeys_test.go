@@ -1,0 +1,26 @@
+package health
+
+import (
+	"testing"
+
+	"rolekey/cluster"
+	"rolekey/internal/readiness"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/state/statetest"
+)
+
+func TestKeyOfAnotherNodeIsNoEmergencyKey(t *testing.T) {
+	const ofNode, ofPerson = "SHA256:node", "SHA256:person"
+	lab, _ := foundWithAlice(t)
+	lab.S.Revocations.RootKeys = map[cluster.NodeID]remaining.RootKeys{
+		statetest.ID(2): {Files: map[string]string{ofNode: "/root/.ssh/id_ed25519"}},
+	}
+
+	for wantMissing, keys := range map[bool][]string{true: {ofNode}, false: {ofNode, ofPerson}} {
+		report := readiness.Node{HasEmergencyKey: new(true), EmergencyKeys: &keys, MachineKeys: &[]string{"SHA256:ganeti"}}
+		k := assessEmergencyKey(lab.S, map[cluster.NodeID]readiness.Node{statetest.ID(1): report}, lab.Now)
+		if (len(k.MissingOn) == 1) != wantMissing || len(k.UnknownOn) > 0 {
+			t.Errorf("%v: got %+v, want missing: %t", keys, k, wantMissing)
+		}
+	}
+}
