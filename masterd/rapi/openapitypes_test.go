@@ -73,6 +73,7 @@ var bodyTypes = map[string]reflect.Type{
 	"QueryFields":              reflect.TypeFor[wire.QueryFields](),
 	"Queue":                    reflect.TypeFor[wire.Queue](),
 	"RAPICertificate":          reflect.TypeFor[wire.RAPICertificate](),
+	"RAPICertificateKnown":     reflect.TypeFor[wire.RAPICertificateKnown](),
 	"Remaining":                reflect.TypeFor[wire.Remaining](),
 	"RemainingDismiss":         reflect.TypeFor[wire.RemainingDismiss](),
 	"RemainingDismissed":       reflect.TypeFor[wire.RemainingDismissed](),

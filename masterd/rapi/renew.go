@@ -28,7 +28,7 @@ func (a *api) listRenewals(*http.Request) (any, error) {
 		return nil, err
 	}
 
-	out := wire.Renewals{Behind: []wire.RenewBehind{}, Authorities: len(s.CA.Roots())}
+	out := wire.Renewals{Behind: []wire.RenewBehind{}, Authorities: len(s.CA.Roots()), HasOwnCertificate: new(len(s.RAPI.Cert) > 0)}
 	for _, n := range s.SortedNodes() {
 		b := wire.RenewBehind{Node: string(n.Name), Signing: n.Keys != nil && n.Keys.RenewSigning}
 		if !n.RenewBefore.IsZero() {
@@ -53,5 +53,19 @@ func (a *api) setRAPICertificate(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return nil, a.commitCommand(r, c)
+
+	s, err := a.guardWrite(r, c.Op())
+	if err != nil {
+		return nil, err
+	}
+	next, err := c.Simulate(s, a.now())
+	if err != nil {
+		return nil, err
+	}
+
+	known := directops.DescribeNewlyKnown(s, next)
+	if err := a.commitCommand(r, c); err != nil || len(known) == 0 {
+		return nil, err
+	}
+	return wire.RAPICertificateKnown{Known: known}, nil
 }

@@ -1,6 +1,10 @@
 package wire
 
-import "time"
+import (
+	"time"
+
+	"rolekey/internal/finding"
+)
 
 // Renew is the body of a request to replace keys and certificates.
 type Renew struct {
@@ -34,11 +38,21 @@ type RAPICertificate struct {
 	Key         []byte `json:"key"`
 }
 
+// RAPICertificateKnown is the answer to a RAPICertificate whose key a former master candidate knows. Any
+// other certificate gets the answer null.
+type RAPICertificateKnown struct {
+	Known finding.List `json:"known"` // the remaining access that the installation adds
+}
+
 // Renewals describes the unfinished work of key and certificate renewals. The master completes it when
 // the affected nodes become reachable.
 type Renewals struct {
 	Behind      []RenewBehind `json:"behind"`
 	Authorities int           `json:"authorities"` // number of trusted cluster CAs; two during a CA rotation
+
+	// HasOwnCertificate says whether the remote API has a certificate that the administrator has supplied.
+	// It is nil if the master's release does not tell.
+	HasOwnCertificate *bool `json:"own_rapi_certificate,omitempty"`
 }
 
 // RenewBehind describes a node whose certificates or signing key still have to be renewed.

@@ -38,6 +38,10 @@ type renewPart struct {
 	do    func(ctx context.Context, r *engine.Run, left *checkpoint) error
 }
 
+// codeOwnCertificate is the code of the finding that a renewal deletes the site's own certificate for the
+// remote API.
+const codeOwnCertificate finding.Code = "own-certificate-deleted"
+
 // renewParts lists the kinds of keys and certificates in the order in which a renewal replaces them.
 var renewParts = []renewPart{
 	{stepRenewCA, "the cluster's certificate authority", func(op ops.RenewRequest) bool { return op.ClusterCertificate }, false, renewCA},
@@ -177,6 +181,11 @@ func dryRunRenewal(ctx context.Context, r *engine.Run, left *checkpoint) (json.R
 		} else if err := dryRunRotation(ctx, r, left.Renew); err != nil {
 			return nil, err
 		}
+
+		if step.Kind == stepRenewRAPI && len(r.State().RAPI.Cert) > 0 {
+			r.ReportWarning(codeOwnCertificate, nil, "this deletes your own certificate for the remote API, and its key",
+				finding.RunInCluster("gnt-cluster renew-crypto --all --rapi-certificate FILE").WithCondition("to renew everything, and keep a certificate of your own"))
+		}
 	}
 	r.LogUnchanged()
 	return json.Marshal(left.Results)
@@ -243,6 +252,12 @@ func renewRAPI(ctx context.Context, r *engine.Run, left *checkpoint) error {
 		// Warn before the change, so that one commit stores both. After that commit, a new master could
 		// not tell that there was a custom certificate.
 		if len(last.Cert) > 0 {
+			r.Report(finding.Finding{
+				Code:     codeOwnCertificate,
+				Severity: finding.OK,
+				Text:     "your own certificate for the remote API is deleted, with its key",
+				Advisory: true,
+			})
 			warnOfWorkstations(ctx, r, "lost your own certificate, and has one of the cluster's authority",
 				finding.GiveAdvice("delete the setting ca from the profile").WithCondition("then, if it names the authority of your own certificate"))
 		}

@@ -61,7 +61,7 @@ func (f *renewFlags) addRenewFlags(cmd *cobra.Command) {
 	s.BoolVar(&f.GossipKey, "new-gossip-key", false, "replace the key that encrypts gossip between nodes")
 	s.BoolVar(&f.SigningKeys, "new-signing-keys", false, "replace the keys with which the voters sign candidate maps")
 	s.BoolVar(&f.Authorities, "new-service-authorities", false, "replace the service CAs and the certificates of all services")
-	s.BoolVar(&f.all, "all", false, "replace everything that the --new-... options replace")
+	s.BoolVar(&f.all, "all", false, "replace everything that the --new-... options replace, even your own certificate for the remote API")
 
 	s.StringVar(&f.Node, "node", "", "replace only the keys of NODE")
 	s.BoolVar(&f.Step, "step", false, "with --new-service-authorities: advance waiting rotations to their next phase")
@@ -97,7 +97,7 @@ func renewCrypto(a *core.App, cmd *cobra.Command, f *renewFlags) error {
 		return err
 	}
 
-	if err := confirmRenewal(a, f); err != nil {
+	if err := confirmRenewal(cmd.Context(), a, f); err != nil {
 		return err
 	}
 	if err := omitUnmanagedSSHKeys(cmd.Context(), a, f); err != nil {
@@ -185,19 +185,32 @@ func (f *renewFlags) checkFlags(cmd *cobra.Command) error {
 // confirmRenewal asks for confirmation if clients of the remote API will have to be updated. That is
 // the case if the renewal replaces a certificate by which these clients identify the cluster. The
 // cluster itself keeps running.
-func confirmRenewal(a *core.App, f *renewFlags) error {
-	if f.force || f.DryRun {
+func confirmRenewal(ctx context.Context, a *core.App, f *renewFlags) error {
+	if f.force || f.DryRun || (!f.ClusterCertificate && !f.RAPICertificate) {
 		return nil
 	}
-	switch {
-	case f.ClusterCertificate:
-		return a.RequireConfirmation("Clients of the remote API that verify it by the cluster's " +
-			"CA certificate will need the new one.\nThe cluster itself is not interrupted. Continue?")
-	case f.RAPICertificate:
-		return a.RequireConfirmation("Clients of the remote API that know its certificate will need the new one. " +
-			"A certificate of your\nown is replaced, too. The cluster itself is not interrupted. Continue?")
+
+	question := "Clients of the remote API that know its certificate will need the new one.\n"
+	if f.ClusterCertificate {
+		question = "Clients of the remote API that verify it by the cluster's CA certificate will need the new one.\n"
 	}
-	return nil
+	if f.RAPICertificate {
+		question = describeOwnCertificateLoss(ctx, a) + question
+	}
+	return a.RequireConfirmation(question + "The cluster itself is not interrupted. Continue?")
+}
+
+// describeOwnCertificateLoss returns the line that tells the administrator that a renewal deletes their own
+// certificate for the remote API. It returns "" if the master says that there is none.
+func describeOwnCertificateLoss(ctx context.Context, a *core.App) string {
+	var renewals wire.Renewals
+	switch err := a.Client.Get(ctx, "/2/renew-crypto", &renewals); {
+	case err != nil || renewals.HasOwnCertificate == nil:
+		return "If the remote API has a certificate of your own, this deletes it and its key.\n"
+	case *renewals.HasOwnCertificate:
+		return "This deletes your own certificate for the remote API, and its key.\n"
+	}
+	return ""
 }
 
 // RenewReport is the JSON output of "gnt-cluster renew-crypto".
@@ -224,14 +237,15 @@ func renewNow(ctx context.Context, a *core.App, f *renewFlags, own *wire.RAPICer
 	}
 
 	out := RenewReport{Own: own != nil && !f.DryRun, Unreachable: []wire.Unreachable{}, Remaining: remaining.List{}}
+	var answer wire.RAPICertificateKnown
 	switch {
 	case own != nil && f.DryRun:
-		if err := checkOwnCertificate(ctx, a, own); err != nil {
+		if err := checkOwnCertificate(ctx, a, own, &answer); err != nil {
 			return err
 		}
 		a.PrintResult("Dry run: would install the certificate of %s for the remote API", f.certFile)
 	case own != nil:
-		if err := a.Client.Call(ctx, http.MethodPut, "/2/rapi-certificate", own, nil); err != nil {
+		if err := a.Client.Call(ctx, http.MethodPut, "/2/rapi-certificate", own, &answer); err != nil {
 			return err
 		}
 		a.PrintResult("The certificate of %s is installed for the remote API. Each master candidate uses it as soon as it is reachable.", f.certFile)
@@ -239,7 +253,7 @@ func renewNow(ctx context.Context, a *core.App, f *renewFlags, own *wire.RAPICer
 	}
 
 	if !f.Any() {
-		return a.End(ctx, jobend.Ending{JSON: out})
+		return a.End(ctx, jobend.Ending{JSON: out, Findings: answer.Known, DryRun: f.DryRun})
 	}
 
 	return jobrun.RunJob(ctx, a, f.Submission, http.MethodPut, "/2/renew-crypto", f.Renew, func(e *jobend.Ending) error {
@@ -248,6 +262,7 @@ func renewNow(ctx context.Context, a *core.App, f *renewFlags, own *wire.RAPICer
 		out.Remaining = e.Job.Remaining
 		out.Incomplete, out.Waiting = e.Job.ListIncomplete(), e.Job.ListWaiting()
 		e.JSON = out
+		e.Findings = append(e.Findings, answer.Known...)
 		if !jobrun.ShortenEnding(a, e) && !e.Job.ListFindings().LeavesOpen() {
 			e.Result = f.describeSuccess()
 			e.Quiet = true
@@ -273,12 +288,12 @@ func (f *renewFlags) describeSuccess() string {
 // checkOwnCertificate asks the master in a dry run whether it would accept the administrator's
 // certificate for the remote API. It skips the check below feature level state.LevelVerbatim, where the
 // master may run a release that installs the certificate even in a dry run.
-func checkOwnCertificate(ctx context.Context, a *core.App, own *wire.RAPICertificate) error {
+func checkOwnCertificate(ctx context.Context, a *core.App, own *wire.RAPICertificate, answer *wire.RAPICertificateKnown) error {
 	level, err := a.FetchFeatureLevel(ctx)
 	if err != nil || level < state.LevelVerbatim {
 		return err
 	}
-	return a.Client.Call(ctx, http.MethodPut, "/2/rapi-certificate?dry-run=1", own, nil)
+	return a.Client.Call(ctx, http.MethodPut, "/2/rapi-certificate?dry-run=1", own, answer)
 }
 
 // listParts returns the names of what will be replaced.
