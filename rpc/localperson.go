@@ -12,8 +12,8 @@ import (
 
 // SessionKeyHeader is an HTTP header for calls on the unix sockets. If the calling command runs in an
 // SSH session, the header holds the SHA256 fingerprint of the session's login key. The command
-// determines the key itself, because masterd may not inspect other processes. The value is only
-// recorded, and grants no rights.
+// determines the key itself, because masterd may not inspect other processes. The value grants no
+// rights. It is recorded in jobs and the audit log, and names the author of join tokens and passwords.
 const SessionKeyHeader = "Rolekey-Session-Key"
 
 // OriginHeader is the HTTP header, on masterd's socket, for a command that was forwarded over SSH with

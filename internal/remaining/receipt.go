@@ -18,6 +18,10 @@ const (
 	// CodeDismissed is the code of a finding that counts the dismissed entries of a node or of people
 	// which are still reported.
 	CodeDismissed finding.Code = "access-dismissed"
+	// CodeAuthorUnknown is the code of a notice about the join tokens or API users that a person's removal
+	// could not check, because their author is not known. It does not change the summary.
+	CodeAuthorUnknown finding.Code = "author-unknown"
+
 	// CodeSummary is the code of a one-line summary of the access that a node or people still have, and
 	// of what was not checked.
 	CodeSummary finding.Code = "access-summary"

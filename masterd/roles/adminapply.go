@@ -173,7 +173,7 @@ func (t *teamPlanner) markRenames() {
 	for i := range t.plan.People {
 		to := &t.plan.People[i]
 		j := slices.IndexFunc(t.plan.People, func(from MemberPlan) bool {
-			return to.Added && from.Next == nil && !from.Renamed && from.Old.SharesKey(to.Next)
+			return to.Added && from.Next == nil && !from.Renamed && t.s.IsRename(&from.Old, to.Next)
 		})
 		if j < 0 {
 			continue

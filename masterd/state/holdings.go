@@ -127,14 +127,17 @@ func ListEndedPeople(before, after *State) (names []string) {
 	return names
 }
 
-// SharesKey reports whether a and b have an SSH key or the recipient key in common.
-func (a *Admin) SharesKey(b *Admin) bool {
-	isShared := func(k cluster.SSHKey) bool { return slices.ContainsFunc(b.SSH, k.Equal) }
-	return slices.ContainsFunc(a.SSH, isShared) || (a.Recipient != "" && a.Recipient == b.Recipient)
+// IsRename reports whether a change to s that removes the person from, and adds the person to, is a rename.
+// That is so if to gets an SSH key of from, or a recipient key that only from has. A recipient key that
+// several people share does not identify a person.
+func (s *State) IsRename(from, to *Admin) bool {
+	isPassed := func(k cluster.SSHKey) bool { return slices.ContainsFunc(to.SSH, k.Equal) }
+	hasRecipientToo := func(a Admin) bool { return a.Name != from.Name && a.Recipient == from.Recipient }
+	passesRecipient := from.Recipient != "" && from.Recipient == to.Recipient && !slices.ContainsFunc(s.Admins, hasRecipientToo)
+	return passesRecipient || slices.ContainsFunc(from.SSH, isPassed)
 }
 
 // indexRenames maps the old name of each person who is renamed between the two states to the new name.
-// An added person who gets a key of a removed person is that person under a new name.
 func indexRenames(before, after *State) map[string]string {
 	had, has := before.indexPowers(), after.indexPowers()
 	removed := selectRecords(before.Admins, func(a Admin) bool {
@@ -147,7 +150,7 @@ func indexRenames(before, after *State) map[string]string {
 		if _, existed := had[to.Name]; existed {
 			continue
 		}
-		if i := slices.IndexFunc(removed, func(from Admin) bool { return from.SharesKey(&to) }); i >= 0 {
+		if i := slices.IndexFunc(removed, func(from Admin) bool { return before.IsRename(&from, &to) }); i >= 0 {
 			renames[removed[i].Name] = to.Name
 			removed = slices.Delete(removed, i, i+1)
 		}

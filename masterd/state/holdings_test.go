@@ -102,6 +102,16 @@ func TestHoldingsFollowAccess(t *testing.T) {
 		l.setPerson(a)
 		l.Now = l.Now.Add(time.Minute)
 	}
+	passRecipient := func(l *holdingLab, holders ...string) {
+		for _, name := range holders {
+			a := *l.S.Admin(name)
+			a.Recipient = "age1key"
+			l.setPerson(a)
+		}
+		next := makeHolder("robert", 3)
+		next.Recipient = "age1key"
+		l.renameBob(next)
+	}
 	keepOnlyCertificate := func(l *holdingLab) {
 		l.certifyBob(cluster.PermissionAdmin)
 		l.setPerson(state.Admin{Name: "bob"})
@@ -132,6 +142,8 @@ func TestHoldingsFollowAccess(t *testing.T) {
 
 		{"rename", "work", func(l *holdingLab) { l.renameBob(robert) }},
 		{"rename and removal", "ended", func(l *holdingLab) { l.renameBob(robert); l.removePerson("robert") }},
+		{"rename by the recipient key", "work", func(l *holdingLab) { passRecipient(l, "bob") }},
+		{"newcomer with the team's recipient key", "ended", func(l *holdingLab) { passRecipient(l, "bob", "alice") }},
 		{"rename with a scope", "ended", func(l *holdingLab) { l.renameBob(scoped(robert)) }},
 
 		{"expiry", "suspended", expire},

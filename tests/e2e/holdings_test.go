@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -19,6 +18,8 @@ func TestHoldingsEndWithAccess(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
 	master, home := w.FindNode(w.FindMaster()), t.TempDir()
+	w.admin(0, "gnt-node", "remove", "node5")
+	w.expect(0, "", "node5", "", "noded", "leave", "--yes")
 	alice, bob := w.hire("alice"), w.hire("bob")
 	w.undo("gnt-cluster admin remove --yes-do-it robert; for u in bob deploy old; do gnt-cluster rapi-user remove $u; done")
 
@@ -63,9 +64,7 @@ gnt-node add own.example --root %[3]s >token`, home, checkout.LabPrograms.MustBu
 	wantRefusedJoins := func(reason string) {
 		t.Helper()
 		for name, token := range tokens {
-			root := filepath.Join(t.TempDir(), "machine")
-			run(0, fmt.Sprintf(`mkdir -p %[1]s/etc/ssh; ssh-keygen -q -t ed25519 -N '' -f %[1]s/etc/ssh/ssh_host_ed25519_key`, root))
-			w.expect(1, reason, "node5", token, "noded", "join", "-", "--root", root, "--node-name", name)
+			w.expect(1, reason, "node5", token, "noded", "join", "-", "--node-name", name)
 		}
 	}
 
@@ -83,7 +82,7 @@ gnt-node add own.example --root %[3]s >token`, home, checkout.LabPrograms.MustBu
 	run(0, "gnt-cluster admin modify robert --until never")
 	wantStatus("bob", "200")
 
-	effects := []string{"rapi-user bob: the change removes", "own.example, user.example", "rapi-user old: not checked", "password of API user deploy"}
+	effects := []string{"rapi-user bob: the change removes", "join-token own.example", "join-token user.example", "rapi-user old: not checked", "password of API user deploy"}
 	applyTeam(0, map[string]keypair{"alice": alice}, "--dry-run", effects...)
 	wantStatus("bob", "200")
 	applyTeam(3, map[string]keypair{"alice": alice}, "", effects...)
@@ -93,10 +92,13 @@ gnt-node add own.example --root %[3]s >token`, home, checkout.LabPrograms.MustBu
 	w.audited(master, lab.Masterd, "the end of the user", func(a auditLine) bool { return a.Op == "rapi-user" && a.Target == "bob" && a.Person == "" })
 
 	applyTeam(0, map[string]keypair{"alice": alice}, "")
-	run(3, "gnt-cluster status")
+	run(3, "gnt-cluster status", "password")
 	run(0, "gnt-cluster rapi-user passwd deploy --password-file pw", "still the one that robert set")
 	run(3, "gnt-cluster remaining", "gnt-cluster rapi-user passwd deploy")
 	run(0, "gnt-cluster rapi-user passwd deploy --password-file pw2; gnt-cluster remaining")
 	wantStatus("deploy", "401")
 	run(0, "gnt-cluster admin remove robert", "Remaining access of robert: none\n", "rapi-users deploy, old: not checked")
+
+	w.expect(0, "is now a node", "node5", w.token("node5.example"), "noded", "join", "-")
+	w.WaitUntilIdle()
 }

@@ -38,8 +38,9 @@ var Topics = []Topic{
 		"receipt": "A summary of what the nodes did to enforce the removal of a person's SSH keys, or a node's loss of its role.",
 		"not-searched": "The search for remaining access may be incomplete. For example, " +
 			"noded did not test whether an sshd still accepts the revoked key, or did not read the key files of some accounts. " +
-			"The detail of a node names the file or setting, if there is one. " +
-			"A removal also uses this code for join tokens and API users whose author is not known.",
+			"The detail of a node names the file or setting, if there is one.",
+		"author-unknown": "Rolekey does not know who made a join token, or who set the password of an API user that may write. " +
+			"A person who loses access may have it, and it keeps working.",
 		"access-expired":  "The person's expiry time has passed, so their keys do not work.",
 		"access-kept":     "The team file was applied only in part (--revoke-only), and a person still has access that the file does not allow.",
 		"access-unlisted": "The master runs an older release that cannot list remaining access.",

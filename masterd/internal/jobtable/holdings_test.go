@@ -73,7 +73,7 @@ func TestHoldingsEndAtEveryLevel(t *testing.T) {
 						t.Fatalf("the job is %s and leaves %s, want success and %s:\n%s%s", j.Status, w.countHoldings(), run[1], logOf(j), j.Error)
 					}
 
-					ended, unchecked := listSubjects(j, "rapi-user-ended", "admission-ended"), listSubjects(j, remaining.CodeNotSearched)
+					ended, unchecked := listSubjects(j, "rapi-user-ended", "admission-ended"), listSubjects(j, remaining.CodeAuthorUnknown)
 					if !slices.Equal(ended, wantEnded) || !slices.Equal(unchecked, wantUnchecked) {
 						t.Errorf("%q end and %q are not checked, want %q and %q", ended, unchecked, wantEnded, wantUnchecked)
 					}

@@ -58,12 +58,12 @@ func DescribeUnattributed(s *state.State, ended state.Holdings, now time.Time) f
 	tokens := slices.DeleteFunc(unknown.Tokens, func(t pki.Record) bool { return ended.HasToken(t.ID) })
 
 	list := finding.List{{
-		Code:     remaining.CodeNotSearched,
+		Code:     remaining.CodeAuthorUnknown,
 		Subjects: describeUsers(users),
 		Text:     "not checked, because it is not known who set the password",
 		Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster rapi-user passwd NAME").WithCondition("if the person may know it")},
 	}, {
-		Code:     remaining.CodeNotSearched,
+		Code:     remaining.CodeAuthorUnknown,
 		Subjects: describeTokens(tokens, now),
 		Text:     "not checked, because it is not known which person made the token",
 		Remedies: []finding.Remedy{finding.RunInCluster("gnt-node tokens revoke ID").WithCondition("if the person may have it")},
