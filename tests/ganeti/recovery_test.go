@@ -50,7 +50,7 @@ func (w *world) recoverBesideGaneti(t *testing.T) {
 		Must(t, m, "systemctl start"+daemons)
 	}
 	w.master.Await(t, "ssh -o BatchMode=yes node2.example.com true")
-	survivor.Await(t, "rolekey node list --no-headers -o name,health | grep 'node3.*former-candidate'")
+	survivor.Await(t, "rolekey node list --no-headers -o name,health | grep 'node3.*was-candidate'")
 	w.wantCandidates(t, "node1 node2")
 
 	Run(t, w.master, "rolekey ganeti sync")

@@ -34,7 +34,7 @@ const (
 	Overruled       Condition = "overruled"
 	Denying         Condition = "denying"
 	GrantsWithheld  Condition = "grants-withheld"
-	FormerCandidate Condition = "former-candidate"
+	FormerCandidate Condition = "was-candidate"
 	NewHostKeys     Condition = "new-host-keys"
 	WrongHostKeys   Condition = "wrong-host-keys"
 	NotJoined       Condition = "not-joined"
