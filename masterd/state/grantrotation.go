@@ -203,8 +203,8 @@ func (d *draft) followLostRoles(before *State) {
 			known = true
 		case n.listed():
 		case n.WasCandidate && !n.Flags.Offline:
-			// A cluster recovery has demoted the node. The node is promoted again when it answers, so
-			// do not record a LostRole for it.
+			// A cluster recovery has demoted the node. A recovery exposes the keys for good, so do
+			// not record a LostRole, which a promotion would clear.
 			known = true
 		default:
 			known = true
