@@ -266,6 +266,17 @@ func TestRequestIDFromOutsideIsChecked(t *testing.T) {
 	}
 }
 
+func TestRequestIDIsTheSameInEachAttempt(t *testing.T) {
+	for given, want := range map[string]string{
+		"0123456789abcdef": "0123456789abcdef",
+		"abc":              "ba7816bf8f01cfea", // the first digits of the SHA-256 hash
+	} {
+		if got := RequestID(http.Header{RequestIDHeader: {given}}); got != want {
+			t.Errorf("the header %q gives the ID %q, want %q", given, got, want)
+		}
+	}
+}
+
 func TestStrayCallsAreRefusals(t *testing.T) {
 	w := newWorld(t)
 	srv := w.serve(4, nil)

@@ -134,13 +134,18 @@ func NewRequestID() string {
 	return string(b[:])
 }
 
-// RequestID returns the request ID in the headers h, or a new one if it is missing or malformed. The
-// caller's ID is validated because it is written to logs.
+// RequestID returns the request ID in the headers h, or a new one if there is none. An ID that does not
+// consist of 16 lowercase hex digits, such as a UUID, is replaced by the first 16 digits of its SHA-256
+// hash. So all attempts of a request get the same ID, and a caller cannot put other text into the logs.
 func RequestID(h http.Header) string {
-	if id := h.Get(RequestIDHeader); wellFormed(id) {
+	id := h.Get(RequestIDHeader)
+	switch {
+	case id == "":
+		return NewRequestID()
+	case wellFormed(id):
 		return id
 	}
-	return NewRequestID()
+	return cluster.DigestOf([]byte(id)).String()[:requestIDLen]
 }
 
 func wellFormed(id string) bool {

@@ -1377,8 +1377,8 @@ components:
     RequestID:
       name: Rolekey-Request-Id
       in: header
-      description: "Unique for a request, and the same in all its attempts. The answer and the audit log have it, too."
-      schema: {type: string, pattern: "^[0-9a-f]{16}$"}
+      description: "Unique for a request, and the same in all its attempts. The answer and the audit log have it, too. Unless it consists of 16 lowercase hex digits, they have the first 16 digits of its SHA-256 hash."
+      schema: {type: string, minLength: 1}
     Repeated:
       name: Rolekey-Repeated
       in: header
