@@ -20,9 +20,12 @@ func (e Ending) mayAbridge(f finding.Finding) bool {
 // anything out. Consecutive one-line warnings with the same subjects and expiry time share a line.
 func (e Ending) abridgeParagraphs(paragraphs []paragraph) (list []paragraph, isAbridged bool) {
 	for _, p := range paragraphs {
-		if last := len(list) - 1; last >= 0 && e.canJoin(list[last], p) {
+		switch last := len(list) - 1; {
+		case e.isInSummary(p.Finding):
+			isAbridged = true
+		case last >= 0 && e.canJoin(list[last], p):
 			list[last].Text += "; " + p.Text
-		} else {
+		default:
 			list = append(list, p)
 		}
 	}
@@ -38,6 +41,13 @@ func (e Ending) abridgeParagraphs(paragraphs []paragraph) (list []paragraph, isA
 		}
 	}
 	return list, isAbridged
+}
+
+// isInSummary reports whether f may be left out, because it is a notice about a key that the node knows, and
+// the job's line "Remaining access" names that key.
+func (e Ending) isInSummary(f finding.Finding) bool {
+	isKnownKey := hasReason(f, remaining.KnownSecret) || hasReason(f, remaining.KnownRAPIKey) || hasReason(f, remaining.KnownClusterCA)
+	return isKnownKey && f.Severity == finding.OK && e.mayAbridge(f) && len(e.Job.Findings.SelectCode(remaining.CodeSummary)) > 0
 }
 
 // canJoin reports whether a and b are both abridged to one line, and these lines differ only in their
