@@ -175,6 +175,8 @@ var Topics = []Topic{
 		"old-copies":   "The removed recipient key or unlock key can still decrypt earlier backups, recovery key files and copies of disks.",
 		"rapi-key-known": "You installed your own certificate for the remote API, " +
 			"and its private key was readable on the candidates' disks before autolock protected it. Replace the certificate.",
+		"own-certificate-deleted": "The renewal deletes your own certificate for the remote API and its private key. " +
+			"The API then presents a certificate from the cluster's CA.",
 		"tpm-broken":      "The TPM cannot unlock the node, which will stay locked after its next reboot.",
 		"returned-access": `A recovery brought back revoked access, which you must confirm or revoke again. "gnt-cluster suspended" lists it.`,
 		"node-unheard":    "A node has not been heard from since the recovery, and may know of revocations that the recovered state lacks.",
