@@ -10,6 +10,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding/commandline"
+	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/suite"
 )
 
@@ -64,17 +65,19 @@ func TestPrintedCommandsWork(t *testing.T) {
 		if wantsMaster {
 			node = master
 		}
-		w.script(node, prelude+strings.ReplaceAll(command, "FILE", "own.pem")+" --dry-run")
+		w.script(node, prelude+strings.ReplaceAll(command, "FILE", "own.pem")+" --dry-run <password")
 	}
 
-	// The job of a person's removal stores the advice to remove the API user of that name.
-	w.hire("amy")
-	w.undo("gnt-cluster rapi-user remove amy")
-	w.script(master, prelude+"echo 'a good password' >password; gnt-cluster rapi-user add amy --password-file password; gnt-cluster admin remove --yes-do-it amy")
+	// The job of a person's removal stores the advice to replace a password that the person has set.
+	amy, node := w.hire("amy"), w.FindNode(master)
+	w.undo("gnt-cluster rapi-user remove deploy")
+	w.runInSession(amy, node, fmt.Sprintf("echo 'a good password' | %s/gnt-cluster rapi-user add deploy --password-file - --root %s",
+		checkout.LabPrograms.MustBuild(t), node.Root))
+	w.script(master, prelude+"echo 'another password' >password; gnt-cluster admin remove --yes-do-it amy")
 	jobs := w.jobs(master)
 	info := fmt.Sprintf("gnt-job info %d ", slices.Max(jobs))
-	follow("node5", info+"--profile p", "rapi-user remove", true)
-	follow(other, info+"--on-master", "rapi-user remove", false)
+	follow("node5", info+"--profile p", "rapi-user passwd", true)
+	follow(other, info+"--on-master", "rapi-user passwd", false)
 
 	w.undo("gnt-node modify --offline=no node4")
 	w.script(master, "gnt-node modify --offline=yes node4 || test $? = 3")
