@@ -65,7 +65,11 @@ func TestPrintedCommandsWork(t *testing.T) {
 		if wantsMaster {
 			node = master
 		}
-		w.script(node, prelude+strings.ReplaceAll(command, "FILE", "own.pem")+" --dry-run <password")
+		option := " --dry-run"
+		if strings.Contains(command, "passwd") { // it has no dry run, and no terminal to ask on
+			option = " --password-file - <password"
+		}
+		w.script(node, prelude+strings.ReplaceAll(command, "FILE", "own.pem")+option)
 	}
 
 	// The job of a person's removal stores the advice to replace a password that the person has set.
