@@ -227,22 +227,16 @@ const (
 	// warnings, and they can be dismissed.
 	Waiting Severity = "waiting"
 	// Listed entries do not affect any exit status. "gnt-cluster verify" reports them as warnings, and
-	// they can be dismissed.
+	// they can be dismissed. A notice is such an entry without a warning.
 	Listed Severity = "listed"
-	// Notices only inform. They affect no exit status and no color, "gnt-cluster verify" does not warn
-	// of them, and the metric rolekey_remaining_access does not count them. They can be dismissed.
-	Notice Severity = "notice"
 )
-
-// LevelNotices is the lowest feature level at which all nodes know the severity Notice.
-const LevelNotices = 14
 
 // IsDismissible reports whether the administrator may remove entries of this severity from the list of
 // remaining access.
-func (s Severity) IsDismissible() bool { return s == Waiting || s == Listed || s == Notice }
+func (s Severity) IsDismissible() bool { return s == Waiting || s == Listed }
 
 // IsPending reports whether entries of this severity mean that a removal is not yet complete.
-func (s Severity) IsPending() bool { return s != Listed && s != Notice }
+func (s Severity) IsPending() bool { return s != Listed }
 
 // Entry is one revoked credential that may still work on one node.
 type Entry struct {
@@ -262,6 +256,10 @@ type Entry struct {
 	// EndUnknown is set if a wrong clock makes the expiry time (Until) unknown, and explains the
 	// problem.
 	EndUnknown string `json:"end_unknown,omitempty"`
+
+	// IsNotice marks an entry of severity Listed that only informs. It affects no color, "gnt-cluster verify"
+	// does not warn of it, and the metric rolekey_remaining_access does not count it.
+	IsNotice bool `json:"notice,omitempty"`
 
 	// The master sets the following fields when it computes the entry, and uses them to build the
 	// entry's finding (see AsFinding). They are neither stored nor sent.
@@ -353,27 +351,14 @@ func (l List) OmitReason(r Reason) List {
 	return slices.DeleteFunc(slices.Clone(l), func(e Entry) bool { return e.Reason == r })
 }
 
-// OmitNotices returns a copy of l without the entries whose severity is Notice.
+// OmitNotices returns a copy of l without the notices.
 func (l List) OmitNotices() List {
-	return slices.DeleteFunc(slices.Clone(l), func(e Entry) bool { return e.Severity == Notice })
+	return slices.DeleteFunc(slices.Clone(l), func(e Entry) bool { return e.IsNotice })
 }
 
 // OmitSecrets returns a copy of l without the entries about the named secrets.
 func (l List) OmitSecrets(names []string) List {
 	return slices.DeleteFunc(slices.Clone(l), func(e Entry) bool { return e.Holder.Kind == Secret && slices.Contains(names, e.Holder.Name) })
-}
-
-// ConvertForLevel returns a copy of l that all nodes of a cluster at the given feature level read
-// correctly. Below LevelNotices it has Listed in place of Notice, because a node takes a severity that it
-// does not know for the most serious one.
-func (l List) ConvertForLevel(level int) List {
-	out := slices.Clone(l)
-	for i, e := range out {
-		if e.Severity == Notice && level < LevelNotices {
-			out[i].Severity = Listed
-		}
-	}
-	return out
 }
 
 // IsPending reports whether l has an entry that is more severe than Listed. Such an entry means that

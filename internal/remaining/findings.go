@@ -78,7 +78,7 @@ func (e Entry) AsFinding() finding.Finding {
 	if e.Reason == KnownSharedKey {
 		f.Text = "a former master candidate knows the SSH key that the candidates share"
 	}
-	if text, ok := heldKeyTexts[e.Reason]; ok && e.Severity == Notice {
+	if text, ok := heldKeyTexts[e.Reason]; ok && e.IsNotice {
 		f.Text = text
 	}
 	if e.Reason == MachineKey {
@@ -112,7 +112,7 @@ func (e Entry) AsFinding() finding.Finding {
 	if !e.Severity.IsDismissible() {
 		f.Severity = finding.Error
 	}
-	if e.Severity == Notice {
+	if e.IsNotice {
 		f.Severity = finding.OK
 	}
 	return f

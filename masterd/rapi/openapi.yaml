@@ -1923,7 +1923,8 @@ components:
         keys: {type: array, items: {type: string}, description: "SHA256 fingerprints of SSH keys"}
         node: {type: string, description: "absent if the credential works outside the cluster"}
         reason: {type: string, description: "see docs/remaining-access.rst"}
-        severity: {type: string, enum: [open, waiting, listed, notice]}
+        severity: {type: string, enum: [open, waiting, listed]}
+        notice: {type: boolean, description: "true if a listed entry only informs, and causes no warning"}
         detail: {type: string}
         until: {type: string, format: date-time, nullable: true, description: "when it expires"}
         end_unknown: {type: string, description: "why until is not known, if a clock is wrong"}

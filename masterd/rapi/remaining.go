@@ -38,15 +38,7 @@ func (a *api) listRemaining(r *http.Request) (any, error) {
 	if !isAdmin {
 		list = list.HidePeople()
 	}
-	s, err := a.b.State()
-	if err != nil {
-		return nil, err
-	}
-
-	return wire.Remaining{
-		Remaining: list.ConvertForLevel(s.FeatureLevel),
-		Findings:  append(list.ListFindings().GroupByCause(), a.describeSearch(isAdmin)...),
-	}, nil
+	return wire.Remaining{Remaining: list, Findings: append(list.ListFindings().GroupByCause(), a.describeSearch(isAdmin)...)}, nil
 }
 
 // describeSearch returns findings about what the search for remaining access did not cover. Account

@@ -13,6 +13,9 @@ import (
 // MaxRemaining is the largest encoded size of a job's list of remaining access, in bytes.
 const MaxRemaining = 128 << 10
 
+// levelNotices is the lowest feature level at which a job can store remaining.Entry.IsNotice.
+const levelNotices = 14
+
 // stepRemaining is a value of Job.Step for a job that has ended. It means that Job.Data lists the
 // revoked access that may still work. This form is used below feature level LevelVerbatim, where
 // Job.Remaining cannot be stored. Job.Data is safe to use there, because every release stores that
@@ -30,7 +33,12 @@ func (u *JobUpdate) SetRemaining(list remaining.List, level int) error {
 		return nil
 	}
 
-	list = list.ConvertForLevel(level)
+	list = slices.Clone(list)
+	if level < levelNotices {
+		for i := range list {
+			list[i].IsNotice = false
+		}
+	}
 	if level < clocks.Level {
 		for i, e := range list {
 			list[i].Detail, list[i].EndUnknown = e.AppendDoubt(e.Detail), ""
@@ -64,6 +72,9 @@ func (u *JobUpdate) hasUnknownEnd() bool {
 }
 
 func (u *JobUpdate) level() int {
+	if slices.ContainsFunc(u.Remaining, func(e remaining.Entry) bool { return e.IsNotice }) {
+		return levelNotices
+	}
 	if u.Coverage != nil {
 		return u.Coverage.FindLevel()
 	}
@@ -140,7 +151,10 @@ func orderRoundRobin(list remaining.List) []int {
 }
 
 func rankSeverity(e remaining.Entry) int {
-	return slices.Index([]remaining.Severity{remaining.Notice, remaining.Listed, remaining.Waiting, remaining.Open}, e.Severity)
+	if e.IsNotice {
+		return -1
+	}
+	return slices.Index([]remaining.Severity{remaining.Listed, remaining.Waiting, remaining.Open}, e.Severity)
 }
 
 // summarizeRemaining returns a placeholder for entries that are missing from a list of remaining
@@ -153,6 +167,7 @@ func summarizeRemaining(worst remaining.Entry, detail string) remaining.Entry {
 		Node:       worst.Node,
 		Reason:     remaining.Unknown,
 		Severity:   worst.Severity,
+		IsNotice:   worst.IsNotice,
 		Detail:     detail,
 		Remedy:     "see the whole list with gnt-cluster verify",
 	}

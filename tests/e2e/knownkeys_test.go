@@ -16,16 +16,22 @@ import (
 	"rolekey/masterd/rapi/wire"
 )
 
+// listedNotice is the severity that wantKnown expects of a notice.
+const listedNotice = "listed, notice"
+
 // wantKnown checks the severity of the entry with the given reason whose text has part. An empty severity
 // means that there must be no such entry.
-func (w *world) wantKnown(reason remaining.Reason, part string, want remaining.Severity) {
+func (w *world) wantKnown(reason remaining.Reason, part string, want string) {
 	w.T.Helper()
 	var answer wire.Remaining
 	w.Check(json.Unmarshal([]byte(w.admin(0, "gnt-cluster", "remaining", "--json").Stdout), &answer))
 
-	var got remaining.Severity
+	var got string
 	if i := slices.IndexFunc(answer.Remaining, func(e remaining.Entry) bool { return e.Reason == reason && strings.Contains(e.String(), part) }); i >= 0 {
-		got = answer.Remaining[i].Severity
+		got = string(answer.Remaining[i].Severity)
+		if answer.Remaining[i].IsNotice {
+			got += ", notice"
+		}
 	}
 	if got != want {
 		w.T.Fatalf("%s with %q has the severity %q, want %q: %v", reason, part, got, want, answer.Remaining)
@@ -58,9 +64,9 @@ printf '[grant.db]\nto = ["tag:db", "node:node4"]\nsecret = "db"\n' | gnt-cluste
 	kept := read("node5")
 	wantListedWhileValid := func() {
 		t.Helper()
-		var want remaining.Severity
+		var want string
 		if read("node4") == kept {
-			want = remaining.Notice
+			want = listedNotice
 		}
 		w.wantKnown(remaining.KnownSecret, "node5", want)
 	}
@@ -87,7 +93,7 @@ printf '[grant.db]\nto = ["tag:db", "node:node4"]\nsecret = "db"\n' | gnt-cluste
 	w.runScript(0, "gnt-node promote node4; gnt-node demote node4; echo second-of-db | gnt-cluster secret set db")
 	w.wantKnown(remaining.KnownSecret, "db", "")
 	says(t, w.runScript(0, "echo first-of-db | gnt-cluster secret set db"), "a secret that a former master candidate knows")
-	w.wantKnown(remaining.KnownSecret, "former master candidate", remaining.Listed)
+	w.wantKnown(remaining.KnownSecret, "former master candidate", "listed")
 }
 
 // TestG4KnownAPIKeysAreListed: node4 is listed for the site's own key exactly while a TLS client gets that
@@ -123,8 +129,8 @@ echo 'a good password' >password; gnt-cluster rapi-user add wall --permission re
 	w.runScript(0, "gnt-node promote node4")
 	says(t, w.runScript(0, "gnt-node demote --dry-run node4"), ownKey, caKey)
 	says(t, w.runScript(0, "gnt-node demote node4"), "it knows ", ownKey, caKey)
-	w.wantKnown(remaining.KnownRAPIKey, "node4", remaining.Notice)
-	w.wantKnown(remaining.KnownClusterCA, "node4", remaining.Notice)
+	w.wantKnown(remaining.KnownRAPIKey, "node4", listedNotice)
+	w.wantKnown(remaining.KnownClusterCA, "node4", listedNotice)
 	w.WaitUntilIdle()
 	w.wantNoFindings()
 	w.runScript(0, "gnt-cluster status")
@@ -133,7 +139,7 @@ echo 'a good password' >password; gnt-cluster rapi-user add wall --permission re
 	w.wantKnown(remaining.KnownRAPIKey, "node4", "")
 	says(t, w.runScript(0, cd+"gnt-cluster renew-crypto --dry-run --rapi-certificate first.pem"), ownKey)
 	install("first")
-	w.wantKnown(remaining.KnownRAPIKey, "node4", remaining.Notice)
+	w.wantKnown(remaining.KnownRAPIKey, "node4", listedNotice)
 
 	const deletion = "deletes your own certificate for the remote API"
 	says(t, w.runScript(0, "gnt-cluster renew-crypto --all --dry-run"), deletion)

@@ -102,7 +102,7 @@ func dismissTrustedMachines(t *testing.T, master *machines.Machine) {
 		t.Fatal(err)
 	}
 	for _, e := range list.Remaining {
-		if e.Reason == remaining.KnownSecret || e.Reason == remaining.MachineKey || e.Severity == remaining.Notice {
+		if e.Reason == remaining.KnownSecret || e.Reason == remaining.MachineKey || e.IsNotice {
 			Must(t, master, "rolekey cluster remaining dismiss "+e.ID)
 		}
 	}

@@ -74,7 +74,7 @@ func (a *assessment) addServiceCertificates(out entries) {
 			remedies:   []finding.Remedy{adviseDismissal("if all programs read it, or no copy of the key exists")},
 		}
 		if g.IsRoutine {
-			f.severity = remaining.Notice
+			f.isNotice = true
 			f.qualifier = routineQualifier
 		}
 		out.add(f)

@@ -91,6 +91,7 @@ func mergeExposures(id string, all []exposure) remaining.Entry {
 		Reason:     f.reason,
 		Severity:   f.severity,
 		Until:      findLatestExpiry(lead),
+		IsNotice:   !slices.ContainsFunc(all, func(f exposure) bool { return !f.isNotice }),
 		IsAwaited:  !slices.ContainsFunc(all, func(f exposure) bool { return !f.isAwaited }),
 	}
 

@@ -19,6 +19,7 @@ type exposure struct {
 	severity remaining.Severity
 	account  string // the affected Unix account; empty for root
 
+	isNotice        bool // see remaining.Entry.IsNotice
 	hasNodeSeverity bool // severity is the default, which depends on whether the node is offline
 	isUnanswered    bool // the access was seen earlier and has not been checked again
 	isAwaited       bool // only a node's answer is missing, and is not overdue; see assessment.isAwaited

@@ -90,7 +90,8 @@ func (in Input) addHeldKeys(out entries) {
 func (k heldKey) describeNotice(s *state.State, lost state.LostRole) exposure {
 	f := exposure{
 		entryKey:   k.entryKey,
-		severity:   remaining.Notice,
+		severity:   remaining.Listed,
+		isNotice:   true,
 		credential: k.class,
 		revocation: revocation{number: lost.Time.UnixMilli()},
 		remedies:   []finding.Remedy{k.remedy, adviseDismissal("or if you trust that machine")},

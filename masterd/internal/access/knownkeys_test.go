@@ -85,7 +85,7 @@ func (w *world) describeKnown() string {
 	var lines []string
 	for _, e := range w.list() {
 		switch {
-		case e.Severity == remaining.Notice:
+		case e.IsNotice:
 			lines = append(lines, strings.ReplaceAll(e.Detail, ".lab.test", ""))
 		case e.Reason == remaining.KnownSecret:
 			lines = append(lines, fmt.Sprint(e.Severity, " ", e.Holder.Name))

@@ -49,7 +49,7 @@ func (a *assessment) addNarrowedCertificates(out entries) {
 		}
 
 		if n.IsRoutine {
-			f.severity = remaining.Notice
+			f.isNotice = true
 		}
 		out.add(f)
 	}

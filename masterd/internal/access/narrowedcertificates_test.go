@@ -105,7 +105,9 @@ func TestEntriesOfNarrowedCertificates(t *testing.T) {
 
 		var got []string
 		for _, e := range w.list() {
-			if e.Credential == remaining.Certificate {
+			if e.IsNotice {
+				got = append(got, string(e.Reason)+" notice")
+			} else if e.Credential == remaining.Certificate {
 				got = append(got, string(e.Reason)+" "+string(e.Severity))
 			}
 		}

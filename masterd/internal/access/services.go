@@ -205,7 +205,7 @@ func (c crlReader) describeStale(loading restarts.Loading) exposure {
 	}
 
 	if c.lacksOnlyRoutine() {
-		f.severity = remaining.Notice
+		f.isNotice = true
 	} else if routine := c.authority.Routine; routine != nil {
 		f.revocation.number = int64(routine.Number) // a routine revocation does not undo a dismissal
 	}

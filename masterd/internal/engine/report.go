@@ -146,7 +146,7 @@ func (r *Run) RecordAccess(op int, list remaining.List, awaits func(remaining.En
 	for i, f := range list.ListFindings() {
 		e := list[i]
 		f.Advisory = f.Advisory || awaits == nil || !awaits(e)
-		if f.Advisory && e.Severity != remaining.Notice && !r.DryRun && !isLate[string(e.Node)] {
+		if f.Advisory && !e.IsNotice && !r.DryRun && !isLate[string(e.Node)] {
 			f.Severity = finding.Warning
 		}
 

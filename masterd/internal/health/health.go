@@ -193,7 +193,7 @@ func (f *Facts) rateLeadership() finding.Severity {
 // stopped accepting a key.
 func RateRemaining(e remaining.Entry) finding.Severity {
 	switch {
-	case e.Severity == remaining.Notice, e.Reason == remaining.RemovedMachine:
+	case e.IsNotice, e.Reason == remaining.RemovedMachine:
 		return finding.OK
 	case e.IsAwaited:
 		return finding.Busy

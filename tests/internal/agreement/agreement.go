@@ -38,7 +38,7 @@ func DescribeEntry(e remaining.Entry) Failure {
 	switch {
 	case e.Reason == remaining.KnownRoot: // the status shows the rotation that replaces the root
 		return Failure{Code: "rotation", Text: e.Holder.Name}
-	case e.Severity == remaining.Notice, e.Reason == remaining.RemovedMachine:
+	case e.IsNotice, e.Reason == remaining.RemovedMachine:
 		want.Severity = finding.OK
 	case e.Severity == remaining.Open:
 		want.Severity = finding.Error
