@@ -71,6 +71,13 @@ func (d daemon) formatAction() string { return fmt.Sprintf("%s = %q\n", d.action
 func (d daemon) formatCheck() string  { return fmt.Sprintf("check = 'localhost:%s'\n", d.port) }
 func (d daemon) locateClient() string { return grantsFolder + d.grant + "-client" }
 
+// withGrant returns d with a grant and an authority of another name. An authority that an earlier part has
+// dropped would return with a rotation, after a demotion or a renewal.
+func (d daemon) withGrant(name string) daemon {
+	d.grant = name
+	return d
+}
+
 // formatGrants returns an authority, a grant for the client, and last the server's grant.
 func (d daemon) formatGrants() string {
 	return strings.ReplaceAll(`[authority.NAME]
@@ -241,31 +248,33 @@ func (w *world) rotateWithCheck(t *testing.T) {
 
 // readHeldFiles: neither a look at the certificate nor a backup ends the wait for vsftpd.
 func (w *world) readHeldFiles(t *testing.T) {
-	w.startDaemons(t, vsftpd.formatGrants(), vsftpd)
-	wantWords(t, w.wantExit(t, 3, renew), vsftpd.named)
-	w.wantHeld(t, vsftpd, grants.PhaseIssue, "restart vsftpd.service")
-	w.server.Must(t, "cd "+grantsFolder+" && openssl x509 -noout -enddate -in ftp/cert.pem && tar -chf /root/backup.tar ftp")
-	w.wantHeld(t, vsftpd, grants.PhaseIssue, "restart vsftpd.service")
-	w.restartDaemon(t, vsftpd)
+	ftp := vsftpd.withGrant("held")
+	w.startDaemons(t, ftp.formatGrants(), ftp)
+	wantWords(t, w.wantExit(t, 3, renew), ftp.named)
+	w.wantHeld(t, ftp, grants.PhaseIssue, "restart vsftpd.service")
+	w.server.Must(t, "cd "+grantsFolder+" && openssl x509 -noout -enddate -in held/cert.pem && tar -chf /root/backup.tar held")
+	w.wantHeld(t, ftp, grants.PhaseIssue, "restart vsftpd.service")
+	w.restartDaemon(t, ftp)
 	w.awaitRotations(t)
-	w.master.Must(t, "cd "+vsftpd.locateClient()+" && "+vsftpd.connect)
+	w.master.Must(t, "cd "+ftp.locateClient()+" && "+ftp.connect)
 }
 
 // returnGrant: vsftpd presents a revoked certificate until it is restarted.
 func (w *world) returnGrant(t *testing.T) {
+	ftp := vsftpd.withGrant("returning")
 	w.wantExit(t, 0, "gnt-node demote node2.example.com") // or setting it offline would start a rotation
-	w.startDaemons(t, vsftpd.formatGrants(), vsftpd)
+	w.startDaemons(t, ftp.formatGrants(), ftp)
 	for _, command := range []string{
 		"gnt-node remove-tags node2.example.com server && gnt-node add-tags node2.example.com server",
 		"gnt-node modify --offline=yes node2.example.com && gnt-node modify --offline=no node2.example.com",
 	} {
-		w.awaitConfirmed(t, vsftpd.grant)
+		w.awaitConfirmed(t, ftp.grant)
 		w.wantExit(t, 0, command)
-		w.master.Await(t, formatRowQuery(vsftpd.grant)+" | grep ^problem")
-		w.wantDoubted(t, vsftpd.grant, vsftpd.named)
-		w.restartDaemon(t, vsftpd)
+		w.master.Await(t, formatRowQuery(ftp.grant)+" | grep ^problem")
+		w.wantDoubted(t, ftp.grant, ftp.named)
+		w.restartDaemon(t, ftp)
 	}
-	w.awaitConfirmed(t, vsftpd.grant)
+	w.awaitConfirmed(t, ftp.grant)
 }
 
 // reloadEnvironment: systemd opens the new secret to run ExecReload, and the program keeps the former.
