@@ -11,12 +11,13 @@ import (
 )
 
 // revokeNarrowed revokes the certificates that assert more than their grants allow, as far as the nodes
-// have confirmed that their services use newer ones. After a failure, the next poll tries again.
-func (l *Leader) revokeNarrowed(ctx context.Context) {
-	if len(l.cfg.Raft.State().Grants.ListNarrowed()) == 0 {
+// have confirmed that their services use newer ones. It runs in every round of polling, because the
+// confirmation may also be the answer to a reader's request.
+func (l *Leader) revokeNarrowed(ctx context.Context, in access.Input) {
+	if len(in.State.Grants.ListNarrowed()) == 0 {
 		return
 	}
-	revoke, ok := access.PlanNarrowedRevocation(l.observeAccess())
+	revoke, ok := access.PlanNarrowedRevocation(in)
 	if !ok {
 		return
 	}

@@ -23,7 +23,7 @@ const reconcilePause = time.Second
 func (l *Leader) runReconciler(ctx context.Context) error {
 	for {
 		l.runEach(ctx, l.replaceMisdated, l.replaceForNodes, l.publishHead, l.updateLagging, l.recheckOfflineNodes,
-			l.commitTick, l.ensureCredentials, l.auditOverruled, l.ensureIsolation, l.archiveJobs)
+			l.commitTick, l.dropKeptAuthorities, l.ensureCredentials, l.auditOverruled, l.ensureIsolation, l.archiveJobs)
 		if err := wake.Pause(ctx, l.chooseReconcilePause(), l.wake); err != nil {
 			return err
 		}

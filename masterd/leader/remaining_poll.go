@@ -212,8 +212,8 @@ func (l *Leader) pollAccess(ctx context.Context) (settled bool) {
 	if len(due) > 0 || settled {
 		l.askNodes(ctx, in, due)
 		l.storeConfirmations(ctx)
-		l.revokeNarrowed(ctx)
 	}
+	l.revokeNarrowed(ctx, in)
 	return settled
 }
 

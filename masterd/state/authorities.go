@@ -19,6 +19,10 @@ const (
 	AuthoritiesRequest = "request" // records that the CA must get a new root certificate
 	AuthoritiesFinish  = "finish"  // ends the rotation, once no service trusts an old root certificate
 	AuthoritiesAdopt   = "adopt"   // after a recovery, takes over the nodes' root certificates and revocations
+
+	// AuthoritiesRenewDormant records that each dormant CA must get a new root certificate when it returns.
+	// It needs feature level LevelDormant.
+	AuthoritiesRenewDormant = "renew-dormant"
 )
 
 // AuthoritiesChange performs one step in the rotation of the CAs that issue certificates for services.
@@ -34,6 +38,9 @@ type AuthoritiesChange struct {
 	// the nodes have. If a CA is missing from Newest, the field New must supply a root certificate for
 	// that CA.
 	Newest *grants.Trust
+
+	// IsExposed is used by the step AuthoritiesRenewDormant. It becomes GrantRotation.Exposed.
+	IsExposed bool
 }
 
 type authoritiesWire struct {
@@ -42,13 +49,18 @@ type authoritiesWire struct {
 	Job    *JobUpdate    `json:"job,omitempty"`
 	Only   *OneAuthority `json:"only,omitempty"`
 	Newest *grants.Trust `json:"newest,omitempty"`
+
+	IsExposed bool `json:"exposed,omitempty"`
 }
 
 func (c AuthoritiesChange) wire() any {
-	return authoritiesWire{c.Step, revealRoots(c.New), c.Job, c.Only, c.Newest}
+	return authoritiesWire{c.Step, revealRoots(c.New), c.Job, c.Only, c.Newest, c.IsExposed}
 }
 
 func (c *authoritiesWire) level() int {
+	if c.Step == AuthoritiesRenewDormant || c.IsExposed {
+		return LevelDormant
+	}
 	if c.Only != nil && len(c.Only.LeftBehind) > 0 {
 		return LevelEvidence
 	}
@@ -71,6 +83,11 @@ func (c *authoritiesWire) apply(d *draft) error {
 	}
 
 	d.ownGrants()
+	if c.Step == AuthoritiesRenewDormant {
+		d.renewDormant(c.IsExposed)
+		return d.linkJob(c.Job)
+	}
+
 	change := c.changeAll
 	switch {
 	case c.Only != nil:

@@ -18,7 +18,7 @@ const LevelDormant = 14
 // DormantTime is how long a dormant CA is kept, measured in the cluster's running time.
 const DormantTime = 30 * 24 * time.Hour
 
-// Limits on the dormant CAs. Beyond them the oldest CA is deleted early, so that no change is refused.
+// Limits on the dormant CAs. Beyond them a CA is deleted early, so that no change is refused.
 const (
 	maxDormant        = 4 * grants.MaxAuthorities
 	maxDormantRevoked = 4 * MaxRevoked // entries in the revocation lists of all dormant CAs
@@ -171,6 +171,19 @@ func (d *draft) exposeDormant(lost []LostRole) {
 	}
 }
 
+// renewDormant gives each dormant CA a rotation that asks for a new root certificate. It begins when the CA
+// returns. The caller must own d.Grants.
+func (d *draft) renewDormant(isExposed bool) {
+	for i := range d.Grants.Dormant {
+		a := &d.Grants.Dormant[i]
+		rotation := GrantRotation{Since: d.now}
+		if a.Rotation != nil {
+			rotation = *a.Rotation
+		}
+		a.Rotation = new(rotation.WithRequest(GrantRotation{Exposed: isExposed}))
+	}
+}
+
 // wakeAuthority removes the named CA from the dormant CAs, and returns it for use in Grants.Authorities.
 // The CA continues an unfinished rotation, and starts one if a former candidate knows its keys. The
 // caller must own d.Grants.
@@ -243,23 +256,32 @@ func (s *State) coversCertificates(a *DormantAuthority, h *DormantHolder, grant 
 	return len(had.ListTaken(i.Certificate.ListRights(list))) == 0
 }
 
-// pruneDormant deletes the dormant CAs whose time has run out, and the oldest ones beyond the limits.
+// pruneDormant deletes the dormant CAs whose time has run out, and those beyond the limits.
 func (d *draft) pruneDormant() {
-	for len(d.Grants.ListDormant()) > 0 {
-		all := d.Grants.Dormant
-		revoked := 0
-		for _, a := range all {
-			revoked += len(a.Revoked)
-		}
-
-		isFull := len(all) > maxDormant || (len(all) > 1 && revoked > maxDormantRevoked)
-		if !isFull && !d.hasRunOut(all[0].Keep) {
-			return
-		}
-
+	for at := d.findDormantToDelete(); at >= 0; at = d.findDormantToDelete() {
 		d.ownGrants()
-		d.Grants.Dormant = append([]DormantAuthority(nil), all[1:]...)
+		d.Grants.Dormant = slices.Concat(d.Grants.Dormant[:at], d.Grants.Dormant[at+1:])
 	}
+}
+
+// findDormantToDelete returns the index of a dormant CA that must be deleted, or -1. If there are too many
+// CAs, it prefers the oldest one that had no valid certificates.
+func (s *State) findDormantToDelete() int {
+	all := s.Grants.ListDormant()
+	revoked := 0
+	for _, a := range all {
+		revoked += len(a.Revoked)
+	}
+
+	switch {
+	case len(all) > 0 && s.hasRunOut(all[0].Keep):
+		return 0
+	case len(all) > maxDormant:
+		return max(slices.IndexFunc(all, func(a DormantAuthority) bool { return len(a.Holders)+len(a.People) == 0 && !a.IsOutdated }), 0)
+	case len(all) > 1 && revoked > maxDormantRevoked:
+		return slices.IndexFunc(all, func(a DormantAuthority) bool { return len(a.Revoked) > 0 })
+	}
+	return -1
 }
 
 // checkDormant validates the dormant CAs in a decoded snapshot.

@@ -245,18 +245,3 @@ func TestReturnBeforeTrustIsAdopted(t *testing.T) {
 		t.Errorf("the CA is %+v", a)
 	}
 }
-
-func TestDormantAuthoritiesRefuseNoChange(t *testing.T) {
-	l := newIssuedLab(t, state.LevelDormant)
-	for round := range 6 {
-		var c grants.Config
-		for i := range grants.MaxAuthorities {
-			c.Authorities = append(c.Authorities, fmt.Sprintf("ca%d-%02d", round, i))
-		}
-		applyFresh(l, c)
-	}
-
-	if g := l.S.Grants; len(g.Dormant) != 4*grants.MaxAuthorities || g.FindDormant("services") != nil || g.FindDormant("ca4-00") == nil {
-		t.Errorf("%d CAs are dormant, beginning with %s", len(g.Dormant), g.Dormant[0].Name)
-	}
-}

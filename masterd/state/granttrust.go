@@ -39,16 +39,23 @@ func (c *authoritiesWire) adoptTrust(d *draft) error {
 		return conflict("this is not what the nodes trust, or the state lacks its keys")
 	}
 
+	// Assume the longest lifetime, because the certificates issued after the state was saved are unknown.
+	until, keep := d.now.Add(grants.MaxLifetime), d.computeKeep(grants.MaxLifetime)
+
+	for i := range d.Grants.Dormant {
+		a := &d.Grants.Dormant[i]
+		if theirs := c.Newest.Authority(a.Name); theirs != nil { // the CA has returned after the state was saved
+			a.adoptRevoked(theirs.Revoked, until, keep)
+		}
+	}
+
 	replace := authoritiesWire{Step: AuthoritiesReplace, New: c.New}
 	for _, name := range d.Grants.Config.Authorities {
 		a := d.Grants.Authority(name)
 		switch theirs := c.Newest.Authority(name); {
 		case theirs != nil:
-			// Assume the longest lifetime, because the certificates issued after the state was saved
-			// are unknown.
-			until := d.now.Add(grants.MaxLifetime)
 			a.adoptRoots(theirs.Roots, until)
-			a.adoptRevoked(theirs.Revoked, until, d.computeKeep(grants.MaxLifetime))
+			a.adoptRevoked(theirs.Revoked, until, keep)
 			d.bumpList(a)
 		case a.IsAfterRecovery:
 			// The nodes cannot know the CA yet.

@@ -57,14 +57,14 @@ func (a *assessment) addNarrowedCertificates(out entries) {
 
 // adviseOnNarrowed returns the remedies for the narrowed certificates of grant i on the named node.
 func adviseOnNarrowed(node cluster.Name, i *grants.Item) []finding.Remedy {
-	confirm := finding.RunInCluster("gnt-cluster grants status").WithCondition("to see whether the service uses the new one, which revokes them")
+	confirm := finding.RunInCluster("gnt-cluster grants status").WithCondition("to see what keeps the service from using the new one; they are revoked when it does")
 	switch {
 	case i.Check != "" || i.Restart != "":
 	case i.Reload != "":
 		confirm = finding.RunOnNode(node, "systemctl try-restart "+safetext.QuoteWord(i.Reload)).
 			WithCondition("to have them revoked, " + restarts.RestartCondition)
 	default:
-		confirm = finding.RunInCluster("gnt-cluster grants edit").WithCondition("to have them revoked, give the grant a check or a unit")
+		confirm = finding.RunInCluster("gnt-cluster grants edit").WithCondition("to have them revoked, give the grant a check or a unit, and restart the service")
 	}
 	return []finding.Remedy{confirm, adviseDismissal("or if no copy of the earlier keys exists")}
 }

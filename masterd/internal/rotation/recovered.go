@@ -16,19 +16,24 @@ import (
 // rotates the CAs as usual.
 //
 // If the master lacks the CA keys for the nodes' data, the root certificates must be replaced outright.
-// That breaks the connections of all services, so the administrator chooses the time.
+// That breaks the connections of all services, so the administrator chooses the time. The master does it
+// by itself only if no node's service uses a CA, and no CA is set to manual rotation, which stands for
+// clients outside the cluster.
 func planRecovered(in *Input) Plan {
 	g := in.State.Grants
 	p := Plan{Ask: ListHolders(in.State)}
-	hopeless := in.isShared() || (in.Newest != nil && !g.CanAdopt(in.Newest))
-	harmless := true
+	canAdopt := !in.isShared() && g.CanAdopt(in.Newest)
+	areAllUnused := !slices.ContainsFunc(g.Authorities, func(a state.GrantAuthority) bool { return len(describeRecovered(in, &a).Awaited) > 0 })
+	isProtected := slices.ContainsFunc(g.Authorities, func(a state.GrantAuthority) bool {
+		return a.IsAfterRecovery || g.Config.Renew[a.Name] == grants.RenewManual
+	})
+	hopeless := !canAdopt && (in.isShared() || in.Newest != nil || (areAllUnused && isProtected))
 	mayAnswer := func(id cluster.NodeID) bool { return !in.Answers[id].Silent || in.Answers[id].Missed > 0 }
 	areAllSilent := len(p.Ask) > 0 && !slices.ContainsFunc(p.Ask, mayAnswer)
 
 	for i := range g.Authorities {
 		r := describeRecovered(in, &g.Authorities[i])
 		r.NeedsStep = hopeless
-		harmless = harmless && len(r.Awaited) == 0 && !g.Authorities[i].IsAfterRecovery
 		if areAllSilent && !hopeless {
 			r.Repairs = adviseOnSilence(in.State.Node(p.Ask[0]))
 		}
@@ -38,10 +43,10 @@ func planRecovered(in *Input) Plan {
 	p.Failed = !hopeless
 	switch {
 	case in.Overheard:
-	case !in.isShared() && g.CanAdopt(in.Newest):
+	case canAdopt:
 		removed := slices.DeleteFunc(slices.Clone(g.Config.Authorities), func(name string) bool { return in.Newest.Authority(name) != nil })
 		p.Change = &Change{Step: state.AuthoritiesAdopt, Authorities: g.Config.Authorities, Fresh: removed, Shared: true}
-	case harmless:
+	case areAllUnused && !isProtected:
 		p.Change = &Change{Step: state.AuthoritiesReplace, Authorities: g.Config.Authorities, Fresh: g.Config.Authorities, Shared: true}
 	}
 	return p

@@ -72,7 +72,7 @@ func describeDropped(s *state.State, name string) string {
 		return fmt.Sprintf("It stays dormant for %d days, and then is deleted with its key. Until then, a file with [authority.%s] gets it back",
 			state.DormantTime/(24*time.Hour), name)
 	case s.Grants.Authority(name) != nil:
-		return fmt.Sprintf("It is kept without grants, so that its key is not lost. From feature level %d on, applying the file makes it dormant",
+		return fmt.Sprintf("It is kept without grants, so that its key is not lost, and becomes dormant at feature level %d",
 			state.LevelDormant)
 	}
 	return "This deletes it with its key, which only a backup can bring back"
@@ -100,8 +100,12 @@ func describeReturn(dormant *state.DormantAuthority, back *state.GrantAuthority)
 		text += ". This revokes the certificates that no grant covers any more, of " + joinFirstNodes(nodes)
 	}
 
-	if back.Known {
-		text += ". Somebody who is no master candidate may know the key, so a rotation begins: gnt-cluster grants status"
+	switch {
+	case back.Rotation == nil:
+	case back.Rotation.Exposed:
+		text += ". Somebody who is no master candidate may know the key, so a rotation replaces it: gnt-cluster grants status"
+	default:
+		text += ". A renewal is not finished, so a rotation replaces the key: gnt-cluster grants status"
 	}
 	return text
 }

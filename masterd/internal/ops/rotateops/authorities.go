@@ -122,11 +122,14 @@ func (n *renewal) listOldAuthorities(s *state.State) (names []string) {
 func renewAuthorities(ctx context.Context, r *engine.Run, left *checkpoint) error {
 	d := r.Master.Rotator()
 	order := &left.Renew.Rotation
-	old := left.Renew.listOldAuthorities(r.State())
-	if r.IsCanceling() && !left.Renew.hasBegun(r.State(), old) {
+	if r.IsCanceling() && !left.Renew.hasBegun(r.State()) {
 		return engine.ErrCanceled
 	}
+	if err := renewDormant(ctx, r, left.Renew); err != nil {
+		return err
+	}
 
+	old := left.Renew.listOldAuthorities(r.State())
 	found := order.selectRotations(d.Rotations())
 	var err error
 	switch {
@@ -151,9 +154,9 @@ func renewAuthorities(ctx context.Context, r *engine.Run, left *checkpoint) erro
 	return err
 }
 
-// hasBegun reports whether a previous master has already changed a service CA for this renewal. old is
-// the result of listOldAuthorities.
-func (n *renewal) hasBegun(s *state.State, old []string) bool {
+// hasBegun reports whether a previous master has already changed a service CA for this renewal.
+func (n *renewal) hasBegun(s *state.State) bool {
+	old := n.listOldAuthorities(s)
 	return slices.ContainsFunc(rotation.ListAuthorities(s), func(a state.GrantAuthority) bool {
 		isRequested := a.Rotation != nil && a.Rotation.Requested
 		return len(n.Services) > 0 && n.Rotation.coversAuthority(a.Name) && (isRequested || !slices.Contains(old, a.Name))

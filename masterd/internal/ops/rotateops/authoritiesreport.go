@@ -131,6 +131,9 @@ func dryRunRotation(ctx context.Context, r *engine.Run, n *renewal) error {
 	}
 
 	r.LogDryRun("replace " + findPart(StepRenewAuthorities).what)
+	if names := n.listDormant(r.State()); len(names) > 0 {
+		r.LogDryRun(describeDormantRenewal(names))
+	}
 	if n.Rotation.Now {
 		warnOfCutOff(r, in, old)
 		return nil

@@ -87,7 +87,7 @@ func renewCrypto(ctx context.Context, r *engine.Run, op ops.RenewRequest) (json.
 	}
 
 	for _, p := range renewParts {
-		if !p.asked(op) || (p.kind == StepRenewAuthorities && !HasAuthorities(s)) {
+		if !p.asked(op) || (p.kind == StepRenewAuthorities && !hasAuthorityKeys(s)) {
 			continue
 		}
 		if err := p.checkRenewable(s, left.Renew.Node); err != nil {
@@ -113,7 +113,7 @@ func (p *renewPart) checkRenewable(s *state.State, node cluster.NodeID) error {
 	switch {
 	case p.kind == stepSSHKeys && !s.Params.SSHSetup:
 		return ops.Prereq(roles.WrongState, "The cluster does not manage SSH keys")
-	case p.kind == StepRenewAuthorities && !HasAuthorities(s):
+	case p.kind == StepRenewAuthorities && !hasAuthorityKeys(s):
 		return ops.Prereq(roles.WrongState, "There are no authorities for services")
 	case n == nil:
 		return nil

@@ -52,6 +52,10 @@ func (n *renewal) noteKeys(s *state.State) {
 		}
 	}
 
+	for _, a := range s.Grants.ListDormant() { // it may return before the job renews the service CAs
+		n.Services = append(n.Services, cluster.DigestOf(a.NewestRoot().Cert))
+	}
+
 	for _, k := range s.GossipKeys() {
 		n.Gossip = append(n.Gossip, cluster.DigestOf(k.Reveal()))
 	}
