@@ -72,8 +72,8 @@ func (a *api) removeUser(r *http.Request) (any, error) {
 
 // changeLogin commits c, a change of an API user or an administrator's certificate, without a job.
 // subject is the actor name of that user or certificate. If the change lowers the subject's permission,
-// changeLogin cancels the subject's waiting jobs, ends the holdings that depend on the permission, and
-// returns a list of both.
+// changeLogin cancels the subject's waiting jobs. It also ends the holdings that depend on what the change
+// takes away, and returns a list of both.
 func (a *api) changeLogin(r *http.Request, subject string, c ops.Command) (any, error) {
 	before, err := a.b.State()
 	if err != nil {
@@ -85,13 +85,17 @@ func (a *api) changeLogin(r *http.Request, subject string, c ops.Command) (any, 
 	}
 
 	after, err := a.b.State()
-	if had := before.LookUpPermission(subject); err != nil || had == "" || after.LookUpPermission(subject).Allows(had) {
+	had := before.LookUpPermission(subject)
+	if err != nil || had == "" {
 		// Report success even if the state could not be read. The change is committed, and the master
 		// checks the submitter of each job in any case.
 		return nil, nil
 	}
 
-	out := wire.CanceledJobs{IDs: append([]int64{}, a.cancelJobs(r, after.ListWaitingJobs(subject))...)}
+	out := wire.CanceledJobs{IDs: []int64{}}
+	if !after.LookUpPermission(subject).Allows(had) {
+		out.IDs = append(out.IDs, a.cancelJobs(r, after.ListWaitingJobs(subject))...)
+	}
 	out.Tokens, err = a.endHoldings(r, state.FindEndedHoldings(before, after), after)
 	if err != nil || len(out.IDs)+len(out.Tokens) == 0 {
 		return nil, err

@@ -81,7 +81,7 @@ func PlanPool(s *state.State, except ...cluster.NodeID) (candidates []cluster.No
 	var late []cluster.NodeID
 	for _, n := range s.SortedNodes() {
 		switch {
-		case n.Flags.MasterCandidate || !eligible(n) || contains(except, n.UUID):
+		case n.Flags.MasterCandidate || !eligible(n) || s.CannotFinishJoining(n) || contains(except, n.UUID):
 		case n.Joined:
 			candidates = append(candidates, n.UUID)
 		default:

@@ -50,13 +50,15 @@ func (s *State) FindHoldings(people []string) Holdings {
 
 // FindEndedHoldings returns the holdings in the state before that must end, because people lose their
 // access in the state after. The result also has the join tokens of each user of the remote API who is
-// removed, or loses the permission to make tokens.
+// removed, loses the permission to make tokens, or gets a new password in place of an exposed one.
 func FindEndedHoldings(before, after *State) Holdings {
 	h := before.FindHoldings(ListEndedPeople(before, after))
 	h.Tokens = selectRecords(before.Admissions.List(), func(r pki.Record) bool {
 		maker, isByUser := before.findUser(r.Actor)
 		isLowered := isByUser && maker.Permission == cluster.PermissionAdmin && after.LookUpPermission(r.Actor) != cluster.PermissionAdmin
-		return h.HasToken(r.ID) || (isUnspent(r) && isLowered)
+		next, _ := after.findUser(r.Actor)
+		losesExposedPassword := !maker.Exposed.IsZero() && next.Exposed.IsZero()
+		return h.HasToken(r.ID) || (isUnspent(r) && (isLowered || losesExposedPassword))
 	})
 	return h
 }

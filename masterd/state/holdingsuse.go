@@ -65,6 +65,13 @@ func (s *State) CheckTokenAuthor(r pki.Record, now time.Time) error {
 		WithHint("Make a new one on the master: gnt-node add %s", r.Name)
 }
 
+// CannotFinishJoining reports whether the machine of n has begun to join with a token that has been revoked
+// since. Such a machine has a valid identity certificate, but must get no role and no grant.
+func (s *State) CannotFinishJoining(n *Node) bool {
+	isClaimed := func(r pki.Record) bool { return r.Node == n.UUID && r.State == pki.RecordBound }
+	return !n.Joined && !slices.ContainsFunc(s.Admissions.List(), isClaimed)
+}
+
 // wasRemovedSince reports whether the named person is no administrator, and has had a key revoked at or
 // after the given time. It recognizes a removal below LevelHoldings that has left the person's tokens.
 func (s *State) wasRemovedSince(name string, since time.Time) bool {
@@ -97,18 +104,15 @@ func (s *State) FindExposure(u RAPIUser, now time.Time) (since time.Time, ok boo
 // FindUnattributed returns the join tokens that can still be used, and the users of the remote API that
 // may write, for which Rolekey cannot tell whether a person without access has the secret.
 //
-// A token that a user has made counts as its owner's, or else as that of the person who set the user's
-// password, provided that this person's access has not ended.
+// A token that a user has made counts as that of the person who set the user's password, provided that this
+// person's access has not ended, and that the token cannot stem from an earlier password.
 func (s *State) FindUnattributed(now time.Time) (h Holdings) {
-	people := s.AdminNames()
 	isAttributed := func(r pki.Record) bool {
 		maker, isByUser := s.findUser(r.Actor)
 		if !isByUser {
 			return s.HasPerson(r.Person)
 		}
-
-		isOwned := slices.ContainsFunc(people, func(person string) bool { return s.ownsUser(person, maker) })
-		return maker.Exposed.IsZero() && (isOwned || maker.SetBy != "")
+		return maker.SetBy != "" && maker.Exposed.IsZero() && r.Created.After(maker.Changed)
 	}
 
 	h.Tokens = dropRecords(s.LiveAdmissions(now), isAttributed)

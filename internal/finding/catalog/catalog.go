@@ -47,8 +47,8 @@ var Topics = []Topic{
 		"admission-ended": "The change ends a person's access, and so revokes the unused join tokens that the person or the person's API user has made.",
 		"admission-claimed": "A machine had begun to join with a token that the change revokes. " +
 			"The machine cannot finish, but its node stays in the cluster until you remove it.",
-		"holding-expires": "A person's join tokens, and the API user with the person's name, do not work while the person's access is expired.",
-		"holding-kept":    "A join token or an API user should have ended with a person's access, but the master could not commit that.",
+		"credentials-expire": "A person's join tokens, and the API user with the person's name, do not work while the person's access is expired.",
+		"credential-kept":    "A join token or an API user should have ended with a person's access, but the master could not commit that.",
 		"grants-name-person": "Grants still list the removed person, " +
 			"so anybody who is later added under that name can fetch certificates from those grants.",
 		"key-option-lost":  "The change removes the authorized_keys option verify-required or no-touch-required from a person's SSH key.",

@@ -37,11 +37,7 @@ func describeKnownPassword(u state.RAPIUser, cause revocation) exposure {
 	}
 
 	name := safetext.QuoteWord(u.Name)
-	remedies := []finding.Remedy{finding.RunInCluster("gnt-cluster rapi-user passwd " + name).WithCondition("to set a new password")}
-	if u.Permission == cluster.PermissionAdmin {
-		remedies = append(remedies, finding.RunInCluster("gnt-node tokens list").WithCondition("then, to review the join tokens"))
-	}
-
+	replace := finding.RunInCluster("gnt-cluster rapi-user passwd " + name).WithCondition("to set a new password")
 	return exposure{
 		entryKey: entryKey{
 			holder: remaining.Holder{Kind: remaining.Person, Name: u.SetBy},
@@ -55,6 +51,6 @@ func describeKnownPassword(u state.RAPIUser, cause revocation) exposure {
 		credential: remaining.Password,
 		revocation: cause,
 		detail:     fmt.Sprintf("%s set the password of API user %s, which has the permission %s", u.SetBy, name, u.Permission),
-		remedies:   append(remedies, adviseDismissal("if the person has no copy of the password")),
+		remedies:   []finding.Remedy{replace, adviseDismissal("if the person has no copy of the password")},
 	}
 }

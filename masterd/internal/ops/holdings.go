@@ -43,7 +43,7 @@ func DescribeEnded(s *state.State, h state.Holdings, now time.Time) finding.List
 func DescribeExpiring(h state.Holdings, until, now time.Time) finding.List {
 	outlasting := slices.DeleteFunc(slices.Clone(h.Tokens), func(t pki.Record) bool { return t.State == pki.RecordOpen && !t.Expires.After(until) })
 	list := finding.List{{
-		Code:     "holding-expires",
+		Code:     "credentials-expire",
 		Subjects: append(describeUsers(h.Users), describeTokens(outlasting, now)...),
 		Text:     "the person's API user and join tokens do not work while the person's access is expired",
 	}}

@@ -77,7 +77,7 @@ func commitEnd[C state.RAPIUserChange | state.AdmissionRevoke](ctx context.Conte
 		return
 	}
 	r.Report(finding.Finding{
-		Code:   "holding-kept",
+		Code:   "credential-kept",
 		People: people,
 		Text:   "a join token or an API user could not be ended: " + err.Error(),
 		Remedies: []finding.Remedy{

@@ -35,8 +35,10 @@ func makeSelection(s *state.State, raw json.RawMessage) *selection {
 	request := opcode.ParseRequest(raw)
 
 	switch id := opcode.ID(raw); {
-	case id == opcode.ClusterAdmin && (request.IsRevocation() || repeatsOptions(s, raw) || addsWithLess(s, request)):
+	case id == opcode.ClusterAdmin && request.IsRevocation():
 		return makePeopleSelection(request.Name)
+	case id == opcode.ClusterAdmin && (repeatsOptions(s, raw) || addsWithLess(s, request)):
+		return makeLaterSelection(request.Name)
 	case id == opcode.ClusterAdmin:
 		return makeReturnSelection(s, raw)
 	case id == opcode.ClusterAdminApply:
@@ -89,6 +91,16 @@ func makePeopleSelection(names ...string) *selection {
 	return &selection{covers: holds, awaits: holds, fresh: true}
 }
 
+// makeLaterSelection is like makePeopleSelection, for an operation that is not the revocation of these people.
+// It does not await the entries that only such a revocation awaits.
+func makeLaterSelection(names ...string) *selection {
+	part := makePeopleSelection(names...)
+	if part != nil {
+		part.awaits = func(e remaining.Entry) bool { return part.covers(e) && !e.Reason.IsAwaitedOnce() }
+	}
+	return part
+}
+
 // makeTeamSelection selects the remaining access of all people, including those who were removed earlier,
 // because a team file defines the whole team. An entry that only its own revocation awaits counts if the
 // request takes access from the entry's holder.
@@ -113,12 +125,7 @@ func makeBastionSelection(s *state.State, ref string) *selection {
 			names = append(names, a.Name)
 		}
 	}
-
-	part := makePeopleSelection(names...)
-	if part != nil {
-		part.awaits = func(e remaining.Entry) bool { return part.covers(e) && !e.Reason.IsAwaitedOnce() }
-	}
-	return part
+	return makeLaterSelection(names...)
 }
 
 // isNarrowed reports whether earlier maps accepted the named person's keys from more source addresses,

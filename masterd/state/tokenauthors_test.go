@@ -1,0 +1,65 @@
+package state_test
+
+import (
+	"testing"
+	"time"
+
+	"rolekey/masterd/roles"
+	"rolekey/masterd/state"
+	"rolekey/masterd/state/statetest"
+	"rolekey/pki"
+)
+
+// makeTokenAsDeploy lets the user deploy make a join token, a moment after the last change.
+func (l *holdingLab) makeTokenAsDeploy() pki.Record {
+	l.Now = l.Now.Add(time.Second)
+	r := l.Record(4)
+	r.Actor = state.FormatUserActor("deploy")
+	l.Do(state.KindAdmissionCreate, state.AdmissionCreate{Record: r})
+	return r
+}
+
+func TestTokenOfAnEarlierPasswordHasNoKnownAuthor(t *testing.T) {
+	l := newHoldingLab(t, state.LevelHoldings)
+	r := l.makeTokenAsDeploy()
+	l.setPassword("deploy", "second", "alice")
+	l.removePerson("bob")
+	if !l.S.FindUnattributed(l.Now).HasToken(r.ID) {
+		t.Error("a token that was made with bob's password counts as alice's")
+	}
+
+	if r = l.makeTokenAsDeploy(); l.S.FindUnattributed(l.Now).HasToken(r.ID) {
+		t.Error("a token that was made with alice's password has no known author")
+	}
+}
+
+func TestTokensEndWithAKnownPassword(t *testing.T) {
+	l := newHoldingLab(t, state.LevelHoldings)
+	l.removePerson("bob")
+	r := l.makeTokenAsDeploy()
+
+	for _, c := range []struct {
+		password string
+		want     pki.RecordState
+	}{{"first", pki.RecordOpen}, {"second", pki.RecordRevoked}} {
+		l.setPassword("deploy", c.password, "alice")
+		if got := l.S.Admissions[r.ID].State; got != c.want {
+			t.Errorf("with the %s password the token is %s, want %s", c.password, got, c.want)
+		}
+	}
+}
+
+func TestMachineWithARevokedTokenIsNotPromoted(t *testing.T) {
+	l := newHoldingLab(t, state.LevelHoldings)
+	n := statetest.Node(2)
+	n.Record = l.own.ID
+	l.Do(state.KindNodeAdmit, n)
+	if ids, _ := roles.PlanPool(l.S); len(ids) != 1 {
+		t.Fatalf("%v may be promoted, want the joining node", ids)
+	}
+
+	l.removePerson("bob")
+	if ids, _ := roles.PlanPool(l.S); len(ids) != 0 {
+		t.Errorf("%v may be promoted, want no node", ids)
+	}
+}
