@@ -59,7 +59,8 @@ type teamPlanner struct {
 	now  time.Time
 	plan TeamPlan
 
-	recipients teamRecipients
+	assumed *state.State      // the result of assumeTeam
+	revoked []state.Recipient // the recipient keys in assumed that are revoked as logins
 }
 
 // PlanTeam plans replacing the list of administrators with r.People. Any error is a *PrereqError. If
@@ -71,7 +72,8 @@ func PlanTeam(s *state.State, r TeamRequest, now time.Time) (TeamPlan, error) {
 		return TeamPlan{}, err
 	}
 
-	t.recipients = t.findRevokedRecipients()
+	t.assumed = t.assumeTeam()
+	t.revoked, _ = t.assumed.SplitRecipients(t.assumed.ListRegisteredRecipients())
 	if err := t.collectRefusals(t.planMember); err != nil {
 		return TeamPlan{}, err
 	}

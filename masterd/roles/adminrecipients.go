@@ -27,6 +27,21 @@ func isRevokedLogin(s *state.State, recipient string) bool {
 	return len(s.FindRevokedLogins(state.IdentifyLogin(recipient))) > 0
 }
 
+// chooseFallback returns the recipient key to store for a person whose key in the state after is revoked
+// as a login. That is normally none. But the person keeps the present key if the candidates could not be
+// unlocked without it, because the change would otherwise be refused.
+func chooseFallback(after *state.State, present string, now time.Time) string {
+	isNeeded := after.Lock.On && !after.HasValidRecipient(now)
+	if isRevokedLogin(after, present) {
+		isNeeded = after.NeedsRevokedRecipients(now)
+	}
+
+	if !isNeeded {
+		return ""
+	}
+	return present
+}
+
 // dropRevokedRecipients takes the recipient key out of p.Next if that key will be revoked as a login. It
 // warns of this, and of the other recipients that the plan's revoked keys stop being. A request is
 // refused only if it offers such a key and cannot revoke a login itself.
@@ -54,9 +69,13 @@ func (p *AdminPlan) dropRevokedRecipients(s *state.State, r AdminRequest, now ti
 		return refuse(WrongInput, "The key %s is revoked as a login, so it cannot be a recipient key", fingerprintOf(p.Next.Recipient)).
 			withHint("Give another key")
 	}
-	if isNew || !mustStay {
-		p.Next.Recipient = ""
+
+	p.Next.Recipient = chooseFallback(after, p.Old.Recipient, now)
+	if p.Next.Recipient == "" {
 		p.Messages = append(p.Messages, warnOfRevokedRecipient(r.Name))
+	} else if isNew {
+		p.Messages = append(p.Messages, warnOfPerson(CodeRecipientRevoked, r.Name, "keeps the present recipient key, because "+recipientRevoked,
+			adviseModify("to replace it", r.Name, "--recipient KEY")))
 	}
 	return nil
 }
@@ -87,14 +106,9 @@ func warnOfRevokedRecipient(name string) Message {
 		adviseModify("to give another one", name, "--recipient KEY"))
 }
 
-// teamRecipients describes the recipient keys of a team file that are revoked as logins once the file is
-// applied.
-type teamRecipients struct {
-	revoked  []state.Recipient
-	mustStay bool // the result of State.NeedsRevokedRecipients
-}
-
-func (t *teamPlanner) findRevokedRecipients() teamRecipients {
+// assumeTeam returns a copy of the state that has the people of the team file, with their keys and
+// expiries.
+func (t *teamPlanner) assumeTeam() *state.State {
 	people := make([]state.Admin, len(t.People))
 	for i, p := range t.People {
 		people[i] = state.Admin{Name: p.Name, Recipient: t.chooseRecipient(p, exportPerson(t.s, p.Name, t.s.Admin(p.Name))), Until: p.Until}
@@ -103,24 +117,20 @@ func (t *teamPlanner) findRevokedRecipients() teamRecipients {
 		}
 	}
 
-	after := assumePeople(t.s, people)
-	revoked, _ := after.SplitRecipients(after.ListRegisteredRecipients())
-	return teamRecipients{revoked, after.NeedsRevokedRecipients(t.now)}
+	return assumePeople(t.s, people)
 }
 
 // omitRevokedRecipient takes the recipient key out of the normalized team file entry p if that key will
 // be revoked as a login, and warns of the line. It reports whether the key is such a key. The parameter
 // present is the person's current entry.
 func (t *teamPlanner) omitRevokedRecipient(p *teamfile.Person, present teamfile.Person) bool {
-	if !slices.Contains(t.recipients.revoked, state.Recipient{Name: p.Name, Key: p.Recipient}) {
+	if !slices.Contains(t.revoked, state.Recipient{Name: p.Name, Key: p.Recipient}) {
 		return false
 	}
 
 	t.addMessage(warnOfFile("%s: The key %s is revoked as a login, so it is no recipient of backups. Replace it in this line, or delete the line",
 		teamfile.Place{Name: p.Name, Field: teamfile.FieldRecipient}, fingerprintOf(p.Recipient)))
-	if p.Recipient != present.Recipient || !t.recipients.mustStay {
-		p.Recipient = ""
-	}
+	p.Recipient = chooseFallback(t.assumed, present.Recipient, t.now)
 	return true
 }
 
@@ -128,7 +138,7 @@ func (t *teamPlanner) omitRevokedRecipient(p *teamfile.Person, present teamfile.
 // key.
 func (t *teamPlanner) markRevokedUnlockKey() {
 	unlockKey := state.Recipient{Name: state.SharedRecipient, Key: t.s.Lock.Shared}
-	if !slices.Contains(t.recipients.revoked, unlockKey) || t.recipients.mustStay {
+	if !slices.Contains(t.revoked, unlockKey) || t.assumed.NeedsRevokedRecipients(t.now) {
 		return
 	}
 

@@ -2,7 +2,6 @@ package roles_test
 
 import (
 	"encoding/base64"
-	"strings"
 	"testing"
 
 	"rolekey/cluster"
@@ -33,11 +32,6 @@ func TestRevokedRecipientBelowItsLevel(t *testing.T) {
 		l.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelRevokedRecipients - 1})
 		l.Do(state.KindAdmin, state.AdminChange{Name: "alice", Set: &state.Admin{Name: "alice", SSH: []cluster.SSHKey{old}, Recipient: recipient}})
 		l.Do(state.KindLock, state.LockChange{On: &locks})
-
-		_, err := roles.PlanAdmin(l.S, roles.AdminRequest{Name: "alice", Remove: true, Force: true}, false, l.Now)
-		if refusal, ok := err.(*roles.PrereqError); ok != locks || (ok && !strings.Contains(refusal.Hint, "--remove-ssh-key all")) {
-			t.Errorf("autolock %t: the removal returns %v, want a refusal with a way out only under autolock", locks, err)
-		}
 
 		one, err := roles.PlanAdmin(l.S, roles.AdminRequest{Name: "alice", RemoveSSH: []string{"all"}, Force: true}, false, l.Now)
 		if err != nil || (one.Next.Recipient != "") != locks {

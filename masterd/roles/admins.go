@@ -294,7 +294,7 @@ func (r AdminRequest) checkLast(s *state.State, next *state.Admin, now time.Time
 	after := losses.PreviewPerson(s, r.Name, next, now)
 	if s.Lock.On && len(after.Recipients()) == 0 { // Force is ignored here, because the state would reject the change
 		hint := "First make one for a safe: gnt-cluster unlock-key new. Or give one to another person: gnt-cluster admin modify NAME --recipient KEY"
-		if old := s.Admin(r.Name); old != nil && isRevokedLogin(after, old.Recipient) { // only below LevelRevokedRecipients
+		if old := s.Admin(r.Name); old != nil && len(old.SSH) > 0 && next == nil {
 			hint += ". To revoke the logins at once: gnt-cluster admin modify " + r.Name + " --remove-ssh-key all"
 		}
 		return refuse(WrongState, "%s has the last recipient key, and without one nobody could unlock the master candidates", r.Name).withHint("%s", hint)

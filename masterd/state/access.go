@@ -54,7 +54,7 @@ func (a Access) Without(b Access) Access {
 func (s *State) setAccess(out *candmap.Settings) {
 	out.Access = append(joinHashes(s.listAccessItems()...), s.joinGrantHashes()...)
 	for _, r := range s.Lock.Kept {
-		out.Access = append(out.Access, joinHashes(accessItem{Shared: r.Key})...)
+		out.Access = append(out.Access, joinHashes(describeKeptAccess(r))...)
 	}
 
 	if s.Lock.Generation > 0 {
@@ -95,7 +95,9 @@ func (d *draft) adoptAccess(m *candmap.Map, set *candmap.Settings) {
 	if !known.has(accessItem{Shared: d.Lock.Shared}) {
 		d.Lock.Shared = ""
 	}
-	d.Lock.Kept = selectRecords(d.Lock.Kept, func(r Recipient) bool { return known.has(accessItem{Shared: r.Key}) })
+	if d.FeatureLevel >= LevelRevokedRecipients {
+		d.Lock.Kept = selectRecords(old.Recipients(), func(r Recipient) bool { return known.has(describeKeptAccess(r)) })
+	}
 
 	d.suspendUnconfirmedGrants(m, known)
 	d.adoptSwitches(known)

@@ -37,6 +37,12 @@ type hashedRecipient struct{ Name, Key string }
 
 func describeScopeAccess(a *Admin) accessItem { return accessItem{Scoped: a.Name, Scope: a.Scope} }
 
+// describeKeptAccess returns the item for a key in Lock.Kept. It differs from the items for registered
+// keys, so that a recovery does not register the key again, and has no owner, who may have been renamed.
+func describeKeptAccess(r Recipient) accessItem {
+	return accessItem{Recipient: &hashedRecipient{Key: r.Key}}
+}
+
 type accessHash [candmap.MarkSize]byte
 
 func (m accessItem) computeHash() accessHash {

@@ -99,6 +99,9 @@ type RevokedRecipient struct {
 	Generation uint64           `json:"generation"`   // value of Lock.Generation after the key was removed
 	Version    cluster.Version  `json:"version"`
 	Time       time.Time        `json:"time"`
+
+	// WasLogin is set if the key is revoked as a login, from feature level LevelRevokedRecipients on.
+	WasLogin bool `json:"was_login,omitempty"`
 }
 
 // LostGrant summarizes the revoked service certificates of one holder.

@@ -126,9 +126,9 @@ func (s *State) SplitRecipients(list []Recipient) (revoked, valid []Recipient) {
 	return revoked, valid
 }
 
-// hasValidRecipient reports whether a registered recipient key is neither revoked as a login nor that of
+// HasValidRecipient reports whether a registered recipient key is neither revoked as a login nor that of
 // a person whose access has expired.
-func (s *State) hasValidRecipient(now time.Time) bool {
+func (s *State) HasValidRecipient(now time.Time) bool {
 	_, valid := s.SplitRecipients(s.ListRegisteredRecipients())
 	return slices.ContainsFunc(valid, func(r Recipient) bool {
 		a := s.Admin(r.Name)
@@ -139,7 +139,19 @@ func (s *State) hasValidRecipient(now time.Time) bool {
 // NeedsRevokedRecipients reports whether revoked recipient keys must stay registered, because no other
 // key could unlock the candidates and the feature level is too low for Lock.Kept.
 func (s *State) NeedsRevokedRecipients(now time.Time) bool {
-	return s.FeatureLevel < LevelRevokedRecipients && s.Lock.On && !s.hasValidRecipient(now)
+	return s.FeatureLevel < LevelRevokedRecipients && s.Lock.On && !s.HasValidRecipient(now)
+}
+
+// FindStandInUnlockKey returns the key that must be made the unlock key before the change of people that
+// turns the state before into s, or "" if there is none. It is a recipient key that is revoked as a login,
+// and that the change takes out of a person's record although NeedsRevokedRecipients is true.
+func (s *State) FindStandInUnlockKey(before *State, now time.Time) string {
+	stay, _ := s.SplitRecipients(s.ListRegisteredRecipients())
+	revoked, _ := s.SplitRecipients(before.ListRegisteredRecipients())
+	if len(stay) > 0 || len(revoked) == 0 || !s.NeedsRevokedRecipients(now) {
+		return ""
+	}
+	return revoked[0].Key
 }
 
 // DropRevokedRecipients returns a copy of s in which no registered recipient key is revoked as a login.
@@ -165,7 +177,7 @@ func (s *State) DropRevokedRecipients(before *State, now time.Time) *State {
 		}
 	}
 
-	needsKept := before.Lock.On && s.Lock.On && !next.hasValidRecipient(now)
+	needsKept := before.Lock.On && s.Lock.On && !next.HasValidRecipient(now)
 	if !needsKept {
 		next.Lock.Kept = nil
 	} else if len(s.Lock.Kept) == 0 {

@@ -182,7 +182,7 @@ func TestRecoverKeptRecipient(t *testing.T) {
 	}
 
 	l.Add(4)
-	want("before the revocation", withLogin, "valid [], revoked [], kept []")
+	want("before the revocation", withLogin, "valid [], revoked [], kept [bob]")
 	want("the key is still kept", withKept, "valid [], revoked [], kept [bob]")
 
 	putAdmin(l, state.Admin{Name: "carol", Recipient: "age1carol"})

@@ -320,7 +320,13 @@ func (r *Revocations) followRecipients(before, after *State) {
 	removed := dropRecords(before.Recipients(), func(p Recipient) bool { return listed[cluster.DigestOf([]byte(p.Key))] })
 	logins := after.FindRevokedLogins(IdentifyLogins(removed)...)
 	for _, p := range removed {
-		k := RevokedRecipient{describePerson(p.Name), cluster.DigestOf([]byte(p.Key)), after.Lock.Generation, after.headMap.At(), after.headMap.Issued}
+		k := RevokedRecipient{
+			Holder:     describePerson(p.Name),
+			Key:        cluster.DigestOf([]byte(p.Key)),
+			Generation: after.Lock.Generation,
+			Version:    after.headMap.At(),
+			Time:       after.headMap.Issued,
+		}
 		if p.Name == SharedRecipient {
 			k.Holder = remaining.UnlockKey
 		}
@@ -328,6 +334,7 @@ func (r *Revocations) followRecipients(before, after *State) {
 		// A key that is revoked as a login is in the hands of its holder, whoever listed it as a recipient.
 		if login, ok := logins[IdentifyLogin(p.Key)]; ok && after.FeatureLevel >= LevelRevokedRecipients {
 			k.Holder = login.Holder
+			k.WasLogin = true
 		}
 		r.Recipients = append(slices.Clip(r.Recipients), k)
 	}

@@ -61,7 +61,7 @@ run default gnt-cluster backup backup
 run explicit gnt-cluster backup backup --recipient old.pub; opens old`,
 		"dry run: 0", "team.toml:3: admin.alice.recipient", "backups need --recipient", "still unlocks the master candidates", "first: 3",
 		"Nothing had to be changed", "second: 0", "renewal: 0", "is older than a revocation",
-		"WARNING: the last recipient key is revoked", "status: 3", "default: 1", "explicit: 3", "old opens")
+		"a revocation has left no usable recipient key", "status: 3", "default: 1", "explicit: 3", "old opens")
 
 	reboot()
 	want("the last key unlocks", "gnt-cluster unlock node2 --identity old", "node2: unlocked")

@@ -207,7 +207,7 @@ var Topics = []Topic{
 			"but one may have been made before an upgrade or a recovery, or on a candidate that does not answer.",
 		"backup-outdated":          "A CA, a secret, the recovery key or a revocation is newer than the last known backup.",
 		"backup-cut-off":           "The backup was written by a candidate that has not heard from a master, so it may lack recent changes.",
-		"backup-no-recipient":      "The last recipient key is revoked, so a backup fails without --recipient.",
+		"backup-no-recipient":      "The revocation of a login has left no usable recipient key, so a backup fails without --recipient.",
 		"encrypted-to-revoked-key": "The backup or recovery key was written, but is encrypted to an SSH key that is revoked as a login.",
 		"backup-far-behind":        "Since the last known backup, the voters or their keys have changed at least half as often as a restore can follow.",
 		"no-emergency-key":         "No SSH key outside Rolekey's control lets root log in to these nodes. Revoked keys do not count.",

@@ -28,8 +28,17 @@ func (a *assessment) addRevokedRecipients(out entries) {
 		// The master removes the own key of a person whose access has expired, and addReturned lists the
 		// own key that a recovery has given back.
 		isListedElsewhere := !isRevoked && login.Holder.Name == r.Name
-		if !hasEnded || isListedElsewhere {
+		isKept := slices.Contains(s.Lock.Kept, r)
+		if !isKept && (!hasEnded || isListedElsewhere) {
 			continue
+		}
+
+		// A kept key may be a login again, or the record of its revocation may have been dropped.
+		if !hasEnded {
+			login.Holder = remaining.Holder{Kind: remaining.Person, Name: r.Name}
+			if r.Name == state.SharedRecipient {
+				login.Holder = remaining.UnlockKey
+			}
 		}
 
 		f := exposure{

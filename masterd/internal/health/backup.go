@@ -11,6 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/readiness"
+	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/state"
 )
 
@@ -147,28 +148,27 @@ func listBackupNotices(s *state.State, b readiness.Backup) (list finding.List) {
 	return list
 }
 
-// warnOfNoRecipient returns a warning if a revocation has left no key to which a backup can be encrypted
-// by default. A cluster that never had such a key, or has given it up without revoking a login, gets no
-// warning.
-func warnOfNoRecipient(s *state.State) finding.List {
-	revoked, valid := s.SplitRecipients(s.ListRegisteredRecipients())
-	if len(valid) > 0 || (len(revoked)+len(s.Lock.Kept) == 0 && !hasLostRecipientWithLogin(s)) {
+// WarnOfNoRecipient returns a warning if the revocation of a login has left no key to which a backup can
+// be encrypted by default. A cluster that never had such a key, or whose last one was no revoked login,
+// gets no warning.
+func WarnOfNoRecipient(s *state.State, now time.Time) finding.List {
+	if !hasLostRecipientAsLogin(s) || losses.CanBackUp(s, now) {
 		return nil
 	}
 
-	f := makeNotice("backup-no-recipient", nil, "the last recipient key is revoked, so a backup fails without --recipient",
-		finding.RunInCluster("gnt-cluster admin modify NAME --recipient KEY").WithCondition("to give a person one"))
-	f.Severity = finding.Warning
-	return finding.List{f}
+	return finding.List{{
+		Code:     "backup-no-recipient",
+		Severity: finding.Warning,
+		Text:     "a revocation has left no usable recipient key, so a backup fails without --recipient",
+		Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster admin modify NAME --recipient KEY").WithCondition("to give a person one")},
+	}}
 }
 
-// hasLostRecipientWithLogin reports whether the holder of the recipient key that was removed last has
-// also lost a login.
-func hasLostRecipientWithLogin(s *state.State) bool {
-	r := s.ListRevocations()
-	if len(r.Recipients) == 0 {
-		return false
-	}
-	last := r.Recipients[len(r.Recipients)-1]
-	return slices.ContainsFunc(r.Keys, func(k state.RevokedKey) bool { return k.Holder == last.Holder && k.Ends.IsZero() })
+// hasLostRecipientAsLogin reports whether a recipient key, or one of those that were removed last, is
+// revoked as a login.
+func hasLostRecipientAsLogin(s *state.State) bool {
+	revoked, _ := s.SplitRecipients(s.ListRegisteredRecipients())
+	removed := s.Revocations.Recipients
+	isLastLogin := func(k state.RevokedRecipient) bool { return k.WasLogin && k.Version == removed[len(removed)-1].Version }
+	return len(revoked)+len(s.Lock.Kept) > 0 || slices.ContainsFunc(removed, isLastLogin)
 }

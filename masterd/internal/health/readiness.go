@@ -21,7 +21,6 @@ func AssessReadiness(s *state.State, nodes map[cluster.NodeID]readiness.Node, no
 	}
 
 	r.Notices = append(finding.List{}, listBackupNotices(s, r.Backup)...)
-	r.Notices = append(r.Notices, warnOfNoRecipient(s)...)
 	if k := r.EmergencyKey; k != nil {
 		r.Notices = append(r.Notices, listEmergencyNotices(s, nodes, k)...)
 	}

@@ -2,18 +2,27 @@ package health
 
 import (
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"testing"
+
+	"filippo.io/age"
 
 	"rolekey/cluster"
 	"rolekey/internal/readiness"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
+	"rolekey/sshkeys"
 )
 
 // TestBackupsAfterChangeOfPerson: alice has the only recipient key, and logs in with it.
 func TestBackupsAfterChangeOfPerson(t *testing.T) {
-	old, fresh := statetest.SSHKey(1, "alice"), statetest.SSHKey(2, "alice")
+	_, old, err := sshkeys.Generate(cluster.DefaultSSHKey, "test")
+	other, otherErr := age.GenerateX25519Identity()
+	if err = errors.Join(err, otherErr); err != nil {
+		t.Fatal(err)
+	}
+	fresh := statetest.SSHKey(2, "alice")
 	key := old.Type + " " + base64.StdEncoding.EncodeToString(old.Blob)
 
 	for name, c := range map[string]struct {
@@ -23,7 +32,8 @@ func TestBackupsAfterChangeOfPerson(t *testing.T) {
 		"further login":          {&state.Admin{Name: "alice", SSH: []cluster.SSHKey{old, fresh}, Recipient: key}, "current [] []"},
 		"new login":              {&state.Admin{Name: "alice", SSH: []cluster.SSHKey{fresh}, Recipient: key}, "outdated [revocation] [backup-no-recipient]"},
 		"removal":                {nil, "outdated [revocation] [backup-no-recipient]"},
-		"both keys replaced":     {&state.Admin{Name: "alice", SSH: []cluster.SSHKey{fresh}, Recipient: "age1alice"}, "outdated [revocation] []"},
+		"both keys replaced":     {&state.Admin{Name: "alice", SSH: []cluster.SSHKey{fresh}, Recipient: other.Recipient().String()}, "outdated [revocation] []"},
+		"unusable new key":       {&state.Admin{Name: "alice", SSH: []cluster.SSHKey{fresh}, Recipient: "age1alice"}, "outdated [revocation] [backup-no-recipient]"},
 		"recipient key given up": {&state.Admin{Name: "alice", SSH: []cluster.SSHKey{old}}, "outdated [revocation] []"},
 	} {
 		l := statetest.New(t)
@@ -35,7 +45,7 @@ func TestBackupsAfterChangeOfPerson(t *testing.T) {
 		l.Do(state.KindAdmin, state.AdminChange{Name: "alice", Set: c.next})
 
 		b := assessBackup(l.S, map[cluster.NodeID]readiness.Node{statetest.ID(1): {Backup: note}})
-		if got := fmt.Sprintf("%s %s %s", b.State, b.Newer, listCodes(warnOfNoRecipient(l.S))); got != c.want {
+		if got := fmt.Sprintf("%s %s %s", b.State, b.Newer, listCodes(WarnOfNoRecipient(l.S, l.Now))); got != c.want {
 			t.Errorf("%s: got %s, want %s", name, got, c.want)
 		}
 	}

@@ -59,11 +59,12 @@ func Compare(before, after *state.State, now time.Time) Change {
 	_, had := before.SplitRecipients(before.ListRegisteredRecipients())
 	_, has := after.SplitRecipients(after.ListRegisteredRecipients())
 	revoked, _ := after.SplitRecipients(had)
+	endsBackups := len(revoked) > 0 && !CanBackUp(after, now)
 
 	return Change{
 		Losses:           slices.Concat(compareKeys(before, after, now), compareOthers(before, after)),
 		LastLogin:        CanAnybodyLogIn(before, now) && !CanAnybodyLogIn(after, now),
-		LastRecipient:    (len(had) > 0 && len(has) == 0) || (!canUnlock(after, has, now) && canUnlock(before, had, now)),
+		LastRecipient:    endsBackups || (len(had) > 0 && len(has) == 0) || (!canUnlock(after, has, now) && canUnlock(before, had, now)),
 		RevokesRecipient: len(revoked) > 0,
 	}
 }
@@ -117,6 +118,18 @@ func CanAnybodyLogIn(s *state.State, at time.Time) bool {
 // to log in from an offline node is sufficient, because that node's machine may still be running.
 func CanLogIn(s *state.State, a *state.Admin, at time.Time) bool {
 	return s.LogsIn(a, at) && HasPlace(s, a)
+}
+
+// CanBackUp reports whether s has a key to which a backup is encrypted by default.
+func CanBackUp(s *state.State, now time.Time) bool {
+	registered := s.ListRegisteredRecipients()
+	ended := s.FindEndedLogins(now, state.IdentifyLogins(registered)...)
+	return slices.ContainsFunc(registered, func(r state.Recipient) bool {
+		key, err := recipients.Load(r.Key, now)
+		_, hasEnded := ended[key.Fingerprint]
+		a := s.Admin(r.Name)
+		return err == nil && !hasEnded && (a == nil || !a.Expired(now))
+	})
 }
 
 // canUnlock reports whether one of the given recipient keys of s has not expired and is usable for

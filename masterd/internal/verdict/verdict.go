@@ -155,5 +155,5 @@ func listClusterFindings(h *health.Assessment, next *Expiry) (list finding.List)
 	for _, r := range h.Rotations {
 		list = append(list, health.DescribeRotation(r, h.Now))
 	}
-	return append(list, h.CheckRAPICertificate()...)
+	return slices.Concat(list, h.CheckRAPICertificate(), health.WarnOfNoRecipient(h.State, h.Now))
 }

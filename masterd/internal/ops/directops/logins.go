@@ -68,12 +68,12 @@ func PlanAdminCertificate(s *state.State, name string, req wire.AdministratorSet
 // job is submitted, so that a caller who waits for the commit gets the error code directly instead of a
 // failed job.
 func CheckAdminRemoval(s *state.State, req ops.AdminRequest, now time.Time) error {
-	lost := losses.Compare(s, losses.PreviewPerson(s, req.Name, nil, now), now)
-	if last := lost.ListGuardedKeys(s.Lock.On); len(last) > 0 && !req.Force {
+	after := losses.PreviewPerson(s, req.Name, nil, now)
+	if last := losses.Compare(s, after, now).ListGuardedKeys(s.Lock.On); len(last) > 0 && !req.Force {
 		return cluster.Errorf(cluster.CodeConflict, "%.64s has the last %s of the cluster's administrators", req.Name, strings.Join(last, " and the last ")).
 			WithHint("first give one to another person: gnt-cluster admin add NAME --ssh-key FILE --recipient KEY")
 	}
-	_, err := ops.SimulateCommand(s, state.KindAdmin, state.AdminChange{Name: req.Name}, now)
+	_, err := ops.SimulateCommand(losses.AssumeStandIn(s, after), state.KindAdmin, state.AdminChange{Name: req.Name}, now)
 	return err
 }
 

@@ -1,0 +1,19 @@
+package verdict
+
+import (
+	"testing"
+
+	"rolekey/internal/finding"
+	"rolekey/masterd/internal/health"
+	"rolekey/masterd/state"
+)
+
+// TestNoRecipientIsAWarning: the last recipient key was revoked as a login, in a cluster without autolock.
+func TestNoRecipientIsAWarning(t *testing.T) {
+	w := newWorld(t)
+	w.State.Revocations.Recipients = []state.RevokedRecipient{{WasLogin: true}}
+	whole, public := Judge(health.Assess(w.Facts))
+	if whole.Level != finding.Warning || len(public.Findings.SelectCode("backup-no-recipient")) != 1 {
+		t.Errorf("got the level %s and the findings %+v, want a warning about backups", whole.Level, public.Findings)
+	}
+}
