@@ -23,6 +23,7 @@ const (
 	CauseOtherFile     Cause = "other-file"     // sshd does not read the account's ~/.ssh/authorized_keys
 	CauseFile          Cause = "file"           // sshd rejects a key file, or cannot read it
 	CauseForcedCommand Cause = "forced-command" // an earlier line gives the key a forced command
+	CauseMachineKey    Cause = "machine-key"    // the key is Ganeti's, or a default key of root on a node
 )
 
 // Obstacle is a reason why a key that is installed on a node does not count as an emergency key.
@@ -70,6 +71,11 @@ var causeTexts = map[Cause]struct{ certain, unsure, advice string }{
 		"an earlier line gives the key a forced command",
 		"an earlier line may give the key a forced command",
 		"delete that line, or use another key",
+	},
+	CauseMachineKey: {
+		"the key looks like that of a node",
+		"the key looks like that of a node",
+		"create the emergency key on a machine outside the cluster",
 	},
 }
 

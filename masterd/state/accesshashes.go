@@ -15,7 +15,7 @@ import (
 //
 // Up to feature level 6, one hash covers all access of a person. From level 7 on, the person's Admin
 // record, scope, recipient key and certificate are hashed separately. Level 7 also adds a hash for each
-// setting that is absent from the map, and for each former candidate that is due to be promoted again.
+// setting that is absent from the map, and for each former candidate that may get its role back.
 
 // accessItem is one item of access, such as a user or a certificate, in the form that is hashed for the
 // roster. Its encoding contains no secret.

@@ -149,13 +149,15 @@ func (g *Grants) listEqualSecrets(name string) (names []string) {
 }
 
 // receivesKey reports whether the given incarnation of a node receives the key k, which must be in use. A
-// candidate receives every key, and any other node the secrets of its grants.
+// candidate receives every key, and any other node the secrets of its grants that are not withheld.
 func (s *State) receivesKey(id cluster.NodeID, incarnation uint64, k *KnownKey) bool {
 	n := s.Nodes[id]
 	if n == nil || n.Incarnation != incarnation {
 		return false
 	}
-	return n.listed() || slices.ContainsFunc(s.GrantsOf(id).Items, func(i *grants.Item) bool { return slices.Contains(k.Secrets, i.Secret) })
+	return n.listed() || slices.ContainsFunc(s.GrantsOf(id).Items, func(i *grants.Item) bool {
+		return slices.Contains(k.Secrets, i.Secret) && !s.IsWithheldUntilPromotion(n, i.Name)
+	})
 }
 
 // hasNeverJoined reports whether the node has never used its identity, and so has received nothing.

@@ -54,8 +54,8 @@ func (d *draft) recordRecovery(r Revival, newest *candmap.Map) {
 
 // requireListing tightens the check of the candidate roles that a cluster recovery restores. Each role
 // is later compared with any newer map that a node presents. Normally the role counts as valid if that
-// map lists the node as a candidate, or if a hash in Returned.Marks shows that the node was due to be
-// promoted again.
+// map lists the node as a candidate, or if a hash in Returned.Marks shows that the node was waiting to
+// get that role back.
 //
 // requireListing clears Marks for the nodes that were candidates until this recovery. If a map from
 // before the recovery shows such a node as due for promotion, that map had taken the node's role away.
@@ -110,7 +110,7 @@ func (s *State) listRestored(places NodePlaces) (out []Returned) {
 }
 
 // describeRole returns an entry for n's candidate role, for the list of access that a cluster recovery
-// restores. A former candidate that is due to be promoted again does not appear in the map, but the
+// restores. A former candidate that may get its role back does not appear in the map, but the
 // roster has a hash for it. The entry for such a node contains that hash.
 func describeRole(n *Node) Returned {
 	r := Returned{Kind: ReturnedCandidate, Node: n.UUID}

@@ -3,6 +3,7 @@ package sshfiles
 import (
 	"testing"
 
+	"rolekey/internal/readiness"
 	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshdtest"
 )
@@ -39,8 +40,13 @@ func TestMachineKeyIsNoEmergencyKey(t *testing.T) {
 			if got := m.countEmergencyKey(); got != c.want {
 				t.Errorf("the key is %s, want %s", got, c.want)
 			}
-			if left, err := m.Leave(t.Context(), false); err != nil || (len(left.Kept) == 1) != c.keepsAlice {
+
+			left, err := m.Leave(t.Context(), false)
+			if err != nil || (len(left.Kept) == 1) != c.keepsAlice {
 				t.Errorf("leave: got %+v, %v; want alice's key kept: %t", left, err, c.keepsAlice)
+			}
+			if c.keepsAlice && (left.Obstacle == nil || left.Obstacle.Cause != readiness.CauseMachineKey) {
+				t.Errorf("leave gives the reason %+v", left.Obstacle)
 			}
 		})
 	}

@@ -91,6 +91,9 @@ func indexKeyOwners(s *state.State, now time.Time) (owners map[string]*state.Adm
 func listEmergencyNotices(s *state.State, nodes map[cluster.NodeID]readiness.Node, k *readiness.EmergencyKey) (list finding.List) {
 	reports := make(map[cluster.Name]readiness.Node, len(nodes))
 	for id, n := range nodes {
+		if n.Obstacle == nil && slices.Contains(k.MissingOn, s.NameOf(id)) {
+			n.Obstacle = findKeyOfNode(s, n)
+		}
 		reports[s.NameOf(id)] = n
 	}
 
@@ -112,6 +115,19 @@ func listEmergencyNotices(s *state.State, nodes map[cluster.NodeID]readiness.Nod
 	addNotices("no-emergency-key", k.MissingOn, " has no emergency key")
 	addNotices("personal-emergency-key", k.PersonalOn, " has no emergency key, only the everyday key of an administrator")
 	return list
+}
+
+// findKeyOfNode returns an obstacle if the report counts a default key of root on a node as an emergency
+// key, and nil otherwise.
+func findKeyOfNode(s *state.State, report readiness.Node) *readiness.Obstacle {
+	for _, fingerprint := range report.ListPossibleKeys() {
+		for _, machine := range s.Revocations.RootKeys {
+			if _, isHeld := machine.Files[fingerprint]; isHeld {
+				return &readiness.Obstacle{Cause: readiness.CauseMachineKey, Place: fingerprint}
+			}
+		}
+	}
+	return nil
 }
 
 // adviseEmergencyKey returns the remedies for a missing emergency key. advice says how to remove the

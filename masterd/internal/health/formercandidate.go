@@ -19,7 +19,7 @@ func DescribeFormerCandidate(s *state.State, n *state.Node) string {
 	if names := s.ListWithheldUntilPromotion(n); len(names) > 0 {
 		details = append(details, "it keeps its files and gets nothing new for these withheld grants: "+strings.Join(names, ", "))
 	}
-	if s.FollowsGanetiAfterRecovery() && !n.Ganeti.Held {
+	if s.FollowsGanetiAfterRecovery() && !s.Ganeti.Older && !n.Ganeti.Held {
 		details = append(details, "the master promotes it if Ganeti confirms its role")
 	}
 	return strings.Join(details, "; ")

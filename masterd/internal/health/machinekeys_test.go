@@ -1,6 +1,7 @@
 package health
 
 import (
+	"strings"
 	"testing"
 
 	"rolekey/cluster"
@@ -18,9 +19,13 @@ func TestKeyOfAnotherNodeIsNoEmergencyKey(t *testing.T) {
 
 	for wantMissing, keys := range map[bool][]string{true: {ofNode}, false: {ofNode, ofPerson}} {
 		report := readiness.Node{HasEmergencyKey: new(true), EmergencyKeys: &keys, MachineKeys: &[]string{"SHA256:ganeti"}}
-		k := assessEmergencyKey(lab.S, map[cluster.NodeID]readiness.Node{statetest.ID(1): report}, lab.Now)
+		nodes := map[cluster.NodeID]readiness.Node{statetest.ID(1): report}
+		k := assessEmergencyKey(lab.S, nodes, lab.Now)
 		if (len(k.MissingOn) == 1) != wantMissing || len(k.UnknownOn) > 0 {
 			t.Errorf("%v: got %+v, want missing: %t", keys, k, wantMissing)
+		}
+		if notices := listEmergencyNotices(lab.S, nodes, k); wantMissing && !strings.Contains(notices[0].Subjects[0].Detail, ofNode) {
+			t.Errorf("the notice does not say which key is a node's: %+v", notices)
 		}
 	}
 }

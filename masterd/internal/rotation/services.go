@@ -299,6 +299,9 @@ func ListCutOff(in Input, authority string) (list []grants.Awaited) {
 		if g := in.State.Grants.Config.Grant(s.Grant); judged.progress != failed && g.Restart != "" {
 			judged = s.withProgress(queued, "it must be restarted")
 		}
+		if in.State.IsWithheldUntilPromotion(s.node, s.Grant) && s.item.Certificate != nil && s.item.Certificate.Authority == authority {
+			judged = s.withProgress(failed, "its new certificate is "+health.WithheldUntilPromotion)
+		}
 
 		if judged.progress != confirmed && judged.progress != pending {
 			list = append(list, judged.Awaited)

@@ -89,6 +89,9 @@ func (s Search) Find(logins []Login) (r Result) {
 	if usual := logins[0].judgeUsualFile(s.Account); r.Obstacle == nil && len(r.Keys) == 0 && usual.verdict == Refused {
 		r.Obstacle = usual.describe()
 	}
+	if r.Obstacle == nil && len(r.Keys) == 0 && len(r.OfMachines) > 0 {
+		r.Obstacle = &readiness.Obstacle{Cause: readiness.CauseMachineKey, Place: r.OfMachines[0].Fingerprint()}
+	}
 	return r
 }
 
