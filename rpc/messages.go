@@ -254,6 +254,9 @@ type SSHProbeResult struct {
 	// opens no session.
 	Forbidden LoginOutcome `json:"forbidden,omitempty"`
 
+	// AgeSeconds is like ProbedLogin.AgeSeconds, for Forbidden. Releases up to 0.9.0 omit it.
+	AgeSeconds int `json:"age_seconds,omitempty"`
+
 	// Fault is the machine-readable code for Error. Read it with ClassifyError, which also handles
 	// older releases.
 	Fault fault.Code `json:"fault,omitempty"`

@@ -25,6 +25,7 @@ const (
 	CheckAddress        Check = "address"         // the node's answer about the cluster address
 	CheckAuthorizedKeys Check = "authorized-keys" // the content of the node's authorized_keys
 	CheckMasterd        Check = "masterd"         // what the node's masterd says about its keys and files
+	CheckCandidate      Check = "candidate"       // the same, for keys and files that only a candidate needs
 	CheckFiles          Check = "files"           // the node's report about its files
 	CheckDerivedFiles   Check = "derived-files"   // the files that the node has written from the newest map
 	CheckMachine        Check = "machine"         // the results of the checks that "noded check" also makes
@@ -63,7 +64,8 @@ type Open struct {
 	// Peer is the other node that took part in the check, if any.
 	Peer Member `json:"peer,omitzero"`
 
-	// Key is the fingerprint of the administrator's key that CheckRootKeys has found.
+	// Key narrows the check to one object, if the finding is about one. It is the fingerprint of an
+	// administrator's key for CheckRootKeys, and the name of a grant for CheckServices.
 	Key string `json:"key,omitempty"`
 
 	// Partial is true if the check had only a part of its evidence, as in a directory that is too large to

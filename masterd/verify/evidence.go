@@ -5,6 +5,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/lastverify"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -40,11 +41,15 @@ type evidence struct {
 	// a zero peer.
 	decided map[test]bool
 
+	// cutOff holds the tests that must be refused, and that did not arrive. A firewall between nodes is
+	// allowed, and is a common repair, so another test of the same node counts instead.
+	cutOff map[test]bool
+
 	// unrepeated holds both nodes of each login that failed in an earlier run, and was not attempted in this
 	// one. It omits a node if the other node of the login is offline.
 	unrepeated map[cluster.NodeID]bool
 
-	offered map[cluster.NodeID]bool // nodes to which another node was asked to offer an unknown key
+	offered map[cluster.NodeID]bool // nodes to which another node should have offered an unknown key
 	refusal masterProbes
 }
 
@@ -61,6 +66,7 @@ func (c *check) collectEvidence(a *attempts, made []*login, strays *strayKeys, s
 		strays:     strays,
 		services:   services,
 		decided:    map[test]bool{},
+		cutOff:     map[test]bool{},
 		unrepeated: map[cluster.NodeID]bool{},
 		offered:    map[cluster.NodeID]bool{},
 		refusal:    a.own,
@@ -91,7 +97,8 @@ func (v *evidence) addLogins(made []*login) {
 		v.offered[l.to.UUID] = !v.forbidsReach()
 		v.addTest(l.wasAttempted() && l.address == 0, lastverify.CheckLogin, l.to.UUID, l.from.UUID)
 		v.addTest(isDecision(l.unknownKey), lastverify.CheckUnknownKey, l.to.UUID, l.from.UUID)
-		v.addTest(isDecision(l.ownKey), lastverify.CheckForbiddenLogin, l.to.UUID, l.from.UUID)
+		v.addTest(isDecision(l.ownKey) && !l.isReused, lastverify.CheckForbiddenLogin, l.to.UUID, l.from.UUID)
+		v.cutOff[test{lastverify.CheckForbiddenLogin, l.to.UUID, l.from.UUID}] = l.ownKey == rpc.LoginCutOff || (l.skipped && l.err == nil)
 	}
 
 	for _, l := range v.listEarlierFailures() {
@@ -105,17 +112,22 @@ func (v *evidence) addLogins(made []*login) {
 func (v *evidence) addProbes(probes []*peerProbe) {
 	isAnswer := func(code cluster.Code) bool { return code != cluster.CodeUnavailable && code != cluster.CodeBusy }
 	for _, p := range probes {
-		v.offered[p.to.UUID] = v.offered[p.to.UUID] || p.login
-		if p.err != nil {
-			continue
+		to, from := p.to.UUID, p.from.UUID
+		isCallCutOff, isLoginCutOff := p.skipped == noAnswer, p.skipped == noAnswer
+		if p.err == nil {
+			for _, r := range p.reply.Calls {
+				v.addTest(r.Node == to && isAnswer(r.Identity) && isAnswer(r.Nothing), lastverify.CheckRefusedCalls, to, from)
+				isCallCutOff = r.Identity == cluster.CodeUnavailable
+			}
+			for _, r := range p.reply.Logins {
+				v.addTest(p.login && r.Node == to && isDecision(r.Outcome) && r.AgeSeconds == 0, lastverify.CheckUnknownKey, to, from)
+				isLoginCutOff = r.Outcome == rpc.LoginCutOff
+			}
 		}
 
-		for _, r := range p.reply.Calls {
-			v.addTest(r.Node == p.to.UUID && isAnswer(r.Identity) && isAnswer(r.Nothing), lastverify.CheckRefusedCalls, p.to.UUID, p.from.UUID)
-		}
-		for _, r := range p.reply.Logins {
-			v.addTest(p.login && r.Node == p.to.UUID && isDecision(r.Outcome), lastverify.CheckUnknownKey, p.to.UUID, p.from.UUID)
-		}
+		v.cutOff[test{lastverify.CheckRefusedCalls, to, from}] = isCallCutOff
+		v.cutOff[test{lastverify.CheckUnknownKey, to, from}] = isLoginCutOff
+		v.offered[to] = v.offered[to] || (p.login && !isLoginCutOff)
 	}
 }
 
@@ -129,7 +141,7 @@ func (v *evidence) addOffers(offers []*ownOffer) {
 }
 
 // hasRepeated reports whether the run has made the check of e again, or that check does not apply any
-// more. The node of e must be zero or a member of the cluster.
+// more.
 func (v *evidence) hasRepeated(e lastverify.Open) bool {
 	if e.Node != (lastverify.Member{}) {
 		got := v.rateCheck(e)
@@ -144,21 +156,23 @@ func (v *evidence) hasRepeated(e lastverify.Open) bool {
 
 // rateCheck returns the extent to which the run has made the check of e on the node of e.
 func (v *evidence) rateCheck(e lastverify.Open) extent {
-	n := v.s.FindMember(e.Node)
-	if n == nil || !v.isApplicable(e, n) {
+	if !health.IsApplicable(e, v.s) {
 		return complete
 	}
 
+	n := v.s.FindMember(e.Node)
 	a, hasAnswered := v.answers[n.UUID]
 	facts, hasFacts := v.facts[n.UUID]
 	switch e.Check {
 	case lastverify.CheckCluster:
 		return complete
-	case lastverify.CheckState, lastverify.CheckAddress:
+	case lastverify.CheckState:
+		return rateExtent(hasAnswered, !v.outdated[n.UUID])
+	case lastverify.CheckAddress:
 		return rateExtent(hasAnswered, true)
 	case lastverify.CheckAuthorizedKeys:
-		return rateExtent(hasAnswered, !v.isUnread(a))
-	case lastverify.CheckMasterd:
+		return rateExtent(hasAnswered && a.SSHSetup, !v.isUnread(a))
+	case lastverify.CheckMasterd, lastverify.CheckCandidate:
 		return rateExtent(hasFacts, !v.hasMissed(n) && (facts.StartFiles == nil || facts.StartFiles.Unchecked == ""))
 	case lastverify.CheckFiles:
 		return rateExtent(hasFacts, true)
@@ -169,48 +183,19 @@ func (v *evidence) rateCheck(e lastverify.Open) extent {
 	case lastverify.CheckKeyCopies:
 		return rateExtent(hasFacts, len(facts.Unsearched) == 0)
 	case lastverify.CheckRootKeys:
+		if !v.strays.isWanted(e.Key) { // the key has expired, so it belongs to the list of remaining access
+			return complete
+		}
 		return v.strays.searched[n.UUID]
 	}
 	return rateExtent(hasAnswered && v.hasResult(e, n), true)
 }
 
-// isApplicable reports whether the cluster's settings and roles still call for the check of e on node n.
-func (v *evidence) isApplicable(e lastverify.Open, n *state.Node) bool {
-	peer := v.s.FindMember(e.Peer)
-	hasPeer := e.Peer != (lastverify.Member{})
-	usesSSH := v.s.Params.SSHSetup
-
-	switch e.Check {
-	case lastverify.CheckAddress:
-		return v.s.Params.MasterAddress != nil
-	case lastverify.CheckAuthorizedKeys, lastverify.CheckUnknownKey:
-		return usesSSH
-	case lastverify.CheckRootKeys:
-		return v.strays.isWanted(e.Key)
-	case lastverify.CheckGossip:
-		return !hasPeer || (peer != nil && !peer.Flags.Offline)
-	case lastverify.CheckLock, lastverify.CheckTPM:
-		return v.s.Lock.On && n.Flags.MasterCandidate
-	case lastverify.CheckServices:
-		return v.s.Grants != nil
-	case lastverify.CheckConnection:
-		return peer != nil && (peer.UUID == v.held.Master || (peer.Voter && n.Voter))
-	case lastverify.CheckOwnSSHD:
-		return usesSSH && (!hasPeer || (peer != nil && slices.Contains(v.listBarred(), peer.UUID)))
-	case lastverify.CheckLogin:
-		return slices.ContainsFunc(v.s.Candidates(), func(from *state.Node) bool { return from.UUID != n.UUID && v.permitsLogin(from) })
-	case lastverify.CheckFailedLogins:
-		return usesSSH && !v.forbidsReach()
-	case lastverify.CheckForbiddenLogin:
-		return v.forbidsReach() && (!hasPeer || (peer != nil && v.isLoginSource(peer)))
-	}
-	return true
-}
-
 // hasResult reports whether the check of e gave a result for node n, which has answered. It is false for
 // a check that this release does not know.
 func (v *evidence) hasResult(e lastverify.Open, n *state.Node) bool {
-	isDecided := v.decided[test{e.Check, n.UUID, e.Peer.ID}]
+	same := test{e.Check, n.UUID, e.Peer.ID}
+	isDecided := v.decided[same]
 	lock, isAsked := v.locks[n.UUID]
 	hasLockReply := isAsked && lock.err == nil
 
@@ -232,14 +217,15 @@ func (v *evidence) hasResult(e lastverify.Open, n *state.Node) bool {
 	case lastverify.CheckFailedLogins:
 		return !v.unrepeated[n.UUID]
 	case lastverify.CheckRefusedCalls:
-		if peer := v.s.FindMember(e.Peer); peer != nil && v.isProbeSource(peer) {
+		if peer := v.s.FindMember(e.Peer); peer != nil && v.isProbeSource(peer) && !v.cutOff[same] {
 			return isDecided
 		}
 		return v.refusal.hasTested(n.UUID)
 	case lastverify.CheckUnknownKey:
 		return v.opts.FailingLogins && v.hasOfferedUnknownKey(n, v.s.FindMember(e.Peer))
 	case lastverify.CheckForbiddenLogin:
-		return v.opts.FailingLogins && (isDecided || (v.hasStrictPenalties(n) && v.hasAskedOwnSSHD(n)))
+		isImpossible := v.hasStrictPenalties(n) || v.cutOff[same]
+		return v.opts.FailingLogins && (isDecided || (isImpossible && v.hasAskedOwnSSHD(n)))
 	}
 	return false
 }
@@ -249,9 +235,10 @@ func (v *evidence) hasResult(e lastverify.Open, n *state.Node) bool {
 // offer that n makes to its own sshd counts.
 func (v *evidence) hasOfferedUnknownKey(n, peer *state.Node) bool {
 	if peer != nil {
-		canProbe := v.isProbeSource(peer) && !v.forbidsReach() && !v.hasStrictPenalties(n)
+		same := test{lastverify.CheckUnknownKey, n.UUID, peer.UUID}
+		canProbe := v.isProbeSource(peer) && !v.forbidsReach() && !v.hasStrictPenalties(n) && !v.cutOff[same]
 		if canProbe || v.permitsLogin(peer) {
-			return v.decided[test{lastverify.CheckUnknownKey, n.UUID, peer.UUID}]
+			return v.decided[same]
 		}
 	}
 

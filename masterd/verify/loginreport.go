@@ -61,7 +61,7 @@ func (c *check) reportLogins(a *attempts) {
 	for _, from := range c.listSources() {
 		if all := lonely[from]; len(all) > 0 {
 			c.reportNode(from, CodeNodeSSH, "ssh communication with %s: %s; other candidates can log in there", joinTargets(all), all[0].problem).
-				setCause("cannot log in where other candidates can", joinTargets(all)+": "+cutToReason(all[0].problem)).
+				setCause("cannot log in where other candidates can", joinTargets(all)+": "+cutToReason(all[0].problem)).setPeer(from).
 				setRemedies(RepairNone, adviseOnSource(all[0])...)
 		}
 	}
@@ -124,7 +124,7 @@ func (c *check) reportLoneSource(all []*login) bool {
 
 	if !c.reportKnownCause(failed) {
 		c.reportNode(failed[0].from, CodeNodeSSH, "ssh communication with %s: %s", joinTargets(failed), failed[0].problem).
-			setCause("cannot log in to any node", cutToReason(failed[0].problem)).
+			setCause("cannot log in to any node", cutToReason(failed[0].problem)).setPeer(failed[0].from).
 			setRemedies(RepairNone, adviseOnSource(failed[0])...)
 	}
 	return true

@@ -32,6 +32,7 @@ type login struct {
 	skipped    bool       // not tried, because the source or target failed to answer earlier
 	unknownKey rpc.LoginOutcome
 	ownKey     rpc.LoginOutcome // outcome for the source's real key; set only if the map forbids the login
+	isReused   bool             // ownKey is the outcome of an earlier run
 }
 
 // runCount counts the runs of verify, and rotates which candidate tests the login to which node. It
@@ -251,6 +252,7 @@ func (c *check) tryLogin(ctx context.Context, l *login) verdict {
 		l.problem = joinLines(reply.Results[0].Error)
 		l.unknownKey = reply.Results[0].Stranger
 		l.ownKey = reply.Results[0].Forbidden
+		l.isReused = reply.Results[0].AgeSeconds > 0
 		l.obstacle = reply.Results[0].ClassifyError()
 	}
 

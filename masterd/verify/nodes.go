@@ -166,7 +166,7 @@ func (c *check) checkClientCertificate(n *state.Node, a rpc.NodeState) {
 		c.setRekeyRemedy(c.reportNode(n, CodeClientCert,
 			"Client certificate digest of master candidate '%s' does not match its entry in the candidate map. Expected: %s",
 			n.Name, entry.Client[0]).
-			setCause("its candidate certificate is not the one in the candidate map", ""), n)
+			setCause("its candidate certificate is not the one in the candidate map", "").setCheck(lastverify.CheckCandidate), n)
 	}
 }
 
@@ -197,7 +197,7 @@ func (c *check) checkKeys() {
 	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
 		entry := c.held.Candidate(n.UUID)
 		if entry != nil { // which keys a candidate must have depends on the condition of its masterd
-			defer c.beginCheck(lastverify.CheckMasterd)()
+			defer c.beginCheck(lastverify.CheckCandidate)()
 		}
 
 		switch {

@@ -23,7 +23,7 @@ func (c *check) reportForbiddenLogins(all []*login) {
 	for _, l := range all {
 		switch l.ownKey {
 		case rpc.LoginRefused:
-			c.count.refusedLogins++
+			c.count.addRefusedLogin(l.isReused)
 		case rpc.LoginAdmitted:
 			c.reportNode(l.to, CodeNodeSSH, "node '%s' says that it can log in here as root, although ssh_reach is none", l.from.Name).
 				setCause("a node can log in as root, although ssh_reach is none", "according to "+string(l.from.Name)).setPeer(l.from).

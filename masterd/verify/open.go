@@ -1,6 +1,8 @@
 package verify
 
 import (
+	"slices"
+
 	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/lastverify"
@@ -40,6 +42,13 @@ func (f *Finding) setPeer(peer *state.Node) *Finding {
 		f.places[i].peer = peer
 	}
 	return f
+}
+
+// setKey records that f is about one object only; see lastverify.Open.Key.
+func (f *Finding) setKey(key string) {
+	for i := range f.places {
+		f.places[i].key = key
+	}
 }
 
 // setNodes makes f stay open until its check has been repeated on each of the nodes.
@@ -83,8 +92,7 @@ func (c *check) listEarlier() lastverify.OpenList {
 // selectKept returns the open findings of earlier runs whose checks this run has not repeated.
 func (c *check) selectKept(ran *evidence) (kept lastverify.OpenList) {
 	for _, e := range c.listEarlier() {
-		hasLeft := e.Node != (lastverify.Member{}) && c.s.FindMember(e.Node) == nil
-		if !hasLeft && (c.hasPanicked || !ran.hasRepeated(e)) {
+		if health.IsApplicable(e, c.s) && (c.hasPanicked || !ran.hasRepeated(e)) {
 			kept = append(kept, e)
 		}
 	}
@@ -97,8 +105,19 @@ func (c *check) reportKept(kept lastverify.OpenList) {
 	for _, f := range c.findings {
 		found = append(found, f.Open...)
 	}
-	if len(kept.OmitRepeated(found)) > 0 {
-		c.reportNotice("Not checked again: some findings of an earlier verify; gnt-cluster status lists them.")
+
+	var checks []string
+	for _, e := range kept.OmitRepeated(found) {
+		name := string(e.Check)
+		if n := c.s.FindMember(e.Node); n != nil {
+			name += " on " + string(n.Name)
+		}
+		checks = append(checks, name)
+	}
+
+	if len(checks) > 0 {
+		slices.Sort(checks)
+		c.reportNotice("Not checked again, or only in part: " + joinNames(slices.Compact(checks)) + ". gnt-cluster status lists the earlier findings.")
 	}
 }
 

@@ -105,7 +105,7 @@ func TestFindingStaysUntilItsCheckRuns(t *testing.T) {
 		}},
 		{lastverify.CheckMasterd, func(f *field) { f.at(2).Client = f.at(3).Client }, []step{lock, func(f *field) { f.at(2).Client = nil }}},
 		{
-			lastverify.CheckMasterd,
+			lastverify.CheckCandidate,
 			tellOf(2, func(facts *rpc.NodeFacts) { facts.StartFiles.Faults = []startfiles.Fault{{Kind: startfiles.Keyring}} }),
 			[]step{lock, tellOf(2, func(facts *rpc.NodeFacts) { facts.StartFiles.Unchecked = "timed out" })},
 		},
@@ -133,9 +133,9 @@ func TestFindingStaysUntilItsCheckRuns(t *testing.T) {
 		}}},
 		{lastverify.CheckUnknownKey, func(f *field) { f.takesAll = map[cluster.NodeID]bool{node2: true} }, []step{plain, noLogins}},
 		{lastverify.CheckUnknownKey, answerProbes(cluster.CodeNotInMap, rpc.LoginAdmitted), []step{
-			plain, stopNode(4), answerProbes(cluster.CodeNotInMap, rpc.LoginCutOff),
+			plain, stopNode(4), answerProbes(cluster.CodeNotInMap, rpc.LoginUndecided),
 		}},
-		{lastverify.CheckRefusedCalls, answerProbes(rpc.ProbeServed, rpc.LoginRefused), []step{stopNode(4), answerProbes(cluster.CodeUnavailable, rpc.LoginRefused)}},
+		{lastverify.CheckRefusedCalls, answerProbes(rpc.ProbeServed, rpc.LoginRefused), []step{stopNode(4), answerProbes(cluster.CodeBusy, rpc.LoginRefused)}},
 		{lastverify.CheckRefusedCalls, func(f *field) { f.gullible = map[cluster.NodeID]bool{node2: true} }, nil},
 		{lastverify.CheckLogin, failLogins(0, 2), []step{noLogins}},
 		{lastverify.CheckFailedLogins, failLogins(2, 4), []step{stopNode(4)}},

@@ -42,8 +42,18 @@ const targetsEach = 2
 // attemptCounts tallies the test logins and calls of a run by outcome.
 type attemptCounts struct {
 	logins, refusedLogins, refusedCalls int
-	earlier                             int // refused logins whose result was reused from a recent run
+	earlier                             int // logins that were not repeated, because a recent run has made them
 	cutOff                              int // attempts that did not reach the target node
+}
+
+// addRefusedLogin counts a login that sshd has refused. A result that is reused from an earlier run counts
+// as not checked, because that sshd may have changed since.
+func (n *attemptCounts) addRefusedLogin(isReused bool) {
+	if isReused {
+		n.earlier++
+	} else {
+		n.refusedLogins++
+	}
 }
 
 // reportRejections reports the results of the unauthorized test calls and logins that regular nodes and
@@ -80,8 +90,8 @@ func (c *check) reportRejections(a *attempts) {
 			" were rejected; the nodes' audit logs show the calls with request id " + c.id + ".")
 	}
 	if n := c.count.earlier; n > 0 {
-		c.writeRemark("Of these logins " + strconv.Itoa(n) + " were rejected in an earlier run, " +
-			"less than 15 s ago, and were not repeated: newer releases of sshd block clients that fail often.")
+		c.reportNotice("Not checked: " + formatCount(n, "login") + " that must fail. Logins that were rejected in an earlier run " +
+			"are not repeated for 15 s, because newer releases of sshd block clients that fail often.")
 	}
 
 	if strict := slices.DeleteFunc(c.listAnswering(),
@@ -266,10 +276,7 @@ func (c *check) reportProbeLogins(p *peerProbe, about string, warn func(code, te
 
 	switch r := p.reply.Logins[0]; r.Outcome {
 	case rpc.LoginRefused:
-		c.count.refusedLogins++
-		if r.AgeSeconds > 0 {
-			c.count.earlier++
-		}
+		c.count.addRefusedLogin(r.AgeSeconds > 0)
 	case rpc.LoginCutOff:
 		c.count.cutOff++
 	case rpc.LoginAdmitted:

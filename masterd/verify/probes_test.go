@@ -134,8 +134,7 @@ func TestAccusationsAreSomebodysWord(t *testing.T) {
 	}
 }
 
-// TestEarlierRefusalsAreTold: a refusal in an earlier run counts, and the report says that it
-// is from an earlier run.
+// TestEarlierRefusalsAreTold: a refusal in an earlier run counts as not checked.
 func TestEarlierRefusalsAreTold(t *testing.T) {
 	f := newField(t)
 	f.opts = allPairs
@@ -147,7 +146,7 @@ func TestEarlierRefusalsAreTold(t *testing.T) {
 	}
 	ok, got := f.run()
 	told := slices.ContainsFunc(f.lines, func(l string) bool {
-		return strings.HasPrefix(l, "  - NOTICE: Of these logins 4 were rejected in an earlier run, less than 15 s ago")
+		return strings.HasPrefix(l, "  - NOTICE: Not checked: 4 logins that must fail.")
 	})
 	if !ok || len(got) > 0 || !told {
 		t.Errorf("%t, %q", ok, f.lines)

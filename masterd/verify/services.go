@@ -24,8 +24,12 @@ func (c *check) checkServices(n *state.Node, want rpc.GrantsSettleRequest, r rpc
 	if n.HeldGrants.IsZero() {
 		c.reportStrayGrants(n, list, r)
 		for _, i := range list.Items {
+			first := len(c.findings)
 			c.checkGrant(n, i, r)
 			c.reportEvidence(restarts.Service{Node: n, Item: i, Report: &r})
+			for _, f := range c.findings[first:] {
+				f.setKey(i.Name)
+			}
 		}
 	} else {
 		for i := range r.Grants {

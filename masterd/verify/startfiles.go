@@ -29,9 +29,7 @@ func (c *check) reportStartFiles(n *state.Node) {
 		loss := c.describeLoss(n, fault.Kind)
 		cause := loss.DescribeCause()
 		f := c.reportNode(n, CodeNodeFileCheck, "%s: %s", cause, fault.Text).setCause(cause, fault.Text)
-		if fault.Kind != startfiles.NodeFile && fault.Kind != startfiles.Foreign && fault.Kind != startfiles.Config {
-			f.setCheck(lastverify.CheckMasterd)
-		}
+		f.setCheck(chooseStartCheck(n, fault.Kind))
 		remedies := c.listStartRemedies(fault.Kind)
 
 		switch fault.Kind {
@@ -52,6 +50,17 @@ func (c *check) reportStartFiles(n *state.Node) {
 			f.setRemedies(RepairNone, remedies...)
 		}
 	}
+}
+
+// chooseStartCheck returns the check that finds a fault of the given kind on n.
+func chooseStartCheck(n *state.Node, kind startfiles.Kind) lastverify.Check {
+	switch {
+	case kind == startfiles.NodeFile, kind == startfiles.Foreign, kind == startfiles.Config:
+		return lastverify.CheckFiles
+	case kind == startfiles.Wiped, kind == startfiles.Folder, !n.Flags.MasterCandidate:
+		return lastverify.CheckMasterd
+	}
+	return lastverify.CheckCandidate
 }
 
 func (c *check) listStartRemedies(kind startfiles.Kind) []finding.Remedy {

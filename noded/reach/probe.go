@@ -52,7 +52,7 @@ func (r *Reach) ServeLogins(ctx context.Context, q *rpc.Request) (any, error) {
 			p := r.forbidden.Attempt(t.Node, r.cfg.Now(), func() (rpc.LoginOutcome, error) {
 				return r.cfg.DialSSH.TryForbidden(ctx, t, set.Account.Name, signers, sources.To(t.Address))
 			})
-			return rpc.SSHProbeResult{Node: t.Node, Error: p.Error, Fault: p.Fault, Forbidden: p.Outcome}
+			return rpc.SSHProbeResult{Node: t.Node, Error: p.Error, Fault: p.Fault, Forbidden: p.Outcome, AgeSeconds: p.AgeSeconds}
 		}
 		return r.cfg.DialSSH.TryLogin(ctx, t, set.Account.Name, signers, sources.To(t.Address))
 	})

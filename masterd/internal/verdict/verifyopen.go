@@ -6,6 +6,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/lastverify"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 )
 
@@ -16,19 +17,19 @@ type openFinding struct {
 	isOffline          bool // the check cannot be repeated until a node is set online
 }
 
-// listOpen returns the open findings in r, except those about nodes that have left the cluster s.
+// listOpen returns the open findings in r, except those whose checks do not apply to s any more.
 func listOpen(r *lastverify.Result, s *state.State) (open []openFinding) {
 	if r.Open == nil {
 		return listUnattributed(r, s)
 	}
 
 	for _, e := range r.Open {
+		if !health.IsApplicable(e, s) {
+			continue
+		}
+
 		f := openFinding{Finding: e.Finding, needsFailingLogins: e.Check.NeedsFailingLogins()}
-		if e.Node != (lastverify.Member{}) {
-			n := s.FindMember(e.Node)
-			if n == nil {
-				continue
-			}
+		if n := s.FindMember(e.Node); n != nil {
 			f.Finding = renameNode(f.Finding, n.Name)
 			f.isOffline = n.Flags.Offline
 		}
