@@ -99,12 +99,17 @@ func printEntries(a *core.App, list remaining.List) {
 			until = "not known, because " + e.EndUnknown
 		}
 
+		severity := string(e.Severity)
+		if e.IsNotice {
+			severity += ", notice"
+		}
+
 		items = append(items, []output.Item{
 			{Key: "ID", Value: core.OrNone(e.ID)},
 			{Key: "Holder", Value: string(e.Holder.Kind) + " " + e.Holder.Name},
 			{Key: "Credential", Value: strings.TrimSpace(string(e.Credential) + " " + strings.Join(e.Keys, ", "))},
 			{Key: "Node", Value: core.OrNone(string(e.Node))},
-			{Key: "Reason", Value: fmt.Sprintf("%s (%s): %s", e.Reason, e.Severity, e.Detail)},
+			{Key: "Reason", Value: fmt.Sprintf("%s (%s): %s", e.Reason, severity, e.Detail)},
 			{Key: "Until", Value: until},
 			{Key: "Remedy", Value: e.Remedy},
 		})
