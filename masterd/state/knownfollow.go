@@ -130,8 +130,8 @@ func (d *draft) restoreExposures(known knownKeys) {
 type knownKeys []KnownKey
 
 // addHolders records that the given machines know key, which comes from s.listKeys. isInUse is false if the
-// key is being replaced. A new record of a machine replaces the earlier one, unless only the earlier one is
-// of a candidate.
+// key is being replaced. A machine has one record for the role and one for its grants, so that dismissing one
+// loss does not hide the other. A new record replaces the earlier one.
 func (l *knownKeys) addHolders(s *State, key KnownKey, holders []KeyHolder, isInUse bool) {
 	if len(holders) == 0 {
 		return
@@ -148,16 +148,17 @@ func (l *knownKeys) addHolders(s *State, key KnownKey, holders []KeyHolder, isIn
 	type machine struct {
 		node        cluster.NodeID
 		incarnation uint64
+		asCandidate bool
 	}
 	k := &(*l)[at]
 	var merged []KeyHolder
 	places := map[machine]int{}
 	for _, h := range slices.Concat(k.Holders, holders) {
-		id := machine{h.Node, h.Incarnation}
+		id := machine{h.Node, h.Incarnation, h.AsCandidate}
 		if i, ok := places[id]; !ok {
 			places[id] = len(merged)
 			merged = append(merged, h)
-		} else if h.AsCandidate || !merged[i].AsCandidate {
+		} else {
 			merged[i] = h
 		}
 	}

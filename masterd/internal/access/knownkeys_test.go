@@ -132,8 +132,11 @@ func TestKnownKeys(t *testing.T) {
 		"dismissed":             {changes: []change{offline, dismiss}},
 		"lost after dismissal":  {changes: []change{offline, dismiss, online, untag}, want: node4},
 		"two nodes":             {changes: []change{untag, demoting(2)}, want: listed + "; " + node4},
-		"candidate with grant":  {changes: []change{promoting(4), demoting(4), untag}, want: listed},
-		"removed candidate too": {changes: []change{promoting(4), demoting(4), removing(3), untag}, want: listed},
+		"candidate with grant":  {changes: []change{promoting(4), demoting(4)}, want: listed},
+		"grant lost after role": {changes: []change{promoting(4), demoting(4), dismiss, untag}, want: node4},
+		"candidate dismissed":   {changes: []change{demoting(2), dismiss, untag}, want: node4},
+		"candidate is back":     {changes: []change{untag, demoting(2), promoting(2)}, want: node4},
+		"removed candidate too": {changes: []change{promoting(4), demoting(4), removing(3), untag}, want: listed + "; " + node4},
 
 		"value returns":             {changes: []change{untag, setB, setA}, want: node4},
 		"returns to a candidate":    {changes: []change{demoting(2), setB, setA}, want: listed},
