@@ -34,5 +34,7 @@ package cluster
 //	13 the result of the last verify, with the nodes that it missed and its failed
 //	   logins; the addresses of a removed or replaced machine in its tombstone; the
 //	   SSH keys that a change of the settings replaces
-//	14 records of what people have created and of the keys that nodes have held
+//	14 who set each password of the remote API; join tokens, API users and recipient
+//	   keys end with a person's access; the keys that nodes have held; dormant CAs;
+//	   narrowed certificates; verify's open findings; an older configuration of Ganeti
 const FeatureLevel = 14
