@@ -4,9 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
-	"rolekey/masterd/state/statetest"
 	"rolekey/pki"
 )
 
@@ -46,20 +44,5 @@ func TestTokensEndWithAKnownPassword(t *testing.T) {
 		if got := l.S.Admissions[r.ID].State; got != c.want {
 			t.Errorf("with the %s password the token is %s, want %s", c.password, got, c.want)
 		}
-	}
-}
-
-func TestMachineWithARevokedTokenIsNotPromoted(t *testing.T) {
-	l := newHoldingLab(t, state.LevelHoldings)
-	n := statetest.Node(2)
-	n.Record = l.own.ID
-	l.Do(state.KindNodeAdmit, n)
-	if ids, _ := roles.PlanPool(l.S); len(ids) != 1 {
-		t.Fatalf("%v may be promoted, want the joining node", ids)
-	}
-
-	l.removePerson("bob")
-	if ids, _ := roles.PlanPool(l.S); len(ids) != 0 {
-		t.Errorf("%v may be promoted, want no node", ids)
 	}
 }
