@@ -45,10 +45,12 @@ type accessChecks struct {
 }
 
 // enforced is a snapshot of the node's state at the start of an access check. It holds the version of
-// the node's map, and whether authorized_keys had been written for that map.
+// the node's map, whether authorized_keys had been written for that map, and how often root's other keys
+// had changed.
 type enforced struct {
-	version   cluster.Version
-	isWritten bool
+	version    cluster.Version
+	isWritten  bool
+	keyChanges uint64
 }
 
 // serveAccess reports the ways into root's account that the map does not control.
@@ -72,7 +74,8 @@ func (m *member) reportAccess(ctx context.Context, q accessquery.Query) rpc.Acce
 	// Read the map version before running the checks, so that their results are at least as new as the
 	// reported version.
 	out := rpc.AccessReport{Version: v.At(), Denied: m.denied.List()}
-	basis := enforced{v.At(), m.upkeep.Follows(v)}
+	keyChanges, _ := m.keyHealth.changes.readCount()
+	basis := enforced{v.At(), m.upkeep.Follows(v), keyChanges}
 	ctx = proctable.WithLook(m.sshd.ShareEndpoints(ctx), proctable.BeginFull())
 
 	rootKeys := c.rootKeys.Begin(ctx, basis, q.Again, m.listRootKeys)

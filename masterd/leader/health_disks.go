@@ -17,6 +17,10 @@ import (
 // beacons would not do either, because their interval grows with the lease.
 const diskRound = 10 * time.Second
 
+// diskPatience is how long a new fault must last before it counts. A candidate also reports a write that
+// has been waiting for two seconds, which happens now and then on a healthy machine under load.
+const diskPatience = 5 * time.Second
+
 // diskFaults holds the latest answer of each other candidate about its disk; an empty text means no fault.
 type diskFaults struct {
 	byNode atomic.Pointer[map[cluster.NodeID]string]
@@ -47,11 +51,24 @@ func (l *Leader) askAboutDisks(ctx context.Context) {
 	})
 
 	faults := map[cluster.NodeID]string{}
-	for _, r := range task.Collect(others, task.Unlimited, func(n *state.Node) (string, error) { return l.calls.FindDiskFault(ctx, n.UUID) }) {
+	for _, r := range task.Collect(others, task.Unlimited, func(n *state.Node) (string, error) { return l.askAboutDisk(ctx, n) }) {
 		faults[r.Item.UUID] = sanitizeText(r.Value)
 		if r.Err != nil {
 			faults[r.Item.UUID] = l.disks.getFault(r.Item)
 		}
 	}
 	l.disks.byNode.Store(&faults)
+}
+
+// askAboutDisk returns the fault of a candidate's disk, or "" if it has none that lasts.
+func (l *Leader) askAboutDisk(ctx context.Context, n *state.Node) (string, error) {
+	fault, err := l.calls.FindDiskFault(ctx, n.UUID)
+	if err != nil || fault == "" || l.disks.getFault(n) != "" {
+		return fault, err
+	}
+
+	if err := task.Pause(ctx, diskPatience); err != nil {
+		return "", err
+	}
+	return l.calls.FindDiskFault(ctx, n.UUID)
 }

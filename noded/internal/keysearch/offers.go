@@ -29,6 +29,11 @@ const (
 	endpointsAtOnce = 4
 )
 
+// maxRefusalAge is how long a refusal is kept if sshd has another source of keys than its key files. Such a
+// source, for example an AuthorizedKeysCommand, can change without a trace on this machine. The value is
+// below the interval at which the master requests a report from an idle node.
+const maxRefusalAge = 4 * time.Minute
+
 // Lost holds the revoked keys of people and of nodes, most recently revoked first. The two lists are
 // limited separately, so that neither can crowd out the other.
 type Lost struct {
@@ -62,14 +67,15 @@ type Offers struct {
 type answer struct {
 	rpc.KeyOffer
 	round int // test round that gave this answer; older rounds cannot overwrite it
+	given time.Time
 }
 
 func (a answer) isMissing() bool { return !a.Refused && a.AcceptedBy == "" }
 
 // Ask reports whether sshd accepts each of the most recently revoked keys, and which of sshd's
 // listeners could not be tested. It tests the keys that are new, were accepted before, or got no
-// answer. Keys that sshd has refused are retested only if q requests it, or if sshd or its configuration
-// has changed.
+// answer. Keys that sshd has refused are retested only if q requests it, if sshd or its configuration has
+// changed, or after maxRefusalAge.
 //
 // If q.IsProof is set, a command that revokes access is waiting for the result. Ask then waits only for
 // q.Keys and for keys that were accepted before, and tests the others in the background.
@@ -138,7 +144,8 @@ func (o *Offers) selectDue(lost Lost, q accessquery.Query) (first, later []clust
 			a.Key = key
 
 			isOpen := a.isMissing() && (mayRetry || a.round == 0)
-			isRepeated := q.Again && (repeats || isOpen)
+			hasExpired := lost.HasOtherSource && a.Refused && time.Since(a.given) >= maxRefusalAge
+			isRepeated := hasExpired || (q.Again && (repeats || isOpen))
 			switch {
 			case a.AcceptedBy != "":
 				accepted = append(accepted, k)
@@ -197,7 +204,7 @@ func (o *Offers) collectAnswers(round int, await func() outcome) (out outcome) {
 
 	for _, a := range out.offers {
 		if last, counts := o.answers[a.Key]; counts && last.round <= round {
-			o.answers[a.Key] = answer{a, round}
+			o.answers[a.Key] = answer{a, round, time.Now()}
 		}
 	}
 
