@@ -40,7 +40,7 @@ func (s *Server) grantee(call Call) (*state.State, *state.Node, error) {
 		return nil, nil, cluster.Errorf(cluster.CodeNotInRoster, "node %s is not in the cluster", call.Node)
 	case st.CannotFinishJoining(n):
 		return nil, nil, cluster.Errorf(cluster.CodeConflict, "the join token of node %s was revoked, so the node gets nothing for its services", n.Name).
-			WithHint("if you trust the machine, add it again: gnt-node add --readd %s", n.Name)
+			WithHint("if you trust the machine, add it again, which replaces its keys: gnt-node add --readd %s", n.Name)
 	case n.Flags.Offline:
 		return nil, nil, cluster.Errorf(cluster.CodeConflict, "node %s is offline, and gets nothing for its services", n.Name).
 			WithHint("if you trust the machine, set it online: gnt-node modify --offline=no %s", n.Name)

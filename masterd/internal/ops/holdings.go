@@ -31,7 +31,7 @@ func DescribeEnded(s *state.State, h state.Holdings, now time.Time) finding.List
 				Code:     "admission-claimed",
 				Subjects: finding.AboutNode(n.Name, ""),
 				Text:     "a machine has begun to join with the person's token; it cannot finish, but stays in the list of nodes",
-				Remedies: []finding.Remedy{finding.RunInCluster("gnt-node remove " + string(n.Name)).WithCondition("unless you add it again with --readd")},
+				Remedies: []finding.Remedy{finding.RunInCluster("gnt-node remove " + string(n.Name)).WithCondition("if the node is not needed")},
 			})
 		}
 	}
