@@ -47,10 +47,11 @@ func TestBackupNeedsContact(t *testing.T) {
 	Run(t, 4, Options{Pool: 4}, func(t *testing.T, c *Cluster) {
 		st, err := c.State()
 		c.must(err)
-		master, spare := c.Master(), c.Node(4)
-		if voters := st.Voters(); len(voters) != 3 || slices.Contains(voters, st.Find(string(spare.Name)).UUID) {
-			t.Fatalf("the voters are %s, want the first three nodes", voters)
+		if voters := st.Voters(); len(voters) != 3 {
+			t.Fatalf("the voters are %s, want three", voters)
 		}
+		lacksVote := func(n *Node) bool { return !st.NodeByName(n.Name).Voter }
+		master, spare := c.Master(), c.Nodes[slices.IndexFunc(c.Nodes, lacksVote)]
 
 		// Without the master, the others have just held an election.
 		for _, away := range []*Node{spare, master} {

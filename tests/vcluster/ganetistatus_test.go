@@ -14,6 +14,7 @@ import (
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
+	"rolekey/masterd/state/statetest"
 	"rolekey/tests/internal/agreement"
 )
 
@@ -88,6 +89,10 @@ func TestStatusShowsEveryFindingOfGanetisReport(t *testing.T) {
 		c.adoptGaneti()
 		c.Settle()
 		for _, code := range wire.GanetiCodes {
+			if code == wire.GanetiOlder {
+				continue // the status takes it from the stored roles; see below
+			}
+
 			level := finding.Error
 			if code == wire.GanetiUnchecked {
 				level = finding.Warning
@@ -104,6 +109,13 @@ func TestStatusShowsEveryFindingOfGanetisReport(t *testing.T) {
 		wantShown(offline, finding.Warning)
 		c.mustStoreRoles(11, c.Nodes)
 		wantShown(offline, finding.Warning)
+
+		older := wire.GanetiRoles{UUID: statetest.GanetiUUID, Serial: 10, Older: true}
+		for _, n := range c.Nodes {
+			older.Candidates = append(older.Candidates, n.Name)
+		}
+		c.must(c.callAsSync(http.MethodPut, "/2/ganeti/roles", older, new(wire.GanetiRolesStored)))
+		c.WantAgreement(agreement.Failure{Code: finding.Code(wire.GanetiOlder), Severity: finding.Warning})
 	})
 }
 
