@@ -206,7 +206,7 @@ echo '+ops ALL=ALL' >/etc/sudoers.d/ops && gnt-cluster admin remove $p`, "sudoer
 
 func (s site) makeAdmission() {
 	s.want(0, "$ssh 127.0.0.1 gnt-node add node9.example.com >/dev/null")
-	s.want(0, "gnt-cluster admin remove $p && ! gnt-node tokens list | grep -w open", "revokes the unused join tokens")
+	s.want(0, "gnt-cluster admin remove $p && ! gnt-node tokens list | grep -w open", "revokes the person's unused join tokens")
 }
 
 func (s site) setStrictPenalties() {
