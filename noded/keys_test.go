@@ -176,8 +176,11 @@ func TestG7KeyChangeCrash(t *testing.T) {
 		if failed == nil {
 			eventually(t, "the change ends, or is cut off", func() bool {
 				mu.Lock()
-				defer mu.Unlock()
-				return steps > n || len(h.d.keys.Held()) == 1
+				hasCrashed := steps > n
+				mu.Unlock()
+
+				// Held must be called without mu, because the hook takes mu while the key set is locked.
+				return hasCrashed || len(h.d.keys.Held()) == 1
 			})
 		}
 		mu.Lock()
