@@ -137,7 +137,12 @@ func TestHungDiskBlocksNobody(t *testing.T) {
 		began := time.Now()
 		target := strings.Repeat("x", 200)
 		const all = 20_000
-		for range all {
+
+		// The writer hangs at the first line, so one report covers all lost lines.
+		l.Write(Event{Act: MapAccepted, Target: target})
+		synctest.Wait()
+
+		for range all - 1 {
 			l.Write(Event{Act: MapAccepted, Target: target})
 		}
 		synctest.Wait()
@@ -155,6 +160,48 @@ func TestHungDiskBlocksNobody(t *testing.T) {
 		}
 		if l.bytes != 0 || seen.FilterMessageSnippet("were lost").Len() != 1 {
 			t.Errorf("%d bytes wait; logs: %v", l.bytes, seen.All())
+		}
+	})
+}
+
+// If the queue overflows both before and after the writer has taken lines from it, the log has two
+// reports of lost lines. Together they count every lost line once.
+func TestEachLostLineIsReportedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := &disk{hang: make(chan struct{})}
+		l := New(Config{Path: "x", open: d.open})
+		const batch = 10_000
+		overflow := func() {
+			for range batch {
+				l.Write(Event{Act: MapAccepted, Target: strings.Repeat("x", 200)})
+			}
+		}
+
+		overflow()
+		ctx, cancel := context.WithCancel(t.Context())
+		done := make(chan error, 1)
+		go func() { done <- l.Run(ctx) }()
+		synctest.Wait()
+		overflow()
+
+		close(d.hang)
+		cancel()
+		if err := <-done; err != nil {
+			t.Fatal(err)
+		}
+
+		var written, reports, reported int64
+		for _, got := range d.lines(t) {
+			if got.Act == LinesLost {
+				reports++
+				reported += got.Count
+			} else {
+				written++
+			}
+		}
+		if reports != 2 || reported != l.Lost() || written+reported != 2*batch {
+			t.Errorf("got %d lines and %d reports of %d lost lines; want 2 reports of %d, and %d lines in all",
+				written, reports, reported, l.Lost(), 2*batch)
 		}
 	})
 }
