@@ -5,15 +5,15 @@ package usertext
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"iter"
-	"slices"
 	"strings"
 	"unicode"
-	"unicode/utf16"
+
+	xunicode "golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // Read returns the decoded text of a file; "-" means stdin. It refuses files larger than
@@ -46,39 +46,60 @@ func Trim(text []byte) []byte {
 	return out
 }
 
-// Decode removes a byte order mark, converts line ends to "\n", and converts UTF-16 with
-// a byte order mark to UTF-8. It does not change other bytes.
+// Decode removes a byte order mark, converts UTF-16 with a byte order mark to UTF-8, and converts line
+// ends to "\n". It does not change other bytes. The result never shares memory with b.
 func Decode(b []byte) ([]byte, error) {
-	var err error
-	switch {
-	case bytes.HasPrefix(b, []byte{0xff, 0xfe}):
-		b, err = fromUTF16(b[2:], binary.LittleEndian)
-	case bytes.HasPrefix(b, []byte{0xfe, 0xff}):
-		b, err = fromUTF16(b[2:], binary.BigEndian)
-	}
-	if err != nil {
-		return nil, err
-	}
-
-	if bytes.IndexByte(b, 0) >= 0 {
-		return nil, errors.New("it contains zero bytes, so it is not UTF-8 text: if it is the right file, save it as UTF-8")
-	}
-
-	b = bytes.TrimPrefix(b, []byte("\ufeff"))
-	b = bytes.ReplaceAll(b, []byte("\r\n"), []byte("\n"))
-	return bytes.ReplaceAll(b, []byte("\r"), []byte("\n")), nil
-}
-
-func fromUTF16(b []byte, order binary.ByteOrder) ([]byte, error) {
-	units := make([]uint16, len(b)/2)
-	for i := range units {
-		units[i] = order.Uint16(b[2*i:])
-	}
-	runes := utf16.Decode(units)
-	if len(b)%2 != 0 || !slices.Equal(utf16.Encode(runes), units) {
+	text, _, err := transform.Bytes(xunicode.BOMOverride(transform.Nop), b)
+	if err != nil || isDamaged(b, text) {
 		return nil, errors.New("it begins as UTF-16, but is incomplete or damaged: save it as UTF-8")
 	}
-	return []byte(string(runes)), nil
+	if bytes.IndexByte(text, 0) >= 0 {
+		return nil, errors.New("it contains zero bytes, so it is not UTF-8 text: if it is the right file, save it as UTF-8")
+	}
+	return convertLineEnds(text), nil
+}
+
+// isDamaged reports whether text, the decoded form of b, has a U+FFFD that b does not have. The decoder
+// substitutes that character for invalid UTF-16, and reports no error.
+func isDamaged(b, text []byte) bool {
+	if !bytes.Contains(text, []byte("\ufffd")) || bytes.HasSuffix(b, text) {
+		return false
+	}
+
+	encoded := make([]byte, 0, len(b)+2)
+	for _, order := range []xunicode.Endianness{xunicode.LittleEndian, xunicode.BigEndian} {
+		encoded, _, _ = transform.Append(xunicode.UTF16(order, xunicode.UseBOM).NewEncoder(), encoded[:0], text)
+		if bytes.Equal(encoded, b) {
+			return false
+		}
+	}
+	return true
+}
+
+// convertLineEnds replaces "\r\n" and "\r" by "\n". It works in place, so that a large text needs no
+// more memory, and a secret leaves no further copy.
+func convertLineEnds(text []byte) []byte {
+	out := text[:0]
+	var previous byte
+	for _, c := range text {
+		switch {
+		case c == '\r':
+			out = append(out, '\n')
+		case c != '\n' || previous != '\r':
+			out = append(out, c)
+		}
+		previous = c
+	}
+
+	clear(text[len(out):])
+	return out
+}
+
+// HasByteOrderMark reports whether b begins with a byte order mark that Decode would remove.
+func HasByteOrderMark(b []byte) bool {
+	start := b[:min(len(b), len("\ufeff"))]
+	decoded, _, _ := transform.Bytes(xunicode.BOMOverride(transform.Nop), start)
+	return !bytes.Equal(decoded, start)
 }
 
 // Lines yields the lines of text with their line numbers, trimmed of surrounding white space. It skips

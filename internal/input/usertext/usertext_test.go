@@ -46,6 +46,57 @@ func TestDecode(t *testing.T) {
 	}
 }
 
+func TestDecodeRefusesDamagedUTF16(t *testing.T) {
+	for name, text := range map[string]string{
+		"odd length":               "\xff\xfea\x00b",
+		"one byte":                 "\xfe\xffa",
+		"cut surrogate pair":       "\xff\xfea\x00\x3d\xd8",
+		"lone high surrogate":      "\xfe\xff\xd8\x3d\x00a",
+		"lone low surrogate":       "\xff\xfe\x11\xdda\x00",
+		"beside a genuine U+FFFD":  "\xff\xfe\xfd\xff\x11\xdd",
+		"two low surrogates":       "\xff\xfe\x11\xdd\x11\xdd",
+		"a line appended in UTF-8": inUTF16("one\n", binary.LittleEndian) + "more\n",
+	} {
+		if got, err := Decode([]byte(text)); err == nil || !strings.Contains(err.Error(), "incomplete or damaged") {
+			t.Errorf("%s: got %q, %v, want a refusal as damaged", name, got, err)
+		}
+	}
+}
+
+func TestDecodeKeepsOtherBytes(t *testing.T) {
+	for text, want := range map[string]string{
+		"":                 "",
+		"\xff\xfe":         "",
+		"\xff":             "\xff",
+		"gr\xfc\xdfe":      "gr\xfc\xdfe",
+		"\ufeffa\xfc":      "a\xfc",
+		"a\ufffd\r\r\n\nb": "a\ufffd\n\n\nb",
+		"\ufeffa\ufffd":    "a\ufffd",
+
+		inUTF16("a\ufffd", binary.LittleEndian): "a\ufffd",
+		inUTF16("a\ufffd", binary.BigEndian):    "a\ufffd",
+	} {
+		in := []byte(text)
+		got, err := Decode(in)
+		if err != nil || string(got) != want {
+			t.Errorf("%q: got %q, %v, want %q", text, got, err, want)
+		}
+		if clear(got); string(in) != text {
+			t.Errorf("%q: the input has changed to %q", text, in)
+		}
+	}
+}
+
+func TestHasByteOrderMark(t *testing.T) {
+	for text, want := range map[string]bool{
+		"\ufeff": true, "\ufeffab": true, "\xff\xfe": true, "\xfe\xff\x00a": true, "": false, "\xff": false, "\xef\xbbx": false, "a\ufeff": false,
+	} {
+		if got := HasByteOrderMark([]byte(text)); got != want {
+			t.Errorf("%q: got %t, want %t", text, got, want)
+		}
+	}
+}
+
 func TestLines(t *testing.T) {
 	got := maps.Collect(Lines([]byte("# who\n\n  one \n\t# two\nthree # four")))
 	if want := map[int]string{3: "one", 5: "three # four"}; !maps.Equal(got, want) {

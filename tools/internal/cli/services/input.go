@@ -87,11 +87,9 @@ func decodeFile(value []byte) ([]byte, error) {
 // are left unchanged. In a multi-line secret, the final line break is part of the file format, and in a
 // binary key it is part of the data.
 func trimSecret(a *core.App, value []byte) ([]byte, error) {
-	for _, mark := range []string{"\xff\xfe", "\xfe\xff", "\ufeff"} {
-		if bytes.HasPrefix(value, []byte(mark)) {
-			return nil, core.UsageErrorf("The secret begins with a byte order mark, " +
-				"which services do not expect: save it as UTF-8 without one, or keep its bytes with --exact")
-		}
+	if usertext.HasByteOrderMark(value) {
+		return nil, core.UsageErrorf("The secret begins with a byte order mark, " +
+			"which services do not expect: save it as UTF-8 without one, or keep its bytes with --exact")
 	}
 
 	line := bytes.TrimRight(value, "\r\n")
