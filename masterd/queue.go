@@ -213,7 +213,7 @@ func (d *Daemon) Cancel(ctx context.Context, id int64, actor, request string) er
 	if err != nil {
 		return err
 	}
-	if err := engine.Cancelable(m.node.State(), id); err != nil {
+	if err := ops.Cancelable(m.node.State(), id); err != nil {
 		return err
 	}
 	_, err = m.Change(ctx, state.KindJobUpdate, engine.CancelingUpdate(id), actor, request)

@@ -23,7 +23,7 @@ func CancelingUpdate(id int64) state.JobUpdate {
 
 // Cancelable returns nil if job id can still be canceled, and otherwise an error that explains why not.
 func Cancelable(s *state.State, id int64) error {
-	return engine.Cancelable(s, id)
+	return ops.Cancelable(s, id)
 }
 
 // PassesDrain reports whether a job with the given operations is accepted while the job queue is

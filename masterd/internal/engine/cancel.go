@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"rolekey/cluster"
-	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/state"
 )
 
@@ -18,21 +16,6 @@ import (
 // CancelingUpdate returns the job update that requests the cancellation of job id.
 func CancelingUpdate(id int64) state.JobUpdate {
 	return state.JobUpdate{ID: id, Status: state.JobCanceling}
-}
-
-// Cancelable returns nil if job id can still be canceled, and otherwise an error that explains why not.
-func Cancelable(s *state.State, id int64) error {
-	switch j := s.Jobs[id]; {
-	case j == nil:
-		return cluster.Errorf(cluster.CodeNotFound, "Job %d not found", id)
-	case !j.Status.Ended() && ops.HasTrait(j, ops.RollsBack):
-		// A key renewal can be canceled even after its commit: it rolls back to the old keys if that is
-		// still possible.
-		return nil
-	case j.Status.Ended() || j.HasCommitted():
-		return cluster.Errorf(cluster.CodeConflict, "Job %d is no longer waiting in the queue", id)
-	}
-	return nil
 }
 
 // IsCancelPending reports whether a job is being canceled and will never commit.

@@ -10,6 +10,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/testing/waittest"
 	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )
@@ -155,18 +156,18 @@ func TestNextMasterCancels(t *testing.T) {
 func TestCancelable(t *testing.T) {
 	w := newWorld(t, 1, 1)
 	id := w.submit(verifyOp)
-	if err := engine.Cancelable(w.State(), id); err != nil {
+	if err := ops.Cancelable(w.State(), id); err != nil {
 		t.Error(err)
 	}
 	w.do(state.KindJobUpdate, state.JobUpdate{ID: id, Status: state.JobRunning})
-	if err := engine.Cancelable(w.State(), id); err != nil {
+	if err := ops.Cancelable(w.State(), id); err != nil {
 		t.Error(err)
 	}
 	w.do(state.KindJobUpdate, state.JobUpdate{ID: id, Step: new(engine.StepCommitted)})
-	if err := engine.Cancelable(w.State(), id); cluster.CodeOf(err) != cluster.CodeConflict || !strings.Contains(err.Error(), "Job 1 is no longer waiting in the queue") {
+	if err := ops.Cancelable(w.State(), id); cluster.CodeOf(err) != cluster.CodeConflict || !strings.Contains(err.Error(), "Job 1 is no longer waiting in the queue") {
 		t.Error(err)
 	}
-	if err := engine.Cancelable(w.State(), 77); cluster.CodeOf(err) != cluster.CodeNotFound {
+	if err := ops.Cancelable(w.State(), 77); cluster.CodeOf(err) != cluster.CodeNotFound {
 		t.Error(err)
 	}
 }
@@ -185,7 +186,7 @@ func TestCancelOfOneCommit(t *testing.T) {
 			if calls++; calls != at+1 {
 				return
 			}
-			if err := engine.Cancelable(w.State(), id); (err == nil) != (at == 0) {
+			if err := ops.Cancelable(w.State(), id); (err == nil) != (at == 0) {
 				t.Errorf("at call %d: %v", at, err)
 			}
 			w.do(state.KindJobUpdate, engine.CancelingUpdate(id))

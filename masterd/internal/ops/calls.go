@@ -74,6 +74,21 @@ var JobCancel = declareCall(Call[int64]{
 	CheckRemote: func(s *state.State, id int64) error { return checkUnprotected(s, "cancel", id) },
 })
 
+// Cancelable returns nil if job id can still be canceled, and otherwise an error that explains why not.
+func Cancelable(s *state.State, id int64) error {
+	switch j := s.Jobs[id]; {
+	case j == nil:
+		return cluster.Errorf(cluster.CodeNotFound, "Job %d not found", id)
+	case !j.Status.Ended() && HasTrait(j, RollsBack):
+		// A key renewal can be canceled even after its commit: it rolls back to the old keys if that is
+		// still possible.
+		return nil
+	case j.Status.Ended() || j.HasCommitted():
+		return cluster.Errorf(cluster.CodeConflict, "Job %d is no longer waiting in the queue", id)
+	}
+	return nil
+}
+
 // maxAge is the largest job age that an archive request may specify.
 const maxAge = 100 * 365 * 24 * time.Hour
 

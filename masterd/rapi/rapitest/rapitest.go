@@ -23,6 +23,7 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/internal/paths"
 	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -197,7 +198,7 @@ func (b *Backend) Cancel(_ context.Context, id int64, _, _ string) error {
 	if err != nil {
 		return err
 	}
-	if err := engine.Cancelable(s, id); err != nil {
+	if err := ops.Cancelable(s, id); err != nil {
 		return err
 	}
 
