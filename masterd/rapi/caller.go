@@ -36,8 +36,15 @@ func identifyLocalCaller(r *http.Request) (Caller, error) {
 
 var (
 	errUnauthorized = &statusError{http.StatusUnauthorized, "Unauthorized"}
-	errForbidden    = &statusError{http.StatusForbidden, "Forbidden"}
+	errCrossSite    = hintedError{&statusError{http.StatusForbidden, "Forbidden"}, "requests that another website's page makes are refused"}
 )
+
+// refusePermission returns the error for a caller who lacks the needed permission. The message names
+// the permission too, because Ganeti's client does not show the hint.
+func refusePermission(c Caller, needed cluster.Permission) error {
+	return cluster.Errorf(cluster.CodeForbidden, "this request needs the permission %s, and you have %s", needed, c.Permission).
+		WithHint("use a password or certificate with the permission %s; Rolekey's commands can also run as root with --via HOST", needed)
+}
 
 // authorizeRequest identifies the caller, stores the identity in the returned request's context, and
 // checks that the caller has the needed permission. This check can come before all others, because it
@@ -51,7 +58,7 @@ func authorizeRequest(r *http.Request, identify func(*http.Request) (Caller, err
 	r = r.WithContext(context.WithValue(ctx, callerKey{}, c))
 	// Requests from "rolekey ganeti sync" have their own rules, which checkCaller applies later.
 	if !c.Permission.Allows(needed) && !c.isGanetiSync() {
-		return r, errForbidden
+		return r, refusePermission(c, needed)
 	}
 	return r, nil
 }

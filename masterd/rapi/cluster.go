@@ -32,7 +32,11 @@ func (a *api) getQueue(*http.Request) (any, error) {
 }
 
 func (a *api) drainQueue(r *http.Request) (any, error) {
-	return decodeCall(a, r, ops.QueueDrain, a.commitDrain)
+	var q wire.Queue
+	if err := decodeBody(r, &q, "drained"); err != nil {
+		return nil, err
+	}
+	return runCall(a, r, ops.QueueDrain, q, a.commitDrain)
 }
 
 // redistributeConfig queues the job that delivers the map and the roster to all nodes again. In Ganeti,

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"strconv"
 	"strings"
 
 	"rolekey/cluster"
@@ -23,15 +24,16 @@ type statusError struct {
 // Error implements error.
 func (e *statusError) Error() string { return e.message }
 
-// roleError wraps the statusError for a role that cannot be set, so that the response lists the roles.
-type roleError struct{ error }
+// hintedError adds a hint to a statusError. If hintedErrors are nested, the response has the outermost hint.
+type hintedError struct {
+	error
+	hint string
+}
 
 // Unwrap returns the cause for errors.As.
-func (e roleError) Unwrap() error { return e.error }
+func (e hintedError) Unwrap() error { return e.error }
 
 func badRequest(message string) error { return &statusError{http.StatusBadRequest, message} }
-
-var errNotJSON = &statusError{http.StatusBadRequest, "Unable to parse JSON data"}
 
 var errNotFound = &statusError{http.StatusNotFound, "Not Found"}
 
@@ -73,14 +75,8 @@ func errorBody(err error) wire.Error {
 		body.Code = plain.status
 		body.Message = plain.message
 		body.Reason = reasons[plain.status]
-		if plain.status == http.StatusUnsupportedMediaType {
-			body.Hint = "send the body as JSON, with the header Content-Type: application/json"
-		}
-		if plain == errNotJSON {
-			body.Hint = `a JSON string needs double quotes, which the shell must not remove: curl -d '"regular"'`
-		}
-		if errors.As(err, new(roleError)) {
-			body.Hint = "the roles that can be set are master-candidate, regular, drained and offline"
+		if hinted, ok := errors.AsType[hintedError](err); ok {
+			body.Hint = hinted.hint
 		}
 	case errors.As(err, &coded):
 		body.Code = coded.Code.HTTPStatus()
@@ -124,6 +120,7 @@ func writeJSON(w http.ResponseWriter, status int, v any) {
 		text = []byte(`{"code": 500, "message": "The answer cannot be encoded", "explain": null}` + "\n")
 	}
 	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Content-Length", strconv.Itoa(len(text)))
 	w.WriteHeader(status)
 	_, _ = w.Write(text) // ignore the error: the client may have closed the connection
 }

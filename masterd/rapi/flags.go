@@ -12,28 +12,38 @@ import (
 	"rolekey/masterd/opcode"
 )
 
-// queryFlag is a boolean URL query parameter, as in ?bulk=1. It lists the parameter's accepted
-// spellings, since some have two.
-type queryFlag []string
+// parameter is a URL query parameter. It lists the accepted spellings, since some parameters have two.
+// A flag is a boolean parameter, as in ?bulk=1.
+type parameter []string
+
+// listValues returns the values that q has for p, under any of its spellings.
+func (p parameter) listValues(q url.Values) (values []string) {
+	for _, name := range p {
+		values = append(values, q[name]...)
+	}
+	return values
+}
 
 // The boolean query parameters that the API accepts.
 var (
-	flagBulk          = queryFlag{"bulk"}
-	flagForce         = queryFlag{"force"}
-	flagAutoPromote   = queryFlag{"auto-promote", "auto_promote"}
-	flagDryRun        = queryFlag{"dry-run", "dry_run"}
-	flagNoRotate      = queryFlag{"no-rotate", "no_rotate"}
-	flagIgnoreHooks   = queryFlag{"ignore-hooks", "ignore_hooks"}
-	flagEvenIfDrained = queryFlag{"even-if-drained"}
-	flagUnmanagedToo  = queryFlag{opcode.UnmanagedToo}
-	flagKillProcesses = queryFlag{opcode.KillProcesses}
+	flagBulk          = parameter{"bulk"}
+	flagForce         = parameter{"force"}
+	flagAutoPromote   = parameter{"auto-promote", "auto_promote"}
+	flagDryRun        = parameter{"dry-run", "dry_run"}
+	flagNoRotate      = parameter{"no-rotate", "no_rotate"}
+	flagIgnoreHooks   = parameter{"ignore-hooks", "ignore_hooks"}
+	flagEvenIfDrained = parameter{"even-if-drained"}
+	flagUnmanagedToo  = parameter{opcode.UnmanagedToo}
+	flagKillProcesses = parameter{opcode.KillProcesses}
 
 	// flagLock is accepted and ignored. In Ganeti it makes a read wait for locks, but Rolekey's reads
 	// take no locks.
-	flagLock = queryFlag{"lock"}
+	flagLock = parameter{"lock"}
 
-	queryFlags = slices.Concat(flagBulk, flagLock, flagForce, flagAutoPromote, flagDryRun,
-		flagNoRotate, flagIgnoreHooks, flagUnmanagedToo, flagKillProcesses, flagEvenIfDrained)
+	queryFlags = []parameter{
+		flagBulk, flagLock, flagForce, flagAutoPromote, flagDryRun,
+		flagNoRotate, flagIgnoreHooks, flagUnmanagedToo, flagKillProcesses, flagEvenIfDrained,
+	}
 )
 
 // integer matches the strings that Python's int() accepts, which is how Ganeti parses the value of a
@@ -62,22 +72,26 @@ func isOn(value string) (on, ok bool) {
 func checkQuery(r *http.Request) error {
 	q, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
-		return badRequest("Unable to parse the query")
+		return hintedError{badRequest("Unable to parse the query"), "separate parameters with &, and write ; as %3B and % as %25"}
 	}
-	for _, name := range queryFlags {
+	for _, name := range slices.Concat(queryFlags...) {
 		for _, value := range q[name] {
 			if _, ok := isOn(value); !ok {
-				return badRequest(fmt.Sprintf("Invalid value for the '%s' parameter", name))
+				return refuseFlagValue(name)
 			}
 		}
 	}
 	return nil
 }
 
+func refuseFlagValue(name string) error {
+	return hintedError{badRequest(fmt.Sprintf("Invalid value for the '%s' parameter", name)), fmt.Sprintf("write %s=1 or %[1]s=0", name)}
+}
+
 // hasFlag reports whether a flag is on, in a query that checkQuery has accepted.
-func hasFlag(r *http.Request, f queryFlag) bool {
-	return slices.ContainsFunc(f, func(name string) bool {
-		on, _ := isOn(r.URL.Query().Get(name))
+func hasFlag(r *http.Request, flag parameter) bool {
+	return slices.ContainsFunc(flag.listValues(r.URL.Query()), func(value string) bool {
+		on, _ := isOn(value)
 		return on
 	})
 }

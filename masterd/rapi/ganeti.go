@@ -17,11 +17,11 @@ const (
 
 func (a *api) listGanetiRoutes() []route {
 	return []route{
-		{"GET", ganetiPath, a.getGaneti, forReaders},
-		{"PUT", ganetiPath, a.adoptGaneti, ops.GanetiAdopt.Info},
-		{"DELETE", ganetiPath, a.releaseGaneti, ops.GanetiRelease.Info},
-		{"PUT", ganetiPath + "/roles", a.putGanetiRoles, ops.GanetiRolesSet.Info},
-		{"PUT", ganetiPath + "/report", a.putGanetiReport, ops.GanetiReportSet.Info},
+		{"GET", ganetiPath, a.getGaneti, forReaders, anyInput},
+		{"PUT", ganetiPath, a.adoptGaneti, ops.GanetiAdopt.Info, withBody(flagDryRun)},
+		{"DELETE", ganetiPath, a.releaseGaneti, ops.GanetiRelease.Info, withoutBody(flagDryRun)},
+		{"PUT", ganetiPath + "/roles", a.putGanetiRoles, ops.GanetiRolesSet.Info, withBody(flagDryRun)},
+		{"PUT", ganetiPath + "/report", a.putGanetiReport, ops.GanetiReportSet.Info, withBody(flagDryRun)},
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"strings"
 
 	"rolekey/cluster"
 	"rolekey/internal/audit"
@@ -37,16 +36,15 @@ func (g *gate) protectHandler(needed cluster.Permission, h handler) http.Handler
 		// Reject cross-origin requests, because a browser attaches a stored password or certificate
 		// even to requests that another site's page makes.
 		if err == nil && g.origin.Check(r) != nil {
-			err = errForbidden
+			err = errCrossSite
 		}
 		if err == nil {
-			err = checkForm(r)
+			err = checkQuery(r)
 		}
 
 		var out any
 		var details redact.Details
 		if err == nil {
-			r.Body = http.MaxBytesReader(w, r.Body, bodyLimit(r))
 			err = task.Contain(func() (err error) {
 				out, err = h(r)
 				return err
@@ -88,15 +86,7 @@ func (g *gate) writeRefusal(w http.ResponseWriter, r *http.Request, err error, d
 		body.MasterURL = masterURL(g.b, body.Node)
 	}
 	writeError(w, body)
-}
-
-// checkForm returns an error if the request has a body whose content type is not JSON, or if its URL
-// query is invalid.
-func checkForm(r *http.Request) error {
-	if r.ContentLength != 0 && !strings.EqualFold(r.Header.Get("Content-Type"), "application/json") {
-		return &statusError{http.StatusUnsupportedMediaType, "Unsupported Media Type"}
-	}
-	return checkQuery(r)
+	discardBody(w, r)
 }
 
 type requestKey struct{}

@@ -26,7 +26,7 @@ func (a *api) putGrants(r *http.Request) (any, error) {
 	}
 
 	var body wire.GrantsPut
-	if err := decodeBody(r, &body); err != nil {
+	if err := decodeBody(r, &body, "text"); err != nil {
 		return nil, err
 	}
 
@@ -102,7 +102,16 @@ func (a *api) renewGrant(r *http.Request) (any, error) {
 	if err := decodeBody(r, &body); err != nil {
 		return nil, err
 	}
-	return a.changeGrants(r, s, directops.PlanRenewal(s, body))
+
+	// If the first attempt of a retried request has submitted its job, it has also made the change.
+	job, err := a.findSubmittedJob(r)
+	if err != nil {
+		return nil, err
+	}
+
+	c := directops.PlanRenewal(s, body)
+	c.Made = job != 0
+	return a.changeGrants(r, s, c)
 }
 
 // changeGrants commits a change of the grants and, if necessary, submits a job that waits for the nodes

@@ -66,9 +66,6 @@ func (a *api) issuePersonCertificate(r *http.Request) (any, error) {
 }
 
 func decodeCSR(r *http.Request) (pki.CSR, error) {
-	if hasFlag(r, flagDryRun) {
-		return pki.CSR{}, badRequest("This request has no dry run; GET tells whether it is allowed")
-	}
 	var body wire.PersonCertificateRequest
 	if err := decodeBody(r, &body); err != nil {
 		return pki.CSR{}, err

@@ -28,7 +28,7 @@ func checkCaller(r *http.Request, op ops.Info) error {
 	case !c.Permission.Allows(op.Permission) && op.Denied != nil:
 		return op.Denied
 	case !c.Permission.Allows(op.Permission):
-		return errForbidden
+		return refusePermission(c, op.Permission)
 	case !c.Local && !op.OverRAPI:
 		return op.Forbidden // if op.Forbidden is nil, the job is queued and then fails when it runs
 	}

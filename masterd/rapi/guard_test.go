@@ -98,7 +98,7 @@ func TestEachCheckStopsAWrite(t *testing.T) {
 		want   error
 	}{
 		"allowed":                 {all, func(w *write) { w.call.Denied, w.call.Forbidden = refusal, refusal }, true, nil},
-		"no permission":           {all, asWriter, false, errForbidden},
+		"no permission":           {all, asWriter, false, &cluster.Error{Code: cluster.CodeForbidden}},
 		"no permission, own text": {all, func(w *write) { asWriter(w); w.call.Denied = refusal }, false, refusal},
 		"only for root":           {all, onlyRoot, false, refusal},
 		"by root":                 {all, func(w *write) { onlyRoot(w); w.caller.Local = true }, true, nil},

@@ -167,8 +167,8 @@ func TestAsGanetiOverTheWire(t *testing.T) {
 		{"GET", "/2/info", "Content-Type: text/plain\r\n", "{}", 415, "Unsupported Media Type"},
 		{"GET", "/2/info", asJSON, "{", 200, "lab.test"}, // Ganeti reads it, and answers 400
 		{"PUT", role, "Content-Type: APPLICATION/JSON\r\n", `"drained"`, 200, ""},
-		{"PUT", role, "Content-Type: application/json; charset=utf-8\r\n", `"drained"`, 415, "Entity body in unsupported format"},
-		{"PUT", role, "", `"drained"`, 415, ""},
+		{"PUT", role, "Content-Type: application/json; charset=utf-8\r\n", `"drained"`, 200, ""},
+		{"PUT", role, "", `"drained"`, 415, "Entity body in unsupported format"},
 		{"PUT", role, asJSON, "", 400, ""},
 		{"PUT", role, asJSON, `"<script>"`, 400, "&lt;script&gt;"},
 		{"PUT", role, asJSON, "\"drained\"\r\n", 200, ""},

@@ -12,7 +12,18 @@ import (
 )
 
 func (a *api) cancelJob(r *http.Request) (any, error) {
+	if hasFlag(r, flagDryRun) {
+		return runCall(a, r, ops.JobCancel, jobID(r), a.simulateCancellation)
+	}
 	return runCall(a, r, ops.JobCancel, jobID(r), a.commitCancellation)
+}
+
+// simulateCancellation answers whether job id could be canceled in the state s.
+func (a *api) simulateCancellation(r *http.Request, s *state.State, id int64) (any, error) {
+	if err := ops.Cancelable(s, id); err != nil {
+		return a.answerCancellation(r, id, err)
+	}
+	return []any{true, fmt.Sprintf("Job %d would be canceled", id)}, nil
 }
 
 func (a *api) archiveJobs(r *http.Request) (any, error) {

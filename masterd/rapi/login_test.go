@@ -101,7 +101,7 @@ func TestRAPIPermissions(t *testing.T) {
 				t.Errorf("%s %s as nobody: %d", route.Verb, path, w.Code)
 			case name != "" && !p.Allows(route.Needs) && w.Code != http.StatusForbidden:
 				t.Errorf("%s %s as %s: %d", route.Verb, path, name, w.Code)
-			case name != "" && p.Allows(route.Needs) && (w.Code == http.StatusUnauthorized || strings.Contains(w.Body.String(), `"Forbidden"`)):
+			case name != "" && p.Allows(route.Needs) && (w.Code == http.StatusUnauthorized || strings.Contains(w.Body.String(), "needs the permission "+string(route.Needs))):
 				t.Errorf("%s %s as %s: %d", route.Verb, path, name, w.Code)
 			}
 		}
@@ -125,7 +125,7 @@ func TestRAPICertificatePermissions(t *testing.T) {
 		for _, route := range rapi.Routes(r.Backend) {
 			path := strings.NewReplacer("{node}", "node2.lab.test", "{job:[0-9]{1,18}}", "77", "{kind:secret|file}", "secret", "{id}", "6ba7b810-9dad-11d1-80b4-00c04fd430c8").Replace(route.Path)
 			w := r.call(route.Verb, path, "[", "", "", show)
-			if refused := strings.Contains(w.Body.String(), `"Forbidden"`); refused == p.Allows(route.Needs) || w.Code == http.StatusUnauthorized {
+			if refused := strings.Contains(w.Body.String(), "needs the permission "+string(route.Needs)); refused == p.Allows(route.Needs) || w.Code == http.StatusUnauthorized {
 				t.Errorf("%s %s with %s: %d", route.Verb, path, p, w.Code)
 			}
 		}

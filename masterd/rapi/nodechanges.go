@@ -46,7 +46,7 @@ func submitNodeJob[R any](
 }
 
 func (a *api) modifyNode(r *http.Request) (any, error) {
-	req := ops.NodeModifyRequest{NoPromote: r.URL.Query()["no-promote"]}
+	req := ops.NodeModifyRequest{NoPromote: paramNoPromote.listValues(r.URL.Query())}
 	if err := decodeBody(r, &req.NodeModify); err != nil {
 		return nil, err
 	}
@@ -80,12 +80,16 @@ func (a *api) acceptHostKeys(r *http.Request) (any, error) {
 	return submitNodeJob(a, r, ops.NodeAcceptHostKeys, &req, &req.NodeRequest)
 }
 
+// roleHint describes the body that setRole expects.
+const roleHint = `the roles that can be set are master-candidate, regular, drained and offline. ` +
+	`The body is a JSON string, whose double quotes the shell must not remove: curl -d '"regular"'`
+
 // setRole is like modifyNode, but the request body is just the name of the node's new role. It refuses
 // the master role, which only a failover can assign.
 func (a *api) setRole(r *http.Request) (any, error) {
 	var word string
 	if err := decodeBody(r, &word); err != nil {
-		return nil, err
+		return nil, hintedError{err, roleHint}
 	}
 
 	m := wire.NodeModify{Force: hasFlag(r, flagForce), AutoPromote: hasFlag(r, flagAutoPromote)}
@@ -93,7 +97,7 @@ func (a *api) setRole(r *http.Request) (any, error) {
 	role, err := cluster.ParseRole(word)
 	switch {
 	case err != nil || role == cluster.RoleMaster:
-		return nil, roleError{badRequest(fmt.Sprintf("Can't set '%.64s' role", word))}
+		return nil, hintedError{badRequest(fmt.Sprintf("Can't set '%.64s' role", word)), roleHint}
 	case role == cluster.RoleCandidate:
 		m.MasterCandidate = &on
 	case role == cluster.RoleDrained:

@@ -12,6 +12,8 @@ info:
     master, and others refuse them with reason not_master and the master's URL.
     Paths of Ganeti that are about instances, groups, networks, storage and filters
     answer 501. x-permission is what a caller needs.
+    A change is refused with 400 if it has a query parameter or a body that the operation
+    does not use; that includes dry-run=1 where it is not listed.
     To retry a change safely, send the headers Rolekey-Request-Id and Rolekey-Repeated,
     which components/parameters describes. No operation lists them, so that generated
     methods keep their signatures; set them with your client's option for extra headers.
@@ -515,6 +517,8 @@ paths:
     delete:
       summary: "Cancel a job; the answer says whether it was canceled, and why"
       x-permission: write
+      parameters:
+        - {name: dry-run, in: query, description: "1: only say whether the job can be canceled.", schema: {type: integer}}
       responses:
         "200":
           description: "The answer."
@@ -709,6 +713,8 @@ paths:
     post:
       summary: "Verify the cluster; the job's log is the report"
       x-permission: write
+      parameters:
+        - {name: dry-run, in: query, description: "1: the same as dry_run in the body.", schema: {type: integer}}
       requestBody:
         required: false
         content:
@@ -825,6 +831,8 @@ paths:
     put:
       summary: "Install a certificate for the servers of this API; local socket only"
       x-permission: admin
+      parameters:
+        - {name: dry-run, in: query, description: "1: only check the request.", schema: {type: integer}}
       requestBody:
         required: true
         content:
@@ -841,6 +849,8 @@ paths:
     put:
       summary: "Start a job that turns autolock on or off, or replaces the cluster's unlock key; local socket only. Autolock protects the candidates' data against disk theft, and the unlock key decrypts that data"
       x-permission: admin
+      parameters:
+        - {name: dry-run, in: query, description: "1: the job says what it would do, and does nothing.", schema: {type: integer}}
       requestBody:
         required: true
         content:
@@ -1217,6 +1227,8 @@ paths:
     put:
       summary: "Add or change a user; local socket only"
       x-permission: admin
+      parameters:
+        - {name: dry-run, in: query, description: "1: only check the request.", schema: {type: integer}}
       requestBody:
         required: true
         content:
@@ -1232,6 +1244,8 @@ paths:
     delete:
       summary: "Remove a user; local socket only"
       x-permission: admin
+      parameters:
+        - {name: dry-run, in: query, description: "1: only check the request.", schema: {type: integer}}
       responses:
         "200":
           description: "Done."
@@ -1257,6 +1271,8 @@ paths:
     put:
       summary: "Issue an administrator's certificate; local socket only"
       x-permission: admin
+      parameters:
+        - {name: dry-run, in: query, description: "1: only check the request.", schema: {type: integer}}
       requestBody:
         required: true
         content:
@@ -1273,6 +1289,7 @@ paths:
       summary: "Start a job that removes all access of a person; local socket only. The response is sent once the removal is stored"
       x-permission: admin
       parameters:
+        - {name: dry-run, in: query, description: "1: only check the request.", schema: {type: integer}}
         - {name: ignore-hooks, in: query, description: "On the master's socket only, for a revocation. 1: no hooks run.", schema: {type: integer}}
         - {name: force, in: query, description: "1: also remove the last SSH key of the cluster, or with autolock its last recipient key.", schema: {type: integer}}
       responses:

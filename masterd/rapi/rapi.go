@@ -1,13 +1,8 @@
 package rapi
 
 import (
-	"bytes"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/gorilla/mux"
@@ -17,25 +12,6 @@ import (
 	"rolekey/masterd/internal/ops/directops"
 	"rolekey/masterd/ui"
 )
-
-// maxBody is the default size limit for a request body, in bytes.
-const maxBody = 64 << 10
-
-// bodyLimit returns the size limit for the body of r. Grants, the list of administrators and the data
-// copied from Ganeti have higher limits. These apply only on the local socket, because only root on
-// this machine sends such data.
-func bodyLimit(r *http.Request) int64 {
-	if getCaller(r).Local && strings.HasPrefix(r.URL.Path, "/2/grants") {
-		return maxGrantsBody
-	}
-	if getCaller(r).Local && r.URL.Path == teamPath {
-		return maxTeamBody
-	}
-	if c := getCaller(r); (c.Local || c.isGanetiSync()) && strings.HasPrefix(r.URL.Path, ganetiPath) {
-		return maxGanetiBody
-	}
-	return maxBody
-}
 
 // api holds the backend and the caches that the request handlers share.
 type api struct {
@@ -111,25 +87,3 @@ func refuseMethod(r *http.Request) (any, error) {
 
 // handler handles one API request and returns the value to encode as the response, which may be nil.
 type handler func(r *http.Request) (any, error)
-
-// decodeBody decodes the request's JSON body and stores the result through the given pointer. Unknown
-// fields and trailing data are errors.
-func decodeBody(r *http.Request, into any) error {
-	text, err := io.ReadAll(r.Body)
-	var tooLarge *http.MaxBytesError
-	switch {
-	case errors.As(err, &tooLarge):
-		return &statusError{http.StatusRequestEntityTooLarge, fmt.Sprintf("Request body over %d bytes", tooLarge.Limit)}
-	case err != nil:
-		return badRequest("Unable to read the request body")
-	case !json.Valid(text):
-		return errNotJSON
-	}
-
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.DisallowUnknownFields()
-	if err := d.Decode(into); err != nil {
-		return badRequest("Invalid body contents: " + strings.TrimPrefix(err.Error(), "json: "))
-	}
-	return nil
-}

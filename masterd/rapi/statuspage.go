@@ -30,7 +30,7 @@ func (a *api) statusPage(g *gate) http.Handler {
 
 		r, err := authorizeRequest(r, g.identify, needs)
 		if err == nil && !ui.Wanted(r) {
-			err = errForbidden
+			err = errCrossSite
 		}
 
 		switch {

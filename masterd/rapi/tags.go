@@ -2,6 +2,7 @@ package rapi
 
 import (
 	"net/http"
+	"slices"
 
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/rapi/wire"
@@ -37,12 +38,20 @@ func (a *api) changeClusterTags(r *http.Request) (any, error) {
 
 // changeTags queues a job that adds tags, or removes them if the method is DELETE. The tags come from
 // "tag" query parameters, as in Ganeti, or from a JSON list in the body, which has room for more.
+// Ganeti's client sends a node's tags in both.
 func (a *api) changeTags(r *http.Request, t wire.Tags) (any, error) {
-	t.Tags = r.URL.Query()["tag"]
 	if r.ContentLength != 0 {
 		if err := decodeBody(r, &t.Tags); err != nil {
 			return nil, err
 		}
+	}
+
+	inQuery := paramTag.listValues(r.URL.Query())
+	if t.Tags == nil {
+		t.Tags = inQuery
+	}
+	if len(inQuery) > 0 && !slices.Equal(sortUnique(inQuery), sortUnique(t.Tags)) {
+		return nil, refuseConflict(paramTag[0])
 	}
 	if len(t.Tags) == 0 {
 		return nil, badRequest("Please name at least one tag, as in ?tag=NAME")
@@ -53,3 +62,5 @@ func (a *api) changeTags(r *http.Request, t wire.Tags) (any, error) {
 	}
 	return submitJob(a, r, ops.TagsSet, t)
 }
+
+func sortUnique(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }

@@ -80,7 +80,7 @@ func (a *api) changeLogin(r *http.Request, subject string, c ops.Command) (any, 
 		return nil, err
 	}
 
-	if err := a.commitCommand(r, c); err != nil {
+	if err := a.commitCommand(r, c); err != nil || hasFlag(r, flagDryRun) {
 		return nil, err
 	}
 
