@@ -12,6 +12,7 @@ import (
 	"filippo.io/age/agessh"
 	"golang.org/x/crypto/ssh"
 
+	"rolekey/internal/input/pemfile"
 	"rolekey/internal/input/usertext"
 	"rolekey/internal/sshparse"
 )
@@ -144,12 +145,16 @@ func parseSSHIdentities(text []byte, passphrase func() ([]byte, error)) ([]age.I
 	if bytes.Count(text, []byte("-----BEGIN ")) > 1 || bytes.Contains(text, []byte(secretPrefix)) {
 		return nil, errors.New("the file holds several keys: give each in a file of its own")
 	}
-	block, _ := pem.Decode(text)
-	if block == nil {
+	blocks, err := pemfile.Parse("", text)
+	if err != nil {
+		return nil, fmt.Errorf("the ssh private key is cut off or damaged: %w", err)
+	}
+	defer blocks.Clear()
+	if len(blocks) == 0 {
 		return nil, errors.New("the ssh private key is cut off or damaged")
 	}
 	public, _ := sshparse.InspectPrivateKey(text)
-	if block.Type == "DSA PRIVATE KEY" || (public != nil && canDecrypt(public) != nil) {
+	if blocks[0].Type == "DSA PRIVATE KEY" || (public != nil && canDecrypt(public) != nil) {
 		return nil, errSSHType
 	}
 

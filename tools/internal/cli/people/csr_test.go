@@ -26,6 +26,7 @@ func TestCSRFiles(t *testing.T) {
 	for text, says := range map[string]string{
 		key + request: "private key beside the request", request + key: "private key beside the request", key: "is a private key",
 		string(private): "no certificate request", request + request: "several", request[:100]: "cut off", string(cert): "not a request", "": "no certificate request",
+		request + "x" + string(cert): "damaged boundary", "\n" + strings.Replace(request, "\nM", "\nA", 1): "line 2: the certificate request",
 	} {
 		if got, err := readCSR(&core.App{}, clitest.WriteFile(t, "csr", text)); got != nil || err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%.30q: %v", text, err)
