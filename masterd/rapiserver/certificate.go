@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -45,7 +47,7 @@ func (c *certificates) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 		return nil, err
 	}
 
-	names, addrs := c.listNamesAndAddresses(s)
+	names, addrs := listNamesAndAddresses(s, c.self)
 	from := certInputs{string(s.RAPI.Cert), string(s.CA.Cert), s.RAPI.Since, fmt.Sprint(names, addrs)}
 
 	c.mu.Lock()
@@ -73,18 +75,48 @@ func (c *certificates) isDue() bool {
 	return misdated || !now.Before(c.until)
 }
 
-// listNamesAndAddresses lists the names and addresses at which clients reach this candidate.
-func (c *certificates) listNamesAndAddresses(s *state.State) ([]cluster.Name, []netip.Addr) {
-	var names []cluster.Name
-	addrs := c.self.Addresses
-	if n := s.Node(c.self.UUID); n != nil {
+// listNamesAndAddresses lists the names and addresses at which clients reach the candidate self. They
+// include the loopback names, for clients on the candidate and for SSH tunnels to it.
+func listNamesAndAddresses(s *state.State, self *standing.Node) (names []cluster.Name, addrs []netip.Addr) {
+	addrs = self.Addresses
+	if n := s.Node(self.UUID); n != nil {
 		names = append(names, n.Name)
 		addrs = n.Addresses
 	}
-	if a := s.Params.MasterAddress; a != nil {
-		addrs = append(addrs[:len(addrs):len(addrs)], a.Address.Addr())
+	names = append(names, s.Cluster.Name)
+
+	for _, name := range slices.Clone(names) {
+		if short, ok := findShortName(s, name); ok {
+			names = appendMissing(names, short)
+		}
 	}
-	return append(names, s.Cluster.Name), addrs
+
+	addrs = slices.Clone(addrs)
+	if a := s.Params.MasterAddress; a != nil {
+		addrs = appendMissing(addrs, a.Address.Addr())
+	}
+	return appendMissing(names, "localhost"), appendMissing(addrs, netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback())
+}
+
+// findShortName returns the first label of name. It reports whether that label is a valid host name
+// with which no other node's name begins.
+func findShortName(s *state.State, name cluster.Name) (cluster.Name, bool) {
+	short, _, _ := strings.Cut(string(name), ".")
+	for _, n := range s.Nodes {
+		if label, _, _ := strings.Cut(string(n.Name), "."); label == short && n.Name != name {
+			return "", false
+		}
+	}
+	return cluster.Name(short), cluster.Name(short).Check() == nil
+}
+
+func appendMissing[T comparable](list []T, items ...T) []T {
+	for _, item := range items {
+		if !slices.Contains(list, item) {
+			list = append(list, item)
+		}
+	}
+	return list
 }
 
 func (c *certificates) make(s *state.State, names []cluster.Name, addrs []netip.Addr) (*tls.Certificate, error) {
