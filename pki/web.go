@@ -7,7 +7,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"errors"
+	"encoding/pem"
 	"fmt"
 	"net/netip"
 	"net/url"
@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/input/pemfile"
 )
 
 // RAPIRequest describes a server certificate for the remote API. It lists all names and addresses at
@@ -32,7 +33,7 @@ func (ca *CA) IssueRAPI(r RAPIRequest, now time.Time) ([]byte, error) {
 		return nil, fmt.Errorf("issue certificate: %d names, want 1 to %d", len(r.Names), maxAddresses)
 	}
 
-	req := Request{Kind: KindRAPI, Node: r.Node, Name: r.Names[0], Addresses: r.Addresses, PublicKey: r.PublicKey}
+	req := Request{Kind: KindRAPI, Node: r.Node, Name: r.Names[0], PublicKey: r.PublicKey}
 	if err := req.check(); err != nil {
 		return nil, fmt.Errorf("issue certificate: %w", err)
 	}
@@ -46,6 +47,14 @@ func (ca *CA) IssueRAPI(r RAPIRequest, now time.Time) ([]byte, error) {
 			return nil, fmt.Errorf("issue certificate: %w", err)
 		}
 		tmpl.DNSNames = append(tmpl.DNSNames, string(name))
+	}
+
+	// Add the addresses here, because the list may be longer than Request allows for a node.
+	for _, address := range r.Addresses {
+		if err := cluster.CheckAddr(address); err != nil {
+			return nil, fmt.Errorf("issue certificate: %w", err)
+		}
+		tmpl.IPAddresses = append(tmpl.IPAddresses, address.AsSlice())
 	}
 
 	return ca.sign(tmpl, r.PublicKey)
@@ -90,41 +99,50 @@ func (ca *CA) sign(tmpl *x509.Certificate, key crypto.PublicKey) ([]byte, error)
 	return der, nil
 }
 
-// WebPair parses a PEM certificate chain and key that an administrator supplied for the remote API's
-// server. The certificate may come from any CA, but it must match the key, be valid at time now, and
+// WebPair is a certificate chain and key that an administrator supplied for the remote API's server, in
+// the form in which they are stored.
+type WebPair struct {
+	Leaf  *x509.Certificate
+	Chain []byte         // PEM certificates, in the order in which the server sends them
+	Key   cluster.Secret // one PEM block
+}
+
+// ParseWebPair combines the certificates and the private key among the blocks. The server's
+// certificate may come from any CA, but it must be the only one for the key, be valid at time now, and
 // allow server authentication.
-func WebPair(chain []byte, key cluster.Secret, now time.Time) (tls.Certificate, error) {
-	pair, err := tls.X509KeyPair(chain, key.Reveal())
+func ParseWebPair(blocks pemfile.Blocks, now time.Time) (*WebPair, error) {
+	pair, err := pemfile.ParsePair(blocks, blocks)
 	if err != nil {
-		return tls.Certificate{}, errors.New("certificate and key are not readable, or do not belong together")
+		return nil, err
 	}
 
-	leaf := pair.Leaf
+	leaf := pair.Chain[0]
+	second := slices.IndexFunc(pair.Chain[1:], pair.HasKeyOf)
 	switch {
-	case len(pair.Certificate) > maxChain:
-		return tls.Certificate{}, fmt.Errorf("%d certificates, the limit is %d", len(pair.Certificate), maxChain)
+	case second >= 0:
+		return nil, fmt.Errorf("%s: a second certificate for the private key begins here: keep only the one to serve", pair.Chain[1+second].Block.Locate())
+	case len(pair.Chain) > maxChain:
+		return nil, fmt.Errorf("%d certificates, the limit is %d", len(pair.Chain), maxChain)
 	case now.Before(leaf.NotBefore) || now.After(leaf.NotAfter):
-		return tls.Certificate{}, fmt.Errorf("the certificate is valid only from %s to %s",
-			leaf.NotBefore.Format(time.RFC3339), leaf.NotAfter.Format(time.RFC3339))
+		return nil, fmt.Errorf("%s: the certificate is valid only from %s to %s",
+			leaf.Block.Locate(), leaf.NotBefore.Format(time.RFC3339), leaf.NotAfter.Format(time.RFC3339))
 	case len(leaf.ExtKeyUsage) > 0 && !slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageServerAuth) && !slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageAny):
-		return tls.Certificate{}, errors.New("the certificate's extended key usage does not include server authentication")
+		return nil, fmt.Errorf("%s: the certificate's extended key usage does not include server authentication", leaf.Block.Locate())
+	}
+	if err := tryPair(new(pair.MakeTLSCertificate())); err != nil {
+		return nil, err
 	}
 
-	if err := tryPair(&pair); err != nil {
-		return tls.Certificate{}, err
+	out := &WebPair{Leaf: leaf.Certificate, Key: cluster.NewSecret(pem.EncodeToMemory(&pair.KeyBlock.Block))}
+	for _, cert := range pair.Chain {
+		out.Chain = append(out.Chain, EncodeCert(cert.Raw)...)
 	}
-	return pair, nil
+	return out, nil
 }
 
 // tryPair checks that pair would work in a TLS 1.3 handshake. A key can match its certificate and still
 // be unusable for TLS, for example because of its size or curve.
 func tryPair(pair *tls.Certificate) error {
-	for i, der := range pair.Certificate {
-		if _, err := x509.ParseCertificate(der); err != nil {
-			return fmt.Errorf("certificate %d of the chain is damaged: %w", i+1, err)
-		}
-	}
-
 	hello := tls.ClientHelloInfo{SupportedVersions: []uint16{tls.VersionTLS13}, SignatureSchemes: []tls.SignatureScheme{
 		tls.PSSWithSHA256, tls.ECDSAWithP256AndSHA256, tls.ECDSAWithP384AndSHA384, tls.ECDSAWithP521AndSHA512, tls.Ed25519,
 	}}

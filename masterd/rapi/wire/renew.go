@@ -31,8 +31,8 @@ func (r Renew) Any() bool {
 }
 
 // RAPICertificate is the body of a request to install a server certificate for the remote API that the
-// administrator supplies. Both fields are PEM. Certificate is a chain that begins with the server
-// certificate.
+// administrator supplies. Both fields are PEM. Certificate holds the server certificate and its
+// issuers, in any order.
 type RAPICertificate struct {
 	Certificate []byte `json:"certificate"`
 	Key         []byte `json:"key"`

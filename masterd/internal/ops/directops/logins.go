@@ -1,10 +1,12 @@
 package directops
 
 import (
+	"fmt"
 	"strings"
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/input/pemfile"
 	"rolekey/internal/input/rapiusers"
 	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/internal/ops"
@@ -100,9 +102,28 @@ func PlanUser(s *state.State, name string, req wire.UserSet, person string) (ops
 // PlanRAPICertificate validates a user-supplied server certificate for the remote API, and returns the
 // command that installs it.
 func PlanRAPICertificate(req wire.RAPICertificate, now time.Time) (ops.Command, error) {
-	key := cluster.NewSecret(req.Key)
-	if _, err := pki.WebPair(req.Certificate, key, now); err != nil {
+	pair, err := parseWebPair(req, now)
+	if err != nil {
 		return ops.Command{}, ops.RefuseInput("The certificate cannot be used: %v", err)
 	}
-	return ops.RAPICertSet.MakeCommand(state.RAPICertChange{Cert: req.Certificate, Key: key}), nil
+	return ops.RAPICertSet.MakeCommand(state.RAPICertChange{Cert: pair.Chain, Key: pair.Key}), nil
+}
+
+func parseWebPair(req wire.RAPICertificate, now time.Time) (*pki.WebPair, error) {
+	if max(len(req.Certificate), len(req.Key)) > state.MaxRAPICert {
+		return nil, fmt.Errorf("certificate and key may have at most %d bytes each", state.MaxRAPICert)
+	}
+
+	certs, err := pemfile.Parse(`"certificate"`, req.Certificate)
+	if err != nil {
+		return nil, err
+	}
+	keys, err := pemfile.Parse(`"key"`, req.Key)
+	if err != nil {
+		return nil, err
+	}
+
+	all := append(certs, keys...)
+	defer all.Clear()
+	return pki.ParseWebPair(all, now)
 }

@@ -99,6 +99,7 @@ func MakeWebPEM(t *testing.T, end time.Time) (cert, key []byte) {
 	}
 
 	tmpl := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "rapi.lab.test"}, NotBefore: end.AddDate(-1, 0, 0), NotAfter: end}
+	tmpl.DNSNames = []string{"*.lab.test"}
 	der, err := x509.CreateCertificate(rand.Reader, tmpl, tmpl, k.Public(), k)
 	if err != nil {
 		t.Fatal(err)

@@ -1,80 +1,67 @@
 package keys
 
 import (
-	"bytes"
-	"encoding/pem"
+	"context"
+	"errors"
 	"fmt"
-	"strings"
 
-	"rolekey/cluster"
-	"rolekey/internal/input/usertext"
+	"rolekey/internal/finding"
+	"rolekey/internal/input/pemfile"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/pki"
 	"rolekey/tools/internal/apiclient"
 	"rolekey/tools/internal/cli/core"
 )
 
-// ownRAPICertificate reads and checks the server certificate that the administrator supplies with
-// --rapi-certificate. It returns nil if the option is not given. It is called before the renewal
-// changes anything.
-func ownRAPICertificate(a *core.App, f *renewFlags) (*wire.RAPICertificate, error) {
+// ownCertificate is a server certificate for the remote API that the administrator supplies.
+type ownCertificate struct {
+	body     wire.RAPICertificate
+	warnings finding.List
+}
+
+// readOwnCertificate reads and checks the files of --rapi-certificate and --rapi-key. It returns nil if
+// the options are not given. It is called before the renewal changes anything.
+func readOwnCertificate(ctx context.Context, a *core.App, f *renewFlags) (*ownCertificate, error) {
 	if f.certFile == "" {
 		return nil, nil
 	}
 
-	chain, key, err := readPEM(f.certFile)
+	var pair *pki.WebPair
+	blocks, err := readOwnBlocks(f)
+	if err == nil {
+		pair, err = pki.ParseWebPair(blocks, a.Now())
+	}
 	if err != nil {
-		return nil, err
+		return nil, core.UsageErrorf("Unable to load X509 certificate from %s: %v", f.certFile, explainMissingPart(f, err))
 	}
 
-	if f.keyFile != "" {
-		_, own, err := readPEM(f.keyFile)
-		switch {
-		case err != nil:
-			return nil, err
-		case len(key) > 0:
-			return nil, core.UsageErrorf("%s already contains a key, so leave out --rapi-key", f.certFile)
-		}
-		key = own
-	}
-
-	switch {
-	case len(chain) == 0:
-		return nil, core.UsageErrorf("Unable to load X509 certificate from %s: it contains none in PEM format", f.certFile)
-	case len(key) == 0:
-		return nil, core.UsageErrorf("Unable to load X509 certificate from %s: "+
-			"its private key is missing; add it to the file, or give its file with --rapi-key", f.certFile)
-	}
-
-	if _, err := pki.WebPair(chain, cluster.NewSecret(key), a.Now()); err != nil {
-		return nil, core.UsageErrorf("Unable to load X509 certificate from %s: %v", f.certFile, err)
-	}
-	return &wire.RAPICertificate{Certificate: chain, Key: key}, nil
+	return &ownCertificate{body: wire.RAPICertificate{Certificate: pair.Chain, Key: pair.Key.Reveal()}}, nil
 }
 
-// readPEM reads a PEM file, and separates its blocks into the certificate chain and the private key.
-func readPEM(path string) (chain, key []byte, err error) {
-	text, err := usertext.ReadPEM(path, nil, apiclient.MaxPEM)
-	if err != nil {
-		return nil, nil, core.UsageErrorf("Unable to load X509 certificate from %s: %v", path, err)
+// readOwnBlocks returns the PEM blocks of the files of both --rapi-certificate and --rapi-key.
+func readOwnBlocks(f *renewFlags) (pemfile.Blocks, error) {
+	blocks, err := pemfile.Read(f.certFile, apiclient.MaxPEM)
+	if err != nil || f.keyFile == "" {
+		return blocks, err
+	}
+	if len(blocks.SelectKeys()) > 0 {
+		return nil, errors.New("it already contains a key, so leave out --rapi-key")
 	}
 
-	var certs, keys bytes.Buffer
-	for {
-		var block *pem.Block
-		block, text = pem.Decode(text)
-		if block == nil {
-			return certs.Bytes(), keys.Bytes(), nil
-		}
+	more, err := pemfile.Read(f.keyFile, apiclient.MaxPEM)
+	return append(blocks, more...), err
+}
 
-		into := &certs
-		if strings.HasSuffix(block.Type, "PRIVATE KEY") {
-			into = &keys
-		} else if block.Type != "CERTIFICATE" {
-			continue // skip other blocks, such as EC PARAMETERS
-		}
-		if err := pem.Encode(into, block); err != nil {
-			return nil, nil, fmt.Errorf("read %s: %w", path, err)
-		}
+// explainMissingPart rewords the error for a missing certificate or key in terms of the command's
+// options. It returns other errors unchanged.
+func explainMissingPart(f *renewFlags, err error) error {
+	switch {
+	case errors.Is(err, pemfile.ErrNoCertificate):
+		return errors.New("it contains none in PEM format")
+	case errors.Is(err, pemfile.ErrNoKey) && f.keyFile != "":
+		return fmt.Errorf("%s contains %w", f.keyFile, err)
+	case errors.Is(err, pemfile.ErrNoKey):
+		return errors.New("its private key is missing; add it to the file, or give its file with --rapi-key")
 	}
+	return err
 }

@@ -92,7 +92,7 @@ func renewCrypto(a *core.App, cmd *cobra.Command, f *renewFlags) error {
 		return resumeRenewal(cmd.Context(), a)
 	}
 
-	own, err := ownRAPICertificate(a, f)
+	own, err := readOwnCertificate(cmd.Context(), a, f)
 	if err != nil {
 		return err
 	}
@@ -226,7 +226,7 @@ type RenewReport struct {
 	Remaining  remaining.List `json:"remaining"`
 }
 
-func renewNow(ctx context.Context, a *core.App, f *renewFlags, own *wire.RAPICertificate) error {
+func renewNow(ctx context.Context, a *core.App, f *renewFlags, own *ownCertificate) error {
 	if !a.IsInteractive() { // on a terminal, the status line shows the progress instead
 		a.PrintNote("%s", f.ChooseWording("Replacing the selected keys. Run gnt-cluster verify afterwards.", "Checking what would be replaced."))
 	}
@@ -240,20 +240,24 @@ func renewNow(ctx context.Context, a *core.App, f *renewFlags, own *wire.RAPICer
 	var answer wire.RAPICertificateKnown
 	switch {
 	case own != nil && f.DryRun:
-		if err := checkOwnCertificate(ctx, a, own, &answer); err != nil {
+		if err := checkOwnCertificate(ctx, a, &own.body, &answer); err != nil {
 			return err
 		}
 		a.PrintResult("Dry run: would install the certificate of %s for the remote API", f.certFile)
 	case own != nil:
-		if err := a.Client.Call(ctx, http.MethodPut, "/2/rapi-certificate", own, &answer); err != nil {
+		if err := a.Client.Call(ctx, http.MethodPut, "/2/rapi-certificate", &own.body, &answer); err != nil {
 			return err
 		}
 		a.PrintResult("The certificate of %s is installed for the remote API. Each master candidate uses it as soon as it is reachable.", f.certFile)
 		a.PrintNote("Workstations must trust the CA of that certificate: name its file as ca in each profile.")
 	}
 
+	findings := answer.Known
+	if own != nil {
+		findings = append(findings, own.warnings...)
+	}
 	if !f.Any() {
-		return a.End(ctx, jobend.Ending{JSON: out, Findings: answer.Known, DryRun: f.DryRun})
+		return a.End(ctx, jobend.Ending{JSON: out, Findings: findings, DryRun: f.DryRun})
 	}
 
 	return jobrun.RunJob(ctx, a, f.Submission, http.MethodPut, "/2/renew-crypto", f.Renew, func(e *jobend.Ending) error {
@@ -262,7 +266,7 @@ func renewNow(ctx context.Context, a *core.App, f *renewFlags, own *wire.RAPICer
 		out.Remaining = e.Job.Remaining
 		out.Incomplete, out.Waiting = e.Job.ListIncomplete(), e.Job.ListWaiting()
 		e.JSON = out
-		e.Findings = append(e.Findings, answer.Known...)
+		e.Findings = append(e.Findings, findings...)
 		if !jobrun.ShortenEnding(a, e) && !e.Job.ListFindings().LeavesOpen() {
 			e.Result = f.describeSuccess()
 			e.Quiet = true
