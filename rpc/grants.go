@@ -179,6 +179,10 @@ type RootsReport struct {
 	// include removed root certificates and unrelated CAs. An empty list proves nothing. Releases up to
 	// 0.4.0 do not send it.
 	Requested [][]byte `json:"requested,omitempty"`
+
+	// NoClientAuth is true if that handshake completed without a request for a client certificate.
+	// Releases up to 0.9.0 do not send it.
+	NoClientAuth bool `json:"no_client_auth,omitempty"`
 }
 
 // ServiceState is the run state of a systemd unit.

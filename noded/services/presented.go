@@ -58,6 +58,7 @@ func (f *Follower) addPresented(ctx context.Context, r *rpc.GrantsReport) {
 		}
 		if roots[g.Name] != nil && !isLoading(r, i, grants.PartRoots) {
 			roots[g.Name].Requested = result.Requested
+			roots[g.Name].NoClientAuth = result.NoClientAuth
 		}
 		return nil
 	})

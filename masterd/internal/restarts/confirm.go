@@ -125,6 +125,15 @@ func (s Service) IsConfirmed(g *state.Grants, part grants.Part) bool {
 		(part == grants.PartRoots && s.JudgeRequested(g, s.Item.ListAuthorities()...) == PresentsCurrent)
 }
 
+// VerifiesNoPeer reports whether the service is known to need neither ca.pem nor crl.pem. That is the
+// case if its certificate is only for a server, and the TLS handshake shows that the server presents
+// this certificate and asks for no client certificate. A service with a client certificate may need
+// both files to verify other servers.
+func (s Service) VerifiesNoPeer() bool {
+	isServerOnly := s.Item.Certificate != nil && !slices.Contains(s.Item.Certificate.Use, grants.UseClient)
+	return isServerOnly && s.JudgePresented() != PresentsUnknown && s.findRoots().NoClientAuth
+}
+
 // ListParts returns the parts of grant i (root certificates, certificate or value) that its service
 // must be shown to have loaded. The revocation list is left out, because a TLS handshake does not
 // reveal it and a change to it triggers no restart.
@@ -151,7 +160,9 @@ func (s Service) listUnconfirmed(g *state.Grants) []grants.Part {
 	if s.Item.Unit() == "" {
 		return nil
 	}
-	return slices.DeleteFunc(ListParts(s.Item), func(part grants.Part) bool { return s.IsConfirmed(g, part) })
+	return slices.DeleteFunc(ListParts(s.Item), func(part grants.Part) bool {
+		return s.IsConfirmed(g, part) || (part == grants.PartRoots && s.VerifiesNoPeer())
+	})
 }
 
 // IsStopped reports whether a unit is known to have no process.
@@ -194,7 +205,8 @@ func (s Service) JudgeEvidence(g *state.Grants) grants.Evidence {
 }
 
 // ListProvable predicts for which parts of the grant, such as the certificate, Rolekey will be able to
-// verify that the service has loaded the next change.
+// verify that the service has loaded the next change. A part that the service does not need (see
+// VerifiesNoPeer) is included.
 //
 // If the grant's check address answers a TLS handshake, the handshake counts as evidence even while the
 // unit is stopped. The reason is that its result can still hold up a CA rotation.
@@ -206,7 +218,7 @@ func (s Service) ListProvable(g *state.Grants) []grants.Part {
 		return ListParts(s.Item)
 	case s.JudgePresented() == PresentsUnknown:
 		return nil
-	case slices.ContainsFunc(s.Item.ListAuthorities(), namesNoRoot):
+	case slices.ContainsFunc(s.Item.ListAuthorities(), namesNoRoot) && !s.VerifiesNoPeer():
 		return []grants.Part{grants.PartCertificate}
 	}
 	return ListParts(s.Item)

@@ -14,7 +14,7 @@ import (
 // revocation, or the service presents a certificate that was issued after it. A TLS handshake does not
 // reveal the list itself, but a program loads the list together with its certificate.
 func (s Service) mayLackRevocation(g *state.Grants) bool {
-	if s.Item.Unit() == "" || s.HasStartedWith(grants.PartCRL) {
+	if s.Item.Unit() == "" || s.HasStartedWith(grants.PartCRL) || s.VerifiesNoPeer() {
 		return false
 	}
 

@@ -219,6 +219,7 @@ func (c *caRotation) judgeEvidence(s service, r *rpc.GrantsReport) service {
 		return s.withProgress(failed, refutedText)
 	case state == rpc.UnopenedStale:
 		return s.withProgress(failed, "it reads "+part.NameFile()+" when it starts, but has not done so for its reload")
+	case part == grants.PartRoots && seen.VerifiesNoPeer():
 	case s.progress == confirmed && !seen.HasStartedWith(part):
 		return s.withProgress(unconfirmed, "nothing shows that it uses its newest "+part.NameFile())
 	}

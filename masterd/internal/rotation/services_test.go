@@ -2,6 +2,7 @@ package rotation
 
 import (
 	"crypto/x509"
+	"slices"
 	"strings"
 	"testing"
 
@@ -65,6 +66,34 @@ func TestCertificateRequestDecidesTrustAndDrop(t *testing.T) {
 		s.Report.Services[0].Unopened = []rpc.UnopenedPart{{Grant: "web", Part: grants.PartRoots, State: c.unopened}}
 		if plan, evidence := summarizePlan(MakePlan(in)), s.JudgeEvidence(in.State.Grants); plan != c.plan || evidence != c.evidence {
 			t.Errorf("%+v: got %s and %s", c, plan, evidence)
+		}
+	}
+}
+
+// A server that asks for no client certificate does not need ca.pem, unless it may also be a client.
+func TestServerWithoutClientAuthNeedsNoRoots(t *testing.T) {
+	server, both := []string{grants.UseServer}, []string{grants.UseClient, grants.UseServer}
+	for name, c := range map[string]struct {
+		use          []string
+		presented    string
+		noClientAuth bool
+		want         grants.Evidence
+	}{
+		"asks for none":                {server, "01", true, grants.EvidenceConfirmed},
+		"asks, or the node is too old": {server, "01", false, grants.EvidenceUnconfirmed},
+		"is also a client":             {both, "01", true, grants.EvidenceUnconfirmed},
+		"another server has the port":  {server, "ff", true, grants.EvidenceUnconfirmed},
+	} {
+		for _, phase := range []int{1, 3} {
+			in, s := newHandshake(t, phase, "")
+			s.Item.Certificate.Use = c.use
+			s.Report.Grants[0].Presented = c.presented
+			s.Report.Roots[0].NoClientAuth = c.noClientAuth
+
+			isProvable := slices.Contains(s.ListProvable(in.State.Grants), grants.PartRoots)
+			if got := s.JudgeEvidence(in.State.Grants); got != c.want || isProvable != (c.want == grants.EvidenceConfirmed) {
+				t.Errorf("%s, phase %d: got %s (provable: %v), want %s", name, phase, got, isProvable, c.want)
+			}
 		}
 	}
 }

@@ -27,6 +27,10 @@ type Result struct {
 	Answered    bool // the server completed or refused the handshake, or spoke another protocol
 	Certificate *x509.Certificate
 	Requested   [][]byte // DER subjects of the CAs that the server accepts for client certificates
+
+	// NoClientAuth is true if the handshake completed without a request for a client certificate. An
+	// empty Requested does not show that, because a request need not list any CA.
+	NoClientAuth bool
 }
 
 var errRequested = errors.New("the server asks for a client certificate")
@@ -54,6 +58,7 @@ func ProbeServer(ctx context.Context, t Target) (r Result, err error) {
 
 	switch conn, err := dialer.DialContext(ctx, "tcp", t.Address.String()); {
 	case err == nil:
+		r.NoClientAuth = true
 		_ = conn.Close() // no data was written, so ignore errors
 	case !errors.Is(err, errRequested):
 		r.Answered = ctx.Err() == nil && !isTransportError(err)

@@ -47,6 +47,22 @@ func TestCertificateAndRoots(t *testing.T) {
 	}
 }
 
+// A request that lists no CA, or that the client may decline, is still a request.
+func TestNoClientAuth(t *testing.T) {
+	model := httptest.NewTLSServer(nil)
+	model.Close()
+	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
+		for _, auth := range []tls.ClientAuthType{tls.NoClientCert, tls.RequestClientCert, tls.VerifyClientCertIfGiven, tls.RequireAnyClientCert} {
+			r, err := probeFunction(t, func(c net.Conn, _ func()) {
+				_ = tls.Server(c, &tls.Config{Certificates: model.TLS.Certificates, MaxVersion: version, ClientAuth: auth}).Handshake()
+			})
+			if want := auth == tls.NoClientCert; err != nil || r.NoClientAuth != want {
+				t.Errorf("%s, %s: got %v (%v), want %v", tls.VersionName(version), auth, r.NoClientAuth, err, want)
+			}
+		}
+	}
+}
+
 func TestServerWithoutCertificate(t *testing.T) {
 	for name, c := range map[string]struct {
 		serve    func(net.Conn, func())
@@ -57,7 +73,7 @@ func TestServerWithoutCertificate(t *testing.T) {
 		"closes":      {func(c net.Conn, _ func()) { _ = c.Close() }, false},
 		"hangs":       {func(_ net.Conn, expire func()) { expire() }, false},
 	} {
-		if r, err := probeFunction(t, c.serve); err == nil || r.Certificate != nil || r.Answered != c.answered {
+		if r, err := probeFunction(t, c.serve); err == nil || r.Certificate != nil || r.NoClientAuth || r.Answered != c.answered {
 			t.Errorf("%s: %+v, %v", name, r, err)
 		}
 	}
