@@ -65,13 +65,9 @@ func (publicHalf) Sign(io.Reader, []byte) (*ssh.Signature, error) {
 	return nil, errors.New("sshd accepts a key that nobody has")
 }
 
-// Algorithms implements ssh.MultiAlgorithmSigner. An RSA key is offered with SHA-512, as by ssh(1).
-func (b *Bait) Algorithms() []string {
-	if keyType := b.Signer.PublicKey().Type(); keyType != ssh.KeyAlgoRSA {
-		return []string{keyType}
-	}
-	return []string{ssh.KeyAlgoRSASHA512}
-}
+// Algorithms implements ssh.MultiAlgorithmSigner. Like ssh(1), the library offers an RSA key with the
+// first of them that sshd announces.
+func (b *Bait) Algorithms() []string { return listAlgorithms(b.Signer.PublicKey().Type()) }
 
 // SignWithAlgorithm implements ssh.AlgorithmSigner.
 func (b *Bait) SignWithAlgorithm(random io.Reader, data []byte, _ string) (*ssh.Signature, error) {

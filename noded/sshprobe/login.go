@@ -67,9 +67,8 @@ func tryLogin(ctx context.Context, t rpc.SSHTarget, user string, own []ssh.Signe
 		return r
 	}
 
-	own = preferSHA512(own)
 	accepted := false
-	err = probeWith(ctx, t, user, dial, ssh.PublicKeys(append([]ssh.Signer{bait}, own...)...), func(c *ssh.Client) error {
+	err = probeWith(ctx, t, user, dial, ssh.PublicKeys(preferSHA512(append([]ssh.Signer{bait}, own...))...), func(c *ssh.Client) error {
 		accepted = true
 		if bait.taken.Load() || !bait.Offered.Load() {
 			// sshd accepted the throwaway key, or required no key at all.
@@ -85,7 +84,7 @@ func tryLogin(ctx context.Context, t rpc.SSHTarget, user string, own []ssh.Signe
 	}
 	if tooMany(err) {
 		// sshd allows only one attempt per connection, so try again without the throwaway key.
-		err = probeWith(ctx, t, user, dial, ssh.PublicKeys(own...), checkShell)
+		err = probeWith(ctx, t, user, dial, ssh.PublicKeys(preferSHA512(own)...), checkShell)
 	} else if bait.Offered.Load() && r.Stranger == "" && (accepted || ctx.Err() == nil) {
 		// sshd refused the throwaway key. The condition excludes a timeout, after which sshd may not
 		// have decided yet.
@@ -96,20 +95,6 @@ func tryLogin(ctx context.Context, t rpc.SSHTarget, user string, own []ssh.Signe
 		r.Error, r.Fault = err.Error(), classifyError(err)
 	}
 	return r
-}
-
-// preferSHA512 offers each RSA key with SHA-512 first, as ssh(1) does. Go's ssh library would try only
-// SHA-256, because sshd announces that algorithm even when configured to refuse it.
-func preferSHA512(keys []ssh.Signer) (list []ssh.Signer) {
-	for _, k := range keys {
-		if a, ok := k.(ssh.AlgorithmSigner); ok {
-			if first, err := ssh.NewSignerWithAlgorithms(a, []string{ssh.KeyAlgoRSASHA512}); err == nil { // fails for keys other than RSA
-				list = append(list, first)
-			}
-		}
-		list = append(list, k)
-	}
-	return list
 }
 
 // classifyError returns the fault code for the error of a failed login.
@@ -162,9 +147,18 @@ func NewBait() (*Bait, error) {
 }
 
 // PublicKey implements ssh.Signer.
-func (b *Bait) PublicKey() ssh.PublicKey {
-	b.Offered.Store(true)
-	return b.Signer.PublicKey()
+func (b *Bait) PublicKey() ssh.PublicKey { return watchedKey{b.Signer.PublicKey(), &b.Offered} }
+
+// watchedKey is a public key that records when it is serialized. The ssh library does that only to send
+// the key, whereas it also calls PublicKey for keys that it skips.
+type watchedKey struct {
+	ssh.PublicKey
+	sent *atomic.Bool
+}
+
+func (k watchedKey) Marshal() []byte {
+	k.sent.Store(true)
+	return k.PublicKey.Marshal()
 }
 
 // Sign implements ssh.Signer.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"slices"
 
 	"golang.org/x/crypto/ssh"
 
@@ -12,52 +13,74 @@ import (
 	"rolekey/internal/sshparse"
 )
 
-// maxAuthTries is the default of sshd's MaxAuthTries. sshd logs an error when it has refused that many
-// keys on one connection.
-const maxAuthTries = 6
-
 // ErrNoKeyNeeded means that an sshd accepted a login before the client had offered any key.
 var ErrNoKeyNeeded = errors.New("it accepts logins without a key")
 
 // OfferPublicKeys asks an sshd whether it would accept each of the given keys for the user. No private
-// keys are needed. accepted[i] is the answer for keys[i]; if there are fewer answers than keys, err
-// says why. The host key is not checked, so the caller must be sure which server the connect function
-// reaches.
+// keys are needed. accepted has the answers for keys, followed by those for valid; if there are fewer
+// answers, err says why. The host key is not checked, so the caller must be sure which server the connect
+// function reaches.
 //
-// Up to six keys share one connection. By default sshd logs an error after six refusals, so the caller
-// should pass a sixth key only if sshd is expected to accept that key. A longer list is offered in
-// groups of five.
-func OfferPublicKeys(ctx context.Context, connect func(context.Context) (net.Conn, error), user string, keys []cluster.SSHKey) (accepted []bool, err error) {
-	keysPerConnection := maxAuthTries
-	if len(keys) > maxAuthTries {
-		keysPerConnection--
-	}
+// A key counts as refused only if sshd has refused it with each of its signature algorithms. sshd logs an
+// error when the refusals on one connection reach MaxAuthTries, so a connection has at most maxRefusals
+// offers. The keys in valid are expected to be accepted, and may exceed that limit by one offer.
+func OfferPublicKeys(
+	ctx context.Context, connect func(context.Context) (net.Conn, error), user string, maxRefusals int, keys, valid []cluster.SSHKey,
+) (accepted []bool, err error) {
+	pending := listOffers(slices.Concat(keys, valid))
+	for len(pending) > 0 {
+		n := min(len(pending), maxRefusals)
+		if n < len(pending) && pending[n].index >= len(keys) {
+			n++
+		}
 
-	for len(accepted) < len(keys) {
-		rest := keys[len(accepted):]
-		answers, err := offerOnOneConnection(ctx, connect, user, rest[:min(len(rest), keysPerConnection)])
+		answers, err := offerOnOneConnection(ctx, connect, user, pending[:n])
 		if len(answers) == 0 {
 			return accepted, err
 		}
-		accepted = append(accepted, answers...)
+
+		for i, isAccepted := range answers {
+			if isAccepted || pending[i].isLast {
+				accepted = append(accepted, isAccepted)
+			}
+		}
+		pending = slices.DeleteFunc(pending[len(answers):], func(o offer) bool { return o.index < len(accepted) })
 	}
 	return accepted, nil
 }
 
-// offerOnOneConnection offers keys in order until sshd accepts one or closes the connection, and
+// offer is a key together with one of its signature algorithms.
+type offer struct {
+	key       cluster.SSHKey
+	algorithm string
+	index     int  // the key's position in the caller's list
+	isLast    bool // true for the key's last algorithm
+}
+
+func listOffers(keys []cluster.SSHKey) (offers []offer) {
+	for index, k := range keys {
+		all := listAlgorithms(k.Type)
+		for i, algorithm := range all {
+			offers = append(offers, offer{k, algorithm, index, i == len(all)-1})
+		}
+	}
+	return offers
+}
+
+// offerOnOneConnection makes the offers in order until sshd accepts one or closes the connection, and
 // returns sshd's answers so far. The error matters only if there are no answers; it then gives the
 // reason.
-func offerOnOneConnection(ctx context.Context, connect func(context.Context) (net.Conn, error), user string, keys []cluster.SSHKey) ([]bool, error) {
+func offerOnOneConnection(ctx context.Context, connect func(context.Context) (net.Conn, error), user string, offers []offer) ([]bool, error) {
 	var baits []*Bait
 	var signers []ssh.Signer
-	for _, k := range keys {
-		public, err := sshparse.ParseKey(k.Blob)
+	for _, o := range offers {
+		public, err := sshparse.ParseKey(o.key.Blob)
 		if err != nil {
 			return nil, err
 		}
 		b := &Bait{Signer: publicHalf{public}}
 		baits = append(baits, b)
-		signers = append(signers, b)
+		signers = append(signers, fixedAlgorithm{b, o.algorithm})
 	}
 
 	raw, err := openConnection(ctx, func(ctx context.Context, _ netip.AddrPort) (net.Conn, error) { return connect(ctx) }, netip.AddrPort{})

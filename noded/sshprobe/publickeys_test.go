@@ -41,7 +41,7 @@ func TestOfferPublicKeys(t *testing.T) {
 			last++
 			return (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 254, 0, last)}}).DialContext(ctx, "tcp", d.Addr.String())
 		}
-		if got, err := OfferPublicKeys(t.Context(), connect, d.Account, keys); !slices.Equal(got, want) || (err == nil) != (want != nil) {
+		if got, err := OfferPublicKeys(t.Context(), connect, d.Account, 5, keys, nil); !slices.Equal(got, want) || (err == nil) != (want != nil) {
 			t.Errorf("%q: %v, %v; want %v", options, got, err, want)
 		}
 	}

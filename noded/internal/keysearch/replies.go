@@ -33,20 +33,20 @@ func (t target) askTwice(ctx context.Context, keys []cluster.SSHKey) (r reply, e
 	return r, err
 }
 
-// countRefusals returns how many keys can be refused on one connection before sshd logs an error for
+// countRefusals returns how many offers can be refused on one connection before sshd logs an error for
 // reaching MaxAuthTries. The result is between 1 and maxRefusals.
 func (t target) countRefusals() int {
 	return min(max(cmp.Or(t.maxAuthTries, maxRefusals+1)-1, 1), maxRefusals)
 }
 
 // offerFirstKeys offers sshd as many of the revoked keys as fit on one connection. It then offers a
-// valid key, to detect an sshd that refuses every key. All these keys share one connection, because
-// connecting is the most expensive part of confirming a revocation. The valid key comes last, since an
-// accepted key ends the connection.
+// valid key, to detect an sshd that refuses every key. These keys share one connection, unless some
+// need several offers, because connecting is the most expensive part of confirming a revocation. The
+// valid key comes last, since an accepted key ends the connection.
 func (t target) offerFirstKeys(ctx context.Context, keys []cluster.SSHKey) (reply, error) {
 	lost := keys[:min(len(keys), t.countRefusals())]
 	valid := t.chooseValidKey()
-	answers, err := sshprobe.OfferPublicKeys(ctx, t.connect, t.user, slices.Concat(lost, valid))
+	answers, err := sshprobe.OfferPublicKeys(ctx, t.connect, t.user, t.countRefusals(), lost, valid)
 	n := min(len(answers), len(lost))
 	if slices.Contains(answers[n:], false) {
 		err = errRefusesValid
@@ -75,14 +75,7 @@ func (t target) completeReply(ctx context.Context, keys []cluster.SSHKey, r *rep
 // offerInGroups offers keys that sshd is expected to refuse, a few per connection. accepted[i] is the
 // answer for keys[i]. On error, accepted covers only the keys that were answered until then.
 func (t target) offerInGroups(ctx context.Context, keys []cluster.SSHKey) (accepted []bool, err error) {
-	for group := range slices.Chunk(keys, t.countRefusals()) {
-		answers, err := sshprobe.OfferPublicKeys(ctx, t.connect, t.user, group)
-		accepted = append(accepted, answers...)
-		if err != nil {
-			return accepted, err
-		}
-	}
-	return accepted, nil
+	return sshprobe.OfferPublicKeys(ctx, t.connect, t.user, t.countRefusals(), keys, nil)
 }
 
 var errRefusesValid = errors.New("it refuses a valid key, too, from the loopback address of the probe")
@@ -91,7 +84,7 @@ var errRefusesValid = errors.New("it refuses a valid key, too, from the loopback
 // detects an sshd that refuses every key from the probe's address, for example because of AllowUsers.
 // Nothing is signed, so no login takes place.
 func (t target) offerValidKey(ctx context.Context) error {
-	accepted, err := sshprobe.OfferPublicKeys(ctx, t.connect, t.user, t.chooseValidKey())
+	accepted, err := sshprobe.OfferPublicKeys(ctx, t.connect, t.user, t.countRefusals(), nil, t.chooseValidKey())
 	if slices.Contains(accepted, false) {
 		return errRefusesValid
 	}
