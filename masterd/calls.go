@@ -166,6 +166,11 @@ func (c calls) SSHSettle(ctx context.Context, node cluster.NodeID, r rpc.SSHSett
 	return fetchReply[rpc.SSHSettleReply](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodSSHSettle, "", r)
 }
 
+// SSHJudge asks a node whether its sshd's configuration would refuse the keys in r.
+func (c calls) SSHJudge(ctx context.Context, node cluster.NodeID, r rpc.SSHJudgeRequest) (rpc.SSHJudgeReply, error) {
+	return fetchReply[rpc.SSHJudgeReply](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodSSHJudge, "", r)
+}
+
 // GrantsSettle asks a node to wait until its services' credential files match the map, and to report
 // their state.
 func (c calls) GrantsSettle(ctx context.Context, node cluster.NodeID, r rpc.GrantsSettleRequest) (rpc.GrantsReport, error) {

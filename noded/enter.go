@@ -36,6 +36,7 @@ func (d *Daemon) newInstaller() *entry.Installer {
 		Start:       d.startUp,
 		Member:      d.adviseExistingMember,
 		Check:       d.checkEntry,
+		CheckInit:   d.checkFirstKeyType,
 		Step:        d.step,
 		DestroyKeys: d.destroyRoleKeys,
 	})

@@ -26,6 +26,7 @@ func (m *member) routes() {
 	m.server.Handle(rpc.MethodHooks, m.hooks.Serve)
 	m.server.Handle(rpc.MethodSSHProbe, m.reach.ServeLogins)
 	m.server.Handle(rpc.MethodSSHSettle, m.settleSSH)
+	m.server.Handle(rpc.MethodSSHJudge, m.serveSSHJudge)
 	m.server.Handle(rpc.MethodRootKeys, m.serveRootKeys)
 	m.server.Handle(rpc.MethodDisableLines, m.serveDisableLines)
 	m.server.Handle(rpc.MethodAccess, m.serveAccess)

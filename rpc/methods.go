@@ -153,6 +153,17 @@ var (
 	MethodRootKeys  = Method{Name: "root-keys", Verb: http.MethodGet, Path: "/v1/ssh/root-keys", Tier: TierMaster, MaxReply: 4 << 20, Timeout: slowCall}
 )
 
+// MethodSSHJudge asks noded whether its sshd's configuration would refuse certain keys.
+var MethodSSHJudge = Method{
+	Name:     "ssh-judge",
+	Verb:     http.MethodPost,
+	Path:     "/v1/ssh/judge",
+	Tier:     TierMaster,
+	MaxBody:  8 << 20,
+	MaxReply: 4 << 20,
+	Timeout:  slowCall,
+}
+
 // The methods of noded that renew certificates.
 var (
 	MethodCertPrepare = Method{

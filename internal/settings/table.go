@@ -110,6 +110,10 @@ var (
 	// When you change the type, the candidates get new keys while logins keep working. The same happens when
 	// you change --ssh-key-bits, --ssh-key-mode or --ssh-key-storage. An unreachable candidate gets its key
 	// later, and a node whose noded is stopped accepts only the old keys until noded runs again.
+	//
+	// A new type or size is refused if the configuration of an online node's sshd rejects it. If an online
+	// node cannot tell, the change is made, and the command names the node and exits with 3. The same holds
+	// for a node that rejects it if the command also revokes a permission.
 	SSHKeyType = declare(Setting{
 		Flag:       "ssh-key-type",
 		Member:     "ssh_key_type",

@@ -65,6 +65,7 @@ type adapter struct {
 	Confirmer
 	AccessCloser
 	nodekeys.Prover
+	required.SSHJudger
 	verify.GrantAsker
 	verify.KeyFinder
 	verify.Locker
@@ -81,7 +82,7 @@ func adaptCluster(c Cluster, log *zap.Logger) fullCluster {
 		Cluster: c, Confirmer: assertOr[Confirmer](c, f), AccessCloser: assertOr[AccessCloser](c, f), Prover: assertOr[nodekeys.Prover](c, f),
 		GrantAsker: assertOr[verify.GrantAsker](c, f), KeyFinder: assertOr[verify.KeyFinder](c, f), Locker: assertOr[verify.Locker](c, f),
 		remainingLister: assertOr[access.Lister](c, f), lossProver: assertOr[access.Prover](c, f),
-		ScopeChecker: assertOr[access.ScopeChecker](c, f),
+		ScopeChecker: assertOr[access.ScopeChecker](c, f), SSHJudger: assertOr[required.SSHJudger](c, f),
 	}
 	a.driver = rotator.New(a)
 	a.rotationLister = assertOr[rotation.Lister](c, a.driver)

@@ -226,6 +226,11 @@ func (w worker) KillLeftovers(
 	return w.l.calls.KillLeftovers(ctx, node, r)
 }
 
+// SSHJudge implements engine.Master.
+func (w worker) SSHJudge(ctx context.Context, node cluster.NodeID, r rpc.SSHJudgeRequest) (rpc.SSHJudgeReply, error) {
+	return w.l.calls.SSHJudge(ctx, node, r)
+}
+
 // ListKeySources implements engine.Master. It uses the stored access reports, and does not contact any
 // node.
 func (w worker) ListKeySources() []cluster.Name { return access.ListKeySources(w.l.observeAccess()) }

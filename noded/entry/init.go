@@ -46,7 +46,7 @@ func (i *Installer) Init(ctx context.Context, r *rpc.InitRequest) (reply rpc.Ini
 		return reply, err
 	}
 
-	f, completed, err := i.beginInit(*r)
+	f, completed, err := i.beginInit(ctx, *r)
 	if err != nil {
 		return reply, err
 	}
@@ -147,7 +147,7 @@ func initLine(r rpc.InitRequest) string {
 // beginInit creates the temporary directory for an init and saves r there. If an interrupted init has
 // left that directory behind, beginInit instead returns the parameters of the interrupted init, and the
 // boolean result is true.
-func (i *Installer) beginInit(r rpc.InitRequest) (f initRecord, completed bool, err error) {
+func (i *Installer) beginInit(ctx context.Context, r rpc.InitRequest) (f initRecord, completed bool, err error) {
 	if err := i.refuseOtherInterrupted(i.initDir()); err != nil {
 		return f, false, err
 	}
@@ -166,6 +166,12 @@ func (i *Installer) beginInit(r rpc.InitRequest) (f initRecord, completed bool, 
 
 	if err := i.noCandidateFiles(); err != nil {
 		return f, false, err
+	}
+
+	if i.cfg.CheckInit != nil {
+		if err := i.cfg.CheckInit(ctx, &r); err != nil {
+			return f, false, err
+		}
 	}
 
 	f = initRecord{Cluster: cluster.NewUUID(), Node: cluster.NewUUID(), Init: r}

@@ -39,6 +39,9 @@ type Config struct {
 	// Check returns an error if this machine cannot work as a node. It is called before anything is
 	// changed. If Check is nil, the machine is not checked.
 	Check func(context.Context) error
+	// CheckInit returns an error if the cluster that the request describes would not work on this machine.
+	// It is called before a new init changes anything. It may be nil.
+	CheckInit func(context.Context, *rpc.InitRequest) error
 	// DestroyKeys destroys the candidate keys that were created for a restore. It is called to clean up
 	// after a restore was refused, or has failed during its preparation. If DestroyKeys is nil, the
 	// restore's files are left in place.

@@ -58,14 +58,14 @@ func request() rpc.InitRequest {
 // other entries from beginning, and is given up by Erase.
 func TestG7InterruptedInit(t *testing.T) {
 	i := newInstaller(t, noMasterd{})
-	first, completed, err := i.beginInit(request())
+	first, completed, err := i.beginInit(t.Context(), request())
 	if err != nil || completed {
 		t.Fatal(completed, err)
 	}
 	if _, _, err := i.bootstrapCluster(t.Context(), first, &first.Init); !errors.Is(err, errFounding) {
 		t.Errorf("founded by nobody: %v", err)
 	}
-	again, completed, err := i.beginInit(request())
+	again, completed, err := i.beginInit(t.Context(), request())
 	if err != nil || !completed || again.Cluster != first.Cluster || again.Node != first.Node {
 		t.Errorf("the second run has another cluster: %v, %v", completed, err)
 	}
@@ -87,7 +87,7 @@ func TestG7InterruptedInit(t *testing.T) {
 // old one.
 func TestG7OldCandidateFiles(t *testing.T) {
 	i := newInstaller(t, noMasterd{files: []string{"raft.db"}})
-	if _, _, err := i.beginInit(request()); cluster.CodeOf(err) != cluster.CodeConflict {
+	if _, _, err := i.beginInit(t.Context(), request()); cluster.CodeOf(err) != cluster.CodeConflict {
 		t.Errorf("an init begins: %v", err)
 	}
 	if state, _ := i.Interrupted(); state != "" {

@@ -25,7 +25,7 @@ func (v *verdict) judge(c sshkeys.Config, a sshkeys.Account, who sshkeys.Visitor
 	if refused := c.ListFaults(a, who); !v.queried || len(refused) < len(v.refused) {
 		v.refused = refused
 		for i, f := range refused {
-			if f.Setting == "PubkeyAcceptedAlgorithms" || f.Setting == "RequiredRSASize" {
+			if isAboutKeyType(f) {
 				refused[i].KeyType, refused[i].KeyBits = proposeKeyType(c, who.Keys)
 			}
 		}

@@ -61,6 +61,8 @@ var Topics = []Topic{
 			"By then, the SSH access of everybody who is not limited to a scope will have expired.",
 		"last-recipient": "After the change, no administrator has a recipient key.",
 		"no-login":       "No administrator has SSH access to the whole cluster, so you depend on keys that Rolekey does not manage.",
+		"key-refused":    "The sshd of a node refuses a key of the person, for example because of the key's type or size.",
+		"key-unjudged":   "A node could not say whether its sshd accepts the person's keys, for example because it runs an older release.",
 		"no-root-login":  "A node does not let root log in with any key.",
 		"limits-offline": "The restrictions that you put on a person's access may not apply on an offline node until it returns.",
 		"other-line": "The person's key is also in an authorized_keys line that Rolekey did not write. " +
@@ -163,6 +165,8 @@ var Topics = []Topic{
 		"client-needs-ca":   "Clients of the remote API need the cluster's new CA certificate.",
 		"former-ca-trusted": "The cluster's previous CA stays trusted for a limited time, until these nodes have new certificates.",
 		"keys-known":        "A person or node lost access while the cluster's keys were being replaced, and may know some of the new keys.",
+		"key-type-refused":  "The sshd of a node refuses the type or size of the candidates' SSH keys.",
+		"key-type-unknown":  "A node did not say whether its sshd accepts the new type or size of the candidates' SSH keys.",
 		"old-certificates":  "An unreachable node keeps its old certificates until it returns.",
 		"old-signing-key":   "An unreachable voter keeps its old signing key until it returns.",
 		"old-ssh-key":       "An unreachable master candidate keeps its old SSH key until it returns.",

@@ -93,6 +93,8 @@ type Nodes interface {
 	KeyDestroy(ctx context.Context, node cluster.NodeID) (rpc.KeyDestroyReply, error)
 	// SSHSettle asks a node to wait until the SSH logins in progress have succeeded or failed.
 	SSHSettle(ctx context.Context, node cluster.NodeID, r rpc.SSHSettleRequest) (rpc.SSHSettleReply, error)
+	// SSHJudge asks a node whether its sshd's configuration would refuse the keys in the request.
+	SSHJudge(ctx context.Context, node cluster.NodeID, r rpc.SSHJudgeRequest) (rpc.SSHJudgeReply, error)
 	// Inspect asks a node for its current state.
 	Inspect(ctx context.Context, node cluster.NodeID) (rpc.NodeState, error)
 	// CertPrepare asks a node to generate its next keys. CertInstall asks it to start using the

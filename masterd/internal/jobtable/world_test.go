@@ -59,6 +59,7 @@ type machine struct {
 	services   serviceSide
 	seals      *sshkeys.Recipient
 	foreign    []rpc.RootKey // that open root's account without the map
+	sshd       sshdSide
 	leftovers  []rpc.Leftover
 	unproven   bool // it never held a map with the keys of its foreign lines
 }

@@ -60,6 +60,11 @@ func (Missing) KillLeftovers(context.Context, cluster.NodeID, rpc.KillLeftoversR
 	return rpc.KillLeftoversReply{}, ErrMissing
 }
 
+// SSHJudge returns [ErrMissing].
+func (Missing) SSHJudge(context.Context, cluster.NodeID, rpc.SSHJudgeRequest) (rpc.SSHJudgeReply, error) {
+	return rpc.SSHJudgeReply{}, ErrMissing
+}
+
 // HasLostConnection always returns false. With this fallback, the master notices an unreachable node
 // when it next sends that node a beacon.
 func (Missing) HasLostConnection(cluster.NodeID, time.Duration) bool { return false }

@@ -24,6 +24,7 @@ var ErrMissing = cluster.Errorf(cluster.CodeUnavailable, "this daemon cannot mak
 // ByLeader lists the methods that the leader needs in addition to leader.Nodes.
 type ByLeader interface {
 	OverruledFetcher
+	SSHJudger
 	// SearchAccess fetches a node's report on who can access it. q specifies the checks that the node
 	// must run again instead of using cached results.
 	SearchAccess(ctx context.Context, node cluster.NodeID, q accessquery.Query) (rpc.AccessReport, error)
@@ -55,6 +56,11 @@ type ByVerify interface {
 	RefusesLog(node cluster.NodeID) bool
 	// IsUnlocking reports whether a candidate was unlocked a moment ago.
 	IsUnlocking(node cluster.NodeID) bool
+}
+
+// SSHJudger asks a node whether its sshd's configuration would refuse certain keys.
+type SSHJudger interface {
+	SSHJudge(ctx context.Context, node cluster.NodeID, r rpc.SSHJudgeRequest) (rpc.SSHJudgeReply, error)
 }
 
 // OverruledFetcher queries a node about its overruled map. When a cluster is recovered from old data, a

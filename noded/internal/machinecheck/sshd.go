@@ -10,8 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/crypto/ssh"
-
 	"rolekey/cluster"
 	"rolekey/internal/finding/fault"
 	"rolekey/internal/safetext"
@@ -40,16 +38,8 @@ type SSH struct {
 	ListLinkedBlocks func(*sshd.Settings) []string
 }
 
-// DescribeKey returns a placeholder key for spec, in which only the Type field is set.
-func DescribeKey(spec cluster.SSHKeySpec) cluster.SSHKey {
-	switch spec.Type {
-	case "ecdsa":
-		return cluster.SSHKey{Type: fmt.Sprintf("ecdsa-sha2-nistp%d", spec.Bits)}
-	case "rsa":
-		return cluster.SSHKey{Type: ssh.KeyAlgoRSA}
-	}
-	return cluster.SSHKey{Type: ssh.KeyAlgoED25519}
-}
+// DescribeKey returns a placeholder key for spec.
+func DescribeKey(spec cluster.SSHKeySpec) cluster.SSHKey { return sshkeys.MakePlaceholder(spec) }
 
 // checkSSHD checks that sshd listens, reads the key file, and accepts the keys of nodes and people.
 func checkSSHD(ctx context.Context, m *Machine, r *result) {

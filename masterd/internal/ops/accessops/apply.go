@@ -157,7 +157,7 @@ func followUpOnTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest, nex
 		}
 	}
 
-	warnOfOtherLinesOf(ctx, r, keyed)
+	warnOfOtherLinesOf(ctx, r, next, keyed)
 	return limitItems(items)
 }
 

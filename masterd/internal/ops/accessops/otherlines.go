@@ -8,7 +8,9 @@ import (
 	"slices"
 	"time"
 
+	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/task"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -35,7 +37,7 @@ const otherLinesTimeout = 5 * time.Second
 func warnOfOtherLines(ctx context.Context, r *engine.Run, op *adminRequest, p *state.Admin) {
 	if p != nil && len(p.SSH) > 0 {
 		s := cmp.Or(op.former.planned, r.State())
-		warnOfOtherLinesOf(ctx, r, []keyedPerson{{p, op.narrowsAccess() || repeatsOptions(s, r.Body()), op.New && op.setsLimits() && isNarrowed(s, op.Name)}})
+		warnOfOtherLinesOf(ctx, r, s, []keyedPerson{{p, op.narrowsAccess() || repeatsOptions(s, r.Body()), op.New && op.setsLimits() && isNarrowed(s, op.Name)}})
 	}
 }
 
@@ -46,14 +48,24 @@ type keyedPerson struct {
 	repeated bool // the operation repeats a restriction, which offline nodes may already enforce
 }
 
-// warnOfOtherLinesOf is like warnOfOtherLines for several people. It queries each node only once.
-func warnOfOtherLinesOf(ctx context.Context, r *engine.Run, people []keyedPerson) {
+// warnOfOtherLinesOf is like warnOfOtherLines for several people. It also warns of their keys that an sshd
+// refuses. The state next must have the job's change applied.
+func warnOfOtherLinesOf(ctx context.Context, r *engine.Run, next *state.State, people []keyedPerson) {
 	if len(people) == 0 {
 		return
 	}
 
+	// Ask both questions at once, so that a slow node is waited for only once.
+	var refusals []refusalAnswer
+	var asking task.Fanout
+	asking.Go(func() { refusals = askAboutRefusals(ctx, r, next, people) })
+	lines := engine.AskNodes(ctx, r, otherLinesTimeout, r.Master.RootKeys)
+	asking.Wait()
+
+	isClosed := map[cluster.NodeID]bool{}
 	var silent []string
-	for _, a := range engine.AskNodes(ctx, r, otherLinesTimeout, r.Master.RootKeys) {
+	for _, a := range lines {
+		isClosed[a.Node.UUID] = a.Reply.NoLogin != ""
 		if a.Err != nil || len(a.Reply.Problems) > 0 {
 			silent = append(silent, string(a.Node.Name))
 		}
@@ -66,6 +78,13 @@ func warnOfOtherLinesOf(ctx context.Context, r *engine.Run, people []keyedPerson
 			judgeOtherLines(r, p, a)
 		}
 	}
+
+	for _, a := range refusals {
+		if !isClosed[a.Node.UUID] { // the warning no-root-login covers all keys
+			warnOfRefusedKeys(r, people, a)
+		}
+	}
+	noteUnjudged(r, refusals)
 
 	if len(silent) > 0 && slices.ContainsFunc(people, func(p keyedPerson) bool { return p.narrowed || p.repeated }) {
 		// Some nodes did not list their authorized_keys lines. That keeps the job incomplete only if

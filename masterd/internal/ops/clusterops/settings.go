@@ -10,6 +10,7 @@ import (
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/ops/nodeops"
 	"rolekey/masterd/internal/ops/rotateops"
+	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -34,6 +35,16 @@ func setParams(ctx context.Context, r *engine.Run, op wire.ClusterModify) (json.
 	}
 
 	after := s.Params.Patch(patch)
+
+	// A revocation must neither wait for the nodes nor be refused because of them, so a new key type in the
+	// same request is judged after the commit.
+	isJudgedFirst := after.SSH().KeySpec() != s.Params.SSH().KeySpec() && !opcode.ParseRequest(r.Body()).IsRevocation()
+	if isJudgedFirst {
+		if err := rotateops.CheckKeyType(ctx, r, after); err != nil {
+			return nil, err
+		}
+	}
+
 	left := r.NewCheckpoint()
 	if after.CandidatePoolSize != s.Params.CandidatePoolSize {
 		left.AddStep(roles.StepPool)
@@ -48,9 +59,13 @@ func setParams(ctx context.Context, r *engine.Run, op wire.ClusterModify) (json.
 
 	rotateops.FollowSettings(left, s, after)
 	r.ReportMessages(slices.Concat(roles.ParamsNotices(s.Params, after), roles.ListReachWarnings(s, after, r.Now()), roles.ListGanetiWarnings(s, after))...)
-	return r.CommitCluster(ctx, state.KindParamsChange, left, func(u *state.JobUpdate) any {
+	result, err := r.CommitCluster(ctx, state.KindParamsChange, left, func(u *state.JobUpdate) any {
 		return state.ParamsChange{Params: patch, Job: u}
 	})
+	if err == nil && !isJudgedFirst {
+		rotateops.ReportKeyType(ctx, r, s.Params, after)
+	}
+	return result, err
 }
 
 // renameCluster changes the cluster's name. The cluster's UUID does not change, and everything is bound

@@ -39,7 +39,11 @@ func changeRole(
 		}
 	}
 
-	return runPlan(ctx, r, appendPostStep(p))
+	result, err := runPlan(ctx, r, appendPostStep(p))
+	if err == nil && willCommit && p.Has(roles.StepProbe) && !revokesRole(p) {
+		rotateops.WarnOfKeyType(ctx, r, p.Node)
+	}
+	return result, err
 }
 
 // runPlan runs the steps of p up to and including the commit. The remaining steps are stored in the

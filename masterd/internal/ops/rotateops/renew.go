@@ -136,6 +136,10 @@ func commitRenewal(ctx context.Context, r *engine.Run, op ops.RenewRequest, left
 		return nil, err
 	}
 
+	if err := CheckKeyType(ctx, r, s.Params.Patch(patch)); err != nil {
+		return nil, err
+	}
+
 	left.Renew.noteKeys(s)
 	left.Renew.noteRotation(s, op)
 	if patch.SSHKey != nil {
