@@ -2,6 +2,7 @@ package keys
 
 import (
 	"bytes"
+	"encoding/pem"
 	"testing"
 	"time"
 
@@ -11,7 +12,8 @@ import (
 func TestCertificateEncodings(t *testing.T) {
 	cert, _ := clitest.MakeWebPEM(t, time.Now().Add(time.Hour))
 	for form, text := range clitest.EncodeAsEditors("  " + string(cert)) {
-		if got, _, err := readPEM(clitest.WriteFile(t, "cert", text)); err != nil || !bytes.Equal(got, cert) {
+		got, err := readOwnBlocks(&renewFlags{certFile: clitest.WriteFile(t, "cert", text)})
+		if err != nil || len(got) != 1 || !bytes.Equal(pem.EncodeToMemory(&got[0].Block), cert) {
 			t.Errorf("%s: certificate: %v", form, err)
 		}
 	}
