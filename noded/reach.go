@@ -33,6 +33,7 @@ func (m *member) newReach(hints *news.Hints) *reach.Reach {
 				NoSecrets: true,
 			})
 		},
+		WriteRosterHosts: func() error { return m.ssh.WriteRosterHosts(m.view) },
 	})
 }
 

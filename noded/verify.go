@@ -126,7 +126,7 @@ func (m *member) serveFacts(ctx context.Context, q *rpc.Request) (any, error) {
 	f.Copies, f.Unsearched = m.keyCopies(req.Keys)
 	f.Derived = m.ssh.Differences(ctx, m.keeper.View())
 	f.Shut = m.shutKeys(ctx)
-	f.Plain = m.reach.Problems(ctx)
+	f.StrayHosts = m.ssh.DescribeStrayHosts(ctx, m.keeper.View())
 	f.Machine, f.MachineUnchecked = m.checkForVerify(ctx)
 	f.StartFiles = m.checkStartFiles(ctx)
 	f.NoHooks = !m.hooks.Has(rpc.HookClusterVerify, rpc.HooksPost)
@@ -136,6 +136,7 @@ func (m *member) serveFacts(ctx context.Context, q *rpc.Request) (any, error) {
 			f.Gossip = append(f.Gossip, o.Node)
 		}
 	}
+	f.Plain = m.reach.Problems(ctx, f.Gossip)
 	if req.Unreached {
 		f.Unreached = without(m.keeper.View().Roster, f.Gossip)
 		f.Gossip = []cluster.NodeID{}

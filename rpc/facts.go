@@ -61,6 +61,10 @@ type NodeFacts struct {
 	// Plain explains why ssh(1), when run on this node without options, cannot reach other nodes.
 	Plain []string `json:"plain,omitempty"`
 
+	// StrayHosts describes the lines in root's known_hosts that Rolekey wrote for nodes that this node
+	// does not know. It is empty if there are none.
+	StrayHosts string `json:"stray_hosts,omitempty"`
+
 	// ModeFaults repeats Modes with machine-readable codes. Read it with ListModeFaults, which also
 	// handles older releases.
 	ModeFaults fault.List `json:"mode_faults,omitempty"`

@@ -45,6 +45,10 @@ type Block struct {
 	// outside the BEGIN and END markers.
 	Listed func(cluster.SSHKey) bool
 
+	// HasNode reports whether a node is or was in the cluster. If this function is not nil, Splice
+	// replaces the lines that Rolekey wrote for these nodes anywhere in known_hosts.
+	HasNode func(cluster.NodeID) bool
+
 	cluster cluster.UUID
 	file    fileKind
 	lines   []blockLine

@@ -67,6 +67,13 @@
 //   - Unless this cluster's markers are exactly one BEGIN followed by one END, only lines with
 //     listed keys are claimed.
 //
+// In known_hosts, a line has Rolekey's form if it has plain host names or one hashed name, a key, and
+// the comment "rolekey:<node-uuid>". Sorting and hashing keep that comment, and no two clusters share
+// a node's UUID. So if the caller knows the cluster's present and former nodes ([Block.HasNode]):
+//
+//   - A line of that form with the UUID of such a node is Rolekey's, wherever it is.
+//   - Unless this cluster's markers are exactly one BEGIN followed by one END, no other line is claimed.
+//
 // Everything else is foreign and is kept byte for byte. Foreign lines between this cluster's markers
 // are moved below the block. Duplicate blocks are merged into one at the first marker. The [Report]
 // lists these irregularities.

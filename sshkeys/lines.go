@@ -303,12 +303,17 @@ func isQuoted(s string) bool {
 }
 
 // parseOwnHost reports whether text is a known_hosts line in Rolekey's format, and returns its key
-// blob. Such a line has a list of plain host names and addresses, a key, and a Rolekey comment.
+// blob. Such a line has host names, a key, and a Rolekey comment. The names are a list of plain names and
+// addresses, or one hashed name, because "ssh-keygen -H" splits Rolekey's lines and keeps their comment.
 func parseOwnHost(text string) (key string, ok bool) {
 	i := strings.IndexFunc(text, isBlank)
 	if i < 0 {
 		return "", false
 	}
+	if hashedName().MatchString(text[:i]) {
+		return parseKeyText(text[i:])
+	}
+
 	for n := range strings.SplitSeq(text[:i], ",") {
 		if !isHostPattern(n) {
 			return "", false
@@ -316,6 +321,9 @@ func parseOwnHost(text string) (key string, ok bool) {
 	}
 	return parseKeyText(text[i:])
 }
+
+// hashedName matches a hashed host name in known_hosts: a salt and a hash of 20 bytes each, in base64.
+var hashedName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\|1(\|[A-Za-z0-9+/]{27}=){2}$`) })
 
 func isHostPattern(s string) bool {
 	if inner, ok := strings.CutPrefix(s, "["); ok {

@@ -20,22 +20,31 @@ type Owner struct {
 	// lines that were moved out of the cluster's block. If it is nil, ownership is decided by the BEGIN
 	// and END markers alone.
 	Listed func(cluster.SSHKey) bool
+
+	// hasNode takes the place of Listed for known_hosts; see Block.HasNode.
+	hasNode func(cluster.NodeID) bool
 }
 
-func (b Block) owner() Owner { return Owner{Cluster: b.cluster, Listed: b.Listed} }
+func (b Block) owner() Owner { return Owner{Cluster: b.cluster, Listed: b.Listed, hasNode: b.HasNode} }
 
 // claimFile splits content into lines and sets mine[i] for each line that cluster o manages. r
 // describes any damage to the cluster's block.
 func (o Owner) claimFile(content []byte, kind fileKind) (lines []line, mine []bool, r Report) {
 	lines = parseFile(content, o.Cluster, kind)
 	mine, r = claim(lines)
-	if o.Listed == nil || kind != authorizedKeys {
-		return lines, mine, r
+
+	hasMoved := false
+	switch isDamaged := len(r.Damage) > 0; {
+	case kind == knownHosts && o.hasNode != nil:
+		hasMoved = o.claimHostLines(lines, mine, isDamaged)
+	case kind == authorizedKeys && o.Listed != nil:
+		if isDamaged {
+			o.releaseUnlisted(lines, mine)
+		}
+		hasMoved = o.claimMoved(lines, mine)
 	}
-	if len(r.Damage) > 0 {
-		o.releaseUnlisted(lines, mine)
-	}
-	if o.claimMoved(lines, mine) {
+
+	if hasMoved {
 		r.Damage = append(r.Damage, "lines of the cluster stood outside its markers")
 	}
 	return lines, mine, r

@@ -40,6 +40,10 @@ type ClientConfig struct {
 	// KnownHosts is the path of the known_hosts file that has the cluster's host keys.
 	KnownHosts string
 
+	// RosterHosts is the path of a second file with the cluster's host keys, or "". ssh reads it as a
+	// global known_hosts file, so it finds the keys even if the user has set UserKnownHostsFile.
+	RosterHosts string
+
 	// Bind returns the local address to use for connections to the given address. It should be an
 	// address from which other nodes accept this node's key. If Bind is nil or returns the zero
 	// address, the kernel chooses.
@@ -166,6 +170,15 @@ func (c ClientConfig) renderCommon() (string, error) {
 	// Turn off UpdateHostKeys, which would let ssh add host keys to known_hosts. Only the cluster's
 	// roster of nodes may decide which host keys are valid.
 	fmt.Fprintf(&out, "\tUser %s\n\tUserKnownHostsFile %s\n\tStrictHostKeyChecking yes\n\tUpdateHostKeys no\n", orRoot(c.User), known)
+
+	if c.RosterHosts != "" {
+		if _, err := quotePath(c.RosterHosts); err != nil {
+			return "", err
+		}
+		// ssh expands no percent signs in this option. Its default files follow, so that their
+		// @revoked lines still apply.
+		fmt.Fprintf(&out, "\tGlobalKnownHostsFile \"%s\" /etc/ssh/ssh_known_hosts /etc/ssh/ssh_known_hosts2\n", c.RosterHosts)
+	}
 
 	for _, file := range c.Identities {
 		id, err := quotePath(file)

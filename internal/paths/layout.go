@@ -176,6 +176,9 @@ func (l Layout) SSHAgentSock() string { return l.In("/run/rolekey/ssh-agent.sock
 // MasterdSock is masterd's control socket, which serves RAPI.
 func (l Layout) MasterdSock() string { return l.In("/run/rolekey/masterd.sock") }
 
+// RosterHosts is a known_hosts file with the host keys of all nodes, and no other lines.
+func (l Layout) RosterHosts() string { return l.In("/var/lib/rolekey/node/ssh_known_hosts") }
+
 // SSHDropIn configures root's ssh client: key, port and host key.
 func (l Layout) SSHDropIn() string { return l.In("/etc/ssh/ssh_config.d/50-rolekey.conf") }
 

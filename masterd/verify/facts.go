@@ -66,6 +66,10 @@ func (c *check) checkFacts() {
 			}
 		}
 
+		if f.StrayHosts != "" {
+			c.reportNodeNotice(n, "trusts host keys of unknown nodes", f.StrayHosts)
+		}
+
 		for _, k := range f.Shut {
 			f := c.reportNode(n, CodeNodeSSH, "does not accept the SSH key of %s from %s: %s", c.nameNode(k.Node), k.Address, k.Why).
 				groupUnder("a line in authorized_keys refuses a master candidate")

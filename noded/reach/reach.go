@@ -32,6 +32,9 @@ type Config struct {
 	Client    *rpc.Client
 	Stranger  func() (*rpc.Client, error) // returns a new RPC client without a certificate
 	Now       func() time.Time
+
+	// WriteRosterHosts brings the file Paths.RosterHosts up to date.
+	WriteRosterHosts func() error
 }
 
 // Reach describes and tests this node's access to other nodes. All methods may be called concurrently.

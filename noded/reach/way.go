@@ -3,8 +3,6 @@ package reach
 import (
 	"context"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"slices"
 
 	"rolekey/candmap"
@@ -12,15 +10,9 @@ import (
 	"rolekey/noded/internal/noderef"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshfiles"
-	"rolekey/noded/sshprobe"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
-
-// hostsFile is the name of a private known_hosts file with the host keys of all nodes. It exists for
-// "gnt-cluster ssh". That command does not rely on root's known_hosts, because others may have changed
-// root's file.
-const hostsFile = "ssh_known_hosts"
 
 // Way returns the parameters that ssh needs to log in to a node. ref is the node's name, the first
 // label of its name, an address, or its UUID. The node's address and host keys come from the verified
@@ -57,7 +49,7 @@ func (r *Reach) Way(ctx context.Context, ref string) (w rpc.SSHWay, err error) {
 		Address:    address,
 		Port:       n.Ports.SSH,
 		User:       set.Account.Name,
-		KnownHosts: filepath.Join(r.cfg.Paths.NodeDir(), hostsFile),
+		KnownHosts: r.cfg.Paths.RosterHosts(),
 	}
 	if b := sshfiles.SourcesOf(r.cfg.Addresses, v.Roster, r.cfg.Self.Node).To(w.Address); b.IsValid() {
 		w.Bind = b.String()
@@ -71,7 +63,7 @@ func (r *Reach) Way(ctx context.Context, ref string) (w rpc.SSHWay, err error) {
 			WithHint("gnt-cluster verify tells more")
 	}
 
-	return w, r.writeHosts(w.KnownHosts, v)
+	return w, r.cfg.WriteRosterHosts()
 }
 
 // mayLogIn returns an error if other nodes do not accept this node's key.
@@ -90,44 +82,5 @@ func (r *Reach) mayLogIn(v *candmap.View) error {
 	if c := v.Map.Candidate(v.Map.Master); c != nil {
 		err.Node = string(c.Name)
 	}
-	return err
-}
-
-// Problems returns the reasons why a plain ssh command, run by root without options, would fail to
-// reach other nodes. It checks the configuration for one node as a sample.
-func (r *Reach) Problems(ctx context.Context) []string {
-	v := r.cfg.View()
-	if v.Roster == nil || v.Map == nil || r.mayLogIn(v) != nil {
-		return nil
-	}
-
-	account, err := r.cfg.SSHD.Account()
-	// Skip the check if the SSH account is a shared account, that is, a user other than the one that
-	// runs noded. No ssh setting helps in that case, and "gnt-cluster verify" warns about the account.
-	if err != nil || account.UID != os.Geteuid() {
-		return nil
-	}
-
-	for _, n := range v.Roster.Nodes() {
-		if n.UUID == r.cfg.Self.Node || len(n.HostKeys) == 0 {
-			continue
-		}
-
-		way, err := r.Way(ctx, n.UUID.String())
-		if err != nil {
-			return nil // "gnt-cluster verify" reports this error separately
-		}
-		return sshprobe.ListClientProblems(ctx, r.cfg.Paths, account.Home, way)
-	}
-	return nil
-}
-
-// writeHosts writes the host keys of the roster to a file.
-func (r *Reach) writeHosts(path string, v *candmap.View) error {
-	block, err := sshkeys.KnownHostsBlock(v.Map.Cluster, sshfiles.Hosts(v.Roster))
-	if block.Cluster().IsZero() {
-		return err
-	}
-	_, err = sshkeys.WriteClientConfig(path, block.Bytes())
 	return err
 }

@@ -101,7 +101,9 @@ func (f *Files) Derive(ctx context.Context, v *candmap.View, check bool) error {
 		return nil
 	}
 
-	block, blockErr := sshkeys.KnownHostsBlock(v.Map.Cluster, from.hosts)
+	f.hostNodes().record(from.hosts)
+	block, blockErr := f.makeHostBlock(v.Map.Cluster, from.hosts)
+	f.deriveRosterHosts(block)
 	report, err := f.asWriter(set.KnownHosts).Apply(block)
 	f.noteClient(set.KnownHosts.Path, string(block.Bytes()), report.Changed, err)
 	err = errors.Join(fromErr, blockErr, err, f.writeDropIn(from))
@@ -114,7 +116,13 @@ func (f *Files) Derive(ctx context.Context, v *candmap.View, check bool) error {
 }
 
 func (f *Files) clientFacts(set *sshd.Settings, v *candmap.View) (clientFacts, error) {
-	c := sshkeys.ClientConfig{LocalUser: set.Account.Name, User: set.Account.Name, KnownHosts: set.KnownHosts.Path}
+	c := sshkeys.ClientConfig{
+		LocalUser:   set.Account.Name,
+		User:        set.Account.Name,
+		KnownHosts:  set.KnownHosts.Path,
+		RosterHosts: f.cfg.Paths.RosterHosts(),
+	}
+
 	var entry []cluster.SSHKey
 	if own := v.Map.Candidate(f.cfg.Node); own != nil {
 		entry = own.SSH
@@ -172,7 +180,7 @@ func (f *Files) writeDropIn(from clientFacts) error {
 // listClientFiles returns the paths of the ssh client's files that currently have entries for the given
 // cluster: known_hosts, the ssh_config drop-in, or both.
 func (f *Files) listClientFiles(set *sshd.Settings, id cluster.UUID) (paths []string) {
-	if hasHostBlock(set, id) {
+	if f.hasHostLines(set, id) {
 		paths = append(paths, set.KnownHosts.Path)
 	}
 	if path := f.cfg.Paths.SSHDropIn(); atomicfile.Exists(path) {
@@ -181,9 +189,23 @@ func (f *Files) listClientFiles(set *sshd.Settings, id cluster.UUID) (paths []st
 	return paths
 }
 
-func hasHostBlock(set *sshd.Settings, id cluster.UUID) bool {
+// hasHostLines reports whether known_hosts has markers or lines of the given cluster.
+func (f *Files) hasHostLines(set *sshd.Settings, id cluster.UUID) bool {
 	text, _ := readKeys(set.KnownHosts.Path) // if noded cannot read the file, it has not written to it either
-	return bytes.Contains(text, []byte(" ROLEKEY "+id.String()))
+	empty, _ := f.makeHostBlock(id, nil)     // on error, Splice fails too
+	_, report, err := sshkeys.Splice(text, empty)
+	if err != nil {
+		return bytes.Contains(text, []byte(" ROLEKEY "+id.String()))
+	}
+	return report.Changed
+}
+
+// makeHostBlock returns the known_hosts block for hosts. The block also replaces the cluster's lines
+// outside its markers.
+func (f *Files) makeHostBlock(id cluster.UUID, hosts []sshkeys.Host) (sshkeys.Block, error) {
+	block, err := sshkeys.KnownHostsBlock(id, hosts)
+	block.HasNode = f.hostNodes().has
+	return block, err
 }
 
 // removeClient removes the cluster's entries from known_hosts, and deletes the ssh_config drop-in. It
@@ -191,8 +213,8 @@ func hasHostBlock(set *sshd.Settings, id cluster.UUID) bool {
 // read-only file.
 func (f *Files) removeClient(set *sshd.Settings, id cluster.UUID) error {
 	f.client = clientFiles{}
-	empty, err := sshkeys.KnownHostsBlock(id, nil)
-	if err == nil && hasHostBlock(set, id) {
+	empty, err := f.makeHostBlock(id, nil)
+	if err == nil && f.hasHostLines(set, id) {
 		_, err = f.asWriter(set.KnownHosts).Apply(empty)
 	}
 	if path := f.cfg.Paths.SSHDropIn(); !atomicfile.Missing(path) {

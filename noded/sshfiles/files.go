@@ -51,6 +51,13 @@ type Files struct {
 	history func() *keyhistory.History // the keys that maps have listed; loaded on first use
 	places  func() *keyPlaces          // the key files that noded has written; loaded on first use
 
+	// hostNodes returns the nodes whose lines in known_hosts are this cluster's. They are loaded on
+	// first use, and guarded by mu.
+	hostNodes func() *hostNodes
+
+	// rosterHosts serializes the writes of the file paths.Layout.RosterHosts.
+	rosterHosts sync.Mutex
+
 	foreign foreignCache
 	logins  emergency.Logins
 
@@ -81,6 +88,7 @@ type sshdFacts struct {
 func New(cfg Config) *Files {
 	f := &Files{cfg: cfg, repairs: repairs{now: cfg.Now, audit: cfg.Audit}}
 	f.history = sync.OnceValue(f.openHistory)
+	f.hostNodes = sync.OnceValue(f.openHostNodes)
 	f.places = sync.OnceValue(f.openPlaces)
 	f.presenceKeeper = presenceKeeper{cfg: &f.cfg, renewed: map[string]time.Time{}, seen: map[presenceFile]presenceObservation{}}
 	return f

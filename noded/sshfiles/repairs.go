@@ -64,18 +64,33 @@ func (r *repairs) writeAuditLines() {
 	}
 }
 
-// listContestedFiles returns a message for each file that another program keeps rewriting.
-func (r *repairs) listContestedFiles() []string {
+// These texts explain frequent repairs of a key file, and of a file of the ssh client.
+const (
+	keyFileAdvice = "such as Puppet with purge_ssh_keys or Ansible with exclusive. " +
+		"Each time, the keys of the cluster and of its administrators are missing for a moment. Give Rolekey a file of its own: " +
+		"see \"Configuration management\" in docs/administrators.rst"
+	clientFileAdvice = "such as a script that runs ssh-keygen -H or sort, or configuration management. " +
+		"Each time, ssh from this node to others may fail for a moment. Make that program leave the file alone; " +
+		"for known_hosts, you can instead set known_hosts in [ssh] of noded.toml to a file of Rolekey's own, and restart noded"
+)
+
+// listContestedFiles returns a message for each file that another program keeps rewriting. clientPaths
+// lists the files of the ssh client, which need other advice than key files.
+func (r *repairs) listContestedFiles(clientPaths []string) []string {
 	var list []string
 	for path, c := range r.byPath {
-		if len(c.times) >= rivalMany {
-			list = append(list,
-				fmt.Sprintf("noded has repaired %s %d times within %.0f minutes, "+
-					"because another program keeps rewriting it, such as Puppet with purge_ssh_keys or Ansible with exclusive. "+
-					"Each time, the keys of the cluster and of its administrators are missing for a moment. Give Rolekey a file of its own: "+
-					"see \"Configuration management\" in docs/administrators.rst", path, len(c.times), rivalWindow.Minutes()))
+		if len(c.times) < rivalMany {
+			continue
 		}
+
+		advice := keyFileAdvice
+		if slices.Contains(clientPaths, path) {
+			advice = clientFileAdvice
+		}
+		list = append(list, fmt.Sprintf("noded has repaired %s %d times within %.0f minutes, because another program keeps rewriting it, %s",
+			path, len(c.times), rivalWindow.Minutes(), advice))
 	}
+
 	slices.Sort(list)
 	return list
 }

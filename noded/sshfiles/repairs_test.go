@@ -21,12 +21,12 @@ func TestRepairsAreCounted(t *testing.T) {
 		r.count("/k", 1)
 		now = now.Add(5 * time.Second)
 	}
-	if got := r.listContestedFiles(); len(got) != 1 || !strings.Contains(got[0], "noded has repaired /k 24 times within 10 minutes") {
+	if got := r.listContestedFiles(nil); len(got) != 1 || !strings.Contains(got[0], "noded has repaired /k 24 times within 10 minutes") {
 		t.Errorf("rivals %q", got)
 	}
 	now = now.Add(rivalWindow + time.Minute)
 	r.writeAuditLines()
-	if got := r.listContestedFiles(); len(got) != 0 {
+	if got := r.listContestedFiles(nil); len(got) != 0 {
 		t.Errorf("long after: %q", got)
 	}
 	end()

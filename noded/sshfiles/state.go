@@ -42,7 +42,7 @@ func (f *Files) State(ctx context.Context, v *candmap.View, out *rpc.NodeState) 
 				"write to this path (run chmod go-w and chown root): " + path,
 		})
 	}
-	out.AddBlockFaults(slices.Concat(f.fromSSHD.refusals, fault.MakeList(fault.KeyFile, f.repairs.listContestedFiles()...))...)
+	out.AddBlockFaults(slices.Concat(f.fromSSHD.refusals, fault.MakeList(fault.KeyFile, f.repairs.listContestedFiles(f.fromSSHD.client)...))...)
 
 	set, err := f.cfg.SSHD.Settings(ctx)
 	if err != nil || v.Map == nil {
@@ -168,7 +168,7 @@ func (f *Files) Differences(ctx context.Context, v *candmap.View) []string {
 		return nil
 	}
 
-	if block, err := sshkeys.KnownHostsBlock(v.Map.Cluster, from.hosts); err == nil {
+	if block, err := f.makeHostBlock(v.Map.Cluster, from.hosts); err == nil {
 		if text, err := readKeys(set.KnownHosts.Path); err != nil {
 			out = append(out, err.Error())
 		} else if want, _, err := sshkeys.Splice(text, block); err != nil || !bytes.Equal(text, want) {

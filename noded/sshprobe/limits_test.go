@@ -102,7 +102,7 @@ func TestSlowSSHHasNotRefused(t *testing.T) {
 	suite.RequirePrograms(t, "ssh")
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
-	got := ListClientProblems(over, paths.Layout{Root: t.TempDir()}, t.TempDir(), rpc.SSHWay{Name: "node2.example"})
+	got := Client{Paths: paths.Layout{Root: t.TempDir()}, Home: t.TempDir()}.ListProblems(over, []Destination{{Name: "node2.example"}})
 	if len(got) != 1 || !strings.Contains(got[0], "in time") {
 		t.Errorf("got %q, want a timeout", got)
 	}

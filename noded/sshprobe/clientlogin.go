@@ -1,0 +1,73 @@
+package sshprobe
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// testLoginOptions keep a test login from asking questions, from trusting or storing a new host key, and
+// from doing anything but running its command.
+var testLoginOptions = []string{
+	"-T", "-a", "-x", "-oBatchMode=yes", "-oStrictHostKeyChecking=yes", "-oUpdateHostKeys=no", "-oCheckHostIP=no",
+	"-oControlPath=none", "-oClearAllForwardings=yes", "-oPermitLocalCommand=no", "-oAddKeysToAgent=no",
+	"-oPreferredAuthentications=publickey", "-oLogLevel=INFO",
+}
+
+// loginTests judges doubtful options of root's ssh by logging in with them. At most one of its logins
+// fails, because sshguard and fail2ban count failures against this node.
+type loginTests struct {
+	done      map[string]bool // the combinations of options and values that were tested
+	hasFailed bool
+}
+
+// test logs in with root's configuration, unless doubts is empty or the same values were tested before.
+// If the login fails, it returns a reason that names the options in doubts. It returns an error only if
+// ctx ends.
+func (l *loginTests) test(ctx context.Context, s comparison, doubts []string) (reason string, err error) {
+	var names, values []string
+	for _, option := range doubts {
+		names = append(names, spellOption(option))
+		values = append(values, option+"="+strings.Join(s.got[option], " "))
+	}
+
+	key := strings.Join(values, "\n")
+	if len(doubts) == 0 || l.done[key] || l.hasFailed {
+		return "", nil
+	}
+	l.done[key] = true
+
+	// If the drop-in alone does not work either, root's options are not the cause. Verify's own logins
+	// report the fault of that node.
+	if s.logIn(ctx, s.client.selectDropIn()) != nil {
+		l.hasFailed = true
+		return "", ctx.Err()
+	}
+
+	err = s.logIn(ctx, slices.Concat(s.client.selectConfig(), s.listHostKeyOverrides()))
+	if err == nil || ctx.Err() != nil {
+		return "", ctx.Err()
+	}
+	l.hasFailed = true
+	return fmt.Sprintf("a test login works only without its setting of %s: %.200s", strings.Join(names, " or "), err), nil
+}
+
+// logIn logs in to the destination with ssh and the given arguments, and runs a command.
+func (s comparison) logIn(ctx context.Context, args []string) error {
+	_, _, err := s.client.runSSH(ctx, slices.Concat(args, testLoginOptions, []string{"--", s.to.Name, "true"}))
+	return err
+}
+
+// listHostKeyOverrides returns the ssh options that let a test login verify the node's host key where
+// root's own login would verify it in a way that noded cannot repeat, or not at all.
+func (s comparison) listHostKeyOverrides() (args []string) {
+	hasCommand := s.got.first("knownhostscommand") != ""
+	if hasCommand {
+		args = append(args, "-oKnownHostsCommand=none")
+	}
+	if hasCommand || s.acceptsUnknownHosts() {
+		args = append(args, "-oHostKeyAlias="+s.want.first("hostkeyalias"), `-oGlobalKnownHostsFile="`+s.client.Paths.RosterHosts()+`"`)
+	}
+	return args
+}
