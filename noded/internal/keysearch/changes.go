@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -16,7 +17,8 @@ import (
 const stampTime = 100 * time.Millisecond
 
 // privilegeFiles are the usual places that decide which accounts exist and can become root.
-var privilegeFiles = []string{"/etc/passwd", "/etc/group", "/etc/sudoers", "/etc/sudoers.d"}
+var privilegeFiles = slices.Concat(
+	[]string{"/etc/passwd", "/etc/group", "/etc/sudoers.d", "/usr/etc/sudoers.d"}, sudoConfs, slices.Concat(standardPolicies...))
 
 // StampFiles returns a text that changes when a new search may find other keys in the accounts that are
 // known to be able to become root. It covers privilegeFiles, and the key files that the last search has

@@ -35,7 +35,7 @@ type privileges struct {
 	local      []sshkeys.Account
 	groupNames map[string][]string // group names, keyed by group ID; several groups may share an ID
 	memberOf   map[string][]string // supplementary group IDs, keyed by account name
-	sudoers    sudoers
+	sudoers    []sudoers           // one for each policy that sudo or sudo-rs may use
 
 	// doubt is the reason why privileges could not be fully determined, or "". If it is set, every
 	// account is assumed to be able to become root.
@@ -58,7 +58,9 @@ func readPrivileges(at paths.Layout) *privileges {
 		}
 	}
 
-	p.sudoers = p.readSudoers()
+	for _, path := range p.listPolicyFiles() {
+		p.sudoers = append(p.sudoers, p.readSudoers(path))
+	}
 	if slices.ContainsFunc([]string{"/etc/doas.conf", "/etc/doas.d", "/usr/local/etc/doas.conf"}, p.mayExist) {
 		p.noteDoubt("doas is configured")
 	}
@@ -109,7 +111,7 @@ func (p *privileges) readAccounts() {
 // readNameServices records the directory services in nsswitch.conf(5), such as LDAP, that can supply
 // accounts, groups or sudo rules.
 func (p *privileges) readNameServices() {
-	text, err := p.readFile("/etc/nsswitch.conf")
+	text, err := p.readFile(p.findFirst("/etc/nsswitch.conf", "/usr/etc/nsswitch.conf"))
 	if err != nil {
 		p.gaps = append(p.gaps, unchecked.Check{Kind: unchecked.Directory, Reason: err.Error()})
 	}
@@ -178,7 +180,7 @@ func (p *privileges) describeAccount(a sshkeys.Account) account {
 		out.privilege = "uid 0"
 	case adminGroup != "":
 		out.privilege = "group " + adminGroup
-	case slices.ContainsFunc(words, p.sudoers.hasRule):
+	case slices.ContainsFunc(p.sudoers, func(s sudoers) bool { return slices.ContainsFunc(words, s.hasRule) }):
 		out.privilege = "named in sudoers"
 	}
 

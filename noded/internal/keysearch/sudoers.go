@@ -52,12 +52,11 @@ func (s sudoers) normalize(name string) string {
 	return strings.ToLower(name)
 }
 
-// readSudoers reads the rules of sudo and sudo-rs. A user that is not a plain name, such as ALL or a
+// readSudoers reads the policy that starts at path. A user that is not a plain name, such as ALL or a
 // netgroup, might match any account, and is recorded in p.doubt. A plain name that no local account or
 // group has matches nobody. If a directory service could supply it, p.doubt is set already.
-func (p *privileges) readSudoers() sudoers {
-	seen := map[string]bool{}
-	policy := parseSudoers(slices.Concat(p.readSudoersLines("/etc/sudoers", seen), p.readSudoersLines("/etc/sudoers-rs", seen)))
+func (p *privileges) readSudoers(path string) sudoers {
+	policy := parseSudoers(p.readSudoersLines(path, map[string]bool{}))
 	out := sudoers{
 		named:          map[string]bool{},
 		hasExactUsers:  policy.isTurnedOff("case_insensitive_user"),
@@ -218,7 +217,7 @@ func (p *privileges) readSudoersLines(path string, seen map[string]bool) (lines 
 			entries, err := os.ReadDir(p.at.In(name))
 			// sudo ignores a missing include directory, so that is harmless. But if the name contains
 			// special characters, sudo may resolve it to a different directory that does exist.
-			if isAbsent := isMissing(err) && !strings.ContainsAny(name, `%\ "`); err != nil && !isAbsent {
+			if isAbsent := isMissing(err) && !strings.ContainsAny(name, `%\ ":`); err != nil && !isAbsent {
 				p.noteDoubt("sudoers includes " + name)
 			}
 

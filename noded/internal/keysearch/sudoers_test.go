@@ -60,16 +60,60 @@ func TestWhoCanBecomeRoot(t *testing.T) {
 			files[c.path] = c.text
 		}
 
-		var got []string
-		for _, a := range readPrivileges(writeFiles(t, files)).listAccounts(sshkeys.Account{Name: "root"}) {
-			if a.isAdmin {
-				got = append(got, a.Name)
-			} else if a.privilege != "" {
-				got = append(got, a.Name+"?")
-			}
-		}
-		if strings.Join(got, " ") != c.want {
+		if got := listPrivileged(t, files); got != c.want {
 			t.Errorf("sudoers %q, %s %q: got %q, want %q", c.sudoers, c.path, c.text, got, c.want)
+		}
+	}
+}
+
+func listPrivileged(t *testing.T, files map[string]string) string {
+	var names []string
+	for _, a := range readPrivileges(writeFiles(t, files)).listAccounts(sshkeys.Account{Name: "root"}) {
+		if a.isAdmin {
+			names = append(names, a.Name)
+		} else if a.privilege != "" {
+			names = append(names, a.Name+"?")
+		}
+	}
+	return strings.Join(names, " ")
+}
+
+func TestSudoPolicyElsewhere(t *testing.T) {
+	type files = map[string]string
+	const (
+		carol, dave = "carol ALL=ALL\n", "dave ALL=ALL\n"
+		everybody   = "carol? dave?"
+		conf        = "/etc/sudo.conf"
+		plugin      = "Plugin sudoers_policy sudoers.so "
+	)
+	for name, c := range map[string]struct {
+		files files
+		want  string
+	}{
+		"distribution's defaults": {files{"/usr/etc/sudoers": "@includedir /etc/sudoers.d", "/etc/sudoers.d/carol": carol}, "carol"},
+		"replaced defaults":       {files{"/usr/etc/sudoers": "ALL ALL=ALL", "/etc/sudoers": dave}, "dave"},
+		"built from source":       {files{"/usr/local/etc/sudoers": carol, "/etc/sudoers": dave}, "carol dave"},
+		"default name services":   {files{"/usr/etc/nsswitch.conf": "sudoers: files ldap"}, everybody},
+		"replaced name services":  {files{"/usr/etc/nsswitch.conf": "sudoers: ldap", "/etc/nsswitch.conf": "sudoers: files"}, ""},
+		"list of directories":     {files{"/etc/sudoers": "@includedir /a:/b"}, everybody},
+
+		"sudoers_file":         {files{conf: plugin + "sudoers_mode=0400 sudoers_file=/site # ours", "/site": carol}, "carol"},
+		"of the audit plugin":  {files{conf: "plugin sudoers_audit sudoers.so \\\n sudoers_file=/si\\\n  te", "/site": carol}, "carol"},
+		"in default sudo.conf": {files{"/usr/etc/sudo.conf": plugin + "sudoers_file=/site", "/site": carol}, "carol"},
+		"first that exists":    {files{conf: plugin + "sudoers_file=/none:/site:/last", "/site": carol, "/last": dave}, "carol"},
+		"commented out":        {files{conf: "#" + plugin + "sudoers_file=/site\nSet disable_coredump false", "/site": carol}, ""},
+		"relative":             {files{conf: plugin + "sudoers_file=site"}, everybody},
+		"separate options": {
+			files{conf: plugin + "sudoers_file=/site", "/site": "Carol ALL=ALL", "/etc/sudoers": "Defaults !case_insensitive_user"}, "carol",
+		},
+
+		"another policy":        {files{conf: "Plugin python_policy python_plugin.so ModulePath=/policy.py"}, everybody},
+		"a known logger":        {files{conf: "Plugin audit_json audit_json.so"}, ""},
+		"a plugin with sudoers": {files{conf: plugin + "\nPlugin site_log site.so"}, ""},
+	} {
+		c.files["/etc/passwd"] = formatPasswd("carol", "dave")
+		if got := listPrivileged(t, c.files); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
 }
