@@ -15,8 +15,9 @@ ours() {
 	fi
 }
 
-# foreign PATH: whether somebody else's file is there.
+# foreign PATH: whether somebody else's file is there. A link to /dev/null is the administrator's mask.
 foreign() {
+	[ "$(readlink "$dest$1")" != /dev/null ] || return 0
 	case ${1#"$prefix"} in
 	*rolekey[./-]*) false ;;
 	*) [ -e "$dest$1" ] && ! ours "$1" ;;

@@ -14,6 +14,18 @@ make_user_and_folders() {
 	systemd-tmpfiles --create rolekey.conf || true
 }
 
+# is_masked UNIT: whether the administrator has masked a unit. systemctl refuses to enable or start such a
+# unit, and the scripts leave it as it is.
+is_masked() {
+	case $(systemctl is-enabled "$1" 2>/dev/null) in masked*) ;; *) false ;; esac
+}
+
+# say_masked UNIT explains why a masked daemon was not started or restarted.
+say_masked() {
+	echo "$1 is masked, so it was not started or restarted. To use it:"
+	echo "  systemctl unmask $1 && systemctl enable $1 && systemctl restart $1"
+}
+
 # node_name prints the name of this node. It prints nothing if the machine is none.
 node_name() {
 	if [ -e $data/node/identity.json ]; then
