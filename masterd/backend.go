@@ -146,13 +146,13 @@ func (d *Daemon) FindMachineKeys(ctx context.Context) (map[string][]cluster.Name
 
 // RootKeys implements rapi.KeyFinder.
 func (d *Daemon) RootKeys(ctx context.Context, node cluster.NodeID) (rpc.RootKeysReply, error) {
-	m, err := d.running()
+	l, err := d.findLeader()
 	if err != nil {
 		return rpc.RootKeysReply{}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	return calls{m}.RootKeys(ctx, node)
+	return l.FetchRootKeys(ctx, node)
 }
 
 // RefreshRemaining implements rapi.RemainingLister.

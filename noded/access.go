@@ -2,6 +2,7 @@ package noded
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -46,11 +47,12 @@ type accessChecks struct {
 
 // enforced is a snapshot of the node's state at the start of an access check. It holds the version of
 // the node's map, whether authorized_keys had been written for that map, and how often root's other keys
-// had changed.
+// had changed. It also identifies the keys that the request has named, because the result depends on them.
 type enforced struct {
 	version    cluster.Version
 	isWritten  bool
 	keyChanges uint64
+	sought     cluster.Digest
 }
 
 // serveAccess reports the ways into root's account that the map does not control.
@@ -58,16 +60,30 @@ func (m *member) serveAccess(ctx context.Context, q *rpc.Request) (any, error) {
 	// Probe the keys as this report has seen them. Otherwise a line that was deleted just before the report,
 	// and put back before the next beacon, would not count as a change.
 	defer wake.Poke(m.keyHealth.wanted)
-	return m.reportAccess(ctx, accessquery.Parse(q.HTTP.URL.Query())), nil
+	return m.reportAccess(ctx, accessquery.Parse(q.HTTP.URL.Query()), nil), nil
+}
+
+// serveAccessSought is like serveAccess, but lists the keys that the request names first.
+func (m *member) serveAccessSought(ctx context.Context, q *rpc.Request) (any, error) {
+	var req rpc.AccessSoughtRequest
+	if err := q.Decode(&req); err != nil {
+		return nil, err
+	}
+	req.Sort()
+
+	defer wake.Poke(m.keyHealth.wanted) // as in serveAccess
+	query := accessquery.Query{Again: req.Again, Keys: req.Offer[:min(len(req.Offer), accessquery.MaxKeys)], IsProof: req.IsProof}
+	return m.reportAccess(ctx, query, &req.SoughtKeys), nil
 }
 
 // reportAccess collects the evidence of who can still act as root on this node: root's key files, the
 // open sessions, the people blocked by "noded deny", and a search for revoked keys in other places. The
-// query q specifies which cached search results to refresh; see package keysearch.
+// query q specifies which cached search results to refresh; see package keysearch. If there are more keys
+// than the report can list, the sought keys come first. sought may be nil.
 //
 // The report contains only facts, which the master, "noded deny" and "noded check" each evaluate. A
 // failed check must appear in the report, so that it is not mistaken for a check that found nothing.
-func (m *member) reportAccess(ctx context.Context, q accessquery.Query) rpc.AccessReport {
+func (m *member) reportAccess(ctx context.Context, q accessquery.Query, sought *rpc.SoughtKeys) rpc.AccessReport {
 	deadline := time.Now().Add(slack.Add(accessReportTime))
 	v := m.view()
 	c := &m.checks
@@ -75,10 +91,10 @@ func (m *member) reportAccess(ctx context.Context, q accessquery.Query) rpc.Acce
 	// reported version.
 	out := rpc.AccessReport{Version: v.At(), Denied: m.denied.List()}
 	keyChanges, _ := m.keyHealth.changes.readCount()
-	basis := enforced{v.At(), m.upkeep.Follows(v), keyChanges}
+	basis := enforced{v.At(), m.upkeep.Follows(v), keyChanges, cluster.DigestOf(fmt.Append(nil, sought))}
 	ctx = proctable.WithLook(m.sshd.ShareEndpoints(ctx), proctable.BeginFull())
 
-	rootKeys := c.rootKeys.Begin(ctx, basis, q.Again, m.listRootKeys)
+	rootKeys := c.rootKeys.Begin(ctx, basis, q.Again, func(ctx context.Context) rpc.RootKeysReply { return m.listRootKeys(ctx, sought) })
 	_ = wake.Pause(ctx, headStart, rootKeys.Done()) // ignore cancellation: the checks outlive ctx
 	logins := c.logins.Begin(ctx, basis, q.Again, m.logins.Report)
 	_ = wake.Pause(ctx, headStart, logins.Done())
@@ -93,7 +109,7 @@ func (m *member) reportAccess(ctx context.Context, q accessquery.Query) rpc.Acce
 			hasOtherSource = root.OtherKeys || err != nil
 		}
 
-		found := m.searchKeys(ctx, q, hasOtherSource)
+		found := m.searchKeys(ctx, q, sought, hasOtherSource)
 		c.found.Store(found)
 		return *found
 	})
@@ -123,7 +139,7 @@ func (m *member) listLostKeys(v *candmap.View) keysearch.Lost {
 // searchKeys looks for places where revoked keys still work. It tests whether sshd accepts them, and
 // concurrently searches the key files of other accounts. hasOtherSource is true if sshd may also get
 // keys from somewhere other than root's key files.
-func (m *member) searchKeys(ctx context.Context, q accessquery.Query, hasOtherSource bool) *rpc.KeySearch {
+func (m *member) searchKeys(ctx context.Context, q accessquery.Query, sought *rpc.SoughtKeys, hasOtherSource bool) *rpc.KeySearch {
 	v := m.view()
 	out := &rpc.KeySearch{NodeKeys: true}
 	set, err := m.sshd.Settings(ctx)
@@ -144,6 +160,7 @@ func (m *member) searchKeys(ctx context.Context, q accessquery.Query, hasOtherSo
 		Paths:       m.cfg.Paths,
 		Root:        set.Account,
 		Lost:        lost,
+		Sought:      sought,
 		IsPersonKey: m.ssh.IsPersonKey,
 		Connections: m.logins.ListOtherAccounts(ctx),
 		Again:       q.Again,
@@ -156,33 +173,50 @@ func (m *member) searchKeys(ctx context.Context, q accessquery.Query, hasOtherSo
 
 	offers.Wait()
 	out.Accounts = found.Keys
+	out.Truncated = found.Truncated
+	out.LacksValid = found.LacksValid
 	out.Unchecked = slices.Concat(out.Unchecked, found.Unchecked)
 	out.Notes = keysearch.FormatNotes(out.Unchecked)
 	return out
 }
 
 // serveRootKeys reports the keys that give access to root's account independently of the map.
+func (m *member) serveRootKeys(ctx context.Context, _ *rpc.Request) (any, error) {
+	return m.reportRootKeys(ctx, nil), nil
+}
+
+// serveRootKeysSought is like serveRootKeys, but lists the keys that the request names first.
+func (m *member) serveRootKeysSought(ctx context.Context, q *rpc.Request) (any, error) {
+	var sought rpc.SoughtKeys
+	if err := q.Decode(&sought); err != nil {
+		return nil, err
+	}
+	sought.Sort()
+	return m.reportRootKeys(ctx, &sought), nil
+}
+
+// reportRootKeys builds the reply about root's keys. sought may be nil.
 //
 // A person's access can be limited to a set of nodes, called a scope. If this node belongs to a scope,
 // the reply also lists which private keys root has. The person could use those keys to reach nodes
 // outside the scope.
-func (m *member) serveRootKeys(ctx context.Context, _ *rpc.Request) (any, error) {
-	out := m.listRootKeys(ctx)
+func (m *member) reportRootKeys(ctx context.Context, sought *rpc.SoughtKeys) rpc.RootKeysReply {
+	out := m.listRootKeys(ctx, sought)
 	m.accounts.AddSources(&out)
 	v := m.view()
 	isInScope := v.Map != nil && v.Map.IsScopeNode(m.id.Node)
 	if isInScope {
 		if set, err := m.sshd.Settings(ctx); err == nil { // listRootKeys reports the error
-			out.Private = report.ListPrivateKeys(set.Account.Home)
+			out.Private, out.PrivateTruncated = report.ListPrivateKeys(set.Account.Home)
 		}
 	}
-	return out, nil
+	return out
 }
 
 // listRootKeys lists the keys in root's key files that Rolekey did not write. If sshd does not expose
 // which key authenticated a session, the reply's Sessions field gives the reason.
-func (m *member) listRootKeys(ctx context.Context) rpc.RootKeysReply {
-	out := m.ssh.RootKeys(ctx)
+func (m *member) listRootKeys(ctx context.Context, sought *rpc.SoughtKeys) rpc.RootKeysReply {
+	out := m.ssh.SeekRootKeys(ctx, sought)
 	switch tells, err := m.command.Tells(); {
 	case err != nil:
 		out.Sessions = err.Error()

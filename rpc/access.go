@@ -66,6 +66,11 @@ type KeySearch struct {
 	// Accounts lists the keys found for accounts other than root, with revoked keys first.
 	Accounts []AccountKey `json:"accounts,omitempty"`
 
+	// Truncated is true if keys are missing from Accounts because it is full. Releases up to 0.9.0 never
+	// set it. LacksValid is true if one of the missing keys is in the request's SoughtKeys.Valid.
+	Truncated  bool `json:"truncated,omitempty"`
+	LacksValid bool `json:"lacks_valid,omitempty"`
+
 	// Notes are human-readable descriptions of what was not tested or searched.
 	Notes []string `json:"notes,omitempty"`
 

@@ -27,9 +27,14 @@ type RootKeysReply struct {
 	// cannot terminate a particular person's sessions. It is empty if sshd does report the keys.
 	Sessions string `json:"sessions,omitempty"`
 
-	// Truncated is true if Keys was cut off at MaxRootKeys; Problems then mentions it, too. Keys that
-	// have appeared in one of this node's maps are listed first.
+	// Truncated is true if Keys was cut off at MaxRootKeys. The request's SoughtKeys are listed first, and
+	// then the keys that have appeared in one of this node's maps. If the request had no SoughtKeys,
+	// Problems mentions the truncation, too.
 	Truncated bool `json:"truncated,omitempty"`
+
+	// The next two fields are set only if the request had SoughtKeys.
+	Omitted    int  `json:"omitted,omitempty"`     // number of lines that the truncation has left out
+	LacksValid bool `json:"lacks_valid,omitempty"` // whether one of those lines has a key of SoughtKeys.Valid
 
 	// Shared lists the authorized keys files that are written both by this node and by another node.
 	Shared []SharedFile `json:"shared,omitempty"`
@@ -55,6 +60,9 @@ type RootKeysReply struct {
 	// It is set only in replies to MethodRootKeys. Also, a node sets it only if a person with access to
 	// just some nodes can, or once could, log in there.
 	Private []KeyCopy `json:"private,omitempty"`
+
+	// PrivateTruncated is true if Private may be incomplete because of the number of files or keys.
+	PrivateTruncated bool `json:"private_truncated,omitempty"`
 }
 
 // SharedFile is an authorized keys file that several nodes write. Each node writes the keys of its own

@@ -49,6 +49,8 @@ type accessWatch struct {
 	// current state each time it queries nodes.
 	listSightings access.SightingsFunc
 
+	sought soughtCache // has its own lock
+
 	derived     state.Revocations // cached result of derivedFrom.ListRevocations, for older feature levels
 	derivedFrom *state.State
 	commitLock  chan struct{} // lock that serializes storeConfirmations

@@ -18,7 +18,7 @@ func (l *Leader) fetchKeyFiles(ctx context.Context, id cluster.NodeID) (rpc.Root
 	}
 
 	lastRequest := l.access.getAnswers(n).number
-	reply, err := l.cfg.Nodes.RootKeys(ctx, id)
+	reply, err := l.FetchRootKeys(ctx, id)
 	if err != nil {
 		return reply, err
 	}

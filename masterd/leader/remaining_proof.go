@@ -99,6 +99,7 @@ func (w worker) SurveyNodes(ctx context.Context, except []cluster.NodeID) {
 	all.Wait()
 
 	l.storeConfirmations(ctx)
+	l.seekMachineKeys(ctx, except, online)
 }
 
 // ProveLoss implements access.Prover.

@@ -184,20 +184,21 @@ func (l *Leader) askReport(ctx context.Context, n *state.Node, number int, searc
 	keys := l.access.addProofKeys(search.Keys)
 	search.Keys = keys[:min(len(keys), accessquery.MaxKeys)]
 
-	reply, partial, err := l.fetchAccess(ctx, n.UUID, search)
+	reply, err := l.fetchReport(ctx, n.UUID, search, before.Report)
 	if err == nil && search.IsProof && before.Features == levelGuessesProofs {
-		reply, partial, err = l.fetchAccess(ctx, n.UUID, search)
+		reply, err = l.fetchReport(ctx, n.UUID, search, before.Report)
 	}
 	if err != nil {
 		l.access.updateAnswers(n, func(a *accessAnswers) { a.reportError = sanitizeText(err.Error()) })
 		return
 	}
 
-	if partial {
+	if reply.isPartial {
 		reply.Version = before.Ack.Version
 	}
-	report := access.NewReport(before, reply, asked)
-	report.Partial = partial
+	report := access.NewReport(before, reply.AccessReport, asked)
+	report.Partial = reply.isPartial
+	report.Sought = reply.sought
 	report.Named = search.Keys
 	report.DropRefusals(keys[len(search.Keys):])
 	if !before.Enforces {

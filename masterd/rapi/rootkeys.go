@@ -2,6 +2,7 @@ package rapi
 
 import (
 	"cmp"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -77,6 +78,9 @@ func (f *nodeKeys) addReply(node cluster.Name, reply rpc.RootKeysReply, err erro
 		problems = []string{"its release cannot list its keys; upgrade it"}
 	case err != nil:
 		problems = []string{strings.TrimPrefix(err.Error(), string(node)+": ")}
+	case reply.Omitted > 0:
+		problems = append(slices.Clip(problems), fmt.Sprintf("there are %d keys, of which %d are listed; the keys that the cluster knows or has revoked come first",
+			len(reply.Keys)+reply.Omitted, len(reply.Keys)))
 	}
 
 	for _, p := range problems {

@@ -37,6 +37,7 @@ type strayKeys struct {
 	lines           []strayLine
 	shared          sharedKeys
 	incompleteNodes []string // names of the nodes that could not list all of their keys
+	crowdedNodes    []string // names of the nodes whose truncated lists may hide a key that defeats a scope
 	searched        map[cluster.NodeID]extent
 }
 
@@ -119,10 +120,17 @@ func (k *strayKeys) addReply(n *state.Node, reply rpc.RootKeysReply, err error) 
 	k.mu.Lock()
 	defer k.mu.Unlock()
 
-	k.searched[n.UUID] = rateExtent(err == nil, len(reply.Problems) == 0)
-	if k.searched[n.UUID] != complete {
+	// A truncated reply without problems has all lines with the keys of people. But with scopes, any other
+	// key can matter, too; see reportSharedKeys.
+	hasPeople := err == nil && len(reply.Problems) == 0
+	mayOmitSharedKey := len(k.scopes) > 0 && (reply.Truncated || reply.PrivateTruncated)
+	k.searched[n.UUID] = rateExtent(err == nil, hasPeople && !mayOmitSharedKey)
+	if !hasPeople {
 		k.incompleteNodes = append(k.incompleteNodes, node)
+	} else if mayOmitSharedKey {
+		k.crowdedNodes = append(k.crowdedNodes, node)
 	}
+
 	for _, r := range reply.Keys {
 		if p, ok := k.people[string(r.Key.Blob)]; ok {
 			k.lines = append(k.lines, strayLine{p, node, fmt.Sprintf("line %d of %s", r.Line, r.File), r, p.scope != nil && !p.scope[n.UUID]})
@@ -139,6 +147,7 @@ func (k *strayKeys) addReply(n *state.Node, reply rpc.RootKeysReply, err error) 
 func (k *strayKeys) awaitLines() []strayLine {
 	k.all.Wait()
 	slices.Sort(k.incompleteNodes)
+	slices.Sort(k.crowdedNodes)
 	slices.SortFunc(k.lines, func(a, b strayLine) int { return strings.Compare(a.node+a.place, b.node+b.place) })
 	return k.lines
 }
@@ -226,5 +235,9 @@ func (c *check) reportStrayKey(lines []strayLine) {
 func (c *check) reportUnknownLines(k *strayKeys) {
 	if len(k.incompleteNodes) > 0 {
 		c.reportNotice("it is not known whether other lines for root's account contain keys of people, on: " + joinNames(k.incompleteNodes))
+	}
+	if len(k.crowdedNodes) > 0 {
+		c.reportNotice("it is not known whether an SSH key that Rolekey does not manage defeats scopes, because root has too many keys on: " +
+			joinNames(k.crowdedNodes))
 	}
 }

@@ -68,16 +68,17 @@ func isSameFolder(a, b string) bool {
 	return errA == nil && errB == nil && os.SameFile(infoA, infoB)
 }
 
-// ListPrivateKeys finds the private keys in home/.ssh, and returns their paths and public keys.
-func ListPrivateKeys(home string) (out []rpc.KeyCopy) {
+// ListPrivateKeys finds the private keys in home/.ssh, and returns their paths and public keys. isCut is
+// true if the directory has too many files or keys for a complete list.
+func ListPrivateKeys(home string) (out []rpc.KeyCopy, isCut bool) {
 	left := searchFiles
 	buf := make([]byte, searchSize)
 	walk(filepath.Join(home, ".ssh"), searchDepth, &left, func(path string) {
-		if k, ok := privateKeyIn(path, buf); ok && len(k.Blob) <= candmap.MaxSSHBlob && len(out) < rpc.MaxPrivateKeys {
+		if k, ok := privateKeyIn(path, buf); ok && len(k.Blob) <= candmap.MaxSSHBlob && len(out) <= rpc.MaxPrivateKeys {
 			out = append(out, rpc.KeyCopy{Path: path, Key: k})
 		}
 	})
-	return out
+	return out[:min(len(out), rpc.MaxPrivateKeys)], left < 0 || len(out) > rpc.MaxPrivateKeys
 }
 
 // keyPlaces lists the directories to search for private keys. Each has its own limit on the number of

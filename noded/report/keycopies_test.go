@@ -208,7 +208,7 @@ func TestFilesShareOneBuffer(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := []rpc.KeyCopy{{Path: path("a"), Key: first}, {Path: path("c"), Key: second}}
-	if got := ListPrivateKeys(home); !reflect.DeepEqual(got, want) {
+	if got, isCut := ListPrivateKeys(home); isCut || !reflect.DeepEqual(got, want) {
 		t.Errorf("found %+v, want %+v", got, want)
 	}
 }
@@ -236,5 +236,16 @@ func TestRootHomeIsSearchedWithSharedAccount(t *testing.T) {
 	write(t, at.In("/home/deploy/id"), text)
 	if got, _ := KeyCopies(at, at.In("/home/deploy"), at.SSHDir(), []cluster.SSHKey{key}); len(got) != 2 {
 		t.Errorf("found %+v, want the copies in both homes", got)
+	}
+}
+
+func TestTooManyPrivateKeysAreReported(t *testing.T) {
+	home := t.TempDir()
+	text, _ := newKey(t)
+	for i := range rpc.MaxPrivateKeys + 1 {
+		write(t, filepath.Join(home, ".ssh", strconv.Itoa(i)), text)
+	}
+	if got, isCut := ListPrivateKeys(home); !isCut || len(got) != rpc.MaxPrivateKeys {
+		t.Errorf("got %d keys, isCut %t; want %d, true", len(got), isCut, rpc.MaxPrivateKeys)
 	}
 }

@@ -34,14 +34,17 @@ type keySource struct {
 
 // RootKeys lists the keys that Rolekey did not write, from all files that sshd reads, or may still
 // read, for the managed account.
-func (f *Files) RootKeys(ctx context.Context) rpc.RootKeysReply {
+func (f *Files) RootKeys(ctx context.Context) rpc.RootKeysReply { return f.SeekRootKeys(ctx, nil) }
+
+// SeekRootKeys is like RootKeys. If there are too many lines, it lists those with the sought keys first.
+func (f *Files) SeekRootKeys(ctx context.Context, sought *rpc.SoughtKeys) rpc.RootKeysReply {
 	set, err := f.cfg.SSHD.Current(ctx)
 	if err != nil {
 		return rpc.RootKeysReply{Problems: []string{err.Error()}}
 	}
 
 	found, err := f.cfg.SSHD.ListKeySources(ctx, set)
-	return f.readRootKeys(set, found, err)
+	return f.readRootKeys(set, found, err, f.newSelection(sought))
 }
 
 // HashRootKeys returns a digest that changes with the result of RootKeys, and when sshd is reconfigured or
@@ -54,24 +57,23 @@ func (f *Files) HashRootKeys(ctx context.Context) cluster.Digest {
 	}
 
 	found, err := f.cfg.SSHD.ListKnownKeySources(ctx, set)
-	return cluster.DigestOf(fmt.Appendln(nil, set.ReadGeneration(), f.readRootKeys(set, found, err)))
+	lines := f.newSelection(nil)
+	reply := f.readRootKeys(set, found, err, lines)
+	return cluster.DigestOf(fmt.Appendln(nil, set.ReadGeneration(), reply, lines.digest.Sum(nil)))
 }
 
-// readRootKeys reads the key files in found. err is the error, if any, from listing these sources.
-func (f *Files) readRootKeys(set *sshd.Settings, found sshd.KeySources, err error) rpc.RootKeysReply {
+// readRootKeys reads the key files in found. err is the error, if any, from listing these sources. lines
+// chooses the lines for the reply.
+func (f *Files) readRootKeys(set *sshd.Settings, found sshd.KeySources, err error, lines *selection) rpc.RootKeysReply {
 	out := rpc.RootKeysReply{Sources: describeUnlisted(set, found), Problems: appendProblem(nil, err)}
 	out.NoLogin = found.NoLogin
 
 	unlisted := slices.Concat(found.Commands, found.Authorities, found.Unknown)
-	all := 0
 	for _, s := range f.describeSources(set, found) {
 		text, err := readKeys(s.file.Path)
 		out.Problems = appendProblem(out.Problems, err)
 		for l := range f.listUnmanaged(s, text) {
-			all++
-			if all <= rpc.MaxRootKeys || f.history().HasKey(l.Key) {
-				out.Keys = append(out.Keys, l)
-			}
+			lines.addLine(l)
 			if isAuthorityLine := !s.authority && !l.Refuses && slices.Contains(l.Options, "cert-authority"); isAuthorityLine {
 				unlisted = appendMissing(unlisted, "cert-authority "+l.Key.Fingerprint())
 				out.Sources = appendMissing(out.Sources, "sshd also accepts the certificates that a key in "+l.File+" has signed (cert-authority)")
@@ -86,7 +88,7 @@ func (f *Files) readRootKeys(set *sshd.Settings, found sshd.KeySources, err erro
 
 	out.Shared, err = selectShared(f.listFiles(set), f.cfg.Cluster, f.cfg.Node)
 	out.Problems = appendProblem(out.Problems, err)
-	f.truncateKeys(&out, all)
+	lines.fillReply(&out)
 	return out
 }
 
@@ -199,26 +201,4 @@ func clipOptions(names []string) (list []string) {
 		}
 	}
 	return list
-}
-
-// truncateKeys cuts out.Keys to rpc.MaxRootKeys entries if more keys than that were found. The
-// parameter all is the total number found. Keys that a map has ever listed are kept in preference
-// to others, because the revoked keys are among them.
-func (f *Files) truncateKeys(out *rpc.RootKeysReply, all int) {
-	if all <= rpc.MaxRootKeys {
-		return
-	}
-
-	var listed, others []rpc.RootKey
-	for _, k := range out.Keys {
-		if f.history().HasKey(k.Key) {
-			listed = append(listed, k)
-		} else {
-			others = append(others, k)
-		}
-	}
-
-	out.Keys = append(listed, others...)[:rpc.MaxRootKeys]
-	out.Truncated = true
-	out.Problems = append(out.Problems, fmt.Sprintf("there are %d keys, of which the first %d are listed", all, rpc.MaxRootKeys))
 }

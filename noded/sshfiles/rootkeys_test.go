@@ -141,3 +141,35 @@ func TestAuthorityLineIsAnotherSource(t *testing.T) {
 		t.Error("a dismissal must last until the authority changes")
 	}
 }
+
+// TestSoughtKeysComeFirst: no map has listed bob's key, which follows 3,000 lines with alice's.
+func TestSoughtKeysComeFirst(t *testing.T) {
+	m := newMachine(t)
+	m.follow()
+	filler := strings.Repeat(keyLine(alice.SSH[0])+"\n", 3000)
+	m.write(m.keys, filler+keyLine(bob.SSH[0])+"\n")
+	ofAlice, ofBob := []string{alice.SSH[0].Fingerprint()}, []string{bob.SSH[0].Fingerprint()}
+
+	for _, c := range []struct {
+		sought          *rpc.SoughtKeys
+		first, problems int
+		lacksValid      bool
+	}{
+		{nil, 1, 1, false},
+		{&rpc.SoughtKeys{Revoked: ofBob}, 3001, 0, false},
+		{&rpc.SoughtKeys{Valid: ofBob}, 3001, 0, false},
+		{&rpc.SoughtKeys{Revoked: ofBob, Valid: ofAlice}, 3001, 0, true},
+		{&rpc.SoughtKeys{Revoked: ofAlice}, 1, 1, false},
+	} {
+		got := m.SeekRootKeys(t.Context(), c.sought)
+		if !got.Truncated || got.Keys[0].Line != c.first || len(got.Problems) != c.problems || got.LacksValid != c.lacksValid {
+			t.Errorf("%+v: got line %d first, problems %q, LacksValid %t; want %+v", c.sought, got.Keys[0].Line, got.Problems, got.LacksValid, c)
+		}
+	}
+
+	before := m.HashRootKeys(t.Context())
+	m.write(m.keys, filler+keyLine(alice.SSH[0])+"\n")
+	if m.HashRootKeys(t.Context()) == before {
+		t.Error("the digest misses another key in a line that is not listed")
+	}
+}

@@ -65,17 +65,15 @@ func TestG4KnownLineOnSilentNode(t *testing.T) {
 	}
 }
 
-// TestIncompleteReportReachesStatus: root's key file has more lines than a report may list.
+// TestIncompleteReportReachesStatus: root's key file has more lines with a revoked key than a report
+// may list.
 func TestIncompleteReportReachesStatus(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	Run(t, 2, Options{Pool: 1}, func(t *testing.T, c *Cluster) {
 		p, n := newCrowd(c, "alice", "bob"), c.Node(2)
-		text, err := os.ReadFile(n.AuthorizedKeys())
-		c.must(err)
 		for range rpc.MaxRootKeys + 1 {
-			text = append(text, hostKey(c)...)
+			p.appendLine(n, "bob")
 		}
-		c.must(os.WriteFile(n.AuthorizedKeys(), text, 0o600))
 
 		p.change(remove("bob"))
 		c.WantAgreement(agreement.Failure{Code: "remaining-unknown", Node: n.Short()})

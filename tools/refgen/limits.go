@@ -21,11 +21,7 @@ does not do, and for the cluster sizes that were tested, see docs/limits.rst.`)
 	for _, group := range limitGroups {
 		rows := [][]string{{"What", "Limit"}}
 		for _, l := range group.limits {
-			n, err := evaluateConstant(src, l.constant)
-			if err != nil {
-				p.reportDefect(err.Error())
-			}
-			rows = append(rows, []string{l.label, l.format(n)})
+			rows = append(rows, []string{l.label, l.formatValue(p, src)})
 		}
 
 		p.addHeading(group.title, "=")
@@ -40,6 +36,8 @@ does not do, and for the cluster sizes that were tested, see docs/limits.rst.`)
 		{"Certificate that a grant gives to a node", formatRange(grants.MinLifetime, grants.MaxLifetime)},
 		{"Certificate that a grant gives to a person", formatRange(grants.MinPersonLifetime, grants.MaxLifetime)},
 	})
+
+	addReportLimits(p, src)
 	return p
 }
 

@@ -2,6 +2,7 @@ package access
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -201,6 +202,7 @@ func (a *assessment) findGaps(keys []*state.RevokedKey, needsOffers bool) gaps {
 		isSilent := r.lacksAnswer(func(key string) bool { return slices.Contains(keys, m.findSSHKey(key)) })
 		isUnasked := isSilent || (needsOffers && slices.ContainsFunc(a.selectKeysOf(n.UUID, keys), r.omitsOffer))
 		all.noteSearch(m, r, isUnasked)
+		all.noteOmitted(m, r, func() []string { return listSSHFingerprints(keys) })
 	}
 
 	a.noteMachineGaps(all, keys)
@@ -231,6 +233,9 @@ func (p *prover) noteGaps(m *member) {
 	}
 
 	note(gapOtherSource, r.RootKeys.OtherKeys)
+	p.unchecked.noteOmitted(m, r, func() []string {
+		return slices.AppendSeq(listSSHFingerprints(p.revoked), maps.Keys(p.RootKeys[p.Loss.Node].Files))
+	})
 	if len(p.RootKeys[p.Loss.Node].Files) > 0 {
 		p.unchecked.noteAccountSearch(m, r)
 	}

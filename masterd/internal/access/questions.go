@@ -83,7 +83,7 @@ func (m *member) planReport(newest state.Clearance) (q Questions) {
 
 	mayRetry := !m.node.Flags.Offline
 	hasEntry := slices.ContainsFunc(m.exposures, func(f exposure) bool { return mayRetry || !f.isUnanswered })
-	q.IsRetry = !q.Fresh && !hasEntry && mayRetry && (m.heard.MissedReport || r.IsIncomplete())
+	q.IsRetry = !q.Fresh && !hasEntry && mayRetry && (m.heard.MissedReport || r.IsIncomplete() || m.missesMachineKeys())
 	q.Report = q.Fresh || hasEntry || q.IsRetry
 
 	// A demoted or removed machine may have SSH keys of its own, such as /root/.ssh/id_ed25519. This

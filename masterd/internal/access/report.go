@@ -88,6 +88,10 @@ type Report struct {
 	// against sshd.
 	Named []string
 
+	// Sought holds the keys that the master asked the node to list first. It is nil for an ordinary
+	// request. A truncated report proves nothing about other keys.
+	Sought *rpc.SoughtKeys
+
 	isSearchCut bool            // true if Search was truncated to the master's limits
 	enforced    cluster.Version // sshd was using the keys of this map or of a later one
 

@@ -120,4 +120,5 @@ func (all gaps) noteRootKeySearch(m *member) {
 	}
 	all.noteReport(m, r)
 	all.noteAccountSearch(m, r)
+	all.noteOmitted(m, r, m.listLostMachineKeys)
 }

@@ -33,6 +33,10 @@ func (m *member) isAnswered(s remaining.Sighting) bool {
 	hasKeyFiles := len(r.RootKeys.Problems) == 0
 	hasLogins := len(r.Logins.Problems) == 0
 	hasAccount := hasKeyFiles && r.Search != nil && !r.isSearchCut && !r.hasGap(unchecked.Home, s.Account)
+	if s.Key != "" {
+		hasKeyFiles = hasKeyFiles && !r.mayOmitLine(s.Key)
+		hasAccount = hasAccount && !r.mayOmitAccount(s.Key)
+	}
 
 	switch {
 	case s.Reason == remaining.SSHDAccepts:

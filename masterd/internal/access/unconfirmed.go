@@ -184,6 +184,8 @@ func (m *member) describeUnknown(k *state.RevokedKey, detail string) exposure {
 // added at any time. An incomplete list of connections affects only the revocations that the node has
 // not completed yet.
 func (m *member) checkCompleteness() {
+	m.checkOmittedLines()
+
 	r := m.heard.Report
 	problems := slices.Concat(r.RootKeys.Problems, r.Logins.Problems)
 	keys := m.pending

@@ -46,6 +46,7 @@ type Query struct {
 	// ListFiles returns an account's key files. It may block.
 	ListFiles   func(ctx context.Context, a sshkeys.Account, groups []string) ([]string, error)
 	Lost        Lost
+	Sought      *rpc.SoughtKeys // the keys that the request names, or nil
 	IsPersonKey func(cluster.SSHKey) bool
 	// Connections lists the open SSH connections to other accounts, with Privilege not filled in. An
 	// empty Key or Account means that it is unknown.
@@ -60,6 +61,7 @@ type Accounts struct {
 	mu       sync.Mutex
 	searched time.Time
 	lost     map[string]bool    // fingerprints of the revoked keys that the last search looked for
+	valid    []string           // fingerprints of the valid keys that the last search looked for
 	contents map[string]content // cached results, keyed by account name
 
 	// authorities maps each account that can become root and has cert-authority lines to a digest of
@@ -90,6 +92,9 @@ type Found struct {
 	// its role. Only the master can tell.
 	Keys      []rpc.AccountKey
 	Unchecked []unchecked.Check
+
+	Truncated  bool // whether Keys had no room for some keys
+	LacksValid bool // whether one of those keys is in Query.Sought.Valid
 }
 
 // AddSources reports in r, as additional ways to become root, the privileged accounts in which the last
@@ -162,17 +167,29 @@ func (s *Accounts) Search(ctx context.Context, q Query) Found {
 	}
 
 	out.separateUnidentified()
+	all := slices.Concat(append(slices.Clone(further), out.Keys)...)
 	out.truncateKeys(s.lost, indexKeys(q.Lost.People))
 	out.fillEvenly(further, privilegeOf)
+	out.Truncated = len(out.Keys) < len(all)
+	out.LacksValid = countValid(out.Keys, q.Sought) < countValid(all, q.Sought)
 	return out
+}
+
+func countValid(keys []rpc.AccountKey, sought *rpc.SoughtKeys) (count int) {
+	for _, k := range keys {
+		if sought.HasValid(k.Key) {
+			count++
+		}
+	}
+	return count
 }
 
 // fillEvenly appends further keys to f.Keys until it has rpc.MaxAccountKeys items. further holds one
 // non-empty list for each account, and is modified. The accounts take turns, so that an account with
 // many keys cannot crowd out the others. privilegeOf maps account names to the Privilege field.
 //
-// Keys that do not fit are not reported in f.Unchecked. This node has no reason to suspect them, and a
-// server with thousands of keys in one account would otherwise be "not checked" for ever.
+// Keys that do not fit are not reported in f.Unchecked. Only the master can tell whether they matter, and
+// it names the keys that do in its next request.
 func (f *Found) fillEvenly(further [][]rpc.AccountKey, privilegeOf map[string]string) {
 	for turn := 0; len(further) > 0; turn++ {
 		for _, keys := range further {
@@ -275,10 +292,16 @@ func (s *Accounts) guessDirectoryAccounts(ctx context.Context, rights *privilege
 // missing, incomplete or outdated.
 func (s *Accounts) updateContents(ctx context.Context, q Query, accounts []account) {
 	lost := indexKeys(slices.Concat(q.Lost.People, q.Lost.Nodes))
-	outdated := q.Again || !maps.Equal(lost, s.lost) || time.Since(s.searched) > maxAge
+	sought := cmp.Or(q.Sought, &rpc.SoughtKeys{})
+	for _, fingerprint := range sought.Revoked {
+		lost[fingerprint] = true
+	}
+
+	outdated := q.Again || !maps.Equal(lost, s.lost) || !slices.Equal(sought.Valid, s.valid) || time.Since(s.searched) > maxAge
 	if outdated {
 		s.searched = time.Now()
 		s.lost = lost
+		s.valid = sought.Valid
 	}
 
 	next := map[string]content{}
@@ -357,11 +380,12 @@ func (s *Accounts) beginAccount(ctx context.Context, q Query, a account, lost ma
 // appears. These keys are preferred in a report, and go into c.keys:
 //
 //   - all revoked keys; lost holds their fingerprints
-//   - up to keysOfAccount other keys of known people
+//   - up to keysOfAccount other keys of known people, or that the request names as valid
 //   - up to keysOfAccount unknown keys, if the account can become root; the master compares these
 //     with the machines' own keys
 //
-// Up to rpc.MaxAccountKeys of the remaining keys go into c.further, those of known people first.
+// The remaining keys go into c.further, with the unknown keys last. It keeps one unknown key more than a
+// report can list, which is enough to show that the report is truncated.
 func readAccount(ctx context.Context, q Query, a account, lost map[string]bool) (c content, err error) {
 	files, err := q.ListFiles(ctx, a.Account, a.groups)
 	c.files = files
@@ -378,10 +402,10 @@ func readAccount(ctx context.Context, q Query, a account, lost map[string]bool) 
 		case lost[k.Key]:
 			c.keys = append(c.keys, k)
 			seen[k.Key] = true
-		case q.IsPersonKey(line.Key):
+		case q.IsPersonKey(line.Key) || q.Sought.HasValid(k.Key):
 			ofPeople = append(ofPeople, k)
 			seen[k.Key] = true
-		case len(unknown) < rpc.MaxAccountKeys:
+		case len(unknown) <= rpc.MaxAccountKeys:
 			unknown = append(unknown, k)
 			seen[k.Key] = true
 		}
@@ -405,6 +429,5 @@ func readAccount(ctx context.Context, q Query, a account, lost map[string]bool) 
 
 	c.keys = slices.Concat(c.keys, ofPeople[:preferredOfPeople], unknown[:preferredUnknown])
 	c.further = slices.Concat(ofPeople[preferredOfPeople:], unknown[preferredUnknown:])
-	c.further = c.further[:min(len(c.further), rpc.MaxAccountKeys)]
 	return c, err
 }

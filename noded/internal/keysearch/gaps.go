@@ -92,6 +92,7 @@ func DescribeUnfinished(last *rpc.KeySearch, why error) *rpc.KeySearch {
 	out.Notes = FormatNotes(out.Unchecked)
 	if last != nil {
 		out.Accounts = last.Accounts
+		out.Truncated = last.Truncated
 		for _, o := range last.Offers {
 			out.Offers = append(out.Offers, rpc.KeyOffer{Key: o.Key, AcceptedBy: o.AcceptedBy})
 		}

@@ -1,0 +1,128 @@
+package leader
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"rolekey/cluster"
+	"rolekey/internal/accessquery"
+	"rolekey/masterd/internal/access"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// This file queries the nodes that have more SSH keys than a reply can list. Only these nodes are sent
+// the fingerprints that the master is looking for, which can amount to megabytes.
+
+// KeySeeker is an optional extension of Nodes. It asks a node for replies that list the named keys first.
+type KeySeeker interface {
+	SeekInReport(ctx context.Context, node cluster.NodeID, r rpc.AccessSoughtRequest) (rpc.AccessReport, error)
+	SeekInRootKeys(ctx context.Context, node cluster.NodeID, keys rpc.SoughtKeys) (rpc.RootKeysReply, error)
+}
+
+// soughtCache holds the result of access.ListSoughtKeys for one state, so that all reports share it.
+type soughtCache struct {
+	mu    sync.Mutex
+	state *state.State
+	keys  *rpc.SoughtKeys
+}
+
+// prepareSeeking returns the calls and the keys for a node with a truncated reply. The keys are those of
+// the current state, and must not be modified. They are nil if the cluster cannot send them.
+func (l *Leader) prepareSeeking() (KeySeeker, *rpc.SoughtKeys) {
+	c := &l.access.sought
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	st := l.cfg.Raft.State()
+	seeker, ok := l.cfg.Nodes.(KeySeeker)
+	if !ok || st.FeatureLevel < access.LevelSought {
+		return nil, nil
+	}
+
+	if c.state != st {
+		c.state = st
+		c.keys = access.ListSoughtKeys(l.observeAccess())
+	}
+	return seeker, c.keys
+}
+
+// fetchedReport is a node's access report, with the way in which it was obtained.
+type fetchedReport struct {
+	rpc.AccessReport
+	isPartial bool            // see fetchAccess
+	sought    *rpc.SoughtKeys // the keys that the request has named, or nil
+}
+
+// fetchReport fetches a node's access report. If the report is truncated, or if the node's last one was,
+// it names the sought keys. If that request fails, the result is the ordinary report.
+func (l *Leader) fetchReport(ctx context.Context, node cluster.NodeID, search accessquery.Query, last *access.Report) (fetchedReport, error) {
+	wasTruncated := last != nil && last.IsTruncated()
+	if wasTruncated {
+		if r, ok := l.seekInReport(ctx, node, search); ok {
+			return r, nil
+		}
+	}
+
+	reply, isPartial, err := l.fetchAccess(ctx, node, search)
+	if err == nil && reply.IsTruncated() && !wasTruncated {
+		if r, ok := l.seekInReport(ctx, node, search); ok {
+			return r, nil
+		}
+	}
+	return fetchedReport{AccessReport: reply, isPartial: isPartial}, err
+}
+
+func (l *Leader) seekInReport(ctx context.Context, node cluster.NodeID, search accessquery.Query) (_ fetchedReport, ok bool) {
+	seeker, keys := l.prepareSeeking()
+	if keys == nil {
+		return fetchedReport{}, false
+	}
+
+	request := rpc.AccessSoughtRequest{SoughtKeys: *keys, Again: search.Again, Offer: search.Keys, IsProof: search.IsProof}
+	reply, err := seeker.SeekInReport(ctx, node, request)
+	return fetchedReport{AccessReport: reply, sought: keys}, err == nil
+}
+
+// FetchRootKeys asks a node for the lines in root's key files that Rolekey did not write. A reply without
+// problems has all lines with revoked keys and with the keys of people, even if it is truncated.
+func (l *Leader) FetchRootKeys(ctx context.Context, node cluster.NodeID) (rpc.RootKeysReply, error) {
+	ordinary, err := l.cfg.Nodes.RootKeys(ctx, node)
+	if err != nil || !ordinary.Truncated {
+		return ordinary, err
+	}
+
+	seeker, keys := l.prepareSeeking()
+	if keys == nil {
+		return ordinary, nil
+	}
+	reply, err := seeker.SeekInRootKeys(ctx, node, *keys)
+	if err != nil {
+		return ordinary, nil // its problems say that it is truncated
+	}
+
+	if reply.LacksValid {
+		reply.Problems = append(reply.Problems, fmt.Sprintf("more than %d lines have keys that the cluster knows", rpc.MaxRootKeys))
+	}
+	return reply, nil
+}
+
+// seekMachineKeys repeats the given questions to the nodes whose truncated reports may omit an own key of
+// one of the given machines. A survey learns of such keys only while the nodes are already reporting.
+func (l *Leader) seekMachineKeys(ctx context.Context, machines []cluster.NodeID, asked map[cluster.NodeID]access.Questions) {
+	in := l.observeAccess()
+	again := map[cluster.NodeID]access.Questions{}
+	for id, q := range asked {
+		for _, machine := range machines {
+			if in.Nodes[id].Report.MissesKeys(in.RootKeys[machine].Files) {
+				again[id] = q
+			}
+		}
+	}
+
+	if len(again) > 0 {
+		l.askNodes(ctx, in, again)
+		l.storeConfirmations(ctx)
+	}
+}
