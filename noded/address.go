@@ -10,11 +10,12 @@ import (
 func (m *member) openAddress() error {
 	var err error
 	m.address, err = masterip.New(masterip.Config{
-		Kernel: m.cfg.Kernel,
-		File:   m.file(addressFile),
-		Look:   m.wantAddress,
-		Log:    m.log.Named("address"),
-		Tell:   m.auditAddress,
+		Kernel:  m.cfg.Kernel,
+		File:    m.file(addressFile),
+		Look:    m.wantAddress,
+		Log:     m.log.Named("address"),
+		Tell:    m.auditAddress,
+		APIPort: m.id.Ports.RAPI,
 	})
 	return err
 }

@@ -48,6 +48,10 @@ func (w *wires) Delete(dev string, p netip.Prefix) error {
 
 func (w *wires) Announce(string, netip.Addr) error { return nil }
 
+func (w *wires) HasConnections(netip.AddrPort) (bool, error) { return false, nil }
+
+func (w *wires) CanConnect(netip.AddrPort) bool { return false }
+
 func (w *wires) lastLife() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()

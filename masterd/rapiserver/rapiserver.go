@@ -7,7 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"slices"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -73,7 +73,8 @@ func Run(ctx context.Context, cfg Config) error {
 
 type server struct {
 	Config
-	certs *certificates
+	certs   *certificates
+	address atomic.Pointer[heldAddress] // nil unless this node holds the cluster address, or has just lost it
 }
 
 // serve serves the remote API until ctx is canceled. The callback opens the listeners. After a failure,
@@ -82,7 +83,7 @@ func (s *server) serve(ctx context.Context, listen func() ([]net.Listener, error
 	for {
 		listeners, err := listen()
 		if err == nil {
-			err = webserver.Serve(ctx, webserver.Config{Listeners: listeners, Certificate: s.certs.get, Handler: s.Handler, Log: s.Log.Named("rapi")})
+			err = webserver.Serve(ctx, webserver.Config{Listeners: listeners, Certificate: s.certs.get, Handler: s, Log: s.Log.Named("rapi")})
 		}
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
@@ -91,32 +92,6 @@ func (s *server) serve(ctx context.Context, listen func() ([]net.Listener, error
 		s.Log.Warn("RAPI is not served over the network; trying again", zap.Uint16("port", s.Self.Ports.RAPI), zap.Error(err))
 		if err := task.Pause(ctx, listenRetry); err != nil {
 			return err
-		}
-	}
-}
-
-// followAddress runs the callback with the cluster address for as long as the replicated state lists
-// this node as the master. It does not wait for noded to assign the address to this machine.
-func (s *server) followAddress(ctx context.Context, serve func(context.Context, netip.AddrPort)) error {
-	var at netip.AddrPort
-	end := func() {}
-	defer func() { end() }()
-
-	for {
-		changed := s.Raft.Watch() // call Watch before reading the state, so that no change is missed
-		if now := s.clusterAddress(); now != at {
-			end()
-			at = now
-			end = func() {}
-			if at.IsValid() {
-				end = begin(ctx, func(ctx context.Context) { serve(ctx, at) })
-			}
-		}
-
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return context.Cause(ctx)
 		}
 	}
 }
@@ -131,18 +106,6 @@ func begin(ctx context.Context, do func(context.Context)) (end func()) {
 		do(ctx)
 	}()
 	return func() { cancel(); <-done }
-}
-
-// clusterAddress returns the cluster address if this node is the master and needs a separate listener
-// for that address, and the zero value otherwise. A masterd that listens on all addresses needs no
-// separate listener.
-func (s *server) clusterAddress() netip.AddrPort {
-	st := s.Raft.State()
-	a := st.Params.MasterAddress
-	if len(s.Addresses) == 0 || a == nil || st.Master != s.Self.UUID || slices.Contains(s.Addresses, a.Address.Addr()) {
-		return netip.AddrPort{}
-	}
-	return netip.AddrPortFrom(a.Address.Addr(), s.Self.Ports.RAPI)
 }
 
 // ListenAway listens on an IP address that may not be assigned to this machine yet.

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,6 +22,9 @@ type fakeKernel struct {
 	places    []fakePlace
 	announced []time.Time
 	fail      error // returned by Set, Delete and Announce
+
+	connected atomic.Bool // the remote API has a connection at the cluster address
+	elsewhere atomic.Bool // another machine accepts connections there
 }
 
 type fakePlace struct {
@@ -28,6 +32,8 @@ type fakePlace struct {
 	end  time.Time
 	mine bool // added by Set
 }
+
+const apiPort = 5080
 
 const fakeLate = 1200 * time.Millisecond
 
@@ -93,6 +99,14 @@ func (k *fakeKernel) Announce(string, netip.Addr) error {
 	defer k.mu.Unlock()
 	k.announced = append(k.announced, time.Now())
 	return k.fail
+}
+
+func (k *fakeKernel) HasConnections(at netip.AddrPort) (bool, error) {
+	return k.connected.Load() && at == netip.AddrPortFrom(ours4.Address.Addr(), apiPort), nil
+}
+
+func (k *fakeKernel) CanConnect(at netip.AddrPort) bool {
+	return k.elsewhere.Load() && at == netip.AddrPortFrom(ours4.Address.Addr(), apiPort)
 }
 
 // put adds an address, as an administrator does.
@@ -177,7 +191,7 @@ func (m *machine) start() {
 	m.mu.Lock()
 	m.heard, m.until = false, time.Time{}
 	m.mu.Unlock()
-	h, err := New(Config{Kernel: m.k, File: m.file, Look: m.look})
+	h, err := New(Config{Kernel: m.k, File: m.file, Look: m.look, APIPort: apiPort})
 	if err != nil {
 		m.t.Fatal(err)
 	}

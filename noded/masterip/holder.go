@@ -20,6 +20,9 @@ type Config struct {
 	Look   func() Want // returns the current input for Decide; required
 	Log    *zap.Logger // nil disables logging
 
+	// APIPort is the TCP port of the remote API, whose connections delay a move of the address.
+	APIPort uint16
+
 	// Tell is called after noded has set or removed the cluster address. It is not called when the
 	// kernel removes an expired address. Tell may be nil and must not block.
 	Tell func(m cluster.MasterAddress, held bool)
@@ -51,6 +54,7 @@ type Holder struct {
 	taken             time.Time              // when this process set the address
 	announcementsSent int                    // number of announcements sent since the address was set
 	next              time.Time              // when the next announcement is due; zero if none is left
+	wasElsewhere      bool                   // another node was the master since this node last held the address
 
 	mu     sync.Mutex
 	status Status
@@ -109,7 +113,7 @@ func (h *Holder) Run(ctx context.Context) error {
 			return nil
 		}
 
-		want := h.cfg.Look()
+		want := h.awaitHandover(ctx)
 		h.reconcile(want)
 		timer.Reset(h.nextCheckDelay(want))
 	}
@@ -132,6 +136,7 @@ func (h *Holder) nextCheckDelay(w Want) time.Duration {
 func (h *Holder) reconcile(w Want) {
 	act, life := Decide(w)
 	h.next = time.Time{}
+	h.wasElsewhere = act != Hold && (h.wasElsewhere || (w.Address != nil && !w.Master))
 	s := Status{Address: w.Address}
 	var err error
 

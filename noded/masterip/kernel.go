@@ -5,13 +5,14 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 )
 
-// Kernel lists and changes the IP addresses of this machine.
+// Kernel lists and changes the IP addresses of this machine, and finds out whether an address is in use.
 type Kernel interface {
 	// Places lists the IP addresses of all network devices.
 	Places() ([]Place, error)
@@ -21,6 +22,11 @@ type Kernel interface {
 	Delete(netdev string, p netip.Prefix) error
 	// Announce sends one announcement to the local network that this machine has the address.
 	Announce(netdev string, a netip.Addr) error
+	// HasConnections reports whether this machine has a TCP connection at the local address that may still
+	// deliver data.
+	HasConnections(local netip.AddrPort) (bool, error)
+	// CanConnect reports whether a machine accepts a TCP connection to the address within a short time.
+	CanConnect(to netip.AddrPort) bool
 }
 
 // System is the kernel of this machine. Changing addresses needs CAP_NET_ADMIN, and
@@ -118,6 +124,45 @@ func (system) Delete(netdev string, p netip.Prefix) error {
 		return explain(fmt.Errorf("take %s off %s: %w", p, netdev, err))
 	}
 	return nil
+}
+
+// HasConnections implements Kernel.
+func (system) HasConnections(local netip.AddrPort) (bool, error) {
+	// In the other states, the peer has acknowledged all data and the end of the connection.
+	unfinished := []uint8{
+		netlink.TCP_SYN_RECV, netlink.TCP_ESTABLISHED, netlink.TCP_CLOSE_WAIT, netlink.TCP_FIN_WAIT1, netlink.TCP_CLOSING, netlink.TCP_LAST_ACK,
+	}
+
+	var errs []error
+	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} { // an IPv6 socket also accepts IPv4 connections
+		sockets, err := retryDump(func() ([]*netlink.Socket, error) { return netlink.SocketDiagTCP(family) })
+		if err != nil {
+			errs = append(errs, fmt.Errorf("list TCP connections: %w", err))
+		}
+		for _, s := range sockets {
+			source, _ := netip.AddrFromSlice(s.ID.Source)
+			if netip.AddrPortFrom(source.Unmap(), s.ID.SourcePort) == local && slices.Contains(unfinished, s.State) {
+				return true, nil
+			}
+		}
+	}
+	return false, errors.Join(errs...)
+}
+
+// connectLimit is the timeout of CanConnect. The kernel of a machine in the local network answers much
+// sooner, however busy its programs are. An unused address gives no answer, so each failover waits this long.
+const connectLimit = 200 * time.Millisecond
+
+// CanConnect implements Kernel.
+func (system) CanConnect(to netip.AddrPort) bool {
+	conn, err := net.DialTimeout("tcp", to.String(), connectLimit)
+	if err != nil {
+		return false
+	}
+	// Reset the connection, so that it does not count for HasConnections on the other machine.
+	_ = conn.(*net.TCPConn).SetLinger(0)
+	_ = conn.Close() // nothing was written
+	return true
 }
 
 func addr(p netip.Prefix) *netlink.Addr {
