@@ -106,12 +106,14 @@ Host *
 	Port %d
 	IdentityFile %s/id
 	IdentityAgent none
+	LogLevel ERROR
 	UserKnownHostsFile %[2]s/%%n.known
 	GlobalKnownHostsFile none
 	StrictHostKeyChecking accept-new
 `, sshd.Addr.Port(), s.dir)
 	s.check(os.WriteFile(filepath.Join(s.dir, "config"), []byte(config), 0o600))
-	s.writeProgram("ssh", fmt.Sprintf(`exec %s -F %s/config "$@"`, program, s.dir))
+	// At a higher log level, the note about a new host key could appear after a prompt.
+	s.writeProgram("ssh", fmt.Sprintf(`exec %s -F %s/config -o LogLevel=ERROR "$@"`, program, s.dir))
 	return sshd.Account
 }
 
@@ -176,8 +178,8 @@ func TestViaPromptsAfterFailover(t *testing.T) {
 
 	answerPrompt(p, "Touch the key\r\n", "")
 	answerPrompt(p, "PIN: ", "1234")
-	if got, want := strings.Join(p.RenderScreen(), "|"), "Touch the key||PIN:"; got != want {
-		t.Errorf("got the screen %q, want %q", got, want)
+	if got, want := strings.Join(p.RenderScreen(), "|"), "Touch the key||PIN:"; !strings.HasSuffix(got, want) || strings.Contains(got, waitingLine) {
+		t.Errorf("got the screen %q, want it to end in %q, without the waiting line", got, want)
 	}
 	p.WantExit(ExitOK)
 }

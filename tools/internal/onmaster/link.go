@@ -39,8 +39,9 @@ type Link struct {
 	cluster  cluster.UUID
 	from     cluster.NodeID
 	sessions []*session
-	key      string // fingerprint of the SSH key used for the last login to the master
-	first    login  // the first successful login to a --via host
+	key      string       // fingerprint of the SSH key used for the last login to the master
+	master   cluster.Name // the node of that login
+	first    login        // the first successful login to a --via host
 }
 
 // login holds the parameters for an SSH login to one host.
@@ -49,7 +50,9 @@ type login struct {
 	account string   // the remote user; any user other than root needs sudo
 	route   []string // ssh's options and destination
 
-	mayPrompt bool // see Link.MayPrompt
+	isPersonal bool // the login is the user's own (--via), and may need a second factor
+	mayPrompt  bool // see Link.MayPrompt
+	isBatch    bool // see Link.BatchMode
 }
 
 func newLink() *Link {
@@ -96,6 +99,13 @@ func (l *Link) GetLoginKey() string {
 	return l.key
 }
 
+// GetMaster returns the name of the master that the link has last logged in to, or "".
+func (l *Link) GetMaster() cluster.Name {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.master
+}
+
 // IsBesideGaneti reports whether the link has reached a master that runs beside Ganeti.
 func (l *Link) IsBesideGaneti() bool { return l.besideGaneti.Load() }
 
@@ -122,10 +132,7 @@ func (l *Link) Close() {
 // host is the master, visit also returns a connection to its masterd. If l.cluster is not set yet, it
 // is set to the cluster of the first host that answers.
 func (l *Link) visit(ctx context.Context, to login) (greeting, net.Conn, error) {
-	if l.BatchMode.Load() {
-		to.route = append([]string{"-o", "BatchMode=yes"}, to.route...)
-	}
-
+	to.isBatch = l.BatchMode.Load()
 	s, err := startSession(ctx, to, l.buildCommand(to.account))
 	if err != nil {
 		return greeting{}, nil, err
@@ -140,7 +147,11 @@ func (l *Link) visit(ctx context.Context, to login) (greeting, net.Conn, error) 
 	}
 	l.sessions = append(l.sessions, s)
 	l.key = g.SessionKey
+	l.master = g.Name
 	l.besideGaneti.Store(g.BesideGaneti)
+	if to.isPersonal {
+		return g, watchedConn{s, &s.prompts.heartbeats}, nil
+	}
 	return g, s, nil
 }
 

@@ -58,7 +58,7 @@ func TestTimeoutIsNamed(t *testing.T) {
 func TestLimitStartsAfterTheLogin(t *testing.T) {
 	const inner = "ROLEKEY_TEST_ON_TERMINAL"
 	if os.Getenv(inner) != "" {
-		t.Log(logInBriefly(t, login{host: "node1", account: root, mayPrompt: hasTerminal()}))
+		t.Log(logInBriefly(t, login{host: "node1", account: root, isPersonal: true, mayPrompt: hasTerminal()}))
 		return
 	}
 

@@ -27,6 +27,7 @@ type Relay struct {
 	From       cluster.NodeID // the calling node, or zero if the caller is a workstation
 	SessionKey string         // fingerprint of the key with which the caller logged in
 	ListsHosts bool           // only report the nodes' SSH addresses and host keys
+	Heartbeats io.Writer      // receives heartbeats while requests are forwarded; may be nil
 }
 
 // Serve first writes a greeting that identifies this node. If r.ListsHosts is set, it does nothing
@@ -56,6 +57,11 @@ func (r Relay) Serve(ctx context.Context, in io.Reader, out io.Writer) error {
 	}
 
 	var requests task.Fanout
+	if r.Heartbeats != nil {
+		ctx, stop := context.WithCancel(ctx)
+		defer stop()
+		requests.Go(func() { sendHeartbeats(ctx, r.Heartbeats) })
+	}
 	requests.Go(func() { r.passRequests(in, masterd) })
 	_, _ = io.Copy(out, masterd) // on error, the remote client notices the truncated response
 	_ = masterd.Close()

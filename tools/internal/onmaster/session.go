@@ -22,13 +22,13 @@ const (
 	exitLimit    = 2 * time.Second  // how long ssh may take to exit after closing its output
 	maxStderr    = 4 << 10          // maximum number of bytes kept from ssh's standard error
 
-	// proxyLimit replaces connectLimit if a jump host may prompt the user. ssh counts the whole login to
-	// the jump host as part of connecting.
-	proxyLimit = time.Minute
+	// unattendedLoginLimit is the timeout for a --via login without a terminal, where nobody could interrupt
+	// a login that hangs. It leaves time to approve the login on another device.
+	unattendedLoginLimit = 10 * time.Minute
 )
 
 // greetingLimit is the timeout for the login and the greeting. It matches the time that sshd allows for
-// a login. If ssh may prompt the user, the timeout starts only after the login. Tests shorten it.
+// a login. With --via, the timeout starts only after the login. Tests shorten it.
 var greetingLimit = 2 * time.Minute
 
 // fixedOptions are passed to ssh before all other options, so that no ssh configuration can override
@@ -36,8 +36,7 @@ var greetingLimit = 2 * time.Minute
 // unchanged.
 var fixedOptions = []string{
 	"-a", "-x", "-k", "-T", "-e", "none", "-o", "ClearAllForwardings=yes", "-o", "Tunnel=no", "-o", "PermitLocalCommand=no",
-	"-o", "RemoteCommand=none", "-o", "ControlPath=none", "-o", "LogLevel=ERROR",
-	"-o", "ServerAliveInterval=5", "-o", "ServerAliveCountMax=3",
+	"-o", "RemoteCommand=none", "-o", "ControlPath=none",
 }
 
 // session is a running ssh process. The embedded Conn is connected to its standard input and output.
@@ -45,7 +44,7 @@ type session struct {
 	net.Conn
 	ssh        *exec.Cmd
 	stderrTail tailBuffer
-	prompts    *Prompts // nil if ssh cannot prompt the user
+	prompts    *Prompts // nil unless the login is a person's
 	stop       context.CancelFunc
 	wait       func() error
 }
@@ -60,16 +59,18 @@ func startSession(ctx context.Context, to login, command string) (*session, erro
 
 	s := &session{Conn: ours}
 	ctx, s.stop = context.WithCancel(ctx)
-	timeout := []string{"-o", fmt.Sprintf("ConnectTimeout=%.0f", chooseConnectLimit(ctx, to).Seconds())}
-	s.ssh = exec.CommandContext(ctx, "ssh", slices.Concat(fixedOptions, timeout, to.route, []string{command})...)
+	s.ssh = exec.CommandContext(ctx, "ssh", slices.Concat(fixedOptions, chooseOptions(ctx, to), to.route, []string{command})...)
 	s.ssh.Stdin = theirs
 	s.ssh.Stdout = theirs
 	s.ssh.Stderr = &s.stderrTail
 	s.ssh.WaitDelay = exitLimit
 	s.ssh.Cancel = func() error { return s.ssh.Process.Signal(syscall.SIGTERM) }
 
-	if to.mayPrompt {
-		s.prompts = AllowPrompts(s.ssh)
+	if to.isPersonal {
+		if s.prompts, err = AllowPrompts(s.ssh); err != nil {
+			s.stop()
+			return nil, errors.Join(err, ours.Close())
+		}
 	}
 	s.wait = sync.OnceValue(func() error {
 		defer s.prompts.Close()
@@ -84,12 +85,30 @@ func startSession(ctx context.Context, to login, command string) (*session, erro
 	return s, nil
 }
 
-// chooseConnectLimit returns the value of ssh's ConnectTimeout for a login.
-func chooseConnectLimit(ctx context.Context, to login) time.Duration {
-	if to.mayPrompt && usesProxy(readSSHConfig(ctx, to.route...)) {
-		return proxyLimit
+// chooseOptions returns ssh's options for the timeouts and messages of a login.
+func chooseOptions(ctx context.Context, to login) []string {
+	// ssh applies ServerAliveInterval times ServerAliveCountMax to the authentication, too. With the
+	// large count, ssh only notices a connection that was reset, and watchedConn notices a silent one.
+	aliveCount := 3
+	if to.isPersonal {
+		aliveCount = 100_000
 	}
-	return connectLimit
+
+	// Before OpenSSH 10.3, the instructions for a second factor are log messages of the level INFO.
+	level := "ERROR"
+	if to.isPersonal && !to.isBatch {
+		level = "INFO"
+	}
+	options := []string{"-o", "ServerAliveInterval=5", "-o", fmt.Sprint("ServerAliveCountMax=", aliveCount), "-o", "LogLevel=" + level}
+
+	// ssh counts the whole login to a jump host, with its prompts, as part of connecting.
+	if !to.mayPrompt || !usesProxy(readSSHConfig(ctx, to.route...)) {
+		options = append(options, "-o", fmt.Sprintf("ConnectTimeout=%.0f", connectLimit.Seconds()))
+	}
+	if to.isBatch {
+		options = append(options, "-o", "BatchMode=yes")
+	}
+	return options
 }
 
 func makeSocketPair() (net.Conn, *os.File, error) {
@@ -127,11 +146,8 @@ func (s *session) Close() error {
 // arrive, it closes the session and returns an error that explains why.
 func (s *session) awaitGreeting(to login) (greeting, error) {
 	remote := bufio.NewReader(s)
-	if s.prompts != nil {
-		// The first byte from the node shows that ssh has no more questions. If ssh ends instead,
-		// readGreeting notices that, too.
-		_, _ = remote.Peek(1)
-		s.prompts.endLogin()
+	if to.isPersonal && !s.awaitLogin(to, remote) {
+		return greeting{}, s.abandon(to, unattendedLoginLimit)
 	}
 
 	limit := time.AfterFunc(greetingLimit, s.stop)
@@ -140,9 +156,7 @@ func (s *session) awaitGreeting(to login) (greeting, error) {
 
 	switch {
 	case hasTimedOut:
-		_ = s.Close()
-		said := strings.TrimSpace(s.stderrTail.format() + "\nno answer within " + greetingLimit.String())
-		return g, explainFailure(to, sshKilled, said)
+		return g, s.abandon(to, greetingLimit)
 	case errors.Is(err, io.EOF):
 		defer s.Close()
 		defer time.AfterFunc(exitLimit, s.stop).Stop()
@@ -153,6 +167,27 @@ func (s *session) awaitGreeting(to login) (greeting, error) {
 		return g, fmt.Errorf("read what %s says about itself: %w", to.host, err)
 	}
 	return g, nil
+}
+
+// awaitLogin waits until ssh has no more questions, which the first byte from the node shows, or until
+// ssh has ended. It returns false after unattendedLoginLimit.
+func (s *session) awaitLogin(to login, remote *bufio.Reader) bool {
+	if !to.mayPrompt {
+		// These calls fail only on a closed connection, which readGreeting notices.
+		_ = s.SetReadDeadline(time.Now().Add(unattendedLoginLimit))
+		defer func() { _ = s.SetReadDeadline(time.Time{}) }()
+	}
+
+	_, err := remote.Peek(1)
+	s.prompts.endLogin()
+	return !errors.Is(err, os.ErrDeadlineExceeded)
+}
+
+// abandon closes the session, and returns the error for a host that has not answered within limit.
+func (s *session) abandon(to login, limit time.Duration) error {
+	_ = s.Close()
+	said := strings.TrimSpace(s.stderrTail.format() + "\nno answer within " + limit.String())
+	return explainFailure(to, sshKilled, said)
 }
 
 // tailBuffer is an io.Writer that keeps only the last maxStderr bytes written to it.

@@ -134,7 +134,7 @@ func (v *viaSearch) visitAccounts(ctx context.Context, host string) (greeting, n
 
 	var refusal *cluster.Error
 	for _, account := range accounts {
-		to := login{host: host, account: account, route: []string{"-l", account, "--", host}, mayPrompt: v.mayPrompt}
+		to := login{host: host, account: account, route: []string{"-l", account, "--", host}, isPersonal: true, mayPrompt: v.mayPrompt}
 		g, conn, err := v.visit(ctx, to)
 		if err == nil && v.first.host == "" {
 			v.first = to

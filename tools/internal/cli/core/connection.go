@@ -43,6 +43,8 @@ func (f *remoteFlags) SelectServer() (*apiclient.Server, error) {
 		return nil, UsageErrorf("--via works over SSH: leave --rapi, --cert, --key and --profile out")
 	case f.Via != "":
 		return &f.Server, nil
+	case name != "" && f.Cert+f.Key != "":
+		return nil, UsageErrorf("--cert and --key work only with --rapi URL; the profile %.64q has its own", name)
 	case name != "":
 		return apiclient.ReadProfile(name)
 	case f.URL == "" && f.Cert+f.Key != "":
@@ -96,6 +98,14 @@ func (a *App) selectClient(at paths.Layout, server *apiclient.Server) (*apiclien
 		err = c.FollowMaster()
 	}
 	return c, err
+}
+
+// WarnOfUnusedConnection warns that the command does not use --rapi or --profile, if the user has given
+// one of them. $ROLEKEY_PROFILE is only a default, and causes no warning.
+func (a *App) WarnOfUnusedConnection(reason string) {
+	if a.Remote.URL != "" || a.Remote.Profile != "" {
+		a.PrintWarning("--rapi and --profile have no effect here: %s", reason)
+	}
 }
 
 // AddConnectionFlags adds the flags that select the cluster.

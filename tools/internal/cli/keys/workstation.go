@@ -81,6 +81,8 @@ func unlockNodes(ctx context.Context, a *core.App, nodes []string, u unlocker) e
 // failure, and returns an error at the end. The argument "done" is the word for the action in that
 // error, such as "unlocked".
 func visitNodes(a *core.App, nodes []string, done string, visit func(node string) (said string, err error)) error {
+	a.WarnOfUnusedConnection("the command logs in to each node with ssh")
+
 	failed := 0
 	for _, node := range nodes {
 		said, err := visit(node)
@@ -160,12 +162,15 @@ func rootShell(ctx context.Context, target, command string, stdin []byte) (stdou
 		var out, problem core.LimitedBuffer
 		cmd := exec.CommandContext(ctx, "ssh", "-T", "--", account+"@"+node, onmaster.FormatAsRoot(account, command))
 		cmd.Stdin = bytes.NewReader(stdin)
-		cmd.Stdout = &out
 		cmd.Stderr = &problem
 		cmd.WaitDelay = core.ProcessWait
 
-		prompts := onmaster.AllowPrompts(cmd)
-		err := cmd.Run()
+		prompts, err := onmaster.AllowPrompts(cmd)
+		if err != nil {
+			return "", "", err
+		}
+		cmd.Stdout = prompts.EndLoginAtOutput(&out)
+		err = cmd.Run()
 		prompts.Close()
 		if err == nil {
 			return out.Kept.String(), problem.Kept.String(), nil
