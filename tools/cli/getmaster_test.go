@@ -22,6 +22,19 @@ func TestGetMaster(t *testing.T) {
 	}
 }
 
+func TestProfileIsUsedOrNamed(t *testing.T) {
+	u := newAPIUser(t)
+	u.serveNoded(rpc.LocalStatusReply{State: "member", Role: "regular", Master: "node7.other.test", Fresh: true})
+	if got := u.want(Cluster, "getmaster", "--profile", "api"); got != "node1.lab.test\n" {
+		t.Errorf("got %q, want the master of the profile's cluster", got)
+	}
+
+	u.fail(ExitFailed, `the profile "api" has its own`, Node, "list", "--profile", "api", "--cert", "bob.pem", "--key", "bob.key")
+	if r := u.run(Cluster, "version", "--profile", "api"); r.code != ExitOK || !strings.Contains(r.err, "have no effect here") {
+		t.Errorf("got %+v, want a warning", r)
+	}
+}
+
 // When noded is down, the command reads the files that noded wrote.
 func TestGetMasterFromDisk(t *testing.T) {
 	m := newMachine(t)

@@ -232,7 +232,7 @@ var sampleArguments = map[string]string{
 // notAskedHere lists the commands that make no request, and those that only their job refuses. The fake
 // master runs no job, so TestJobsRefuseWhatTheTableSays in tests/e2e tries "gnt-cluster modify".
 var notAskedHere = []string{
-	"gnt-cluster admin check", "gnt-cluster getmaster", "gnt-job list-fields", "gnt-node list-fields",
+	"gnt-cluster admin check", "gnt-job list-fields", "gnt-node list-fields",
 	"gnt-cluster modify", "gnt-node accept-host-keys",
 }
 

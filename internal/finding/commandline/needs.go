@@ -70,7 +70,6 @@ var rules = []rule{
 	{"gnt-cluster backup", nil, Root},
 	{"gnt-cluster file remove", nil, Root},
 	{"gnt-cluster file set", nil, Root},
-	{"gnt-cluster getmaster", nil, Root},
 	{"gnt-cluster grants allow-restart", nil, Root},
 	{"gnt-cluster grants apply", nil, Root},
 	{"gnt-cluster grants confirm", nil, Root},

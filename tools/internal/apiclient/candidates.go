@@ -18,16 +18,19 @@ import (
 // Connecting to these addresses is safe: a server's certificate proves that the server belongs to this
 // cluster, and a client certificate reveals no secret to a wrong server.
 func (c *Client) discoverCandidates(ctx context.Context) {
-	here, err := url.Parse(c.base)
-	if !c.remote || c.candidates != nil || err != nil {
+	if !c.remote || c.candidates != nil {
 		return
 	}
 
-	c.candidates = []string{c.base}
 	r := Request{Method: http.MethodGet, Path: "/2/query/node?fields=pip,master_candidate"}
 	var got wire.QueryAnswer
 	r.Out = &got
-	if c.send(ctx, &r) != nil {
+	errAsked := c.sendToAny(ctx, &r)
+
+	current := c.URL()
+	c.candidates = []string{current}
+	here, err := url.Parse(current)
+	if errAsked != nil || err != nil {
 		return // keep the current server as the only candidate
 	}
 
@@ -36,7 +39,7 @@ func (c *Client) discoverCandidates(ctx context.Context) {
 		a, err := netip.ParseAddr(address)
 		server := "https://" + net.JoinHostPort(a.String(), here.Port())
 		// Do not list the current server twice, or switchCandidate would never get past the duplicate.
-		if err == nil && row[1][1] == true && server != c.base {
+		if err == nil && row[1][1] == true && server != current {
 			c.candidates = append(c.candidates, server)
 		}
 	}
@@ -44,8 +47,8 @@ func (c *Client) discoverCandidates(ctx context.Context) {
 
 // switchCandidate switches to the next candidate.
 func (c *Client) switchCandidate() {
-	if i := slices.Index(c.candidates, c.base); i >= 0 {
-		c.base = c.candidates[(i+1)%len(c.candidates)]
+	if i := slices.Index(c.candidates, c.URL()); i >= 0 {
+		c.SetURL(c.candidates[(i+1)%len(c.candidates)])
 	}
 }
 

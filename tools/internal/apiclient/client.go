@@ -2,12 +2,14 @@ package apiclient
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"sync"
 	"sync/atomic"
 
 	"rolekey/internal/paths"
@@ -27,9 +29,8 @@ const maxAnswer = 256 << 20
 // A client can follow the master, that is, look for the new master after an election. A tunneled client
 // always does so. A remote client does so after a call of [Client.FollowMaster].
 //
-// No lock guards the fields base and candidates. A remote client changes these fields when it discovers
-// candidates, switches to another candidate or locates the master, so such calls must not run
-// concurrently.
+// No lock guards the field candidates. A remote client sets it when it submits a job, starts a failover
+// or locates the master, so such calls must not run concurrently.
 type Client struct {
 	// Layout locates the sockets and files of this machine.
 	Layout paths.Layout
@@ -40,6 +41,7 @@ type Client struct {
 	AsGanetiSync bool
 
 	http     http.Client
+	baseMu   sync.Mutex  // guards base
 	base     string      // scheme and host of the next request
 	follows  bool        // requests go to the current master
 	answered atomic.Bool // at least one request has succeeded
@@ -51,6 +53,7 @@ type Client struct {
 	remote     bool
 	server     Server
 	hasCA      bool        // servers are verified with the user's CA, not the system's; FollowMaster requires this
+	listed     []string    // URLs that the user has given
 	candidates []string    // URLs of the candidates; nil until discoverCandidates has run
 	located    atomic.Bool // base is known to be the master's URL; reset after a retryable error
 
@@ -64,10 +67,18 @@ type Client struct {
 func (c *Client) IsRemote() bool { return c.remote }
 
 // URL returns the scheme and host to which the next call goes.
-func (c *Client) URL() string { return c.base }
+func (c *Client) URL() string {
+	c.baseMu.Lock()
+	defer c.baseMu.Unlock()
+	return c.base
+}
 
 // SetURL directs the following calls of a remote client to another candidate.
-func (c *Client) SetURL(url string) { c.base = url }
+func (c *Client) SetURL(url string) {
+	c.baseMu.Lock()
+	defer c.baseMu.Unlock()
+	c.base = url
+}
 
 // New returns a client of RAPI on masterd's socket.
 func New(at paths.Layout) *Client {
@@ -104,17 +115,26 @@ func (c *Client) CallOnce(ctx context.Context, r *Request) error {
 	if c.follows {
 		return c.sendToMaster(ctx, r)
 	}
-	return c.send(ctx, r)
+	return c.sendToAny(ctx, r)
 }
 
 // send makes a request once, to the server that the client is connected with.
 func (c *Client) send(ctx context.Context, r *Request) error {
-	q, err := c.encodeRequest(ctx, r)
+	var connected atomic.Bool
+	watched, stop := watchConnecting(ctx, r, &connected)
+	defer stop()
+
+	server := cmp.Or(r.server, c.URL())
+	q, err := c.encodeRequest(watched, server, r)
 	if err != nil {
 		return err
 	}
 
 	answer, err := c.http.Do(q)
+	if err != nil && c.remote && ctx.Err() == nil {
+		wasSent := connected.Load()
+		return &unreachableError{c.explainUnreachable(server, err, wasSent), wasSent}
+	}
 	if err != nil {
 		return c.ExplainSilence(ctx, err)
 	}
@@ -141,7 +161,7 @@ func (c *Client) send(ctx context.Context, r *Request) error {
 	return nil
 }
 
-func (c *Client) encodeRequest(ctx context.Context, r *Request) (*http.Request, error) {
+func (c *Client) encodeRequest(ctx context.Context, server string, r *Request) (*http.Request, error) {
 	var body io.Reader
 	if r.In != nil {
 		text, err := json.Marshal(r.In)
@@ -151,7 +171,7 @@ func (c *Client) encodeRequest(ctx context.Context, r *Request) (*http.Request, 
 		body = bytes.NewReader(text)
 	}
 
-	q, err := http.NewRequestWithContext(ctx, r.Method, c.base+r.Path, body)
+	q, err := http.NewRequestWithContext(ctx, r.Method, server+r.Path, body)
 	if err != nil {
 		return nil, fmt.Errorf("make request: %w", err)
 	}
@@ -187,7 +207,9 @@ type Request struct {
 	// ID is the same in all attempts, so that the master can recognize a repeated request.
 	ID string
 
-	repeated bool // an earlier attempt may have been executed
+	server   string // URL to use instead of the client's current one; may be empty
+	maySkip  bool   // give up if the server cannot be connected to within SkipLimit
+	repeated bool   // an earlier attempt may have been executed
 	// allowUnconfirmed lets the server answer from its local state if a majority of the voters is
 	// unreachable.
 	allowUnconfirmed bool
@@ -202,9 +224,9 @@ func (r *Request) submitsJob() bool { _, ok := r.Out.(*int64); return ok }
 func (r *Request) isExecutedAtMostOnce() bool { return r.submitsJob() || r.Method == http.MethodGet }
 
 // mayRepeat reports whether a request whose answer was lost may be sent again. A PUT is idempotent and
-// normally may. But a client that switches to the new master after an election must not repeat a PUT,
-// because that could undo a change made in the meantime.
+// normally may. But a client that switches to the new master after an election, or to another of the
+// user's URLs, must not repeat a PUT, because that could undo a change made in the meantime.
 func (c *Client) mayRepeat(r *Request) bool {
-	isSafePut := r.Method == http.MethodPut && !c.follows
+	isSafePut := r.Method == http.MethodPut && !c.follows && len(c.listed) <= 1
 	return r.isExecutedAtMostOnce() || isSafePut
 }

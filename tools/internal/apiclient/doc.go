@@ -9,7 +9,7 @@
 //   - The submission of a job. All attempts have the same request ID, by which the master finds
 //     the job of an earlier attempt.
 //   - A PUT, which is idempotent. However, a client that switches to the new master after an
-//     election does not repeat a PUT.
+//     election, or that has several URLs, does not repeat a PUT.
 //
 // Any other request fails, and the user has to check whether it took effect.
 package apiclient

@@ -1,7 +1,6 @@
 package apiclient
 
 import (
-	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/json"
@@ -10,7 +9,6 @@ import (
 	"html"
 	"io"
 	"io/fs"
-	"net"
 	"net/url"
 	"os"
 	"syscall"
@@ -178,7 +176,7 @@ func (c *Client) ExplainSilence(ctx context.Context, cause error) error {
 		return ctx.Err()
 	}
 	if c.remote {
-		return c.explainUnreachable(cause)
+		return c.explainUnreachable(c.URL(), cause, true)
 	}
 	if c.tunnel != nil {
 		return explainLostTunnel(cause)
@@ -270,8 +268,9 @@ func (c *Client) ExplainLocalError(ctx context.Context, err error) error {
 	return c.explainNotMaster(ctx, err)
 }
 
-// explainUnreachable returns the error for a request to the remote API that got no answer.
-func (c *Client) explainUnreachable(err error) error {
+// explainUnreachable returns the error for a request that got no answer from the remote API at the URL
+// server. wasSent is false if the request never had a connection.
+func (c *Client) explainUnreachable(server string, err error, wasSent bool) error {
 	var unknown x509.UnknownAuthorityError
 	if errors.As(err, &unknown) {
 		return c.explainUnknownCA(unknown.Cert)
@@ -281,12 +280,10 @@ func (c *Client) explainUnreachable(err error) error {
 	if errors.As(err, &plain) {
 		err = plain.Err
 	}
-	why := cluster.Errorf(cluster.CodeUnavailable, "no answer from %s: %v", cmp.Or(c.base, "the master daemon"), err)
+	why := cluster.Errorf(cluster.CodeUnavailable, "no answer from %s: %v", server, err)
 
-	var dialing *net.OpError
-	dialed := !errors.As(err, &dialing) || dialing.Op != "dial"
-	if c.answered.Load() || wasNeverSent(err) || (dialed && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET))) {
-		return &retryableError{why, SilenceLimit, dialed}
+	if c.answered.Load() || wasNeverSent(err) || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
+		return &retryableError{why, SilenceLimit, wasSent}
 	}
 	return why
 }

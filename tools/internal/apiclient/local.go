@@ -13,7 +13,6 @@ import (
 	"rolekey/internal/finding"
 	"rolekey/internal/newer"
 	"rolekey/internal/slack"
-	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tools/internal/daemonsocket"
 )
@@ -116,31 +115,6 @@ func (c *Client) CheckRelease(ctx context.Context) error {
 		return cluster.Errorf(cluster.CodeUnsupportedFormat, "%s", s.Problem).WithHint(newer.Hint)
 	}
 	return nil
-}
-
-// FailOver transfers the master role to the candidate with the given name, or to this node if the name
-// is empty.
-func (c *Client) FailOver(ctx context.Context, to string) (r rpc.FailoverReply, err error) {
-	if c.remote {
-		var done wire.FailoverDone
-		err = c.Call(ctx, http.MethodPost, "/2/failover", wire.Failover{To: to}, &done)
-		r.Master = done.Master
-		r.Previous = done.Previous
-		r.Steps = done.Steps
-		r.Version = cluster.Version{Epoch: done.MapEpoch, Version: done.MapVersion}
-		return r, err
-	}
-
-	masterd := c.NewMasterdClient()
-	defer masterd.Close()
-
-	err = Retry(ctx, func(bool) error {
-		if err := masterd.Do(ctx, http.MethodPost, rpc.LocalFailover, rpc.FailoverRequest{To: to}, &r); err != nil {
-			return c.ExplainLocalError(ctx, err)
-		}
-		return nil
-	})
-	return r, err
 }
 
 // FetchOwnName returns this machine's name in the client's cluster, or "" if that is not known.

@@ -38,7 +38,7 @@ func (c *Client) locateMaster(ctx context.Context) error {
 // nil if the client ends up at the master. TLS verifies the new server before the user's certificate or
 // a request is sent.
 func (c *Client) followMasterURL(ctx context.Context) error {
-	err := c.probeMaster(ctx)
+	err := c.probeMaster(ctx, c.sendToAny)
 	var refused *notActiveMasterError
 	if !errors.As(err, &refused) || !isServerURL(refused.body.MasterURL) {
 		return err
@@ -46,10 +46,10 @@ func (c *Client) followMasterURL(ctx context.Context) error {
 	// Learn the candidates' IP addresses first, in case the master's host name does not resolve on this
 	// machine.
 	c.discoverCandidates(ctx)
-	asked := c.base
-	c.base = refused.body.MasterURL
-	if err = c.probeMaster(ctx); err != nil {
-		c.base = asked
+	asked := c.URL()
+	c.SetURL(refused.body.MasterURL)
+	if err = c.probeMaster(ctx, c.send); err != nil {
+		c.SetURL(asked)
 	}
 	return err
 }
@@ -57,9 +57,11 @@ func (c *Client) followMasterURL(ctx context.Context) error {
 // probeMaster returns nil if the current server is the active master. Otherwise it provokes an error
 // response, because the field master_url of that response locates the master. To do so, it requests the
 // status of grants. Every caller may make that request, but only the master serves it.
-func (c *Client) probeMaster(ctx context.Context) error {
+//
+// The first request is made with send, which may switch to another server.
+func (c *Client) probeMaster(ctx context.Context, send func(context.Context, *Request) error) error {
 	var info wire.Info
-	err := c.send(ctx, &Request{Method: http.MethodGet, Path: "/2/info", Out: &info, ID: rpc.NewRequestID()})
+	err := send(ctx, &Request{Method: http.MethodGet, Path: "/2/info", Out: &info, ID: rpc.NewRequestID()})
 	if err != nil || info.Rolekey.Ready {
 		return err
 	}
@@ -70,8 +72,8 @@ func (c *Client) probeMaster(ctx context.Context) error {
 // its URL came from the field master_url of an error response. leaveServer then switches to the first
 // candidate.
 func (c *Client) leaveServer() {
-	if len(c.candidates) > 0 && !slices.Contains(c.candidates, c.base) {
-		c.base = c.candidates[0]
+	if len(c.candidates) > 0 && !slices.Contains(c.candidates, c.URL()) {
+		c.SetURL(c.candidates[0])
 		return
 	}
 	c.switchCandidate()

@@ -105,7 +105,7 @@ func (c *Client) Call(ctx context.Context, verb, path string, in, out any) error
 
 		// If a repeated request reaches a node that is not the master, try the other candidates: only
 		// the master knows whether the earlier attempt was executed.
-		mustFindMaster := repeated && len(c.candidates) > 1 && cluster.CodeOf(err) == cluster.CodeNotMaster
+		mustFindMaster := repeated && max(len(c.candidates), len(c.listed)) > 1 && cluster.CodeOf(err) == cluster.CodeNotMaster
 		if mustFindMaster {
 			err = &retryableError{error: err, within: UnavailableLimit, unsure: true}
 		}

@@ -22,7 +22,7 @@ func NewGetMasterCommand(a *core.App) *cobra.Command {
 		Example: "  ssh \"$(gnt-cluster getmaster)\"",
 		Args:    core.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if a.Client.FollowsMaster() {
+			if a.Client.FollowsMaster() || a.Client.IsRemote() {
 				return printActiveMaster(cmd.Context(), a)
 			}
 
@@ -59,11 +59,14 @@ func NewGetMasterCommand(a *core.App) *cobra.Command {
 	})
 }
 
-// printActiveMaster prints the name of the master that the client has reached.
+// printActiveMaster prints the master according to the candidate that the client reaches.
 func printActiveMaster(ctx context.Context, a *core.App) error {
 	var i wire.Info
 	if err := a.Client.Get(ctx, "/2/info", &i); err != nil {
 		return err
+	}
+	if i.Master == "" {
+		return errNoMaster
 	}
 	return printMaster(a, string(i.Master))
 }

@@ -18,6 +18,8 @@ func NewVersionCommand(a *core.App) *cobra.Command {
 		Short: "Print the versions of software and formats",
 		Args:  core.ExactArgs(0),
 		RunE: func(*cobra.Command, []string) error {
+			a.WarnOfUnusedConnection("these are the versions of this program; gnt-cluster info shows the cluster's")
+
 			v := struct {
 				Software string `json:"software"`
 				Map      string `json:"map_format"`

@@ -126,7 +126,7 @@ func (f *fetcher) checkCredential(ctx context.Context, c *personCredential) (wir
 // timeout for each candidate. If all candidates are unavailable, the first error is returned.
 func (f *fetcher) askCandidates(ctx context.Context, r *apiclient.Request, limit time.Duration) (first error) {
 	record := &f.folder.record
-	for _, url := range removeRepeats(append(slices.Clone(record.Candidates), record.URL)) {
+	for _, url := range removeRepeats(slices.Concat(record.Candidates, []string{record.URL}, f.client.ListURLs())) {
 		err := f.askCandidate(ctx, url, r, limit)
 		if !mayAnswerElsewhere(err) {
 			record.Candidates = removeRepeats(append([]string{url}, record.Candidates...))
