@@ -13,7 +13,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding/fault"
-	"rolekey/internal/readiness"
 	"rolekey/internal/safetext"
 )
 
@@ -29,7 +28,12 @@ type Visitor struct {
 
 // Refusals returns a message for each setting that makes sshd refuse all public key logins to the given
 // account. Such a setting applies wherever the login comes from, and whatever authorized_keys contains.
-func (c Config) Refusals(a Account) []string { return c.listGeneralFaults(a).ListTexts() }
+func (c Config) Refusals(a Account) []string { return c.listAccountFaults(a).ListTexts() }
+
+// listAccountFaults returns the faults that Refusals describes.
+func (c Config) listAccountFaults(a Account) fault.List {
+	return slices.Concat(c.listGeneralFaults(a), c.listStepFaults(a), c.listConnectionFaults())
+}
 
 func (c Config) listGeneralFaults(a Account) (list fault.List) {
 	if c.PubkeyAuth == "no" {
@@ -49,9 +53,6 @@ func (c Config) Judge(a Account, v Visitor) []string { return c.ListFaults(a, v)
 // ListFaults is like Judge, but returns each reason for refusing the login as a fault that identifies
 // the responsible sshd setting.
 func (c Config) ListFaults(a Account, v Visitor) fault.List {
-	if v.Host == readiness.AnyClient {
-		return c.listAnyClientFaults(a, v)
-	}
 	return slices.Concat(c.listGeneralFaults(a), c.accountRefusals(a, v), c.methodRefusals(), c.keyRefusals(v.Keys))
 }
 
@@ -59,10 +60,6 @@ func (c Config) ListFaults(a Account, v Visitor) fault.List {
 // AllowGroups, DenyGroups or a locked password.
 func (c Config) accountRefusals(a Account, v Visitor) (list fault.List) {
 	from := caller{v.From, v.Host}
-	if v.Host == "" {
-		from.host = v.From.String()
-	}
-
 	listed := func(patterns []string) bool {
 		return slices.ContainsFunc(patterns, func(p string) bool { return from.isUser(p, a.Name) })
 	}
@@ -92,7 +89,7 @@ func (c Config) listGroupFaults(a Account, groups []string) (list fault.List) {
 
 // listLockFaults returns a fault if sshd refuses the account because its password is locked.
 func (c Config) listLockFaults(a Account, v Visitor) fault.List {
-	if !v.Locked || c.readValue("UsePAM") != "no" {
+	if !v.Locked || !c.lacksPAM() {
 		return nil
 	}
 	f := c.blameSetting("sshd does not let "+a.Name+" log in, because the password is locked", "UsePAM", "no")
@@ -114,15 +111,17 @@ func (c Config) methodRefusals() (list fault.List) {
 		list = append(list, c.blameSetting("sshd asks for more than a key", "AuthenticationMethods", strings.Join(methods, " ")))
 	}
 
-	list = append(list, c.listConnectionFaults()...)
+	return slices.Concat(list, c.listConnectionFaults(), c.listSessionFaults())
+}
 
-	if c.readValue("MaxSessions") == "0" {
-		f := c.blameSetting("sshd allows no sessions", "MaxSessions", "0")
-		f.Code = fault.NoCommand
-		list = append(list, f)
+// listSessionFaults returns a fault if MaxSessions prevents every command and shell.
+func (c Config) listSessionFaults() fault.List {
+	if c.readValue("MaxSessions") != "0" {
+		return nil
 	}
-
-	return list
+	f := c.blameSetting("sshd allows no sessions", "MaxSessions", "0")
+	f.Code = fault.NoCommand
+	return fault.List{f}
 }
 
 // listConnectionFaults returns a fault if RefuseConnection is set, which prevents every login.

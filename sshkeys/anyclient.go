@@ -4,66 +4,51 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/crypto/ssh"
+
+	"rolekey/cluster"
 	"rolekey/internal/finding/fault"
 	"rolekey/internal/readiness"
 )
 
-// listAnyClientFaults implements ListFaults for a person who may come from anywhere. A fault has the
-// code readiness.MayRefuse if the outcome depends on the client's address, or on facts that v lacks.
-//
-// A further authentication step after the key is no fault, because a person can complete it.
-func (c Config) listAnyClientFaults(a Account, v Visitor) fault.List {
-	list := slices.Concat(c.listGeneralFaults(a), c.listUserFaults(a), c.listLockFaults(a, v))
+// ListPersonFaults is like ListFaults for a person's login. A person can complete further authentication
+// steps, and may not need a session. A fault has the code readiness.MayRefuse if the outcome depends on
+// facts that v lacks.
+func (c Config) ListPersonFaults(a Account, v Visitor) fault.List {
+	list := slices.Concat(c.ListPersonKeyFaults(v.Keys...), c.listAccountFaults(a), c.accountRefusals(a, v))
 	if v.Groups == nil {
 		list = append(list, c.doubtGroups(a)...)
-	} else {
-		list = append(list, c.listGroupFaults(a, v.Groups)...)
-	}
-
-	// AuthenticationMethods is a fault only if none of its steps is a key.
-	methods := strings.FieldsFunc(c.readValue("AuthenticationMethods"), func(r rune) bool { return r == ' ' || r == ',' })
-	for _, f := range c.methodRefusals() {
-		if f.Setting != "AuthenticationMethods" || !slices.Contains(methods, "publickey") {
-			list = append(list, f)
-		}
-	}
-
-	if dir := c.readValue("ChrootDirectory"); dir != "" && dir != "none" {
-		list = append(list, c.doubtSetting(a, "ChrootDirectory"))
-	}
-	return append(list, c.keyRefusals(v.Keys)...)
-}
-
-// listUserFaults checks DenyUsers and AllowUsers for logins from any address.
-func (c Config) listUserFaults(a Account) (list fault.List) {
-	switch always, sometimes := matchAnyClient(c.listSettingValues("DenyUsers"), a.Name); {
-	case always:
-		list = append(list, c.blameList(a, "DenyUsers"))
-	case sometimes:
-		list = append(list, c.doubtSetting(a, "DenyUsers"))
-	}
-
-	allow := c.listSettingValues("AllowUsers")
-	switch always, sometimes := matchAnyClient(allow, a.Name); {
-	case always || len(allow) == 0:
-	case sometimes:
-		list = append(list, c.doubtSetting(a, "AllowUsers"))
-	default:
-		list = append(list, c.blameList(a, "AllowUsers"))
 	}
 	return list
 }
 
-// matchAnyClient reports whether the patterns of AllowUsers or DenyUsers match the user's logins from
-// every client (always), and whether they may match those from some clients (sometimes).
-func matchAnyClient(patterns []string, user string) (always, sometimes bool) {
-	for _, p := range patterns {
-		if name, hosts, isLimited := strings.Cut(p, "@"); matchGlob(name, user) {
-			sometimes = true
-			always = always || !isLimited || hosts == "*"
+// JudgePerson returns the reasons why sshd certainly refuses a person's login.
+func (c Config) JudgePerson(a Account, v Visitor) []string {
+	return slices.DeleteFunc(c.ListPersonFaults(a, v), func(f fault.Fault) bool { return f.Code == readiness.MayRefuse }).ListTexts()
+}
+
+// ListPersonKeyFaults returns the faults of ListPersonFaults that depend on the keys.
+func (c Config) ListPersonKeyFaults(keys ...cluster.SSHKey) fault.List {
+	list := c.keyRefusals(keys)
+
+	// Whether a person's client signs with SHA-1 is not known.
+	hasRSA := slices.ContainsFunc(keys, func(k cluster.SSHKey) bool { return k.Type == ssh.KeyAlgoRSA })
+	acceptsSHA1 := anyGlob(strings.Split(c.readValue("PubkeyAcceptedAlgorithms"), ","), []string{ssh.KeyAlgoRSA})
+	for i, f := range list {
+		if hasRSA && acceptsSHA1 && f.Setting == "PubkeyAcceptedAlgorithms" {
+			list[i].Code = readiness.MayRefuse
 		}
 	}
-	return always, sometimes
+	return list
+}
+
+// ListShellFaults is like ListPersonFaults for a person who needs a shell on the machine.
+func (c Config) ListShellFaults(a Account, v Visitor) fault.List {
+	list := append(c.ListPersonFaults(a, v), c.listSessionFaults()...)
+	if dir := c.readValue("ChrootDirectory"); dir != "" && dir != "none" {
+		list = append(list, c.doubtSetting(a, "ChrootDirectory"))
+	}
+	return list
 }
 
 // doubtSetting returns a fault which says that the named setting may keep account a from logging in.
@@ -83,3 +68,6 @@ func (c Config) doubtGroups(a Account) (list fault.List) {
 	}
 	return list
 }
+
+// ChecksGroups reports whether sshd has AllowGroups or DenyGroups, so that an account's groups matter.
+func (c Config) ChecksGroups() bool { return len(c.doubtGroups(Account{})) > 0 }

@@ -8,9 +8,8 @@ import (
 	"sync"
 )
 
-// Patterns for the debug messages that sshd logs while it reads its configuration. If an sshd version
-// words them differently, the only effects are that settings are reported without line numbers, and
-// that sshd is queried more often than necessary.
+// Patterns for the debug messages that sshd logs while it reads its configuration. It logs each Match
+// line in a first pass, in which it only checks the syntax.
 var (
 	logFile = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`^debug2: load_server_config: filename (.+)$`)
@@ -18,7 +17,7 @@ var (
 	logInclude = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^debug2: .+ line \d+: new include (.+)$`) })
 	logSetting = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^debug3: (.+:\d+) setting (\S+) ?(\S*)`) })
 	logMatch   = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^debug3: checking (?:syntax|match) for '(?:Match )?(.*?)'`)
+		return regexp.MustCompile(`^debug3: checking syntax for 'Match (.*?)('(?: on line \d+)?)?$`)
 	})
 )
 
@@ -31,16 +30,13 @@ type sources struct {
 	files    []string            // files that sshd read, and the patterns of its Include lines
 	lines    map[string][]string // "file:line" locations by keyword, effective ones first
 	criteria []criterion         // conditions of all Match lines
+	chosen   *sync.Map           // caches the results of chooseLogins; may be nil
 }
-
-// criterion is one condition of a Match line in sshd_config: an attribute such as "address", and its
-// comma-separated patterns.
-type criterion struct{ on, patterns string }
 
 // readLog parses the debug output of sshd -ddd and records in c where each setting comes from. args are
 // the extra arguments that sshd was run with.
 func (c *Config) readLog(log string, args []string) {
-	s := sources{lines: map[string][]string{}}
+	s := sources{lines: map[string][]string{}, chosen: new(sync.Map)}
 	matched := map[string][]string{} // locations of settings in Match blocks, which take precedence
 	again := false
 	level := ""
@@ -51,8 +47,10 @@ func (c *Config) readLog(log string, args []string) {
 			s.addFile(m[1])
 		} else if m := logInclude().FindStringSubmatch(line); m != nil {
 			s.addFile(m[1])
-		} else if m := logMatch().FindStringSubmatch(line); m != nil {
+		} else if m := logMatch().FindStringSubmatch(line); m != nil && m[2] != "" {
 			s.addCriteria(m[1])
+		} else if m != nil {
+			s.addCutCriteria(m[1])
 		} else if m := logSetting().FindStringSubmatch(line); m != nil {
 			key := normalizeKeyword(m[2])
 			at := m[1]
@@ -90,22 +88,6 @@ func (c *Config) readLog(log string, args []string) {
 func (s *sources) addFile(path string) {
 	if !slices.Contains(s.files, path) {
 		s.files = append(s.files, path)
-	}
-}
-
-// addCriteria parses the conditions of a Match line, such as "Address 192.0.2.0/24,!192.0.2.7 User
-// root", and adds them to s.criteria.
-func (s *sources) addCriteria(line string) {
-	words := strings.FieldsFunc(line, func(r rune) bool { return r == ' ' || r == '\t' || r == '=' })
-	for i := 0; i < len(words); i++ {
-		c := criterion{on: strings.ToLower(words[i])}
-		if c.on != "all" && c.on != "invalid-user" && i+1 < len(words) {
-			i++
-			c.patterns = strings.Trim(words[i], `"`)
-		}
-		if !slices.Contains(s.criteria, c) {
-			s.criteria = append(s.criteria, c)
-		}
 	}
 }
 

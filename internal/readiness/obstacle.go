@@ -5,11 +5,8 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// AnyClient is the value of sshkeys.Visitor.Host that asks whether sshd admits every client.
-const AnyClient = "*"
-
-// MayRefuse is the code of the faults about AnyClient for which it is not known whether sshd refuses the
-// login. Such faults never leave the node.
+// MayRefuse is the code of the faults for which it is not known whether sshd refuses a person's login.
+// Such faults never leave the node.
 const MayRefuse fault.Code = "may-refuse"
 
 // Cause is a kind of reason why a key that is installed on a node may not open that node.

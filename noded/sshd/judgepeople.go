@@ -2,9 +2,10 @@ package sshd
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"net/netip"
 	"slices"
+	"sync"
 
 	"rolekey/cluster"
 	"rolekey/internal/shadowfile"
@@ -17,23 +18,34 @@ func (s *Server) describeVisitor(a sshkeys.Account) sshkeys.Visitor {
 }
 
 // JudgePeople returns the keys of the given people that sshd would refuse. A person may be allowed to
-// log in from several addresses. A key is returned only if sshd would refuse it from all of these
+// log in from several addresses. A key is returned only if sshd certainly refuses it from all of these
 // addresses.
 func (s *Server) JudgePeople(ctx context.Context, people []sshkeys.Person) (refused []rpc.RefusedKey, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	if len(people) == 0 || s.found == nil || !s.found.Told() || s.problem != nil {
+	set := s.found
+	if len(people) == 0 || set == nil || !set.Told() || s.problem != nil {
 		return nil, nil // Server.Problem reports a failure to query sshd
 	}
 
-	who := s.describeVisitor(s.found.Account)
+	who := s.describeVisitor(set.Account)
+	findGroups := sync.OnceValue(func() []string { return ListGroups(ctx, set.Account.Name) })
 	for _, p := range people {
+		samples, err := s.sampleOwnLogins(ctx, set, p.From)
+		if errors.Is(err, sshkeys.ErrNotCovered) {
+			samples = nil // no setting certainly refuses the person; ListKeySources reports the error
+		} else if err != nil {
+			return refused, fmt.Errorf("ask sshd whether it accepts the keys of administrators: %w", err)
+		}
+
 		for _, k := range p.Keys {
 			who.Keys = []cluster.SSHKey{k}
-			why, err := s.judgePerson(ctx, who, p.From)
-			if err != nil {
-				return refused, fmt.Errorf("ask sshd whether it accepts the keys of administrators: %w", err)
+			why := judgeSamples(samples, set.Account, who)
+			if len(why) > 0 && slices.ContainsFunc(samples, func(s sshkeys.Sample) bool { return s.Config.ChecksGroups() }) {
+				// The account may have further groups in a directory service, which is slow to ask.
+				who.Groups = findGroups()
+				why = judgeSamples(samples, set.Account, who)
 			}
 
 			if unknown := s.program(ctx).Version.ExplainUnknown(p.Options.Find(k)); unknown != "" {
@@ -55,29 +67,20 @@ func (s *Server) KnowsOptions(o cluster.KeyOptions) bool {
 	return s.version == nil || s.version.ExplainUnknown(o) == ""
 }
 
-// judgePerson checks whether sshd would let the visitor log in from the given networks, by trying
-// sample addresses. It returns nil if sshd accepts the login from any address. Otherwise it returns the
-// reasons why sshd refuses the first address.
-func (s *Server) judgePerson(ctx context.Context, who sshkeys.Visitor, from []netip.Prefix) (why []string, err error) {
-	set := s.found
-	ends := s.peers.listLocalAddrs(set.conf, s.cfg.Addresses)
-	for _, who.From = range set.conf.SampleOrigins(from) {
-		for _, to := range ends {
-			c, err := s.askAboutPerson(ctx, sshkeys.Login{User: set.Account.Name, From: who.From, To: to.Addr(), Port: to.Port()})
-			if err != nil {
-				return nil, err
-			}
-
-			found := c.JudgePerson(set.Account, who)
-			if len(found) == 0 {
-				return nil, nil
-			}
-			if why == nil {
-				why = found
-			}
+// judgeSamples returns the reasons why sshd refuses the visitor in the first of the sample logins. It
+// returns nil if sshd may admit the visitor in any of them.
+func judgeSamples(samples []sshkeys.Sample, a sshkeys.Account, who sshkeys.Visitor) (why []string) {
+	for _, s := range samples {
+		who.From, who.Host = s.Login.From, s.Login.Host
+		found := s.Config.JudgePerson(a, who)
+		if len(found) == 0 {
+			return nil
+		}
+		if why == nil {
+			why = found
 		}
 	}
-	return why, nil
+	return why
 }
 
 // askAboutPerson returns the configuration that sshd applies to a person's login l. It caches new

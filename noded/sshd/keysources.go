@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -79,28 +78,26 @@ func (s *Server) askForKeyFiles(ctx context.Context, a sshkeys.Account, groups [
 		return nil, errNotTold
 	}
 
-	ends := []netip.AddrPort{netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), set.Port)}
-	for _, l := range set.conf.SampleLogins(a.Name, append(ends, set.conf.Listen...)) {
-		c, err := s.askAboutAccount(ctx, l, groups)
-		if err != nil {
-			return appendNonEmpty(files, set.conf.FindKeyFiles(a, set.version)...), err
-		}
-		files = appendNonEmpty(files, c.FindKeyFiles(a, set.version)...)
+	samples, err := s.SampleLogins(set, a.Name, func(l sshkeys.Login) (sshkeys.Config, error) { return s.askAboutAccount(ctx, l, groups) })
+	for _, sample := range samples {
+		files = appendNonEmpty(files, sample.Config.FindKeyFiles(a, set.version)...)
 	}
-	return files, nil
+	if err != nil {
+		files = appendNonEmpty(files, set.conf.FindKeyFiles(a, set.version)...)
+	}
+	return files, err
 }
 
 // askAboutAnybody returns sshd's configuration for each kind of login to the managed account, from any
 // address. If it returns an error, the list is incomplete.
 func (s *Server) askAboutAnybody(ctx context.Context, set *Settings) ([]sshkeys.Config, error) {
 	answers := []sshkeys.Config{set.conf}
-	ends := append(s.peers.listLocalAddrs(set.conf, s.cfg.Addresses), netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), set.Port))
-	for _, l := range set.conf.SampleLogins(set.Account.Name, ends) {
-		c, err := s.askAboutPerson(ctx, l)
-		if err != nil {
-			return answers, fmt.Errorf("ask sshd which key files it reads: %w", err)
-		}
-		answers = append(answers, c)
+	samples, err := s.sampleOwnLogins(ctx, set, nil)
+	for _, sample := range samples {
+		answers = append(answers, sample.Config)
+	}
+	if err != nil {
+		return answers, fmt.Errorf("ask sshd which key files it reads: %w", err)
 	}
 	return answers, nil
 }

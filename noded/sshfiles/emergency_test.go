@@ -46,18 +46,19 @@ const (
 )
 
 var emergencyCases = map[string]emergencyCase{
-	"plain":                       {want: counted},
-	"prohibit-password":           {want: counted, config: "PermitRootLogin prohibit-password"},
-	"root may not log in":         {want: missing, config: "PermitRootLogin no"},
-	"only forced commands":        {want: missing, config: "PermitRootLogin forced-commands-only"},
-	"no keys":                     {want: missing, config: "PubkeyAuthentication no"},
-	"only passwords":              {want: missing, config: "AuthenticationMethods password"},
-	"no sessions":                 {want: missing, config: "MaxSessions 0"},
-	"locked password":             {want: missing, change: `printf 'root:!:19000:0:99999:7:::\n' | tee ../etc/shadow >../../shadow`},
-	"chroot":                      {want: unknown, config: "ChrootDirectory /nonexistent"},
-	"type not accepted":           {want: missing, config: "PubkeyAcceptedAlgorithms rsa-sha2-512"},
-	"revoked by sshd":             {want: missing, config: "RevokedKeys HOME/revoked", change: "echo KEY >revoked"},
-	"another key revoked by sshd": {want: counted, config: "RevokedKeys HOME/revoked", keys: "OTHER\nKEY", change: "echo OTHER >revoked"},
+	"plain":                        {want: counted},
+	"prohibit-password":            {want: counted, config: "PermitRootLogin prohibit-password"},
+	"root may not log in":          {want: missing, config: "PermitRootLogin no"},
+	"only forced commands":         {want: missing, config: "PermitRootLogin forced-commands-only"},
+	"no keys":                      {want: missing, config: "PubkeyAuthentication no"},
+	"only passwords":               {want: missing, config: "AuthenticationMethods password"},
+	"root may not type a password": {want: missing, config: "AuthenticationMethods publickey,password\nPermitRootLogin prohibit-password"},
+	"no sessions":                  {want: missing, config: "MaxSessions 0"},
+	"locked password":              {want: missing, change: `printf 'root:!:19000:0:99999:7:::\n' | tee ../etc/shadow >../../shadow`},
+	"chroot":                       {want: unknown, config: "ChrootDirectory /nonexistent"},
+	"type not accepted":            {want: missing, config: "PubkeyAcceptedAlgorithms rsa-sha2-512"},
+	"revoked by sshd":              {want: missing, config: "RevokedKeys HOME/revoked", change: "echo KEY >revoked"},
+	"another key revoked by sshd":  {want: counted, config: "RevokedKeys HOME/revoked", keys: "OTHER\nKEY", change: "echo OTHER >revoked"},
 
 	"AllowUsers admits":        {want: counted, config: "AllowUsers alice@*.example.com r??t"},
 	"AllowUsers from anywhere": {want: counted, config: "AllowUsers root@*"},
@@ -75,6 +76,7 @@ var emergencyCases = map[string]emergencyCase{
 	"Match refuses root":           {want: missing, config: "Match User root\nPubkeyAuthentication no"},
 	"Match refuses an address":     {want: unknown, config: "Match Address 127.0.0.9\nPermitRootLogin no"},
 	"Match admits only loopback":   {want: unknown, config: "Match Address *,!127.0.0.1\nPermitRootLogin no"},
+	"Match spares a subnet":        {want: unknown, config: "Match Address 127.0.0.0/8,!127.0.0.0/29\nPermitRootLogin no"},
 	"Match refuses a port":         {want: unknown, config: "ListenAddress 127.0.0.1:2222\nMatch LocalPort 2222\nPermitRootLogin no"},
 	"Match chooses another file":   {want: unknown, config: "Match Address 127.0.0.9\nAuthorizedKeysFile .ssh/rolekey_keys"},
 	"sshd does not read that file": {want: missing, config: "AuthorizedKeysFile .ssh/rolekey_keys"},
@@ -282,7 +284,7 @@ func TestEmergencyKeyByReportedSettings(t *testing.T) {
 		"refuseconnection yes\n":    missing,
 		"pubkeyauthentication no\n": missing,
 
-		// Second factors and ForceCommand are not checked.
+		// Whether a person has the second factor is not checked, and neither is ForceCommand.
 		"authenticationmethods publickey,password\n": counted,
 		"forcecommand /usr/bin/record-session\n":     counted,
 	} {

@@ -1,17 +1,13 @@
 package emergency
 
 import (
-	"bytes"
 	"context"
-	"net"
-	"net/netip"
+	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/finding/fault"
@@ -19,19 +15,22 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/internal/readiness"
 	"rolekey/internal/shadowfile"
-	"rolekey/internal/slack"
 	"rolekey/noded/processes"
 	"rolekey/noded/sshd"
 	"rolekey/sshkeys"
 )
 
-// Login is one kind of login to the managed account. Logins are of the same kind if no Match line of
-// sshd's configuration distinguishes them.
+// Login is one kind of login to the managed account. Logins are of the same kind if sshd's
+// configuration does not distinguish them.
 type Login struct {
 	Files []sshkeys.File // the key files, in the order in which sshd reads them
 
 	config  sshkeys.Config // zero if sshd's configuration is not known
 	account outcome        // whether sshd admits the account, whatever the key
+
+	// isUnsampled is true if l stands for the logins that no sample covers, for which sshd may read further
+	// files.
+	isUnsampled bool
 }
 
 // AssumeAdmitted returns l without the doubts and refusals that apply to all keys alike.
@@ -52,40 +51,41 @@ type Logins struct {
 // sshd's configuration is not known, it has one Login with which no key certainly opens the account.
 func (c *Logins) List(ctx context.Context, server *sshd.Server, set *sshd.Settings, at paths.Layout) (list []Login) {
 	program := server.Program(ctx)
-	configs := c.askAboutAll(ctx, server, set, program)
-	if len(configs) == 0 || runsWithOtherConfig(server, set, at) {
+	samples, err := c.sampleLogins(ctx, server, set, program)
+	isPartial := errors.Is(err, sshkeys.ErrNotCovered)
+	if len(samples) == 0 || (err != nil && !isPartial) || runsWithOtherConfig(server, set, at) {
 		return []Login{{Files: describeFiles(set, set.Reads()), account: outcome{Unsure, readiness.CauseNoConfig, ""}}}
 	}
 
-	who := sshkeys.Visitor{Host: readiness.AnyClient, Locked: shadowfile.IsLocked(at, set.Account.Name)}
-	findGroups := sync.OnceValue(func() []string { return listGroups(ctx, set.Account.Name) })
-	needsGroups := func(f fault.Fault) bool { return f.Setting == "AllowGroups" || f.Setting == "DenyGroups" }
-	for _, config := range configs {
-		if slices.ContainsFunc(config.ListFaults(set.Account, who), needsGroups) {
-			who.Groups = findGroups()
-		}
+	who := sshkeys.Visitor{Locked: shadowfile.IsLocked(at, set.Account.Name)}
+	if slices.ContainsFunc(samples, func(s sshkeys.Sample) bool { return s.Config.ChecksGroups() }) {
+		who.Groups = sshd.ListGroups(ctx, set.Account.Name)
+	}
+
+	var allFiles []string
+	for _, s := range samples {
+		who.From, who.Host = s.Login.From, s.Login.Host
+		files := listKeyFiles(s.Config, set, program.Version)
+		allFiles = lists.AppendNew(allFiles, files...)
 		list = append(list, Login{
-			Files:   describeFiles(set, listKeyFiles(config, set, program.Version)),
-			config:  config,
-			account: judgeFaults(config.ListFaults(set.Account, who)),
+			Files:   describeFiles(set, files),
+			config:  s.Config,
+			account: judgeFaults(s.Config.ListShellFaults(set.Account, who)),
 		})
+	}
+
+	if isPartial {
+		doubt := outcome{Unsure, readiness.CauseSetting, "Match, AllowUsers or DenyUsers"}
+		list = append(list, Login{Files: describeFiles(set, allFiles), account: doubt, isUnsampled: true})
 	}
 	return list
 }
 
-// askAboutAll returns sshd's configuration for each kind of login. It returns nil if sshd does not
-// report one of them.
-func (c *Logins) askAboutAll(ctx context.Context, server *sshd.Server, set *sshd.Settings, program sshkeys.SSHD) (configs []sshkeys.Config) {
+// sampleLogins returns a sample of each kind of login. It returns none if sshd's configuration is not known.
+func (c *Logins) sampleLogins(ctx context.Context, server *sshd.Server, set *sshd.Settings, program sshkeys.SSHD) ([]sshkeys.Sample, error) {
 	asked := server.Questions()
 	if !set.Told() || server.Problem() != "" || len(asked) == 0 {
-		return nil
-	}
-
-	// Every answer has the conditions of all Match lines. If none depends on the connection, there is only
-	// one kind of login.
-	known := asked[0].Answer
-	if known.Alike(asked[0].Login) == "" {
-		return []sshkeys.Config{known}
+		return nil, nil
 	}
 
 	c.mu.Lock()
@@ -95,45 +95,22 @@ func (c *Logins) askAboutAll(ctx context.Context, server *sshd.Server, set *sshd
 		c.generation = set.Answer
 	}
 
-	for _, login := range known.SampleLogins(set.Account.Name, listLocalEnds(known, set.Port)) {
-		kind := known.Alike(login)
-		if _, ok := c.answers[kind]; !ok {
-			config, err := program.Ask(ctx, login)
-			if err != nil {
-				return nil
-			}
+	known := asked[0].Answer // every answer has the conditions of all Match lines
+	for _, q := range asked {
+		c.answers[known.Alike(q.Login)] = q.Answer
+	}
+
+	return server.SampleLogins(set, set.Account.Name, func(l sshkeys.Login) (sshkeys.Config, error) {
+		kind := known.Alike(l)
+		if config, ok := c.answers[kind]; ok {
+			return config, nil
+		}
+		config, err := program.Ask(ctx, l)
+		if err == nil {
 			c.answers[kind] = config
 		}
-		configs = append(configs, c.answers[kind])
-	}
-	return configs
-}
-
-// listLocalEnds returns the addresses and ports of this machine at which sshd accepts connections. The
-// given port is used if the configuration names no address.
-func listLocalEnds(c sshkeys.Config, port uint16) (ends []netip.AddrPort) {
-	own := []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1})}
-	devices, _ := net.InterfaceAddrs() // without the list, loopback stands for all addresses
-	for _, a := range devices {
-		if p, err := netip.ParsePrefix(a.String()); err == nil {
-			own = append(own, p.Addr())
-		}
-	}
-
-	for _, listen := range c.Listen {
-		if !listen.Addr().IsUnspecified() {
-			ends = append(ends, listen)
-			continue
-		}
-		for _, a := range own {
-			ends = append(ends, netip.AddrPortFrom(a, listen.Port()))
-		}
-	}
-
-	if len(ends) == 0 {
-		return []netip.AddrPort{netip.AddrPortFrom(own[0], port)}
-	}
-	return ends
+		return config, err
+	})
 }
 
 // runsWithOtherConfig reports whether the sshd in the pid file was started with another configuration
@@ -150,22 +127,7 @@ func runsWithOtherConfig(server *sshd.Server, set *sshd.Settings, at paths.Layou
 	})
 }
 
-// listGroups returns the names of the account's groups, or nil if they are not known. It runs id(1),
-// because package os/user does not see the groups of a directory service, which sshd does.
-func listGroups(ctx context.Context, account string) []string {
-	ctx, cancel := slack.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-
-	cmd := exec.CommandContext(ctx, "id", "-Gnz", "--", account)
-	cmd.WaitDelay = time.Second
-	out, err := cmd.Output()
-	if err != nil || len(out) == 0 {
-		return nil
-	}
-	return strings.Split(string(bytes.TrimRight(out, "\x00")), "\x00")
-}
-
-// judgeFaults returns the outcome for a login with these faults, which come from sshkeys.Config.ListFaults.
+// judgeFaults returns the outcome for a login with these faults, which come from package sshkeys.
 func judgeFaults(faults fault.List) outcome {
 	worst := passed
 	for _, f := range faults {

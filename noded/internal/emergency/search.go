@@ -82,17 +82,26 @@ func (s Search) Find(logins []Login) (r Result) {
 		}
 	}
 
-	r.IsIncomplete = failure != passed
+	r.IsIncomplete = failure != passed || slices.ContainsFunc(logins, func(l Login) bool { return l.isUnsampled })
 	if r.Obstacle == nil {
 		r.Obstacle = failure.describe()
 	}
-	if usual := logins[0].judgeUsualFile(s.Account); r.Obstacle == nil && len(r.Keys) == 0 && usual.verdict == Refused {
-		r.Obstacle = usual.describe()
+	if r.Obstacle == nil && len(r.Keys) == 0 {
+		r.Obstacle = s.findUsualObstacle(logins)
 	}
 	if r.Obstacle == nil && len(r.Keys) == 0 && len(r.OfMachines) > 0 {
 		r.Obstacle = &readiness.Obstacle{Cause: readiness.CauseMachineKey, Place: r.OfMachines[0].Fingerprint()}
 	}
 	return r
+}
+
+// findUsualObstacle returns the reason why sshd would refuse a key that ssh-copy-id installs, or nil if
+// it may accept the key in some kind of login.
+func (s Search) findUsualObstacle(logins []Login) *readiness.Obstacle {
+	if slices.ContainsFunc(logins, func(l Login) bool { return l.judgeUsualFile(s.Account).verdict != Refused }) {
+		return nil
+	}
+	return logins[0].judgeUsualFile(s.Account).describe()
 }
 
 // combineLogins returns the outcome for a key over all kinds of login. byLogin has the outcomes of each
@@ -131,7 +140,7 @@ func (s Search) judgeLines(l Login) (found []keyOutcome, unread outcome) {
 			}
 
 			if line.Unrestricted && !s.IsRevoked(line.Key) {
-				o := l.account.and(l.judgeKey(s.Account, line.Key)).and(usable).and(earlier).and(unread)
+				o := l.account.and(judgeFaults(l.config.ListPersonKeyFaults(line.Key))).and(usable).and(earlier).and(unread)
 				found = append(found, keyOutcome{line.Key, o, s.IsOfMachine(line)})
 			} else if o := s.judgeForcedCommand(file.Path, usable, line); o != passed {
 				forced[blob] = earlier.and(o)
@@ -160,15 +169,4 @@ func (s Search) judgeForcedCommand(path string, usable outcome, line sshkeys.For
 		o.verdict = Unsure
 	}
 	return o
-}
-
-// judgeKey checks the key's type and size, and sshd's list of revoked keys.
-func (l Login) judgeKey(a sshkeys.Account, key cluster.SSHKey) outcome {
-	if l.config.AcceptsKey(key) {
-		return passed
-	}
-
-	// The faults of the key come after those of the account.
-	faults := l.config.ListFaults(a, sshkeys.Visitor{Host: readiness.AnyClient, Keys: []cluster.SSHKey{key}})
-	return judgeFaults(faults[max(len(faults)-1, 0):]).and(outcome{Refused, readiness.CauseSetting, ""})
 }

@@ -1,9 +1,7 @@
 package machinecheck
 
 import (
-	"cmp"
 	"context"
-	"net/netip"
 	"slices"
 
 	"rolekey/cluster"
@@ -45,20 +43,12 @@ func (m *Machine) listPeopleFaults(ctx context.Context, set *sshd.Settings) (fau
 // If neither an administrator nor a candidate has access, it judges a login from any address, as with an
 // emergency key.
 func (m *Machine) explainRefusedPeople(ctx context.Context, set *sshd.Settings) (reasons []string, err error) {
-	anywhere, ok := m.sampleOrigins(set)
-	if !ok {
-		return nil, nil
-	}
-
 	var people []sshkeys.Person
 	for _, p := range m.SSH.People {
-		if len(p.From) == 0 {
-			p.From = anywhere
-		}
 		people = append(people, sshkeys.Person{Keys: p.Keys, From: p.From})
 	}
 	if spec, ok := set.AcceptedKeySpec(); ok && len(people) == 0 && m.SSH.NoReach {
-		people = []sshkeys.Person{{Keys: []cluster.SSHKey{DescribeKey(spec)}, From: anywhere}}
+		people = []sshkeys.Person{{Keys: []cluster.SSHKey{DescribeKey(spec)}}}
 	}
 
 	refused, err := m.SSH.Server.JudgePeople(ctx, people)
@@ -70,29 +60,4 @@ func (m *Machine) explainRefusedPeople(ctx context.Context, set *sshd.Settings) 
 		reasons = append(reasons, slices.DeleteFunc(r.Why, func(why string) bool { return slices.Contains(ofKey, why) })...)
 	}
 	return reasons, err
-}
-
-// sampleOrigins returns a client address for each case that sshd's configuration distinguishes, including
-// patterns such as 10.1.*. ok is false if the configuration is not known, or if it selects clients by
-// host names, for which no address can stand.
-func (m *Machine) sampleOrigins(set *sshd.Settings) (origins []netip.Prefix, ok bool) {
-	asked := m.SSH.Server.Questions()
-	if len(asked) == 0 {
-		return nil, false
-	}
-
-	config := asked[0].Answer // every answer has the conditions of all Match lines
-	addresses := config.SampleOrigins(nil)
-	own := cmp.Or(m.SSH.Address, netip.AddrFrom4([4]byte{127, 0, 0, 1})) // without a server address, all logins are alike
-	for _, l := range config.SampleLogins(set.Account.Name, []netip.AddrPort{netip.AddrPortFrom(own, set.Port)}) {
-		if l.Host != "" {
-			return nil, false
-		}
-		addresses = append(addresses, l.From)
-	}
-
-	for _, a := range addresses {
-		origins = append(origins, netip.PrefixFrom(a, a.BitLen()))
-	}
-	return origins, true
 }

@@ -91,7 +91,10 @@ func TestAccountIsJudgedWithoutCandidates(t *testing.T) {
 		{"AuthenticationMethods publickey,password\n", "", alice(), ""},
 		{"PubkeyAuthentication no\n", "Match Address 192.0.2.0/24\nPubkeyAuthentication yes\n", alice(), ""},
 		{"PubkeyAuthentication no\n", "Match Address 192.0.2.*\nPubkeyAuthentication yes\n", alice(), ""},
-		{"PubkeyAuthentication no\n", "Match Host *.example.com\nPubkeyAuthentication yes\n", alice(), ""},
+		{"PubkeyAuthentication no\nUseDNS yes\n", "Match Host *.example.com\nPubkeyAuthentication yes\n", alice(), ""},
+		{"", "Match Address *,!10.1.*\nPubkeyAuthentication no\n", alice(), ""},
+		{"AllowUsers " + d.Account + "@192.0.2.*\n", "", alice(netip.MustParsePrefix("198.51.100.0/24")), "AllowUsers"},
+		{"AuthenticationMethods publickey,keyboard-interactive\n", "", alice(), "a step besides the key"},
 	} {
 		if err := os.WriteFile(config, []byte(c.before+string(base)+c.after), 0o600); err != nil {
 			t.Fatal(err)
