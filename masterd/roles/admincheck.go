@@ -24,7 +24,29 @@ func CheckTeam(people []teamfile.Person, now time.Time) error {
 		return err
 	}
 	s.Nodes = map[cluster.NodeID]*state.Node{{}: {Name: assumedNode}}
-	return t.collectRefusals(t.checkTable)
+	return t.collectRefusals(func(p teamfile.Person) error {
+		// A scope may list thousands of nodes, which all become the same placeholder. The whole list is
+		// needed only to number the item that has an error.
+		short := p
+		short.On = dropLaterNodes(p.On)
+		if t.checkTable(short) == nil {
+			return nil
+		}
+		return t.checkTable(p)
+	})
+}
+
+// dropLaterNodes returns list without its well-formed node references after the first.
+func dropLaterNodes(list []string) (kept []string) {
+	hasNode := false
+	for _, text := range list {
+		isNode := isNodeReference(text)
+		if !isNode || !hasNode {
+			kept = append(kept, text)
+		}
+		hasNode = hasNode || isNode
+	}
+	return kept
 }
 
 // checkTable validates one person's entry in a team file without a cluster.
@@ -57,12 +79,22 @@ func (t *teamPlanner) checkTable(p teamfile.Person) error {
 func replaceNodes(list []string) []string {
 	list = slices.Clone(list)
 	for i, text := range list {
-		ref, isNode := strings.CutPrefix(text, state.OriginNode)
-		_, nameErr := cluster.ParseName(ref)
-		_, idErr := cluster.ParseUUID(ref)
-		if isWellFormed := nameErr == nil || idErr == nil; (isNode && isWellFormed) || isRemovedNode(text) {
+		if isNodeReference(text) {
 			list[i] = state.OriginNode + assumedNode
 		}
 	}
 	return list
+}
+
+// isNodeReference reports whether text is a well-formed reference to a present or removed node.
+func isNodeReference(text string) bool {
+	if ref, ok := strings.CutPrefix(text, state.OriginNode); ok {
+		if _, err := cluster.ParseName(ref); err == nil {
+			return true
+		}
+		if _, err := cluster.ParseUUID(ref); err == nil {
+			return true
+		}
+	}
+	return isRemovedNode(text)
 }

@@ -32,13 +32,6 @@ var (
 )
 
 var (
-	// privateKey matches the private keys of OpenSSH (also without their first line), OpenSSL,
-	// ssh.com, PuTTY, OpenPGP and age.
-	privateKey = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(
-			`PRIVATE KEY( BLOCK)? ?----|SSH2 ENCRYPTED PRIVATE KEY|SSH PRIVATE KEY FILE|b3BlbnNzaC1rZXktdjE|` +
-				`(?i:PuTTY-User-Key-File|AGE-SECRET-KEY-|AGE-PLUGIN-[A-Z0-9-]+-1[A-Z0-9]{8})`)
-	})
 	// otherKey matches the beginning of a key that is not in OpenSSH's format.
 	otherKey = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`(?i:age1[a-z0-9]{50})|openpgp:[A-Za-z0-9+/]{20}|---- ?BEGIN `)
@@ -70,11 +63,15 @@ var otherFormats = []struct{ mark, cause string }{
 	{"age1", "it is an age key"},
 }
 
-// IsPrivate reports whether a text holds a private key.
-func IsPrivate(text []byte) bool { return privateKey().Match(text) }
-
 // ContainsKey reports whether a public key of any kind begins anywhere in a text.
-func ContainsKey(text string) bool { return otherKey().MatchString(text) || len(findTypes(text)) > 0 }
+func ContainsKey(text string) bool { return containsOtherKey(text) || len(findTypes(text)) > 0 }
+
+// containsOtherKey reports whether otherKey matches text. It first looks for the expression's fixed
+// parts, which is many times faster on a long text.
+func containsOtherKey(text string) bool {
+	hasPart := func(part string) bool { return strings.Contains(text, part) }
+	return slices.ContainsFunc([]string{"e1", "E1", "openpgp:", "BEGIN "}, hasPart) && otherKey().MatchString(text)
+}
 
 // findTypes returns the type of each base64-encoded SSH key in text. It also finds truncated keys,
 // since it reads only their beginning.
@@ -124,7 +121,7 @@ func checkType(name string) error {
 func explainLine(text string) error {
 	types := findTypes(text)
 	switch {
-	case len(types) > 1, len(types) == 1 && otherKey().MatchString(text):
+	case len(types) > 1, len(types) == 1 && containsOtherKey(text):
 		return errSeveralInLine
 	case len(types) == 1:
 		return explainKey(text, types[0])

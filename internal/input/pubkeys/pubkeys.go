@@ -100,6 +100,8 @@ func splitLines(text []byte) (lines []line) {
 // Unicode spaces into plain spaces, and drops invisible formatting characters.
 func normalizeRune(r rune) rune {
 	switch {
+	case r <= unicode.MaxASCII:
+		return r
 	case unicode.Is(unicode.Zs, r):
 		return ' '
 	case unicode.Is(unicode.Cf, r):
@@ -130,7 +132,11 @@ func parseLine(text string) (Key, error) {
 		return Key{Public: public}, err
 	}
 
-	public, comment, options, err := sshparse.ParseLine(rsaAlgorithm().ReplaceAllString(text, "${1}ssh-rsa$2"))
+	line := text
+	if strings.Contains(line, "rsa-sha2-") { // spares other lines the slow regular expression
+		line = rsaAlgorithm().ReplaceAllString(line, "${1}ssh-rsa$2")
+	}
+	public, comment, options, err := sshparse.ParseLine(line)
 	if err != nil {
 		return Key{}, explainLine(text)
 	}

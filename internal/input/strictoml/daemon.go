@@ -11,27 +11,33 @@ import (
 	"github.com/BurntSushi/toml"
 )
 
+// maxWarnings is the maximum number of warnings about one file.
+const maxWarnings = 20
+
 // ListWarnings returns warnings about a daemon's configuration file: path is a dangling symlink, or two
 // keys differ only in case. These problems are not errors, because release 0.3.0 starts with such a
 // file.
 func ListWarnings(path string) (warnings []string) {
-	text, err := readFile(path)
+	s, err := readSource(path)
 	if target, linkErr := os.Readlink(path); linkErr == nil && errors.Is(err, fs.ErrNotExist) {
 		return []string{fmt.Sprintf("%s is a link to %q, which is missing, so the defaults apply and the daemon listens on all addresses", path, target)}
 	}
+	if err != nil {
+		return nil // DecodeFile reports the error
+	}
 
-	doc, err := Parse(path, text)
+	doc, err := s.parse()
 	if err != nil {
 		return nil // DecodeFile reports the syntax error
 	}
 
 	seen := map[string]string{}
-	for _, key := range doc.Keys {
+	for i, key := range doc.Keys {
 		name := toml.Key(key).String()
-		if other, ok := seen[strings.ToLower(name)]; ok {
+		if other, ok := seen[strings.ToLower(name)]; ok && len(warnings) < maxWarnings {
 			warnings = append(warnings,
 				fmt.Sprintf("%s:%d: %q and %q are the same key, and either may be used; delete one",
-					path, doc.Line(key...), name, other))
+					path, s.convertLine(findLine(s.text, s.findKey(i))), name, other))
 		}
 		seen[strings.ToLower(name)] = name
 	}

@@ -1,9 +1,7 @@
 package strictoml
 
 import (
-	"errors"
 	"slices"
-	"strings"
 
 	"github.com/BurntSushi/toml"
 )
@@ -12,22 +10,36 @@ import (
 type Document struct {
 	Keys [][]string // full path of each table and key, in file order
 
-	text string
-	root map[string]any
+	source *source
+	root   map[string]any
 }
 
 // Parse parses text, the content of the file at path. Like Decode, it accepts any text encoding that
 // package usertext supports.
 func Parse(path, text string) (*Document, error) {
-	text, err := prepareText(path, text)
+	s, err := decodeSource(path, []byte(text))
 	if err != nil {
 		return nil, err
 	}
+	return s.parse()
+}
 
-	d := &Document{text: text}
-	meta, err := toml.Decode(d.text, &d.root)
+// ParseDecoded is like Parse, but is meant for a large file. It takes a text that usertext.Decode has
+// returned, which saves two copies. It refuses a text that has more than the given number of entries:
+// keys, tables, lists and unquoted list items.
+func ParseDecoded(path string, decoded []byte, entries int) (*Document, error) {
+	s, err := newSource(path, decoded, entries)
 	if err != nil {
-		return nil, explainSyntax(path, text, err)
+		return nil, err
+	}
+	return s.parse()
+}
+
+func (s *source) parse() (*Document, error) {
+	d := &Document{source: s}
+	meta, err := toml.Decode(s.text, &d.root)
+	if err != nil {
+		return nil, s.explainSyntax(err)
 	}
 
 	for _, k := range meta.Keys() {
@@ -59,37 +71,14 @@ func (d *Document) FindItemLine(n int, key ...string) int {
 		return 0
 	}
 
-	var at toml.ParseError
-	if !errors.As(provokeError(d.text, d.Keys[i]), &at) {
-		return 0
-	}
-
-	// Compute the line from the offset, because Position.Line is the last line of a multi-line string.
-	start := min(at.Position.Start, len(d.text))
+	s := d.source
+	start := s.findKey(i)
 	if list, _ := d.Value(key...).([]any); 0 < n && n <= len(list) {
-		start = len(strings.TrimSuffix(d.text[:start], "["))
-		start += findItem(d.text[start:], n)
+		start += findItem(s.text[start:], n)
 	}
-	return findLine(d.text, start)
+	return s.convertLine(findLine(s.text, start))
 }
 
-// refuser is a toml.Unmarshaler that rejects every value.
-type refuser struct{}
-
-func (refuser) UnmarshalTOML(any) error { return errors.New("refused") }
-
-// provokeError provokes a decoding error for the value of key and returns that error. It is used to locate
-// the key, because the TOML parser reveals positions only in errors.
-func provokeError(text string, key []string) error {
-	var table map[string]toml.Primitive
-	meta, err := toml.Decode(text, &table)
-	for _, k := range key[:len(key)-1] {
-		value := table[k]
-		table = nil
-		err = errors.Join(err, meta.PrimitiveDecode(value, &table))
-	}
-	if err != nil {
-		return err
-	}
-	return meta.PrimitiveDecode(table[key[len(key)-1]], new(refuser))
-}
+// CheckConflictMarkers returns an error if a multi-line string contains a merge conflict marker, such as
+// "<<<<<<<". Parse reports the markers in other places.
+func (d *Document) CheckConflictMarkers() error { return d.source.checkConflictMarkers() }

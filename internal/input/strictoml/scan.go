@@ -5,25 +5,81 @@ import (
 	"strings"
 )
 
-// The TOML parser reports the position at which it stopped, which may be many lines after the actual
-// mistake. The functions in this file find better positions for error messages. They never affect how a
-// file is interpreted.
+// The functions in this file split a text into tokens and lines without parsing it. They serve to check
+// the limits, and to find positions for error messages: the TOML parser reports the position at which it
+// stopped, which may be many lines after the actual mistake.
 
-// scanTokens yields the tokens of a TOML text with their offsets. A token is a whole quoted string or
-// any other single byte. Comments, spaces and tabs are skipped.
+// scanTokens yields the tokens of a TOML text with their offsets. A token is a whole quoted string, a
+// line break, one of the characters []{}=,. or a word of other characters. Comments, spaces and tabs are
+// skipped.
 func scanTokens(text string) iter.Seq2[int, string] {
 	return func(yield func(int, string) bool) {
 		for at := 0; at < len(text); {
-			token := text[at : at+1]
-			if strings.Contains(`#"'`, token) {
-				token = commentOrString().FindString(text[at:])
-			}
-			if !strings.Contains("# \t", token[:1]) && !yield(at, token) {
+			token := cutToken(text[at:])
+			isSkipped := token[0] == '#' || token[0] == ' ' || token[0] == '\t'
+			if !isSkipped && !yield(at, token) {
 				return
 			}
 			at += len(token)
 		}
 	}
+}
+
+// cutToken returns the token, comment, space or tab with which text begins. The text must not be empty.
+func cutToken(text string) string {
+	if text[0] == '#' {
+		comment, _, _ := strings.Cut(text, "\n")
+		return comment
+	}
+	if isString(text) {
+		return cutString(text)
+	}
+
+	for i := range len(text) {
+		switch text[i] {
+		case '[', ']', '{', '}', '=', ',', '.', '\n', ' ', '\t', '#', '"', '\'':
+			return text[:max(i, 1)]
+		}
+	}
+	return text
+}
+
+func isString(token string) bool { return token[0] == '"' || token[0] == '\'' }
+
+// cutString returns the string with which text begins, including its quotes. An unterminated string
+// ends before the line break or, if it is a multi-line string, with the text.
+func cutString(text string) string {
+	quote := text[0]
+	end := text[:1]
+	if len(text) >= 3 && text[1] == quote && text[2] == quote {
+		end = text[:3]
+	}
+	isMultiline := len(end) > 1
+
+	for i := len(end); i < len(text); i++ {
+		switch c := text[i]; {
+		case c == '\\' && quote == '"' && !strings.HasPrefix(text[i+1:], "\n"):
+			i++
+		case c == '\n' && !isMultiline:
+			return text[:i]
+		case c == quote && strings.HasPrefix(text[i:], end):
+			// The content of a multi-line string may end with quotes.
+			for isMultiline && strings.HasPrefix(text[i+1:], end) {
+				i++
+			}
+			return text[:i+len(end)]
+		}
+	}
+	return text
+}
+
+// cutLine returns the first line of text with its line break. A multi-line string does not end the line.
+func cutLine(text string) string {
+	at := 0
+	for at < len(text) && text[at] != '\n' {
+		at += len(cutToken(text[at:]))
+	}
+	return text[:min(at+1, len(text))]
 }
 
 // countDepth returns 1 for an opening bracket, -1 for a closing one, and otherwise 0.
@@ -50,24 +106,30 @@ type statement struct {
 	isOpen bool // true if the file ends before the statement is complete
 }
 
-// findStatement returns the statement that includes line n. The text before that line must be valid.
-func findStatement(text string, n int) statement {
+// findStatement returns the statement that includes line n, and the statement above it, which is empty
+// if there is none. The text must end with a line break, and be valid before line n.
+func findStatement(text string, n int) (above, found statement) {
+	found.line = 1
 	start := 0
 	depth := 0
 	line := 1
 
-	for at, token := range scanTokens(text + "\n") {
+	for at, token := range scanTokens(text) {
 		depth += countDepth(token)
 		if token == "\n" && depth <= 0 {
+			found.text = text[start:at]
 			if line >= n {
-				return statement{text[start:at], findLine(text, start), false}
+				return above, found
 			}
-			start = min(at+1, len(text))
+			above, found = found, statement{line: line + 1}
+			start = at + 1
 		}
 		line += strings.Count(token, "\n")
 	}
 
-	return statement{text[start:], findLine(text, start), true}
+	found.text = text[start:]
+	found.isOpen = true
+	return above, found
 }
 
 // findMissingComma checks whether the first string on line n follows another string without a comma in
@@ -77,13 +139,12 @@ func (s statement) findMissingComma(n int) int {
 	previous := 0
 
 	for _, token := range scanTokens(s.text) {
-		isString := token[0] == '"' || token[0] == '\''
-		if line == n && isString {
+		if line == n && isString(token) {
 			return previous
 		}
 
 		line += strings.Count(token, "\n")
-		if isString {
+		if isString(token) {
 			previous = line
 		} else if token != "\n" {
 			previous = 0

@@ -5,7 +5,7 @@ package strictoml
 
 import (
 	"fmt"
-	"strings"
+	"slices"
 
 	"github.com/BurntSushi/toml"
 )
@@ -14,55 +14,55 @@ import (
 // text may use any encoding that package usertext supports. Errors begin with the path and, if it is
 // known, the line number.
 func Decode(path, text string, into any) error {
-	text, err := prepareText(path, text)
+	s, err := decodeSource(path, []byte(text))
 	if err != nil {
 		return err
 	}
-	meta, err := toml.Decode(text, into)
+	return s.decodeStrictly(into)
+}
+
+// DecodeFile is like Decode, but reads the file at path.
+func DecodeFile(path string, into any) error {
+	s, err := readSource(path)
 	if err != nil {
-		return explainSyntax(path, text, err)
+		return err
 	}
-	if unknown := meta.Undecoded(); len(unknown) > 0 {
-		return unknownKey(path, text, unknown[0])
-	}
-	return nil
+	return s.decodeStrictly(into)
 }
 
-// unknownKey returns the error for an unknown key, with its line.
-func unknownKey(path, text string, key toml.Key) error {
-	table := strings.Join(key[:len(key)-1], ".")
-	here := table == ""
-	n := 0
-
-	for l := range strings.Lines(text) {
-		n++
-		name, isTable, ok := parseLineStart(l)
-		if isTable {
-			here = name == table
-			if ok && name == key.String() {
-				return fmt.Errorf("%s:%d: unknown key %q", path, n, key)
-			}
-			continue
-		}
-		if ok && ((here && name == key[len(key)-1]) || name == key.String()) {
-			return fmt.Errorf("%s:%d: unknown key %q", path, n, key)
-		}
+// DecodeKnownKeys is like DecodeFile, but ignores unknown keys. It is meant for the configuration file
+// of another program, which validates those keys itself.
+func DecodeKnownKeys(path string, into any) error {
+	s, err := readSource(path)
+	if err != nil {
+		return err
 	}
-
-	return fmt.Errorf("%s: unknown key %q", path, key)
+	_, err = s.decode(into)
+	return err
 }
 
-// parseLineStart returns the name of the key or table that a line of TOML begins with; table is true for a table
-// header. It is used only to build error messages, after the parser has validated the text.
-func parseLineStart(line string) (name string, table, ok bool) {
-	line = strings.TrimSpace(line)
+// decode decodes s into a struct, and ignores unknown keys.
+func (s *source) decode(into any) (toml.MetaData, error) {
+	meta, err := toml.Decode(s.text, into)
 	switch {
-	case line == "" || line[0] == '#':
-		return "", false, false
-	case line[0] == '[':
-		name, _, ok = strings.Cut(strings.TrimLeft(line, "["), "]")
-		return strings.TrimSpace(name), true, ok
+	case err == nil:
+		return meta, nil
+	case isValid(s.text):
+		return meta, s.explainType(err)
 	}
-	name, _, ok = strings.Cut(line, "=")
-	return strings.Trim(strings.TrimSpace(name), `"'`), false, ok
+	return meta, s.explainSyntax(err)
+}
+
+func (s *source) decodeStrictly(into any) error {
+	meta, err := s.decode(into)
+	if err != nil {
+		return err
+	}
+
+	unknown := meta.Undecoded()
+	if len(unknown) == 0 {
+		return nil
+	}
+	i := slices.IndexFunc(meta.Keys(), func(k toml.Key) bool { return slices.Equal(k, unknown[0]) })
+	return s.errorAt(findLine(s.text, s.findKey(i)), fmt.Errorf("unknown key %.200q", unknown[0]))
 }

@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strconv"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"github.com/BurntSushi/toml"
@@ -23,53 +25,85 @@ const AdviceOnBackslash = `in double quotes a backslash begins an escape; use si
 // pair.
 var ErrNoStatement = errors.New("the line is neither a table header nor KEY = VALUE")
 
-// CheckConflictMarkers returns an error if text contains a merge conflict marker, such as "<<<<<<<".
-func CheckConflictMarkers(path, text string) error {
-	at := regexp.MustCompile(`(?m)^[ \t]*(<{4,}|>{4,}|\|{4,}|%{7,}|(={4,}|\+{7,})( |$))`).FindStringIndex(text)
-	if at == nil {
-		return nil
+// maxExplained is the length in bytes up to which a line or statement is searched for common mistakes.
+// Regular expressions are too slow for the megabytes that a line can have.
+const maxExplained = 16 << 10
+
+// maxMessage is the length in bytes to which a key or a message of the parser is truncated in an error.
+const maxMessage = 400
+
+// conflictMarker matches the beginning of a line that marks a merge conflict.
+var conflictMarker = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(<{4}|>{4}|\|{4}|%{7}|(={4,}|\+{7,})( |\n|$))`)
+})
+
+// checkConflictMarkers returns an error if s contains a merge conflict marker, such as "<<<<<<<".
+func (s *source) checkConflictMarkers() error {
+	n := 0
+	for line := range strings.Lines(s.text) {
+		n++
+		line = strings.TrimLeft(line, " \t")
+		if strings.IndexAny(line[:min(len(line), 1)], "<>|%=+") == 0 && conflictMarker().MatchString(limitLength(line)) {
+			return s.errorAt(n, errors.New("this line marks a merge conflict: keep the lines that are right, "+
+				"and delete the others and all markers"))
+		}
 	}
-	return fmt.Errorf("%s:%d: this line marks a merge conflict: keep the lines that are right, "+
-		"and delete the others and all markers", path, findLine(text, at[0]))
+	return nil
+}
+
+func limitLength(text string) string { return text[:min(len(text), maxExplained)] }
+
+// findErrorLine returns the line of s.text on which the parser stopped. If it stopped at a line break,
+// Position.Line is one too high, so the offset is used to correct it.
+func (s *source) findErrorLine(perr toml.ParseError) int {
+	return max(1, min(perr.Position.Line, findLine(s.text, perr.Position.Start+perr.Position.Len-1)))
+}
+
+// explainType is like explainSyntax for a text whose syntax is valid, but which has a value that the
+// type of the destination field rejects.
+func (s *source) explainType(err error) error {
+	if perr, ok := errors.AsType[toml.ParseError](err); ok {
+		return s.errorAt(s.findErrorLine(perr), nameKey(perr.LastKey, perr.Message))
+	}
+
+	// The parser gives the line of such an error only as a part of its message.
+	message := regexp.MustCompile(`^toml: line \d+`).ReplaceAllStringFunc(err.Error(), func(start string) string {
+		n, _ := strconv.Atoi(strings.TrimPrefix(start, "toml: line "))
+		return fmt.Sprint("line ", s.convertLine(n))
+	})
+	return fmt.Errorf("%s: %s", s.path, plainKinds.Replace(message))
 }
 
 // explainSyntax turns an error from the TOML parser into a user-friendly error that contains the path
 // and, if they are known, the line number and the key.
-func explainSyntax(path, text string, err error) error {
+func (s *source) explainSyntax(err error) error {
 	perr, ok := errors.AsType[toml.ParseError](err)
 	if !ok {
-		return fmt.Errorf("%s: %s", path, plainKinds.Replace(err.Error()))
+		return fmt.Errorf("%s: %w", s.path, err)
 	}
-
-	// If the parser stopped at a line break, Position.Line is one too high. Correct it using the
-	// offset.
-	n := max(1, min(perr.Position.Line, findLine(text, perr.Position.Start+perr.Position.Len-1)))
-	if isValid(text) {
-		// The syntax is valid, so the value was rejected by the type of the destination field.
-		return fmt.Errorf("%s:%d: %w", path, n, nameKey(perr.LastKey, perr.Message))
-	}
-	if err := CheckConflictMarkers(path, text); err != nil {
+	if err := s.checkConflictMarkers(); err != nil {
 		return err
 	}
 
-	s := findStatement(text, n)
-	if above := findStatement(text, s.line-1); s.line > 1 && regexp.MustCompile(closedByNextValue).MatchString(above.text) {
-		return fmt.Errorf("%s:%d: %s", path, above.line, unclosed)
+	n := s.findErrorLine(perr)
+	above, bad := findStatement(s.text, n)
+	if regexp.MustCompile(closedByNextValue).MatchString(above.text[max(0, len(above.text)-maxExplained):]) {
+		return s.errorAt(above.line, errors.New(unclosed))
 	}
 
-	switch key := regexp.MustCompile(`^((?:[\w. \t-]|"[^"\n]*"|'[^'\n]*')+)=`).FindStringSubmatch(s.text); {
+	switch key := regexp.MustCompile(`^((?:[\w. \t-]|"[^"\n]*"|'[^'\n]*')+)=`).FindStringSubmatch(limitLength(bad.text)); {
 	case key == nil:
-		n, err = s.line, explainHeader(s, perr)
-	case isValid(s.text):
+		n, err = bad.line, explainHeader(bad, perr)
+	case len(bad.text) <= maxExplained && isValid(bad.text):
 		// The statement is valid by itself, so its key is a duplicate. The message omits the name of
 		// the enclosing table, because the user may have meant the key for a different table.
-		n, err = s.line, fmt.Errorf("%.80q is set twice in one table: keep one, "+
+		n, err = bad.line, fmt.Errorf("%.80q is set twice in one table: keep one, "+
 			"or add the table header that is missing above this line", strings.TrimSpace(key[1]))
 	default:
-		n, perr.Message = explainValue(s, n, perr.Message)
+		n, perr.Message = explainValue(bad, n, safetext.CutText(perr.Message, maxMessage, "…"))
 		err = nameKey(perr.LastKey, perr.Message)
 	}
-	return fmt.Errorf("%s:%d: %w", path, n, err)
+	return s.errorAt(n, err)
 }
 
 func isValid(text string) bool {
@@ -79,7 +113,7 @@ func isValid(text string) bool {
 
 func nameKey(key, message string) error {
 	if key != "" {
-		message = key + ": " + message
+		message = safetext.CutText(key, maxMessage, "…") + ": " + message
 	}
 	return errors.New(safetext.Line(message))
 }
@@ -100,10 +134,12 @@ const (
 // malformed table header. The error omits perr.LastKey, which refers to the previous table.
 func explainHeader(s statement, perr toml.ParseError) error {
 	line, _, _ := strings.Cut(strings.Trim(s.text, " \t"), "\n")
+	isText := utf8.ValidString(line)
+	line = limitLength(line)
 	matches := func(pattern string) bool { return regexp.MustCompile(pattern).MatchString(line) }
 
 	switch name := regexp.MustCompile(`^\[(\w+)\.([^]"']*[^]"'\w.\s-][^]"']*)\]`).FindStringSubmatch(line); {
-	case !utf8.ValidString(line):
+	case !isText:
 		return errors.New(notUTF8)
 	case matches(`^(#|$)`):
 		return nameKey("", perr.Message)
@@ -126,8 +162,8 @@ func explainHeader(s statement, perr toml.ParseError) error {
 func explainValue(s statement, n int, message string) (int, string) {
 	lines := strings.Split(strings.TrimSpace(s.text), "\n")
 	i := min(n-s.line, len(lines)-1)
-	matches := func(pattern string) bool { return regexp.MustCompile(pattern).MatchString(lines[i]) }
-	isInlineTable := regexp.MustCompile(`^[^=]*=\s*\{`).MatchString(lines[0])
+	matches := func(pattern string) bool { return regexp.MustCompile(pattern).MatchString(limitLength(lines[i])) }
+	isInlineTable := regexp.MustCompile(`^[^=]*=\s*\{`).MatchString(limitLength(lines[0]))
 	beginsNext := i > 0 && (matches(`^\s*\[+\s*[A-Za-z]`) || (!isInlineTable && matches(`^\s*[\w.-]+\s*=`)))
 
 	switch comma := s.findMissingComma(n); {
@@ -155,7 +191,7 @@ func explainValue(s statement, n int, message string) (int, string) {
 
 // plainKinds rephrases the parser's error about a value of the wrong type.
 var plainKinds = strings.NewReplacer(
-	"toml: line ", "line ", wrongType+"string", "a text in quotes", wrongType+"[]any", "a list", wrongType+"map[string]any", "a table",
+	wrongType+"string", "a text in quotes", wrongType+"[]any", "a list", wrongType+"map[string]any", "a table",
 	wrongType+"int64", "a number", wrongType, "of the kind ",
 	wantedType+"slice", `want a list: ["…"]`, wantedType+"string", "want a text in quotes", wantedType+"integer", "want one number", wantedType, "want ",
 )

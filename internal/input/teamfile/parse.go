@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/BurntSushi/toml"
@@ -17,8 +18,11 @@ import (
 )
 
 // maxUnread is the number of invalid tables after which the remaining tables are skipped. It bounds the
-// parsing time, because each error requires a search for its line number.
+// length of the error message.
 const maxUnread = 20
+
+// maxPlace is the length in bytes to which a TOML key is truncated in an error message.
+const maxPlace = 400
 
 // File is a parsed team file. It is well-formed, unless it was obtained from a PartialError.
 type File struct {
@@ -52,12 +56,8 @@ func Parse(path string, text []byte) (*File, error) {
 	}
 
 	f := &File{path: path}
-	var private error
-	if i := slices.IndexFunc(strings.Split(string(decoded), "\n"), func(l string) bool { return pubkeys.IsPrivate([]byte(l)) }); i >= 0 {
-		private = fmt.Errorf("%s:%d: %w. Give the public key, and make a new pair if others may have seen this file", path, i+1, pubkeys.ErrPrivate)
-	}
-
-	if f.doc, err = strictoml.Parse(path, string(decoded)); errors.Is(err, strictoml.ErrOtherFormat) {
+	private := checkPrivateKeys(path, decoded)
+	if f.doc, err = strictoml.ParseDecoded(path, decoded, maxEntries); errors.Is(err, strictoml.ErrOtherFormat) {
 		err = fmt.Errorf("%w, with a table for each person:\n[admin.NAME]\nssh_keys = [\"ssh-ed25519 AAAA...\"]", err)
 	} else if errors.Is(err, strictoml.ErrNoStatement) {
 		err = fmt.Errorf(`%w: want [admin.NAME] with no blank in NAME, or a line such as ssh_keys = ["…"]`, err)
@@ -71,7 +71,7 @@ func Parse(path string, text []byte) (*File, error) {
 		return f, nil
 	}
 
-	switch conflict := strictoml.CheckConflictMarkers(path, string(decoded)); {
+	switch conflict := f.doc.CheckConflictMarkers(); {
 	case conflict != nil:
 		// The file is valid TOML, so the merge conflict marker is inside a multi-line string.
 		return nil, cmp.Or(private, conflict)
@@ -79,6 +79,16 @@ func Parse(path string, text []byte) (*File, error) {
 		return nil, err
 	}
 	return nil, &PartialError{err, f}
+}
+
+// checkPrivateKeys returns an error if text contains a private key, even in a comment.
+func checkPrivateKeys(path string, text []byte) error {
+	at := pubkeys.FindPrivate(text)
+	if at < 0 {
+		return nil
+	}
+	return fmt.Errorf("%s:%d: %w. Give the public key, and make a new pair if others may have seen this file",
+		path, bytes.Count(text[:at], []byte("\n"))+1, pubkeys.ErrPrivate)
 }
 
 // readPeople fills f.People from the file's tables, and records the people whose tables are invalid in
@@ -110,6 +120,13 @@ func (f *File) readPeople() error {
 		return cmp.Or(errors.Join(errs...), fmt.Errorf("%s: the file lists nobody: want a table [admin.NAME] for each person", f.path))
 	}
 
+	if err := f.checkSize(); err != nil {
+		for _, p := range f.People {
+			f.Unread = append(f.Unread, p.Name)
+		}
+		return err
+	}
+
 	for i := range f.People {
 		p := &f.People[i]
 		if unread[p.Name] || len(f.Unread) >= maxUnread {
@@ -124,6 +141,23 @@ func (f *File) readPeople() error {
 		errs = append(errs, fmt.Errorf("%s: %d more tables were not checked", f.path, len(f.Unread)-maxUnread))
 	}
 	return errors.Join(errs...)
+}
+
+// checkSize returns an error if the file has too many people or SSH keys to parse them quickly.
+func (f *File) checkSize() error {
+	if len(f.People) > maxPeople {
+		return fmt.Errorf("%s: more than %d people", f.nameLine(f.doc.Line(table, f.People[maxPeople].Name)), maxPeople)
+	}
+
+	keys := 0
+	for _, p := range f.People {
+		list, _ := f.doc.Value(table, p.Name, FieldKeys).([]any)
+		keys += len(list)
+		if keys > maxKeys {
+			return f.errorAt(Place{Name: p.Name, Field: FieldKeys}, fmt.Errorf("the file has more than %d SSH keys", maxKeys))
+		}
+	}
+	return nil
 }
 
 // mayHidePerson reports whether a TOML key may belong to a person whose [admin.NAME] header is
@@ -168,7 +202,7 @@ func (f *File) checkKey(key toml.Key) error {
 // errorAt prefixes err with the file's path and with the line number and TOML key of the given
 // position.
 func (f *File) errorAt(at Place, err error) error {
-	return fmt.Errorf("%s: %s: %w", f.nameLine(f.findLine(at)), safetext.Line(at.String()), err)
+	return fmt.Errorf("%s: %s: %w", f.nameLine(f.findLine(at)), safetext.Line(safetext.CutText(at.String(), maxPlace, "…")), err)
 }
 
 // Locate returns the position in the file, as "path:line", to which an error message from the master
@@ -176,7 +210,10 @@ func (f *File) errorAt(at Place, err error) error {
 // Locate returns only the path.
 func (f *File) Locate(message string) string {
 	for _, p := range f.People {
-		for _, at := range listPlaces(p) {
+		if !strings.HasPrefix(message, Place{Name: p.Name}.String()) {
+			continue
+		}
+		for _, at := range listPlaces(p.Name, message) {
 			if strings.HasPrefix(message, at.String()+": ") {
 				return f.nameLine(f.findLine(at))
 			}
@@ -204,14 +241,16 @@ func (f *File) AddLines(message string) string {
 	return strings.Join(lines, "\n")
 }
 
-func listPlaces(p Person) []Place {
-	places := []Place{{Name: p.Name}}
+// listPlaces returns the places in the named person's table with which message might begin.
+func listPlaces(name, message string) []Place {
+	places := []Place{{Name: name}}
 	for _, field := range Fields {
-		places = append(places, Place{Name: p.Name, Field: field})
-	}
-	for field, items := range map[string]int{FieldKeys: len(p.Keys), FieldOn: len(p.On), FieldFrom: len(p.From)} {
-		for i := range items {
-			places = append(places, Place{p.Name, field, i + 1})
+		at := Place{Name: name, Field: field}
+		places = append(places, at)
+
+		number, _, _ := strings.Cut(strings.TrimPrefix(message, at.String()+"["), "]")
+		if item, err := strconv.Atoi(number); err == nil {
+			places = append(places, Place{name, field, item})
 		}
 	}
 	return places

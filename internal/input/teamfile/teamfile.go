@@ -18,6 +18,16 @@ import (
 // MaxFile is the maximum size of a team file in bytes.
 const MaxFile = 16 << 20
 
+// maxEntries limits the TOML keys, tables and lists in a team file. A person's table has at most ten.
+const maxEntries = 16384
+
+// Limits on the people and SSH keys in a team file, which are checked before any key is parsed. A
+// cluster's own limits are lower.
+const (
+	maxPeople = 2048
+	maxKeys   = 16384
+)
+
 // table is the name of the top-level TOML table, which contains a subtable [admin.NAME] for each
 // person.
 const table = "admin"

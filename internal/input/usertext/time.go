@@ -27,11 +27,18 @@ var (
 	ErrNoZone = errors.New(`want a time with its offset, such as "2027-03-01 18:00 +0100" or 2027-03-01T18:00:00Z`)
 )
 
+// maxTimeLength is the length of the longest text that ParseTime reads.
+const maxTimeLength = 1000
+
 // ParseTime parses a time in any format that Rolekey prints or writes: RFC 3339, TimeLayout, and the
 // formats of sshd and of Ganeti's job logs. The seconds, the time of day and the UTC offset are
 // optional. A time without an offset is interpreted in the given location. If the location is nil, such
 // a time is rejected.
 func ParseTime(text string, local *time.Location) (time.Time, error) {
+	if len(text) > maxTimeLength {
+		return time.Time{}, ErrTime
+	}
+
 	text = strings.Join(strings.Fields(text), " ")
 	if t, ok := parseFirst(zonedLayouts(), text, time.UTC); ok {
 		return t, nil

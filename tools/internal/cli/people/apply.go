@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"runtime/debug"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -28,6 +29,13 @@ import (
 // maxTeamPlans is the maximum number of attempts to apply a team file. An attempt is repeated if
 // another job has changed the list of administrators first.
 const maxTeamPlans = 3
+
+// While a team file of more than largeTeamFile bytes is parsed, the garbage collector aims to keep the
+// process within teamFileMemory bytes.
+const (
+	largeTeamFile  = 1 << 20
+	teamFileMemory = 60 << 20
+)
 
 // teamFlags holds the flags of "admin apply".
 type teamFlags struct {
@@ -99,7 +107,12 @@ func readTeamFile(a *core.App, path string) (*teamfile.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the list of administrators: %w", err)
 	}
-	defer clear(text) // the user may have passed a private key by mistake
+
+	if len(text) > largeTeamFile {
+		// Parsing makes many short-lived copies, which Go would otherwise collect only when
+		// the memory in use has doubled.
+		defer debug.SetMemoryLimit(debug.SetMemoryLimit(teamFileMemory))
+	}
 	return teamfile.Parse(usertext.NameFile(path), text)
 }
 
