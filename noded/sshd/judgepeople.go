@@ -34,7 +34,7 @@ func (s *Server) JudgePeople(ctx context.Context, people []sshkeys.Person) (refu
 	for _, p := range people {
 		samples, err := s.sampleOwnLogins(ctx, set, p.From)
 		if errors.Is(err, sshkeys.ErrNotCovered) {
-			samples = nil // no setting certainly refuses the person; ListKeySources reports the error
+			samples = nil // no setting certainly refuses the person; ListNotes reports the error
 		} else if err != nil {
 			return refused, fmt.Errorf("ask sshd whether it accepts the keys of administrators: %w", err)
 		}

@@ -103,3 +103,16 @@ func TestAdviseKeyType(t *testing.T) {
 		}
 	}
 }
+
+// TestPeopleWhoCannotBeJudgedGetANote: sshd reads 10.0/16 as a network, but no sample lies in it.
+func TestPeopleWhoCannotBeJudgedGetANote(t *testing.T) {
+	s := startServer(t, "PubkeyAuthentication no\nMatch Address 10.0/16\nPubkeyAuthentication yes")
+	refused, err := s.JudgePeople(t.Context(), []sshkeys.Person{{Keys: []cluster.SSHKey{newPublicKey(t, "ed25519", 0)}}})
+	if len(refused) > 0 || err != nil {
+		t.Errorf("got %v, %v; want no refusal", refused, err)
+	}
+
+	if notes := s.found.ListNotes(); len(notes) != 1 || !strings.Contains(notes[0], `the address "10.0/16"`) {
+		t.Errorf("got the notes %q, want one that names the address", notes)
+	}
+}

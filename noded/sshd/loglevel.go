@@ -3,6 +3,7 @@ package sshd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -15,7 +16,8 @@ import (
 const notesTime = 2 * time.Second
 
 // ListNotes returns notices about sshd settings that are unusual but not errors: those of
-// Logins.ListNotes, and one if sshd's LogLevel is too low to log the logins to the managed account.
+// Logins.ListNotes, one if some logins cannot be judged, and one if sshd's LogLevel is too low to log the
+// logins to the managed account.
 func (s *Settings) ListNotes() []string {
 	notes := s.Logins.ListNotes()
 	if s.server == nil || !s.Told() {
@@ -26,7 +28,10 @@ func (s *Settings) ListNotes() []string {
 	defer cancel()
 	s.server.mu.Lock()
 	defer s.server.mu.Unlock()
-	answers, _ := s.server.askAboutAnybody(ctx, s) // ListKeySources reports the error
+	answers, err := s.server.askAboutAnybody(ctx, s)
+	if errors.Is(err, sshkeys.ErrNotCovered) { // ListKeySources reports other errors
+		notes = append(notes, "it is not known whether sshd admits the administrators: "+errors.Unwrap(err).Error())
+	}
 
 	if i := slices.IndexFunc(answers, sshkeys.Config.IsQuiet); i >= 0 {
 		notes = append(notes, "sshd's LogLevel is below INFO ("+cmp.Or(answers[i].At("LogLevel"), "place not known")+"), "+
