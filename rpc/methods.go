@@ -302,7 +302,7 @@ func NodedMethods() []Method {
 	return []Method{
 		MethodVersion, MethodHealth, MethodMapPut, MethodBeaconPut, MethodMapGet,
 		MethodRosterGet, MethodState, MethodFacts, MethodKeyCreate, MethodKeyDestroy, MethodCertPrepare, MethodCertInstall,
-		MethodRepair, MethodHooks, MethodSSHProbe, MethodSSHSettle, MethodRootKeys, MethodProbe, MethodGrantsSettle,
+		MethodRepair, MethodHooks, MethodSSHProbe, MethodSSHSettle, MethodSSHJudge, MethodRootKeys, MethodProbe, MethodGrantsSettle,
 		MethodOverruled, MethodOverruledProof,
 		MethodAccess, MethodMachineKeys, MethodDisableLines, MethodKillLeftovers,
 	}
