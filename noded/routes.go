@@ -30,6 +30,8 @@ func (m *member) routes() {
 	m.server.Handle(rpc.MethodRootKeys, m.serveRootKeys)
 	m.server.Handle(rpc.MethodDisableLines, m.serveDisableLines)
 	m.server.Handle(rpc.MethodAccess, m.serveAccess)
+	m.server.Handle(rpc.MethodAccessSought, m.serveAccessSought)
+	m.server.Handle(rpc.MethodRootKeysSought, m.serveRootKeysSought)
 	m.server.Handle(rpc.MethodMachineKeys, m.newMachineKeysHandler())
 	m.server.Handle(rpc.MethodKillLeftovers, m.serveKillLeftovers)
 	m.server.Handle(rpc.MethodGrantsSettle, m.settleGrants)

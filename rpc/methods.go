@@ -304,7 +304,7 @@ func NodedMethods() []Method {
 		MethodRosterGet, MethodState, MethodFacts, MethodKeyCreate, MethodKeyDestroy, MethodCertPrepare, MethodCertInstall,
 		MethodRepair, MethodHooks, MethodSSHProbe, MethodSSHSettle, MethodSSHJudge, MethodRootKeys, MethodProbe, MethodGrantsSettle,
 		MethodOverruled, MethodOverruledProof,
-		MethodAccess, MethodMachineKeys, MethodDisableLines, MethodKillLeftovers,
+		MethodAccess, MethodAccessSought, MethodRootKeysSought, MethodMachineKeys, MethodDisableLines, MethodKillLeftovers,
 	}
 }
 
