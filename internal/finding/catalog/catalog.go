@@ -162,6 +162,9 @@ var Topics = []Topic{
 			"so the rotation that you requested does not wait for them. If one of them reads ca.pem only at startup, restart it.",
 	}},
 	{"Renewal, autolock and recovery", map[finding.Code]string{
+		"rapi-certificate-names":  "The certificate that you install for the remote API has none of the cluster's names and addresses.",
+		"rapi-certificate-unused": "The file that you install for the remote API has certificates in a form that the server does not send.",
+
 		"client-needs-ca":   "Clients of the remote API need the cluster's new CA certificate.",
 		"former-ca-trusted": "The cluster's previous CA stays trusted for a limited time, until these nodes have new certificates.",
 		"keys-known":        "A person or node lost access while the cluster's keys were being replaced, and may know some of the new keys.",

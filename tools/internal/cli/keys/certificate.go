@@ -35,7 +35,14 @@ func readOwnCertificate(ctx context.Context, a *core.App, f *renewFlags) (*ownCe
 		return nil, core.UsageErrorf("Unable to load X509 certificate from %s: %v", f.certFile, explainMissingPart(f, err))
 	}
 
-	return &ownCertificate{body: wire.RAPICertificate{Certificate: pair.Chain, Key: pair.Key.Reveal()}}, nil
+	names, err := fetchClusterNames(ctx, a)
+	if err != nil {
+		return nil, err
+	}
+	return &ownCertificate{
+		body:     wire.RAPICertificate{Certificate: pair.Chain, Key: pair.Key.Reveal()},
+		warnings: append(warnOfUnusedBlocks(blocks), warnOfOtherNames(pair.Leaf, names)...),
+	}, nil
 }
 
 // readOwnBlocks returns the PEM blocks of the files of both --rapi-certificate and --rapi-key.
