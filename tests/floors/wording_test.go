@@ -29,6 +29,7 @@ var readsOtherText = map[string]string{
 	"noded/internal/systemd/sockets.go":      "systemctl",
 	"noded/processes/sshd.go":                "sshd",
 	"noded/sshcommand/prove.go":              "errors of x/crypto/ssh",
+	"noded/sshprobe/client.go":               "ssh",
 	"noded/sshprobe/login.go":                "errors of x/crypto/ssh",
 	"seal/keyfile.go":                        "the format of the keyring",
 	"sshkeys/asksshd.go":                     "sshd",
