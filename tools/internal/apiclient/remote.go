@@ -132,53 +132,13 @@ func (c *Client) explainUnknownCA(cert *x509.Certificate) error {
 			"(renew-crypto --rapi-certificate), append the certificate of your CA to %s, or name its file as ca in the profile. "+
 			"Otherwise another server or a proxy answers at that address", cert.Issuer.String(), file)
 	}
+	if c.server.CA == "" && !c.server.beginsWithOwnCertificate() {
+		// The command below keeps only the first certificate of the file.
+		return err.WithHint("move your own certificate to the beginning of %s, and try again to see how to replace the CA's", file)
+	}
 	return err.WithHint("renew-crypto, --autolock=yes and restore can give the cluster another CA. Your own certificate stays valid. "+
 		"To get that CA:\n  %s\n"+
 		"Without an SSH login, get %s from an administrator, and put cat ca.pem in the place of ssh; %s. "+
 		"If the CA has not changed, this may be another cluster",
 		format(file, caupdate.FormatFetch("root", host)), caupdate.Source(), caupdate.SharedAccountNote)
-}
-
-// loadKeyPair reads the caller's certificate and its key.
-func (r *Server) loadKeyPair() (tls.Certificate, error) {
-	cert, err := usertext.ReadPEM(r.Cert, nil, MaxPEM)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	key, err := usertext.ReadPEM(r.Key, nil, MaxPEM)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	defer clear(key)
-	return tls.X509KeyPair(cert, key)
-}
-
-// loadRoots returns the CA certificates with which to verify the server: those in r.CA, or else the
-// additional certificates that follow the user's own in the given key pair. A nil pool means that the
-// system's CAs are used.
-func (r *Server) loadRoots(pair tls.Certificate) (*x509.CertPool, error) {
-	pool := x509.NewCertPool()
-	if r.CA != "" {
-		text, err := usertext.ReadPEM(r.CA, nil, MaxPEM)
-		if err != nil {
-			return nil, fmt.Errorf("read CA certificate: %w", err)
-		}
-		if !pool.AppendCertsFromPEM(text) {
-			return nil, usageErrorf("%s contains no certificate", r.CA)
-		}
-		return pool, nil
-	}
-
-	if len(pair.Certificate) == 1 {
-		return nil, nil
-	}
-
-	for _, der := range pair.Certificate[1:] {
-		c, err := x509.ParseCertificate(der)
-		if err != nil {
-			return nil, fmt.Errorf("read CA certificate: %w", err)
-		}
-		pool.AddCert(c)
-	}
-	return pool, nil
 }
