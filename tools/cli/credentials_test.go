@@ -27,6 +27,7 @@ func TestWorkstationReadsPEMFilesWhole(t *testing.T) {
 		"line 1: the private key is encrypted": list(url, encrypted, alice.certPEM, server.certPEM),
 		"contains no private key":              list(url, alice.certPEM, alice.certPEM, server.certPEM),
 		"move your own certificate":            list(url, alice.keyPEM, other.certPEM, alice.certPEM),
+		"use the full name or the address":     list(strings.Replace(url, "127.0.0.1", "localhost", 1), alice.keyPEM, alice.certPEM, server.certPEM),
 	} {
 		if r.code == ExitOK || !strings.Contains(strings.Join(strings.Fields(r.err), " "), says) {
 			t.Errorf("got %+v, want %q", r, says)

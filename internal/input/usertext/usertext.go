@@ -30,13 +30,6 @@ func Read(path string, stdin io.Reader, limit int64) ([]byte, error) {
 	return text, nil
 }
 
-// ReadPEM is like Read, but also trims the white space around each line. It is meant for files that
-// contain PEM blocks.
-func ReadPEM(path string, stdin io.Reader, limit int64) ([]byte, error) {
-	text, err := Read(path, stdin, limit)
-	return Trim(text), err
-}
-
 // Trim removes the blanks around each line, because copied keys are often indented.
 func Trim(text []byte) []byte {
 	out := make([]byte, 0, len(text)+1)

@@ -281,6 +281,9 @@ func (c *Client) explainUnreachable(server string, err error, wasSent bool) erro
 		err = plain.Err
 	}
 	why := cluster.Errorf(cluster.CodeUnavailable, "no answer from %s: %v", server, err)
+	if mismatch, ok := errors.AsType[x509.HostnameError](err); ok {
+		return why.WithHint("%s", adviseOnName(mismatch))
+	}
 
 	if c.answered.Load() || wasNeverSent(err) || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
 		return &retryableError{why, SilenceLimit, wasSent}
