@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -25,7 +24,8 @@ import (
 // Server describes how to reach RAPI from a workstation. It is also the content of a profile,
 // ~/.config/rolekey/NAME.toml. Paths in a profile are relative to the profile's directory.
 type Server struct {
-	URL string `toml:"url"`
+	// URL is a comma-separated list of URLs of the remote API.
+	URL string `toml:"-"`
 
 	// Cert is the file with the administrator's certificate, optionally followed by CA certificates.
 	Cert string `toml:"cert"`
@@ -62,10 +62,16 @@ func ReadProfile(name string) (*Server, error) {
 		return nil, fmt.Errorf("read profile: %w", err)
 	}
 
-	var r Server
-	if err := strictoml.Decode(path, string(text), &r); err != nil {
+	var profile struct {
+		Server
+		URLs urlList `toml:"url"`
+	}
+	if err := strictoml.Decode(path, string(text), &profile); err != nil {
 		return nil, err
 	}
+
+	r := profile.Server
+	r.URL = string(profile.URLs)
 	if onlySSH := r.Via != "" && r == (Server{Via: r.Via}); !onlySSH && (r.URL == "" || r.Cert == "" || r.Key == "") {
 		return nil, usageErrorf("profile %s: url, cert and key must be set, or only via", path)
 	}
@@ -81,12 +87,9 @@ func ReadProfile(name string) (*Server, error) {
 
 // NewRemote makes a client of RAPI over the network.
 func NewRemote(at paths.Layout, r *Server) (*Client, error) {
-	u, err := url.Parse(r.URL)
-	if err != nil || u.Scheme != "https" || u.Host == "" || (u.Path != "" && u.Path != "/") || u.User != nil {
-		return nil, usageErrorf("--rapi %.256s: want https://NAME:5080", r.URL)
-	}
-	if u.Port() == "" {
-		u.Host = net.JoinHostPort(u.Hostname(), fmt.Sprint(cluster.DefaultPorts.RAPI))
+	urls, err := urlList(r.URL).parse()
+	if err != nil {
+		return nil, err
 	}
 
 	pair, err := r.loadKeyPair()
@@ -101,7 +104,7 @@ func NewRemote(at paths.Layout, r *Server) (*Client, error) {
 
 	// Present only the first certificate. The others in the file are CAs for verifying the server.
 	pair.Certificate = pair.Certificate[:1]
-	c := &Client{Layout: at, base: "https://" + u.Host, remote: true, server: *r, hasCA: roots != nil}
+	c := &Client{Layout: at, base: urls[0], listed: urls, remote: true, server: *r, hasCA: roots != nil}
 	c.http.Transport = &http.Transport{
 		TLSClientConfig:     &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{pair}, RootCAs: roots},
 		DialContext:         (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
@@ -109,6 +112,8 @@ func NewRemote(at paths.Layout, r *Server) (*Client, error) {
 		DisableCompression:  true,
 		MaxIdleConnsPerHost: 1,
 		ForceAttemptHTTP2:   true,
+		// Without pings, a request would wait for minutes if its server died or lost the cluster address.
+		HTTP2: &http.HTTP2Config{SendPingTimeout: 2 * time.Second, PingTimeout: 15 * time.Second},
 	}
 	return c, nil
 }
@@ -120,13 +125,13 @@ const clusterOrganization = "Rolekey"
 // has the command that fetches the cluster's current CA only if cert claims to be from a cluster's CA,
 // because that command replaces the CA certificates that the user has.
 func (c *Client) explainUnknownCA(cert *x509.Certificate) error {
-	host, _, _ := net.SplitHostPort(strings.TrimPrefix(c.base, "https://"))
+	host, _, _ := net.SplitHostPort(strings.TrimPrefix(c.URL(), "https://"))
 	file, format := c.server.Cert, caupdate.FormatCertUpdate
 	if c.server.CA != "" {
 		file, format = c.server.CA, caupdate.FormatCAUpdate
 	}
 
-	err := cluster.Errorf(cluster.CodeUnavailable, "no CA certificate in %s verifies the certificate of %s", file, c.base)
+	err := cluster.Errorf(cluster.CodeUnavailable, "no CA certificate in %s verifies the certificate of %s", file, c.URL())
 	if cert != nil && !slices.Contains(cert.Issuer.Organization, clusterOrganization) {
 		return err.WithHint("its issuer, %.120q, is not a cluster's CA. If you gave the remote API that certificate "+
 			"(renew-crypto --rapi-certificate), append the certificate of your CA to %s, or name its file as ca in the profile. "+
