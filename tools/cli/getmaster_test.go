@@ -30,6 +30,7 @@ func TestProfileIsUsedOrNamed(t *testing.T) {
 	}
 
 	u.fail(ExitFailed, `the profile "api" has its own`, Node, "list", "--profile", "api", "--cert", "bob.pem", "--key", "bob.key")
+	u.fail(ExitFailed, "works only on a node", Cluster, "ssh", "--profile", "api", "node1")
 	if r := u.run(Cluster, "version", "--profile", "api"); r.code != ExitOK || !strings.Contains(r.err, "have no effect here") {
 		t.Errorf("got %+v, want a warning", r)
 	}

@@ -22,7 +22,10 @@ func (a *App) FetchSSHRoute(ctx context.Context, node string) (rpc.SSHWay, error
 	var w rpc.SSHWay
 	err := noded.Do(ctx, http.MethodPost, rpc.LocalSSH, rpc.SSHWayRequest{Node: NormalizeName(node)}, &w)
 	var coded *cluster.Error
+	var misuse apiclient.UsageError
 	switch {
+	case errors.As(err, &misuse):
+		return w, misuse // the command has a connection to a cluster elsewhere
 	case errors.Is(err, os.ErrPermission):
 		return w, apiclient.ErrNotRoot
 	case IsUnanswered(err):
