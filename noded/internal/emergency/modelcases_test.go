@@ -1,4 +1,4 @@
-package sshd_test
+package emergency_test
 
 import (
 	"fmt"
