@@ -124,7 +124,7 @@ func (c Config) chooseClients(networks []netip.Prefix, hostLists []string) (clie
 
 	// Even with UseDNS, a client may have no name.
 	names := []string{""}
-	if c.UseDNS() || len(c.listCriteria("host")) > 0 {
+	if c.UseDNS() {
 		found, hasAllNames := findHostNames(ofNames.globs)
 		names = append(names, found...)
 		isComplete = isComplete && hasAllNames

@@ -82,6 +82,7 @@ func TestRootKeysOfAllSources(t *testing.T) {
 	in := func(name string) string { return filepath.Join(m.cfg.Paths.RootHome(), name) }
 	m.askRealSSHD(fmt.Sprintf(`AuthorizedKeysFile .ssh/a "with blank"
 TrustedUserCAKeys %s
+UseDNS yes
 Match Address 198.51.100.0/24
 	AuthorizedKeysFile network
 Match Address 10.*

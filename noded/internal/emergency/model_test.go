@@ -105,7 +105,7 @@ func (m modelCheck) check(t *testing.T, name string, c modelCase) (v verdicts, a
 
 	// In such a case, the client's address alone decides, so a refusal must also be found.
 	isExact := len(c.from) == 0 && c.keyFile == "keys" && !v.isPartial &&
-		!c.has("Local", "Host", "UseDNS", "other", "none", "ssh-*", "+ssh-rsa")
+		!c.has("Local", "UseDNS", "other", "none", "ssh-*", "+ssh-rsa")
 
 	for i, client := range c.clients {
 		isAdmitted := m.admits(t, c, client, c.ends[i])
@@ -226,6 +226,7 @@ func TestVerdictsAboutKnownConfigurations(t *testing.T) {
 		{no + "Match Address 127.0.0.0/24,!127.0.0.1\n" + yes, false, depends, 1},
 		{"AuthorizedKeysFile other\nMatch Address 10.0.0.0/8,!10.0.0.0/24\nAuthorizedKeysFile keys\n", false, depends, 1},
 		{"Match Address 10.1.*,!10.0.0.0/8\n" + no, false, opens, 3},
+		{"Match Host *.example.com\n" + no, false, opens, 3},
 		{"UseDNS yes\nMatch Host *.example.com,!gw.*\n" + no, false, depends, 2},
 		{"Match Group \"domain admins,ops\" Address 10.1.0.9\n" + no, false, depends, 2},
 		{"Match Address " + longList + "\n" + no, false, depends, 2},
