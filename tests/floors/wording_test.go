@@ -20,6 +20,7 @@ var readsOtherText = map[string]string{
 	"candmap/gossip/logs.go":                 "memberlist's log",
 	"internal/finding/dismissal.go":          "the syntax of a released command, as jobs store it",
 	"internal/input/recipients/identity.go":  "errors of age and x/crypto/ssh",
+	"internal/input/strictoml/syntax.go":     "errors of the TOML parser",
 	"internal/selinux/problems.go":           "restorecon",
 	"internal/startfiles/loss.go":            "the syntax of systemctl, in commands that this release has built",
 	"masterd/roles/adminon.go":               "selectors that people type",
