@@ -35,3 +35,31 @@ func TestRevocationNeedsNewerStartOrCertificate(t *testing.T) {
 		}
 	}
 }
+
+func TestServerWithoutClientAuthNeedsNoRevocationList(t *testing.T) {
+	issued := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+	g := &state.Grants{Authorities: []state.GrantAuthority{{Name: "tls", Revoked: make([]state.Revoked, 1), LastRevoked: issued.Add(time.Hour)}}}
+	n := &state.Node{Issued: &state.Issued{Number: 1, Time: issued}}
+	serial := grants.SerialOf(n.UUID, 0, 1, "web").String()
+
+	server, both := []string{grants.UseServer}, []string{grants.UseClient, grants.UseServer}
+	for name, c := range map[string]struct {
+		use          []string
+		noClientAuth bool
+		want         grants.Evidence
+	}{
+		"asks for none":    {server, true, grants.EvidenceConfirmed},
+		"asks for one":     {server, false, grants.EvidenceUnconfirmed},
+		"is also a client": {both, true, grants.EvidenceUnconfirmed},
+	} {
+		item := &grants.Item{Name: "web", Reload: "a.service", Check: "localhost:443", Certificate: &grants.Certificate{Authority: "tls", Use: c.use}}
+		s := Service{n, item, &rpc.GrantsReport{
+			Grants:   []rpc.GrantReport{{Name: "web", Serial: serial, Presented: serial}},
+			Roots:    []rpc.RootsReport{{Grant: "web", NoClientAuth: c.noClientAuth}},
+			Services: []rpc.ServiceReport{{Unit: "a.service", Confirmed: map[string][]grants.Part{"web": {grants.PartRoots}}}},
+		}}
+		if got, remarks := s.JudgeEvidence(g), s.ListFindings(g); got != c.want || (len(remarks) == 0) != (got == grants.EvidenceConfirmed) {
+			t.Errorf("%s: %s with the remarks %v, want %s", name, got, remarks, c.want)
+		}
+	}
+}

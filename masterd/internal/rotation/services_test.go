@@ -98,6 +98,21 @@ func TestServerWithoutClientAuthNeedsNoRoots(t *testing.T) {
 	}
 }
 
+func TestRotationConfirmsServerWithoutClientAuth(t *testing.T) {
+	for noClientAuth, want := range map[bool]progress{true: confirmed, false: unconfirmed} {
+		for steps, phase := range map[int]grants.Phase{1: grants.PhaseTrust, 3: grants.PhaseDrop} {
+			in, s := newHandshake(t, steps, "")
+			s.Item.Certificate.Use = []string{grants.UseServer}
+			s.Report.Roots[0].NoClientAuth = noClientAuth
+
+			c := &caRotation{GrantAuthority: in.State.Grants.Authority("tls"), in: &in, phase: phase}
+			if got := c.judgeEvidence(service{node: s.Node, item: s.Item, progress: confirmed}, s.Report); got.progress != want {
+				t.Errorf("NoClientAuth %t, phase %s: got progress %d, want %d", noClientAuth, phase, got.progress, want)
+			}
+		}
+	}
+}
+
 func TestPortOfAnotherUnitGivesEvidence(t *testing.T) {
 	in, s := newHandshake(t, 1, "old")
 	s.Report.Services[0].State = rpc.ServiceStopped
