@@ -1,13 +1,16 @@
 package rapi_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"testing"
 
 	"rolekey/cluster"
 	"rolekey/masterd/rapi"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
+	"rolekey/rpc"
 )
 
 // TestRAPIAdmissionsPromoteNobody: where RAPI may not promote, no join token
@@ -70,5 +73,28 @@ func TestRAPICannotAdmitAMarkedNodeAsCapable(t *testing.T) {
 				t.Errorf("%s: %d: %s", body, w.Code, w.Body)
 			}
 		}
+	}
+}
+
+// The token of the first attempt is lost with its answer, and must not stay valid.
+func TestRetriedAdmissionLeavesOneToken(t *testing.T) {
+	const id, body = "6ba7b810-9dad-11d1-80b4-00c04fd430c8", `{"name":"node9.lab.test"}`
+	b := newInputBench(t)
+	b.send("POST", "/2/admissions", body, rpc.RequestIDHeader, id)
+	got := b.send("POST", "/2/admissions", body, rpc.RequestIDHeader, id, wire.RepeatedHeader, "1")
+
+	var retried wire.Admitted
+	if err := json.Unmarshal([]byte(got.text), &retried); err != nil || retried.Token == "" {
+		t.Fatalf("got %d %s, want a token", got.status, got.text)
+	}
+
+	var valid []cluster.UUID
+	for _, rec := range b.state().LiveAdmissions(b.Now()) {
+		if rec.Name == "node9.lab.test" {
+			valid = append(valid, rec.ID)
+		}
+	}
+	if len(valid) != 1 || valid[0] != retried.Admission.ID {
+		t.Errorf("got the valid tokens %v, want only %v", valid, retried.Admission.ID)
 	}
 }

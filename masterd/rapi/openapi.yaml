@@ -2553,7 +2553,7 @@ components:
       properties:
         drained: {type: boolean}
     RAPICertificate:
-      description: "RAPICertificate is the body of a request to install a certificate of the administrator's own. Both are PEM; the chain begins with the certificate."
+      description: "RAPICertificate is the body of a request to install a certificate of the administrator's own. Both are PEM; the certificate and its issuers may be in any order."
       type: object
       additionalProperties: false
       required: [certificate, key]
