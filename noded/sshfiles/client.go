@@ -116,11 +116,12 @@ func (f *Files) Derive(ctx context.Context, v *candmap.View, check bool) error {
 }
 
 func (f *Files) clientFacts(set *sshd.Settings, v *candmap.View) (clientFacts, error) {
-	c := sshkeys.ClientConfig{
-		LocalUser:   set.Account.Name,
-		User:        set.Account.Name,
-		KnownHosts:  set.KnownHosts.Path,
-		RosterHosts: f.cfg.Paths.RosterHosts(),
+	c := sshkeys.ClientConfig{LocalUser: set.Account.Name, User: set.Account.Name, KnownHosts: set.KnownHosts.Path}
+
+	// ssh uses only the first GlobalKnownHostsFile line. The drop-in's would hide the site's files, with
+	// their @revoked and @cert-authority lines.
+	if !sshkeys.SetsGlobalKnownHosts(f.cfg.Paths.In("/etc/ssh/ssh_config"), f.cfg.Paths.SSHDropIn()) {
+		c.RosterHosts = f.cfg.Paths.RosterHosts()
 	}
 
 	var entry []cluster.SSHKey

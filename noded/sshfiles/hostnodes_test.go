@@ -142,3 +142,28 @@ func TestAdviceForContestedKnownHosts(t *testing.T) {
 		t.Errorf("got %q, want the advice for the client's files", got)
 	}
 }
+
+// TestSitesGlobalKnownHostsFileApplies: the drop-in does not hide the file in which a site revokes host keys.
+func TestSitesGlobalKnownHostsFileApplies(t *testing.T) {
+	m := newMachine(t)
+	m.derive(ct.RosterNode(1), ct.RosterNode(2))
+	config := m.cfg.Paths.In("/etc/ssh/ssh_config")
+	m.write(config+".site", "Host *\n\tglobalknownhostsfile=/etc/ssh/site_hosts\n")
+
+	for text, isOurs := range map[string]bool{
+		"Include ssh_config.d/*.conf ssh_config\n# GlobalKnownHostsFile /etc/ssh/site_hosts\n": true,
+		"Include ssh_config.d/*.conf\nGlobalKnownHostsFile /etc/ssh/site_hosts\n":              false,
+		"Include ssh_config.d/*.conf " + config + ".s*\n":                                      false,
+	} {
+		v := m.derive(ct.RosterNode(1), ct.RosterNode(2))
+		m.write(config, text)
+		if got := m.Differences(t.Context(), v); len(got) > 0 {
+			t.Errorf("%q: got the differences %q before the next round", text, got)
+		}
+
+		m.derive(ct.RosterNode(1), ct.RosterNode(2))
+		if got := strings.Contains(m.read(m.cfg.Paths.SSHDropIn()), "\tGlobalKnownHostsFile "); got != isOurs {
+			t.Errorf("%q: the drop-in sets GlobalKnownHostsFile: got %t, want %t", text, got, isOurs)
+		}
+	}
+}

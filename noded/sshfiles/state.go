@@ -176,6 +176,10 @@ func (f *Files) Differences(ctx context.Context, v *candmap.View) []string {
 		}
 	}
 
+	// The drop-in follows a change of ssh_config in the next round. That is no difference from the roster.
+	if written := f.client.from; written != nil {
+		from.config.RosterHosts = written.config.RosterHosts
+	}
 	if want, err := from.dropIn(); err == nil && want != nil {
 		if text, err := os.ReadFile(f.cfg.Paths.SSHDropIn()); err != nil || !bytes.Equal(text, want) {
 			out = append(out, fmt.Sprintf("%s differs from the roster", f.cfg.Paths.SSHDropIn()))

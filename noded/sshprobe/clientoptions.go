@@ -131,7 +131,8 @@ func (s comparison) judgeOption(option string) (verdict effect, why string) {
 			return harmless, ""
 		}
 	case "userknownhostsfile", "globalknownhostsfile":
-		if s.acceptsUnknownHosts() || s.keepsFile("userknownhostsfile") || s.keepsFile("globalknownhostsfile") {
+		if s.acceptsUnknownHosts() || s.listsFile("userknownhostsfile", s.want.first("userknownhostsfile")) ||
+			s.listsFile("globalknownhostsfile", s.client.Paths.RosterHosts()) {
 			return harmless, ""
 		}
 	}
@@ -161,9 +162,9 @@ func (s comparison) acceptsUnknownHosts() bool {
 	return slices.Contains([]string{"false", "accept-new"}, s.got.first("stricthostkeychecking"))
 }
 
-// keepsFile reports whether option, a list of known_hosts files, includes all that the drop-in sets.
-func (s comparison) keepsFile(option string) bool {
-	return strings.Contains(" "+s.got.first(option)+" ", " "+s.want.first(option)+" ")
+// listsFile reports whether root's value of option, a list of known_hosts files, includes path.
+func (s comparison) listsFile(option, path string) bool {
+	return strings.Contains(" "+s.got.first(option)+" ", " "+path+" ")
 }
 
 // lacksControlDirectory reports whether ssh would fail to create its control socket. Only directories
