@@ -1,7 +1,9 @@
 package sshprobe
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -9,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
@@ -179,6 +182,45 @@ func TestNodeThatRefusesIsNoProblemOfTheClient(t *testing.T) {
 	c.configure(t, "Ciphers aes256-ctr", "")
 	if problems, err := c.checkDestinations(t.Context(), c.all); len(problems) > 0 || err != nil {
 		t.Errorf("got %q and %v, want no problem", problems, err)
+	}
+}
+
+// TestSilentNodeIsNoProblemOfTheClient: a test login to a node that never answers ends before the check's
+// time does.
+func TestSilentNodeIsNoProblemOfTheClient(t *testing.T) {
+	c := newPlainClient(t)
+	silent, err := net.Listen("tcp", netip.AddrPortFrom(c.hosts[0].Addresses[0], 0).String())
+	requireNoError(t, err)
+	defer silent.Close()
+	c.hosts[0].Port = netip.MustParseAddrPort(silent.Addr().String()).Port()
+	c.configure(t, "Ciphers aes256-ctr", "")
+
+	limit, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	ctx := announcedDeadline{limit, time.Now().Add(time.Second)}
+	if problems, err := c.checkDestinations(ctx, c.all); len(problems) > 0 || err != nil {
+		t.Errorf("got %q and %v, want no problem", problems, err)
+	}
+}
+
+// announcedDeadline is a context that announces a deadline but outlives it, so that a busy machine cannot
+// make it end.
+type announcedDeadline struct {
+	context.Context
+	at time.Time
+}
+
+func (c announcedDeadline) Deadline() (time.Time, bool) { return c.at, true }
+
+// TestOwnKnownHostsFileBesideTheSites: if the drop-in leaves GlobalKnownHostsFile to the site, a
+// UserKnownHostsFile that hides the cluster's host keys is named.
+func TestOwnKnownHostsFileBesideTheSites(t *testing.T) {
+	c := newPlainClient(t)
+	c.config.RosterHosts = ""
+	c.configure(t, "UserKnownHostsFile /dev/null", "Host other\nGlobalKnownHostsFile DIR/other")
+	problems, err := c.checkDestinations(t.Context(), c.all)
+	if len(problems) != 1 || !strings.Contains(problems[0], "setting of UserKnownHostsFile:") || err != nil {
+		t.Errorf("got %q and %v, want a problem with UserKnownHostsFile", problems, err)
 	}
 }
 

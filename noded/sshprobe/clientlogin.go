@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // testLoginOptions keep a test login from asking questions, from trusting or storing a new host key, and
@@ -38,9 +39,9 @@ func (l *loginTests) test(ctx context.Context, s comparison, doubts []string) (r
 	}
 	l.done[key] = true
 
-	// If the drop-in alone does not work either, root's options are not the cause. Verify's own logins
-	// report the fault of that node.
-	if s.logIn(ctx, s.client.selectDropIn()) != nil {
+	// If the drop-in alone does not work, root's options are not the cause. Verify's own logins report the
+	// fault of that node.
+	if !s.worksWithDropIn(ctx) {
 		l.hasFailed = true
 		return "", ctx.Err()
 	}
@@ -51,6 +52,18 @@ func (l *loginTests) test(ctx context.Context, s comparison, doubts []string) (r
 	}
 	l.hasFailed = true
 	return fmt.Sprintf("a test login works only without its setting of %s: %.200s", strings.Join(names, " or "), err), nil
+}
+
+// worksWithDropIn reports whether a login with the drop-in alone succeeds within a third of the time that
+// ctx has left. A login with root's options then gets twice as long, so that a slow or silent node is not
+// mistaken for an option that makes ssh hang.
+func (s comparison) worksWithDropIn(ctx context.Context) bool {
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/3)
+		defer cancel()
+	}
+	return s.logIn(ctx, s.client.selectDropIn()) == nil
 }
 
 // logIn logs in to the destination with ssh and the given arguments, and runs a command.
