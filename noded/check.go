@@ -20,6 +20,7 @@ import (
 	"rolekey/noded/internal/machinecheck"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
+	"rolekey/sshkeys"
 )
 
 // checkTime is the timeout for checking this machine's setup, which involves running other programs.
@@ -65,7 +66,7 @@ func (d *Daemon) serveCheck(ctx context.Context, r *rpc.CheckRequest) (any, erro
 	}
 	if !r.NoSSHSetup {
 		subject.SSH = d.describeSSH(d.guessAddress())
-		subject.SSH.Keys = []cluster.SSHKey{machinecheck.DescribeKey(spec)}
+		subject.SSH.Keys = []cluster.SSHKey{sshkeys.MakePlaceholder(spec)}
 	}
 
 	reply := machinecheck.Run(ctx, &subject)

@@ -48,7 +48,7 @@ func (m *Machine) explainRefusedPeople(ctx context.Context, set *sshd.Settings) 
 		people = append(people, sshkeys.Person{Keys: p.Keys, From: p.From})
 	}
 	if spec, ok := set.AcceptedKeySpec(); ok && len(people) == 0 && m.SSH.NoReach {
-		people = []sshkeys.Person{{Keys: []cluster.SSHKey{DescribeKey(spec)}}}
+		people = []sshkeys.Person{{Keys: []cluster.SSHKey{sshkeys.MakePlaceholder(spec)}}}
 	}
 
 	refused, err := m.SSH.Server.JudgePeople(ctx, people)

@@ -38,9 +38,6 @@ type SSH struct {
 	ListLinkedBlocks func(*sshd.Settings) []string
 }
 
-// DescribeKey returns a placeholder key for spec.
-func DescribeKey(spec cluster.SSHKeySpec) cluster.SSHKey { return sshkeys.MakePlaceholder(spec) }
-
 // checkSSHD checks that sshd listens, reads the key file, and accepts the keys of nodes and people.
 func checkSSHD(ctx context.Context, m *Machine, r *result) {
 	if !checkAccount(m, r) {

@@ -89,7 +89,7 @@ func (m *Machine) adviseOnKeyType(ctx context.Context) remedies {
 		{Type: "ed25519"}, {Type: "ecdsa", Bits: 256}, {Type: "ecdsa", Bits: 384}, {Type: "ecdsa", Bits: 521},
 		{Type: "rsa", Bits: 4096}, {Type: "rsa", Bits: cluster.MaxRSABits},
 	} {
-		if refusals, err := m.judgeKeys(ctx, []cluster.SSHKey{DescribeKey(spec)}); err != nil || len(refusals) > 0 {
+		if refusals, err := m.judgeKeys(ctx, []cluster.SSHKey{sshkeys.MakePlaceholder(spec)}); err != nil || len(refusals) > 0 {
 			continue
 		}
 
