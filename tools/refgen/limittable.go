@@ -71,6 +71,7 @@ var limitGroups = []struct {
 		{"Team file", "internal/input/teamfile.MaxFile", formatBytes},
 		{"People in a team file (a cluster has fewer)", "internal/input/teamfile.maxPeople", strconv.Itoa},
 		{"SSH keys in a team file (a cluster has fewer)", "internal/input/teamfile.maxKeys", strconv.Itoa},
+		{"One SSH key in a team file, with its comment", "internal/input/teamfile.maxKeyText", formatBytes},
 		{"Keys, tables, lists and unquoted list items in a team file", "internal/input/teamfile.maxEntries", strconv.Itoa},
 		{"Grants file", "internal/grants.MaxText", formatBytes},
 		{"Configuration file of a daemon", "internal/input/strictoml.MaxFile", formatBytes},

@@ -38,10 +38,7 @@ var (
 	})
 	// rsaAlgorithm matches the names that sshd also accepts for the type ssh-rsa.
 	rsaAlgorithm = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(^|[ \t])rsa-sha2-(?:256|512)([ \t]+AAAA)`) })
-	// blobStart matches the beginning of a base64-encoded SSH key, whose first four bytes hold the
-	// length of the key type's name.
-	blobStart = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`AAAA[A-P][A-Za-z0-9+/]{11,}`) })
-	typeName  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z][a-z0-9]*-[a-zA-Z0-9@.-]+$`) })
+	typeName     = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z][a-z0-9]*-[a-zA-Z0-9@.-]+$`) })
 )
 
 var supportedTypes = []string{
@@ -69,27 +66,44 @@ func ContainsKey(text string) bool { return containsOtherKey(text) || len(findTy
 // containsOtherKey reports whether otherKey matches text. It first looks for the expression's fixed
 // parts, which is many times faster on a long text.
 func containsOtherKey(text string) bool {
-	hasPart := func(part string) bool { return strings.Contains(text, part) }
-	return slices.ContainsFunc([]string{"e1", "E1", "openpgp:", "BEGIN "}, hasPart) && otherKey().MatchString(text)
+	lower := strings.ToLower(text)
+	hasPart := func(part string) bool { return strings.Contains(lower, part) }
+	return slices.ContainsFunc([]string{"age1", "openpgp:", "-begin ", "- begin "}, hasPart) && otherKey().MatchString(text)
 }
 
-// findTypes returns the type of each base64-encoded SSH key in text. It also finds truncated keys,
-// since it reads only their beginning.
+// findTypes returns the types of the first two base64-encoded SSH keys in text. It also finds truncated
+// keys, since it reads only their beginning.
 func findTypes(text string) (types []string) {
-	for _, word := range blobStart().FindAllString(text, -1) {
-		for ; len(word) >= 16; word = word[1:] {
-			if !strings.HasPrefix(word, "AAAA") {
-				continue
-			}
-
-			head, _ := base64.StdEncoding.DecodeString(word[:min(len(word), 96)&^3]) // cannot fail: the length is a multiple of 4
-			if name := readType(head); name != "" {
-				types = append(types, name)
-				break
-			}
+	for word := range strings.FieldsFuncSeq(text, isNotBase64) {
+		if name := findType(word); name != "" {
+			types = append(types, name)
+		}
+		if len(types) == 2 {
+			break
 		}
 	}
 	return types
+}
+
+func isNotBase64(r rune) bool {
+	return (r < 'A' || r > 'Z') && (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '+' && r != '/'
+}
+
+// findType returns the type of the first SSH key that begins anywhere in word, a text in base64. It
+// returns "" if there is none.
+func findType(word string) string {
+	for ; len(word) >= 16; word = word[1:] {
+		// A key begins with four bytes that hold the length of its type's name, here from 4 to 63.
+		if !strings.HasPrefix(word, "AAAA") || word[4] < 'B' || word[4] > 'P' {
+			continue
+		}
+
+		head, _ := base64.StdEncoding.DecodeString(word[:min(len(word), 96)&^3]) // cannot fail: the length is a multiple of 4
+		if name := readType(head); name != "" {
+			return name
+		}
+	}
+	return ""
 }
 
 // readType returns the key type at the start of blob, a key in SSH wire format. It returns "" if blob

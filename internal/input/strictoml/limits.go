@@ -18,8 +18,8 @@ const (
 	maxEntries = 65536
 
 	// maxStrings limits the number of strings. They cost the parser less than other entries, and a team
-	// file may list every node for every person.
-	maxStrings = 1000000
+	// file may list every node for every person: 4096 nodes for 256 people.
+	maxStrings = 1100000
 
 	// maxItems limits the number of items in one list.
 	maxItems = 65536
@@ -27,8 +27,9 @@ const (
 	// maxValue limits the length in bytes of one string or unquoted word.
 	maxValue = 2 << 20
 
-	// maxLines limits the number of lines that are neither empty nor comments.
-	maxLines = 1000000
+	// maxLines limits the number of lines that are neither empty nor comments. Each string may have a line
+	// of its own.
+	maxLines = 1100000
 
 	// maxKeyBytes limits the total length of all keys, each including the names of the tables that it is
 	// in. The parser stores keys in that form.

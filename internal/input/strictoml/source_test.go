@@ -34,13 +34,13 @@ func TestLimitsAreCheckedBeforeParsing(t *testing.T) {
 		"inline tables":     {"a = [" + strings.Repeat("{},", maxEntries), "f:3: " + entries},
 		"lists":             {"a = [" + strings.Repeat("[],", maxEntries), "f:3: " + entries},
 		"one list":          {"a = [" + strings.Repeat("'',", maxItems+1), "f:3: a list of more than 65536 items"},
-		"strings":           {strings.Repeat("a = ["+strings.Repeat("'',", 50000)+"]\n", 21), "f:23: more than 1000000 texts in quotes"},
+		"strings":           {strings.Repeat("a = ["+strings.Repeat("'',", 50000)+"]\n", 23), "f:25: more than 1100000 texts in quotes"},
 		"long table name":   {"[" + long + "]\na = 1\n", "f:4: " + keyBytes},
 		"long inline table": {long + " = {a = 1}", "f:3: " + keyBytes},
 		"long dotted key":   {long + ".a.b = 1", "f:3: " + keyBytes},
 		"long number":       {"a = " + strings.Repeat("1", maxValue+1), "f:3: a key or value of more than 2097152 bytes"},
 		"long string":       {"a = '" + long + long + "'", "f:3: a key or value of more than 2097152 bytes"},
-		"lines in a string": {"a = '''" + strings.Repeat("\n", maxLines), "f:1000002: more than 1000000 lines, apart from comments and empty lines"},
+		"lines in a string": {"a = '''" + strings.Repeat("\n", maxLines), "f:1100002: more than 1100000 lines, apart from comments and empty lines"},
 	} {
 		if _, err := Parse("f", "?\n# comment\n"+c.text); err == nil || err.Error() != c.want {
 			t.Errorf("%s: got %.200v, want %s", name, err, c.want)

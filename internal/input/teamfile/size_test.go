@@ -20,7 +20,7 @@ func repeatTable(n int, content string) string {
 func TestTooManyPeopleOrKeys(t *testing.T) {
 	for text, want := range map[string]string{
 		repeatTable(maxPeople+1, ""): "f:2049: more than 2048 people",
-		repeatTable(2, "ssh_keys = ["+strings.Repeat("'',", maxKeys/2+1)+"]\n"): "f:4: admin.p1.ssh_keys: the file has more than 16384 SSH keys",
+		repeatTable(2, "ssh_keys = ["+strings.Repeat("'',", maxKeys/2+1)+"]\n"): "f:4: admin.p1.ssh_keys: the file has more than 4096 SSH keys",
 	} {
 		_, err := Parse("f", []byte(text))
 		partial, ok := errors.AsType[*PartialError](err)
@@ -33,6 +33,22 @@ func TestTooManyPeopleOrKeys(t *testing.T) {
 	}
 }
 
+func TestOverlongKey(t *testing.T) {
+	const key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEB "
+	parse := func(length int) error {
+		_, err := Parse("f", []byte(repeatTable(1, "ssh_keys = ['"+key+strings.Repeat("A", length-len(key))+"']\n")))
+		return err
+	}
+
+	if err := parse(maxKeyText); err != nil {
+		t.Errorf("at the limit: %v", err)
+	}
+	const want = "f:2: admin.p0.ssh_keys[1]: the text has more than 65536 bytes, and must be one key"
+	if err := parse(maxKeyText + 1); err == nil || err.Error() != want {
+		t.Errorf("got %.200v, want %s", err, want)
+	}
+}
+
 func TestTablesAreCountedBeforeParsing(t *testing.T) {
 	_, err := Parse("f", []byte("?\n"+repeatTable(140000, "")))
 	if want := "f:8194: more than 16384 keys, tables, lists and unquoted list items"; err == nil || err.Error() != want {
@@ -40,9 +56,9 @@ func TestTablesAreCountedBeforeParsing(t *testing.T) {
 	}
 }
 
-// TestLargestTeamIsAccepted: 256 people with long lists of nodes, and 1000 with only a certificate.
+// TestLargestTeamIsAccepted: 256 people who list 4096 nodes, one on each line, and 1000 with only a certificate.
 func TestLargestTeamIsAccepted(t *testing.T) {
-	text := repeatTable(256, "on = ["+strings.Repeat(`"node:a",`, 300)+"]\n")
+	text := repeatTable(256, "on = ["+strings.Repeat("'node:a',\n", 4096)+"]\n")
 	text += strings.ReplaceAll(repeatTable(1000, "ssh_keys = []\non = ['none']\nfrom = ['anywhere']\nuntil = 'never'\n"), ".p", ".q")
 	text += "#" + strings.Repeat("x", MaxFile-len(text)-1)
 

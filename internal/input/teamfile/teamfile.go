@@ -25,7 +25,7 @@ const maxEntries = 16384
 // cluster's own limits are lower.
 const (
 	maxPeople = 2048
-	maxKeys   = 16384
+	maxKeys   = 4096
 )
 
 // table is the name of the top-level TOML table, which contains a subtable [admin.NAME] for each

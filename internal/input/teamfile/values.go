@@ -19,6 +19,10 @@ import (
 // cluster stores even less of a comment.
 const maxComment = 1024
 
+// maxKeyText limits the length in bytes of one SSH key with its options and comment. Even a 16384-bit RSA
+// key has fewer than 3000.
+const maxKeyText = 64 << 10
+
 // lastYear is the latest year that the cluster can store in an expiry time.
 const lastYear = 2199
 
@@ -104,9 +108,12 @@ func (f *File) readLimit(at Place, unlimited string) ([]string, error) {
 func (f *File) readKeys(name string) (keys []Key, err error) {
 	lines, err := f.readList(Place{Name: name, Field: FieldKeys})
 	for i, line := range lines {
-		key, err := parseKey(line)
 		at := Place{name, FieldKeys, i + 1}
+		if len(line) > maxKeyText {
+			return nil, f.errorAt(at, fmt.Errorf("the text has more than %d bytes, and must be one key", maxKeyText))
+		}
 
+		key, err := parseKey(line)
 		switch {
 		case errors.Is(err, pubkeys.ErrSeveral):
 			return nil, f.errorAt(at, errSeveral)
