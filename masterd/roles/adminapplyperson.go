@@ -2,6 +2,7 @@ package roles
 
 import (
 	"slices"
+	"sort"
 	"strings"
 	"time"
 
@@ -196,8 +197,8 @@ func (r *AdminRequest) setKeys(keys []teamfile.Key) {
 	}
 }
 
-// maxSearchedItems limits how many list items placeCause tries when it looks for the invalid one. The
-// search takes quadratic time.
+// maxSearchedItems limits how many list items placeCause tries when it looks for the invalid one.
+// Each step of the search validates the list up to that item again.
 const maxSearchedItems = 256
 
 // placeCause prefixes err with the location of its cause: a field and item of the team file entry p. To
@@ -232,12 +233,16 @@ func (t *teamPlanner) placeCause(p, present teamfile.Person, err error) error {
 		}
 
 		at := teamfile.Place{Name: p.Name, Field: field.name}
-		isNumbered := field.items > 1 || field.name == teamfile.FieldKeys
-		for n := 1; isNumbered && at.Item == 0 && n <= min(field.items, maxSearchedItems); n++ {
-			field.fill(n)
-			if hasError() {
-				at.Item = n
+		if isNumbered := field.items > 1 || field.name == teamfile.FieldKeys; isNumbered {
+			searched := min(field.items, maxSearchedItems)
+			valid := sort.Search(searched, func(i int) bool {
+				field.fill(i + 1)
+				return hasError()
+			})
+			if valid == searched {
+				return placeError(at, err)
 			}
+			at.Item = valid + 1
 		}
 		return placeError(t.renumberItem(at, p), err)
 	}

@@ -25,22 +25,21 @@ func CheckTeam(people []teamfile.Person, now time.Time) error {
 	}
 	s.Nodes = map[cluster.NodeID]*state.Node{{}: {Name: assumedNode}}
 	return t.collectRefusals(func(p teamfile.Person) error {
-		// A scope may list thousands of nodes, which all become the same placeholder. The whole list is
-		// needed only to number the item that has an error.
-		short := p
-		short.On = dropLaterNodes(p.On)
-		if t.checkTable(short) == nil {
-			return nil
-		}
-		return t.checkTable(p)
+		p.On, p.From = replaceNodes(p.On), replaceNodes(p.From)
+		one := t
+		one.People = []teamfile.Person{p} // errors number the items as in these lists
+
+		p.On = dropLaterNodes(p.On)
+		return one.checkTable(p)
 	})
 }
 
-// dropLaterNodes returns list without its well-formed node references after the first.
+// dropLaterNodes returns list, a result of replaceNodes, without the placeholders after the first. A scope
+// may have thousands.
 func dropLaterNodes(list []string) (kept []string) {
 	hasNode := false
 	for _, text := range list {
-		isNode := isNodeReference(text)
+		isNode := text == state.OriginNode+assumedNode
 		if !isNode || !hasNode {
 			kept = append(kept, text)
 		}
@@ -49,13 +48,13 @@ func dropLaterNodes(list []string) (kept []string) {
 	return kept
 }
 
-// checkTable validates one person's entry in a team file without a cluster.
+// checkTable validates one person's entry in a team file without a cluster. The entry's nodes must have
+// been replaced with the placeholder.
 //
 // Some values may be kept but not newly set: an expired recipient key, and a scope for a person without
 // SSH keys. To allow these values, checkTable assumes that the person already has the entry's recipient
 // key and scope.
 func (t *teamPlanner) checkTable(p teamfile.Person) error {
-	p.On, p.From = replaceNodes(p.On), replaceNodes(p.From)
 	p, err := t.normalizeTable(p, teamfile.Person{})
 	if err != nil || isSameTable(p, teamfile.Person{}) {
 		return err
