@@ -36,6 +36,9 @@ type Nodes interface {
 	Repair(ctx context.Context, node cluster.NodeID) (rpc.RepairReply, error)
 	// SSHSettle asks a node to wait until the SSH logins in progress have been accepted or refused.
 	SSHSettle(ctx context.Context, node cluster.NodeID, r rpc.SSHSettleRequest) (rpc.SSHSettleReply, error)
+	// SeekInReport and SeekInRootKeys ask a node for replies that list the named keys first.
+	SeekInReport(ctx context.Context, node cluster.NodeID, r rpc.AccessSoughtRequest) (rpc.AccessReport, error)
+	SeekInRootKeys(ctx context.Context, node cluster.NodeID, keys rpc.SoughtKeys) (rpc.RootKeysReply, error)
 
 	// The following methods take an explicit target, so they can reach a daemon that the roster does
 	// not list.

@@ -15,12 +15,6 @@ import (
 // This file queries the nodes that have more SSH keys than a reply can list. Only these nodes are sent
 // the fingerprints that the master is looking for, which can amount to megabytes.
 
-// KeySeeker is an optional extension of Nodes. It asks a node for replies that list the named keys first.
-type KeySeeker interface {
-	SeekInReport(ctx context.Context, node cluster.NodeID, r rpc.AccessSoughtRequest) (rpc.AccessReport, error)
-	SeekInRootKeys(ctx context.Context, node cluster.NodeID, keys rpc.SoughtKeys) (rpc.RootKeysReply, error)
-}
-
 // soughtCache holds the result of access.ListSoughtKeys for one state, so that all reports share it.
 type soughtCache struct {
 	mu    sync.Mutex
@@ -28,24 +22,23 @@ type soughtCache struct {
 	keys  *rpc.SoughtKeys
 }
 
-// prepareSeeking returns the calls and the keys for a node with a truncated reply. The keys are those of
-// the current state, and must not be modified. They are nil if the cluster cannot send them.
-func (l *Leader) prepareSeeking() (KeySeeker, *rpc.SoughtKeys) {
+// listSoughtKeys returns the keys to name to a node with a truncated reply. The keys are those of the
+// current state, and must not be modified. They are nil if the cluster cannot send them.
+func (l *Leader) listSoughtKeys() *rpc.SoughtKeys {
 	c := &l.access.sought
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	st := l.cfg.Raft.State()
-	seeker, ok := l.cfg.Nodes.(KeySeeker)
-	if !ok || st.FeatureLevel < access.LevelSought {
-		return nil, nil
+	if st.FeatureLevel < access.LevelSought {
+		return nil
 	}
 
 	if c.state != st {
 		c.state = st
 		c.keys = access.ListSoughtKeys(l.observeAccess())
 	}
-	return seeker, c.keys
+	return c.keys
 }
 
 // fetchedReport is a node's access report, with the way in which it was obtained.
@@ -75,13 +68,13 @@ func (l *Leader) fetchReport(ctx context.Context, node cluster.NodeID, search ac
 }
 
 func (l *Leader) seekInReport(ctx context.Context, node cluster.NodeID, search accessquery.Query) (_ fetchedReport, ok bool) {
-	seeker, keys := l.prepareSeeking()
+	keys := l.listSoughtKeys()
 	if keys == nil {
 		return fetchedReport{}, false
 	}
 
 	request := rpc.AccessSoughtRequest{SoughtKeys: *keys, Again: search.Again, Offer: search.Keys, IsProof: search.IsProof}
-	reply, err := seeker.SeekInReport(ctx, node, request)
+	reply, err := l.cfg.Nodes.SeekInReport(ctx, node, request)
 	return fetchedReport{AccessReport: reply, sought: keys}, err == nil
 }
 
@@ -93,11 +86,11 @@ func (l *Leader) FetchRootKeys(ctx context.Context, node cluster.NodeID) (rpc.Ro
 		return ordinary, err
 	}
 
-	seeker, keys := l.prepareSeeking()
+	keys := l.listSoughtKeys()
 	if keys == nil {
 		return ordinary, nil
 	}
-	reply, err := seeker.SeekInRootKeys(ctx, node, *keys)
+	reply, err := l.cfg.Nodes.SeekInRootKeys(ctx, node, *keys)
 	if err != nil {
 		return ordinary, nil // its problems say that it is truncated
 	}
