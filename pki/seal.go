@@ -1,13 +1,11 @@
 package pki
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io"
 
 	"filippo.io/age"
-	"filippo.io/age/armor"
 
 	"rolekey/internal/input/recipients"
 )
@@ -34,17 +32,7 @@ func DecryptWith(r io.Reader, ids []age.Identity) (io.Reader, error) {
 		return nil, errors.New("decrypt: give an age identity or an ssh private key")
 	}
 
-	in := bufio.NewReader(r)
-	start, err := in.Peek(len(armor.Header))
-	if err != nil && !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("decrypt: %w", err)
-	}
-	var message io.Reader = in
-	if string(start) == armor.Header {
-		message = armor.NewReader(in)
-	}
-
-	plain, err := age.Decrypt(message, ids...)
+	plain, err := age.Decrypt(recipients.RemoveArmor(r), ids...)
 	if err != nil {
 		return nil, fmt.Errorf("decrypt: %w", err)
 	}

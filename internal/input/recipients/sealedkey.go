@@ -1,13 +1,11 @@
 package recipients
 
 import (
-	"bufio"
 	"bytes"
 	"errors"
 	"io"
 
 	"filippo.io/age"
-	"filippo.io/age/armor"
 )
 
 // ErrNoSealedKey is returned if an age file has no OpenPGP recipients.
@@ -43,13 +41,7 @@ func (decrypt SealedKey) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
 // FindSealedKey returns the OpenPGP message that [NewWriter] stored in the header of an age file. The
 // file may be binary or armored.
 func FindSealedKey(file io.Reader) (message []byte, err error) {
-	in := bufio.NewReader(file)
-	file = in
-	if isArmored(in) {
-		file = armor.NewReader(in)
-	}
-
-	_, err = age.Decrypt(file, SealedKey(func(found []byte) ([]byte, error) {
+	_, err = age.Decrypt(RemoveArmor(file), SealedKey(func(found []byte) ([]byte, error) {
 		message = bytes.Clone(found)
 		return nil, age.ErrIncorrectIdentity
 	}))
@@ -60,9 +52,4 @@ func FindSealedKey(file io.Reader) (message []byte, err error) {
 		return nil, ErrNoSealedKey
 	}
 	return nil, err
-}
-
-func isArmored(in *bufio.Reader) bool {
-	start, _ := in.Peek(len(armor.Header)) // any error recurs on the next read
-	return string(start) == armor.Header
 }
