@@ -14,6 +14,10 @@ import (
 // without a cluster.
 const assumedNode = "node"
 
+// maxRefusedItems is the number of list items in invalid tables after which CheckTeam looks for no further
+// errors. Locating an error takes several passes over its table.
+const maxRefusedItems = 32768
+
 // CheckTeam validates a team file without a cluster, by running those checks of PlanTeam that do not
 // depend on one. It assumes that all referenced nodes exist and that the cluster has the most
 // permissive settings.
@@ -24,13 +28,23 @@ func CheckTeam(people []teamfile.Person, now time.Time) error {
 		return err
 	}
 	s.Nodes = map[cluster.NodeID]*state.Node{{}: {Name: assumedNode}}
+
+	refusedItems := 0
 	return t.collectRefusals(func(p teamfile.Person) error {
+		if refusedItems > maxRefusedItems {
+			return nil // the file is refused already
+		}
+
 		p.On, p.From = replaceNodes(p.On), replaceNodes(p.From)
 		one := t
 		one.People = []teamfile.Person{p} // errors number the items as in these lists
 
 		p.On = dropLaterNodes(p.On)
-		return one.checkTable(p)
+		err := one.checkTable(p)
+		if err != nil {
+			refusedItems += len(p.On) + len(p.From)
+		}
+		return err
 	})
 }
 

@@ -1,6 +1,7 @@
 package roles_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -25,5 +26,15 @@ func TestCheckTeamNumbersItemsOfLongScopes(t *testing.T) {
 		if err := roles.CheckTeam(f.People, time.Now()); err == nil || !strings.HasPrefix(err.Error(), c.want) {
 			t.Errorf("got %v, want an error that begins with %q", err, c.want)
 		}
+	}
+}
+
+func TestCheckTeamStopsAfterManyRefusedItems(t *testing.T) {
+	var people []teamfile.Person
+	for _, name := range []string{"a", "b", "c"} {
+		people = append(people, teamfile.Person{Name: name, On: slices.Repeat([]string{"x"}, 20000)})
+	}
+	if err := roles.CheckTeam(people, time.Now()); err == nil || !strings.Contains(err.Error(), "The tables of 2 people") {
+		t.Errorf("got %v, want the errors of two people", err)
 	}
 }
