@@ -30,6 +30,7 @@ func (w *world) RootKeys(ctx context.Context, node cluster.NodeID) (reply rpc.Ro
 			return errors.New("no route to host")
 		}
 		reply.Keys = m.foreign
+		reply.Truncated = len(m.foreign) == rpc.MaxRootKeys
 		return nil
 	})
 	return reply, err

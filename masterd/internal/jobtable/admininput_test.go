@@ -4,6 +4,7 @@ import (
 	"crypto/rsa"
 	"fmt"
 	"math/big"
+	"slices"
 	"strings"
 	"testing"
 
@@ -64,6 +65,21 @@ func TestAdminIsWarnedOfOtherLines(t *testing.T) {
 	for fields, want := range map[string]int{from: 2, `"no_end":true`: 0} {
 		if j := w.finish(w.submit(admin("alice", fields))); len(selectResults(t, j, "incomplete")) != want {
 			t.Errorf("%s beside a line and an offline node: %s", fields, j.OpResult[0])
+		}
+	}
+}
+
+// TestDryRunDoubtsTruncatedLines: a node lists the lines with a person's key first only once the cluster has
+// that key.
+func TestDryRunDoubtsTruncatedLines(t *testing.T) {
+	w := newWorld(t, 2, 1)
+	w.at(2).foreign = slices.Repeat([]rpc.RootKey{{Key: personalKey(t), File: "/k", Line: 1}}, rpc.MaxRootKeys)
+	fields := `"new":true,"from":["192.0.2.0/24"],"ssh":` + keyJSON(t, personalKey(t))
+
+	for _, isDry := range []bool{true, false} {
+		log := w.runAdmin(t, "alice", fmt.Sprintf(`%s,"dry_run":%t`, fields, isDry))
+		if strings.Contains(log, "did not say whether the keys") != isDry {
+			t.Errorf("dry run %t: got %s, want the doubt only in a dry run", isDry, log)
 		}
 	}
 }

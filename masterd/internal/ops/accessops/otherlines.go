@@ -62,11 +62,17 @@ func warnOfOtherLinesOf(ctx context.Context, r *engine.Run, next *state.State, p
 	lines := engine.AskNodes(ctx, r, otherLinesTimeout, r.Master.RootKeys)
 	asking.Wait()
 
+	// A truncated list is complete only for the keys of the current state, and a dry run may add others.
+	addsKeys := slices.ContainsFunc(people, func(p keyedPerson) bool {
+		present := r.State().Admin(p.Name)
+		return present == nil || len(roles.WithoutSSHKeys(p.SSH, present.SSH)) > 0
+	})
+
 	isClosed := map[cluster.NodeID]bool{}
 	var silent []string
 	for _, a := range lines {
 		isClosed[a.Node.UUID] = a.Reply.NoLogin != ""
-		if a.Err != nil || len(a.Reply.Problems) > 0 {
+		if a.Err != nil || len(a.Reply.Problems) > 0 || (a.Reply.Truncated && addsKeys) {
 			silent = append(silent, string(a.Node.Name))
 		}
 		if a.Reply.NoLogin != "" && slices.ContainsFunc(people, func(p keyedPerson) bool { return r.State().IsInScope(p.Admin, a.Node) }) {
