@@ -273,7 +273,7 @@ func (c *Client) ExplainLocalError(ctx context.Context, err error) error {
 func (c *Client) explainUnreachable(server string, err error, wasSent bool) error {
 	var unknown x509.UnknownAuthorityError
 	if errors.As(err, &unknown) {
-		return c.explainUnknownCA(unknown.Cert)
+		return c.explainUnknownCA(server, unknown.Cert)
 	}
 
 	var plain *url.Error
@@ -282,7 +282,7 @@ func (c *Client) explainUnreachable(server string, err error, wasSent bool) erro
 	}
 	why := cluster.Errorf(cluster.CodeUnavailable, "no answer from %s: %v", server, err)
 	if mismatch, ok := errors.AsType[x509.HostnameError](err); ok {
-		return why.WithHint("%s", adviseOnName(mismatch))
+		why = why.WithHint("%s", adviseOnName(mismatch))
 	}
 
 	if c.answered.Load() || wasNeverSent(err) || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {

@@ -121,17 +121,17 @@ func NewRemote(at paths.Layout, r *Server) (*Client, error) {
 // clusterOrganization is the organization in the subject of every cluster's CA.
 const clusterOrganization = "Rolekey"
 
-// explainUnknownCA returns the error for the server certificate cert, whose CA is not trusted. The hint
-// has the command that fetches the cluster's current CA only if cert claims to be from a cluster's CA,
-// because that command replaces the CA certificates that the user has.
-func (c *Client) explainUnknownCA(cert *x509.Certificate) error {
-	host, _, _ := net.SplitHostPort(strings.TrimPrefix(c.URL(), "https://"))
+// explainUnknownCA returns the error for the certificate cert of the given server, whose CA is not
+// trusted. The hint has the command that fetches the cluster's current CA only if cert claims to be from
+// a cluster's CA, because that command replaces the CA certificates that the user has.
+func (c *Client) explainUnknownCA(server string, cert *x509.Certificate) error {
+	host, _, _ := net.SplitHostPort(strings.TrimPrefix(server, "https://"))
 	file, format := c.server.Cert, caupdate.FormatCertUpdate
 	if c.server.CA != "" {
 		file, format = c.server.CA, caupdate.FormatCAUpdate
 	}
 
-	err := cluster.Errorf(cluster.CodeUnavailable, "no CA certificate in %s verifies the certificate of %s", file, c.URL())
+	err := cluster.Errorf(cluster.CodeUnavailable, "no CA certificate in %s verifies the certificate of %s", file, server)
 	if cert != nil && !slices.Contains(cert.Issuer.Organization, clusterOrganization) {
 		return err.WithHint("its issuer, %.120q, is not a cluster's CA. If you gave the remote API that certificate "+
 			"(renew-crypto --rapi-certificate), append the certificate of your CA to %s, or name its file as ca in the profile. "+

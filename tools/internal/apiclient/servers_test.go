@@ -2,6 +2,7 @@ package apiclient
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -102,5 +103,16 @@ func TestEveryDeadURLIsNamed(t *testing.T) {
 	err := newListClient(t, closedURL, "https://127.0.0.2:1").GetOnce(t.Context(), "/2/x", nil)
 	if text := fmt.Sprint(err); !strings.Contains(text, closedURL) || !strings.Contains(text, "https://127.0.0.2:1") {
 		t.Errorf("got %v, want both URLs", err)
+	}
+}
+
+func TestUnknownCAIsReportedForItsOwnURL(t *testing.T) {
+	stranger := serveAPI(t, func(http.ResponseWriter, *http.Request) { t.Error("an unverified server got a request") })
+	c := newListClient(t, closedURL, stranger)
+	c.http.Transport = &http.Transport{TLSClientConfig: &tls.Config{RootCAs: x509.NewCertPool()}}
+
+	err := c.GetOnce(t.Context(), "/2/x", nil)
+	if want := "verifies the certificate of " + stranger; !strings.Contains(fmt.Sprint(err), want) {
+		t.Errorf("got %v, want %q", err, want)
 	}
 }
