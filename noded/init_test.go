@@ -272,3 +272,28 @@ func TestInitRefusesWhatCannotWork(t *testing.T) {
 		t.Errorf("state %q", s.State)
 	}
 }
+
+// TestInitRefusesKeyTypeThatSSHDRejects also follows the advice of the refusal.
+func TestInitRefusesKeyTypeThatSSHDRejects(t *testing.T) {
+	t.Parallel()
+	h := newHost(t)
+	h.asks("authorizedkeysfile .ssh/authorized_keys\npubkeyacceptedalgorithms ecdsa-sha2-nistp256\n")
+	h.masterd.start()
+	h.up()
+
+	r := initRequest(h)
+	_, err := h.init(r)
+	refusal, ok := errors.AsType[*cluster.Error](err)
+	if !ok || !strings.Contains(refusal.Message, "PubkeyAcceptedAlgorithms") || !strings.Contains(refusal.Hint, "--ssh-key-type=ecdsa") {
+		t.Fatalf("got %#v, want a refusal that names the setting and an accepted type", err)
+	}
+	if s := h.status(); s.State != "none" {
+		t.Errorf("got the state %q after the refusal, want none", s.State)
+	}
+
+	r.SSHKeyType = "ecdsa"
+	r.SSHKeyBits = 256
+	if _, err := h.init(r); err != nil {
+		t.Errorf("init with the advised type: %v", err)
+	}
+}

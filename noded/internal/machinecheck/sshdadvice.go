@@ -86,8 +86,12 @@ func (m *Machine) adviseOnRefusal(ctx context.Context, a sshkeys.Account, refusa
 // If there is no such type, it advises changing sshd's configuration.
 func (m *Machine) adviseOnKeyType(ctx context.Context) remedies {
 	for _, spec := range []cluster.SSHKeySpec{
-		{Type: "ed25519"}, {Type: "ecdsa", Bits: 256}, {Type: "ecdsa", Bits: 384}, {Type: "ecdsa", Bits: 521},
-		{Type: "rsa", Bits: 4096}, {Type: "rsa", Bits: cluster.MaxRSABits},
+		{Type: "ed25519"},
+		{Type: "ecdsa", Bits: 256},
+		{Type: "ecdsa", Bits: 384},
+		{Type: "ecdsa", Bits: 521},
+		{Type: "rsa", Bits: 4096},
+		{Type: "rsa", Bits: cluster.MaxRSABits},
 	} {
 		if refusals, err := m.judgeKeys(ctx, []cluster.SSHKey{sshkeys.MakePlaceholder(spec)}); err != nil || len(refusals) > 0 {
 			continue
