@@ -196,6 +196,8 @@ func (s Service) JudgeEvidence(g *state.Grants) grants.Evidence {
 		return grants.EvidenceFailed
 	case IsStopped(unit):
 		return grants.EvidenceStopped
+	case unit.State == rpc.ServiceUnknown: // the unit may have failed, and another process may answer the handshake
+		return grants.EvidenceUnconfirmed
 	case len(s.listUnconfirmed(g)) > 0 || s.isCheckInDoubt() || s.mayLackRevocation(g):
 		return grants.EvidenceUnconfirmed
 	case s.Item.Unit() == "":

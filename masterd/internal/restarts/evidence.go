@@ -143,6 +143,8 @@ func (s Service) ListFindings(g *state.Grants) (list finding.List) {
 	case s.mayLackRevocation(g):
 		add(CodeUnconfirmed, finding.OK, "unit "+unit+" is unconfirmed: nothing shows that it has loaded the last revocation in "+
 			grants.CRLFile+"; "+s.describeRevocationProof())
+	case service.State == rpc.ServiceUnknown:
+		add(CodeUnconfirmed, finding.OK, "unit "+unit+" is unconfirmed: systemd does not say whether it runs")
 	}
 	return list
 }

@@ -63,3 +63,24 @@ func TestServerWithoutClientAuthNeedsNoRevocationList(t *testing.T) {
 		}
 	}
 }
+
+func TestHandshakeDoesNotConfirmUnitOfUnknownState(t *testing.T) {
+	g := &state.Grants{Authorities: []state.GrantAuthority{{Name: "tls"}}}
+	n := &state.Node{Issued: &state.Issued{Number: 1}}
+	serial := grants.SerialOf(n.UUID, 0, 1, "web").String()
+	certificate := &grants.Certificate{Authority: "tls", Use: []string{grants.UseServer}}
+
+	for unitState, want := range map[rpc.ServiceState]grants.Evidence{
+		rpc.ServiceActive:  grants.EvidenceConfirmed,
+		rpc.ServiceUnknown: grants.EvidenceUnconfirmed,
+	} {
+		s := Service{n, &grants.Item{Name: "web", Reload: "a.service", Check: "localhost:443", Certificate: certificate}, &rpc.GrantsReport{
+			Grants:   []rpc.GrantReport{{Name: "web", Serial: serial, Presented: serial}},
+			Roots:    []rpc.RootsReport{{Grant: "web", NoClientAuth: true}},
+			Services: []rpc.ServiceReport{{Unit: "a.service", State: unitState}},
+		}}
+		if got, remarks := s.JudgeEvidence(g), s.ListFindings(g); got != want || (len(remarks) == 0) != (got == grants.EvidenceConfirmed) {
+			t.Errorf("%s: got %s with the remarks %v, want %s", unitState, got, remarks, want)
+		}
+	}
+}
