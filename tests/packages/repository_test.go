@@ -23,8 +23,8 @@ import (
 // The release that the nodes install first, and its feature level. The rollback in upgrade.rst names
 // the same release.
 const (
-	firstVersion = "0.8.0"
-	firstLevel   = 12
+	firstVersion = "0.9.0"
+	firstLevel   = 13
 )
 
 // served is the web server's copy of the repository, on the machine apt.
