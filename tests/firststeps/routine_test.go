@@ -224,6 +224,10 @@ func (n *newcomer) addAndRemoveColleague() {
 
 	n.followRemotely(steps[removal:])
 	n.refused("admin", asCarol)
+
+	// Carol had the only recipient key, so the status warns until its advice is followed.
+	n.want(n.typeAtWorkstation(3, "gnt-cluster status --via node1"), "gnt-cluster admin modify NAME --recipient KEY")
+	n.typeAtWorkstation(0, "gnt-cluster admin modify alice --recipient .ssh/id_ed25519.pub --via node1")
 }
 
 func (n *newcomer) retireMachine() {
