@@ -1,7 +1,6 @@
 package candmap
 
 import (
-	"fmt"
 	"time"
 )
 
@@ -64,18 +63,3 @@ const (
 	// LeastLease is the shortest map lease that a cluster may be given.
 	LeastLease = MaxSkew
 )
-
-// CheckLeases returns an error if either duration is outside the range that a cluster should use. The
-// map format also allows leases shorter than LeastLease. But with such a lease, a difference of MaxSkew
-// between the voters' clocks makes the master lose its leadership repeatedly.
-//
-// Deprecated: Rolekey does not use it.
-func CheckLeases(lease, sshLease time.Duration) error {
-	switch {
-	case lease < LeastLease || lease > MaxLease:
-		return fmt.Errorf("map lease %s: want %s to %s", lease, LeastLease, MaxLease)
-	case sshLease < MinSSHLease || sshLease > MaxSSHLease:
-		return fmt.Errorf("ssh lease %s: want %s to %s", sshLease, MinSSHLease, MaxSSHLease)
-	}
-	return nil
-}

@@ -13,12 +13,6 @@ import (
 	"rolekey/internal/finding/textform"
 )
 
-// Unfinished appears in Ack.Problems if the node sent the acknowledgement before it had finished
-// applying the map and roster.
-//
-// Deprecated: Use the codes in Ack.Faults.
-const Unfinished = textform.NodeUnfinished
-
 // done records which view was last applied, and which map and roster were last saved. The Keeper finds
 // outstanding work by comparing these with the view in force. So it needs no other state to retry a
 // step that failed, panicked or was superseded by a newer view.

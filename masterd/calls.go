@@ -7,7 +7,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/accessquery"
-	"rolekey/masterd/internal/required"
+	"rolekey/masterd/leader"
 	"rolekey/masterd/verify"
 	"rolekey/rpc"
 )
@@ -16,7 +16,7 @@ import (
 // candidate's certificate.
 type calls struct{ *candidate }
 
-var _ required.ByLeader = calls{}
+var _ leader.Nodes = calls{}
 
 // PutMap implements leader.Nodes.
 func (c calls) PutMap(ctx context.Context, node cluster.NodeID, d rpc.MapDelivery) (rpc.MapAck, error) {
@@ -80,7 +80,7 @@ func (c calls) Alive(ctx context.Context, candidate cluster.NodeID) error {
 	return c.peers.Alive(ctx, candidate)
 }
 
-// FindDiskFault implements required.ByLeader.
+// FindDiskFault implements leader.Nodes.
 func (c calls) FindDiskFault(ctx context.Context, candidate cluster.NodeID) (string, error) {
 	return c.peers.FindDiskFault(ctx, candidate)
 }

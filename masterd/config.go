@@ -54,9 +54,6 @@ type Config struct {
 	Dial        func(ctx context.Context, from netip.Addr, to netip.AddrPort) (net.Conn, error)
 	ListenLocal func(path string, mode os.FileMode) (net.Listener, error)
 
-	// DialLocal is unused. It remains because programs written for release 5cb99ee set it.
-	DialLocal func(ctx context.Context, path string) (net.Conn, error)
-
 	Crash func(step string) error // for tests: called before each write to disk, and can make it fail
 
 	Credentials string                // directory of the credentials that systemd has decrypted; empty if none

@@ -40,8 +40,6 @@ const (
 	LifetimeNode = 4 * 365 * day
 	LifetimeRAPI = 90 * day
 
-	// The default and maximum lifetimes of administrators' client certificates.
-	LifetimeAdmin    = 365 * day
 	MaxLifetimeAdmin = 5 * 365 * day
 
 	// Grace is how long a node may still request new certificates after its old ones have expired. The

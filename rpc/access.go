@@ -46,10 +46,6 @@ func (l Leftover) MayHavePanes() bool {
 	return l.HasPanes || slices.ContainsFunc(l.Processes, func(p LeftoverProcess) bool { return strings.HasPrefix(p.Name, "tmux") })
 }
 
-// SearchAgain is the argument of MethodAccess that makes a node repeat its KeySearch. Without it, the
-// node may report the result of its last search for the same keys.
-const SearchAgain = "again"
-
 // MaxAccountKeys is the largest number of items in KeySearch.Accounts.
 const MaxAccountKeys = 500
 

@@ -5,7 +5,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding/fault"
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/startfiles"
 )
 
@@ -21,12 +20,6 @@ type FactsRequest struct {
 	// level 6.
 	Unreached bool `json:"unreached,omitempty"`
 }
-
-// SymbolicLink ends an entry of NodeFacts.Modes if the node found a symbolic link in place of a regular
-// file. When the node repairs its files, it never follows such a link.
-//
-// Deprecated: Use the codes and facts of the faults that the node reports.
-const SymbolicLink = textform.NodeSymbolicLink
 
 // NodeFacts is the reply to a FactsRequest: what a node has found out about its files, its SSH setup
 // and its gossip peers.

@@ -9,7 +9,6 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/finding/fault"
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/readiness"
 	"rolekey/internal/remaining"
 )
@@ -84,18 +83,6 @@ func (d MapDelivery) encode() ([]byte, error) {
 	}
 	return json.Marshal(d)
 }
-
-// SSHDProblem is the prefix of problem texts which report that sshd accepts fewer keys than it should.
-// Such a problem does not leave revoked access open.
-//
-// Deprecated: Use the codes and facts of the faults that the node reports.
-const SSHDProblem = textform.NodeSSHDPrefix
-
-// SSHTrialProblem is the problem text that a node reports while it is still testing whether its sshd
-// queries noded for authorized keys.
-//
-// Deprecated: Use the codes and facts of the faults that the node reports.
-const SSHTrialProblem = textform.NodeSSHDTrial
 
 // MapAck is a node's acknowledgement of a delivered map or beacon. It reports which map the node holds,
 // and whether the node enforces it.

@@ -5,7 +5,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding/fault"
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/readiness"
 )
 
@@ -147,12 +146,6 @@ type RefusedKey struct {
 	// Why explains the refusal, with setting, file and line.
 	Why []string `json:"why"`
 }
-
-// RemedyMark separates the description of a problem from its remedy in an entry of
-// NodeState.BlockProblems.
-//
-// Deprecated: Use the codes and facts of the faults that the node reports.
-const RemedyMark = textform.NodeRemedyPrefix
 
 // HeldSSHKey is one of root's SSH keys for which a node has the private key. Storage tells where the
 // private key is kept.

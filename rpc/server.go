@@ -130,15 +130,6 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 	return s, nil
 }
 
-// Addrs returns where the server listens.
-func (s *Server) Addrs() []net.Addr {
-	var list []net.Addr
-	for _, l := range s.cfg.Listeners {
-		list = append(list, l.Addr())
-	}
-	return list
-}
-
 // Close closes the listeners and all connections, and waits for the calls in flight. It causes Run to
 // return.
 func (s *Server) Close() error {

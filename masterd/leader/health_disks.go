@@ -62,7 +62,7 @@ func (l *Leader) askAboutDisks(ctx context.Context) {
 
 // askAboutDisk returns the fault of a candidate's disk, or "" if it has none that lasts.
 func (l *Leader) askAboutDisk(ctx context.Context, n *state.Node) (string, error) {
-	fault, err := l.calls.FindDiskFault(ctx, n.UUID)
+	fault, err := l.cfg.Nodes.FindDiskFault(ctx, n.UUID)
 	if err != nil || fault == "" || l.disks.getFault(n) != "" {
 		return fault, err
 	}
@@ -70,5 +70,5 @@ func (l *Leader) askAboutDisk(ctx context.Context, n *state.Node) (string, error
 	if err := task.Pause(ctx, diskPatience); err != nil {
 		return "", err
 	}
-	return l.calls.FindDiskFault(ctx, n.UUID)
+	return l.cfg.Nodes.FindDiskFault(ctx, n.UUID)
 }

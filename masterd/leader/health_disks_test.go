@@ -7,13 +7,12 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/required"
 	"rolekey/masterd/state"
 )
 
 // stalledDisk is a candidate with a write that waits until the given time.
 type stalledDisk struct {
-	required.Missing
+	nobody
 	until time.Time
 }
 
@@ -27,7 +26,7 @@ func (d stalledDisk) FindDiskFault(context.Context, cluster.NodeID) (string, err
 func TestOneSlowWriteIsNoDiskFault(t *testing.T) {
 	for stall, want := range map[time.Duration]string{0: "", 3 * time.Second: "", time.Hour: "a write waits"} {
 		synctest.Test(t, func(t *testing.T) {
-			l := &Leader{calls: stalledDisk{until: time.Now().Add(stall)}}
+			l := &Leader{cfg: Config{Nodes: stalledDisk{until: time.Now().Add(stall)}}}
 			if got, err := l.askAboutDisk(t.Context(), &state.Node{}); got != want || err != nil {
 				t.Errorf("a stall of %s: got %q, %v; want %q", stall, got, err, want)
 			}

@@ -170,7 +170,7 @@ func (l *Leader) findRecheckReason(n *state.Node, c *Contact, masterd health.Mas
 		return noRecheck
 	case c.Failures > 0:
 		return noAnswer
-	case l.calls.HasLostConnection(n.UUID, l.now().Sub(c.At)):
+	case l.cfg.Nodes.HasLostConnection(n.UUID, l.now().Sub(c.At)):
 		return lostConnection
 	case c.Ack.MasterdLocked && masterd == health.MasterdWorks:
 		return masterdBack

@@ -24,12 +24,7 @@ func (w worker) Hooks(ctx context.Context, c hooks.Call) hooks.Report {
 	return report
 }
 
-// Hooks implements verify.Asker.
-func (v verifier) Hooks(ctx context.Context, away func(cluster.NodeID) bool) hooks.Report {
-	return v.HooksExcept(ctx, nil, away)
-}
-
-// HooksExcept implements verify.HookSaver.
+// HooksExcept implements verify.Asker.
 func (v verifier) HooksExcept(ctx context.Context, idle *hooks.Idle, away func(cluster.NodeID) bool) hooks.Report {
 	st := v.l.cfg.Raft.State()
 	return hooks.Run(ctx, v.Nodes, st, hooks.Call{Op: hooks.Verify(st), Phase: rpc.HooksPost, Idle: idle}, away)

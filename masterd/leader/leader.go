@@ -18,7 +18,6 @@ import (
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/jobtable"
-	"rolekey/masterd/internal/required"
 	"rolekey/masterd/internal/rotator"
 	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/signer"
@@ -49,7 +48,6 @@ type Config struct {
 type Leader struct {
 	// New sets these fields. The values that they point to do their own locking.
 	cfg      Config
-	calls    required.ByLeader           // further methods of cfg.Nodes that are not in the Nodes interface
 	push     *pusher                     // delivers maps and beacons, and records the nodes' answers
 	clock    *clock                      // the time that the voters have confirmed
 	access   *accessWatch                // the nodes' answers about remaining access
@@ -116,7 +114,6 @@ func New(cfg Config) *Leader {
 		},
 	}
 
-	l.calls = requireCalls(cfg.Nodes, cfg.Log)
 	l.push = newPusher(&l.cfg)
 	l.access = newAccessWatch(func() *state.State { return l.cfg.Raft.State() })
 	l.rootKeys = newRootKeyWatch()

@@ -2,13 +2,12 @@ package leader
 
 import (
 	"context"
-
-	"go.uber.org/zap"
+	"time"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/accessquery"
 	"rolekey/masterd/hooks"
-	"rolekey/masterd/internal/required"
 	"rolekey/masterd/verify"
 	"rolekey/rpc"
 )
@@ -21,6 +20,7 @@ type Nodes interface {
 	verify.KeyFinder
 	verify.Locker
 	verify.GrantAsker
+	verify.OverruledAsker
 	hooks.Asker
 
 	PutBeacon(ctx context.Context, node cluster.NodeID, env candmap.Envelope) (rpc.MapAck, error)
@@ -40,6 +40,20 @@ type Nodes interface {
 	SeekInReport(ctx context.Context, node cluster.NodeID, r rpc.AccessSoughtRequest) (rpc.AccessReport, error)
 	SeekInRootKeys(ctx context.Context, node cluster.NodeID, keys rpc.SoughtKeys) (rpc.RootKeysReply, error)
 
+	// SearchAccess fetches a node's report on who can access it. q specifies the checks that the node
+	// must run again instead of using cached results.
+	SearchAccess(ctx context.Context, node cluster.NodeID, q accessquery.Query) (rpc.AccessReport, error)
+	FetchMachineKeys(ctx context.Context, to rpc.Target) (rpc.MachineKeysReply, error)
+	DisableLines(ctx context.Context, node cluster.NodeID, r rpc.DisableLinesRequest) (rpc.DisableLinesReply, error)
+	KillLeftovers(ctx context.Context, node cluster.NodeID, r rpc.KillLeftoversRequest) (rpc.KillLeftoversReply, error)
+	// SSHJudge asks a node whether its sshd's configuration would refuse certain keys.
+	SSHJudge(ctx context.Context, node cluster.NodeID, r rpc.SSHJudgeRequest) (rpc.SSHJudgeReply, error)
+	// FindDiskFault asks a candidate why it could not store the next change. The result is empty if it could.
+	FindDiskFault(ctx context.Context, candidate cluster.NodeID) (string, error)
+	// HasLostConnection reports whether a connection to the node's noded has been closed. It does not
+	// contact the node.
+	HasLostConnection(node cluster.NodeID, idle time.Duration) bool
+
 	// The following methods take an explicit target, so they can reach a daemon that the roster does
 	// not list.
 	PutMapAt(ctx context.Context, to rpc.Target, d rpc.MapDelivery) (rpc.MapAck, error)
@@ -51,14 +65,4 @@ type Nodes interface {
 	Sign(ctx context.Context, voter cluster.NodeID, r rpc.SignRequest) ([]candmap.Signature, error)
 	// Alive returns nil if a candidate's masterd answers and can store raft's log.
 	Alive(ctx context.Context, candidate cluster.NodeID) error
-}
-
-// requireCalls returns nodes as a required.ByLeader, which has the methods that the leader needs beyond
-// the Nodes interface. If nodes lacks them, it logs a warning and returns a stub whose calls fail.
-func requireCalls(nodes Nodes, log *zap.Logger) required.ByLeader {
-	if calls, ok := nodes.(required.ByLeader); ok {
-		return calls
-	}
-	log.Warn("this daemon cannot fetch overruled maps, close remaining access or watch connections; these calls fail")
-	return required.Missing{}
 }

@@ -141,7 +141,7 @@ func (h overruledCollector) hasUnheard() bool {
 func (h overruledCollector) queryReturned(ctx context.Context) {
 	st := h.cfg.Raft.State()
 	nodes := h.listReturned(st)
-	claims := verify.FetchClaims(ctx, h.calls, st, nodes)
+	claims := verify.FetchClaims(ctx, h.cfg.Nodes, st, nodes)
 
 	var heard []cluster.NodeID
 	for _, n := range nodes {
@@ -182,7 +182,7 @@ func (l *Leader) followsEpoch(st *state.State, id cluster.NodeID) bool {
 // shows which revocations the recovery has undone. examineClaim commits these findings, and reports
 // whether it succeeded.
 func (h overruledCollector) examineClaim(ctx context.Context, n *state.Node, claim rpc.OverruledClaim) bool {
-	found, proven, err := verify.ExamineClaim(ctx, h.calls, h.cfg.Raft.State(), n, claim)
+	found, proven, err := verify.ExamineClaim(ctx, h.cfg.Nodes, h.cfg.Raft.State(), n, claim)
 	if err != nil {
 		h.failures[n.UUID]++
 		h.cfg.Log.Warn("a node does not send the map that the recovery overruled", zap.String("node", string(n.Name)), zap.Error(err))
@@ -236,14 +236,4 @@ func (l *Leader) auditReturned(before, after *state.State, meta state.Meta) {
 			l.cfg.Audit.Write(e)
 		}
 	}
-}
-
-// FetchOverruledClaim implements verify.OverruledAsker.
-func (v verifier) FetchOverruledClaim(ctx context.Context, node cluster.NodeID) (rpc.OverruledClaim, error) {
-	return v.l.calls.FetchOverruledClaim(ctx, node)
-}
-
-// FetchOverruledProof implements verify.OverruledAsker.
-func (v verifier) FetchOverruledProof(ctx context.Context, node cluster.NodeID) (rpc.OverruledProof, error) {
-	return v.l.calls.FetchOverruledProof(ctx, node)
 }

@@ -93,10 +93,10 @@ func (l *Leader) queryUnrecorded(ctx context.Context) {
 		return
 	}
 
-	for id, claim := range verify.FetchClaims(ctx, anyRelease{l.calls, st.Head().Version.Epoch}, st, nodes) {
+	for id, claim := range verify.FetchClaims(ctx, anyRelease{l.cfg.Nodes, st.Head().Version.Epoch}, st, nodes) {
 		var o *state.Overruled
 		if l.unrecorded.lacksProof(claim) {
-			proof, err := verify.FetchProof(ctx, l.calls, id)
+			proof, err := verify.FetchProof(ctx, l.cfg.Nodes, id)
 			if err != nil {
 				continue
 			}

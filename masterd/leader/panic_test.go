@@ -43,7 +43,7 @@ func TestRootKeysAreRequestedAgainAfterAPanic(t *testing.T) {
 		core, logged := observer.New(zap.ErrorLevel)
 		r.l.push.log = zap.New(core)
 		r.l.push.contacts.noteAnswer(statetest.ID(1), rpc.MapAck{Version: r.l.getPublishedMap().At(), Fresh: true}, r.l.now(), 0)
-		r.l.calls = nil // each request panics
+		r.l.cfg.Nodes = nil // each request panics
 
 		ctx, cancel := context.WithTimeout(t.Context(), 2*rootKeysRetry-time.Second)
 		defer cancel()

@@ -47,7 +47,7 @@ func (l *Leader) listNodeWork(st *state.State) (list []pending.Work) {
 		}
 
 		_, lag := c.explainLag(c.Ack.Version)
-		lost := !n.Flags.Offline && l.calls.HasLostConnection(n.UUID, l.now().Sub(c.At))
+		lost := !n.Flags.Offline && l.cfg.Nodes.HasLostConnection(n.UUID, l.now().Sub(c.At))
 		add(c.isBehind(at) || c.Failures > 0 || !c.Ack.Fresh || lost, pending.Delivery, cmp.Or(c.Err, lag))
 		add(n.Isolation.IsPending(), pending.Isolation, "")
 		add(c.Ack.HoldsLevel && !n.HoldsLevel(), pending.FeatureLevel, "")

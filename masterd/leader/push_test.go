@@ -21,6 +21,22 @@ import (
 // nobody is for twins that answer some calls: the others panic.
 type nobody struct{ Nodes }
 
+var errUnanswered = cluster.Errorf(cluster.CodeUnavailable, "the test does not answer this call")
+
+func (nobody) HasLostConnection(cluster.NodeID, time.Duration) bool { return false }
+
+func (nobody) FindDiskFault(context.Context, cluster.NodeID) (string, error) {
+	return "", errUnanswered
+}
+
+func (nobody) FetchOverruledClaim(context.Context, cluster.NodeID) (rpc.OverruledClaim, error) {
+	return rpc.OverruledClaim{}, errUnanswered
+}
+
+func (nobody) FetchMachineKeys(context.Context, rpc.Target) (rpc.MachineKeysReply, error) {
+	return rpc.MachineKeysReply{}, cluster.Errorf(cluster.CodeNotFound, "no such call")
+}
+
 // nodeds plays the noded of every node. One without an entry never answers.
 type nodeds struct {
 	nobody

@@ -11,7 +11,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/accessquery"
 	"rolekey/masterd/internal/access"
-	"rolekey/masterd/internal/required"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
@@ -19,7 +18,7 @@ import (
 
 // reportingNode is node 2 of a cluster that has removed a person. It notes the master's queries.
 type reportingNode struct {
-	required.ByLeader
+	Nodes
 	leader  *Leader
 	node    *state.Node
 	offers  []rpc.KeyOffer
@@ -34,8 +33,8 @@ func newReportingNode(t *testing.T) *reportingNode {
 	lab.Do(state.KindAdmin, state.AdminChange{Name: bob.Name})
 
 	l := newReign(t, lab).l
-	n := &reportingNode{ByLeader: l.calls, leader: l, node: lab.S.Node(statetest.ID(2))}
-	l.calls, l.cfg.Access = n, n
+	n := &reportingNode{Nodes: l.cfg.Nodes, leader: l, node: lab.S.Node(statetest.ID(2))}
+	l.cfg.Nodes, l.cfg.Access = n, n
 	l.push.contacts.noteAnswer(n.node.UUID, rpc.MapAck{Enforced: true, Version: lab.S.Head().Version}, l.now(), 0)
 	return n
 }

@@ -16,7 +16,6 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/access"
-	"rolekey/masterd/internal/required"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -246,11 +245,9 @@ func (l *Leader) fetchAccess(
 	ctx context.Context, node cluster.NodeID, search accessquery.Query,
 ) (reply rpc.AccessReport, partial bool, err error) {
 	if l.cfg.Access != nil {
-		isRoutine := !search.Again && len(search.Keys) == 0
-		if !isRoutine {
-			reply, err = l.calls.SearchAccess(ctx, node, search)
-		}
-		if isRoutine || errors.Is(err, required.ErrMissing) {
+		if search.Again || len(search.Keys) > 0 {
+			reply, err = l.cfg.Nodes.SearchAccess(ctx, node, search)
+		} else {
 			reply, err = l.cfg.Access.FetchAccess(ctx, node)
 		}
 		if cluster.CodeOf(err) != cluster.CodeNotFound {

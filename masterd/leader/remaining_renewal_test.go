@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/accessquery"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
@@ -14,6 +15,7 @@ import (
 
 // countedReports answers each request with an empty report for one map, and counts the requests.
 type countedReports struct {
+	nobody
 	version cluster.Version
 	count   int
 }
@@ -21,6 +23,10 @@ type countedReports struct {
 func (c *countedReports) FetchAccess(context.Context, cluster.NodeID) (rpc.AccessReport, error) {
 	c.count++
 	return rpc.AccessReport{Version: c.version, Search: &rpc.KeySearch{}}, nil
+}
+
+func (c *countedReports) SearchAccess(ctx context.Context, node cluster.NodeID, _ accessquery.Query) (rpc.AccessReport, error) {
+	return c.FetchAccess(ctx, node)
 }
 
 // TestG4ReportsAreRenewedWithoutReaders counts the reports of one node in an hour in which nobody reads the
@@ -53,7 +59,7 @@ func TestG4ReportsAreRenewedWithoutReaders(t *testing.T) {
 
 			l := newReign(t, lab).l
 			reports := &countedReports{version: lab.S.Head().Version}
-			l.cfg.Access = reports
+			l.cfg.Nodes, l.cfg.Access = reports, reports
 			for second := range hour {
 				if second%c.beaconEvery == 0 {
 					ack := rpc.MapAck{Enforced: true, Durable: true, Version: reports.version, AccessRevision: c.revision(second)}

@@ -2,7 +2,6 @@ package leader
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -17,7 +16,6 @@ import (
 	"rolekey/internal/wake"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/machines"
-	"rolekey/masterd/internal/required"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -220,7 +218,7 @@ func (w *rootKeyWatch) endRequest(id cluster.NodeID, err error) {
 	switch {
 	case err == nil:
 		r.pause = rootKeysInterval
-	case cluster.CodeOf(err) != cluster.CodeNotFound && !errors.Is(err, required.ErrMissing):
+	case cluster.CodeOf(err) != cluster.CodeNotFound:
 		r.pause = rootKeysRetry
 	}
 	w.requests[id] = r
@@ -243,7 +241,7 @@ func (l *Leader) askRemovedForRootKeys(ctx context.Context, gone *state.Node) {
 func (l *Leader) askRootKeysAt(ctx context.Context, id cluster.NodeID, to rpc.Target) error {
 	ctx, cancel := slack.WithTimeout(ctx, accessTimeout)
 	defer cancel()
-	reply, err := l.calls.FetchMachineKeys(ctx, to)
+	reply, err := l.cfg.Nodes.FetchMachineKeys(ctx, to)
 	if err != nil {
 		return err
 	}

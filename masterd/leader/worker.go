@@ -17,7 +17,6 @@ import (
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops/nodekeys"
-	"rolekey/masterd/internal/required"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/masterd/verify"
@@ -25,9 +24,8 @@ import (
 	"rolekey/rpc"
 )
 
-// worker adapts a Leader to engine.Master, the interface that jobs use. It is a separate type so that
-// these methods stay out of Leader's released API, and it has no state of its own. Calls to a single
-// node go to the embedded Nodes, unless a method of worker overrides them.
+// worker adapts a Leader to engine.Master, the interface that jobs use. It has no state of its own. Calls
+// to a single node go to the embedded Nodes, unless a method of worker overrides them.
 type worker struct {
 	Nodes
 	l *Leader
@@ -212,25 +210,6 @@ func (w worker) Verify(ctx context.Context, op json.RawMessage, tell func(string
 // Voting implements engine.Master.
 func (w worker) Voting(ctx context.Context) roles.View { return w.l.probeVoters(ctx) }
 
-// DisableLines implements engine.Master.
-func (w worker) DisableLines(
-	ctx context.Context, node cluster.NodeID, r rpc.DisableLinesRequest,
-) (rpc.DisableLinesReply, error) {
-	return w.l.calls.DisableLines(ctx, node, r)
-}
-
-// KillLeftovers implements engine.Master.
-func (w worker) KillLeftovers(
-	ctx context.Context, node cluster.NodeID, r rpc.KillLeftoversRequest,
-) (rpc.KillLeftoversReply, error) {
-	return w.l.calls.KillLeftovers(ctx, node, r)
-}
-
-// SSHJudge implements engine.Master.
-func (w worker) SSHJudge(ctx context.Context, node cluster.NodeID, r rpc.SSHJudgeRequest) (rpc.SSHJudgeReply, error) {
-	return w.l.calls.SSHJudge(ctx, node, r)
-}
-
 // ListKeySources implements engine.Master. It uses the stored access reports, and does not contact any
 // node.
 func (w worker) ListKeySources() []cluster.Name { return access.ListKeySources(w.l.observeAccess()) }
@@ -244,8 +223,6 @@ type verifier struct {
 	Nodes
 	l *Leader
 }
-
-var _ required.ByVerify = verifier{}
 
 // Voting implements verify.Asker.
 func (v verifier) Voting(ctx context.Context) roles.View { return v.l.probeVoters(ctx) }

@@ -53,16 +53,3 @@ const (
 	ResultProcessesEnded = "processes_ended"
 	ResultNotShown       = "not_shown" // number of line and process entries omitted to keep the result small
 )
-
-// IncompletePerson is the prefix of a ResultIncomplete value that refers to a person rather than a
-// node. The person's name follows it.
-//
-// Deprecated: Use the subjects of the job's findings.
-const IncompletePerson = "person "
-
-// LostFilesMark is the prefix of a warning in a job's log, and is followed by a node's name. The
-// warning concerns grants that were unknown to a recovery of the cluster: the node will destroy the
-// files of these grants.
-//
-// Deprecated: Use the codes of the job's findings.
-const LostFilesMark = " - WARNING: With this change, node "

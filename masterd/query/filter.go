@@ -127,20 +127,6 @@ func globRegexp(pattern string) string {
 
 func not(f *Filter) *Filter { return &Filter{Op: OpNot, Args: []*Filter{f}} }
 
-// Fields returns the names of the fields in the filter, each once.
-func (f *Filter) Fields() []string {
-	var out []string
-	seen := map[string]bool{}
-	f.walk(func(f *Filter) error {
-		if f.Field != "" && !seen[f.Field] {
-			seen[f.Field] = true
-			out = append(out, f.Field)
-		}
-		return nil
-	})
-	return out
-}
-
 // walk calls visit for the filter and all its operands, until visit returns an error.
 func (f *Filter) walk(visit func(*Filter) error) error {
 	if f == nil {

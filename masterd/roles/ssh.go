@@ -9,11 +9,6 @@ import (
 	"rolekey/sshkeys"
 )
 
-// SameSSHKey is the older name of cluster.SSHKey.Equal.
-//
-// Deprecated: Use that method.
-func SameSSHKey(a, b cluster.SSHKey) bool { return a.Equal(b) }
-
 // HasSSHKey reports whether a list contains a key.
 func HasSSHKey(list []cluster.SSHKey, k cluster.SSHKey) bool {
 	return slices.ContainsFunc(list, k.Equal)

@@ -26,7 +26,6 @@ const (
 	maxHostKeyBlob = candmap.MaxSSHBlob
 	MaxPool        = settings.MaxPool
 	MaxRAPIUsers   = rapiusers.MaxUsers // users of the remote API; also limits its client certificates
-	MaxRAPIName    = rapiusers.MaxName
 	MaxRAPIHash    = 256
 	MaxRAPICert    = 64 << 10 // bytes of the remote API's certificate chain, or of its key
 	MaxRecipient   = 16 << 10 // bytes of a public key

@@ -11,12 +11,6 @@ import (
 	"rolekey/rpc"
 )
 
-// HookSaver is an optional extension of Asker. It runs hooks like Asker.Hooks, but skips the nodes
-// that are known to have no hook scripts. The parameter idle lists those nodes.
-type HookSaver interface {
-	HooksExcept(ctx context.Context, idle *hooks.Idle, away func(cluster.NodeID) bool) hooks.Report
-}
-
 // checkHooks runs the cluster-verify scripts on all nodes, and adds their results to the
 // report.
 func (c *check) checkHooks(ctx context.Context) {

@@ -14,9 +14,10 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/grants"
 	"rolekey/internal/startfiles"
 	"rolekey/masterd/hooks"
-	"rolekey/masterd/internal/required"
+	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -27,7 +28,7 @@ import (
 // field is a cluster for tests of verify: node 1 is the master, 2 and 3 are the other voters, 4 is
 // regular, 5 is offline and 6 is drained.
 type field struct {
-	*substitute // for the calls that a test does not answer
+	Asker // nil: a call that no test answers panics
 
 	t       *testing.T
 	lab     *statetest.Lab
@@ -80,7 +81,6 @@ func newField(t *testing.T) *field {
 		t: t, lab: lab, errs: map[cluster.NodeID]error{}, opts: `{"error_codes":true}`,
 		logins: func(cluster.NodeID, cluster.NodeID) string { return "" },
 	}
-	f.substitute = &substitute{Missing: required.Missing{State: func() *state.State { return f.lab.S }, Now: func() time.Time { return f.lab.Now }}}
 	ca, err := pki.NewCA(cluster.UUID{1}, "lab.test", lab.Now)
 	if err != nil {
 		t.Fatal(err)
@@ -241,10 +241,7 @@ func (f *field) Voting(context.Context) roles.View {
 	return v
 }
 
-// Hooks implements Asker.
-func (f *field) Hooks(context.Context, func(cluster.NodeID) bool) hooks.Report { return f.scripts }
-
-// HooksExcept implements HookSaver.
+// HooksExcept implements Asker.
 func (f *field) HooksExcept(_ context.Context, idle *hooks.Idle, _ func(cluster.NodeID) bool) hooks.Report {
 	f.idle = idle
 	return f.scripts
@@ -394,3 +391,28 @@ func (f *field) run() (bool, []string) {
 	f.report = report
 	return report.OK(), bad
 }
+
+var errUnanswered = cluster.Errorf(cluster.CodeUnavailable, "the test does not answer this call")
+
+func (*field) VersionAt(context.Context, rpc.Target) (rpc.VersionReply, error) {
+	return rpc.VersionReply{}, errUnanswered
+}
+
+func (*field) GrantsSettle(context.Context, cluster.NodeID, rpc.GrantsSettleRequest) (rpc.GrantsReport, error) {
+	return rpc.GrantsReport{}, errUnanswered
+}
+
+func (*field) FetchOverruledClaim(context.Context, cluster.NodeID) (rpc.OverruledClaim, error) {
+	return rpc.OverruledClaim{}, errUnanswered
+}
+
+func (*field) RefusesLog(cluster.NodeID) bool  { return false }
+func (*field) IsEvicted(cluster.NodeID) bool   { return false }
+func (*field) IsUnlocking(cluster.NodeID) bool { return false }
+
+func (f *field) Rotations() []grants.Rotation {
+	st, now := f.lab.S, f.lab.Now
+	return rotation.MakePlan(rotation.Input{State: st, Notes: rotation.FollowNotes(nil, st, now), Now: now}).Rotations
+}
+
+func (f *field) RefreshRotations(context.Context) []grants.Rotation { return f.Rotations() }

@@ -38,7 +38,7 @@ func (f *field) countOpen(check lastverify.Check) int {
 
 // reset removes all faults and obstacles that the tests in this file cause.
 func (f *field) reset() {
-	*f = field{substitute: f.substitute, t: f.t, lab: f.lab, opts: f.opts, errs: map[cluster.NodeID]error{}, logins: func(_, _ cluster.NodeID) string { return "" }}
+	*f = field{t: f.t, lab: f.lab, opts: f.opts, errs: map[cluster.NodeID]error{}, logins: func(_, _ cluster.NodeID) string { return "" }}
 	f.publish()
 }
 

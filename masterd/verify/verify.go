@@ -26,7 +26,9 @@ import (
 	"rolekey/internal/remaining"
 	"rolekey/internal/task"
 	"rolekey/masterd/hooks"
+	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/health"
+	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -50,9 +52,25 @@ type ClockReader interface {
 // hook scripts and reports the state of the voters.
 type Asker interface {
 	Nodes
-	// Hooks runs the hook scripts on the nodes. The callback reports whether a node is unresponsive,
-	// and Hooks waits only briefly for such nodes.
-	Hooks(ctx context.Context, away func(cluster.NodeID) bool) hooks.Report
+	ClockReader
+	KeyFinder
+	Locker
+	GrantAsker
+	OverruledAsker
+	access.Lister
+	rotation.Lister
+
+	// VersionAt asks a daemon for its software version. This works even without a candidate map.
+	VersionAt(ctx context.Context, to rpc.Target) (rpc.VersionReply, error)
+	// IsEvicted reports whether root on the master has evicted a candidate.
+	IsEvicted(node cluster.NodeID) bool
+	// RefusesLog reports whether a candidate claims a raft log that contradicts the master's.
+	RefusesLog(node cluster.NodeID) bool
+	// IsUnlocking reports whether a candidate was unlocked a moment ago.
+	IsUnlocking(node cluster.NodeID) bool
+	// HooksExcept runs the hook scripts on all nodes but the idle ones. It waits only briefly for
+	// nodes that are away.
+	HooksExcept(ctx context.Context, idle *hooks.Idle, away func(cluster.NodeID) bool) hooks.Report
 	Voting(ctx context.Context) roles.View
 }
 
@@ -78,7 +96,7 @@ type options struct {
 
 // check holds the state of one run of verify.
 type check struct {
-	ask   fullAsker
+	ask   Asker
 	s     *state.State
 	held  *candmap.Verified // the newest published map, against which nodes are checked
 	view  View
@@ -147,12 +165,9 @@ const (
 )
 
 // Run verifies the cluster and returns the findings. It also passes each line of the report to
-// tell. op holds the job's options as JSON. Some checks need optional
-// interfaces of the Asker, such as ClockReader. If such an interface is missing, a warning lists what
-// could not be checked.
+// tell. op holds the job's options as JSON.
 func Run(ctx context.Context, ask Asker, view View, op json.RawMessage, now func() time.Time, tell func(line string)) (Report, error) {
-	full, missing := completeAsker(ask, view, now)
-	c := &check{ask: full, view: view, clock: now, out: tell, id: rpc.NewRequestID(), reported: reported{counts: map[string]int{}}}
+	c := &check{ask: ask, view: view, clock: now, out: tell, id: rpc.NewRequestID(), reported: reported{counts: map[string]int{}}}
 	for _, m := range []*map[cluster.NodeID]bool{&c.noLogin, &c.stoppedSSHD, &c.rejectedByPeers, &c.keyless, &c.acceptsAnyKey, &c.outdated} {
 		*m = map[cluster.NodeID]bool{}
 	}
@@ -198,7 +213,6 @@ func Run(ctx context.Context, ask Asker, view View, op json.RawMessage, now func
 		func() { c.checkHooks(ctx) },
 	)
 
-	c.reportMissing(missing)
 	c.writeRepeats()
 
 	ran := c.collectEvidence(a, made, keys, services)

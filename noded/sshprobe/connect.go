@@ -28,13 +28,6 @@ import (
 // nil Network uses this machine's real network.
 type Network func(ctx context.Context, from netip.Addr, to netip.AddrPort) (net.Conn, error)
 
-// Offer is [Network.Offer] on this machine's network.
-//
-// Deprecated: Call [Network.Offer] on the nil Network.
-func Offer(ctx context.Context, t rpc.SSHTarget, user string, signers []ssh.Signer, from netip.Addr) error {
-	return Network(nil).Offer(ctx, t, user, signers, from)
-}
-
 // Offer tries to log in to t as user with the keys in signers, but opens no session. It returns nil if
 // sshd accepts the login.
 func (n Network) Offer(ctx context.Context, t rpc.SSHTarget, user string, signers []ssh.Signer, from netip.Addr) error {

@@ -13,9 +13,6 @@ func checkImport(from, to string, inTest bool) error {
 	if inTest && to == "tests/vcluster" && matchesPattern(from, "tools/internal/...") {
 		return nil // these tests cannot move below tests, which Go does not let import tools/internal
 	}
-	if to == "masterd/jobs" && !inTest {
-		return errors.New("it is deprecated, and exists only for other modules")
-	}
 	forTests := inTest || isTestSupport(from)
 	if isTestSupport(to) && !forTests && !matchesAny(from, developerTools) {
 		return errors.New("the shipped program must not contain support for tests")

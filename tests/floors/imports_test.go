@@ -65,7 +65,6 @@ func TestCheckImport(t *testing.T) {
 		{"noded/internal/extra", "noded/rootkey", false, "restricted"},
 		{"noded/services", "noded/sshfiles", false, "restricted"},
 		{"noded/services", "noded/hooks", false, "restricted"},
-		{"masterd/leader", "masterd/jobs", false, "deprecated"},
 		{"tools/cli", "masterd", false, "restricted"},
 
 		// Support for tests.

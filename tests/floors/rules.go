@@ -57,7 +57,7 @@ var layers = map[string][]layer{
 		{name: "daemon", packages: []string{"masterd"}},
 		{
 			name:     "leader",
-			packages: []string{"masterd/leader", "masterd/jobs"},
+			packages: []string{"masterd/leader", "masterd/renewtest"},
 			why:      "the master's work can be tested without a daemon",
 		},
 		{

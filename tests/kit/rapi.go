@@ -79,20 +79,6 @@ func (r *RAPI) Modify(ctx context.Context, node string, flags map[string]bool) (
 	return job, err
 }
 
-// Done returns nil when a job has ended well.
-func (r *RAPI) Done(ctx context.Context, job int64) error {
-	var j struct {
-		Status string `json:"status"`
-	}
-	if err := r.Call(ctx, http.MethodGet, fmt.Sprintf("/2/jobs/%d", job), nil, &j); err != nil {
-		return err
-	}
-	if j.Status != "success" {
-		return fmt.Errorf("job %d: %s", job, j.Status)
-	}
-	return nil
-}
-
 // Wait waits until a job has ended, and returns nil when it has ended well.
 func (r *RAPI) Wait(ctx context.Context, job int64) error {
 	ask := map[string]any{"fields": []string{"status"}, "previous_job_info": []string{}, "previous_log_serial": nil}

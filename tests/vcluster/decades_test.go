@@ -11,7 +11,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/testing/suite"
-	"rolekey/masterd/jobs"
+	"rolekey/masterd/renewtest"
 	"rolekey/pki"
 	"rolekey/rpc"
 )
@@ -193,7 +193,7 @@ func (c *Cluster) renewedDue() error {
 	if err != nil {
 		return err
 	}
-	if jobs.CertsDue(st, time.Now(), func(id cluster.NodeID) bool { return c.ByID(id).Up() }, true) {
+	if renewtest.CertsDue(st, time.Now(), func(id cluster.NodeID) bool { return c.ByID(id).Up() }, true) {
 		return errors.New("certificates or authorities are due for renewal")
 	}
 	return idle(st)

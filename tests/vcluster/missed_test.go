@@ -11,8 +11,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/paths"
 	"rolekey/internal/testing/suite"
-	"rolekey/masterd/jobs"
 	"rolekey/masterd/opcode"
+	"rolekey/masterd/renewtest"
 	"rolekey/rpc"
 )
 
@@ -203,7 +203,7 @@ func TestAuthorityMissed(t *testing.T) {
 		away := c.other()
 		away.Stop()
 		c.Must(Change{ID: opcode.ClusterRenewCrypto, NewCA: true})
-		c.off(jobs.RenewLimit + day)
+		c.off(renewtest.RenewLimit + day)
 		c.Settle()
 		c.Await(10*time.Minute, c.renewedDue)
 		if st, err := c.State(); err != nil || len(st.CA.Old) > 0 {

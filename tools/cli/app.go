@@ -28,11 +28,6 @@ type app struct{ run core.App }
 // Program builds the command tree of one program, such as gnt-node.
 type Program func(*app) *cobra.Command
 
-// Main runs a program with the process's arguments and returns its exit code.
-//
-// Deprecated: Use [Start].
-func Main(program Program) int { return Start(program, os.Args[1:]) }
-
 // Start runs a program with the process's standard input, output and error, and returns its exit code.
 func Start(program Program, args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)

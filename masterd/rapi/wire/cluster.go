@@ -31,12 +31,6 @@ type ClusterModify struct {
 	SSHKeyStorage  *cluster.SSHKeyStorage `json:"ssh_key_storage,omitempty"`
 }
 
-// SSHKeys reports whether the request changes how SSH keys are handled, which needs the
-// feature level state.LevelSSH.
-func (m ClusterModify) SSHKeys() bool {
-	return m.ModifySSHSetup != nil || m.SSHAuthorize != nil || m.SSHKeyType != nil || m.SSHKeyBits != nil || m.SSHKeyMode != nil || m.SSHKeyStorage != nil
-}
-
 // ClusterRename is the body of a request to rename the cluster.
 type ClusterRename struct {
 	Name cluster.Name `json:"name"`

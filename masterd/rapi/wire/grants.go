@@ -156,7 +156,6 @@ type NodeGrants struct {
 // Values of GrantState.Status.
 const (
 	GrantOK       = "ok"
-	GrantMissing  = "missing"
 	GrantOutdated = "outdated" // the files do not reflect the latest change yet
 	GrantProblem  = "problem"
 )

@@ -16,7 +16,6 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/waittest"
-	"rolekey/tests/machines"
 )
 
 // connect logs in as soon as sshd allows it.
@@ -128,12 +127,6 @@ func (m *Machine) Install(t testing.TB, deb string) string {
 	t.Helper()
 	m.Copy(t, deb, "/root/rolekey.deb")
 	return m.Must(t, "dpkg -i rolekey.deb 2>&1")
-}
-
-// Deb builds the Debian package from the source tree, and returns its path.
-func Deb(t testing.TB) string {
-	t.Helper()
-	return machines.Deb(t)
 }
 
 // Journal returns the newest lines of Rolekey's daemons, and the units that failed.
