@@ -38,3 +38,8 @@ package cluster
 //	   keys end with a person's access; the keys that nodes have held; dormant CAs;
 //	   narrowed certificates; verify's open findings; an older configuration of Ganeti
 const FeatureLevel = 14
+
+// MinFeatureLevel is the lowest feature level at which this build changes a cluster. It is the level of
+// the previous release. Below it, the master serves reads, maps and beacons, and raises the level as soon
+// as that is safe. Data that was stored at any level can be read.
+const MinFeatureLevel = 13
