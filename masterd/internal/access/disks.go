@@ -59,6 +59,8 @@ func (a *assessment) explainDisk(d state.Disk, n *state.Node) (detail string, re
 	switch {
 	case n == nil:
 		return former, a.adviseLeave(d.Node, d.Name)
+	case a.Nodes[d.Node].isTooOld:
+		return tooOldText + ", so it cannot confirm that its disk does not open with the key", a.describeMember(n).adviseContact()
 	case !d.Left.IsZero():
 		return former, a.describeMember(n).adviseContact()
 	case a.Nodes[d.Node].Ack.MasterdLocked:

@@ -88,6 +88,9 @@ func (all gaps) noteCheck(m *member, c unchecked.Check) {
 func (all gaps) noteReport(m *member, r *Report) {
 	place := gapPlace{node: m.node.Name}
 	switch {
+	case m.heard.isTooOld:
+		all.notePlace(gapOlderNode, gapPlace{node: m.node.Name, reason: tooOldText})
+		return
 	case r == nil && !m.heard.Answers:
 		place.reason = "the node does not answer"
 	case r == nil:

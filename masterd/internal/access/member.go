@@ -108,8 +108,10 @@ func (a *assessment) describeMember(n *state.Node) *member {
 
 // isAckValid reports whether the node's last map acknowledgement can still be trusted. It cannot if the
 // node failed to save the map and has stopped responding, because the node may have restarted with an
-// older map.
-func (m *member) isAckValid() bool { return m.heard.Ack.Durable || m.heard.Answers }
+// older map. Nor can it if the node's release is too old.
+func (m *member) isAckValid() bool {
+	return !m.heard.isTooOld && (m.heard.Ack.Durable || m.heard.Answers)
+}
 
 // hasEnforced reports whether the node is known to enforce the map that revokes k.
 func (m *member) hasEnforced(k *state.RevokedKey) bool {

@@ -54,14 +54,20 @@ func (a *assessment) adviseOnLoss(n *state.Node) finding.Remedy {
 }
 
 // adviseContact returns the remedies for an unresponsive node. They work even if noded is not running
-// there.
+// there. If the node's release is too old, they advise an upgrade instead.
 func (m *member) adviseContact() []finding.Remedy {
+	if m.heard.isTooOld {
+		return []finding.Remedy{m.adviseUpgrade(), m.adviseOnLoss(m.node)}
+	}
 	return m.heard.Silence.ListAllRemedies(m.State, m.node, m.adviseOnLoss(m.node))
 }
 
 // adviseCheck returns two remedies: run "noded check" on the node to find the fault, and run command
-// once the fault is fixed.
+// once the fault is fixed. If the fault is a release that is too old, the first remedy is the upgrade.
 func (m *member) adviseCheck(command string) []finding.Remedy {
+	if m.heard.isTooOld {
+		return []finding.Remedy{m.adviseUpgrade(), finding.RunInCluster(command).WithCondition("then")}
+	}
 	return []finding.Remedy{
 		finding.RunOnNode(m.node.Name, "noded check").WithCondition("to find the cause"),
 		finding.RunInCluster(command).WithCondition("when it is corrected"),

@@ -47,6 +47,26 @@ type Node struct {
 	Features   int             // highest feature level that noded last reported; 0 if unknown
 	Generation uint64          // generation of the disk lock that the node has confirmed
 	Erased     cluster.Version // a map version at which the node confirmed having no candidate keys
+
+	isTooOld bool // see MarkTooOld
+}
+
+// tooOldText explains why nothing that a node says counts as evidence; see [Node.MarkTooOld].
+const tooOldText = "the node's release is too old for this cluster"
+
+// MarkTooOld returns n for a node whose release does not know cluster.MinFeatureLevel. The replies of such
+// a node may omit anything, so the result keeps none that could confirm a revocation. The node's
+// entries name the old release as their cause, and advise an upgrade.
+func (n Node) MarkTooOld() Node {
+	return Node{
+		Ack:      n.Ack,
+		Heard:    n.Heard,
+		Answers:  n.Answers,
+		Silence:  n.Silence,
+		FreshAt:  n.FreshAt,
+		Services: Services{IsSilent: true},
+		isTooOld: true,
+	}
 }
 
 // reportsProblem reports whether the node responds, and has given a reason why it does not enforce the

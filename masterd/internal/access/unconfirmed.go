@@ -41,6 +41,9 @@ func (m *member) mayNotHaveReachedEnd(k *state.RevokedKey) bool {
 }
 
 func (m *member) explainMissingReport() string {
+	if m.heard.isTooOld {
+		return tooOldText
+	}
 	return cmp.Or(quote(m.heard.ReportError), "it has not answered yet")
 }
 
@@ -108,6 +111,10 @@ func (m *member) explainUnconfirmed() (reason remaining.Reason, detail string, r
 	case needsUpgrade:
 		return remaining.Offline, "the node is set offline and runs release 0.2.0 or older, which cannot read the map",
 			append([]finding.Remedy{m.adviseUpgrade()}, m.adviseContact()...)
+	case m.heard.isTooOld && m.node.Flags.Offline:
+		return remaining.Offline, tooOldText + ", and the node is set offline", m.adviseContact()
+	case m.heard.isTooOld:
+		return remaining.NotEnforced, tooOldText + ", so it cannot confirm the revocation", m.adviseContact()
 	case m.heard.reportsProblem():
 		detail = "the node answers, but does not enforce the revocation: " + quote(m.heard.Problem)
 		if m.heard.Silence == health.OtherMachine {
