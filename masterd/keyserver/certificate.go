@@ -201,19 +201,12 @@ func (s *Server) mayRenew(call Call, n *state.Node, kind pki.Kind, pins []cluste
 			WithHint("one renewal an hour is enough; the node asks again automatically")
 	}
 
-	misdated := now.Before(id.NotBefore) && s.isClockAgreed()
+	misdated := now.Before(id.NotBefore) && s.master.IsClockAgreed()
 	if due := id.RenewAt(); now.Before(due) && !misdated && inUse(call, kind, pins) {
 		return cluster.Errorf(cluster.CodeBusy, "the %s certificate of node %s is not due before %s", kind, n.Name, due.UTC().Format(time.RFC3339)).
 			WithHint("you need not do anything; if the node asks again and again, check its clock")
 	}
 	return nil
-}
-
-// isClockAgreed reports whether most nodes agree with the master's clock. It returns true if the Master
-// implementation cannot compare clocks.
-func (s *Server) isClockAgreed() bool {
-	m, compares := s.master.(interface{ IsClockAgreed() bool })
-	return !compares || m.IsClockAgreed()
 }
 
 // inUse reports whether the calling node is known to use its newest key of the given kind. A node that

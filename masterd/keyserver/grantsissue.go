@@ -73,7 +73,7 @@ func (s *Server) GrantCerts(ctx context.Context, call Call, req rpc.GrantCertsRe
 // nodes may not report their time.
 func (s *Server) checkEarlierDate(st *state.State, n *state.Node) error {
 	isPostdated := n.Issued != nil && n.Issued.Time.Sub(s.now()) > grants.Backdate
-	if !isPostdated || st.FeatureLevel < clocks.Level || s.isClockAgreed() {
+	if !isPostdated || st.FeatureLevel < clocks.Level || s.master.IsClockAgreed() {
 		return nil
 	}
 	return cluster.Errorf(cluster.CodeUnavailable, "the last certificates were issued at %s, and the master's clock shows %s, which most nodes do not confirm",

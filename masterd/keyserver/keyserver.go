@@ -41,6 +41,8 @@ type Master interface {
 	Chain(from cluster.Version) []candmap.Envelope
 	// Beacon returns the newest beacon, if any.
 	Beacon() (candmap.Envelope, bool)
+	// IsClockAgreed reports whether the clocks of most nodes are known to agree with the master's.
+	IsClockAgreed() bool
 }
 
 // Server handles the nodes' requests for admission, certificates, grants and host key changes.

@@ -25,6 +25,8 @@ type office struct {
 	fail  error // makes the next change fail
 	jobs  []cluster.Name
 	calls []string
+
+	isClockAgreed bool
 }
 
 func newOffice(t testing.TB) *office {
@@ -45,6 +47,8 @@ func newOffice(t testing.TB) *office {
 
 func (o *office) State() *state.State { return o.lab.S }
 func (o *office) Ready() error        { return o.ready }
+
+func (o *office) IsClockAgreed() bool { return o.isClockAgreed }
 
 func (o *office) Change(_ context.Context, kind string, body any, _, _ string) (state.Result, error) {
 	o.calls = append(o.calls, kind)

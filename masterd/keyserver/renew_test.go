@@ -82,20 +82,45 @@ func TestRenewalAfterAChange(t *testing.T) {
 	}
 }
 
-// TestRenewalOfACertificateFromTheFuture: a master with a wrong clock issued the
-// certificate, so it may be renewed.
+// TestRenewalOfACertificateFromTheFuture: either the certificate's date or the master's clock is wrong.
+// The certificate is renewed only if the nodes confirm that clock.
 func TestRenewalOfACertificateFromTheFuture(t *testing.T) {
-	n := newcomerOf(t, newOffice(t), 2, pki.RecordSpec{})
-	good := n.o.lab.Now
+	o := newOffice(t)
+	good := o.lab.Now
+	o.lab.Now = good.Add(month)
+	n := newcomerOf(t, o, 2, pki.RecordSpec{})
 	n.mustAdmit()
-	n.due()
-	if _, err := n.contact(rpc.CertificateRequest{Kind: state.CertServer, CSR: csr(t, key(t))}); err != nil {
+	if _, err := n.contact(rpc.CertificateRequest{}); err != nil {
 		t.Fatal(err)
 	}
-	n.o.lab.Now = good.Add(2 * minRenewInterval)
+
+	o.lab.Now = good
+	_, err := n.contact(rpc.CertificateRequest{Kind: state.CertServer, CSR: csr(t, key(t))})
+	wantCode(t, "with an unconfirmed clock", err, cluster.CodeBusy)
+
+	o.isClockAgreed = true
 	if _, err := n.contact(rpc.CertificateRequest{Kind: state.CertServer, CSR: csr(t, key(t))}); err != nil {
-		t.Errorf("the certificate is not valid for years, and no other is issued: %v", err)
+		t.Errorf("the certificate is not valid for a month, and no other is issued: %v", err)
 	}
+}
+
+// TestGrantCertificatesFromTheFuture: a master whose clock is behind could issue certificates that have
+// expired for everybody else, so the nodes must confirm its clock first.
+func TestGrantCertificatesFromTheFuture(t *testing.T) {
+	g := newGrantee(t)
+	g.o.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: cluster.MinFeatureLevel})
+	good := g.o.lab.Now
+	g.o.lab.Now = good.Add(month)
+	req, _ := g.request("db", "web")
+	g.mustIssue(req)
+
+	g.o.lab.Now = good
+	req, _ = g.request("db", "web")
+	_, _, err := g.issue(req)
+	wantCode(t, "with an unconfirmed clock", err, cluster.CodeUnavailable)
+
+	g.o.isClockAgreed = true
+	g.mustIssue(req)
 }
 
 // TestFirstContactAfterARenewal: the master has renewed the node's key before the node could
