@@ -71,11 +71,6 @@ func Summary(id, about string) string {
 	return id + "(" + about + ")"
 }
 
-// Node is the part of an operation's body that specifies which node it applies to.
-type Node struct {
-	Name string `json:"node_name"`
-}
-
 // Grants holds the parameters of a ClusterGrants operation.
 type Grants struct {
 	Revoked bool `json:"revoked,omitempty"` // true if the change that the job waits for has revoked certificates

@@ -18,7 +18,7 @@ func TestNew(t *testing.T) {
 		summary  string
 	}{
 		{ClusterVerify, "", nil, `{"OP_ID":"OP_CLUSTER_VERIFY"}`, "CLUSTER_VERIFY"},
-		{NodeSetParams, "n4", []any{struct{}{}, flags, Node{"n4"}}, `{"OP_ID":"OP_NODE_SET_PARAMS","master_candidate":true,"node_name":"n4"}`, "NODE_SET_PARAMS(n4)"},
+		{NodeSetParams, "n4", []any{struct{}{}, flags, map[string]string{"node_name": "n4"}}, `{"OP_ID":"OP_NODE_SET_PARAMS","master_candidate":true,"node_name":"n4"}`, "NODE_SET_PARAMS(n4)"},
 	} {
 		op, err := New(c.id, c.node, c.fields...)
 		if err != nil || string(op.Body) != c.body || op.Summary != c.summary || !json.Valid(op.Body) || ID(op.Body) != c.id {
