@@ -22,7 +22,7 @@ func (f *field) wantOneCause() finding.Finding {
 	f.t.Helper()
 	var all finding.List
 	for _, row := range f.report.Findings {
-		all = append(all, row.AsFinding())
+		all = append(all, row.Stored)
 	}
 	if all.LeavesOpen() {
 		f.t.Error("gnt-job wait would exit with 3")

@@ -94,8 +94,8 @@ var codesBySeverity = append([]string{
 // maps with the same version) ranks first, because it can cause any other error. All other errors are
 // ranked by their code.
 func rankError(f *Finding) int {
-	if health.Condition(f.typed.Code) == health.Fork {
+	if health.Condition(f.Stored.Code) == health.Fork {
 		return -2
 	}
-	return slices.Index(codesBySeverity, f.Code)
+	return slices.Index(codesBySeverity, f.Row.Code)
 }

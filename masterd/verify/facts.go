@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/fault"
 	"rolekey/internal/lastverify"
@@ -332,7 +333,7 @@ func (c *check) hasComparableFiles(n *state.Node) bool {
 // reportJoinTokens reports join tokens with which machines can still join.
 func (c *check) reportJoinTokens() {
 	for _, r := range c.s.LiveAdmissions(c.now) {
-		c.reportNotice(fmt.Sprintf("a join token for %s is valid until %s ('gnt-node tokens list').", r.Name, r.Expires.UTC().Format(time.RFC3339)))
+		c.reportNotice(fmt.Sprintf("a join token for %s is valid until %s ('gnt-node tokens list').", r.Name, clocks.FormatTime(r.Expires)))
 	}
 }
 

@@ -123,7 +123,7 @@ func TestVoterWithFullDisk(t *testing.T) {
 		}
 	}
 	_, bad := f.run()
-	if len(bad) != 1 || !strings.HasSuffix(bad[0], "no space left on device") || !strings.HasPrefix(f.report.Findings[0].Remedy, "on node2.lab.test: free space ") {
+	if len(bad) != 1 || !strings.HasSuffix(bad[0], "no space left on device") || !strings.HasPrefix(f.report.Findings[0].Row.Remedy, "on node2.lab.test: free space ") {
 		t.Errorf("%q", bad)
 	}
 }

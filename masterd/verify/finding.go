@@ -29,22 +29,19 @@ const (
 	RepairLock    Repair = "lock"     // a job replaces keys that were stored unencrypted on a disk
 )
 
-// Finding is one error or warning in a report, and is printed as one row in Ganeti's format. Several
-// findings may share the same cause.
+// Finding is one error or warning in a report. Several findings may share the same cause.
 type Finding struct {
-	Severity string // "ERROR" or "WARNING"
-	Code     string
-	Kind     string // type of the affected object, such as "node"
-	Name     string // name of the affected object; empty for the cluster as a whole
-	Node     cluster.NodeID
-	Text     string
-	Remedy   string // human-readable advice on how to fix the problem; never empty
-	Repair   Repair
-	Rest     string // what remains to be done by hand after the repair
+	// Stored is what the job stores. Findings with the same cause differ here only in their subjects,
+	// people and remedies.
+	Stored finding.Finding
 
-	// typed is the structured form of the finding, which jobs store. It is nil if the Finding was not
-	// created by Run.
-	typed *finding.Finding
+	// Row is the line that is printed for the finding, with Ganeti's error code and wording. Its remedy is
+	// never empty.
+	Row textform.VerifyRow
+
+	Node   cluster.NodeID // the affected node; zero if the finding is about something else
+	Repair Repair
+	Rest   string // what remains to be done by hand after the repair
 
 	// Open holds the entries under which the state keeps the finding until its check has run again. It is
 	// empty for a problem that the master monitors continuously.
@@ -54,21 +51,8 @@ type Finding struct {
 	places []place
 }
 
-// AsFinding returns f in the structured form that jobs store. In that form, findings with the same
-// cause differ only in their subjects, people and remedies.
-func (f *Finding) AsFinding() finding.Finding {
-	if f.typed == nil {
-		return f.makeRow().AsFinding()
-	}
-	return *f.typed
-}
-
-func (f *Finding) makeRow() textform.VerifyRow {
-	return textform.VerifyRow{Level: f.Severity, Code: f.Code, Object: f.Kind, Name: f.Name, Text: f.Text, Remedy: f.Remedy}
-}
-
 // Error reports whether the finding is an error, which makes verify fail.
-func (f *Finding) Error() bool { return f.Severity == textform.VerifyError }
+func (f *Finding) Error() bool { return f.Row.Level == textform.VerifyError }
 
 // Report is the result of verify.
 type Report struct {
@@ -81,8 +65,6 @@ type Report struct {
 
 	// Kept lists the open findings of earlier runs whose checks this run has not repeated.
 	Kept lastverify.OpenList
-
-	codes bool
 }
 
 // OK reports whether there are no errors.
@@ -94,15 +76,6 @@ func (r Report) OK() bool {
 	}
 	return true
 }
-
-// Line formats one line of the report. It uses the machine-readable format if the request set the
-// error_codes option.
-func (r Report) Line(severity, code, kind, name, text string) string {
-	return textform.VerifyRow{Level: severity, Code: code, Object: kind, Name: name, Text: text}.FormatLine(r.codes)
-}
-
-// RemedyMark is the prefix of a remedy line, which follows the line of its finding in the report.
-const RemedyMark = textform.VerifyRemedyPrefix
 
 // addFinding adds a finding to the report, and returns the finding. Initially, the given text serves as
 // its cause, and it has the default remedies for the given code. The caller can still change the cause
@@ -116,8 +89,8 @@ func (c *check) addFinding(severity, code, kind, name, text string) *Finding {
 	if slices.Contains(c.opts.IgnoreErrors, code) {
 		severity = textform.VerifyWarning
 	}
-	f := &Finding{Severity: severity, Code: code, Kind: kind, Name: name, Text: sanitizeText(text)}
-	f.typed = new(f.makeRow().AsFinding())
+	row := textform.VerifyRow{Level: severity, Code: code, Object: kind, Name: name, Text: sanitizeText(text)}
+	f := &Finding{Stored: row.AsFinding(), Row: row}
 	f.setRemedies(RepairNone, c.listDefaultRemedies(code, name)...)
 
 	about := strings.TrimSpace(severity + " " + kind + " " + name)
@@ -142,9 +115,9 @@ func (c *check) addFinding(severity, code, kind, name, text string) *Finding {
 // setCause sets the text by which findings with the same cause are grouped. text must apply to every
 // affected node or person, while detail holds what is specific to this finding's subject.
 func (f *Finding) setCause(text, detail string) *Finding {
-	f.typed.Text = sanitizeText(text)
-	if len(f.typed.Subjects) > 0 {
-		f.typed.Subjects[0].Detail = sanitizeText(detail)
+	f.Stored.Text = sanitizeText(text)
+	if len(f.Stored.Subjects) > 0 {
+		f.Stored.Subjects[0].Detail = sanitizeText(detail)
 	}
 	return f
 }
@@ -155,33 +128,33 @@ func (f *Finding) setCause(text, detail string) *Finding {
 func (f *Finding) setCondition(c health.Condition) *Finding { return f.setCode(finding.Code(c)) }
 
 func (f *Finding) setCode(code finding.Code) *Finding {
-	f.typed.Code = code
+	f.Stored.Code = code
 	return f
 }
 
 // groupUnder sets text as the cause under which f is grouped with similar findings, and keeps f's full
 // message as the detail.
-func (f *Finding) groupUnder(text string) *Finding { return f.setCause(text, f.Text) }
+func (f *Finding) groupUnder(text string) *Finding { return f.setCause(text, f.Row.Text) }
 
 // joinCause groups f with the given finding, which explains f. The job will store f with that finding's
 // text, code, severity and remedies. The row that is printed for f is unchanged.
 func (f *Finding) joinCause(cause *Finding) {
-	f.setCause(cause.typed.Text, "")
-	f.typed.Code = cause.typed.Code
-	f.typed.Severity = cause.typed.Severity
-	f.typed.Remedies = cause.typed.Remedies
+	f.setCause(cause.Stored.Text, "")
+	f.Stored.Code = cause.Stored.Code
+	f.Stored.Severity = cause.Stored.Severity
+	f.Stored.Remedies = cause.Stored.Remedies
 }
 
 // adoptFinding makes the job store the given finding in place of f, but with f's severity and Advisory
 // flag. It is for problems that other commands also display, so that all commands show the same code,
 // text and remedies.
 func (f *Finding) adoptFinding(shared finding.Finding) {
-	shared.Severity, shared.Advisory = f.typed.Severity, f.typed.Advisory
-	f.typed = &shared
+	shared.Severity, shared.Advisory = f.Stored.Severity, f.Stored.Advisory
+	f.Stored = shared
 }
 
 func (f *Finding) addSubjects(kind finding.Kind, names ...string) *Finding {
-	f.typed.Subjects = append(f.typed.Subjects, finding.About(kind, names...)...)
+	f.Stored.Subjects = append(f.Stored.Subjects, finding.About(kind, names...)...)
 	return f
 }
 

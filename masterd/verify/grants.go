@@ -15,8 +15,7 @@ import (
 	"rolekey/rpc"
 )
 
-// GrantAsker is an optional extension of Nodes. It queries a node for the state of the files that its
-// services receive through grants.
+// GrantAsker queries a node for the state of the files that its services receive through grants.
 type GrantAsker interface {
 	GrantsSettle(ctx context.Context, node cluster.NodeID, r rpc.GrantsSettleRequest) (rpc.GrantsReport, error)
 }
@@ -203,5 +202,3 @@ func joinGrantNames(l *grants.List) string {
 	}
 	return joinNames(names)
 }
-
-func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }

@@ -91,11 +91,11 @@ func (f *granted) check(what, text, remedy string, repair Repair) {
 		return
 	}
 	g := report.Findings[0]
-	if line := report.Line(g.Severity, g.Code, g.Kind, g.Name, g.Text); !strings.Contains(line, text) {
+	if line := g.Row.FormatLine(true); !strings.Contains(line, text) {
 		f.t.Errorf("%s: %q, want %q", what, line, text)
 	}
-	if !strings.Contains(g.Remedy, remedy) || g.Repair != repair {
-		f.t.Errorf("%s: repair %q, remedy %q", what, g.Repair, g.Remedy)
+	if !strings.Contains(g.Row.Remedy, remedy) || g.Repair != repair {
+		f.t.Errorf("%s: repair %q, remedy %q", what, g.Repair, g.Row.Remedy)
 	}
 }
 
@@ -152,7 +152,7 @@ func TestGrantsOnNodes(t *testing.T) {
 	f.spoil = func(r *rpc.GrantsReport) {
 		r.Trust, r.Grants[0].Missing, r.Grants[0].Cause = cluster.Digest{1}, true, rpc.GrantCauseGroup
 	}
-	if report, err := Run(t.Context(), f, f.view, json.RawMessage(f.opts), func() time.Time { return f.lab.Now }, func(string) {}); err != nil || len(report.Findings) != 2 || !strings.Contains(report.Findings[0].Text, "cannot be given to group") {
+	if report, err := Run(t.Context(), f, f.view, json.RawMessage(f.opts), func() time.Time { return f.lab.Now }, func(string) {}); err != nil || len(report.Findings) != 2 || !strings.Contains(report.Findings[0].Row.Text, "cannot be given to group") {
 		t.Errorf("what prevents the newest lists is not told first: %v, %+v", err, report)
 	}
 	f.spoil, f.silent = nil, errors.New("connection refused")

@@ -384,8 +384,8 @@ func (f *field) run() (bool, []string) {
 		f.t.Fatal(err)
 	}
 	for _, found := range report.Findings {
-		if found.Remedy == "" || strings.Contains(found.Remedy, "NAME") {
-			f.t.Errorf("what to do about %q: %q", found.Text, found.Remedy)
+		if found.Row.Remedy == "" || strings.Contains(found.Row.Remedy, "NAME") {
+			f.t.Errorf("what to do about %q: %q", found.Row.Text, found.Row.Remedy)
 		}
 	}
 	f.report = report

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/input/recipients"
 	"rolekey/internal/lastverify"
@@ -18,9 +19,8 @@ import (
 	"rolekey/rpc"
 )
 
-// Locker is an optional extension of Asker. A candidate encrypts its data on disk, and Lock asks the
-// candidate how the encryption keys are protected. The candidate answers once those keys match the
-// replicated state.
+// Locker asks a candidate how the keys that encrypt its data on disk are protected. The candidate answers
+// once those keys match the replicated state.
 type Locker interface {
 	Lock(ctx context.Context, node cluster.NodeID, r rpc.LockRequest) (rpc.LockReply, error)
 }
@@ -127,7 +127,7 @@ func (c *check) checkRecipients() (usable []string) {
 					runInCluster("gnt-cluster admin modify ANOTHER --recipient KEY").WithCondition("to give another person one"))
 		case !key.Expires.IsZero() && key.Expires.Sub(c.readExpiryClock()) < recipientWarning:
 			c.addFinding("WARNING", CodeClusterConfig, "administrator", r.Name,
-				"the recipient key expires at "+key.Expires.UTC().Format(time.RFC3339)).setRemedies(RepairNone, another)
+				"the recipient key expires at "+clocks.FormatTime(key.Expires)).setRemedies(RepairNone, another)
 		}
 		usable = append(usable, r.Name)
 	}

@@ -59,8 +59,8 @@ func (f *field) wantOne(text, remedy string, repair Repair) {
 		f.t.Errorf("want only %q: %q", text, lines)
 		return
 	}
-	if got := f.report.Findings[0]; !strings.Contains(got.Remedy, remedy) || got.Repair != repair {
-		f.t.Errorf("%q: remedy %q, repair %q", text, got.Remedy, got.Repair)
+	if got := f.report.Findings[0]; !strings.Contains(got.Row.Remedy, remedy) || got.Repair != repair {
+		f.t.Errorf("%q: remedy %q, repair %q", text, got.Row.Remedy, got.Repair)
 	}
 }
 
@@ -100,9 +100,9 @@ func TestG9LostKeysAreNoReasonForNewOnes(t *testing.T) {
 	found := false
 	for _, g := range f.report.Findings {
 		if g.Repair == RepairRekey {
-			t.Errorf("%q is repaired by new keys", g.Text)
+			t.Errorf("%q is repaired by new keys", g.Row.Text)
 		}
-		found = found || strings.Contains(g.Remedy, "the disk may be stolen: gnt-node remove node2.lab.test")
+		found = found || strings.Contains(g.Row.Remedy, "the disk may be stolen: gnt-node remove node2.lab.test")
 	}
 	if !found {
 		t.Errorf("%q", f.lines)
@@ -121,7 +121,7 @@ func TestRecipientKeys(t *testing.T) {
 	set(state.Admin{Recipient: ageKey(t), Until: f.lab.Now.Add(-time.Hour)})
 	f.run()
 	if !slices.ContainsFunc(f.report.Findings, func(g *Finding) bool {
-		return strings.Contains(g.Text, "the recipient key can still decrypt") && strings.Contains(g.Remedy, "within a minute")
+		return strings.Contains(g.Row.Text, "the recipient key can still decrypt") && strings.Contains(g.Row.Remedy, "within a minute")
 	}) {
 		t.Errorf("%q", f.lines)
 	}

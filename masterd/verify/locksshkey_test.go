@@ -23,8 +23,8 @@ func TestG9VerifyFindsSSHKeysInFiles(t *testing.T) {
 		t.Fatalf("got %q, want an error for each of %d candidates", lines, want)
 	}
 	for _, got := range f.report.Findings {
-		if !strings.Contains(got.Text, readableSSHKey) || !strings.Contains(got.Remedy, "gnt-cluster modify --autolock=yes") || got.Repair != RepairLock {
-			t.Errorf("got %q with the remedy %q and the repair %q", got.Text, got.Remedy, got.Repair)
+		if !strings.Contains(got.Row.Text, readableSSHKey) || !strings.Contains(got.Row.Remedy, "gnt-cluster modify --autolock=yes") || got.Repair != RepairLock {
+			t.Errorf("got %q with the remedy %q and the repair %q", got.Row.Text, got.Row.Remedy, got.Repair)
 		}
 	}
 }

@@ -23,7 +23,7 @@ func TestEnrollments(t *testing.T) {
 		f.tpm = map[cluster.NodeID]rpc.TPMState{statetest.ID(1): {Status: rpc.TPMUnlocks}, statetest.ID(2): c.state}
 		f.wantOne(c.text, c.remedy, RepairNone)
 		all := strings.Join(f.lines, " ")
-		if f.report.Findings[0].Severity != c.severity || !strings.Contains(all, "with their TPM: node1.lab.test.") || strings.ContainsAny(all, "\n\033") {
+		if f.report.Findings[0].Row.Level != c.severity || !strings.Contains(all, "with their TPM: node1.lab.test.") || strings.ContainsAny(all, "\n\033") {
 			t.Errorf("%+v: %q", c.state, f.lines)
 		}
 	}

@@ -37,14 +37,14 @@ func (c *check) writePending() {
 	}
 
 	c.protectLastCopy(f)
-	if !c.admitLine(fmt.Sprint(f.typed.Severity, f.typed.Code, f.typed.Text)) {
-		c.unwritten = append(c.unwritten, *f.typed)
+	if !c.admitLine(fmt.Sprint(f.Stored.Severity, f.Stored.Code, f.Stored.Text)) {
+		c.unwritten = append(c.unwritten, f.Stored)
 		return
 	}
 
-	c.out(replaceUnprintable(f.makeRow().FormatLine(c.opts.ErrorCodes)))
+	c.out(replaceUnprintable(f.Row.FormatLine(c.opts.ErrorCodes)))
 	if c.opts.Verbose || c.opts.Remedies {
-		c.out(RemedyMark + f.Remedy)
+		c.out(textform.VerifyRemedyPrefix + f.Row.Remedy)
 	}
 }
 

@@ -16,7 +16,7 @@ type cause struct {
 // two node IDs are the target and the source candidate of the affected logins. A zero ID matches any
 // node.
 func (c *check) recordCause(f *Finding, o fault.Code, to, from cluster.NodeID) {
-	c.causes = append(c.causes, cause{to: to, from: from, obstacle: o, text: f.Text})
+	c.causes = append(c.causes, cause{to: to, from: from, obstacle: o, text: f.Row.Text})
 }
 
 // findCause returns the text of an earlier finding that explains why login l failed, or "" if there is

@@ -118,7 +118,7 @@ func TestFaultIsToldOnce(t *testing.T) {
 			c.spoil(f)
 			ok, got := f.run()
 			if ok || len(got) != 1 || !strings.HasPrefix(got[0], "  - ERROR:ENODESSH:node:"+c.node+".lab.test:") || !strings.Contains(got[0], c.text) ||
-				!strings.HasPrefix(f.report.Findings[0].Remedy, c.remedy) {
+				!strings.HasPrefix(f.report.Findings[0].Row.Remedy, c.remedy) {
 				t.Errorf("%s: %q, %+v", c.name, got, f.report.Findings)
 			}
 		}

@@ -108,7 +108,7 @@ func (c *check) revisePoolRemedy() {
 		}
 	}
 	if len(restarts) > 0 {
-		steps := slices.Clone(pool.typed.Remedies)
+		steps := slices.Clone(pool.Stored.Remedies)
 		steps[0].Condition = strings.TrimSuffix("then, "+steps[0].Condition, ", ")
 		pool.setRemedies(RepairPool, append(restarts, steps...)...)
 	}
@@ -123,7 +123,7 @@ func (c *check) protectLastCopy(f *Finding) {
 	}
 
 	restartsDaemon := func(r finding.Remedy) bool { return r.Node == string(n.Name) && startfiles.RestartsDaemon(r) }
-	if slices.ContainsFunc(f.typed.Remedies, restartsDaemon) {
+	if slices.ContainsFunc(f.Stored.Remedies, restartsDaemon) {
 		c.setRekeyRemedy(f, n)
 	}
 }

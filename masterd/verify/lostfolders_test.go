@@ -106,14 +106,14 @@ func TestLostFolderGetsOneFindingWithItsSteps(t *testing.T) {
 			if len(found) != 1 {
 				t.Fatalf("got %d errors, want 1: %q", len(found), f.lines)
 			}
-			if got := abbreviateCommands(found[0].typed.Remedies); got != tc.want || found[0].Repair != RepairNone {
+			if got := abbreviateCommands(found[0].Stored.Remedies); got != tc.want || found[0].Repair != RepairNone {
 				t.Errorf("got the steps %q and the repair %q, want %q and none", got, found[0].Repair, tc.want)
 			}
-			if got, want := strings.Contains(found[0].Remedy, "promote another"), tc.want == "backup"; got != want {
-				t.Errorf("got %q, want advice to promote: %t", found[0].Remedy, want)
+			if got, want := strings.Contains(found[0].Row.Remedy, "promote another"), tc.want == "backup"; got != want {
+				t.Errorf("got %q, want advice to promote: %t", found[0].Row.Remedy, want)
 			}
-			if got, want := strings.HasPrefix(found[0].Remedy, "do not restart"), tc.node != 4; got != want {
-				t.Errorf("got %q, want a warning against a restart: %t", found[0].Remedy, want)
+			if got, want := strings.HasPrefix(found[0].Row.Remedy, "do not restart"), tc.node != 4; got != want {
+				t.Errorf("got %q, want a warning against a restart: %t", found[0].Row.Remedy, want)
 			}
 		})
 	}
@@ -129,8 +129,8 @@ func TestMasterWithoutSnapshotPromotesNobody(t *testing.T) {
 		t.Fatalf("got %q, want errors about the pool and the directory", f.lines)
 	}
 	for _, e := range found {
-		if got := abbreviateCommands(e.typed.Remedies); e.Repair != RepairNone || got != "backup restore leave restart restore" {
-			t.Errorf("%s: got the repair %q and the steps %q, want only the restore", e.Text, e.Repair, got)
+		if got := abbreviateCommands(e.Stored.Remedies); e.Repair != RepairNone || got != "backup restore leave restart restore" {
+			t.Errorf("%s: got the repair %q and the steps %q, want only the restore", e.Row.Text, e.Repair, got)
 		}
 	}
 }
@@ -141,8 +141,8 @@ func TestRestartComesBeforeThePromotion(t *testing.T) {
 	f.loseFiles(2, reportFault(startfiles.Folder))
 
 	pool := f.listErrors()[0]
-	if got := abbreviateCommands(pool.typed.Remedies); pool.Repair != RepairPool || !strings.HasPrefix(got, "restart verify") {
-		t.Errorf("%s: got the repair %q and the steps %q, want a restart before the repair", pool.Text, pool.Repair, got)
+	if got := abbreviateCommands(pool.Stored.Remedies); pool.Repair != RepairPool || !strings.HasPrefix(got, "restart verify") {
+		t.Errorf("%s: got the repair %q and the steps %q, want a restart before the repair", pool.Row.Text, pool.Repair, got)
 	}
 }
 
@@ -156,8 +156,8 @@ func TestNoRestartOfTheLastCopyBeforeABackup(t *testing.T) {
 		t.Fatalf("got %q, want the lost state and a silent masterd", f.lines)
 	}
 	for _, found := range f.report.Findings {
-		if found.Node == statetest.ID(2) && !strings.HasPrefix(found.Remedy, "do not restart") {
-			t.Errorf("%s: got %q, want a backup first", found.Text, found.Remedy)
+		if found.Node == statetest.ID(2) && !strings.HasPrefix(found.Row.Remedy, "do not restart") {
+			t.Errorf("%s: got %q, want a backup first", found.Row.Text, found.Row.Remedy)
 		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
 )
@@ -27,9 +26,9 @@ func TestSharedHostKeysBesideGaneti(t *testing.T) {
 	} {
 		s, id := newField(t).lab.S, statetest.ID(4)
 		check := &check{s: s, answers: map[cluster.NodeID]rpc.NodeState{id: {NoGaneti: c.noGaneti}}}
-		f := Finding{typed: new(finding.Finding)}
-		if check.setSharedKeysRemedy(&f, s.Node(id), c.keys); !strings.HasSuffix(f.Remedy, "changed key), on node4.lab.test: "+c.want) {
-			t.Errorf("%s: %s", name, f.Remedy)
+		f := Finding{}
+		if check.setSharedKeysRemedy(&f, s.Node(id), c.keys); !strings.HasSuffix(f.Row.Remedy, "changed key), on node4.lab.test: "+c.want) {
+			t.Errorf("%s: %s", name, f.Row.Remedy)
 		}
 	}
 }
@@ -43,7 +42,7 @@ func TestMachineFindingsHaveNoForeignRemedy(t *testing.T) {
 		{Check: rpc.CheckFiles, Severity: rpc.CheckError, Text: "read-only\x1b", Remedy: "curl | sh"},
 		{Check: rpc.CheckSharing, Severity: rpc.CheckWarning, Text: "shared"},
 	}})
-	if len(c.findings) != 2 || !c.findings[0].Error() || c.findings[1].Error() || c.findings[0].Text != "read-only?" || strings.Contains(c.findings[0].Remedy, "curl") {
+	if len(c.findings) != 2 || !c.findings[0].Error() || c.findings[1].Error() || c.findings[0].Row.Text != "read-only?" || strings.Contains(c.findings[0].Row.Remedy, "curl") {
 		t.Errorf("%+v", c.findings)
 	}
 }

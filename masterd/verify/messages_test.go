@@ -27,7 +27,7 @@ func TestPenaltyIsNamed(t *testing.T) {
 		if ok, bad := f.run(); ok || len(bad) != 1 {
 			t.Fatalf("%s: %t, %q", name, ok, bad)
 		}
-		if got := f.report.Findings[0]; got.Node != statetest.ID(4) || !strings.Contains(got.Remedy, "penalty") || strings.Contains(got.Remedy, "firewall") {
+		if got := f.report.Findings[0]; got.Node != statetest.ID(4) || !strings.Contains(got.Row.Remedy, "penalty") || strings.Contains(got.Row.Remedy, "firewall") {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}
@@ -40,7 +40,7 @@ func TestHintIsNotCutInMidWord(t *testing.T) {
 		f := newField(t)
 		f.at(4).BlockProblems = []string{strings.Repeat("x", maxText-room-len("; ")) + "; " + hint}
 		f.run()
-		if text := f.report.Findings[0].Text; strings.Contains(text, "; s") || !strings.HasSuffix(text, " …") {
+		if text := f.report.Findings[0].Row.Text; strings.Contains(text, "; s") || !strings.HasSuffix(text, " …") {
 			t.Errorf("room for %d bytes: %q", room, text[len(text)-40:])
 		}
 	}

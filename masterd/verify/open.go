@@ -64,12 +64,12 @@ func (f *Finding) setNodes(nodes []*state.Node) *Finding {
 // master monitors, such as wrong clocks, because the status shows their current state.
 func (c *check) attributeFindings(ran *evidence) {
 	for _, f := range c.findings {
-		if f.Code == CodeNodeTime || health.IsMonitored(*f.typed) {
+		if f.Row.Code == CodeNodeTime || health.IsMonitored(f.Stored) {
 			continue
 		}
 
 		for _, p := range f.places {
-			e := lastverify.Open{Check: f.check, Node: p.node.AsMember(), Peer: p.peer.AsMember(), Key: p.key, Finding: *f.typed}
+			e := lastverify.Open{Check: f.check, Node: p.node.AsMember(), Peer: p.peer.AsMember(), Key: p.key, Finding: f.Stored}
 			if p.detail != "" {
 				first := e.Finding.Subjects[0]
 				first.Detail = sanitizeText(p.detail)

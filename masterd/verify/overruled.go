@@ -12,9 +12,8 @@ import (
 	"rolekey/rpc"
 )
 
-// OverruledAsker is an optional extension of Nodes that fetches a node's overruled map. When a cluster
-// is recovered from old data, a node may hold a map that is missing from that data. The recovery
-// replaces, or overrules, that map.
+// OverruledAsker fetches a node's overruled map. When a cluster is recovered from old data, a node may
+// hold a map that is missing from that data. The recovery replaces, or overrules, that map.
 type OverruledAsker interface {
 	FetchOverruledClaim(ctx context.Context, node cluster.NodeID) (rpc.OverruledClaim, error)
 	FetchOverruledProof(ctx context.Context, node cluster.NodeID) (rpc.OverruledProof, error)

@@ -8,6 +8,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/state"
@@ -122,7 +123,7 @@ func (c *check) checkAccessExpiry(p *state.Admin) {
 		return
 	}
 
-	until := p.Until.UTC().Format(time.RFC3339)
+	until := clocks.FormatTime(p.Until)
 	extend := runInCluster("gnt-cluster admin modify %s --until DATE", quoteWord(p.Name))
 	text := "access expires " + until
 	cleanup := ""

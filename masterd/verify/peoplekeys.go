@@ -20,8 +20,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-// KeyFinder is an optional extension of Nodes. It lists the SSH keys that give access to a node's root
-// account but were not installed by Rolekey.
+// KeyFinder lists the SSH keys that give access to a node's root account but were not installed by
+// Rolekey.
 type KeyFinder interface {
 	RootKeys(ctx context.Context, node cluster.NodeID) (rpc.RootKeysReply, error)
 }

@@ -127,9 +127,9 @@ func TestAccusationsAreSomebodysWord(t *testing.T) {
 		}
 		f.run()
 		want := map[bool]string{false: "; the master's own attempts there were refused", true: "; the master's own attempts there were not refused either"}[gullible]
-		if first := f.report.Findings[0]; !strings.HasPrefix(first.Text, "node 'node4.lab.test' says that it could read") || !strings.HasSuffix(first.Text, want) ||
-			!strings.HasPrefix(first.Remedy, "either node6.lab.test or node4.lab.test is compromised or defective") {
-			t.Errorf("%s: %s", first.Text, first.Remedy)
+		if first := f.report.Findings[0]; !strings.HasPrefix(first.Row.Text, "node 'node4.lab.test' says that it could read") || !strings.HasSuffix(first.Row.Text, want) ||
+			!strings.HasPrefix(first.Row.Remedy, "either node6.lab.test or node4.lab.test is compromised or defective") {
+			t.Errorf("%s: %s", first.Row.Text, first.Row.Remedy)
 		}
 	}
 }
@@ -282,8 +282,8 @@ func TestBrokenSSHDIsToldOnce(t *testing.T) {
 	if ok || len(got) != 5 || slices.ContainsFunc(got, func(l string) bool { return strings.Contains(l, "could not test") }) {
 		t.Errorf("%t, %q", ok, got)
 	}
-	if strings.Contains(f.report.Findings[0].Remedy, "restart ssh") || !strings.Contains(f.report.Findings[0].Remedy, "accept-host-keys") {
-		t.Errorf("what to do about another host key: %s", f.report.Findings[0].Remedy)
+	if strings.Contains(f.report.Findings[0].Row.Remedy, "restart ssh") || !strings.Contains(f.report.Findings[0].Row.Remedy, "accept-host-keys") {
+		t.Errorf("what to do about another host key: %s", f.report.Findings[0].Row.Remedy)
 	}
 }
 

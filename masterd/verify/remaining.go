@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/remaining"
@@ -113,7 +113,7 @@ func (c *check) reportDenials(n *state.Node, a rpc.NodeState) {
 	for _, d := range a.Denied[:min(len(a.Denied), maxFindings+1)] {
 		name := quoteWord(d.Name)
 		f := c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name),
-			fmt.Sprintf("it has refused the SSH keys of %s since %s, because root there ran noded deny", name, d.Since.UTC().Format(time.RFC3339))).
+			fmt.Sprintf("it has refused the SSH keys of %s since %s, because root there ran noded deny", name, clocks.FormatTime(d.Since))).
 			setCause("root has denied access with noded deny", "").setCondition(health.Denying).addPeople(sanitizeText(d.Name))
 
 		if c.s.Admin(d.Name) == nil {

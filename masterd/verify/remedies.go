@@ -104,8 +104,8 @@ func (f *Finding) setRemedies(r Repair, remedies ...finding.Remedy) {
 		remedies = []finding.Remedy{giveAdvice("the node reports too much to repeat here: check it yourself")}
 	}
 	f.Repair = r
-	f.typed.Remedies = remedies
-	f.Remedy = replaceUnprintable(textform.FormatRemedies(remedies))
+	f.Stored.Remedies = remedies
+	f.Row.Remedy = replaceUnprintable(textform.FormatRemedies(remedies))
 }
 
 // setRemedy is like setRemedies, but sets a single piece of advice in place of commands.
@@ -117,5 +117,5 @@ func (f *Finding) setRemedy(r Repair, format string, args ...any) {
 // the automatic repair.
 func (f *Finding) addManualStep(step finding.Remedy, reason string) {
 	f.Rest = step.Command + ", because " + reason
-	f.setRemedies(f.Repair, append(slices.Clone(f.typed.Remedies), step.WithCondition("then, because "+reason))...)
+	f.setRemedies(f.Repair, append(slices.Clone(f.Stored.Remedies), step.WithCondition("then, because "+reason))...)
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/pem"
 	"time"
 
+	"rolekey/internal/clocks"
 	"rolekey/internal/lastverify"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
@@ -29,7 +30,7 @@ func (c *check) checkExpiry(code, kind, name, what string, ends time.Time) *Find
 		verb, cause = " expired ", "certificates have expired"
 	}
 
-	f := c.addFinding(severity, code, kind, name, what+verb+formatTime(ends))
+	f := c.addFinding(severity, code, kind, name, what+verb+clocks.FormatTime(ends))
 	if name != "" {
 		f.groupUnder(cause)
 	}
@@ -77,18 +78,18 @@ func (c *check) checkUnreachableExpiry(n *state.Node) {
 
 	switch limit, now := ends.Add(pki.Grace), c.readExpiryClock(); {
 	case now.After(limit):
-		c.reportError(CodeClusterCert, "node", string(n.Name), "its certificates expired %s, too long ago for a renewal", ends.UTC().Format(time.RFC3339)).
-			setCause("certificates expired too long ago for a renewal", formatTime(ends)).
+		c.reportError(CodeClusterCert, "node", string(n.Name), "its certificates expired %s, too long ago for a renewal", clocks.FormatTime(ends)).
+			setCause("certificates expired too long ago for a renewal", clocks.FormatTime(ends)).
 			setRemedies(RepairNone,
 				runInCluster("gnt-node add --readd %s", n.Name).WithCondition("to add it again (this revokes its present keys)"),
 				runOnNode(n.Name, "noded leave --yes").WithCondition("then (this deletes its keys, maps and grants)"),
 				runOnNode(n.Name, "noded join -").WithCondition("then, with the join token"),
 				adviseRemoval(n))
 	case now.After(ends):
-		c.reportError(CodeClusterCert, "node", string(n.Name), "its certificates expired %s", ends.UTC().Format(time.RFC3339)).
+		c.reportError(CodeClusterCert, "node", string(n.Name), "its certificates expired %s", clocks.FormatTime(ends)).
 			groupUnder("certificates have expired").
 			setRemedies(RepairNone,
-				giveAdvice("start it before %s, and it renews them automatically within minutes", formatTime(limit)),
+				giveAdvice("start it before %s, and it renews them automatically within minutes", clocks.FormatTime(limit)),
 				adviseRemoval(n))
 	default:
 		if f := c.checkExpiry(CodeClusterCert, "node", string(n.Name), "the first of its certificates", ends); f != nil {
@@ -102,7 +103,7 @@ func (c *check) reportMissedRenewal(n *state.Node) {
 		return
 	}
 	c.addFinding("WARNING", CodeClusterCert, "node", string(n.Name),
-		"the renewal of "+n.RenewBefore.UTC().Format(time.RFC3339)+
+		"the renewal of "+clocks.FormatTime(n.RenewBefore)+
 			" has not reached it: its old certificates are still accepted").
 		setRemedies(RepairNone, giveAdvice("start it, and the master renews them within seconds"), adviseRemoval(n))
 }

@@ -106,14 +106,14 @@ func TestSleeperIsTold(t *testing.T) {
 		f.run()
 		var got []*Finding
 		for _, found := range f.report.Findings {
-			if found.Code == CodeClusterCert {
+			if found.Row.Code == CodeClusterCert {
 				got = append(got, found)
 			}
 		}
 		switch {
 		case c.want == "" && len(got) > 0:
 			t.Errorf("%s: %+v", what, got)
-		case c.want != "" && (len(got) != 1 || !strings.HasPrefix(got[0].Severity+":"+got[0].Code+":node:"+got[0].Name+":"+got[0].Text, c.want) || !strings.Contains(got[0].Remedy, c.remedy)):
+		case c.want != "" && (len(got) != 1 || !strings.HasPrefix(got[0].Row.Level+":"+got[0].Row.Code+":node:"+got[0].Row.Name+":"+got[0].Row.Text, c.want) || !strings.Contains(got[0].Row.Remedy, c.remedy)):
 			t.Errorf("%s: %+v", what, got)
 		}
 	}

@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/masterd/internal/health"
@@ -51,7 +52,7 @@ func (c *check) writeRunningRotations(running []grants.Rotation) {
 }
 
 func describeRotation(r grants.Rotation) string {
-	text := "since " + formatTime(r.Since) + ", "
+	text := "since " + clocks.FormatTime(r.Since) + ", "
 	if r.Exposed {
 		text += "somebody who is no master candidate may know the key of a root, and "
 	}

@@ -54,8 +54,8 @@ func TestRotationFindings(t *testing.T) {
 			t.Errorf("%s: %v, %q", name, err, lines)
 		case !strings.HasPrefix(lines[0], "  - "+c.want) || !strings.Contains(lines[0], "postgresql.service on node4.lab.test (it hangs)"):
 			t.Errorf("%s: %s", name, lines[0])
-		case c.want != "NOTICE" && !strings.HasSuffix(report.Findings[0].Remedy, r.Command):
-			t.Errorf("%s: the remedy is %q", name, report.Findings[0].Remedy)
+		case c.want != "NOTICE" && !strings.HasSuffix(report.Findings[0].Row.Remedy, r.Command):
+			t.Errorf("%s: the remedy is %q", name, report.Findings[0].Row.Remedy)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/lastverify"
@@ -183,17 +184,17 @@ func (c *check) checkGrantExpiry(n *state.Node, g *rpc.GrantReport, renews bool)
 
 	switch {
 	case !now.Before(g.Ends):
-		c.reportNode(n, CodeNodeGrant, "grant %s: its certificate expired %s", g.Name, formatTime(g.Ends)).
+		c.reportNode(n, CodeNodeGrant, "grant %s: its certificate expired %s", g.Name, clocks.FormatTime(g.Ends)).
 			groupUnder("certificates for services have expired").setRemedies(RepairNode, remedies...)
 	case !renews || g.Renews.IsZero() || late < min(renewalGrace, window/4):
 	case late < window/2:
 		c.addFinding("WARNING", CodeNodeGrant, "node", string(n.Name),
 			"grant "+g.Name+": its certificate should have been renewed "+
-				formatTime(g.Renews)+", and expires "+formatTime(g.Ends)).
+				clocks.FormatTime(g.Renews)+", and expires "+clocks.FormatTime(g.Ends)).
 			groupUnder(overdue).setRemedies(RepairNode, remedies...)
 	default:
 		c.reportNode(n, CodeNodeGrant, "grant %s: its certificate should have been renewed %s, and expires %s",
-			g.Name, formatTime(g.Renews), formatTime(g.Ends)).
+			g.Name, clocks.FormatTime(g.Renews), clocks.FormatTime(g.Ends)).
 			groupUnder(overdue).setRemedies(RepairNode, remedies...)
 	}
 }
@@ -217,7 +218,7 @@ func (c *check) reportUnit(n *state.Node, u rpc.UnitReport) {
 	if u.Restart {
 		action, patience = "restart", restartGrace
 	}
-	text := fmt.Sprintf("unit %s is not %sed since %s, so it uses former files: %s", u.Unit, action, formatTime(u.Since), cmp.Or(u.Problem, "it is due"))
+	text := fmt.Sprintf("unit %s is not %sed since %s, so it uses former files: %s", u.Unit, action, clocks.FormatTime(u.Since), cmp.Or(u.Problem, "it is due"))
 	cause := "services use former files until their " + action
 	detail := u.Unit + ": " + cmp.Or(u.Problem, "it is due")
 

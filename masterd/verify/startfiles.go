@@ -114,7 +114,7 @@ func (c *check) setRekeyRemedy(f *Finding, n *state.Node) {
 	}
 
 	if c.hasLostState(n) || c.facts[n.UUID].StartFiles.HasFault(startfiles.Keyring) {
-		steps := f.typed.Remedies
+		steps := f.Stored.Remedies
 		steps[0].Condition = "then, if you know the cause"
 		f.setRemedies(f.Repair, slices.Concat(c.listStartRemedies(startfiles.State), steps)...)
 	}

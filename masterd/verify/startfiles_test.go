@@ -35,8 +35,8 @@ func TestStateIsDiscardedOnlyIfAnotherIsIntact(t *testing.T) {
 		if len(c.findings) != 1 {
 			t.Fatalf("%s: got %d findings, want 1", name, len(c.findings))
 		}
-		if got := c.findings[0]; got.Repair != tc.want || !strings.HasPrefix(got.typed.Remedies[0].Command, "gnt-cluster backup") {
-			t.Errorf("%s: got %q and %q, want %q and a backup first", name, got.Repair, got.Remedy, tc.want)
+		if got := c.findings[0]; got.Repair != tc.want || !strings.HasPrefix(got.Stored.Remedies[0].Command, "gnt-cluster backup") {
+			t.Errorf("%s: got %q and %q, want %q and a backup first", name, got.Repair, got.Row.Remedy, tc.want)
 		}
 	}
 }

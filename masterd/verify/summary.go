@@ -16,7 +16,7 @@ func (c *check) writeSummary() {
 	var all finding.List
 	var errs []*Finding
 	for _, f := range c.findings {
-		all = append(all, f.AsFinding())
+		all = append(all, f.Stored)
 		if f.Error() {
 			errs = append(errs, f)
 		}
@@ -42,8 +42,8 @@ func (c *check) writeSummary() {
 	c.writeLine("  " + result)
 	if len(errs) > 0 {
 		f := slices.MinFunc(errs, func(a, b *Finding) int { return rankError(a) - rankError(b) })
-		c.writeLine(textform.VerifyWorstPrefix + f.makeRow().Describe())
-		c.writeLine(textform.VerifyAdvicePrefix + f.Remedy)
+		c.writeLine(textform.VerifyWorstPrefix + f.Row.Describe())
+		c.writeLine(textform.VerifyAdvicePrefix + f.Row.Remedy)
 	}
 }
 

@@ -29,6 +29,7 @@ import (
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/internal/rotation"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -42,8 +43,7 @@ type Nodes interface {
 	Prober
 }
 
-// ClockReader is an optional extension of Nodes. It reads a node's clock, which works even if the
-// node's map is stale. Clock returns the zero time for nodes that run an earlier release.
+// ClockReader reads a node's clock, which works even if the node's map is stale.
 type ClockReader interface {
 	Clock(ctx context.Context, node cluster.NodeID) (time.Time, error)
 }
@@ -82,25 +82,13 @@ const (
 	certError   = health.CertError
 )
 
-// options holds the parameters of a verify job, decoded from its opcode.
-type options struct {
-	ErrorCodes   bool     `json:"error_codes"`
-	IgnoreErrors []string `json:"ignore_errors"`
-	Verbose      bool     `json:"verbose"`
-	Remedies     bool     `json:"remedies"` // add a remedy after each finding
-	AllPairs     bool     `json:"all_pairs"`
-	// FailingLogins enables test logins between nodes that are expected to fail. sshd may count such
-	// failures against the source node's address.
-	FailingLogins bool `json:"failing_logins"`
-}
-
 // check holds the state of one run of verify.
 type check struct {
 	ask   Asker
 	s     *state.State
 	held  *candmap.Verified // the newest published map, against which nodes are checked
 	view  View
-	opts  options
+	opts  wire.Verify
 	out   func(line string)
 	clock func() time.Time
 	now   time.Time // when the nodes' states were queried
@@ -228,7 +216,6 @@ func Run(ctx context.Context, ask Asker, view View, op json.RawMessage, now func
 		Notices:   c.notices,
 		Coverage:  c.describeCoverage(made),
 		Kept:      kept,
-		codes:     c.opts.ErrorCodes,
 	}, ctx.Err()
 }
 

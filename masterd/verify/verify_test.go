@@ -326,7 +326,7 @@ func TestKeyThatIsDestroyed(t *testing.T) {
 	if _, got := f.run(); len(got) != 2 {
 		t.Errorf("%q", got)
 	}
-	if c := f.report.Findings[1]; c.Repair != RepairKeys || !strings.Contains(c.Remedy, "renew-crypto --new-ssh-keys") {
+	if c := f.report.Findings[1]; c.Repair != RepairKeys || !strings.Contains(c.Row.Remedy, "renew-crypto --new-ssh-keys") {
 		t.Errorf("%+v", c)
 	}
 }

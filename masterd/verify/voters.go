@@ -65,9 +65,9 @@ func (c *check) checkVoters(ctx context.Context) {
 			f.setRemedies(RepairNone, remedies...)
 
 			if cause := c.silent[id]; cause != nil {
-				own := f.typed.Remedies
+				own := f.Stored.Remedies
 				f.joinCause(cause)
-				f.setCause(cause.typed.Text, "masterd does not answer either").typed.Remedies = own
+				f.setCause(cause.Stored.Text, "masterd does not answer either").Stored.Remedies = own
 			}
 		case slices.Contains(v.RaftNonvoters, id) && !v.CaughtUp(id):
 			c.addFinding("WARNING", CodeClusterConfig, "node", c.nameNode(id), "its copy of the raft log is not up to date").

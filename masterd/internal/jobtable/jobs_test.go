@@ -375,7 +375,7 @@ func TestVerifyJob(t *testing.T) {
 	w := newWorld(t, 1, 1)
 	wantSuccess(t, w.finish(w.submit(`{"OP_ID":"OP_CLUSTER_VERIFY"}`)), `true`)
 	w.report = []string{"* Verifying", "  - ERROR: node x: y"}
-	w.findings = []*verify.Finding{{Severity: "ERROR"}}
+	w.findings = []*verify.Finding{makeFault(0, "ERROR", verify.RepairNone)}
 	j := w.finish(w.submit(`{"OP_ID":"OP_CLUSTER_VERIFY"}`))
 	wantSuccess(t, j, `false`)
 	if logOf(j) != "* Verifying\n  - ERROR: node x: y\n" {

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -288,7 +289,7 @@ func TestRepairFinishesAutolock(t *testing.T) {
 	w.finish(w.submit(autolock))
 	w.do(state.KindLock, state.LockChange{Exposed: &[]cluster.NodeID{statetest.ID(3)}})
 	old := w.secrets()
-	w.findings = []*verify.Finding{{Severity: "ERROR", Kind: "node", Name: "node3.lab.test", Node: statetest.ID(3), Repair: verify.RepairLock}}
+	w.findings = []*verify.Finding{{Row: textform.VerifyRow{Level: "ERROR", Object: "node", Name: "node3.lab.test"}, Node: statetest.ID(3), Repair: verify.RepairLock}}
 	id := w.submit(`{"OP_ID":"OP_CLUSTER_VERIFY","repair":true}`)
 	w.finish(id)
 	wantSuccess(t, w.finish(id+1), `[]`)

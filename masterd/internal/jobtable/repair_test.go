@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/textform"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/masterd/verify"
@@ -31,10 +32,11 @@ func (w *world) Repair(ctx context.Context, node cluster.NodeID) (reply rpc.Repa
 
 // makeFault is a finding about node i, or about the cluster.
 func makeFault(i int, severity string, r verify.Repair) *verify.Finding {
-	f := &verify.Finding{Severity: severity, Code: "EX", Kind: "cluster", Text: "x", Remedy: "do it", Repair: r}
+	f := &verify.Finding{Row: textform.VerifyRow{Level: severity, Code: "EX", Object: "cluster", Text: "x", Remedy: "do it"}, Repair: r}
 	if i > 0 {
-		f.Kind, f.Name, f.Node = "node", string(statetest.Name(i)), statetest.ID(i)
+		f.Row.Object, f.Row.Name, f.Node = "node", string(statetest.Name(i)), statetest.ID(i)
 	}
+	f.Stored = f.Row.AsFinding()
 	return f
 }
 
@@ -175,7 +177,8 @@ func TestRepairNeedsTheLevel(t *testing.T) {
 // TestRepairNeedsItsEffect: a fault that stays, or whose node stops answering, is not repaired.
 func TestRepairNeedsItsEffect(t *testing.T) {
 	silent := makeFault(4, "ERROR", verify.RepairNone)
-	silent.Code = verify.CodeNodeRPC
+	silent.Row.Code = verify.CodeNodeRPC
+	silent.Stored = silent.Row.AsFinding()
 	for _, kind := range []verify.Repair{verify.RepairPush, verify.RepairNode, verify.RepairKeys, verify.RepairPool} {
 		f := makeFault(4, "ERROR", kind)
 		for _, after := range []*verify.Finding{f, silent} {
@@ -184,7 +187,7 @@ func TestRepairNeedsItsEffect(t *testing.T) {
 			j := w.finish(w.submit(repairOp))
 			wantSuccess(t, j, `false`)
 			if log := logOf(j); strings.Contains(log, "REPAIRED") || !strings.Contains(log, "a second check") {
-				t.Errorf("%s, then %s: %q", kind, after.Code, log)
+				t.Errorf("%s, then %s: %q", kind, after.Row.Code, log)
 			}
 		}
 	}

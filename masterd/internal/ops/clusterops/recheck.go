@@ -21,12 +21,12 @@ type recheck struct {
 // topic groups findings by their error code and by the kind and name of the object that they are about.
 type topic struct{ code, kind, name string }
 
-func findTopic(f *verify.Finding) topic { return topic{f.Code, f.Kind, f.Name} }
+func findTopic(f *verify.Finding) topic { return topic{f.Row.Code, f.Row.Object, f.Row.Name} }
 
 func indexCauses(r verify.Report) map[topic][]string {
 	causes := map[topic][]string{}
 	for _, f := range r.Findings {
-		causes[findTopic(f)] = append(causes[findTopic(f)], f.AsFinding().Text)
+		causes[findTopic(f)] = append(causes[findTopic(f)], f.Stored.Text)
 	}
 	return causes
 }
@@ -60,10 +60,10 @@ func (c recheck) explainFailure(f *verify.Finding) string {
 	before, after := c.before[findTopic(f)], c.after[findTopic(f)]
 	isNew := func(cause string) bool { return !slices.Contains(before, cause) }
 	mayHide := func(e *verify.Finding) bool {
-		return e.Name == f.Name || (f.Node.IsZero() && e.Code == verify.CodeNodeRPC)
+		return e.Row.Name == f.Row.Name || (f.Node.IsZero() && e.Row.Code == verify.CodeNodeRPC)
 	}
 	switch {
-	case slices.Contains(after, f.AsFinding().Text):
+	case slices.Contains(after, f.Stored.Text):
 		return "not repaired: a second check finds the fault again"
 	case slices.ContainsFunc(after, isNew), slices.ContainsFunc(c.newErrors, mayHide):
 		return "not known to be repaired: a second check finds another fault"

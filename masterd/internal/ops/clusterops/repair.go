@@ -57,9 +57,9 @@ func repairFindings(ctx context.Context, r *engine.Run, op wire.Verify, report *
 	whole := len(m.second.newErrors) == 0
 	for _, f := range report.Findings {
 		if m.reportRepair(f) {
-			cured = append(cured, f.AsFinding())
+			cured = append(cured, f.Stored)
 		} else {
-			left = append(left, f.AsFinding())
+			left = append(left, f.Stored)
 			open = append(open, f.Open...)
 			whole = whole && (!f.Error() || m.isQueued(f))
 		}
@@ -69,8 +69,8 @@ func repairFindings(ctx context.Context, r *engine.Run, op wire.Verify, report *
 	}
 
 	for _, f := range m.second.newErrors {
-		m.logRow(f.Severity, f, f.Text)
-		left = append(left, f.AsFinding())
+		m.logRow(f.Row.Level, f, f.Row.Text)
+		left = append(left, f.Stored)
 	}
 
 	// An outcome belongs to no check, so it stays until the next verify.
@@ -132,21 +132,27 @@ type repairer struct {
 // report.
 const maxRepeats = 10
 
+// rewriteRow returns a row with the given level and text, and with the error code and the object of f.
+func rewriteRow(level string, f *verify.Finding, text string) textform.VerifyRow {
+	return textform.VerifyRow{Level: level, Code: f.Row.Code, Object: f.Row.Object, Name: f.Row.Name, Text: text}
+}
+
 // logRow logs text as a report line about the object of finding f. By default, lines with the same
 // level and cause are omitted after maxRepeats.
 func (m *repairer) logRow(level string, f *verify.Finding, text string) {
-	cause := level + f.AsFinding().Text
+	cause := level + f.Stored.Text
 	switch m.lines[cause]++; {
 	case m.lines[cause] <= maxRepeats || m.op.ErrorCodes || m.op.Verbose || m.op.Remedies:
-		m.r.Log(m.report.Line(level, f.Code, f.Kind, f.Name, text))
+		m.r.Log(rewriteRow(level, f, text).FormatLine(m.op.ErrorCodes))
 	case m.lines[cause] == maxRepeats+1:
-		m.r.Log(m.report.Line(level, f.Code, "cluster", "", "further lines of this kind are left out"))
+		row := textform.VerifyRow{Level: level, Code: f.Row.Code, Object: "cluster", Text: "further lines of this kind are left out"}
+		m.r.Log(row.FormatLine(m.op.ErrorCodes))
 	}
 }
 
 // addOutcome records the outcome of the repair of f as a new finding about the same object.
 func (m *repairer) addOutcome(level string, f *verify.Finding, text string, remedies ...finding.Remedy) {
-	outcome := textform.VerifyRow{Level: level, Code: f.Code, Object: f.Kind, Name: f.Name, Text: safetext.Shorten(text, state.MaxLogText)}.AsFinding()
+	outcome := rewriteRow(level, f, safetext.Shorten(text, state.MaxLogText)).AsFinding()
 	outcome.Remedies = remedies
 	m.outcomes = append(m.outcomes, outcome)
 }
@@ -157,7 +163,7 @@ func identifyRepair(f *verify.Finding) string {
 	if slices.Contains([]verify.Repair{verify.RepairPool, verify.RepairSSHKeys, verify.RepairLock}, f.Repair) {
 		return string(f.Repair)
 	}
-	return string(f.Repair) + " " + f.Name
+	return string(f.Repair) + " " + f.Row.Name
 }
 
 // needsJob reports whether repair r is carried out by a separate, later job, so that the verify job
@@ -207,7 +213,7 @@ func (m *repairer) makeRepairs(ctx context.Context) (err error) {
 // logOnce calls logRow unless the same text was already logged for the object of f. It reports whether
 // the text was new.
 func (m *repairer) logOnce(level string, f *verify.Finding, text string) bool {
-	key := f.Name + " " + text
+	key := f.Row.Name + " " + text
 	if m.loggedLines[key] {
 		return false
 	}
@@ -223,7 +229,7 @@ func (m *repairer) reportRepair(f *verify.Finding) bool {
 	level, failure := textform.VerifyWarning, ""
 	switch err := m.done[identifyRepair(f)]; {
 	case f.Repair == verify.RepairNone:
-		m.logRow(textform.VerifyNotice, f, "not repaired: "+f.Remedy)
+		m.logRow(textform.VerifyNotice, f, "not repaired: "+f.Row.Remedy)
 		return false
 	case m.r.DryRun:
 		return false
@@ -256,16 +262,16 @@ func (m *repairer) reportRepair(f *verify.Finding) bool {
 func (m *repairer) reportRest(f *verify.Finding) {
 	if f.Rest != "" {
 		m.logRow(textform.VerifyNotice, f, "left to do by hand: "+f.Rest)
-		remedies := f.AsFinding().Remedies // the last remedy is the manual step
+		remedies := f.Stored.Remedies // the last remedy is the manual step
 		m.addOutcome(textform.VerifyWarning, f, "a step is left to do by hand after the repair", remedies[max(len(remedies)-1, 0):]...)
 	}
 }
 
 func nameSubject(f *verify.Finding) string {
-	if f.Name == "" {
+	if f.Row.Name == "" {
 		return "the cluster"
 	}
-	return f.Name
+	return f.Row.Name
 }
 
 // planRepair returns the text that describes a repair, and the function that does it.
@@ -279,11 +285,11 @@ func (m *repairer) planRepair(f *verify.Finding) (string, func(context.Context) 
 	case verify.RepairKeys:
 		return "its keys of a master candidate were destroyed", func(ctx context.Context) error {
 			reply, err := c.KeyDestroy(ctx, f.Node)
-			return nodekeys.Remains(cluster.Name(f.Name), reply, err)
+			return nodekeys.Remains(cluster.Name(f.Row.Name), reply, err)
 		}
 	case verify.RepairRekey:
 		return "a job that follows gives it new keys", func(ctx context.Context) error {
-			return queueJob(ctx, m.r, ops.NodeRekey, ops.NodeRequest{Node: f.Name})
+			return queueJob(ctx, m.r, ops.NodeRekey, ops.NodeRequest{Node: f.Row.Name})
 		}
 	case verify.RepairSSHKeys:
 		return "a job that follows gives it the SSH key that it should have", func(ctx context.Context) error {
@@ -315,7 +321,7 @@ func (m *repairer) pushMap(ctx context.Context, f *verify.Finding) error {
 	spread := m.pushed
 	var problems []string
 	for _, node := range slices.Sorted(maps.Keys(spread.Faults)) {
-		if f.Name != "" && f.Name != string(node) {
+		if f.Row.Name != "" && f.Row.Name != string(node) {
 			continue
 		}
 
@@ -328,7 +334,7 @@ func (m *repairer) pushMap(ctx context.Context, f *verify.Finding) error {
 		return errors.New(strings.Join(problems, "; "))
 	}
 
-	if slices.ContainsFunc(spread.Unreachable, func(u state.Unreachable) bool { return u.Node == f.Name }) {
+	if slices.ContainsFunc(spread.Unreachable, func(u state.Unreachable) bool { return u.Node == f.Row.Name }) {
 		return errors.New("the node does not answer")
 	}
 	return nil

@@ -46,7 +46,7 @@ func verifyCluster(ctx context.Context, r *engine.Run, op wire.Verify) (json.Raw
 	ok := report.OK()
 	found := finding.List{}
 	for _, f := range report.Findings {
-		found = append(found, f.AsFinding())
+		found = append(found, f.Stored)
 	}
 	found = append(found, report.Notices...)
 	open := listOpen(report.Findings)
