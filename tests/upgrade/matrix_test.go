@@ -36,3 +36,9 @@ func forReleasesWithLevel(t *testing.T, level int, test func(*lab)) {
 		}
 	}
 }
+
+// findPrevious returns the latest release, with which the daemons and clients of this checkout work.
+func findPrevious() Release {
+	all := Releases()
+	return all[len(all)-1]
+}

@@ -1,7 +1,7 @@
 #!/bin/bash
 # released.sh VERSION writes the lists in testdata/VERSION: what that release has. The tests that
-# compare with them run in the release's own source. For the latest release it also writes
-# tools/cli/optionsreleased.txt.
+# compare with them run in the release's own source. It also freezes what a cluster of that release
+# stores. For the latest release it writes tools/cli/optionsreleased.txt and testdata/all-levels.tar.gz.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 version=${1:?usage: released.sh VERSION}
@@ -31,5 +31,5 @@ if [ "$(tail -n 1 releases)" = "$version $commit" ]; then
 	echo "# Release $version. Written by tests/upgrade/released.sh." | cat - "$src/options" >../../tools/cli/optionsreleased.txt
 fi
 
-# What commands print is taken from a cluster of that release.
-ROLEKEY_RELEASED=$version go test -vet=off -count=1 -run TestRollingUpgrade .
+# What commands print and what daemons store is taken from clusters of that release.
+ROLEKEY_RELEASED=$version go test -vet=off -count=1 -run 'TestRollingUpgrade|TestFreeze' .
