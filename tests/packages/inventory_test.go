@@ -157,10 +157,12 @@ func (s site) useKeyCommand() {
 	s.WantAgreement(s.t, agreement.Failure{Code: "remaining-other-source"})
 }
 
-// loseJournal: noded has seen the first session, and has never seen the second.
+// loseJournal: noded has seen the first session, and has never seen the second. PAM is slow to open the
+// first one, so that noded learns the login's key before its session.
 func (s site) loseJournal() {
-	s.want(0, `$ssh 127.0.0.1 'nohup sleep 7003 >/dev/null 2>&1 &'`)
-	s.Await(s.t, `grep -F "$(ssh-keygen -lf `+s.person+`.pub | cut -d' ' -f2)" /var/lib/rolekey/node/logins.json`)
+	s.want(0, `sed -i '1i session optional pam_exec.so /bin/sleep 2.5' /etc/pam.d/sshd &&
+$ssh 127.0.0.1 'nohup sleep 7003 >/dev/null 2>&1 &' && sed -i 1d /etc/pam.d/sshd`)
+	s.AwaitRecordedSession(s.t, s.person+".pub")
 	s.want(0, `systemctl stop rolekey-noded && $ssh 127.0.0.1 'nohup sleep 7004 >/dev/null 2>&1 &' &&
 journalctl --sync && journalctl -q --rotate --vacuum-size=1 && systemctl start rolekey-noded`)
 	s.AwaitIdle(s.t)
