@@ -17,6 +17,10 @@ import (
 // beacons would not do either, because their interval grows with the lease.
 const diskRound = 10 * time.Second
 
+// faultyDiskRound replaces diskRound while a candidate reports a fault, so that the error ends soon after
+// the repair.
+const faultyDiskRound = time.Second
+
 // diskPatience is how long a new fault must last before it counts. A candidate also reports a write that
 // has been waiting for two seconds, which happens now and then on a healthy machine under load.
 const diskPatience = 5 * time.Second
@@ -36,16 +40,19 @@ func (d *diskFaults) getFault(n *state.Node) string {
 // watchDisks keeps l.disks up to date until ctx is done.
 func (l *Leader) watchDisks(ctx context.Context) error {
 	for {
-		l.askAboutDisks(ctx)
-		if err := task.Pause(ctx, wake.Align(diskRound)); err != nil {
+		round := diskRound
+		if l.askAboutDisks(ctx) {
+			round = faultyDiskRound
+		}
+		if err := task.Pause(ctx, wake.Align(round)); err != nil {
 			return err
 		}
 	}
 }
 
 // askAboutDisks replaces l.disks with the answers of the candidates whose masterd answers raft. If one of
-// them does not answer this call, its last answer stays.
-func (l *Leader) askAboutDisks(ctx context.Context) {
+// them does not answer this call, its last answer stays. It reports whether any disk has a fault.
+func (l *Leader) askAboutDisks(ctx context.Context) (hasFault bool) {
 	others := slices.DeleteFunc(slices.Clone(l.cfg.Raft.State().Candidates()), func(n *state.Node) bool {
 		return n.UUID == l.cfg.Self || !l.cfg.Raft.IsAnswering(l.findServerID(n.UUID))
 	})
@@ -56,8 +63,10 @@ func (l *Leader) askAboutDisks(ctx context.Context) {
 		if r.Err != nil {
 			faults[r.Item.UUID] = l.disks.getFault(r.Item)
 		}
+		hasFault = hasFault || faults[r.Item.UUID] != ""
 	}
 	l.disks.byNode.Store(&faults)
+	return hasFault
 }
 
 // askAboutDisk returns the fault of a candidate's disk, or "" if it has none that lasts.

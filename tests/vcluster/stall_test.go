@@ -178,6 +178,32 @@ func TestG11RefusingVoterStaysAnError(t *testing.T) {
 	})
 }
 
+// TestRepairedDiskIsNoError: the error ends soon after the repair, whenever in the master's round of
+// questions that happens.
+func TestRepairedDiskIsNoError(t *testing.T) {
+	runLastingTrial(t, 3, Options{Timing: consensus.DefaultTiming}, func(s *trial) {
+		for round := range 3 {
+			free := s.Node(2).Full()
+			s.addPerson(fmt.Sprint("early", round))
+			s.Pass(time.Duration(20+3*round) * time.Second)
+			if found := s.readFindings(); len(found.SelectCode("cannot-store")) == 0 {
+				s.t.Fatalf("round %d, with a full disk: got %v, want cannot-store", round, found)
+			}
+
+			// The change needs node2's disk, because node3 is cut off.
+			free()
+			s.Partition(s.Node(3))
+			s.addPerson(fmt.Sprint("late", round))
+			s.Heal()
+			s.Pass(2 * time.Second)
+			if found := s.readFindings().SelectCode("cannot-store"); len(found) > 0 {
+				s.t.Fatalf("round %d, after the repair: got %v, want no such finding", round, found)
+			}
+			s.Settle()
+		}
+	})
+}
+
 // TestG11StallNamesLockedVoter: a voter is rebooted while another one's disk is full. Unlocking it is enough.
 func TestG11StallNamesLockedVoter(t *testing.T) {
 	runLastingTrial(t, 3, Options{Timing: consensus.DefaultTiming}, func(s *trial) {
