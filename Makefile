@@ -14,6 +14,7 @@ GOSETTINGS := CGO_ENABLED=0 GOFLAGS='-buildvcs=false -trimpath'
 LESSGC := GOGC=400
 
 # Tools of other projects. The rule at the end of this file builds them when they are needed.
+DEADCODE := .cache/tools/golang.org/x/tools/cmd/deadcode@v0.51.0/deadcode
 GOFUMPT := .cache/tools/mvdan.cc/gofumpt@v0.12.0/gofumpt
 GOVULNCHECK := .cache/tools/golang.org/x/vuln/cmd/govulncheck@v1.10.0/govulncheck
 NFPM := .cache/tools/github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.46.3/nfpm
@@ -80,9 +81,11 @@ $(TESTSUM):
 ##@ Check
 
 .PHONY: lint vulncheck cross
-lint: $(GOFUMPT) $(STATICCHECK) ## Check vet, staticcheck, formatting and shell scripts.
+lint: $(DEADCODE) $(GOFUMPT) $(STATICCHECK) ## Check vet, staticcheck, unreachable functions, formatting and shell scripts.
 	$(GOSETTINGS) $(LESSGC) $(GO) vet ./...
 	$(GOSETTINGS) $(LESSGC) $(STATICCHECK) ./...
+	@bad="$$($(GOSETTINGS) $(DEADCODE) -test ./...)"; \
+	if [ -n "$$bad" ]; then echo "neither a program nor a test reaches these functions:"; echo "$$bad"; exit 1; fi
 	@bad="$$(git ls-files -co --exclude-standard '*.go' | xargs -d '\n' $(GOFUMPT) -l)"; \
 	if [ -n "$$bad" ]; then echo "run $(GOFUMPT) -w on:"; echo "$$bad"; exit 1; fi
 	@git ls-files '*.sh' .ci/run | xargs -n 1 bash -n
