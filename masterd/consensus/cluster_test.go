@@ -272,7 +272,7 @@ func TestRaftOnTheseStores(t *testing.T) {
 	}
 	for _, m := range members {
 		m.stop(t)
-		if _, err := Audit(m.disk.store(t), m.snapshots); err != nil {
+		if _, err := auditKeys(m.disk.store(t), m.snapshots); err != nil {
 			t.Errorf("%s: %v", m.id, err)
 		}
 	}

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -26,7 +27,7 @@ func TestFailedCommitPointsToDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := founded(t, newLAN())
 		b.kill()
-		n, err := New(Config{
+		n, err := Open(context.Background(), Config{
 			ID: b.id, Logs: b.disk, Stable: reportingDisk{b.disk}, Snapshots: b.snaps, Sender: port{b.lan, b.id}, Hooks: b.lan.hooks,
 			Logger: hclog.NewNullLogger(), Fatal: func(err error) { t.Error(err) },
 		})

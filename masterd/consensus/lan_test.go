@@ -218,7 +218,7 @@ func newBox(t *testing.T, l *lan, i int) *box {
 
 func (b *box) start() {
 	b.t.Helper()
-	n, err := New(Config{
+	n, err := Open(context.Background(), Config{
 		ID: b.id, Logs: b.disk, Stable: b.disk, Snapshots: b.snaps, Sender: port{b.lan, b.id}, Hooks: b.lan.hooks,
 		Logger: hclog.NewNullLogger(), Fatal: func(err error) { b.fatal <- err }, Held: b.held,
 	})

@@ -374,9 +374,3 @@ func (n *Node) Barrier(ctx context.Context) error {
 // Kick appends an empty entry to the log, so that raft sends the followers the current commit index
 // along with it. Kick does not wait for the entry to be committed.
 func (n *Node) Kick() { n.raft.Barrier(n.findEnqueueTimeout()) }
-
-// VerifyLeader returns an error unless a majority of the voters confirms that this node is still the
-// leader.
-func (n *Node) VerifyLeader(ctx context.Context) error {
-	return addErrorCode("verify leadership", n.awaitFuture(ctx, n.raft.VerifyLeader()))
-}

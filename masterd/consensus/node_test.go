@@ -303,15 +303,12 @@ func TestCloseForgetsNobody(t *testing.T) {
 
 func TestTransferHandsLeadershipOn(t *testing.T) {
 	cluster3(t, func(t *testing.T, boxes []*box) {
-		if err := boxes[0].node.VerifyLeader(t.Context()); err != nil {
-			t.Fatal(err)
-		}
 		if err := boxes[0].node.Transfer(t.Context(), boxes[1].id); err != nil {
 			t.Fatal(err)
 		}
 		until(t, 10*time.Second, "the other leads", boxes[1].node.Leads)
-		if err := boxes[0].node.VerifyLeader(t.Context()); cluster.CodeOf(err) != cluster.CodeNotMaster {
-			t.Errorf("the former leader verifies: %v", err)
+		if boxes[0].node.Leads() {
+			t.Error("the former leader leads, too")
 		}
 	})
 }

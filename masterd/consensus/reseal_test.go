@@ -45,7 +45,7 @@ func checkWhole(t *testing.T, store *Store, snaps *Snapshots) map[seal.KeyID]int
 	if _, content, err := readSnapshot(snaps, metas[0].ID); err != nil || string(content) != "state" {
 		t.Fatalf("the newest snapshot holds %q, %v", content, err)
 	}
-	counts, err := Audit(store, snaps)
+	counts, err := auditKeys(store, snaps)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -376,7 +376,7 @@ func TestAudit(t *testing.T) {
 	if err := store.SetUint64([]byte("CurrentTerm"), 1); err != nil {
 		t.Fatal(err)
 	}
-	counts, err := Audit(store, snaps)
+	counts, err := auditKeys(store, snaps)
 	if want := map[seal.KeyID]int{first: 5, second: 4}; err != nil || !reflect.DeepEqual(counts, want) {
 		t.Fatalf("got %v, %v; want %v", counts, err, want)
 	}

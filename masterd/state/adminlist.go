@@ -2,7 +2,6 @@ package state
 
 import (
 	"net/netip"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -52,31 +51,3 @@ func originText(p netip.Prefix) string {
 
 // LogsIn reports whether the person's SSH keys give access to all nodes at the given time.
 func (s *State) LogsIn(a *Admin, at time.Time) bool { return !s.isScoped(a) && s.HasLogin(a, at) }
-
-// LastKeys checks whether a change to the named person would take away the cluster's last usable key of
-// some kind. It returns the affected kinds: "SSH key", "recipient key", or both. The argument next is
-// the person's new record, or nil if the person is being removed.
-func (s *State) LastKeys(name string, next *Admin, now time.Time) (kinds []string) {
-	admins := slices.DeleteFunc(slices.Clone(s.Admins), func(a Admin) bool { return a.Name == name })
-	if next != nil {
-		admins = append(admins, *next)
-	}
-	return s.ListLostKinds(admins, now)
-}
-
-// ListLostKinds checks whether replacing s.Admins with the given list would take away the cluster's
-// last usable key of some kind. It returns the affected kinds: "SSH key", "recipient key", or both.
-func (s *State) ListLostKinds(admins []Admin, now time.Time) (kinds []string) {
-	after := *s
-	after.Admins = admins
-	logsIn := func(a Admin) bool { return s.LogsIn(&a, now) }
-	if slices.ContainsFunc(s.Admins, logsIn) && !slices.ContainsFunc(after.Admins, logsIn) {
-		kinds = append(kinds, "SSH key")
-	}
-	unlocks := func(a Admin) bool { return a.Recipient != "" && !a.Expired(now) }
-	lost := slices.ContainsFunc(s.Admins, unlocks) && !slices.ContainsFunc(after.Admins, unlocks) && s.Lock.Shared == ""
-	if lost || (len(s.Recipients()) > 0 && len(after.Recipients()) == 0) {
-		kinds = append(kinds, "recipient key")
-	}
-	return kinds
-}

@@ -99,9 +99,6 @@ func TestG4FromNodes(t *testing.T) {
 	if got := from("alice") + ", " + from("bob"); got != "192.0.2.0/24, not listed" {
 		t.Errorf("after the node left: %s", got)
 	}
-	if last := l.S.LastKeys("alice", nil, l.Now); len(last) != 1 {
-		t.Errorf("alice is the last who can log in, and her removal would take %v", last)
-	}
 }
 
 func TestPeopleRefused(t *testing.T) {
@@ -129,22 +126,6 @@ func TestPeopleRefused(t *testing.T) {
 	old := statetest.New(t)
 	if err := set(old, person("alice", 1)); cluster.CodeOf(err) != cluster.CodeConflict {
 		t.Errorf("a map that some nodes cannot read: %v", err)
-	}
-}
-
-// TestLastKeyOfEndedAccess: a person whose access has ended is none of those who remain.
-func TestLastKeyOfEndedAccess(t *testing.T) {
-	l := crowd(t)
-	for _, a := range l.S.Admins {
-		if a.Name != "alice" {
-			a.Until = l.Now.Add(time.Minute)
-			l.Do(state.KindAdmin, state.AdminChange{Name: a.Name, Set: &a})
-		}
-	}
-	for after, want := range map[time.Duration]int{0: 0, time.Hour: 2} {
-		if last := l.S.LastKeys("alice", nil, l.Now.Add(after)); len(last) != want {
-			t.Errorf("after %s alice has the last %q, want %d kinds", after, last, want)
-		}
 	}
 }
 

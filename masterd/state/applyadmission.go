@@ -255,22 +255,6 @@ func (s *State) NextIncarnation(id cluster.NodeID) uint64 {
 	return (&draft{State: s}).nextIncarnation(id)
 }
 
-// ByIdentity returns the node whose identity key has the given hash. For a removed node, ByIdentity
-// returns the Tombstone instead.
-func (s *State) ByIdentity(pin cluster.Digest) (*Node, *Tombstone) {
-	for _, n := range s.Nodes {
-		if slices.Contains(n.Identity, pin) {
-			return n, nil
-		}
-	}
-	for _, t := range slices.Backward(s.Removed) {
-		if slices.Contains(t.Identity, pin) {
-			return nil, &t
-		}
-	}
-	return nil, nil
-}
-
 // LiveAdmissions returns the records of join tokens that can still be used, the
 // oldest first.
 func (s *State) LiveAdmissions(now time.Time) []pki.Record {

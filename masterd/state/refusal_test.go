@@ -37,7 +37,7 @@ func TestRefusals(t *testing.T) {
 		"another node's keys":    {state.KindNodeChange, state.NodeChange{Node: two, Flags: &state.FlagPatch{MasterCandidate: new(true)}, Keys: l.S.Node(three).Keys}},
 		"draining a candidate":   {state.KindNodeChange, changeFlags(3, "drained", true)}, // without removing the other flag
 		"tag with a space":       {state.KindNodeChange, state.NodeChange{Node: two, AddTags: []string{"a b"}}},
-		"tag too long":           {state.KindNodeChange, state.NodeChange{Node: two, AddTags: []string{strings.Repeat("x", state.MaxTag+1)}}},
+		"tag too long":           {state.KindNodeChange, state.NodeChange{Node: two, AddTags: []string{strings.Repeat("x", cluster.MaxTag+1)}}},
 		"voter twice":            {state.KindSetVoters, state.SetVoters{Voters: []cluster.NodeID{one, one, one}}},
 		"voter unknown":          {state.KindSetVoters, state.SetVoters{Voters: []cluster.NodeID{statetest.ID(9)}}},
 		"even voters":            {state.KindSetVoters, state.SetVoters{Voters: []cluster.NodeID{one, three}}},
@@ -124,12 +124,6 @@ func TestSmallChanges(t *testing.T) {
 	l.Do(state.KindNodeChange, state.NodeChange{Node: statetest.ID(1), AddTags: []string{"c"}, DelTags: []string{"a"}})
 	if tags := l.S.Node(statetest.ID(1)).Tags; !slices.Equal(tags, []string{"b", "c"}) {
 		t.Fatalf("tags %v", tags)
-	}
-	if n, gone := l.S.ByIdentity(statetest.Node(1).Identity); n == nil || gone != nil {
-		t.Fatal("a member's identity is not found")
-	}
-	if n, gone := l.S.ByIdentity(cluster.DigestOf(nil)); n != nil || gone != nil {
-		t.Fatal("a stranger's identity is found")
 	}
 	for i := range 3 {
 		submit(l, i+1)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -113,7 +114,7 @@ func TestRemovedNodeLeavesTombstoneAndNoWayBack(t *testing.T) {
 	admit.Record = r.ID
 	l.Do(state.KindNodeAdmit, admit)
 	l.Do(state.KindNodeRemove, state.NodeRemove{Node: statetest.ID(2)})
-	if _, gone := l.S.ByIdentity(admit.Identity); gone == nil || gone.Name != statetest.Name(2) {
+	if gone, _ := l.S.WasRemoved(statetest.ID(2)); gone.Name != statetest.Name(2) || !slices.Contains(gone.Identity, admit.Identity) {
 		t.Fatalf("the tombstone is %+v", gone)
 	}
 	if l.S.Roster().Node(statetest.ID(2)) != nil {
