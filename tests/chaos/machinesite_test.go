@@ -100,12 +100,7 @@ func (m *machineSite) Autolock(master Node) error {
 }
 
 // Recover implements Site.
-func (m *machineSite) Recover(node int) error {
-	_, err := m.recoverWithWarnings(node)
-	return err
-}
-
-func (m *machineSite) recoverWithWarnings(node int) (string, error) {
+func (m *machineSite) Recover(node int) (string, error) {
 	if isMaster(m.ctx, m.nodes[node]) {
 		return "", nil // an earlier attempt has succeeded
 	}

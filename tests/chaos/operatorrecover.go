@@ -100,11 +100,7 @@ func (o *operator) recoverCluster(ctx context.Context, e Event) error {
 // insistOnRecovery repeats a recovery, which a node refuses while it knows a leader.
 func (o *operator) insistOnRecovery(node int) (warnings string, err error) {
 	err = o.within(recovery, func() error {
-		site, ok := o.site.(warningSite)
-		if !ok {
-			return o.site.Recover(node)
-		}
-		more, err := site.recoverWithWarnings(node)
+		more, err := o.site.Recover(node)
 		warnings += more
 		return err
 	})

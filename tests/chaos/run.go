@@ -283,7 +283,6 @@ func (c *client) end(ctx context.Context) error {
 		return err
 	}
 	h := &c.record.history
-	h.Promoted = map[string]int{}
 	for _, j := range jobs {
 		promoted, err := c.listPromoted(ctx, j.ID)
 		if err != nil {
@@ -291,10 +290,8 @@ func (c *client) end(ctx context.Context) error {
 		}
 		h.Jobs = append(h.Jobs, judge.Job{
 			ID: j.ID, Status: j.Status, Ended: answerOf(j.Status) != judge.Unknown, Text: strings.Join(j.Summary, ", "),
+			Promoted: promoted,
 		})
-		for _, node := range promoted {
-			h.Promoted[node]++
-		}
 	}
 	c.record.resolve(jobs, c.world.Now())
 	// Services get their files some moments after the map. If it takes longer, the judge says so.

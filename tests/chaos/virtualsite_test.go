@@ -55,12 +55,7 @@ func (v virtualSite) Autolock(Node) error {
 }
 
 // Recover implements Site.
-func (v virtualSite) Recover(node int) error {
-	_, err := v.recoverWithWarnings(node)
-	return err
-}
-
-func (v virtualSite) recoverWithWarnings(node int) (string, error) {
+func (v virtualSite) Recover(node int) (string, error) {
 	done, err := v.c.Nodes[node].Recover(v.owner)
 	return strings.Join(done.Scopes, "\n"), err
 }

@@ -55,16 +55,11 @@ type Site interface {
 	Owner() *age.X25519Identity
 	// Autolock makes the candidates lock their disks.
 	Autolock(master Node) error
-	// Recover makes a candidate continue the cluster alone.
-	Recover(node int) error
+	// Recover makes a candidate continue the cluster alone. It returns what the recovery says about scopes.
+	Recover(node int) (warnings string, err error)
 	// Backup makes a backup. It returns what erases a node and restores the backup there, perhaps with
 	// the maps that the node had.
 	Backup(master Node) (restore func(node int, withMaps bool) error, err error)
-}
-
-// warningSite is a Site that can also return what a recovery tells root about scopes.
-type warningSite interface {
-	recoverWithWarnings(node int) (warnings string, err error)
 }
 
 // Shell is a Site with processes: sshd, and the commands with their exit codes.

@@ -32,7 +32,6 @@ type History struct {
 	Maps        []Map
 	Lines       []Line
 	Jobs        []Job
-	Promoted    map[string]int // by node: how many jobs announce its promotion
 	Restores    []Restore
 	Ends        []End
 
@@ -138,6 +137,8 @@ type Job struct {
 	Status string
 	Ended  bool
 	Text   string
+
+	Promoted []string // the nodes whose promotion the job announces
 }
 
 // End is what lies on a node at the end of the run, after all faults are over.

@@ -37,10 +37,9 @@ func quiet() *History {
 			{Credential: "old", Way: SSH, Node: "n3", Begin: 80 * s, Accepted: true},
 			{Credential: "new", Way: RPC, Node: "n1", Begin: 40 * s, Accepted: true},
 		},
-		Maps:     []Map{{"n1", 1, 7, "a"}, {"n2", 1, 7, "a"}, {"n2", 2, 7, "b"}},
-		Lines:    []Line{{Node: "n1", Text: "ssh-ed25519 AAAA mine", At: 20 * s}},
-		Jobs:     []Job{{ID: 1, Status: "error", Ended: true}},
-		Promoted: map[string]int{"n2": 1},
+		Maps:  []Map{{"n1", 1, 7, "a"}, {"n2", 1, 7, "a"}, {"n2", 2, 7, "b"}},
+		Lines: []Line{{Node: "n1", Text: "ssh-ed25519 AAAA mine", At: 20 * s}},
+		Jobs:  []Job{{ID: 1, Status: "error", Ended: true, Promoted: []string{"n2"}}},
 		Ends: []End{
 			{Node: "n1", Map: "b", Keys: []string{"role/n1", "role/n2", "person/ann"}, Lines: []string{"ssh-ed25519 AAAA mine"}, Values: map[string]string{"person/ann": "key1"}},
 			{Node: "n2", Map: "b", Keys: []string{"role/n1", "role/n2", "person/ann"}},

@@ -22,13 +22,25 @@ func findUnannounced(h *History) (faults []Fault) {
 		if !isRole || len(h.Jobs) == 0 {
 			continue
 		}
-		announced := h.Promoted[node]
+		announced := countAnnounced(h, node)
 		if seen := countPromotions(h, key); seen > announced {
 			text := fmt.Sprintf("%s became a candidate %d times, and %d jobs say so", node, seen, announced)
 			faults = append(faults, Fault{Text: text, Extract: about(h, key)})
 		}
 	}
 	return faults
+}
+
+// countAnnounced counts the promotions of a node that jobs announce.
+func countAnnounced(h *History, node string) (count int) {
+	for _, job := range h.Jobs {
+		for _, promoted := range job.Promoted {
+			if promoted == node {
+				count++
+			}
+		}
+	}
+	return count
 }
 
 // countPromotions counts the changes to Candidate between readings that do not overlap.

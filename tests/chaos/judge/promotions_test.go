@@ -17,7 +17,7 @@ func TestPromotions(t *testing.T) {
 		"after a no and a yes": {ops: []Op{no, yes}, promoted: "node2"},
 	} {
 		h := &History{
-			Start: map[string]string{key: Offline}, Ops: c.ops, Jobs: []Job{{ID: 1}}, Promoted: map[string]int{c.promoted: 1},
+			Start: map[string]string{key: Offline}, Ops: c.ops, Jobs: []Job{{ID: 1, Promoted: []string{c.promoted}}},
 			Looks: []Look{{Begin: 5, End: 6, Values: map[string]string{key: Candidate}}},
 		}
 		if a, b := findUnannounced(h), findPromotedAfterNo(h); len(a) != c.unannounced || len(b) != c.afterNo {
