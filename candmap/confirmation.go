@@ -61,35 +61,13 @@ func (l Lease) ConfirmedAt(c Clocks) time.Time {
 // savedTimes holds the two times that are kept across a restart: Lease.Last and Lease.ConfirmedAt.
 type savedTimes struct{ last, confirmed time.Time }
 
-// timeStore is an optional interface for a Store that can also save Lease.ConfirmedAt. It is separate
-// because Store is a released API and cannot get more methods.
-type timeStore interface {
-	saveTimes(savedTimes) error
-
-	// loadConfirmed returns the Lease.ConfirmedAt that saveTimes stored together with the given value
-	// of Lease.Last. ok is false if no separate confirmation time is stored, for example because the
-	// two times were equal.
-	loadConfirmed(last time.Time) (confirmed time.Time, ok bool)
-}
-
-var _ timeStore = (*FileStore)(nil)
-
-func (k *Keeper) saveTimes(t savedTimes) error {
-	if s, ok := k.cfg.Store.(timeStore); ok {
-		return s.saveTimes(t)
-	}
-	return k.cfg.Store.SaveLast(t.last)
-}
-
-// restoreLease initializes the lease at startup. The argument last is the saved timestamp of the newest
-// verified map or beacon. The argument issued is the issue time of the saved map, or zero.
-func (k *Keeper) restoreLease(last, issued time.Time) {
-	l := Restored(times.PickLater(last, issued))
+// restoreLease initializes the lease at startup from the saved times. The argument issued is the issue
+// time of the saved map, or zero.
+func (k *Keeper) restoreLease(saved Saved, issued time.Time) {
+	l := Restored(times.PickLater(saved.Last, issued))
 	l.confirmed = confirmation{wall: l.last, boot: k.cfg.Clocks().Boot}
-	if s, ok := k.cfg.Store.(timeStore); ok {
-		if confirmed, differs := s.loadConfirmed(last); differs {
-			l.confirmed.wall = confirmed
-		}
+	if !saved.Confirmed.IsZero() {
+		l.confirmed.wall = saved.Confirmed
 	}
 	k.lease.Store(&l)
 }

@@ -2,6 +2,8 @@ package candmap_test
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -15,13 +17,15 @@ const day = 24 * time.Hour
 type datedNode struct {
 	*candmap.Keeper
 	t     *testing.T
+	dir   string
 	store *candmap.FileStore
 	clock *ct.Clock
 }
 
 func newDatedNode(t *testing.T) *datedNode {
-	store, err := candmap.NewFileStore(t.TempDir())
-	n := &datedNode{t: t, store: store, clock: ct.NewClock()}
+	dir := t.TempDir()
+	store, err := candmap.NewFileStore(dir)
+	n := &datedNode{t: t, dir: dir, store: store, clock: ct.NewClock()}
 	n.check(err)
 	n.startKeeper()
 	_, err = n.Create(t.Context(), ct.Seal(ct.Map(1), 1), nil)
@@ -104,12 +108,12 @@ func TestConfirmationFollowsCorrectedClock(t *testing.T) {
 	n.wantConfirmed(time.Second)
 }
 
-// An older release updates only the file with the newest time.
+// Release 0.4.0 updates only the file with the newest time.
 func TestConfirmationAfterRollback(t *testing.T) {
 	n := newDatedNode(t)
 	n.deliverMap(-45 * day)
 	n.rebootMachine()
-	n.check(n.store.SaveLast(ct.Epoch0.Add(60 * day)))
+	n.check(os.WriteFile(filepath.Join(n.dir, "last"), []byte(ct.Epoch0.Add(60*day).Format("2006-01-02T15:04:05.000Z\n")), 0o600))
 	n.startKeeper()
 	n.wantConfirmed(60 * day)
 }

@@ -13,13 +13,13 @@ func TestReleasedConfirmedFile(t *testing.T) {
 	confirmed := time.Date(2026, 12, 1, 10, 0, 0, 0, time.UTC)
 	last := confirmed.AddDate(1, 0, 0)
 	s := OpenFileStore(t.TempDir())
-	if err := s.saveTimes(savedTimes{confirmed: confirmed, last: last}); err != nil {
+	if err := s.SaveLast(last, confirmed); err != nil {
 		t.Fatal(err)
 	}
 	if text, err := os.ReadFile(s.joinPath("confirmed")); string(text) != released {
 		t.Fatalf("the file has %q (%v), want %q", text, err, released)
 	}
-	if got, ok := s.loadConfirmed(last); !ok || !got.Equal(confirmed) {
-		t.Errorf("the file is read as %v (valid: %t), want %v", got, ok, confirmed)
+	if got, err := s.Load(); err != nil || !got.Confirmed.Equal(confirmed) {
+		t.Errorf("the file is read as %v (%v), want %v", got.Confirmed, err, confirmed)
 	}
 }

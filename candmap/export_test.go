@@ -11,3 +11,9 @@ var AssembleAfter = assembleRoster
 
 // EncodeIndex encodes the document of an index.
 var EncodeIndex = (*RosterIndex).encode
+
+// FollowMap returns the lease after a newer map has come into force.
+var FollowMap = Lease.followMap
+
+// Index returns the index document.
+func (r *Roster) Index() []byte { return r.index }

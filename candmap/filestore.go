@@ -107,6 +107,7 @@ func (s *FileStore) Load() (saved Saved, err error) {
 	if b, err := readMax(s.joinPath("last"), 64); err == nil {
 		saved.Last, _ = time.Parse(timeLayout, strings.TrimSpace(string(b)))
 	}
+	saved.Confirmed = s.loadConfirmed(saved.Last)
 	if b, err := readMax(s.joinPath("roster", "index"), 128); err == nil {
 		saved.Roster, _ = cluster.ParseDigest(strings.TrimSpace(string(b)))
 	}
@@ -180,38 +181,41 @@ func (s *FileStore) DropLink(l Link) error {
 	return removeFile(s.joinPath("chain", linkName(l)))
 }
 
-// SaveLast implements Store.
-func (s *FileStore) SaveLast(t time.Time) error {
-	return s.writeFile(s.joinPath("last"), []byte(t.UTC().Format(timeLayout)+"\n"), atomicfile.Durable(0o600))
-}
-
-// saveTimes implements timeStore. It writes t.last to the file "last". If t.confirmed differs from
-// t.last, it also writes both times to the file "confirmed"; otherwise it removes that file.
+// SaveLast implements Store. It writes the time last to the file "last". If confirmed differs from
+// last, it also writes both times to the file "confirmed"; otherwise it removes that file.
 //
-// Older releases update only the file "last". The second copy of t.last lets loadConfirmed detect that
-// "confirmed" is then outdated.
-func (s *FileStore) saveTimes(t savedTimes) error {
-	if t.confirmed.Equal(t.last) {
-		if err := s.SaveLast(t.last); err != nil {
+// Releases up to 0.4.0 update only the file "last". The second copy of that time lets loadConfirmed
+// detect that "confirmed" is then outdated.
+func (s *FileStore) SaveLast(last, confirmed time.Time) error {
+	write := func(name, text string) error {
+		return s.writeFile(s.joinPath(name), []byte(text+"\n"), atomicfile.Durable(0o600))
+	}
+	lastText := last.UTC().Format(timeLayout)
+	if confirmed.Equal(last) {
+		if err := write("last", lastText); err != nil {
 			return err
 		}
 		return os.RemoveAll(s.joinPath("confirmed"))
 	}
-	text := t.confirmed.UTC().Format(timeLayout) + " " + t.last.UTC().Format(timeLayout) + "\n"
-	if err := s.writeFile(s.joinPath("confirmed"), []byte(text), atomicfile.Durable(0o600)); err != nil {
+
+	if err := write("confirmed", confirmed.UTC().Format(timeLayout)+" "+lastText); err != nil {
 		return err
 	}
-	return s.SaveLast(t.last)
+	return write("last", lastText)
 }
 
-// loadConfirmed implements timeStore.
-func (s *FileStore) loadConfirmed(last time.Time) (time.Time, bool) {
+// loadConfirmed returns the confirmation time that SaveLast stored together with the time last, or zero
+// if it stored none.
+func (s *FileStore) loadConfirmed(last time.Time) time.Time {
 	// A read error needs no check, because it makes the parsing below fail.
 	b, _ := readMax(s.joinPath("confirmed"), 128)
 	first, second, _ := strings.Cut(strings.TrimSpace(string(b)), " ")
 	confirmed, err1 := time.Parse(timeLayout, first)
 	lastThen, err2 := time.Parse(timeLayout, second)
-	return confirmed, err1 == nil && err2 == nil && !last.After(lastThen)
+	if err1 != nil || err2 != nil || last.After(lastThen) {
+		return time.Time{}
+	}
+	return confirmed
 }
 
 // SaveRoster implements Store. It writes the documents first, then the file that points to their index,
@@ -220,8 +224,13 @@ func (s *FileStore) SaveRoster(index cluster.Digest, docs map[cluster.Digest][]b
 	return s.writeRoster(index, docs, false)
 }
 
-// writeRoster saves a roster as described for SaveRoster, and implements rosterSyncer. If sync is true,
-// it also syncs the files, so that a complete roster survives a power failure.
+// SyncRoster implements Store.
+func (s *FileStore) SyncRoster(index cluster.Digest, docs map[cluster.Digest][]byte) error {
+	return s.writeRoster(index, docs, true)
+}
+
+// writeRoster saves a roster as described for SaveRoster. If sync is true, it also syncs the files, so
+// that a complete roster survives a power failure.
 func (s *FileStore) writeRoster(index cluster.Digest, docs map[cluster.Digest][]byte, sync bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

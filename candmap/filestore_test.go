@@ -54,7 +54,7 @@ func TestStoreKeepsEverything(t *testing.T) {
 		last := ct.Epoch0.Add(1234 * time.Millisecond)
 		for i, err := range []error{
 			s.SaveCurrent(envs[0]), s.SaveCurrent(envs[1]), s.SaveLink(a, envs[0]), s.SaveLink(b, envs[1]),
-			s.SaveLast(ct.Epoch0), s.SaveLast(last), s.SaveRoster(ct.Roster(7).Hash(), ct.Roster(7).Docs()),
+			s.SaveLast(ct.Epoch0, ct.Epoch0), s.SaveLast(last, last), s.SaveRoster(ct.Roster(7).Hash(), ct.Roster(7).Docs()),
 			s.SaveRoster(r.Hash(), r.Docs()),
 		} {
 			if err != nil {
@@ -143,7 +143,7 @@ func TestFileStoreIsPrivate(t *testing.T) {
 	s := fileStore(t, dir)
 	_, envs := links(1)
 	r := ct.Roster(1)
-	if err := errors.Join(s.SaveCurrent(envs[0]), s.SaveLast(ct.Epoch0), s.SaveRoster(r.Hash(), r.Docs())); err != nil {
+	if err := errors.Join(s.SaveCurrent(envs[0]), s.SaveLast(ct.Epoch0, ct.Epoch0), s.SaveRoster(r.Hash(), r.Docs())); err != nil {
 		t.Fatal(err)
 	}
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -169,7 +169,7 @@ func TestFileStoreWithDamage(t *testing.T) {
 	_, envs := links(1)
 	r := ct.Roster(1)
 	l := candmap.Link{At: cluster.Version{Epoch: 1, Version: 1}, Hash: envs[0].Hash(), Authority: true}
-	if err := errors.Join(s.SaveCurrent(envs[0]), s.SaveLast(ct.Epoch0), s.SaveRoster(r.Hash(), r.Docs()), s.SaveLink(l, envs[0])); err != nil {
+	if err := errors.Join(s.SaveCurrent(envs[0]), s.SaveLast(ct.Epoch0, ct.Epoch0), s.SaveRoster(r.Hash(), r.Docs()), s.SaveLink(l, envs[0])); err != nil {
 		t.Fatal(err)
 	}
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -216,7 +216,7 @@ func TestFileStoreReportsErrors(t *testing.T) {
 	_, evidence := s.SaveEvidence(envs[0], envs[0])
 	_, load := s.Load()
 	for name, err := range map[string]error{
-		"SaveCurrent": s.SaveCurrent(envs[0]), "SaveLink": s.SaveLink(l, envs[0]), "SaveLast": s.SaveLast(ct.Epoch0),
+		"SaveCurrent": s.SaveCurrent(envs[0]), "SaveLink": s.SaveLink(l, envs[0]), "SaveLast": s.SaveLast(ct.Epoch0, ct.Epoch0),
 		"SaveRoster": s.SaveRoster(r.Hash(), r.Docs()), "SaveEvidence": evidence, "Load": load,
 	} {
 		if err == nil {

@@ -124,7 +124,7 @@ func (k *Keeper) load() error {
 
 	k.chain.load(saved.Links)
 	k.forks.Store(int64(saved.Forks))
-	k.restoreLease(saved.Last, time.Time{})
+	k.restoreLease(saved, time.Time{})
 	if saved.Current == nil {
 		return nil
 	}
@@ -140,7 +140,7 @@ func (k *Keeper) load() error {
 		return nil
 	}
 
-	k.restoreLease(saved.Last, m.Issued)
+	k.restoreLease(saved, m.Issued)
 	m.by = k.chain.basisOf(m.At())
 	view := &View{Map: m, Roster: k.loadRoster(m, m.Roster)}
 	if view.Roster == nil && saved.Roster != m.Roster && !saved.Roster.IsZero() {

@@ -68,13 +68,6 @@ func (l Lease) Heard(t time.Time, c Clocks) Lease {
 	return l
 }
 
-// Followed returns the lease after a newer map came into force, in a cluster whose voters' clocks may
-// differ by MaxSkew.
-//
-// Deprecated: Rolekey does not use it. A Keeper derives the permitted clock difference from the length
-// of the map's lease.
-func (l Lease) Followed(issued time.Time, c Clocks) Lease { return l.followMap(issued, MaxSkew, c) }
-
 // followMap returns the lease after a newer map has come into force. The argument issued is that map's
 // timestamp. The timestamp is not a replay even if it is earlier than l.last, because a voter that has
 // signed a map never confirms an older map afterwards.

@@ -93,10 +93,10 @@ func TestClocksOfVotersWereAhead(t *testing.T) {
 	if l.Heard(ct.Epoch0, clocks(0, 0)) != l {
 		t.Error("an earlier beacon changes the lease")
 	}
-	if next := l.Followed(ct.Epoch0, clocks(0, 0)); !next.Fresh(lease, clocks(0, 0)) || next.Fresh(lease, clocks(lease, 0)) {
+	if next := candmap.FollowMap(l, ct.Epoch0, candmap.MaxSkew, clocks(0, 0)); !next.Fresh(lease, clocks(0, 0)) || next.Fresh(lease, clocks(lease, 0)) {
 		t.Errorf("after a newer map the lease ends at %s", next.Until(lease))
 	}
-	if next := l.Followed(l.Last().Add(-candmap.MaxSkew), clocks(0, 0)); next != l {
+	if next := candmap.FollowMap(l, l.Last().Add(-candmap.MaxSkew), candmap.MaxSkew, clocks(0, 0)); next != l {
 		t.Error("a small difference of the voters' clocks changes the lease")
 	}
 }

@@ -70,10 +70,13 @@ func (s *MemStore) DropLink(l Link) error {
 }
 
 // SaveLast implements Store.
-func (s *MemStore) SaveLast(t time.Time) error {
+func (s *MemStore) SaveLast(last, confirmed time.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.saved.Last = t
+	s.saved.Last, s.saved.Confirmed = last, confirmed
+	if confirmed.Equal(last) {
+		s.saved.Confirmed = time.Time{}
+	}
 	return nil
 }
 
@@ -84,6 +87,11 @@ func (s *MemStore) SaveRoster(index cluster.Digest, docs map[cluster.Digest][]by
 	s.saved.Roster = index
 	s.docs = maps.Clone(docs)
 	return nil
+}
+
+// SyncRoster implements Store.
+func (s *MemStore) SyncRoster(index cluster.Digest, docs map[cluster.Digest][]byte) error {
+	return s.SaveRoster(index, docs)
 }
 
 // Doc implements Store.

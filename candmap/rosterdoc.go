@@ -47,9 +47,6 @@ type Roster struct {
 // Hash returns the SHA-256 of the roster's index document. A map refers to its roster by this hash.
 func (r *Roster) Hash() cluster.Digest { return r.hash }
 
-// Index returns the index document.
-func (r *Roster) Index() []byte { return r.index }
-
 // Settings returns the cluster-wide settings, or nil if the roster's index has format 1.
 func (r *Roster) Settings() *Settings { return r.settings }
 

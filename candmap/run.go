@@ -131,7 +131,7 @@ func (k *Keeper) saveLast(saved *savedTimes, every time.Duration) error {
 	if next.last.IsZero() || moved < every {
 		return nil
 	}
-	if err := k.saveTimes(next); err != nil {
+	if err := k.cfg.Store.SaveLast(next.last, next.confirmed); err != nil {
 		return fmt.Errorf("save newest time heard: %w", err)
 	}
 	*saved = next

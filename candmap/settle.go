@@ -114,23 +114,17 @@ func (k *Keeper) savePostponed() {
 	k.saveRoster(k.revoked.Load())
 }
 
-// rosterSyncer is a Store that can sync a roster to its disk.
-type rosterSyncer interface {
-	writeRoster(index cluster.Digest, docs map[cluster.Digest][]byte, sync bool) error
-}
-
 // saveRoster saves the roster of v. On a candidate it also syncs the files. After a power failure, the
 // voters need the roster to find and authenticate each other. Until they have elected a master, no node
 // could send them the roster.
 func (k *Keeper) saveRoster(v *View) {
 	d := &k.done
 	r := v.Roster
-	syncer, canSync := k.cfg.Store.(rosterSyncer)
 
 	switch {
 	case r == nil:
-	case canSync && k.cfg.Provides(v):
-		if d.synced != r && k.recordOutcome(fault.RosterUnsaved, syncer.writeRoster(r.Hash(), r.Docs(), true)) {
+	case k.cfg.Provides(v):
+		if d.synced != r && k.recordOutcome(fault.RosterUnsaved, k.cfg.Store.SyncRoster(r.Hash(), r.Docs())) {
 			k.updateDone(func() { d.roster, d.synced = r, r })
 		}
 	case d.roster == r:

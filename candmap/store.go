@@ -25,13 +25,17 @@ type Store interface {
 	Link(Link) (Envelope, error)
 	DropLink(Link) error
 
-	// SaveLast stores the timestamp of the newest verified map or beacon.
-	SaveLast(time.Time) error
+	// SaveLast stores Lease.Last, the timestamp of the newest verified map or beacon, together with
+	// Lease.ConfirmedAt.
+	SaveLast(last, confirmed time.Time) error
 
 	// SaveRoster stores the given roster documents and the hash of their index, and removes all other
 	// roster documents. Doc reads one document by hash, and returns nil for a missing document.
 	SaveRoster(index cluster.Digest, docs map[cluster.Digest][]byte) error
 	Doc(cluster.Digest) ([]byte, error)
+
+	// SyncRoster is like SaveRoster, but returns only when the roster would survive a power failure.
+	SyncRoster(index cluster.Digest, docs map[cluster.Digest][]byte) error
 
 	// SaveEvidence stores two signed documents that contradict each other. kept is false if this pair
 	// is already stored, or if the store already holds MaxForks pairs.
@@ -45,6 +49,10 @@ type Saved struct {
 	Last    time.Time      // timestamp of the newest verified map or beacon; zero if unknown
 	Roster  cluster.Digest // hash of the index of the most recently saved roster
 	Forks   int            // number of stored pairs of contradicting documents
+
+	// Confirmed is the Lease.ConfirmedAt that was saved together with Last. It is zero if the two times
+	// were equal, or if it is unknown.
+	Confirmed time.Time
 }
 
 // Link identifies one map in the chain, a node's stored history of maps. Maps that changed the signing

@@ -145,8 +145,8 @@ func TestG5DemotedLosesKeys(t *testing.T) {
 	id := second.member().id.Node
 	w.mustPush(id)
 	dir := sshkeys.KeyDir{Path: second.cfg.Paths.SSHDir()}
-	if _, err := dir.Load(); err != nil {
-		t.Fatal(err)
+	if held, err := dir.Held(); err != nil || len(held) != 1 {
+		t.Fatalf("%d ssh keys, %v", len(held), err)
 	}
 	wantCode(t, "destroying a candidate's keys", w.call(id, rpc.MethodKeyDestroy, "", struct{}{}, nil), cluster.CodeConflict)
 	second.masterd.setFail(failOnce(rpc.LocalKeysDestroy))
@@ -157,8 +157,8 @@ func TestG5DemotedLosesKeys(t *testing.T) {
 	case <-time.After(patience):
 		t.Fatal("masterd was not asked")
 	}
-	if _, err := dir.Load(); !errors.Is(err, sshkeys.ErrNoKey) {
-		t.Errorf("the ssh key: %v", err)
+	if files, err := dir.Present(); err != nil || len(files) > 0 {
+		t.Errorf("the ssh key: %q, %v", files, err)
 	}
 	var reply rpc.KeyDestroyReply
 	if err := w.call(id, rpc.MethodKeyDestroy, "", struct{}{}, &reply); err != nil || len(reply.Problems) > 0 {

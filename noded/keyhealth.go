@@ -81,15 +81,10 @@ func (m *member) probeEmergencyKey(ctx context.Context) {
 		}
 
 		m.keyHealth.account.Store(new(cmp.Or(nameSharedAccount(set.Account), "root")))
-		report = describeEmergencyKeys(findEmergencyKeys(ctx, m.ssh, set))
+		report = describeEmergencyKeys(m.ssh.ListEmergencyKeys(ctx, set))
 		return nil
 	})
 	m.keyHealth.emergencyKeys.Store(&report)
-}
-
-func findEmergencyKeys(ctx context.Context, files *sshfiles.Files, set *sshd.Settings) (found emergency.Result) {
-	files.ListEmergencyKeys(emergency.Capture(ctx, &found), set)
-	return found
 }
 
 // describeEmergencyKeys converts found to the form in which the node reports it to the master.
@@ -116,7 +111,7 @@ func describeEmergencyKeys(found emergency.Result) readiness.Node {
 // or may do so, for "rolekey ganeti". A doubt must not block an adoption, because many Ganeti sites admit
 // root only from their own networks.
 func listPossibleEmergencyKeys(ctx context.Context, files *sshfiles.Files, set *sshd.Settings) ([]string, *readiness.Obstacle) {
-	found := findEmergencyKeys(ctx, files, set)
+	found := files.ListEmergencyKeys(ctx, set)
 	return emergency.ListFingerprints(slices.Concat(found.Keys, found.Unsure)), found.Obstacle
 }
 

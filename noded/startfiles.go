@@ -7,8 +7,6 @@ import (
 	"errors"
 	"net"
 	"net/http"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -21,7 +19,6 @@ import (
 	"rolekey/noded/evict"
 	"rolekey/noded/identity"
 	"rolekey/noded/internal/deny"
-	"rolekey/noded/internal/evictfile"
 	"rolekey/noded/internal/machinecheck"
 	"rolekey/pki"
 	"rolekey/rpc"
@@ -96,7 +93,7 @@ func (m *member) listStartFiles() []startfiles.File {
 		describeNodeFile(m.file(gossipFile), m.compareGossipKeys, func() error { return m.feed.KeepGossipKeys(&rpc.CertificateReply{}) }),
 		describeNodeFile(m.file(termFile), m.checkTerm, m.rewriteTerm),
 		describeNodeFile(m.file(deny.File), m.compareDenials, m.denied.Save),
-		describeNodeFile(m.file(evict.File), m.compareEvictions, m.rewriteEvictions),
+		describeNodeFile(m.file(evict.File), m.compareEvictions, m.evicted.Rewrite),
 		describeNodeFile(m.cfg.Paths.CurrentMap(), m.compareMap, m.rewriteMap),
 		describeNodeFile(m.cfg.Paths.RosterDir(), m.checkRoster, m.rewriteMap),
 	}
@@ -212,10 +209,6 @@ func (m *member) compareEvictions() error {
 	return startfiles.RequireEqual(err == nil && slices.EqualFunc(stored.List(), m.evicted.List(), isSame), err)
 }
 
-func (m *member) rewriteEvictions() error {
-	return atomicfile.WriteJSON(m.file(evict.File), evictfile.Content{Format: evictfile.Format, Cluster: m.id.Cluster, Evicted: m.evicted.List()})
-}
-
 func (m *member) compareMap() error {
 	used := m.view().Map
 	if used == nil || !m.keeper.Ack().Durable {
@@ -251,20 +244,6 @@ func (m *member) checkRoster() error {
 	return nil
 }
 
-// syncRoster flushes the roster's files to disk, because a candidate must still have them after a power
-// failure.
-func (m *member) syncRoster() error {
-	dir := m.cfg.Paths.RosterDir()
-	entries, err := os.ReadDir(dir)
-	errs := []error{err}
-	for _, e := range entries {
-		if err := atomicfile.SyncFile(filepath.Join(dir, e.Name())); !errors.Is(err, os.ErrNotExist) {
-			errs = append(errs, err)
-		}
-	}
-	return errors.Join(append(errs, atomicfile.SyncDir(dir))...)
-}
-
 // rewriteMap saves the current map to disk, along with the roster, since the whole directory may be
 // gone. If a new map arrives in the meantime, it saves again, so that it does not leave an outdated map
 // on disk.
@@ -278,7 +257,7 @@ func (m *member) rewriteMap() error {
 		v := m.view()
 		err := store.SaveCurrent(v.Map.Envelope)
 		if v.Roster != nil {
-			err = errors.Join(err, store.SaveRoster(v.Roster.Hash(), v.Roster.Docs()), m.syncRoster())
+			err = errors.Join(err, store.SyncRoster(v.Roster.Hash(), v.Roster.Docs()))
 		}
 		if m.view() == v {
 			return err

@@ -203,7 +203,6 @@ func (w *world) caller(cert func() (*tls.Certificate, error)) *rpc.Client {
 	w.t.Helper()
 	c, err := rpc.NewClient(rpc.ClientConfig{
 		Certificate: cert, Roots: func() *pki.Roots { return w.roots }, View: w.view.Load,
-		Term: func() uint64 { return 1 },
 	})
 	w.check(err)
 	w.t.Cleanup(func() { c.Close() })

@@ -2,6 +2,7 @@ package pki
 
 import (
 	"bytes"
+	"crypto/ed25519"
 	"crypto/x509"
 	"strings"
 	"testing"
@@ -44,7 +45,7 @@ func FuzzParseCSR(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Add(der)
-	_, ed, err := GenerateSigningKey()
+	_, ed, err := ed25519.GenerateKey(nil)
 	if err != nil {
 		f.Fatal(err)
 	}

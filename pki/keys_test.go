@@ -45,7 +45,7 @@ func TestEd25519WeakKeys(t *testing.T) {
 			}
 		}
 	}
-	pub, _, err := GenerateSigningKey()
+	pub, _, err := ed25519.GenerateKey(nil)
 	if err != nil || CheckPublicKey(pub) != nil {
 		t.Error("a sound key refused")
 	}
@@ -89,7 +89,7 @@ func TestKeyPEM(t *testing.T) {
 }
 
 func TestCSR(t *testing.T) {
-	_, ed, err := GenerateSigningKey()
+	_, ed, err := ed25519.GenerateKey(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,7 +133,7 @@ func TestCSRWithForeignSignature(t *testing.T) {
 
 func TestG6NothingPrintsKeys(t *testing.T) {
 	ca := newTestCA(t)
-	_, priv, err := GenerateSigningKey()
+	_, priv, err := ed25519.GenerateKey(nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,12 +12,6 @@ import (
 	"rolekey/internal/input/usertext"
 )
 
-// ParseIdentities parses private keys for decrypting age files. text is either an age identity file or
-// an SSH private key without a passphrase.
-//
-// Deprecated: Rolekey does not use it.
-func ParseIdentities(text []byte) ([]age.Identity, error) { return recipients.Identities(text, nil) }
-
 // OpenRecovery extracts the private recovery key from the given file content. The content is either the
 // encrypted age file that "gnt-cluster init" wrote, or the already decrypted text. An encrypted file is
 // decrypted with ids. The caller should zero the key after use.

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/internal/input/recipients"
+
 	"filippo.io/age"
 	"golang.org/x/crypto/ssh"
 )
@@ -19,7 +21,7 @@ func TestOpenRecovery(t *testing.T) {
 	rec := must(NewRecovery(testCluster, []string{x.Recipient().String(), sshLine(t, edPub)}))(t)
 	private := pem.EncodeToMemory(must(ssh.MarshalPrivateKey(edKey, ""))(t))
 	for name, text := range map[string]string{"age": "# a comment\n" + x.String() + "\n", "ssh": string(private), "copied": "\ufeff  # a comment\r\n \r\n  " + x.String() + " \r\n"} {
-		ids, err := ParseIdentities([]byte(text))
+		ids, err := recipients.Identities([]byte(text), nil)
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue
@@ -49,7 +51,7 @@ func TestOpenRecovery(t *testing.T) {
 func TestG6IdentityErrorsTellNothing(t *testing.T) {
 	locked := pem.EncodeToMemory(must(ssh.MarshalPrivateKeyWithPassphrase(must(ed25519Key())(t), "", []byte("SECRET")))(t))
 	for _, text := range []string{"SECRET-" + strings.Repeat("x", 40), "", "AGE-SECRET-KEY-1SECRET", string(locked), strings.Repeat("x", 64<<10+1)} {
-		_, err := ParseIdentities([]byte(text))
+		_, err := recipients.Identities([]byte(text), nil)
 		if err == nil || strings.Contains(err.Error(), "SECRET") {
 			t.Errorf("%.20q: %v", text, err)
 		}

@@ -84,7 +84,6 @@ func AuditTo(log *audit.Log) func(Refusal) {
 		log.Write(audit.Event{
 			Act:    audit.RPCRefused,
 			Op:     r.Method,
-			Count:  r.Suppressed,
 			Caller: audit.Caller{PeerNode: r.PeerNode, PeerDigest: r.PeerDigest, Remote: r.Remote, RequestID: r.RequestID},
 		}.Of(&cluster.Error{Code: r.Reason}))
 	}
@@ -142,8 +141,8 @@ func (s *Server) audit(c *conn, r Refusal) {
 		s.cfg.Refused(r)
 	}
 
-	var ok bool
-	if r.Suppressed, ok = s.auditor.countRefusal(r.Reason, key, s.cfg.Now()); !ok {
+	suppressed, ok := s.auditor.countRefusal(r.Reason, key, s.cfg.Now())
+	if !ok {
 		return
 	}
 
@@ -151,14 +150,10 @@ func (s *Server) audit(c *conn, r Refusal) {
 		zap.String("reason", string(r.Reason)), zap.String("peer_digest", orNone(r.PeerDigest)), zap.String("peer_node", orNone(r.PeerNode)),
 		zap.String("method", r.Method), zap.String("remote", r.Remote), zap.String("request_id", r.RequestID),
 	}
-	if r.Suppressed > 0 {
-		fields = append(fields, zap.Int64("suppressed", r.Suppressed))
+	if suppressed > 0 {
+		fields = append(fields, zap.Int64("suppressed", suppressed))
 	}
 	s.log.Warn("rpc refused", fields...)
-
-	if s.cfg.Audit != nil {
-		s.cfg.Audit(r)
-	}
 }
 
 // orNone returns v.String(), or "" if v is zero.

@@ -65,10 +65,6 @@ type ClientConfig struct {
 	// tried first, and the server is authenticated as at any other address. Hints may be nil.
 	Hints func(cluster.NodeID) []netip.Addr
 
-	// Term returns the raft term to send in the Stamp of mutating calls. If it is nil, only WithStamp
-	// can supply a term.
-	Term func() uint64
-
 	// OnBehind is called when a node refuses a call because that node's map is too old. OnBehind should
 	// send the current map to the node. The refused call is then retried once. If OnBehind is nil,
 	// there is no retry.
@@ -183,22 +179,6 @@ func (c *Client) Recheck() {
 	}
 }
 
-// Forget closes the connections to a node.
-func (c *Client) Forget(node cluster.NodeID) {
-	c.mu.Lock()
-	var gone []*peer
-	for key, p := range c.peers {
-		if key.node == node {
-			gone = append(gone, p)
-			delete(c.peers, key)
-		}
-	}
-	c.mu.Unlock()
-	for _, p := range gone {
-		p.drop()
-	}
-}
-
 func (c *Client) findPeer(key peerKey) *peer {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -251,7 +231,7 @@ func (c *Client) call(ctx context.Context, to Target, m Method, arg string, req,
 }
 
 // chooseStamp returns the Stamp (map version and raft term) for a mutating call. It uses the one that
-// WithStamp put into ctx, or else builds one from the current map and term.
+// WithStamp put into ctx, or else builds one from the current map, with term 0.
 func (c *Client) chooseStamp(ctx context.Context) Stamp {
 	if s, ok := ctx.Value(stampKey{}).(Stamp); ok {
 		return s
@@ -259,9 +239,6 @@ func (c *Client) chooseStamp(ctx context.Context) Stamp {
 	var s Stamp
 	if v := c.cfg.View(); v != nil {
 		s.Version = v.At()
-	}
-	if c.cfg.Term != nil {
-		s.Term = c.cfg.Term()
 	}
 	return s
 }

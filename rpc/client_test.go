@@ -175,7 +175,7 @@ func TestDeadConnectionsAreReplaced(t *testing.T) {
 				conn.abort()
 			}
 		},
-		func() { c.Forget(ct.NodeID(4)) },
+		func() { c.forget(ct.NodeID(4)) },
 		func() { current.Store(1) }, // renewed; the old connection must not be used
 	} {
 		end()

@@ -227,7 +227,7 @@ func ask(t *testing.T, w *world, srv *node, cert *tls.Certificate, verb, path, b
 func TestRefusalIsToldCountedAndAudited(t *testing.T) {
 	w := newWorld(t)
 	records := make(chan Refusal, 10)
-	srv := w.serve(4, nil, func(c *ServerConfig) { c.Audit = func(r Refusal) { records <- r } })
+	srv := w.serve(4, nil, func(c *ServerConfig) { c.Refused = func(r Refusal) { records <- r } })
 	cert := w.cert(pki.KindCandidate, former)
 	status, _, text := ask(t, w, srv, cert, "POST", "/v1/key/create", "{}", RequestIDHeader, "0123456789abcdef")
 	var body map[string]any

@@ -291,7 +291,7 @@ func (s *node) handler(m Method, h Handler) Handler {
 func (w *world) client(kind pki.Kind, n int, to *node, edit ...func(*ClientConfig)) *Client {
 	w.t.Helper()
 	cfg := ClientConfig{
-		Roots: func() *pki.Roots { return w.roots }, View: w.view.Load, Term: func() uint64 { return 1 },
+		Roots: func() *pki.Roots { return w.roots }, View: w.view.Load,
 		Dial: func(ctx context.Context, _ netip.Addr, _ netip.AddrPort) (net.Conn, error) {
 			var d net.Dialer
 			return d.DialContext(ctx, "tcp", to.addr.String())
@@ -369,5 +369,21 @@ func wantClosed(t testing.TB, what string, c net.Conn) {
 		if err != nil {
 			return
 		}
+	}
+}
+
+// forget closes the connections to a node.
+func (c *Client) forget(node cluster.NodeID) {
+	c.mu.Lock()
+	var gone []*peer
+	for key, p := range c.peers {
+		if key.node == node {
+			gone = append(gone, p)
+			delete(c.peers, key)
+		}
+	}
+	c.mu.Unlock()
+	for _, p := range gone {
+		p.drop()
 	}
 }

@@ -31,7 +31,6 @@ type Refusal struct {
 	Method     string
 	Remote     string
 	RequestID  string
-	Suppressed int64 // refusals of this peer that went unlogged since the last logged one
 }
 
 // refusalBody is the JSON body of an error reply.

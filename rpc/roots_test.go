@@ -106,10 +106,10 @@ func TestRootsSwapped(t *testing.T) {
 		func() { roots.Store(must(pki.NewRoots(w.ca.Cert, next.Cert))) },
 		func() { roots.Store(must(pki.NewRoots(next.Cert, w.ca.Cert))) },
 		func() { server.Store(w.reissue(next, server.Load(), 4)) },
-		func() { c.Forget(ct.NodeID(4)) },
+		func() { c.forget(ct.NodeID(4)) },
 		func() { client.Store(w.reissue(next, client.Load(), 2)) },
 		func() { roots.Store(must(pki.NewRoots(next.Cert))) },
-		func() { c.Forget(ct.NodeID(4)) },
+		func() { c.forget(ct.NodeID(4)) },
 	} {
 		step()
 		if err := call(); err != nil {
@@ -122,7 +122,7 @@ func TestRootsSwapped(t *testing.T) {
 	}
 	client.Store(nil)
 	server.Store(w.cert(pki.KindServer, 4))
-	c.Forget(ct.NodeID(4))
+	c.forget(ct.NodeID(4))
 	if err := call(); cluster.CodeOf(err) != cluster.CodeIdentityMismatch {
 		t.Errorf("to a server with a certificate of the former authority: %v", err)
 	}

@@ -37,9 +37,6 @@ type ServerConfig struct {
 	// mutating.
 	Terms TermStore
 
-	// Audit is called for each refused call that is within the rate limit for logging. It may be nil.
-	Audit func(Refusal)
-
 	// Refused is called for every refused call, without a rate limit, so it must limit its own output.
 	// It may be nil.
 	Refused func(Refusal)

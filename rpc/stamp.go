@@ -112,7 +112,7 @@ func (s Stamp) check(held cluster.Version, highest Stamp) error {
 type stampKey struct{}
 
 // WithStamp returns a context that makes mutating calls carry the stamp s. Use it when the calls are
-// based on a particular map version. By default, the client uses its current map version and raft term.
+// based on a particular map version. By default, the client uses its current map version, and term 0.
 func WithStamp(ctx context.Context, s Stamp) context.Context {
 	return context.WithValue(ctx, stampKey{}, s)
 }

@@ -45,11 +45,6 @@ func (c Config) listGeneralFaults(a Account) (list fault.List) {
 	return list
 }
 
-// Judge returns the reasons why sshd's configuration would refuse login v to the given account. It
-// assumes that v's keys are in authorized_keys. c must be the effective configuration for that login
-// (see SSHD.Ask).
-func (c Config) Judge(a Account, v Visitor) []string { return c.ListFaults(a, v).ListTexts() }
-
 // ListFaults is like Judge, but returns each reason for refusing the login as a fault that identifies
 // the responsible sshd setting.
 func (c Config) ListFaults(a Account, v Visitor) fault.List {

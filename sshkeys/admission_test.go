@@ -86,7 +86,7 @@ func TestSSHDNamesTheLine(t *testing.T) {
 			continue
 		}
 		v := Visitor{From: from, Groups: []string{"root", "wheel"}, Locked: strings.Contains(c.main, "UsePAM"), Keys: []cluster.SSHKey{key}}
-		if got := conf.Judge(root, v); len(got) > 1 || (len(got) == 1) != (c.want != "") || !strings.Contains(strings.Join(got, ""), c.want) {
+		if got := conf.ListFaults(root, v).ListTexts(); len(got) > 1 || (len(got) == 1) != (c.want != "") || !strings.Contains(strings.Join(got, ""), c.want) {
 			t.Errorf("%q and %q: %q, want %q", c.main, c.more, got, c.want)
 		}
 		if files := conf.Files(); len(files) < 2 || files[0] != config {
@@ -254,7 +254,7 @@ func TestRunningOptions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := strings.Join(c.Judge(Account{Name: "root"}, Visitor{}), "\n")
+	got := strings.Join(c.ListFaults(Account{Name: "root"}, Visitor{}).ListTexts(), "\n")
 	if len(c.Port) != 1 || c.Port[0] != 2222 || !strings.Contains(got, "PermitRootLogin no (sshd's command line)") || !strings.Contains(got, "MaxSessions 0 ("+filepath.Join(dir, "config")+":5)") {
 		t.Errorf("port %d, %s", c.Port, got)
 	}

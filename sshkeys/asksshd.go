@@ -162,18 +162,3 @@ func ProbeSSHD(ctx context.Context, path string) (Version, error) {
 	}
 	return v, nil
 }
-
-// ProbeConfig runs the sshd at path and returns its effective configuration for login l. args, such as
-// -f FILE, are passed before the other arguments.
-//
-// Deprecated: Use the methods of [SSHD].
-func ProbeConfig(ctx context.Context, path string, l Login, args ...string) (Config, error) {
-	return SSHD{Path: path, Args: args}.Ask(ctx, l)
-}
-
-// CheckConfig runs sshd -t to validate sshd's configuration and host keys.
-//
-// Deprecated: Use [SSHD.Check].
-func CheckConfig(ctx context.Context, sshd string, args ...string) error {
-	return SSHD{Path: sshd, Args: args}.Check(ctx)
-}

@@ -377,7 +377,7 @@ func TestPath(t *testing.T) {
 		"AuthorizedKeysFile /etc/ssh/keys/%u-%U\r\n":                               "/etc/ssh/keys/root-0",
 		"authorizedkeysfile %h/x/../100%%%%\n":                                     "/root/100%%",
 	} {
-		if got, err := Path(text, a); err != nil || got != want {
+		if got, err := ParseConfig(text).AuthorizedKeys(a); err != nil || got != want {
 			t.Errorf("%q: %q, %v", text, got, err)
 		}
 	}
@@ -389,14 +389,14 @@ func TestPath(t *testing.T) {
 		t.Errorf("refusals %q", r)
 	}
 	for _, text := range []string{"", "authorizedkeysfile none\n", "authorizedkeysfile\n", "authorizedkeysfile %x\n", "authorizedkeysfile a%\n"} {
-		if got, err := Path(text, a); err == nil {
+		if got, err := ParseConfig(text).AuthorizedKeys(a); err == nil {
 			t.Errorf("%q: %q", text, got)
 		}
 	}
-	if _, err := Path("", a); !errors.Is(err, ErrNoAuthorizedKeysFile) {
+	if _, err := ParseConfig("").AuthorizedKeys(a); !errors.Is(err, ErrNoAuthorizedKeysFile) {
 		t.Error("no file: another error")
 	}
-	if got, err := Path("authorizedkeysfile x", Account{Home: "rel"}); err == nil {
+	if got, err := ParseConfig("authorizedkeysfile x").AuthorizedKeys(Account{Home: "rel"}); err == nil {
 		t.Errorf("relative home: %q", got)
 	}
 }

@@ -35,14 +35,6 @@ func (k ForeignKey) HasExpired(now time.Time) bool {
 	return !k.Expires.IsZero() && now.Unix() > k.Expires.Unix()
 }
 
-// ForeignKeys returns the keys in an authorized_keys file that are outside the block managed by cluster
-// id. They give access to the account regardless of the candidate map.
-//
-// Deprecated: Use [Owner.ListForeignKeys].
-func ForeignKeys(content []byte, id cluster.UUID) []ForeignKey {
-	return Owner{Cluster: id}.ListForeignKeys(content, nil)
-}
-
 // ListForeignKeys returns the keys in those lines of an authorized_keys file that cluster o does not
 // manage. zone is sshd's time zone, used to interpret expiry times; nil means this process's local
 // zone.

@@ -31,7 +31,7 @@ func TestForeignKeys(t *testing.T) {
 		k.Type:                                                   "-",
 		"":                                                       "-",
 	} {
-		found := ForeignKeys([]byte("# first\n"+text+"\n"), cluster.NewUUID())
+		found := Owner{Cluster: cluster.NewUUID()}.ListForeignKeys([]byte("# first\n"+text+"\n"), nil)
 		if (len(found) == 1) == (comment == "-") {
 			t.Errorf("%q: %d keys", text, len(found))
 			continue
@@ -56,11 +56,11 @@ func TestForeignKeysOwnBlock(t *testing.T) {
 	}
 	line := theirs.Type + " " + base64.StdEncoding.EncodeToString(theirs.Blob) + " me\n"
 	text := strings.Replace(string(block.Bytes()), "# END", line+"# END", 1)
-	found := ForeignKeys([]byte(text), id)
+	found := Owner{Cluster: id}.ListForeignKeys([]byte(text), nil)
 	if len(found) != 1 || !found[0].Key.Equal(theirs) || found[0].Line != 3 || !found[0].InBlock {
 		t.Errorf("%+v", found)
 	}
-	found = ForeignKeys([]byte(text), cluster.NewUUID())
+	found = Owner{Cluster: cluster.NewUUID()}.ListForeignKeys([]byte(text), nil)
 	if !slices.ContainsFunc(found, func(f ForeignKey) bool { return f.Key.Equal(own) }) {
 		t.Errorf("the block of another cluster: %+v", found)
 	}

@@ -34,7 +34,7 @@ func TestForeignLinesAreJudgedByOptions(t *testing.T) {
 		`restrict,command="$SSH_ORIGINAL_COMMAND"`:    false,
 	} {
 		line := options + " " + key.Type + " " + base64.StdEncoding.EncodeToString(key.Blob) + "\n"
-		got := ForeignKeys([]byte(line+block+line), id)
+		got := Owner{Cluster: id}.ListForeignKeys([]byte(line+block+line), nil)
 		if len(got) != 2 || got[0].Refuses != refuses || !got[0].AboveBlock || got[1].AboveBlock {
 			t.Errorf("%s: %+v", options, got)
 		}

@@ -71,16 +71,6 @@ func (d KeyDir) Ensure(node cluster.NodeID) (key cluster.SSHKey, created bool, e
 	return key, created, nil
 }
 
-// Load returns the public key that belongs to the private key on disk. The error wraps ErrNoKey if
-// there is no private key.
-func (d KeyDir) Load() (cluster.SSHKey, error) {
-	signer, err := d.signer()
-	if err != nil {
-		return cluster.SSHKey{}, fmt.Errorf("load ssh key: %w", err)
-	}
-	return KeyOf(signer.PublicKey()), nil
-}
-
 // Present returns the paths of Rolekey's key files that exist in the directory, including temporary
 // files left by interrupted writes. Rolekey stores no keys under other names.
 func (d KeyDir) Present() ([]string, error) {

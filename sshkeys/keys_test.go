@@ -118,7 +118,7 @@ func TestParseKeyRefuses(t *testing.T) {
 func TestKeyDirLife(t *testing.T) {
 	d := KeyDir{Path: filepath.Join(t.TempDir(), "var", "ssh dir")}
 	node := cluster.NewUUID()
-	if _, err := d.Load(); !errors.Is(err, ErrNoKey) {
+	if _, err := d.signer(); !errors.Is(err, ErrNoKey) {
 		t.Fatalf("Load before Ensure: %v", err)
 	}
 	if removed, err := d.Destroy(); err != nil || len(removed) != 0 {
@@ -132,7 +132,7 @@ func TestKeyDirLife(t *testing.T) {
 	if err != nil || created || string(again.Blob) != string(k.Blob) {
 		t.Fatalf("second Ensure: %v, created %v", err, created)
 	}
-	if loaded, err := d.Load(); err != nil || string(loaded.Blob) != string(k.Blob) {
+	if held, err := d.Held(); err != nil || len(held) != 1 || !held[0].Key.Equal(k) {
 		t.Fatalf("Load: %v", err)
 	}
 	checkMode(t, d.Path, 0o700)
@@ -237,7 +237,7 @@ func TestEnsureReplacesUnusable(t *testing.T) {
 		if _, created, err := d.Ensure(cluster.NewUUID()); err != nil || !created {
 			t.Errorf("%s: %v, created %v", name, err, created)
 		}
-		if _, err := d.Load(); err != nil {
+		if _, err := d.signer(); err != nil {
 			t.Errorf("%s: Load: %v", name, err)
 		}
 	}
@@ -310,7 +310,7 @@ func FuzzParsers(f *testing.F) {
 		if v, err := ParseVersion(b); err == nil && v.String() == "" {
 			t.Fatal("a version without text")
 		}
-		if path, err := Path(string(b), Account{Name: "root", Home: "/root"}); err == nil && !filepath.IsAbs(path) {
+		if path, err := ParseConfig(string(b)).AuthorizedKeys(Account{Name: "root", Home: "/root"}); err == nil && !filepath.IsAbs(path) {
 			t.Fatalf("relative path %q", path)
 		}
 	})

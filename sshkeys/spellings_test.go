@@ -108,7 +108,7 @@ func spellLine(k cluster.SSHKey, now time.Time) map[string]string {
 }
 
 func reportsKey(content string, k cluster.SSHKey, now time.Time) bool {
-	return slices.ContainsFunc(ForeignKeys([]byte(content), ourID), func(f ForeignKey) bool { return f.Key.Equal(k) && !f.HasExpired(now) })
+	return slices.ContainsFunc(Owner{Cluster: ourID}.ListForeignKeys([]byte(content), nil), func(f ForeignKey) bool { return f.Key.Equal(k) && !f.HasExpired(now) })
 }
 
 func mustSigner[K crypto.Signer](key K, err error) ssh.Signer {
@@ -169,7 +169,7 @@ func TestAuthorityAgainstSSHD(t *testing.T) {
 	}
 	text := "Cert-Authority " + spell(key.Type, key, changes{0: endWithNUL}) + "\n"
 	writeFile(t, n.authKey.Path, text)
-	found := ForeignKeys([]byte(text), ourID)
+	found := Owner{Cluster: ourID}.ListForeignKeys([]byte(text), nil)
 	if err := tryKey(t, n, certified, "127.77.0.9"); err != nil || len(found) != 1 || !found[0].Key.Equal(key) || found[0].Refuses {
 		t.Errorf("sshd says %v; found %+v", err, found)
 	}

@@ -102,12 +102,6 @@ func ParseConfig(sshdT string) Config {
 // ErrNoAuthorizedKeysFile means that sshd reads no authorized_keys file.
 var ErrNoAuthorizedKeysFile = errors.New("sshd reads no authorized_keys file")
 
-// Path returns the first authorized_keys file that sshd reads for account a, given the output of sshd
-// -T. It resolves relative paths against the account's home directory, and expands %h, %u, %U and %%.
-func Path(sshdT string, a Account) (string, error) {
-	return ParseConfig(sshdT).AuthorizedKeys(a)
-}
-
 // AuthorizedKeys returns the first authorized_keys file for the account.
 func (c Config) AuthorizedKeys(a Account) (string, error) {
 	all, err := c.AllAuthorizedKeys(a)

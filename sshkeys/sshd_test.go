@@ -142,7 +142,7 @@ func (n *node) keyPath() string {
 	if err != nil {
 		n.t.Fatalf("cannot run sshd as root in a mount namespace: %v: %s", err, out)
 	}
-	path, err := Path(string(out), n.account)
+	path, err := ParseConfig(string(out)).AuthorizedKeys(n.account)
 	if err != nil {
 		n.t.Fatal(err)
 	}

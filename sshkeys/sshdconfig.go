@@ -2,7 +2,6 @@ package sshkeys
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -99,20 +98,6 @@ type KeySource struct {
 	Command string // value of AuthorizedKeysCommand; empty if there is none
 	User    string // value of AuthorizedKeysCommandUser
 	PidFile string // path of sshd's PID file; empty if there is none
-}
-
-// ProbeKeySource queries sshd for the AuthorizedKeysCommand settings that apply to account. If dropIn
-// is false, it returns the settings that would apply without Rolekey's drop-in file. args are passed to
-// sshd before the other arguments.
-//
-// Deprecated: Use the methods of [SSHD].
-func ProbeKeySource(ctx context.Context, sshd, account string, dropIn bool, args ...string) (KeySource, error) {
-	l := Login{User: account}
-	if !dropIn {
-		l = l.Besides()
-	}
-	c, err := ProbeConfig(ctx, sshd, l, args...)
-	return c.Source, err
 }
 
 // Besides returns a copy of l with a source address that Rolekey's AuthorizedKeysCommand drop-in file

@@ -102,11 +102,15 @@ func TestDropInRealSSHD(t *testing.T) {
 	}
 	probe := func(account string, dropIn bool) KeySource {
 		t.Helper()
-		s, err := ProbeKeySource(t.Context(), sshd, account, dropIn, "-f", config)
+		l := Login{User: account}
+		if !dropIn {
+			l = l.Besides()
+		}
+		c, err := SSHD{Path: sshd, Args: []string{"-f", config}}.Ask(t.Context(), l)
 		if err != nil {
 			t.Fatal(err)
 		}
-		return s
+		return c.Source
 	}
 	if got := probe("root", true); got.Command != "" || got.PidFile != dir+"/pid" {
 		t.Errorf("without the drop-in: %+v", got)
@@ -132,7 +136,7 @@ func TestDropInRealSSHD(t *testing.T) {
 		t.Errorf("a foreign command beside the drop-in: %+v", got)
 	}
 	writeFile(t, config, "NoSuchOption\n")
-	if err := CheckConfig(t.Context(), sshd, "-f", config); err == nil || !strings.Contains(err.Error(), "NoSuchOption") {
+	if err := (SSHD{Path: sshd, Args: []string{"-f", config}}).Check(t.Context()); err == nil || !strings.Contains(err.Error(), "NoSuchOption") {
 		t.Errorf("a bad configuration: %v", err)
 	}
 }

@@ -75,25 +75,3 @@ func parseStandardTime(layout, text string, zone *time.Location) (time.Time, err
 	t, err := time.ParseInLocation(layout, text, findStandardZone(near))
 	return t.In(zone), err
 }
-
-// Unrepeated avoids the hour that occurs twice in the given zone when clocks are set back. If t falls
-// in that hour, Unrepeated returns the nearest unambiguous times before and after t. Otherwise both
-// results equal t.
-//
-// Deprecated: Expiry times are written in standard time, in which no hour repeats.
-func Unrepeated(t time.Time, zone *time.Location) (before, after time.Time) {
-	start, end := t.In(zone).ZoneBounds()
-	for _, change := range []time.Time{start, end} {
-		if change.IsZero() {
-			continue
-		}
-
-		_, old := change.Add(-time.Second).Zone()
-		_, now := change.Zone()
-		back := time.Duration(old-now) * time.Second
-		if back > 0 && !t.Before(change.Add(-back)) && t.Before(change.Add(back)) {
-			return change.Add(-back - time.Second), change.Add(back)
-		}
-	}
-	return t, t
-}

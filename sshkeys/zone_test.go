@@ -54,39 +54,3 @@ func TestZones(t *testing.T) {
 		}
 	}
 }
-
-// TestUnrepeated checks each minute around the changes of clocks: the texts of both
-// returned times are unambiguous.
-func TestUnrepeated(t *testing.T) {
-	zone, err := ZoneOf("Europe/Berlin")
-	if err != nil {
-		t.Skip("SKIP:", err)
-	}
-	text := func(at time.Time) string { return at.In(zone).Format("20060102150405") }
-	moved := 0
-	for _, day := range []time.Time{time.Date(2026, 3, 29, 0, 0, 0, 0, time.UTC), time.Date(2026, 10, 25, 0, 0, 0, 0, time.UTC)} {
-		seen := map[string]time.Time{}
-		for at := day.Add(-4 * time.Hour); at.Before(day.Add(6 * time.Hour)); at = at.Add(time.Second) {
-			if _, twice := seen[text(at)]; twice {
-				seen[text(at)] = time.Time{}
-			} else {
-				seen[text(at)] = at
-			}
-		}
-		for at := day.Add(-time.Hour); at.Before(day.Add(4 * time.Hour)); at = at.Add(time.Minute) {
-			before, after := Unrepeated(at, zone)
-			if before.After(at) || after.Before(at) || after.Sub(before) > 2*time.Hour+time.Second {
-				t.Fatalf("%s: %s and %s", at, before, after)
-			}
-			if !seen[text(before)].Equal(before) || !seen[text(after)].Equal(after) {
-				t.Errorf("%s: %s or %s has two meanings", at, text(before), text(after))
-			}
-			if !before.Equal(at) {
-				moved++
-			}
-		}
-	}
-	if moved != 120 {
-		t.Errorf("%d minutes were moved, want the two hours of one day", moved)
-	}
-}

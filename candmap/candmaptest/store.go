@@ -19,14 +19,15 @@ type Store struct {
 	// error, the operation fails with that error. Set it before you use the Store.
 	Fail func(op string) error
 
-	mu       sync.Mutex
-	current  []byte
-	links    map[candmap.Link][]byte
-	last     time.Time
-	roster   cluster.Digest
-	docs     map[cluster.Digest][]byte
-	evidence [][2]cluster.Digest
-	ops      []string
+	mu        sync.Mutex
+	current   []byte
+	links     map[candmap.Link][]byte
+	last      time.Time
+	confirmed time.Time // zero if it equals last
+	roster    cluster.Digest
+	docs      map[cluster.Digest][]byte
+	evidence  [][2]cluster.Digest
+	ops       []string
 }
 
 // do runs f under the lock, unless Fail returns an error.
@@ -50,7 +51,7 @@ func (s *Store) Copy() *Store {
 	defer s.mu.Unlock()
 	return &Store{
 		current: slices.Clone(s.current), links: maps.Clone(s.links), last: s.last, roster: s.roster, docs: maps.Clone(s.docs),
-		evidence: slices.Clone(s.evidence),
+		confirmed: s.confirmed, evidence: slices.Clone(s.evidence),
 	}
 }
 
@@ -87,7 +88,7 @@ func (s *Store) Load() (saved candmap.Saved, err error) {
 	err = s.do("Load", func() {
 		saved = candmap.Saved{
 			Current: slices.Clone(s.current), Links: slices.Collect(maps.Keys(s.links)),
-			Last: s.last, Roster: s.roster, Forks: len(s.evidence),
+			Last: s.last, Confirmed: s.confirmed, Roster: s.roster, Forks: len(s.evidence),
 		}
 	})
 	return saved, err
@@ -126,13 +127,23 @@ func (s *Store) DropLink(l candmap.Link) error {
 }
 
 // SaveLast implements candmap.Store.
-func (s *Store) SaveLast(t time.Time) error {
-	return s.do("SaveLast", func() { s.last = t })
+func (s *Store) SaveLast(last, confirmed time.Time) error {
+	return s.do("SaveLast", func() {
+		s.last, s.confirmed = last, confirmed
+		if confirmed.Equal(last) {
+			s.confirmed = time.Time{}
+		}
+	})
 }
 
 // SaveRoster implements candmap.Store.
 func (s *Store) SaveRoster(index cluster.Digest, docs map[cluster.Digest][]byte) error {
 	return s.do("SaveRoster", func() { s.roster, s.docs = index, maps.Clone(docs) })
+}
+
+// SyncRoster implements candmap.Store.
+func (s *Store) SyncRoster(index cluster.Digest, docs map[cluster.Digest][]byte) error {
+	return s.SaveRoster(index, docs)
 }
 
 // Doc implements candmap.Store.

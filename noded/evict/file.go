@@ -10,9 +10,19 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
-	"rolekey/noded/internal/evictfile"
 	"rolekey/rpc"
 )
+
+// format is the format version of File.
+const format = 1
+
+// fileContent is the content of File: the candidates that the local administrator has told this node to
+// refuse. An eviction is saved there before it takes effect.
+type fileContent struct {
+	Format  int            `json:"format"`
+	Cluster cluster.UUID   `json:"cluster"`
+	Evicted []rpc.Eviction `json:"evicted"`
+}
 
 // File is the name of the file in the node directory that stores the evictions. Its format is described
 // in noded/identity/README.rst.
@@ -24,15 +34,15 @@ func Open(cfg Config) (*Evictions, error) {
 	e := &Evictions{cfg: cfg, path: filepath.Join(cfg.Dir, File), saved: true}
 	e.held.Store(new([]rpc.Eviction))
 
-	var f evictfile.Content
-	ok, err := atomicfile.ReadFormat(e.path, evictfile.Format, &f)
+	var f fileContent
+	ok, err := atomicfile.ReadFormat(e.path, format, &f)
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("read evictions: %w", err)
 	case !ok:
 		return e, nil
-	case f.Format != evictfile.Format:
-		return nil, fmt.Errorf("read evictions: %s has format %d, want %d", e.path, f.Format, evictfile.Format)
+	case f.Format != format:
+		return nil, fmt.Errorf("read evictions: %s has format %d, want %d", e.path, f.Format, format)
 	case f.Cluster != cfg.Self.Cluster: // ignore a file left over from another cluster
 		return e, nil
 	}
@@ -103,6 +113,13 @@ func (e *Evictions) keep(of func(rpc.Eviction) bool) (changed bool, err error) {
 	return changed, e.save(next)
 }
 
+// Rewrite writes the current evictions to File, which may be damaged or missing.
+func (e *Evictions) Rewrite() error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.write(e.List())
+}
+
 func (e *Evictions) save(list []rpc.Eviction) error {
 	if e.saved {
 		return nil
@@ -111,7 +128,7 @@ func (e *Evictions) save(list []rpc.Eviction) error {
 }
 
 func (e *Evictions) write(list []rpc.Eviction) error {
-	err := atomicfile.WriteJSON(e.path, evictfile.Content{Format: evictfile.Format, Cluster: e.cfg.Self.Cluster, Evicted: list})
+	err := atomicfile.WriteJSON(e.path, fileContent{Format: format, Cluster: e.cfg.Self.Cluster, Evicted: list})
 	e.saved = err == nil
 	return err
 }

@@ -4,11 +4,10 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/rollbacktest"
-	"rolekey/noded/internal/evictfile"
 )
 
 func TestOlderReleasesReadFiles(t *testing.T) {
-	rollbacktest.CheckFile[evictfile.Content, struct {
+	rollbacktest.CheckFile[fileContent, struct {
 		Format  int
 		Cluster string
 		Evicted []struct {

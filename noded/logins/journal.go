@@ -21,6 +21,9 @@ import (
 type Journal interface {
 	FollowLogins(ctx context.Context, since time.Time, found func(systemd.Login)) error
 	FindLogins(ctx context.Context, pids []int) ([]systemd.Login, error)
+
+	// SyncJournal waits until everything that was logged before the call has been processed.
+	SyncJournal(ctx context.Context) error
 }
 
 const (

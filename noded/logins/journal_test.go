@@ -25,6 +25,8 @@ func (j *fakeJournal) FindLogins(_ context.Context, pids []int) ([]systemd.Login
 	return slices.DeleteFunc(slices.Clone(j.old), func(l systemd.Login) bool { return !slices.Contains(pids, l.PID) }), nil
 }
 
+func (j *fakeJournal) SyncJournal(context.Context) error { return nil }
+
 func (j *fakeJournal) FollowLogins(ctx context.Context, _ time.Time, found func(systemd.Login)) error {
 	for {
 		select {

@@ -24,12 +24,6 @@ import (
 // notifying its readers only every 250 ms.
 const entryDelay = 500 * time.Millisecond
 
-// journalSyncer is implemented by a Journal that can wait until everything logged before the call has
-// been processed.
-type journalSyncer interface {
-	SyncJournal(ctx context.Context) error
-}
-
 // lookup is a request to serveLookups to search the journal for the entries of some authenticated
 // logins.
 type lookup struct {
@@ -69,11 +63,11 @@ func (s *Sessions) requestLookup(ctx context.Context, logins []*login) bool {
 
 // serveLookups handles the journal lookups sent on s.lookups, and retries each until it succeeds. It
 // returns when ctx is done.
-func (s *Sessions) serveLookups(ctx context.Context, journal journalSyncer) error {
+func (s *Sessions) serveLookups(ctx context.Context) error {
 	for {
 		select {
 		case q := <-s.lookups:
-			try := func() (bool, error) { return s.lookUpEntries(ctx, journal, q), nil }
+			try := func() (bool, error) { return s.lookUpEntries(ctx, q), nil }
 			if err := task.Retry(ctx, task.Backoff{First: minRetry, Max: fileRetry}, try); err != nil {
 				return err
 			}
@@ -87,8 +81,8 @@ func (s *Sessions) serveLookups(ctx context.Context, journal journalSyncer) erro
 
 // lookUpEntries syncs the journal, and loads the entries of the logins in q into s.logged. It reports
 // whether the query succeeded, even if it found nothing.
-func (s *Sessions) lookUpEntries(ctx context.Context, journal journalSyncer, q lookup) bool {
-	err := journal.SyncJournal(ctx)
+func (s *Sessions) lookUpEntries(ctx context.Context, q lookup) bool {
+	err := s.cfg.Journal.SyncJournal(ctx)
 	if err == nil {
 		err = s.loadEntries(ctx, q.pids)
 	}

@@ -210,9 +210,7 @@ func (s *Sessions) Run(ctx context.Context) error {
 	g.Go("sweeps", s.repeatSweeps)
 	g.Go("journal", s.followJournal)
 	g.Go("records", s.recordLogins)
-	if journal, ok := s.cfg.Journal.(journalSyncer); ok {
-		g.Go("lookups", func(ctx context.Context) error { return s.serveLookups(ctx, journal) })
-	}
+	g.Go("lookups", s.serveLookups)
 	return g.Wait()
 }
 

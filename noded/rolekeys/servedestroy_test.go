@@ -78,7 +78,6 @@ func (w *world) connectMaster(t *testing.T) *rpc.Client {
 		Certificate: func() (*tls.Certificate, error) { return ofMaster, nil },
 		Roots:       func() *pki.Roots { return roots },
 		View:        func() *candmap.View { return view },
-		Term:        func() uint64 { return 1 },
 		Dial: func(ctx context.Context, _ netip.Addr, _ netip.AddrPort) (net.Conn, error) {
 			return network.Host(ct.Addr(1)).Dial(ctx, address)
 		},

@@ -29,11 +29,11 @@ func realLogin(t *testing.T, d *sshdtest.Server, k *Set, listed ...cluster.SSHKe
 	if err != nil {
 		return err
 	}
-	host, err := sshkeys.KeyDir{Path: filepath.Join(d.Dir, "host")}.Load()
+	host, err := sshkeys.KeyDir{Path: filepath.Join(d.Dir, "host")}.Held()
 	if err != nil {
 		return err
 	}
-	h := sshkeys.Host{Node: cluster.NodeID{9}, Name: "node9.example", Addresses: []netip.Addr{d.Addr.Addr()}, Port: d.Addr.Port(), Keys: []cluster.SSHKey{host}}
+	h := sshkeys.Host{Node: cluster.NodeID{9}, Name: "node9.example", Addresses: []netip.Addr{d.Addr.Addr()}, Port: d.Addr.Port(), Keys: []cluster.SSHKey{host[0].Key}}
 	known, err := sshkeys.KnownHostsBlock(cluster.UUID{5}, []sshkeys.Host{h})
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding/fault"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/paths"
 	"rolekey/noded/sshdtest"
 	"rolekey/sshkeys"
@@ -48,10 +49,10 @@ func TestRefusalsNameWhom(t *testing.T) {
 		{peer: peer{node: cluster.NewUUID(), name: "b"}, queried: true, refused: fault.MakeList(fault.LoginRefused, "x"), unread: fault.MakeList(fault.LoginRefused, sshkeys.ErrNoAuthorizedKeysFile.Error())},
 	}}
 	want := []string{"x", "y; that holds for logins from a", "sshd reads no authorized_keys file; that holds for logins from b"}
-	if got := l.Refusals(false); !slices.Equal(got, want) {
+	if got := textform.FormatBlockProblems(l.ListFaults(false)); !slices.Equal(got, want) {
 		t.Errorf("%q", got)
 	}
-	if got := l.Refusals(true); !slices.Equal(got, want[:2]) {
+	if got := textform.FormatBlockProblems(l.ListFaults(true)); !slices.Equal(got, want[:2]) {
 		t.Errorf("sshd asks noded: %q", got)
 	}
 }
@@ -71,7 +72,7 @@ func TestRefusedWhereItConnects(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := set.Refusals(false); len(got) > 0 != (refused == from) {
+		if got := textform.FormatBlockProblems(set.ListFaults(false)); len(got) > 0 != (refused == from) {
 			t.Errorf("refused %s: %q", where, got)
 		}
 	}

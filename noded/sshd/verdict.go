@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"rolekey/internal/finding/fault"
-	"rolekey/internal/finding/textform"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
@@ -37,11 +36,6 @@ func (v *verdict) judge(c sshkeys.Config, a sshkeys.Account, who sshkeys.Visitor
 	if err := c.Unread(a); err != nil {
 		v.unread = fault.List{{Code: fault.LoginRefused, Text: err.Error(), Setting: "AuthorizedKeysFile", Place: c.At("AuthorizedKeysFile")}}
 	}
-}
-
-// Refusals returns the result of ListFaults formatted as messages.
-func (l *Logins) Refusals(asksNoded bool) []string {
-	return textform.FormatBlockProblems(l.ListFaults(asksNoded))
 }
 
 // ListFaults returns the reasons why sshd refuses logins of candidates, each reason once. It adds

@@ -15,17 +15,14 @@ import (
 	"rolekey/sshkeys"
 )
 
-// ListEmergencyKeys returns the fingerprints of the emergency keys: the keys that certainly open the
-// account by an unrestricted line that Rolekey did not write. Revoked keys and machines' keys are left
-// out, and administrators' keys come last.
-//
-// isCertain is false if there is no such key, but a key may open the account nevertheless.
-func (f *Files) ListEmergencyKeys(ctx context.Context, set *sshd.Settings) (fingerprints []string, isCertain bool) {
+// ListEmergencyKeys returns the emergency keys: the keys that open the account by an unrestricted line
+// that Rolekey did not write. Revoked keys and machines' keys are left out, and administrators' keys
+// come last.
+func (f *Files) ListEmergencyKeys(ctx context.Context, set *sshd.Settings) emergency.Result {
 	found := f.findEmergencyKeys(ctx, set, emergency.ReadMachineKeys(f.cfg.Paths, set.Account).Has)
 	found.Keys = f.sortPeopleLast(found.Keys)
 	found.Unsure = f.sortPeopleLast(found.Unsure)
-	emergency.Publish(ctx, found)
-	return emergency.ListFingerprints(found.Keys), found.IsCertain()
+	return found
 }
 
 func (f *Files) sortPeopleLast(keys []cluster.SSHKey) []cluster.SSHKey {

@@ -225,10 +225,10 @@ func (m *machine) countEmergencyKey() string {
 	set, err := m.cfg.SSHD.Current(m.t.Context())
 	m.must(err)
 
-	switch keys, isCertain := m.ListEmergencyKeys(m.t.Context(), set); {
-	case !isCertain:
+	switch found := m.ListEmergencyKeys(m.t.Context(), set); {
+	case !found.IsCertain():
 		return unknown
-	case len(keys) == 0:
+	case len(found.Keys) == 0:
 		return missing
 	}
 	return counted

@@ -123,7 +123,7 @@ func TestLeaveWaitsForABriefWriter(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.AfterFunc(writerWait/2, func() { _ = f.Close() })
-		if err := m.Remove(t.Context()); err != nil || strings.Contains(m.read(m.keys), "ROLEKEY") {
+		if err := m.remove(t.Context()); err != nil || strings.Contains(m.read(m.keys), "ROLEKEY") {
 			t.Errorf("error %v, file is\n%s", err, m.read(m.keys))
 		}
 	})

@@ -90,7 +90,7 @@ func TestRewrittenHostLinesAreWithdrawn(t *testing.T) {
 				if got := m.read(m.cfg.Paths.RosterHosts()); got != block {
 					t.Errorf("%s: the roster's file is\n%s\nwant\n%s", script, got, block)
 				}
-			} else if err := m.Remove(t.Context()); err != nil {
+			} else if err := m.remove(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 

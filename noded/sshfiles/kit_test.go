@@ -1,6 +1,7 @@
 package sshfiles
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"testing"
@@ -80,3 +81,10 @@ func view(lease time.Duration) *candmap.View {
 }
 
 func fresh() Trust { return Trust{Fresh: true, Last: time.Now()} }
+
+// remove removes all of the cluster's entries from the SSH files, even if no key is then left with
+// which to log in as root.
+func (f *Files) remove(ctx context.Context) error {
+	_, err := f.Leave(ctx, true)
+	return err
+}

@@ -8,18 +8,10 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/noded/internal/keyblocks"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
-
-// Remove removes all of the cluster's entries from the SSH files, even if no key is then left with
-// which to log in as root.
-func (f *Files) Remove(ctx context.Context) error {
-	_, err := f.Leave(ctx, true)
-	return err
-}
 
 // Leave removes the cluster's entries from the SSH files.
 //
@@ -142,7 +134,7 @@ func (f *Files) replaceKept(set *sshd.Settings, m *candmap.Map, admitted []sshke
 // cluster, every block is left over, because a node that has lost its files could not leave.
 func (f *Files) listEarlierClusters(text []byte) []cluster.UUID {
 	if f.cfg.Cluster.IsZero() {
-		return keyblocks.ListClusters(text)
+		return ListClusters(text)
 	}
 	return sshkeys.KeptClusters(text)
 }
@@ -158,7 +150,7 @@ func (f *Files) dropKept(set *sshd.Settings, drop func(sshkeys.PersonLine) bool)
 		}
 
 		for _, id := range f.listEarlierClusters(text) {
-			lines := sshkeys.PersonLines(text, id, f.cfg.SSHD.Zone())
+			lines := sshkeys.Owner{Cluster: id}.ListPersonLines(text, f.cfg.SSHD.Zone())
 			if rest := slices.DeleteFunc(slices.Clone(lines), drop); id != f.cfg.Cluster && len(rest) < len(lines) {
 				_, err := f.asWriter(set.EarlierFile(path)).Apply(sshkeys.KeptBlock(id, rest))
 				errs = append(errs, err)

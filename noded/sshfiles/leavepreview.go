@@ -47,7 +47,7 @@ func (f *Files) listPresentPeople(set *sshd.Settings, withKept bool) (lines []ss
 		}
 		if withKept {
 			for _, id := range f.listEarlierClusters(text) {
-				lines = append(lines, sshkeys.PersonLines(text, id, f.cfg.SSHD.Zone())...)
+				lines = append(lines, sshkeys.Owner{Cluster: id}.ListPersonLines(text, f.cfg.SSHD.Zone())...)
 			}
 		}
 	}

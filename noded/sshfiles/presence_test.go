@@ -57,9 +57,9 @@ func TestSharedKeyFile(t *testing.T) {
 	one.wantSharedWith()
 	two.follow(alice)
 	one.wantSharedWith(two.cfg.Node)
-	two.must(two.Remove(t.Context()))
+	two.must(two.remove(t.Context()))
 	one.wantSharedWith()
-	one.must(one.Remove(t.Context()))
+	one.must(one.remove(t.Context()))
 	if left, _ := filepath.Glob(filepath.Join(filepath.Dir(one.keys), ".*")); len(left) > 0 {
 		t.Errorf("left: %q", left)
 	}

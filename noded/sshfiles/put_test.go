@@ -38,7 +38,7 @@ func (m *machine) forgetPlaces() { m.must(os.Remove(filepath.Join(m.cfg.Paths.No
 func (m *machine) wantPeople(path, want string) {
 	m.t.Helper()
 	var names []string
-	for _, p := range sshkeys.PersonLines([]byte(m.read(path)), m.cfg.Cluster, nil) {
+	for _, p := range (sshkeys.Owner{Cluster: m.cfg.Cluster}).ListPersonLines([]byte(m.read(path)), nil) {
 		names = append(names, p.Name)
 	}
 	if slices.Sort(names); strings.Join(names, " ") != want {
@@ -166,7 +166,7 @@ func TestLeaveWithAnUnreloadedSSHD(t *testing.T) {
 	if text := s.read(s.in("old")); strings.Count(text, "rolekey:") != 2 {
 		t.Errorf("keys of nodes are left:\n%s", text)
 	}
-	s.must(s.Remove(t.Context()))
+	s.must(s.remove(t.Context()))
 	s.wantLogin("alice", false)
 }
 

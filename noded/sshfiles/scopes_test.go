@@ -55,7 +55,7 @@ func TestLinesAreDisabledOutsideScope(t *testing.T) {
 func TestKeptLineEndsOutsideScope(t *testing.T) {
 	m := newMachine(t)
 	m.follow(bob)
-	kept := sshkeys.KeptBlock(ct.NodeID(77), sshkeys.PersonLines([]byte(m.read(m.keys)), ct.Cluster, time.UTC))
+	kept := sshkeys.KeptBlock(ct.NodeID(77), sshkeys.Owner{Cluster: ct.Cluster}.ListPersonLines([]byte(m.read(m.keys)), time.UTC))
 	m.write(m.keys, string(kept.Bytes()))
 	if m.followScope(bob, 2); !m.admits(bob) {
 		t.Errorf("the last key is gone:\n%s", m.read(m.keys))

@@ -50,7 +50,9 @@ func TestG4UndoAfterARestart(t *testing.T) {
 			}
 			m.FilterPeople(nil)
 			m.followUnheard(alice, bob)
-			people := func(text string) []sshkeys.PersonLine { return sshkeys.PersonLines([]byte(text), m.cfg.Cluster, nil) }
+			people := func(text string) []sshkeys.PersonLine {
+				return sshkeys.Owner{Cluster: m.cfg.Cluster}.ListPersonLines([]byte(text), nil)
+			}
 			same := func(a, b sshkeys.PersonLine) bool {
 				return a.Key.Equal(b.Key) && a.From == b.From && a.Until.Equal(b.Until)
 			}

@@ -37,14 +37,14 @@ func TestStrangerOfEachKind(t *testing.T) {
 	at := sshdtest.Mock(t, host, sshdtest.Everybody, nil)
 	to := rpc.SSHTarget{Address: at.Addr(), Port: at.Port(), Keys: []cluster.SSHKey{sshkeys.KeyOf(host.PublicKey())}}
 	for _, kind := range kinds {
-		if got, err := TryStrangerWith(t.Context(), kind, to, "root", netip.Addr{}); got != rpc.LoginAdmitted {
+		if got, err := Network(nil).TryStranger(t.Context(), kind, to, "root", netip.Addr{}); got != rpc.LoginAdmitted {
 			t.Errorf("%s: %s, %v", kind, got, err)
 		}
 		own, err := NewBaitOf(kind)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if r := TryLogin(t.Context(), to, "root", []ssh.Signer{own}, netip.Addr{}); r.Stranger != rpc.LoginAdmitted {
+		if r := Network(nil).TryLogin(t.Context(), to, "root", []ssh.Signer{own}, netip.Addr{}); r.Stranger != rpc.LoginAdmitted {
 			t.Errorf("%s: %+v", kind, r)
 		}
 	}

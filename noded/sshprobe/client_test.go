@@ -55,12 +55,12 @@ func newPlainClient(t *testing.T) *plainClient {
 	for _, name := range []string{"node2", "node3"} {
 		d := sshdtest.Start(t, sshdtest.OwnAddress(), "KexAlgorithms ecdh-sha2-nistp256\nCiphers aes128-ctr,aes256-ctr")
 		d.LetIn(key)
-		hostKey, err := sshkeys.KeyDir{Path: filepath.Join(d.Dir, "host")}.Load()
+		host, err := sshkeys.KeyDir{Path: filepath.Join(d.Dir, "host")}.Held()
 		requireNoError(t, err)
 
 		c.config.User = d.Account
 		c.config.LocalUser = d.Account
-		keys, address := []cluster.SSHKey{hostKey}, d.Addr.Addr()
+		keys, address := []cluster.SSHKey{host[0].Key}, d.Addr.Addr()
 		c.hosts = append(c.hosts, sshkeys.Host{
 			Node: cluster.NewUUID(), Name: cluster.Name(name + ".example"), Addresses: []netip.Addr{address}, Port: d.Addr.Port(), Keys: keys,
 		})

@@ -20,11 +20,6 @@ import (
 	"rolekey/rpc"
 )
 
-// TryLogin is [Network.TryLogin] on this machine's network.
-func TryLogin(ctx context.Context, t rpc.SSHTarget, user string, own []ssh.Signer, from netip.Addr) rpc.SSHProbeResult {
-	return Network(nil).TryLogin(ctx, t, user, own, from)
-}
-
 // TryLogin logs in to one sshd with this node's own keys and runs a command there.
 // The same connection first offers a key that nobody has authorized.
 func (n Network) TryLogin(ctx context.Context, t rpc.SSHTarget, user string, own []ssh.Signer, from netip.Addr) rpc.SSHProbeResult {

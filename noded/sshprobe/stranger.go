@@ -17,16 +17,6 @@ import (
 // newer versions of sshd block an address after a few failures.
 const loginPause = 15 * time.Second
 
-// TryStranger offers a new Ed25519 key to an sshd, which must refuse it.
-func TryStranger(ctx context.Context, t rpc.SSHTarget, user string, from netip.Addr) (rpc.LoginOutcome, error) {
-	return TryStrangerWith(ctx, cluster.DefaultSSHKey, t, user, from)
-}
-
-// TryStrangerWith is [Network.TryStranger] on this machine's network.
-func TryStrangerWith(ctx context.Context, kind cluster.SSHKeySpec, t rpc.SSHTarget, user string, from netip.Addr) (rpc.LoginOutcome, error) {
-	return Network(nil).TryStranger(ctx, kind, t, user, from)
-}
-
 // TryStranger tests that the sshd at t refuses an unknown key. It offers a newly generated key of the
 // given kind, and returns the outcome of the login.
 func (n Network) TryStranger(ctx context.Context, kind cluster.SSHKeySpec, t rpc.SSHTarget, user string, from netip.Addr) (rpc.LoginOutcome, error) {

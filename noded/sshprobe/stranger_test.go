@@ -53,7 +53,7 @@ func TestProbeStranger(t *testing.T) {
 		{"nobody listens", target(netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), 1), key), rpc.LoginCutOff, "connect"},
 		{"no host key", target(closed), rpc.LoginUndecided, "no host key"},
 	} {
-		got, err := TryStranger(t.Context(), c.to, "root", netip.Addr{})
+		got, err := Network(nil).TryStranger(t.Context(), cluster.DefaultSSHKey, c.to, "root", netip.Addr{})
 		if got != c.want || (c.text == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.text) {
 			t.Errorf("%s: %s, %v; want %s, %q", c.name, got, err, c.want, c.text)
 		}

@@ -77,13 +77,17 @@ func (s *store) Link(l candmap.Link) (candmap.Envelope, error) {
 
 func (s *store) DropLink(candmap.Link) error { return nil } // others may need it
 
-func (s *store) SaveLast(time.Time) error { return nil }
+func (s *store) SaveLast(_, _ time.Time) error { return nil }
 
 func (s *store) SaveRoster(_ cluster.Digest, docs map[cluster.Digest][]byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.docs = docs
 	return nil
+}
+
+func (s *store) SyncRoster(index cluster.Digest, docs map[cluster.Digest][]byte) error {
+	return s.SaveRoster(index, docs)
 }
 
 func (s *store) Doc(d cluster.Digest) ([]byte, error) {

@@ -7,8 +7,6 @@
 package emergency
 
 import (
-	"context"
-
 	"rolekey/cluster"
 	"rolekey/internal/readiness"
 	"rolekey/internal/safetext"
@@ -82,19 +80,4 @@ func ListFingerprints(keys []cluster.SSHKey) []string {
 		list[i] = k.Fingerprint()
 	}
 	return list
-}
-
-type resultKey struct{}
-
-// Capture returns a context in which Publish stores its result in *into. It gives noded the whole Result
-// of sshfiles.Files.ListEmergencyKeys, whose released signature has room for only a part of it.
-func Capture(ctx context.Context, into *Result) context.Context {
-	return context.WithValue(ctx, resultKey{}, into)
-}
-
-// Publish hands r to the caller of Capture. It does nothing if ctx does not come from Capture.
-func Publish(ctx context.Context, r Result) {
-	if into, ok := ctx.Value(resultKey{}).(*Result); ok {
-		*into = r
-	}
 }

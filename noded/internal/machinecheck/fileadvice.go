@@ -13,8 +13,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/safetext"
-	"rolekey/noded/internal/keyblocks"
 	"rolekey/noded/sshd"
+	"rolekey/noded/sshfiles"
 	"rolekey/sshkeys"
 )
 
@@ -72,7 +72,7 @@ func adviseOnReading(f sshkeys.File) remedies {
 func (m *Machine) adviseOnLinkedBlock(path string) remedies {
 	script := fmt.Sprintf(`/ ROLEKEY %s/d;/ rolekey:[^ ]*$/d`, m.Cluster)
 	text, _ := os.ReadFile(path) // if the file is unreadable, the suggested sed command will say so
-	if slices.ContainsFunc(keyblocks.ListClusters(text), func(id cluster.UUID) bool { return id != m.Cluster }) {
+	if slices.ContainsFunc(sshfiles.ListClusters(text), func(id cluster.UUID) bool { return id != m.Cluster }) {
 		script = fmt.Sprintf(`/# BEGIN ROLEKEY %s/,/# END ROLEKEY %[1]s/{%s}`, m.Cluster, script)
 	}
 	return runHere("sed -i --follow-symlinks '"+script+"' "+safetext.QuoteWord(path),

@@ -10,7 +10,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/safetext"
-	"rolekey/noded/internal/keyblocks"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshfiles"
 	"rolekey/rpc"
@@ -40,7 +39,7 @@ func checkSharing(ctx context.Context, m *Machine, r *result) {
 
 	for i, text := range texts {
 		path := set.Reads()[i]
-		for _, id := range keyblocks.ListClusters(text) {
+		for _, id := range sshfiles.ListClusters(text) {
 			if id == m.Cluster {
 				checkAccounts(ctx, m, set, path, r)
 			} else {

@@ -12,7 +12,7 @@ import (
 
 	"rolekey/cluster"
 	_ "rolekey/internal/testing/seeded"
-	"rolekey/noded/internal/keyblocks"
+	"rolekey/noded/sshfiles"
 )
 
 func TestExplainSharing(t *testing.T) {
@@ -71,7 +71,7 @@ func TestRemoveBlockLocksNobodyOut(t *testing.T) {
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got := keyblocks.ListClusters([]byte(text)); len(got) != 1 || got[0] != id {
+	if got := sshfiles.ListClusters([]byte(text)); len(got) != 1 || got[0] != id {
 		t.Errorf("blocks of %v", got)
 	}
 	runShell(t, removeBlock(file, id).formatLine())

@@ -1,5 +1,4 @@
-// Package keyblocks finds the blocks that any cluster has written into a file of authorized keys.
-package keyblocks
+package sshfiles
 
 import (
 	"regexp"
