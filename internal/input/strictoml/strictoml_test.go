@@ -34,6 +34,28 @@ func TestDecode(t *testing.T) {
 	}
 }
 
+// TestUnknownKeyInArrayOfTables: the error has the line of the item with the key, although earlier items,
+// values and comments contain the same name.
+func TestUnknownKeyInArrayOfTables(t *testing.T) {
+	type config struct {
+		Peers []struct {
+			Name string `toml:"name"`
+		} `toml:"peers"`
+	}
+	for name, c := range map[string]struct{ text, want string }{
+		"first item":   {"[[peers]]\nport = 1\n[[peers]]\nport = 2\n", `f.toml:2: unknown key "peers.port"`},
+		"later item":   {"[[peers]]\nname = 'a'\n\n# port = 1\n[[peers]]\nname = 'b'\nport = 2\n", `f.toml:7: unknown key "peers.port"`},
+		"after a text": {"[[peers]]\nname = '''\nport = 1\n'''\n[[peers]]\nport = 2\n", `f.toml:6: unknown key "peers.port"`},
+		"inline items": {"peers = [\n  {name = 'a'},\n  {name = 'b', port = 2},\n]\n", `f.toml:3: unknown key "peers.port"`},
+		"nested table": {"[[peers]]\nname = 'a'\n[[peers]]\n[peers.more]\n", `f.toml:4: unknown key "peers.more"`},
+		"other array":  {"[[peers]]\nname = 'a'\n[[peer]]\nname = 'b'\n", `f.toml:3: unknown key "peer"`},
+	} {
+		if err := Decode("f.toml", c.text, new(config)); err == nil || err.Error() != c.want {
+			t.Errorf("%s: got %v, want %q", name, err, c.want)
+		}
+	}
+}
+
 func TestDecodeSyntax(t *testing.T) {
 	var into struct{}
 	err := Decode("f.toml", "a = 1\nb = = 2\n", &into)
