@@ -17,15 +17,23 @@ import (
 
 // fakeJournal has some entries at the start, and gets more from a channel.
 type fakeJournal struct {
-	old  []systemd.Login
-	news chan systemd.Login
+	old     []systemd.Login
+	news    chan systemd.Login
+	resumed chan struct{} // no sync completes until it is closed
 }
 
 func (j *fakeJournal) FindLogins(_ context.Context, pids []int) ([]systemd.Login, error) {
 	return slices.DeleteFunc(slices.Clone(j.old), func(l systemd.Login) bool { return !slices.Contains(pids, l.PID) }), nil
 }
 
-func (j *fakeJournal) SyncJournal(context.Context) error { return nil }
+func (j *fakeJournal) SyncJournal(ctx context.Context) error {
+	select {
+	case <-j.resumed:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
 
 func (j *fakeJournal) FollowLogins(ctx context.Context, _ time.Time, found func(systemd.Login)) error {
 	for {
@@ -48,7 +56,7 @@ func (o *office) newEntry(c *sshdtest.Client, name string) systemd.Login {
 
 // startWithJournal restarts noded with a journal, and returns when it follows the journal.
 func (o *office) startWithJournal(old ...systemd.Login) *fakeJournal {
-	j := &fakeJournal{old, make(chan systemd.Login)}
+	j := &fakeJournal{old, make(chan systemd.Login), make(chan struct{})}
 	o.runWithJournal(j)
 	j.news <- systemd.Login{}
 	return j

@@ -1,41 +1,17 @@
 package logins
 
 import (
-	"context"
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/noded/internal/systemd"
 	"rolekey/sshkeys"
 )
-
-// stalledJournal completes a sync when resumed is closed.
-type stalledJournal struct {
-	fakeJournal
-	resumed chan struct{}
-}
-
-func (j *stalledJournal) SyncJournal(ctx context.Context) error {
-	select {
-	case <-j.resumed:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-func (o *office) startWithStalledJournal() *stalledJournal {
-	j := &stalledJournal{fakeJournal{news: make(chan systemd.Login)}, make(chan struct{})}
-	o.runWithJournal(j)
-	j.news <- systemd.Login{}
-	return j
-}
 
 // TestG4UnloggedLogins: the files count when the journal has passed the logins, without a report.
 func TestG4UnloggedLogins(t *testing.T) {
 	t.Parallel()
 	o := newOffice(t, "ExposeAuthInfo yes")
-	j := o.startWithStalledJournal()
+	j := o.startWithJournal()
 	alice := o.login("alice")
 	awaitTicks()
 	carol := o.login("carol")
@@ -54,7 +30,7 @@ func TestG4UnloggedLogins(t *testing.T) {
 func TestG4DroppedEntriesEndNothingOnDoubt(t *testing.T) {
 	t.Parallel()
 	o := newOffice(t, "ExposeAuthInfo yes")
-	j := o.startWithStalledJournal()
+	j := o.startWithJournal()
 	alice, carol := o.loginTogether("alice", "carol")
 
 	close(j.resumed)
