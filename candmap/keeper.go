@@ -13,6 +13,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding/fault"
 	"rolekey/internal/newer"
+	"rolekey/internal/wake"
 )
 
 // Keeper holds the current map and roster of one node. Every access check reads them, so reading is
@@ -274,10 +275,7 @@ func (k *Keeper) setLease(l Lease) {
 		l = l.withConfirmation(now)
 	}
 	k.lease.Store(&l)
-	select {
-	case k.wake <- struct{}{}:
-	default:
-	}
+	wake.Poke(k.wake)
 }
 
 // newNoMapError returns the error that explains why this node holds no map.

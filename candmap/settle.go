@@ -11,6 +11,7 @@ import (
 	"rolekey/internal/clocks"
 	"rolekey/internal/finding/fault"
 	"rolekey/internal/finding/textform"
+	"rolekey/internal/wake"
 )
 
 // done records which view was last applied, and which map and roster were last saved. The Keeper finds
@@ -96,10 +97,7 @@ func (k *Keeper) settle(ctx context.Context, all bool) {
 		k.savePostponed()
 		return
 	}
-	select {
-	case k.later <- struct{}{}:
-	default:
-	}
+	wake.Poke(k.later)
 }
 
 // savePostponed does the writes that Keeper.settle may postpone. It saves the roster, and also the

@@ -16,6 +16,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/audit"
+	"rolekey/internal/wake"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -234,7 +235,7 @@ func (m *member) auditAllAccess(isFirstMap bool) {
 		m.audit.Write(e)
 	}
 
-	poke(m.logged.listed)
+	wake.Poke(m.logged.listed)
 }
 
 // auditAccessChanges writes an audit event for each person and node whose SSH access to this node has

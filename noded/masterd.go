@@ -115,7 +115,7 @@ func (d *Daemon) serveView(ctx context.Context, _ *struct{}) (any, error) {
 	if err == nil && known == m.serial.Load() {
 		ctx, cancel := context.WithTimeout(ctx, viewPoll)
 		defer cancel()
-		_ = pause(ctx, viewPoll, news)
+		_ = wake.Pause(ctx, viewPoll, news)
 	}
 
 	v := m.keeper.View()
@@ -156,11 +156,11 @@ func (m *member) followMasterd(ctx context.Context) error {
 		m.takeOffered(ctx)
 		m.masterd.LookLocked(ctx)
 
-		if err := pause(ctx, wake.Align(masterdPollInterval), news); err != nil {
+		if err := wake.Pause(ctx, wake.Align(masterdPollInterval), news); err != nil {
 			return err
 		}
 		if m.serial.Load() != serial && m.masterd.Idle() && !m.candidate(m.keeper.View()) {
-			if err := pause(ctx, pacer.ChoosePause(v, masterdBatchDelay), nil); err != nil {
+			if err := wake.Pause(ctx, pacer.ChoosePause(v, masterdBatchDelay), nil); err != nil {
 				return err
 			}
 		}

@@ -14,7 +14,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/audit"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
 	"rolekey/noded/entry"
 	"rolekey/noded/hooks"
 	"rolekey/noded/hostkeys"
@@ -264,12 +263,4 @@ func (m *member) changed() {
 	m.address.Poke()
 	m.role.Look()
 	m.grants.Look()
-}
-
-// poke wakes the loop that reads c.
-func poke(c chan struct{}) { wake.Poke(c) }
-
-// pause waits until d has elapsed or c is signalled. It returns an error if ctx ends first.
-func pause(ctx context.Context, d time.Duration, c <-chan struct{}) error {
-	return wake.Pause(ctx, d, c)
 }

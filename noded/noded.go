@@ -124,7 +124,7 @@ func (d *Daemon) Reload() {
 		m.auditAllAccess(false)
 		m.upkeep.Recheck()
 		m.news.Ring()
-		poke(m.hosts.Wake)
+		wake.Poke(m.hosts.Wake)
 	}
 }
 
@@ -145,7 +145,7 @@ func (d *Daemon) superviseMember(ctx context.Context, ready func()) error {
 			wait = retryStart
 		}
 		d.set(nil, err)
-		if err := pause(ctx, wait, d.wake); err != nil {
+		if err := wake.Pause(ctx, wait, d.wake); err != nil {
 			return err
 		}
 	}
@@ -226,7 +226,7 @@ func (d *Daemon) runningMember() *running {
 // master's first request follows immediately and needs a fresh map.
 func (d *Daemon) startUp(ctx context.Context, n entry.News) error {
 	d.first.Store(&n)
-	poke(d.wake)
+	wake.Poke(d.wake)
 
 	for {
 		changed := d.changed.Wait()
@@ -258,7 +258,7 @@ func (d *Daemon) shutDown() (resume func()) {
 	}
 	return func() {
 		d.leaving.Store(false)
-		poke(d.wake)
+		wake.Poke(d.wake)
 	}
 }
 
@@ -330,7 +330,7 @@ func (d *Daemon) awaitMember(ctx context.Context) (*running, error) {
 		if m := d.runningMember(); m != nil {
 			return m, nil
 		}
-		if pause(ctx, slack.Add(askWait), changed) != nil {
+		if wake.Pause(ctx, slack.Add(askWait), changed) != nil {
 			return nil, cluster.Errorf(cluster.CodeUnavailable, "this node serves no cluster")
 		}
 	}

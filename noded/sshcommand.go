@@ -9,6 +9,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding/fault"
 	"rolekey/internal/slack"
+	"rolekey/internal/wake"
 	"rolekey/noded/sshcommand"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
@@ -71,7 +72,7 @@ func (m *member) awaitFresh(ctx context.Context) *candmap.View {
 	for {
 		news := m.news.Wait()
 		v := m.keeper.View()
-		if v.Map == nil || m.trusts(v) || m.hasBeenFresh.Load() || pause(ctx, slack.Add(askWait), news) != nil {
+		if v.Map == nil || m.trusts(v) || m.hasBeenFresh.Load() || wake.Pause(ctx, slack.Add(askWait), news) != nil {
 			return m.keeper.View()
 		}
 	}

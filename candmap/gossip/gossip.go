@@ -71,10 +71,7 @@ func (g *Gossip) Rekey(use cluster.Secret, accept ...cluster.Secret) error {
 	g.mu.Lock()
 	g.keys = keys
 	g.mu.Unlock()
-	select {
-	case g.rekeyed <- struct{}{}:
-	default:
-	}
+	wake.Poke(g.rekeyed)
 	return nil
 }
 

@@ -3,6 +3,8 @@ package gossip
 import (
 	"bytes"
 	"sync"
+
+	"rolekey/internal/wake"
 )
 
 // mailbox queues received messages without ever blocking memberlist. It is small and returns the newest
@@ -44,10 +46,7 @@ func (m *mailbox) put(msg []byte) putResult {
 	}
 	m.msgs = append(m.msgs, bytes.Clone(msg))
 
-	select {
-	case m.ready <- struct{}{}:
-	default:
-	}
+	wake.Poke(m.ready)
 	return result
 }
 

@@ -81,10 +81,7 @@ func New(cfg Config) (*Holder, error) {
 
 // Poke makes Run check the cluster address at once. It never blocks.
 func (h *Holder) Poke() {
-	select {
-	case h.wake <- struct{}{}:
-	default:
-	}
+	wake.Poke(h.wake)
 }
 
 // Status returns the state of the cluster address as of the last check.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"rolekey/internal/clocks"
 	"rolekey/internal/grants"
 	"rolekey/pki/services"
 )
@@ -17,10 +18,8 @@ var errDates = errors.New("this node's clock shows")
 // maxStepBack is how far the clock may be set back before the files are checked again.
 const maxStepBack = time.Minute
 
-func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
-
 func describeDates(cert *x509.Certificate, now time.Time) error {
-	return fmt.Errorf("it is valid from %s to %s, and %w %s", formatTime(cert.NotBefore), formatTime(cert.NotAfter), errDates, formatTime(now))
+	return fmt.Errorf("it is valid from %s to %s, and %w %s", clocks.FormatTime(cert.NotBefore), clocks.FormatTime(cert.NotAfter), errDates, clocks.FormatTime(now))
 }
 
 // checkDates returns an error if the certificate is not yet valid or has expired at the time now.
@@ -56,7 +55,7 @@ func (f *Follower) markPostdated(err error, due []*grants.Item) error {
 	for _, i := range due {
 		files, _ := f.cfg.Files.Files(i.Name) // disk errors are reported by updateFiles
 		if certs := parseCertificates(files[grants.CertFile]); len(certs) > 0 && now.Before(certs[0].NotBefore) {
-			return fmt.Errorf("%w; %w %s", err, errDates, formatTime(now))
+			return fmt.Errorf("%w; %w %s", err, errDates, clocks.FormatTime(now))
 		}
 	}
 	return err
@@ -78,7 +77,7 @@ func (f *Follower) checkFileDates(k *known, i *grants.Item) error {
 	for _, name := range i.ListAuthorities() {
 		if a := k.Trust.Authority(name); a != nil && a.Revoked.Updated.Sub(now) > grants.Backdate {
 			return fmt.Errorf("the revocation list of authority %s is not yet valid: it was made at %s, and %w %s",
-				name, formatTime(a.Revoked.Updated), errDates, formatTime(now))
+				name, clocks.FormatTime(a.Revoked.Updated), errDates, clocks.FormatTime(now))
 		}
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/audit"
+	"rolekey/internal/clocks"
 	"rolekey/internal/grants"
 	"rolekey/internal/task"
 	"rolekey/pki"
@@ -90,7 +91,7 @@ func (f *Follower) issue(ctx context.Context, want Want, k *known, due []*grants
 	if errors.Is(err, errDates) && !reply.Time.IsZero() {
 		// Keep the request, because certificates for new keys would get the same dates.
 		isOld = false
-		err = fmt.Errorf("%w; the master's clock shows %s", err, formatTime(reply.Time))
+		err = fmt.Errorf("%w; the master's clock shows %s", err, clocks.FormatTime(reply.Time))
 	}
 
 	useless := errors.Is(err, errRevoked) || errors.Is(err, errNotIssued) || isOld

@@ -23,6 +23,8 @@ import (
 	"syscall"
 	"time"
 
+	"rolekey/internal/wake"
+
 	"github.com/fsnotify/fsnotify"
 	"go.uber.org/zap"
 )
@@ -58,7 +60,7 @@ func (w *Watcher) Set(files []string) {
 		return
 	}
 	w.files = slices.Clone(files)
-	poke(w.set)
+	wake.Poke(w.set)
 }
 
 // News returns a channel that is signalled after a watched file changes. Several changes may be merged
@@ -83,7 +85,7 @@ func (w *Watcher) reportChange(path string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	maps.DeleteFunc(w.quiet, func(f string, _ bool) bool { return f == path || strings.HasPrefix(f, path+"/") })
-	poke(w.news)
+	wake.Poke(w.news)
 }
 
 // Run watches until ctx ends.
@@ -252,11 +254,4 @@ func (s *session) follow(wanted map[string]id) (added bool, err error) {
 	}
 
 	return added, nil
-}
-
-func poke(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }
