@@ -352,4 +352,10 @@ func removeFile(path string) error {
 
 // readMax reads a file that should have at most limit bytes. It returns nil if the file does not exist.
 // If the file is longer, it returns the first limit+1 bytes, which the caller then rejects as damaged.
-func readMax(path string, limit int64) ([]byte, error) { return atomicfile.ReadUpTo(path, limit+1) }
+func readMax(path string, limit int64) ([]byte, error) {
+	b, err := atomicfile.ReadFileStart(path, limit+1)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return b, err
+}

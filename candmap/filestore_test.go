@@ -1,6 +1,7 @@
 package candmap_test
 
 import (
+	"bytes"
 	"errors"
 	"io/fs"
 	"os"
@@ -245,4 +246,20 @@ func TestEvidenceIsBounded(t *testing.T) {
 			t.Errorf("%d pairs were kept, the limit is %d", kept, candmap.MaxForks)
 		}
 	})
+}
+
+// TestOverlongMapIsDamage: noded must start, and accept another map.
+func TestOverlongMapIsDamage(t *testing.T) {
+	dir := t.TempDir()
+	text := append(ct.Seal(ct.Map(1), 1).Encode(), bytes.Repeat([]byte(" "), candmap.MaxEnvelope)...)
+	if err := os.WriteFile(filepath.Join(dir, "current.json"), text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	k, err := candmap.NewKeeper(candmap.KeeperConfig{Store: fileStore(t, dir), Clocks: ct.NewClock().Now})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if k.View().Map != nil || k.Damage() == nil {
+		t.Errorf("got map %s and damage %v, want no map and damage", k.View().At(), k.Damage())
+	}
 }

@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -79,7 +78,7 @@ func (f Files) Load() (Pair, error) {
 }
 
 func (f Files) load() (Pair, error) {
-	text, err := readFile(f.cert())
+	text, err := atomicfile.ReadFile(f.cert(), maxPEMFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return Pair{}, ErrNoPair
 	}
@@ -233,7 +232,7 @@ func WriteKey(path string, key crypto.Signer) error {
 
 // ReadKey reads a PEM private key from a file written by WriteKey.
 func ReadKey(path string) (crypto.Signer, error) {
-	text, err := readFile(path)
+	text, err := atomicfile.ReadFile(path, maxPEMFile)
 	if err != nil {
 		return nil, err
 	}
@@ -243,22 +242,4 @@ func ReadKey(path string) (crypto.Signer, error) {
 		return nil, fmt.Errorf("read key %s: %w", path, err)
 	}
 	return key, nil
-}
-
-// readFile returns the contents of path, or an error if they exceed maxPEMFile bytes.
-func readFile(path string) (_ []byte, err error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, file.Close()) }()
-
-	text, err := io.ReadAll(io.LimitReader(file, maxPEMFile+1))
-	if err != nil {
-		return nil, fmt.Errorf("read file %s: %w", path, err)
-	}
-	if len(text) > maxPEMFile {
-		return nil, fmt.Errorf("read file %s: over %d bytes", path, maxPEMFile)
-	}
-	return text, nil
 }

@@ -4,7 +4,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -13,6 +12,7 @@ import (
 	"syscall"
 
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/bounded"
 )
 
 // Keyring holds the keys with which one node encrypts its data on disk. It is safe for concurrent use.
@@ -283,8 +283,8 @@ func readPrivate(path string, limit int64) (_ []byte, err error) {
 		return nil, fmt.Errorf("other users may access this file (mode %04o): find out who has read it, then run chmod 0600", m)
 	}
 
-	b, err := io.ReadAll(io.LimitReader(f, limit+1))
-	if err == nil && int64(len(b)) > limit {
+	b, err := bounded.ReadAll(f, path, limit)
+	if errors.As(err, new(*bounded.TooLargeError)) {
 		return nil, fmt.Errorf("more than %d bytes: %w", limit, ErrTooLarge)
 	}
 	return b, err

@@ -132,7 +132,7 @@ const (
 func run(ctx context.Context, path string, args ...string) (out, log []byte, err error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	var stdout, stderr bounded
+	var stdout, stderr boundedBuffer
 	cmd := exec.CommandContext(ctx, path, args...)
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	cmd.WaitDelay = slack.Add(time.Second)
@@ -140,13 +140,13 @@ func run(ctx context.Context, path string, args ...string) (out, log []byte, err
 	return stdout.kept.Bytes(), stderr.kept.Bytes(), err
 }
 
-// bounded is a buffer whose Write method keeps the first probeOutput bytes and discards the rest.
-type bounded struct {
+// boundedBuffer is a buffer whose Write method keeps the first probeOutput bytes and discards the rest.
+type boundedBuffer struct {
 	// kept is not embedded, because io.Copy would then call its ReadFrom method and bypass Write.
 	kept bytes.Buffer
 }
 
-func (b *bounded) Write(p []byte) (int, error) {
+func (b *boundedBuffer) Write(p []byte) (int, error) {
 	b.kept.Write(p[:min(len(p), probeOutput-b.kept.Len())])
 	return len(p), nil
 }

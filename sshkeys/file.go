@@ -14,6 +14,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/bounded"
 	"rolekey/internal/selinux"
 )
 
@@ -210,13 +211,13 @@ func (f File) read() (state, error) {
 	}
 	defer func() { _ = h.Close() }()
 
-	content, err := atomicfile.ReadSized(h, info.Size(), MaxFile+1)
-	if err != nil {
-		return state{}, fmt.Errorf("read key file: %w", err)
-	}
-	if len(content) > MaxFile {
+	content, err := bounded.ReadAll(h, f.Path, MaxFile)
+	if errors.As(err, new(*bounded.TooLargeError)) {
 		return state{}, fmt.Errorf("%s has %d MiB, and the limit is %d MiB: remove lines that nobody needs",
 			f.Path, info.Size()>>20, MaxFile>>20)
+	}
+	if err != nil {
+		return state{}, fmt.Errorf("read key file: %w", err)
 	}
 	return state{content, info}, nil
 }
@@ -385,13 +386,4 @@ func (f File) checkUnchanged(old state) error {
 			return fmt.Errorf("read key file: %w", err)
 		}
 	}
-}
-
-func readBounded(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = f.Close() }()
-	return io.ReadAll(io.LimitReader(f, maxKeyFile))
 }

@@ -20,7 +20,7 @@ func SetsGlobalKnownHosts(config, dropIn string) bool {
 		seen[files[0]] = true
 
 		file, _ := filepath.EvalSymlinks(files[0])
-		text, _ := atomicfile.ReadPlain(file, MaxFile)
+		text, _ := atomicfile.ReadPlainStart(file, MaxFile)
 		for line := range strings.Lines(string(text)) {
 			switch words := strings.FieldsFunc(line, isSeparator); {
 			case len(words) < 2:

@@ -8,6 +8,8 @@ import (
 	"os"
 	"strings"
 
+	"rolekey/internal/bounded"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -150,7 +152,7 @@ func (f File) patch(old []byte, patches []patch, r *Report) (err error) {
 	}
 	defer func() { err = errors.Join(err, h.Close()) }()
 
-	now, err := io.ReadAll(io.LimitReader(h, MaxFile+1))
+	now, err := bounded.ReadStart(h, MaxFile+1)
 	if err != nil {
 		return err
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -15,6 +14,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/bounded"
 )
 
 // Names of the files in a KeyDir.
@@ -107,12 +107,7 @@ func (d KeyDir) Strays() ([]string, error) {
 // holdsPrivateKey reports whether the file at path looks like a private key. It checks only the first
 // line, which is similar in the OpenSSH and PEM formats.
 func holdsPrivateKey(path string) bool {
-	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
-	if err != nil {
-		return false
-	}
-	defer func() { _ = f.Close() }()
-	head, err := io.ReadAll(io.LimitReader(f, 64))
+	head, err := atomicfile.ReadPlainStart(path, 64)
 	line, _, _ := bytes.Cut(head, []byte("\n"))
 	return err == nil && bytes.HasPrefix(line, []byte("-----BEGIN ")) && bytes.Contains(line, []byte("PRIVATE KEY-----"))
 }
@@ -184,7 +179,7 @@ func readPrivate(path string) ([]byte, error) {
 		}
 	}
 
-	return io.ReadAll(io.LimitReader(f, maxKeyFile))
+	return bounded.ReadStart(f, maxKeyFile) // ssh, too, ignores what follows the key
 }
 
 func (d KeyDir) generate(node cluster.NodeID) (ssh.Signer, error) {

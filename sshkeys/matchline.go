@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"rolekey/internal/atomicfile"
 )
 
 // criterion is one condition of a Match line in sshd_config: an attribute such as "address", and its
@@ -57,7 +59,7 @@ func (s *sources) addCutCriteria(start string) {
 	start, _, _ = strings.Cut(start, "'") // the message may be cut after the closing quote
 	isFound := false
 	for _, path := range s.files {
-		text, _ := readBounded(path) // after an error, the line is not found
+		text, _ := atomicfile.ReadFileStart(path, maxKeyFile) // a line that is not found counts as tooLong
 		for _, m := range matchLine().FindAllStringSubmatch(string(text), -1) {
 			if strings.HasPrefix(m[1], start) {
 				s.addCriteria(m[1])

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"rolekey/cluster"
+	"rolekey/internal/atomicfile"
 )
 
 // Version is a version of OpenSSH. The zero Version is unknown.
@@ -181,7 +182,7 @@ func (c Config) HostKeys() ([]cluster.SSHKey, error) {
 	var keys []cluster.SSHKey
 	var errs []error
 	for _, private := range c.HostKey {
-		text, err := readBounded(private + ".pub")
+		text, err := atomicfile.ReadFile(private+".pub", maxKeyFile)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("read host key: %w", err))
 			continue

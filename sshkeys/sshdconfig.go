@@ -88,7 +88,7 @@ func HasDropIn(path string, text []byte) bool {
 	if err != nil || !info.Mode().IsRegular() {
 		return false
 	}
-	old, err := readBounded(path)
+	old, err := atomicfile.ReadPlain(path, maxKeyFile)
 	return err == nil && bytes.Equal(old, text)
 }
 

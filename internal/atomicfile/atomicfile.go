@@ -14,11 +14,9 @@
 package atomicfile
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -258,12 +256,4 @@ func RemoveTemp(dir string) error {
 func isTemp(name string) bool {
 	return len(name) > len(tempPrefix)+len(tempSuffix) &&
 		strings.HasPrefix(name, tempPrefix) && strings.HasSuffix(name, tempSuffix)
-}
-
-// ReadSized reads at most limit bytes from r. The parameter expected is the expected size. If that
-// size is accurate, the buffer is allocated only once.
-func ReadSized(r io.Reader, expected, limit int64) ([]byte, error) {
-	buf := bytes.NewBuffer(make([]byte, 0, min(expected, limit)+bytes.MinRead))
-	_, err := buf.ReadFrom(io.LimitReader(r, limit))
-	return buf.Bytes(), err
 }

@@ -68,7 +68,7 @@ func ReadFile(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return atomicfile.ReadPlain(target, maxFile)
+	return atomicfile.ReadPlainStart(target, maxFile) // ssh, too, ignores what follows the key
 }
 
 // ReadPublicKey returns the public half of the private key in the file at path. It returns nil if the

@@ -63,7 +63,7 @@ func parseKeys(ctx seal.Context, text []byte) (keys []seal.LockKey) {
 
 // readKeys returns the plaintext lock keys in the file at path, or nil if the file cannot be read.
 func readKeys(ctx seal.Context, path string) []seal.LockKey {
-	text, err := atomicfile.ReadPlain(path, maxKept)
+	text, err := atomicfile.ReadPlainStart(path, maxKept) // each line stands alone, and is verified
 	if err != nil {
 		return nil // not an error: either no lock key is needed, or the node must be unlocked another way
 	}

@@ -3,7 +3,6 @@ package hooks
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -12,6 +11,8 @@ import (
 	"sync"
 	"syscall"
 	"unicode"
+
+	"rolekey/internal/bounded"
 )
 
 // Limits on the number of scripts and the bytes of output in one reply to the master.
@@ -117,7 +118,7 @@ func firstLine(path string) string {
 		return ""
 	}
 	defer f.Close()
-	b, _ := io.ReadAll(io.LimitReader(f, 256)) // ignore errors: a partial line is good enough
+	b, _ := bounded.ReadStart(f, 256) // ignore errors: a partial line is good enough
 	line, _, _ := strings.Cut(string(b), "\n")
 	return line
 }

@@ -2,7 +2,6 @@ package logins
 
 import (
 	"errors"
-	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -15,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"rolekey/cluster"
+	"rolekey/internal/bounded"
 	"rolekey/internal/sshparse"
 	"rolekey/sshkeys"
 )
@@ -60,7 +60,7 @@ func readAuthFile(path string, uid int) (*authFile, error) {
 
 	a := &authFile{id: fileID{st.Dev, st.Ino}, path: path, owner: int(st.Uid), changed: time.Unix(st.Ctim.Unix())}
 	a.created = readBirthTime(f, a.changed)
-	text, err := io.ReadAll(io.LimitReader(f, maxAuthFile))
+	text, err := bounded.ReadStart(f, maxAuthFile)
 	a.intact = a.parseText(string(text)) && err == nil && len(text) < maxAuthFile &&
 		st.Mode&0o7777 == 0o600 && a.owner == uid && st.Nlink == 1 && a.changed.Sub(a.created) < clockSlack
 	return a, nil

@@ -3,12 +3,12 @@ package logins
 import (
 	"bytes"
 	"encoding/base64"
-	"io"
 	"os"
 	"slices"
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/bounded"
 	"rolekey/noded/processes"
 )
 
@@ -155,8 +155,8 @@ func (s *Sessions) authVariable(pid int) string {
 	}
 	defer func() { _ = f.Close() }()
 
-	text, err := io.ReadAll(io.LimitReader(f, maxEnviron))
-	if err != nil || len(text) == maxEnviron {
+	text, err := bounded.ReadAll(f, f.Name(), maxEnviron)
+	if err != nil {
 		return ""
 	}
 

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 
@@ -20,16 +19,11 @@ const maxRecord = 4 << 10
 // no file. If the file is damaged, noded treats every address as somebody else's. An address that noded
 // did set then stays until the address expires.
 func readRecord(path string) (*cluster.MasterAddress, error) {
-	f, err := os.Open(path)
+	text, err := atomicfile.ReadFile(path, maxRecord)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read address held: %w", err)
-	}
-
-	text, err := io.ReadAll(io.LimitReader(f, maxRecord))
-	if err = errors.Join(err, f.Close()); err != nil {
 		return nil, fmt.Errorf("read address held: %w", err)
 	}
 

@@ -148,7 +148,7 @@ func findKeyIn(path string, buf []byte, keys []cluster.SSHKey) (cluster.SSHKey, 
 // readKeyFile reads the beginning of a file into buf and returns it. It returns nil if the text has no
 // PEM marker of a private key.
 func readKeyFile(path string, buf []byte) []byte {
-	text, err := atomicfile.ReadPlainInto(path, buf)
+	text, err := atomicfile.ReadPlainStartInto(path, buf)
 	if err != nil || !bytes.Contains(text, []byte("PRIVATE KEY-----")) {
 		clear(text) // wipe the buffer: the file may hold some other secret
 		return nil

@@ -123,8 +123,9 @@ func (f *Files) ListPending() []pending.Work { return f.progress.Report(pending.
 func (f *Files) Digests() map[string]cluster.Digest {
 	out := map[string]cluster.Digest{}
 	for _, name := range Names {
-		text, err := atomicfile.ReadSmall(f.dir.Path(name))
-		if err == nil && text != nil {
+		// A file that is too long is reported, too. Its beginning differs from every valid content.
+		text, err := atomicfile.ReadFileStart(f.dir.Path(name), MaxFile+1)
+		if err == nil {
 			out["ssconf_"+name] = cluster.DigestOf(text)
 		}
 	}

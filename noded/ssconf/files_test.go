@@ -1,6 +1,7 @@
 package ssconf
 
 import (
+	"bytes"
 	"errors"
 	"maps"
 	"os"
@@ -56,5 +57,17 @@ func TestCatchUp(t *testing.T) {
 	view = &candmap.View{}
 	if err := f.CatchUp(); err != nil || maps.Equal(f.Digests(), old) {
 		t.Errorf("the files of the old view are left: %v", err)
+	}
+}
+
+func TestOverlongFileIsReported(t *testing.T) {
+	dir := t.TempDir()
+	f := &Files{dir: Dir{Path: func(name string) string { return filepath.Join(dir, name) }}}
+	valid := bytes.Repeat([]byte("x"), MaxFile)
+	if err := os.WriteFile(f.dir.Path(NodeList), bytes.Repeat(valid, 10), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got, ok := f.Digests()["ssconf_"+NodeList]; !ok || got == cluster.DigestOf(valid) {
+		t.Errorf("got %s (reported: %t), want a hash that no valid content has", got, ok)
 	}
 }

@@ -129,7 +129,7 @@ func inferAccount(accounts []localAccount, dropIn []byte, files []string) string
 }
 
 func lacksBlock(path string) bool {
-	text, _ := atomicfile.ReadPlain(path, sshkeys.MaxFile) // an unreadable file is treated as empty
+	text, _ := atomicfile.ReadPlainStart(path, sshkeys.MaxFile) // an unreadable file is treated as empty
 	return !bytes.Contains(text, []byte("# BEGIN ROLEKEY "))
 }
 

@@ -40,7 +40,7 @@ type hostNodes struct {
 // lines of unknown nodes then stay in known_hosts, and DescribeStrayHosts reports them.
 func (f *Files) openHostNodes() *hostNodes {
 	h := &hostNodes{path: filepath.Join(f.cfg.Paths.NodeDir(), hostNodesFile), log: f.cfg.Log, set: map[cluster.NodeID]bool{}}
-	text, _ := atomicfile.ReadPlain(h.path, 1<<20)
+	text, _ := atomicfile.ReadPlainStart(h.path, 1<<20)
 	for word := range strings.FieldsSeq(string(text)) {
 		if id, err := cluster.ParseUUID(word); err == nil {
 			h.add(id)

@@ -11,7 +11,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/atomicfile"
+	"rolekey/internal/bounded"
 	"rolekey/noded/sshd"
 	"rolekey/sshkeys"
 )
@@ -169,7 +169,7 @@ func readKeys(path string) (_ []byte, err error) {
 		return nil, err
 	}
 
-	text, err := atomicfile.ReadSized(f, info.Size(), sshkeys.MaxFile+1)
+	text, err := bounded.ReadStart(f, sshkeys.MaxFile+1)
 	if len(text) > sshkeys.MaxFile {
 		err = fmt.Errorf("%s has more than %d MiB, and the rest was not read", path, sshkeys.MaxFile>>20)
 	}

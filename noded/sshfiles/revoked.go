@@ -23,7 +23,7 @@ import (
 // "noded deny". They are also available without a map or a master. own_keys in the packaging scripts
 // applies the same rule.
 func (f *Files) newRevocationCheck(set *sshd.Settings) func(cluster.SSHKey) bool {
-	note, _ := atomicfile.ReadPlain(f.locateRevokedNote(), sshkeys.MaxFile) // on most machines this file does not exist
+	note, _ := atomicfile.ReadPlainStart(f.locateRevokedNote(), sshkeys.MaxFile) // on most machines this file does not exist
 	listAdmitted := sync.OnceValue(func() []sshkeys.PersonLine { return f.listPresentPeople(set, false) })
 	return func(k cluster.SSHKey) bool {
 		hasKey := func(l sshkeys.PersonLine) bool { return l.Key.Equal(k) }

@@ -23,7 +23,7 @@ func (c Client) readPatterns(files []string) (lines [][]string) {
 		}
 
 		file, _ = filepath.EvalSymlinks(file)
-		text, _ := atomicfile.ReadPlain(file, sshkeys.MaxFile) // ssh has just read the file
+		text, _ := atomicfile.ReadPlainStart(file, sshkeys.MaxFile) // ssh has just read the file
 		for line := range strings.Lines(strings.ToLower(string(text))) {
 			if words := strings.FieldsFunc(line, isSeparator); len(words) > 1 && (words[0] == "host" || words[0] == "match") {
 				lines = append(lines, words[1:])

@@ -2,11 +2,11 @@ package machinecheck
 
 import (
 	"bytes"
-	"io"
 	"os"
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/bounded"
 	"rolekey/internal/paths"
 )
 
@@ -59,6 +59,6 @@ func isGanetiScript(path string) bool {
 		return false
 	}
 	defer func() { _ = f.Close() }()
-	text, _ := io.ReadAll(io.LimitReader(f, 4096))
+	text, _ := bounded.ReadStart(f, 4096)
 	return bytes.HasPrefix(text, []byte("#!")) && bytes.Contains(bytes.ToLower(text), []byte("ganeti"))
 }
