@@ -8,26 +8,13 @@ import (
 	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
-	"rolekey/masterd/internal/rapibackend"
 	"rolekey/masterd/leader"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
 
-var (
-	_ rapi.Backend         = (*Daemon)(nil)
-	_ rapi.Rememberer      = (*Daemon)(nil)
-	_ rapi.KeyFinder       = (*Daemon)(nil)
-	_ rapi.RemainingLister = (*Daemon)(nil)
-	_ rapi.SearchDescriber = (*Daemon)(nil)
-	_ rapi.MapConfirmer    = (*Daemon)(nil)
-	_ rapi.LoginsReporter  = (*Daemon)(nil)
-
-	_ rapibackend.OfficeChecker    = (*Daemon)(nil)
-	_ rapibackend.StallFinder      = (*Daemon)(nil)
-	_ rapibackend.MachineKeyFinder = (*Daemon)(nil)
-)
+var _ rapi.Backend = (*Daemon)(nil)
 
 // State implements rapi.Backend.
 func (d *Daemon) State() (*state.State, error) {
@@ -144,7 +131,7 @@ func (d *Daemon) FindMachineKeys(ctx context.Context) (map[string][]cluster.Name
 	return l.RefreshRootKeys(ctx), nil
 }
 
-// RootKeys implements rapi.KeyFinder.
+// RootKeys implements rapi.Backend.
 func (d *Daemon) RootKeys(ctx context.Context, node cluster.NodeID) (rpc.RootKeysReply, error) {
 	l, err := d.findLeader()
 	if err != nil {
@@ -155,7 +142,7 @@ func (d *Daemon) RootKeys(ctx context.Context, node cluster.NodeID) (rpc.RootKey
 	return l.FetchRootKeys(ctx, node)
 }
 
-// RefreshRemaining implements rapi.RemainingLister.
+// RefreshRemaining implements rapi.Backend.
 func (d *Daemon) RefreshRemaining(ctx context.Context) (remaining.List, error) {
 	l, err := d.findLeader()
 	if err != nil {
@@ -169,7 +156,7 @@ func (d *Daemon) RefreshRemaining(ctx context.Context) (remaining.List, error) {
 	return list, nil
 }
 
-// Remaining implements rapi.RemainingLister.
+// Remaining implements rapi.Backend.
 func (d *Daemon) Remaining() (remaining.List, error) {
 	l, err := d.findLeader()
 	if err != nil {
@@ -178,7 +165,7 @@ func (d *Daemon) Remaining() (remaining.List, error) {
 	return l.Remaining(), nil
 }
 
-// DescribeSearch implements rapi.SearchDescriber.
+// DescribeSearch implements rapi.Backend.
 func (d *Daemon) DescribeSearch() finding.List {
 	l, err := d.findLeader()
 	if err != nil {
@@ -187,7 +174,7 @@ func (d *Daemon) DescribeSearch() finding.List {
 	return l.DescribeSearch(nil)
 }
 
-// ConfirmMap implements rapi.MapConfirmer.
+// ConfirmMap implements rapi.Backend.
 func (d *Daemon) ConfirmMap(ctx context.Context) ([]state.Unreachable, error) {
 	l, err := d.findLeader()
 	if err != nil {
@@ -200,7 +187,7 @@ func (d *Daemon) ConfirmMap(ctx context.Context) ([]state.Unreachable, error) {
 	return runUnlessStalled(ctx, m, l.ConfirmMap)
 }
 
-// FetchLogins implements rapi.LoginsReporter.
+// FetchLogins implements rapi.Backend.
 func (d *Daemon) FetchLogins(ctx context.Context, node cluster.NodeID) (rpc.LoginsReport, error) {
 	m, err := d.running()
 	if err != nil {

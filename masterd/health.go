@@ -8,14 +8,11 @@ import (
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/internal/sessions"
 	"rolekey/masterd/leader"
-	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )
 
-var _ rapi.Assessor = (*Daemon)(nil)
-
-// AssessHealth implements rapi.Assessor.
+// AssessHealth implements rapi.Backend.
 func (d *Daemon) AssessHealth(st *state.State) *health.Assessment {
 	return d.addStall(d.assess(st, (*leader.Leader).AssessHealth))
 }
@@ -30,12 +27,12 @@ func (d *Daemon) addStall(a *health.Assessment) *health.Assessment {
 	return a
 }
 
-// AssessNodes implements rapi.Assessor.
+// AssessNodes implements rapi.Backend.
 func (d *Daemon) AssessNodes(st *state.State) *health.Assessment {
 	return d.assess(st, (*leader.Leader).AssessNodes)
 }
 
-// RecallSessions implements rapi.Assessor.
+// RecallSessions implements rapi.Backend.
 func (d *Daemon) RecallSessions(st *state.State) (list wire.Sessions, oldest time.Time, ok bool) {
 	l, err := d.findLeader()
 	if err != nil {

@@ -174,7 +174,7 @@ func (m *candidate) commitJob(ctx context.Context, job state.JobSubmit, actor, r
 // submittedLimit is the timeout for finding out whether an interrupted job submission was committed.
 const submittedLimit = 5 * time.Second
 
-// Submitted implements rapi.Rememberer.
+// Submitted implements rapi.Backend.
 func (d *Daemon) Submitted(ctx context.Context, actor, request string) (int64, error) {
 	m, err := d.running()
 	if err != nil {

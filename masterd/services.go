@@ -9,7 +9,6 @@ import (
 	"rolekey/internal/audit"
 	"rolekey/internal/grants"
 	"rolekey/masterd/keyserver"
-	"rolekey/masterd/rapi"
 	"rolekey/rpc"
 )
 
@@ -64,12 +63,7 @@ func (m *candidate) auditGrants(q *rpc.Request, method rpc.Method, issued keyser
 	}
 }
 
-var (
-	_ rapi.GrantsReporter = (*Daemon)(nil)
-	_ rapi.RotationLister = (*Daemon)(nil)
-)
-
-// GrantsReport implements rapi.GrantsReporter. The node reports its current state, without waiting for
+// GrantsReport implements rapi.Backend. The node reports its current state, without waiting for
 // pending changes.
 func (d *Daemon) GrantsReport(ctx context.Context, node cluster.NodeID) (rpc.GrantsReport, error) {
 	m, err := d.running()
@@ -85,7 +79,7 @@ func (d *Daemon) GrantsReport(ctx context.Context, node cluster.NodeID) (rpc.Gra
 	return report, err
 }
 
-// RefreshRotations implements rapi.RotationLister.
+// RefreshRotations implements rapi.Backend.
 func (d *Daemon) RefreshRotations(ctx context.Context) ([]grants.Rotation, error) {
 	l, err := d.findLeader()
 	if err != nil {
@@ -112,9 +106,7 @@ func (m *candidate) serveRestartTurn(ctx context.Context, q *rpc.Request) (any, 
 	return reply, err
 }
 
-var _ rapi.UnitsReporter = (*Daemon)(nil)
-
-// ReportUnits implements rapi.UnitsReporter.
+// ReportUnits implements rapi.Backend.
 func (d *Daemon) ReportUnits(ctx context.Context, node cluster.NodeID, units string) (rpc.GrantsReport, error) {
 	m, err := d.running()
 	if err != nil {

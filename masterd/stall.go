@@ -238,7 +238,7 @@ func runUnlessStalled[T any](ctx context.Context, m *candidate, request func(con
 	return result, err
 }
 
-// FindStall implements rapibackend.StallFinder. It returns a report if the cluster is stalled and
+// FindStall implements rapi.Backend. It returns a report if the cluster is stalled and
 // cannot make changes, and nil otherwise.
 func (d *Daemon) FindStall() *stall.Report {
 	if m := d.current(); m != nil {
