@@ -65,6 +65,9 @@ const (
 	CodeBadFormat Code = "bad_format"
 	// The data has a format that this release cannot read. Upgrade the node that runs the older release.
 	CodeUnsupportedFormat Code = "unsupported_format"
+	// The node runs a release that is older than the previous one, so the master does not rely on its
+	// answers. Upgrade rolekey on that node.
+	CodeTooOld Code = "too_old"
 	// The node was off for more than 30 days while the voters changed, so it cannot verify the current
 	// candidate map. Run "noded trust" on the node to make it accept that map.
 	CodeTrustExpired Code = "trust_expired"
@@ -109,7 +112,7 @@ var httpStatus = map[Code]int{
 	CodeNotFound: 404,
 	CodeMapOlder: 409, CodeMapFork: 409, CodeTermOlder: 409, CodeConflict: 409, CodeAlreadyExists: 409, CodeKeysLost: 409, CodeHooksFailed: 409,
 	CodeTooLarge:     413,
-	CodeBadSignature: 422, CodeBadFormat: 422, CodeUnsupportedFormat: 422, CodeTrustExpired: 422,
+	CodeBadSignature: 422, CodeBadFormat: 422, CodeUnsupportedFormat: 422, CodeTooOld: 422, CodeTrustExpired: 422,
 	CodeBusy:     429,
 	CodeInternal: 500,
 	CodeMapStale: 503, CodeMapUnconfirmed: 503, CodeNoMap: 503, CodeNoQuorum: 503, CodeUnavailable: 503, CodeLocked: 503, CodeQueueDrained: 503,

@@ -20,17 +20,17 @@ var _ leader.Nodes = calls{}
 
 // PutMap implements leader.Nodes.
 func (c calls) PutMap(ctx context.Context, node cluster.NodeID, d rpc.MapDelivery) (rpc.MapAck, error) {
-	return fetchReply[rpc.MapAck](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodMapPut, "", d)
+	return fetchFromAnyRelease[rpc.MapAck](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodMapPut, "", d)
 }
 
 // PutMapAt implements leader.Nodes.
 func (c calls) PutMapAt(ctx context.Context, to rpc.Target, d rpc.MapDelivery) (rpc.MapAck, error) {
-	return fetchReply[rpc.MapAck](ctx, c, to, rpc.MethodMapPut, "", d)
+	return fetchFromAnyRelease[rpc.MapAck](ctx, c, to, rpc.MethodMapPut, "", d)
 }
 
 // PutBeacon implements leader.Nodes.
 func (c calls) PutBeacon(ctx context.Context, node cluster.NodeID, env candmap.Envelope) (rpc.MapAck, error) {
-	return fetchReply[rpc.MapAck](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodBeaconPut, "", env)
+	return fetchFromAnyRelease[rpc.MapAck](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodBeaconPut, "", env)
 }
 
 // KeyCreate implements leader.Nodes.
@@ -61,7 +61,7 @@ func (c calls) Pulse(ctx context.Context, node cluster.NodeID) error {
 
 // VersionAt implements leader.Nodes. Any caller may ask a daemon for its version.
 func (c calls) VersionAt(ctx context.Context, to rpc.Target) (rpc.VersionReply, error) {
-	return fetchReply[rpc.VersionReply](ctx, c, to, rpc.MethodVersion, "", nil)
+	return fetchFromAnyRelease[rpc.VersionReply](ctx, c, to, rpc.MethodVersion, "", nil)
 }
 
 // Lock implements leader.Nodes. It waits until the given candidate has applied the cluster's autolock
@@ -89,8 +89,13 @@ func (c calls) FindDiskFault(ctx context.Context, candidate cluster.NodeID) (str
 // example after a restart. In that case, this method sends out a beacon to refresh the map, and repeats
 // the call.
 func (c calls) order(ctx context.Context, node cluster.NodeID, m rpc.Method, req, resp any) error {
+	to := rpc.Target{Node: node, Daemon: rpc.Noded}
+	if err := c.checkRelease(ctx, to); err != nil {
+		return err
+	}
+
 	call := func(by rpc.Stamp) error {
-		return c.client.Call(rpc.WithStamp(ctx, by), rpc.Target{Node: node, Daemon: rpc.Noded}, m, "", req, resp)
+		return c.client.Call(rpc.WithStamp(ctx, by), to, m, "", req, resp)
 	}
 	err := byNewest(c.stamp, call)
 	if l := c.office.holder(); cluster.CodeOf(err) == cluster.CodeMapStale && l != nil {
@@ -132,6 +137,9 @@ func (c calls) KeyDestroy(ctx context.Context, node cluster.NodeID) (rpc.KeyDest
 // KeyDestroyAt implements leader.Nodes.
 func (c calls) KeyDestroyAt(ctx context.Context, to rpc.Target) (rpc.KeyDestroyReply, error) {
 	var reply rpc.KeyDestroyReply
+	if err := c.checkRelease(ctx, to); err != nil {
+		return reply, err
+	}
 	err := byNewest(c.stamp, func(by rpc.Stamp) error {
 		return c.client.Call(rpc.WithStamp(ctx, by), to, rpc.MethodKeyDestroy, "", struct{}{}, &reply)
 	})
@@ -241,8 +249,24 @@ func (c calls) HasLostConnection(node cluster.NodeID, idle time.Duration) bool {
 	return c.client.HasLostConnection(node, rpc.Noded, idle)
 }
 
-// fetchReply is a typed wrapper for rpc.Client.Call that returns the decoded reply.
+// checkRelease returns an error if to is the noded of a member that is too old; see leader.CheckRelease.
+func (c calls) checkRelease(ctx context.Context, to rpc.Target) error {
+	if l := c.office.holder(); l != nil && to.Daemon == rpc.Noded && !to.Node.IsZero() {
+		return l.CheckRelease(ctx, to.Node)
+	}
+	return nil
+}
+
+// fetchReply is like fetchFromAnyRelease, but fails for a node that is too old.
 func fetchReply[Reply any](ctx context.Context, c calls, to rpc.Target, m rpc.Method, arg string, request any) (reply Reply, err error) {
+	if err := c.checkRelease(ctx, to); err != nil {
+		return reply, err
+	}
+	return fetchFromAnyRelease[Reply](ctx, c, to, m, arg, request)
+}
+
+// fetchFromAnyRelease is a typed wrapper for rpc.Client.Call that returns the decoded reply.
+func fetchFromAnyRelease[Reply any](ctx context.Context, c calls, to rpc.Target, m rpc.Method, arg string, request any) (reply Reply, err error) {
 	err = c.client.Call(ctx, to, m, arg, request, &reply)
 	return reply, err
 }

@@ -76,6 +76,9 @@ func (d *Daemon) replaceRecovery(ctx context.Context, r *rpc.RecoveryKeysRequest
 	if l == nil {
 		return nil, m.Ready()
 	}
+	if report := l.FindParked(); report != nil { // refuse before the administrator is asked for the keys
+		return nil, report.Refuse("")
+	}
 	return runUnlessStalled(ctx, m, func(ctx context.Context) (any, error) { return l.ReplaceRecovery(ctx, r) })
 }
 

@@ -23,9 +23,7 @@ import (
 // Probe implements verify.Prober.
 func (c calls) Probe(ctx context.Context, node cluster.NodeID, r rpc.ProbeRequest) (rpc.ProbeReply, error) {
 	c.node.Calm(ctx)
-	var reply rpc.ProbeReply
-	err := c.client.Call(ctx, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodProbe, "", r, &reply)
-	return reply, err
+	return fetchReply[rpc.ProbeReply](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodProbe, "", r)
 }
 
 // Clock implements verify.ClockReader.

@@ -180,7 +180,7 @@ func (m *candidate) adviseOnStall(voters []voterReport) []finding.Remedy {
 		list = append(list, finding.GiveAdvice("run journalctl --unit=rolekey-masterd on the voters to find the cause"))
 	}
 
-	list = append(list, finding.GiveAdvice("run noded deny NAME on each node").WithCondition("to lock a person out meanwhile"))
+	list = append(list, stall.AdviseDeny())
 	return append(list, adviseOnLostDisks(voters)...)
 }
 
@@ -241,8 +241,13 @@ func runUnlessStalled[T any](ctx context.Context, m *candidate, request func(con
 // FindStall implements rapi.Backend. It returns a report if the cluster is stalled and
 // cannot make changes, and nil otherwise.
 func (d *Daemon) FindStall() *stall.Report {
-	if m := d.current(); m != nil {
-		return m.findStall()
+	m := d.current()
+	if m == nil {
+		return nil
 	}
-	return nil
+	report := m.findStall()
+	if l := m.office.holder(); l != nil && report == nil {
+		return l.FindParked()
+	}
+	return report
 }

@@ -191,14 +191,19 @@ func (l *Leader) needsSSHRotation(st *state.State) bool {
 }
 
 // queueRekey queues the job that gives new keys to candidate n, which has lost its keys, unless that
-// job is already queued. It only logs an error if autolock is on, if n is this master, or if no other
-// candidate is known to be intact.
+// job is already queued. It only logs an error if this master is parked, if autolock is on, if n is this
+// master, or if no other candidate is known to be intact.
 func (l *Leader) queueRekey(ctx context.Context, n *state.Node) {
 	name := string(n.Name)
 	askLater := func() {
 		l.keyConfirmations.set(n.UUID, keyConfirmation{cluster.DigestOf(n.Certs.Candidate), l.now(), n.Keys.SSH, nil})
 	}
 
+	if l.isParked() {
+		askLater()
+		l.cfg.Log.Error("a candidate has lost its keys, and gets new ones after the feature level has risen", zap.String("node", name))
+		return
+	}
 	if l.cfg.Raft.State().Lock.On {
 		// With autolock, leave the decision to an administrator. Otherwise a thief with the candidate's
 		// disk and access to the network could obtain new keys by reporting the old ones as lost.

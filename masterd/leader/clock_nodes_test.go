@@ -1,15 +1,10 @@
 package leader
 
 import (
-	"context"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"rolekey/cluster"
-	"rolekey/internal/clocks"
-	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/pki"
 	"rolekey/rpc"
@@ -18,10 +13,9 @@ import (
 const year = 365 * 24 * time.Hour
 
 // newDatedReign has three nodes, and a real CA and master's certificate of these ages.
-func newDatedReign(t *testing.T, level int, caAge, certAge time.Duration) *reign {
+func newDatedReign(t *testing.T, caAge, certAge time.Duration) *reign {
 	t.Helper()
 	lab := labOf(t, 2, 120)
-	lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: level})
 	ca, err := pki.NewCA(lab.S.Cluster.UUID, "lab.test", lab.Now.Add(-caAge))
 	if err != nil {
 		t.Fatal(err)
@@ -53,7 +47,7 @@ func TestRenewalDependsOnOtherClocks(t *testing.T) {
 		"CA, most agree":             {ca: oldCA, others: []time.Duration{0, -year}, queued: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newDatedReign(t, clocks.Level, c.ca, c.cert).l
+			l := newDatedReign(t, c.ca, c.cert).l
 			for i, offset := range append([]time.Duration{0}, c.others...) {
 				l.push.contacts.noteAnswer(statetest.ID(i+1), rpc.MapAck{Enforced: true, Version: l.getPublishedMap().At()}, l.now(), 0)
 				l.push.contacts.clocks.noteTime(statetest.ID(i+1), l.now().Add(offset), 0)
@@ -61,42 +55,6 @@ func TestRenewalDependsOnOtherClocks(t *testing.T) {
 			l.ensureCertificates(t.Context())
 			if queued := !l.certs.queued.IsZero(); queued != c.queued {
 				t.Errorf("%s: a renewal is queued: %t", name, queued)
-			}
-		})
-	}
-}
-
-// nodesShowing report one time, or none if it is zero.
-type nodesShowing struct {
-	Nodes
-	shown time.Time
-}
-
-func (n nodesShowing) Clock(context.Context, cluster.NodeID) (time.Time, error) { return n.shown, nil }
-
-func TestOldDateIsKeptFromOlderReleases(t *testing.T) {
-	for name, c := range map[string]struct {
-		level           int
-		cert, others    time.Duration
-		silent, refused bool
-	}{
-		"the others are later":     {level: clocks.Level - 1, others: year, refused: true},
-		"the others agree":         {level: clocks.Level - 1},
-		"the others are silent":    {level: clocks.Level - 1, silent: true},
-		"the certificate is older": {level: clocks.Level - 1, cert: 2 * year, others: year},
-		"no older release":         {level: clocks.Level, others: year},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			r := newDatedReign(t, c.level, c.cert, c.cert)
-			r.began = r.began.Add(year) // sets the master's clock back
-			nodes := nodesShowing{Nodes: r.l.cfg.Nodes}
-			if !c.silent {
-				nodes.shown = r.l.now().Add(c.others)
-			}
-			r.l.cfg.Nodes = nodes
-			_, err := r.l.commitCommand(t.Context(), state.KindSetMaster, state.SetMaster{Node: statetest.ID(1), Anew: true}, state.Meta{Actor: selfActor})
-			if (err != nil) != c.refused || c.refused && !strings.Contains(err.Error(), clocks.FormatTime(nodes.shown)) {
-				t.Errorf("%s: %v", name, err)
 			}
 		})
 	}

@@ -36,10 +36,6 @@ func (l *Leader) commitCommand(ctx context.Context, kind string, body any, meta 
 	meta.Person = audit.CallerOf(ctx).Person
 
 	before := l.cfg.Raft.State()
-	if err := l.checkOldDate(ctx, before, meta.Time); err != nil {
-		return state.Result{}, err
-	}
-
 	meta.Running = l.running.readTotal(before)
 	result, err := l.proposeCommand(ctx, kind, body, meta)
 	l.noteRequest(result.Version, meta.RequestID)
@@ -70,12 +66,16 @@ type pinChange interface {
 
 var _, _ pinChange = state.NodeCerts{}, state.NodesCerts{}
 
-// proposeCommand proposes a command to raft and returns its result.
+// proposeCommand proposes a command to raft and returns its result. All commands of a master pass here.
 //
 // Certificate changes are proposed one at a time, and each is first checked against the keys that the
 // state lists at that moment; see state.NodeCerts. Each change must see the result of the previous one,
 // so once it is proposed, proposeCommand waits for the result even if ctx is canceled.
 func (l *Leader) proposeCommand(ctx context.Context, kind string, body any, meta state.Meta) (state.Result, error) {
+	if err := l.checkParked(kind, meta.Actor); err != nil {
+		return state.Result{}, err
+	}
+
 	c, ok := body.(pinChange)
 	if !ok {
 		return l.cfg.Raft.Propose(ctx, kind, body, meta)

@@ -10,7 +10,6 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/finding/fault"
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/readiness"
 	"rolekey/internal/safetext"
 	"rolekey/internal/times"
@@ -85,10 +84,10 @@ func (c Contact) isGivenUp() bool { return c.Failures >= givenUpAfter || c.slow 
 
 // isAwaited reports whether the master should wait for the node's answer when it publishes a map. The
 // master stops waiting for a node that keeps failing or answering slowly. The exception is a failing
-// node whose port was closed at the last attempt. Waiting for such a node is cheap: either the call
-// fails immediately again, or noded is back.
+// node whose port was closed at the last attempt, or that is too old. Waiting for such a node is cheap:
+// either the call fails immediately again, or noded is back or upgraded.
 func (c Contact) isAwaited() bool {
-	failsQuickly := c.refused && c.slow < givenUpAsSlow
+	failsQuickly := (c.refused || c.isTooOld()) && c.slow < givenUpAsSlow
 	return !c.isGivenUp() || failsQuickly
 }
 
@@ -147,9 +146,6 @@ func newContactTable() *contactTable { return &contactTable{nodes: map[cluster.N
 // The expiry times in ack are the node's own claims, so they are capped at the longest leases that any
 // map allows. An SSH expiry in the past is replaced with now.
 func (r *contactTable) noteAnswer(id cluster.NodeID, ack rpc.MapAck, now time.Time, slow time.Duration) {
-	// Rebuild the problem texts from ack.Faults, whose size is bounded, instead of storing what the
-	// node sent.
-	ack.Problems = textform.FormatAckProblems(ack.Faults)
 	ack.Callers = slices.Clone(ack.Callers[:min(len(ack.Callers), rpc.MaxCallers)])
 	claimed := ack.LeaseUntil
 	ack.LeaseUntil = times.PickEarlier(ack.LeaseUntil, now.Add(candmap.MaxLease))

@@ -69,6 +69,7 @@ type Leader struct {
 
 	newestRequest atomic.Pointer[mapRequest] // the request that produced this master's last committed map
 	signing       atomic.Int32               // number of changes that are collecting signatures for their maps
+	obstacles     atomic.Pointer[obstacles]  // why this master is parked, according to the last poll
 	workLocks
 
 	// The remaining fields hold the state of individual tasks, and are documented with their types.
@@ -195,6 +196,10 @@ func (l *Leader) runTerm(ctx context.Context) error {
 	if err := l.beginTerm(ctx); err != nil {
 		return fmt.Errorf("begin the term as master: %w", err)
 	}
+	if l.isParked() {
+		// Poll once before the first request, which then either succeeds or is told the obstacle.
+		l.unpark(ctx, l.askLevels(ctx, l.cfg.Raft.State()))
+	}
 	close(l.ready)
 	defer l.auditTerm()()
 
@@ -205,16 +210,16 @@ func (l *Leader) runTerm(ctx context.Context) error {
 	g.Go("disks", l.watchDisks)
 	g.Go("voters", l.moveVoters)
 	g.Go("recovery", l.collectOverruled)
-	g.Go("promotions", l.promoteFormerCandidates)
+	g.Go("promotions", l.afterParking(l.promoteFormerCandidates))
 	g.Go("level", l.followLevel)
 	g.Go("access", l.followAccess)
 	g.Go("root keys", l.followRootKeys)
-	g.Go("authorities", l.rotateAuthorities)
+	g.Go("authorities", l.afterParking(l.rotateAuthorities))
 	g.Go("services", func(ctx context.Context) error { return l.rotator.FollowServices(ctx, l.cfg.Raft.Watch) })
 	if !l.previousMaster.IsZero() {
 		g.Go("hooks", func(ctx context.Context) error { l.runFailoverHooks(ctx, l.previousMaster); return nil })
 	}
-	g.Go("jobs", l.runJobs)
+	g.Go("jobs", l.afterParking(l.runJobs))
 	return g.Wait()
 }
 

@@ -48,7 +48,7 @@ type reign struct {
 	world  *nodeds
 	keys   *keyTwin
 	signer *signer.Signer
-	levels func(cluster.NodeID, rpc.Daemon) int // newest feature level that a daemon knows; nil: 1
+	levels func(cluster.NodeID, rpc.Daemon) int // newest feature level that a daemon knows; nil: cluster.MinFeatureLevel
 	began  time.Time
 
 	versions func(rpc.Target) (rpc.VersionReply, error) // replaces levels
@@ -75,7 +75,7 @@ func (w twins) VersionAt(_ context.Context, to rpc.Target) (rpc.VersionReply, er
 	if w.r.versions != nil {
 		return w.r.versions(to)
 	}
-	level := 1
+	level := cluster.MinFeatureLevel
 	if w.r.levels != nil {
 		level = w.r.levels(to.Node, to.Daemon)
 	}
@@ -133,9 +133,18 @@ func (nowhere) Send(context.Context, raft.ServerID, string, []byte) ([]byte, err
 	return nil, errors.New("nobody there")
 }
 
-// newReign founds raft with the lab's state. The leader's keeper holds version
-// 1 alone, so what followed is committed and not published.
+// newReign is like newReignAtAnyLevel, but first raises the lab to the level at which a master works.
 func newReign(t *testing.T, lab *statetest.Lab) *reign {
+	t.Helper()
+	if lab.S.FeatureLevel < cluster.MinFeatureLevel {
+		lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: cluster.MinFeatureLevel})
+	}
+	return newReignAtAnyLevel(t, lab)
+}
+
+// newReignAtAnyLevel founds raft with the lab's state. The leader's keeper holds version
+// 1 alone, so what followed is committed and not published.
+func newReignAtAnyLevel(t *testing.T, lab *statetest.Lab) *reign {
 	t.Helper()
 	r := &reign{t: t, world: newNodeds(), keys: &keyTwin{}, began: time.Now()}
 	id, disk, snaps := consensus.ServerID(statetest.ID(1), 1), raft.NewInmemStore(), raft.NewInmemSnapshotStore()

@@ -22,9 +22,6 @@ const (
 	// may last for weeks. The interval is then heldPause times the number of nodes, but at least
 	// levelPause.
 	heldPause = 20 * time.Millisecond
-	// levelHolds is the feature level of the first release whose noded reads the file
-	// hold-feature-level.
-	levelHolds = 7
 )
 
 // levelAnswer is one daemon's reply to the query for its feature level.
@@ -42,16 +39,20 @@ func (l *Leader) followLevel(ctx context.Context) error {
 		st := l.cfg.Raft.State()
 		answers := l.askLevels(ctx, st)
 		l.recordHolds(ctx, answers)
+		if l.isParked() {
+			l.unpark(ctx, answers)
+		}
 
 		pause := levelPause
 		st = l.cfg.Raft.State()
-		if len(st.LevelHolders()) > 0 {
+		if len(st.LevelHolders()) > 0 && !l.isParked() {
 			pause = max(pause, time.Duration(len(st.Nodes))*heldPause)
 		}
 
 		switch level, holder := findAllowedLevel(st, answers); {
+		case st.FeatureLevel < cluster.MinFeatureLevel: // unpark has logged the obstacles
 		case level > st.FeatureLevel:
-			l.raiseLevel(ctx, level)
+			_ = l.raiseLevel(ctx, level) // the next round tries again
 		case st.FeatureLevel < cluster.FeatureLevel && holder != told && ctx.Err() == nil:
 			l.cfg.Log.Info("the feature level stays", zap.Int("level", st.FeatureLevel), zap.String("held_back_by", holder))
 			told = holder
@@ -63,13 +64,15 @@ func (l *Leader) followLevel(ctx context.Context) error {
 	}
 }
 
-func (l *Leader) raiseLevel(ctx context.Context, level int) {
+// raiseLevel commits the given feature level, and logs the result.
+func (l *Leader) raiseLevel(ctx context.Context, level int) error {
 	_, _, err := l.Change(ctx, state.KindFeatureLevel, state.FeatureLevel{Level: level}, state.Meta{Actor: selfActor})
 	if err == nil {
-		l.cfg.Log.Info("all nodes are upgraded: the feature level is raised", zap.Int("level", level))
+		l.cfg.Log.Info("the feature level is raised", zap.Int("level", level))
 	} else if ctx.Err() == nil {
 		l.cfg.Log.Warn("the feature level is not raised yet", zap.Int("level", level), zap.Error(err))
 	}
+	return err
 }
 
 // findAllowedLevel returns the highest feature level that all nodes allow, and the name of a node that
@@ -121,9 +124,6 @@ func (l *Leader) askLevels(ctx context.Context, st *state.State) (answers []leve
 	defer cancel()
 	return task.Map(answers, task.Unlimited, func(a levelAnswer) levelAnswer {
 		a.maxLevel, a.holds = l.askLevel(ctx, rpc.Target{Node: a.node.UUID, Daemon: a.daemon})
-		if a.daemon == rpc.Noded && a.maxLevel > 0 {
-			l.access.updateAnswers(a.node, func(heard *accessAnswers) { heard.features = a.maxLevel })
-		}
 		return a
 	})
 }
@@ -139,15 +139,14 @@ func (l *Leader) askLevel(ctx context.Context, to rpc.Target) (knows int, holds 
 	case err != nil:
 		return 0, false
 	}
-	return max(v.Features, v.Knows), v.HoldsLevel
+	return readLevel(v), v.HoldsLevel
 }
 
 // recordHolds adds or removes state.HoldTag on each node, according to whether the node answered that
-// it holds the feature level back. The tag is left unchanged if the node did not answer, or runs a
-// release that does not read the file hold-feature-level.
+// it holds the feature level back. The tag is left unchanged if the node did not answer, or is too old.
 func (l *Leader) recordHolds(ctx context.Context, answers []levelAnswer) {
 	for _, a := range answers {
-		if a.daemon != rpc.Noded || a.maxLevel < levelHolds || a.holds == a.node.HoldsLevel() {
+		if a.daemon != rpc.Noded || a.maxLevel < cluster.MinFeatureLevel || a.holds == a.node.HoldsLevel() {
 			continue
 		}
 

@@ -19,6 +19,7 @@ import (
 // upgraded, and not before; a node that does not answer holds it back, one that
 // is offline does not.
 func TestLevelIsThatOfTheOldestDaemon(t *testing.T) {
+	const previous = cluster.MinFeatureLevel
 	for _, c := range []struct {
 		name    string
 		levels  map[string]int // of a daemon; the others know the newest
@@ -26,10 +27,11 @@ func TestLevelIsThatOfTheOldestDaemon(t *testing.T) {
 		want    int
 	}{
 		{"all upgraded", nil, false, cluster.FeatureLevel},
-		{"a noded of the first release", map[string]int{"3 noded": 1}, false, 1},
-		{"a masterd of the first release", map[string]int{"2 masterd": 1}, false, 1},
-		{"a masterd that does not answer", map[string]int{"2 masterd": 0}, false, 1},
-		{"a node that does not answer", map[string]int{"3 noded": 0}, false, 1},
+		{"a noded of the previous release", map[string]int{"3 noded": previous}, false, previous},
+		{"a masterd of the previous release", map[string]int{"2 masterd": previous}, false, previous},
+		{"a noded that is too old", map[string]int{"3 noded": 1}, false, previous},
+		{"a masterd that does not answer", map[string]int{"2 masterd": 0}, false, previous},
+		{"a node that does not answer", map[string]int{"3 noded": 0}, false, previous},
 		{"an offline node of the first release", map[string]int{"3 noded": 1}, true, cluster.FeatureLevel},
 		{"masterd of a node that is no candidate", map[string]int{"3 masterd": 1}, false, cluster.FeatureLevel},
 	} {
@@ -123,7 +125,7 @@ func TestHoldOfTheLevel(t *testing.T) {
 				}
 				st, want := r.l.cfg.Raft.State(), cluster.FeatureLevel
 				if c.held {
-					want = 1
+					want = cluster.MinFeatureLevel
 				}
 				if named := slices.Contains(st.LevelHolders(), st.Node(statetest.ID(3)).Name); st.FeatureLevel != want || named != c.held {
 					t.Errorf("level %d, held by %v; want level %d", st.FeatureLevel, st.LevelHolders(), want)

@@ -13,7 +13,7 @@ import (
 )
 
 // Nodes makes RPC calls to the daemons of the cluster's nodes, mostly to noded. Calls that change a
-// node carry the master's map version and raft term.
+// node carry the master's map version and raft term. See Leader.CheckRelease for nodes that are too old.
 type Nodes interface {
 	verify.Nodes
 	verify.ClockReader

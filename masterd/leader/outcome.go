@@ -113,7 +113,7 @@ func (l *Leader) listUnreachable(o Outcome) []state.Unreachable {
 
 		l.cfg.Log.Warn("a node has not confirmed the map",
 			zap.String("of", string(n.Name)), zap.Stringer("confirmed", c.Ack.Version),
-			zap.String("error", c.Err), zap.Strings("problems", c.Ack.Problems))
+			zap.String("error", c.Err), zap.Strings("problems", c.Ack.Faults.ListTexts()))
 	}
 
 	return out

@@ -92,6 +92,9 @@ func (l *Leader) listKeyWork(st *state.State) (list []pending.Work) {
 }
 
 func (l *Leader) listLevelWork(st *state.State) []pending.Work {
+	if report := l.FindParked(); report != nil {
+		return pending.Report(pending.FeatureLevel, "", report.Parked)
+	}
 	if st.FeatureLevel >= cluster.FeatureLevel || len(st.LevelHolders()) > 0 {
 		return nil
 	}

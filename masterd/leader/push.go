@@ -119,7 +119,6 @@ func newPusher(cfg *Config) *pusher {
 		deltas: deltaCache{
 			findMap:  cfg.Keeper.FindMap,
 			previous: func() cluster.Digest { return cfg.Keeper.View().Map.Previous },
-			level:    func() int { return cfg.Raft.State().FeatureLevel },
 		},
 		docs: func(missing []cluster.Digest) [][]byte { return cfg.Raft.State().Roster().Select(missing) },
 		size: func() int { return len(cfg.Raft.State().Nodes) },
@@ -303,6 +302,7 @@ func (p *pusher) deliverWithin(parent context.Context, node cluster.NodeID, what
 	if err == nil {
 		ack, err = p.deliverMissingDocs(parent, node, ack)
 	}
+	err = p.checkAnswer(parent, node, ack, err)
 	p.noteResult(parent, node, ack, err, calls.took)
 	return ack, err
 }
@@ -330,6 +330,8 @@ func (p *pusher) deliverBeacon(parent context.Context, nodes []cluster.NodeID, e
 	task.ForEach(nodes, task.Unlimited, func(_ int, n cluster.NodeID) {
 		began := time.Now()
 		ack, err := p.call.PutBeacon(ctx, n, env)
+		took := time.Since(began)
+		err = p.checkAnswer(parent, n, ack, err)
 		if cluster.CodeOf(err) == cluster.CodeBadSignature {
 			// The node cannot verify the beacon because its map lists other voters, for example from
 			// before a recovery. Schedule a delivery of the newest map, which the node gets from nobody
@@ -337,7 +339,7 @@ func (p *pusher) deliverBeacon(parent context.Context, nodes []cluster.NodeID, e
 			p.contacts.noteUnknownVoters(n)
 			return
 		}
-		p.noteResult(parent, n, ack, err, time.Since(began))
+		p.noteResult(parent, n, ack, err, took)
 	})
 }
 

@@ -8,7 +8,6 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/slack"
-	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
 
@@ -29,7 +28,6 @@ const (
 type deltaCache struct {
 	findMap  func(cluster.Digest) (candmap.Envelope, bool)
 	previous func() cluster.Digest // returns the hash of the map that precedes the newest
-	level    func() int            // returns the cluster's feature level
 
 	mu     sync.Mutex
 	deltas map[deltaKey]*rpc.MapDelta
@@ -44,10 +42,6 @@ type deltaKey struct {
 // of the map that the node has acknowledged. If the master cannot find a map with that hash, it assumes
 // that the node has the second newest map. findDelta returns nil if no delta is available.
 func (c *deltaCache) findDelta(env candmap.Envelope, held cluster.Digest) *rpc.MapDelta {
-	if c.level() < state.LevelScopes { // releases below this feature level refuse deltas
-		return nil
-	}
-
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
@@ -82,7 +76,7 @@ type mapCalls struct {
 }
 
 // putNewestMap sends the map to the node, as a delta if the map is large. If the node cannot use the
-// delta, for example because it runs an older release, the whole map is sent.
+// delta, for example because it lacks the previous map or is too old, the whole map is sent.
 func (c *mapCalls) putNewestMap(ctx context.Context, what rpc.MapDelivery) (rpc.MapAck, error) {
 	if len(what.Maps) != 1 || len(what.Maps[0].Payload) <= largeMap {
 		return c.putMaps(ctx, what)

@@ -11,13 +11,12 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
 
 // largeMapNodes answer deliveries of a large map, and count what they get.
 type largeMapNodes struct {
-	Nodes
+	nobody
 	at      cluster.Version
 	refusal cluster.Code // of deltas; empty: they are accepted
 	silent  []cluster.NodeID
@@ -49,7 +48,7 @@ func (f *largeMapNodes) count(bytes, running int) {
 }
 
 // deliverLargeMap delivers a map of 180 KB to 1000 nodes, the first of which are silent.
-func deliverLargeMap(t *testing.T, level int, refusal cluster.Code, silent int) (f *largeMapNodes, took time.Duration) {
+func deliverLargeMap(t *testing.T, refusal cluster.Code, silent int) (f *largeMapNodes, took time.Duration) {
 	synctest.Test(t, func(t *testing.T) {
 		base := candmap.Envelope{Payload: bytes.Repeat([]byte(`{"person":"name"},`), 10_000)}
 		d := delivery{env: candmap.Envelope{Payload: append([]byte(`{"version":2}`), base.Payload...)}, at: cluster.Version{Epoch: 1, Version: 2}}
@@ -57,7 +56,7 @@ func deliverLargeMap(t *testing.T, level int, refusal cluster.Code, silent int) 
 		f = &largeMapNodes{at: d.at, refusal: refusal, silent: d.nodes[:silent]}
 		p, began := fakePusher(f), time.Now()
 		p.size, p.largeSlots = func() int { return len(d.nodes) }, make(chan struct{}, largeAtOnce)
-		p.deltas.previous, p.deltas.level = base.Hash, func() int { return level }
+		p.deltas.previous = base.Hash
 		p.deltas.findMap = func(hash cluster.Digest) (candmap.Envelope, bool) { return base, hash == base.Hash() }
 		if o := p.deliverToAll(t.Context(), d, nil); len(o.missed) != silent {
 			t.Errorf("%d nodes missed the map, want %d", len(o.missed), silent)
@@ -74,20 +73,14 @@ func deliverLargeMap(t *testing.T, level int, refusal cluster.Code, silent int) 
 }
 
 func TestLargeMapGoesAsDelta(t *testing.T) {
-	if f, took := deliverLargeMap(t, state.LevelScopes, "", 100); f.bytes > 1000*100 || took > 100*time.Millisecond {
+	if f, took := deliverLargeMap(t, "", 100); f.bytes > 1000*100 || took > 100*time.Millisecond {
 		t.Errorf("the nodes got %d bytes in %s", f.bytes, took)
-	}
-}
-
-func TestNoDeltaBelowLevel7(t *testing.T) {
-	if f, _ := deliverLargeMap(t, state.LevelScopes-1, "", 0); f.bytes < 1000*180_000 {
-		t.Errorf("the nodes got %d bytes, so not all got the whole map", f.bytes)
 	}
 }
 
 func TestWholeLargeMapIsPaced(t *testing.T) {
 	for _, refusal := range []cluster.Code{cluster.CodeNotFound, cluster.CodeBadFormat} {
-		if f, took := deliverLargeMap(t, state.LevelScopes, refusal, 2*largeAtOnce); f.most > largeAtOnce || took > 5*time.Second {
+		if f, took := deliverLargeMap(t, refusal, 2*largeAtOnce); f.most > largeAtOnce || took > 5*time.Second {
 			t.Errorf("%s: %d maps at once, the last after %s", refusal, f.most, took)
 		}
 	}

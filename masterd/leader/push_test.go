@@ -21,6 +21,10 @@ import (
 // nobody is for twins that answer some calls: the others panic.
 type nobody struct{ Nodes }
 
+func (nobody) VersionAt(context.Context, rpc.Target) (rpc.VersionReply, error) {
+	return rpc.VersionReply{Features: cluster.MinFeatureLevel}, nil
+}
+
 var errUnanswered = cluster.Errorf(cluster.CodeUnavailable, "the test does not answer this call")
 
 func (nobody) HasLostConnection(cluster.NodeID, time.Duration) bool { return false }

@@ -23,7 +23,10 @@ const reconcilePause = time.Second
 func (l *Leader) runReconciler(ctx context.Context) error {
 	for {
 		l.runEach(ctx, l.replaceMisdated, l.replaceForNodes, l.publishHead, l.updateLagging, l.recheckOfflineNodes,
-			l.commitTick, l.dropKeptAuthorities, l.ensureCredentials, l.auditOverruled, l.ensureIsolation, l.archiveJobs)
+			l.ensureCredentials, l.auditOverruled)
+		if !l.isParked() {
+			l.runEach(ctx, l.commitTick, l.dropKeptAuthorities, l.ensureIsolation, l.archiveJobs)
+		}
 		if err := wake.Pause(ctx, l.chooseReconcilePause(), l.wake); err != nil {
 			return err
 		}
@@ -46,8 +49,12 @@ func (l *Leader) chooseReconcilePause() time.Duration {
 // ensureCredentials maintains the nodes' keys and certificates. If this master's own certificate has
 // expired, it renews that first, and does nothing else until the renewal has succeeded.
 func (l *Leader) ensureCredentials(ctx context.Context) {
-	if l.renewOwnCert(ctx) {
-		l.runEach(ctx, l.ensureKeys, l.ensureSSHKeys, l.ensureCertificates, l.ensureLocks)
+	if !l.renewOwnCert(ctx) {
+		return
+	}
+	l.runEach(ctx, l.ensureKeys)
+	if !l.isParked() {
+		l.runEach(ctx, l.ensureSSHKeys, l.ensureCertificates, l.ensureLocks)
 	}
 }
 

@@ -69,7 +69,6 @@ type accessAnswers struct {
 	generation  uint64          // generation of the autolock key that the node uses
 	erased      cluster.Version // map version at which the node confirmed that it has no candidate keys
 	services    access.Services
-	features    int
 
 	missedServices bool // true if the last request for a report on the node's services has failed
 
@@ -220,7 +219,6 @@ func (l *Leader) observeNode(n *state.Node, head cluster.Version) access.Node {
 		Generation:   a.generation,
 		Erased:       a.erased,
 		Services:     a.services,
-		Features:     a.features,
 		MissedReport: a.ended > a.stored,
 	}
 
@@ -230,6 +228,9 @@ func (l *Leader) observeNode(n *state.Node, head cluster.Version) access.Node {
 	refusesOrLags := code != "" || (out.Answers && !out.Enforces)
 	if refusesOrLags {
 		out.Answers, out.Problem = true, text
+	}
+	if c.isTooOld() {
+		return out.MarkTooOld()
 	}
 	return out
 }

@@ -15,11 +15,6 @@ import (
 	"rolekey/masterd/state"
 )
 
-// levelGuessesProofs is the feature level of release 0.6.0. In its first report after a revocation, a
-// noded of that release may state from its cache that sshd refuses a key, without testing again. So the
-// master asks such a node twice when it verifies a revocation.
-const levelGuessesProofs = 10
-
 // beginProof registers the fingerprints of the revoked keys that a job is checking. Until the returned
 // function is called, every request for a node's access report includes these keys. That must also
 // apply to requests from outside the job, because a later report may replace the job's report before

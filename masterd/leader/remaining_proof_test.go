@@ -77,17 +77,6 @@ func TestG4ProofTakesNoCachedRefusal(t *testing.T) {
 	}
 }
 
-func TestProofAsksGuessingReleaseTwice(t *testing.T) {
-	for level, want := range map[int]int{levelGuessesProofs - 1: 1, levelGuessesProofs: 2, cluster.FeatureLevel: 1} {
-		n := newReportingNode(t)
-		n.leader.access.updateAnswers(n.node, func(a *accessAnswers) { a.features = level })
-		n.askForReport(t.Context(), accessquery.Query{Again: true, IsProof: true})
-		if got := len(n.queries); got != want {
-			t.Errorf("level %d: got %d requests, want %d", level, got, want)
-		}
-	}
-}
-
 func TestUnansweredOfferIsAskedWithGrowingPauses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newReportingNode(t)

@@ -184,9 +184,6 @@ func (l *Leader) askReport(ctx context.Context, n *state.Node, number int, searc
 	search.Keys = keys[:min(len(keys), accessquery.MaxKeys)]
 
 	reply, err := l.fetchReport(ctx, n.UUID, search, before.Report)
-	if err == nil && search.IsProof && before.Features == levelGuessesProofs {
-		reply, err = l.fetchReport(ctx, n.UUID, search, before.Report)
-	}
 	if err != nil {
 		l.access.updateAnswers(n, func(a *accessAnswers) { a.reportError = sanitizeText(err.Error()) })
 		return
@@ -298,7 +295,7 @@ func (l *Leader) noteErased(n *state.Node, version cluster.Version) {
 // failure is safe, and is only logged: the next master then reports these revocations as open until it
 // has queried the nodes itself.
 func (l *Leader) storeConfirmations(ctx context.Context) {
-	if l.cfg.Raft.State().FeatureLevel < state.LevelVerbatim {
+	if l.isParked() {
 		return
 	}
 

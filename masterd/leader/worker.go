@@ -12,6 +12,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/audit"
+	"rolekey/internal/buildinfo"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/slack"
 	"rolekey/masterd/internal/access"
@@ -119,7 +120,16 @@ func (w worker) Dismiss(ctx context.Context, gone *state.Node) error {
 
 	held := w.l.getPublishedMap()
 	d := rpc.MapDelivery{Maps: append(w.l.cfg.Keeper.Chain(), held.Envelope), Docs: w.State().Roster().DocList()}
-	if _, err := w.PutMapAt(bounded, makeTarget(gone, gone.Addresses[0]), d); err != nil {
+	to := makeTarget(gone, gone.Addresses[0])
+	ack, err := w.PutMapAt(bounded, to, d)
+	if err == nil && ack.Software != buildinfo.Version() {
+		err = w.l.push.askRelease(bounded, to)
+	}
+	if cluster.CodeOf(err) == cluster.CodeTooOld {
+		return cluster.Errorf(cluster.CodeTooOld,
+			"node %s runs a release that is too old to confirm its removal; the other nodes refuse it", gone.Name)
+	}
+	if err != nil {
 		return cluster.Errorf(cluster.CodeUnavailable,
 			"node %s was not told that it is removed; the other nodes refuse it: %v", gone.Name, err)
 	}
@@ -128,7 +138,7 @@ func (w worker) Dismiss(ctx context.Context, gone *state.Node) error {
 	if !gone.Flags.MasterCandidate {
 		return nil
 	}
-	reply, err := w.KeyDestroyAt(ctx, makeTarget(gone, gone.Addresses[0]))
+	reply, err := w.KeyDestroyAt(ctx, to)
 	if err == nil && len(reply.Problems) == 0 {
 		w.l.noteErased(gone, held.At())
 		w.l.storeConfirmations(ctx)
@@ -147,9 +157,9 @@ func (w worker) Answers(ctx context.Context, node cluster.NodeID) error {
 	if err != nil {
 		return err
 	}
-	if level := w.State().FeatureLevel; max(v.Features, v.Knows) < level {
+	if level := w.State().FeatureLevel; readLevel(v) < level {
 		return cluster.Errorf(cluster.CodeUnsupportedFormat,
-			"its noded, %.60s, knows feature level %d, and the cluster is at level %d", v.Software, v.Features, level).
+			"its noded, %.60s, knows feature level %d, and the cluster is at level %d", v.Software, readLevel(v), level).
 			WithHint("upgrade rolekey on that node first")
 	}
 

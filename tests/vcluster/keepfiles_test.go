@@ -4,8 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -171,33 +169,6 @@ func TestG5RemovalNamesFilesThatHeldNodeLoses(t *testing.T) {
 		if log := fmt.Sprint(c.Job(job).Log); !strings.Contains(log, "deletes or overwrites the files of its grants db, token, web") {
 			t.Error(log)
 		}
-	})
-}
-
-// TestG4RecoveryBelowLevelNamesWhoCameBack: nothing is suspended, but verify and the list name bob
-// until he is removed, also after a restart of the master.
-func TestG4RecoveryBelowLevelNamesWhoCameBack(t *testing.T) {
-	suite.Require(t, suite.Slow)
-	recoverable(t, 1, Options{Pool: 3}, func(t *testing.T, c *Cluster, id age.Identity) {
-		c.restoreBelowLevel(id)
-		c.Join(c.Machine())
-		c.Join(c.Machine())
-		c.Nodes = c.Nodes[len(c.Nodes)-3:]
-		for _, n := range c.Nodes {
-			c.must(os.MkdirAll(filepath.Dir(n.at.HoldFeatureLevel()), 0o755))
-			c.must(os.WriteFile(n.at.HoldFeatureLevel(), nil, 0o644))
-		}
-		p := newCrowd(c, "alice", "bob")
-		left := c.recoverMinority(id, func() { p.change(remove("bob")) })
-		left.awaitRecoveryEntries(remaining.Recovery)
-		c.Heal()
-		bob := remaining.Holder{Kind: remaining.Person, Name: "bob"}
-		left.awaitRecoveryEntries(bob)
-		c.wantVerifySays("administrator bob: map", "below feature level 7", "!administrator alice")
-		left.Restart()
-		left.awaitRecoveryEntries(bob)
-		p.change(remove("bob"))
-		left.awaitRecoveryEntries()
 	})
 }
 

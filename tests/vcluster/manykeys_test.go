@@ -6,11 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	"filippo.io/age"
-
-	"rolekey/internal/remaining"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 )
@@ -61,36 +57,6 @@ func TestG4RemovalAmongThousandsOfKeys(t *testing.T) {
 		hasCarol := slices.ContainsFunc(found.Keys, func(k wire.FoundKey) bool { return k.Revoked != nil })
 		if !hasCarol || len(found.Problems) != 1 || !strings.Contains(found.Problems[0].Problem, "3002 keys, of which 500") {
 			t.Errorf("admin found lists carol's key: %t, with the problems %v; want the key, and the count", hasCarol, found.Problems)
-		}
-	})
-}
-
-// TestG4TruncatedListBelowLevel: a master that may not name the revoked keys proves nothing from a
-// truncated list. It does as soon as the feature level has risen.
-func TestG4TruncatedListBelowLevel(t *testing.T) {
-	suite.Require(t, suite.Slow)
-	recoverable(t, 1, Options{Pool: 1}, func(t *testing.T, c *Cluster, id age.Identity) {
-		master := c.restoreBelowLevel(id)
-		crowded := c.Machine()
-		c.Join(crowded)
-		c.Settle()
-		c.Nodes = c.Nodes[1:] // the first machine is gone
-
-		p := newCrowd(c, "alice", "bob")
-		c.appendStrangers(crowded, 600)
-		p.change(remove("bob"))
-		readBob := func() []string {
-			return summarizeEntries(c.readRemaining().SelectHolder(remaining.Holder{Kind: remaining.Person, Name: "bob"}))
-		}
-		if got, want := readBob(), "bob ssh-key node3 unknown open"; !slices.Contains(got, want) {
-			t.Errorf("below the level: got %q, want %q among them", got, want)
-		}
-
-		c.must(os.Remove(master.at.HoldFeatureLevel()))
-		c.Pass(time.Minute)
-		isCrowded := func(entry string) bool { return strings.Contains(entry, " node3 ") }
-		if got := readBob(); slices.ContainsFunc(got, isCrowded) {
-			t.Errorf("after the rise: got %q, want nothing on node3", got)
 		}
 	})
 }

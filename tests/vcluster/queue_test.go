@@ -9,8 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"filippo.io/age"
-
 	"rolekey/cluster"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
@@ -52,32 +50,20 @@ func (p *crowd) wantRevocation(when string, taken bool) {
 	}
 }
 
-// atLevels runs a scenario with alice, bob and the RAPI user mallory, at the newest feature
-// level and at that of release 0.2.0.
-func atLevels(t *testing.T, scenario func(t *testing.T, p *crowd, newest bool)) {
-	for _, level := range []int{state.LevelLeaders, cluster.FeatureLevel} {
-		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
-			recoverable(t, 1, Options{Pool: 3}, func(t *testing.T, c *Cluster, id age.Identity) {
-				if level < cluster.FeatureLevel {
-					c.restoreBelowLevel(id)
-				}
-				c.Join(c.Machine())
-				c.Join(c.Machine())
-				c.Nodes = c.Nodes[len(c.Nodes)-3:] // without the machine that a restore has replaced
-				c.Settle()
-				p := newCrowd(c, "alice", "bob")
-				user := state.RAPIUserChange{Name: "mallory", Permission: cluster.PermissionWrite, Hash: cluster.NewSecret(make([]byte, 60))}
-				c.must(c.Master().Masterd().Change(t.Context(), state.KindRAPIUser, user, localRoot, rpc.NewRequestID()))
-				scenario(t, p, level == cluster.FeatureLevel)
-			})
-		})
-	}
+// withUsers runs a scenario with alice, bob and the RAPI user mallory.
+func withUsers(t *testing.T, scenario func(t *testing.T, p *crowd)) {
+	Run(t, 3, Options{Pool: 3}, func(t *testing.T, c *Cluster) {
+		p := newCrowd(c, "alice", "bob")
+		user := state.RAPIUserChange{Name: "mallory", Permission: cluster.PermissionWrite, Hash: cluster.NewSecret(make([]byte, 60))}
+		c.must(c.Master().Masterd().Change(t.Context(), state.KindRAPIUser, user, localRoot, rpc.NewRequestID()))
+		scenario(t, p)
+	})
 }
 
 // TestG4DrainStopsRevocationsOnlyIfRootSetIt, whoever drains the queue before or after.
 func TestG4DrainStopsRevocationsOnlyIfRootSetIt(t *testing.T) {
 	suite.Require(t, suite.Slow)
-	atLevels(t, func(t *testing.T, p *crowd, newest bool) {
+	withUsers(t, func(t *testing.T, p *crowd) {
 		p.setDrained(remoteUser, true)
 		p.wantRevocation("drained over RAPI", true)
 		for actor, op := range map[string]string{localRoot: `"offline":false`, remoteUser: `"offline":true,"rapi":true`} {
@@ -96,7 +82,7 @@ func TestG4DrainStopsRevocationsOnlyIfRootSetIt(t *testing.T) {
 		_, err := p.Master().failover(string(p.Nodes[1].Name))
 		p.must(err)
 		p.Settle()
-		p.wantRevocation("under the next master", !newest)
+		p.wantRevocation("under the next master", false)
 	})
 }
 
@@ -105,7 +91,7 @@ func TestG4DrainStopsRevocationsOnlyIfRootSetIt(t *testing.T) {
 // cancels and names the jobs.
 func TestG4RevocationPassesFullQueue(t *testing.T) {
 	suite.Require(t, suite.Slow)
-	atLevels(t, func(t *testing.T, p *crowd, newest bool) {
+	withUsers(t, func(t *testing.T, p *crowd) {
 		p.Nodes[2].PowerOff()
 		var last int64
 		for _, op := range []string{`"OP_CLUSTER_VERIFY"`, `"OP_NODE_SET_PARAMS","node_name":"none","offline":true`} {
@@ -126,15 +112,13 @@ func TestG4RevocationPassesFullQueue(t *testing.T) {
 		if j.Status != state.JobSuccess || p.accepts(p.Nodes[1], "bob") || now.Jobs[last].Status != state.JobQueued {
 			t.Errorf("the removal is %s (%s), and the last job before it %s", j.Status, j.Error, now.Jobs[last].Status)
 		}
-		if (j.Person == "alice") != newest {
+		if j.Person != "alice" {
 			t.Errorf("the job's person is %q", j.Person)
 		}
 		p.Await(Limit, func() error {
 			return p.Master().auditedAll(`"job_submitted"`, `"person":"alice"`, `"ignore_hooks":"true"`)
 		})
-		if newest {
-			p.Await(Limit, func() error { return p.Master().auditedAll(`"change_committed"`, `"person":"alice"`, `"target":"bob"`) })
-		}
+		p.Await(Limit, func() error { return p.Master().auditedAll(`"change_committed"`, `"person":"alice"`, `"target":"bob"`) })
 		var canceled wire.CanceledJobs
 		p.must(p.order("alice", http.MethodDelete, "/2/users/mallory", nil, &canceled))
 		if !slices.Contains(canceled.IDs, last) || p.Job(last).Status != state.JobCanceled {

@@ -1,12 +1,9 @@
 package vcluster
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"os"
-	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -15,10 +12,8 @@ import (
 	"filippo.io/age"
 	"golang.org/x/crypto/ssh"
 
-	"rolekey/cluster"
 	"rolekey/internal/remaining"
 	"rolekey/internal/testing/suite"
-	"rolekey/masterd/backup"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/roles"
@@ -200,75 +195,6 @@ func TestG6RemainingLock(t *testing.T) {
 		c.awaitNoneRemaining()
 		c.Must(Offline(n, false))
 	})
-}
-
-// TestG4RemainingBelowLevel: a cluster that is held at an earlier level stores no record, and
-// still lists what is open, also across the rise of the level.
-func TestG4RemainingBelowLevel(t *testing.T) {
-	suite.Require(t, suite.Slow)
-	recoverable(t, 1, Options{Pool: 3}, func(t *testing.T, c *Cluster, id age.Identity) {
-		first := c.restoreBelowLevel(id)
-		for range 3 {
-			c.Join(c.Machine())
-		}
-		c.Settle()
-		c.Nodes = c.Nodes[1:] // the first machine is gone
-		p, away := newCrowd(c, "alice", "bob"), c.Node(4)
-		c.Partition(away)
-		p.change(remove("bob"))
-		const open = "bob ssh-key node5 unreachable open"
-		readBob := func() remaining.List {
-			return c.readRemaining().SelectHolder(remaining.Holder{Kind: remaining.Person, Name: "bob"})
-		}
-		c.changeMaster()
-		if st, err := c.State(); err != nil || st.FeatureLevel != state.LevelLeaders || !reflect.DeepEqual(st.Revocations, state.Revocations{}) {
-			t.Fatalf("%v stores %+v: %v", st, st.Revocations, err)
-		}
-		if got := summarizeEntries(readBob()); !slices.Contains(got, open) {
-			t.Errorf("held: %q", got)
-		}
-		c.Heal()
-		c.Settle()
-		c.must(os.Remove(first.at.HoldFeatureLevel()))
-		c.Pass(time.Minute)
-		p.appendLine(away, "bob")
-		if st, err := c.State(); err != nil || st.FeatureLevel < state.LevelVerbatim {
-			t.Fatalf("the level has not risen: %v", err)
-		}
-		if got := summarizeEntries(readBob()); !slices.Equal(got, []string{"bob ssh-key node5 unmanaged-line open"}) {
-			t.Errorf("raised: %q", got)
-		}
-	})
-}
-
-// restoreBelowLevel replaces a cluster of one node by its backup as 0.2.0 would have made it, on
-// a machine that holds the level. New clusters begin at the newest level.
-func (c *Cluster) restoreBelowLevel(id age.Identity) *Node {
-	c.t.Helper()
-	text, err := c.Master().ClearBackup(id.(*age.X25519Identity))
-	c.must(err)
-	b, err := backup.Read(bytes.NewReader(text))
-	c.must(err)
-	b.State.FeatureLevel, b.State.Revocations = state.LevelLeaders, state.Revocations{}
-	remap, err := state.Propose(b.State, state.KindParamsChange, state.ParamsChange{Params: state.ParamsPatch{CandidatePoolSize: new(3)}}, state.Meta{Time: time.Now()})
-	c.must(err)
-	b.State, _ = b.State.Apply(remap, b.Header.Index+1, b.Header.Term) // the roster depends on the level
-	var old bytes.Buffer
-	c.must(backup.Write(&old, b))
-	lost := c.Node(1)
-	lost.PowerOff()
-	n := c.Machine()
-	n.ID = cluster.NewUUID()
-	c.must(os.MkdirAll(filepath.Dir(n.at.HoldFeatureLevel()), 0o755))
-	c.must(os.WriteFile(n.at.HoldFeatureLevel(), nil, 0o644))
-	req := rpc.RestoreRequest{Cluster: b.State.Cluster.UUID, Node: n.ID, Incarnation: 1, Name: n.Name, SSHSetup: true, Backup: old.Bytes()}
-	c.Await(Limit, func() error {
-		_, err := n.Restore(req, id)
-		return err
-	})
-	c.Await(Limit, n.ready)
-	c.Must(Remove(lost))
-	return n
 }
 
 // TestG4RemainingAfterRecovery: the survivor had not heard of the removal, and a node that had

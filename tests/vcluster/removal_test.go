@@ -6,8 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"filippo.io/age"
-
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 )
@@ -45,21 +43,6 @@ func (p *crowd) removeBesideOffline(listed ...string) {
 func TestG4RemovalAwaitsOfflineNode(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{Pool: 3}, func(_ *testing.T, c *Cluster) { newCrowd(c, "alice", "bob").removeBesideOffline() })
-}
-
-// TestG4RemovalBelowLevel: the same holds in a cluster that is held at the level of 0.2.0.
-func TestG4RemovalBelowLevel(t *testing.T) {
-	suite.Require(t, suite.Slow)
-	recoverable(t, 1, Options{Pool: 3}, func(_ *testing.T, c *Cluster, id age.Identity) {
-		c.restoreBelowLevel(id)
-		for range 3 {
-			c.Join(c.Machine())
-		}
-		c.Settle()
-		c.Nodes = c.Nodes[1:] // the first machine is gone
-		c.Pass(time.Minute)
-		newCrowd(c, "alice", "bob").removeBesideOffline()
-	})
 }
 
 // TestG4RoleChangesNameWhatRemains: a demotion names the offline node, and the removal of a node

@@ -3,8 +3,6 @@ package vcluster
 import (
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -18,67 +16,6 @@ import (
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )
-
-// holdLevelWithFour makes a cluster of one node one of four that stays at the level of 0.2.0.
-func (c *Cluster) holdLevelWithFour(id age.Identity) {
-	c.restoreBelowLevel(id)
-	for range 3 {
-		n := c.Machine()
-		c.must(os.MkdirAll(filepath.Dir(n.at.HoldFeatureLevel()), 0o755))
-		c.must(os.WriteFile(n.at.HoldFeatureLevel(), nil, 0o644))
-		c.Join(n)
-	}
-	c.Nodes = c.Nodes[1:]
-	c.Settle()
-}
-
-func (m *mesh) wantNoRecord() {
-	m.t.Helper()
-	st, err := m.State()
-	m.must(err)
-	if a := st.Grants.Authority("services"); st.FeatureLevel >= state.LevelServices || a.Rotation != nil {
-		m.t.Fatalf("level %d stores %+v", st.FeatureLevel, a.Rotation)
-	}
-}
-
-// TestRotationBelowLevelWaits: the same rules hold, and the next master derives from the maps who has
-// lost the role.
-func TestRotationBelowLevelWaits(t *testing.T) {
-	suite.Require(t, suite.Slow)
-	recoverable(t, 1, Options{Pool: 3}, func(t *testing.T, c *Cluster, id age.Identity) {
-		c.holdLevelWithFour(id)
-		m, stuck := newMesh(c, meshReloaded, unitctltest.Unit{}), c.Node(4)
-		m.install(stuck, failingReload)
-		m.install(c.other(), failingReload)
-		m.giveUp(m.demoteOne())
-		m.wantWaiting(grants.PhaseTrust, time.Second)
-		m.moveMaster()
-		m.wantWaiting(grants.PhaseTrust, time.Minute)
-		m.wantNoRecord()
-		stuck.Systemd.Start(meshUnit)
-		m.wantWaiting(grants.PhaseIssue, 2*time.Second)
-		stuck.Systemd.Start(meshUnit)
-		m.awaitPhase("")
-		m.wantText(m.describeWaiting(), "no service trusts its former root", "mesh.service on "+string(stuck.Name))
-		stuck.Systemd.Start(meshUnit)
-		m.awaitFinished()
-		m.wantNoRecord()
-	})
-}
-
-func TestRotationBelowLevelTakesSteps(t *testing.T) {
-	suite.Require(t, suite.Slow)
-	recoverable(t, 1, Options{Pool: 3}, func(t *testing.T, c *Cluster, id age.Identity) {
-		c.holdLevelWithFour(id)
-		m := newMesh(c, meshWithoutUnit, unitctltest.Unit{})
-		m.demoteOne()
-		m.takeAllSteps()
-		if _, waiting := m.renewAuthorities(); waiting != "" {
-			t.Error(waiting)
-		}
-		m.wantNoRecord()
-	})
-}
 
 // restoreAfter restores a backup from before some changes on a new machine. The three candidates
 // are lost.

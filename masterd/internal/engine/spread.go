@@ -132,6 +132,8 @@ func (r *Run) describeUnconfirmed(u state.Unreachable, isSlow, areMostSilent boo
 
 	if n := cmp.Or(r.State().Find(u.Node), &state.Node{Name: cluster.Name(u.Node)}); isSlow {
 		f.Remedies = health.Slow.ListRemedies(n)
+	} else if u.Code == string(cluster.CodeTooOld) {
+		f.Remedies = health.TooOld.ListRemedies(n)
 	} else if u.Answer == "" {
 		f.Remedies = []finding.Remedy{
 			health.AdviseIfGone(n, areMostSilent),

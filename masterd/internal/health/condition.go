@@ -17,6 +17,7 @@ const (
 	Fork            Condition = "fork"
 	NeedsTrust      Condition = "needs-trust"
 	Evicted         Condition = "evicted"
+	TooOld          Condition = "too-old"
 	Unreachable     Condition = "unreachable"
 	TooSlow         Condition = "slow"
 	CannotWrite     Condition = "cannot-write"
@@ -59,6 +60,7 @@ var descriptions = []Description{
 	{Fork, finding.Error, "has seen two branches of the candidate map, so revoked access may be back"},
 	{Evicted, finding.Error, "is evicted, but keeps the access of a master candidate"},
 	{NeedsTrust, finding.Error, "refuses the newest map after a long absence"},
+	{TooOld, finding.Error, "runs a release that is too old, so nothing that it confirms counts"},
 	{Unreachable, finding.Error, "does not answer"},
 	{TooSlow, finding.Error, "is slow, and has not confirmed the map in time"},
 	{CannotWrite, finding.Error, "cannot write its SSH keys"},

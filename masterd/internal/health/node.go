@@ -72,6 +72,8 @@ func (f *Facts) examineNode(n *state.Node, c *Contact) (list symptoms) {
 		// Report no other conditions, because their remedies would tell the administrator to log in to
 		// the evicted node.
 		return symptoms{{Condition: Evicted}}
+	case c.Failed && c.Code == cluster.CodeTooOld:
+		list = symptoms{{Condition: TooOld}}
 	case c.Failed && c.Code == cluster.CodeMapFork:
 		list = symptoms{{Fork, "it refuses the master's maps"}}
 	case c.Failed && c.Code == cluster.CodeMapOlder && f.recentMaps.areAllAfter(c.Version):

@@ -69,6 +69,8 @@ func (c Condition) ListRemedies(n *state.Node) []finding.Remedy {
 		return adviseOnFork()
 	case TooSlow:
 		return Slow.ListRemedies(n)
+	case TooOld:
+		return list{AdviseUpgrade("that node")}
 	case NeedsTrust:
 		return list{onNode("with the hash that gnt-cluster map shows", "noded trust HASH")}
 	case Evicted:
@@ -131,6 +133,12 @@ func (c Condition) ListRemedies(n *state.Node) []finding.Remedy {
 		}
 	}
 	return nil
+}
+
+// AdviseUpgrade returns the remedy for nodes whose release is too old. where names them. The daemons must
+// be stopped first, because the packages refuse to replace such a release while it runs.
+func AdviseUpgrade(where string) finding.Remedy {
+	return finding.GiveAdvice("on " + where + ", stop rolekey-masterd and rolekey-noded, install the master's release, and start them again")
 }
 
 // AdviseMasterd returns the remedies for a masterd that does not answer.

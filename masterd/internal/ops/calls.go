@@ -124,7 +124,9 @@ func checkUnprotected(s *state.State, verb string, ids ...int64) error {
 // MasterFailover is the operation that makes another candidate the master. masterd/rapi/README.rst
 // explains why it is not a job.
 var MasterFailover = declareCall(Call[wire.Failover]{
-	Info:      Info{ID: "MASTER_FAILOVER", Needs: Needs{1, cluster.PermissionAdmin}, OverRAPI: true, ForGanetiSync: true, Act: audit.Failover},
+	Info: Info{
+		ID: "MASTER_FAILOVER", Needs: Needs{1, cluster.PermissionAdmin}, OverRAPI: true, ForGanetiSync: true, Act: audit.Failover, Traits: WorksWhileParked,
+	},
 	CheckSync: checkSyncFailover,
 	Validate: func(r wire.Failover) error {
 		if r.To == "" || len(r.To) > 253 {

@@ -17,6 +17,7 @@ import (
 	"rolekey/internal/audit"
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/internal/losses"
+	"rolekey/masterd/internal/stall"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -108,7 +109,18 @@ const (
 	WithoutJob
 	// ChangesNothing marks an operation that needs no line in the audit log.
 	ChangesNothing
+	// WorksWhileParked marks an operation that the master carries out below cluster.MinFeatureLevel, too.
+	WorksWhileParked
 )
+
+// CheckParked returns an error if report, which may be nil, says that the master is parked, and the
+// operation does not work then. It lets a request fail before any other work, also in a dry run.
+func (i Info) CheckParked(report *stall.Report) error {
+	if report == nil || report.Parked == "" || i.Traits&WorksWhileParked != 0 {
+		return nil
+	}
+	return report.Refuse("")
+}
 
 // Has reports whether the operation has any of the traits.
 func (i Info) Has(t Trait) bool { return i.Traits&t != 0 }
