@@ -194,7 +194,7 @@ func TestPersonGrantsFitIntoRoster(t *testing.T) {
 	}
 	describe(l, c)
 	others := 2*state.MaxRAPIUsers + 2*candmap.MaxPeople + candmap.MaxCandidates
-	index := l.S.Roster().Index()
+	index := l.S.Roster().Docs()[l.S.Roster().Hash()]
 	if size := len(index) + others*candmap.MarkSize*4/3; size > candmap.MaxRosterIndex {
 		t.Errorf("the index can have %d bytes", size)
 	}
