@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/cluster"
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/machines"
 	"rolekey/tests/upgrade"
@@ -17,8 +18,8 @@ import (
 const installOld = `set -eu; mkdir "$4.src"; git -C "$1" archive "$2" | tar -x -C "$4.src"; cd "$4.src"; ln -s "$3" bin
 	make -o build install DESTDIR="$4"; tar -c -C "$4" --owner=0 --group=0 . >"$4.tar"`
 
-// TestPackageAfterMakeInstall: nodes of the previous release, which was installed without a
-// package, get the package one by one. They stay what they were.
+// TestPackageAfterMakeInstall: nodes of the first release, which was installed without a package, get
+// the package once their daemons are stopped. They stay what they were.
 func TestPackageAfterMakeInstall(t *testing.T) {
 	suite.Require(t, suite.Systems)
 	t.Parallel()
@@ -41,12 +42,25 @@ func testPackageAfterMakeInstall(t *testing.T, system machines.System) {
 	first.Await(t, "gnt-cluster verify") // that release reports no pending work
 	before := first.Must(t, list)
 
-	for _, m := range []*machines.Machine{second, first} {
+	wantRefusedMakeInstall(t, first)
+	var advice []string
+	for _, m := range s.Machines {
+		advice = wantRefusedUpgrade(t, m, deb, "runs Rolekey 0.1.0")
+	}
+	for _, m := range s.Machines {
+		m.Must(t, advice[len(advice)-1])
+	}
+	for _, m := range s.Machines {
 		m.Install(t, deb)
-		first.Await(t, "! gnt-node list --no-headers -o reachable,fresh | grep -v '^Y *Y$'")
-		if after := first.Await(t, list); after != before {
-			t.Errorf("the package on %s changed\n%sinto\n%s", m.Name, before, after)
-		}
+	}
+	first, _ = master(t, s)
+	first.Await(t, requireLevel(cluster.FeatureLevel))
+	first.Await(t, "! gnt-node list --no-headers -o reachable,fresh | grep -v '^Y *Y$'")
+	if after := first.Await(t, list); after != before {
+		t.Errorf("the package changed\n%sinto\n%s", before, after)
+	}
+
+	for _, m := range s.Machines {
 		if got := m.Must(t, "tail -n 1 /etc/rolekey/noded.toml"); !strings.HasPrefix(got, "addresses") {
 			t.Errorf("the configuration ends with %q", got)
 		}
@@ -57,18 +71,18 @@ func testPackageAfterMakeInstall(t *testing.T, system machines.System) {
 	first.MustWhenIdle(t, "gnt-cluster verify")
 }
 
-// oldRelease returns an archive with all files of the previous release.
+// oldRelease returns an archive with all files of the first release.
 func oldRelease(t *testing.T) string {
 	t.Helper()
 	top, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
 	}
-	bin := upgrade.Previous(t, top)
+	bin := upgrade.Programs(t, top, "0.1.0")
 	dir := filepath.Join(t.TempDir(), "old")
 	out, err := exec.Command("bash", "-c", installOld, "bash", top, filepath.Base(filepath.Dir(bin)), bin, dir).CombinedOutput()
 	if err != nil {
-		t.Fatalf("install the previous release: %v\n%s", err, out)
+		t.Fatalf("install the first release: %v\n%s", err, out)
 	}
 	archive, err := os.ReadFile(dir + ".tar")
 	if err != nil {

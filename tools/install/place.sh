@@ -5,6 +5,7 @@
 set -euo pipefail
 stage=$1 dest=$2 prefix=$3 etc=$4
 . "$(dirname "$0")/common.sh"
+. "$(dirname "$0")/checkupgrade.sh"
 . "$(dirname "$0")/ports.sh"
 . "$(dirname "$0")/selinux.sh"
 
@@ -18,6 +19,7 @@ for name in rolekey noded masterd; do
 		exit 1
 	fi
 done
+if [ "$dest/" -ef / ]; then check_upgrade "$prefix/sbin" /usr/sbin /usr/local/sbin; fi
 
 # Programs of others, also where Rolekey's would come first in the PATH.
 taken=() others=()

@@ -32,7 +32,7 @@ mkdir -p "$out" "$work/scripts"
 for script in "$here/$format"/*; do
 	parts=("$here/functions.sh" "$here/../selinux.sh")
 	# These run before the new files are there.
-	[[ $script != */pre?(inst) ]] || parts+=("$here/../common.sh" "$here/existing.sh")
+	[[ $script != */pre?(inst) ]] || parts+=("$here/../common.sh" "$here/../checkupgrade.sh" "$here/existing.sh")
 	[[ $script != */post?(inst) ]] || parts+=("$here/../ports.sh" "$here/configuration.sh")
 	[[ $script != */@(post|postinst|preun|prerm) ]] || parts+=("$here/names.sh")
 	cat "${parts[@]}" "$script" >"$work/scripts/${script##*/}"
