@@ -7,7 +7,6 @@ import (
 
 	"github.com/gorilla/mux"
 
-	"rolekey/cluster"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/ops/directops"
 	"rolekey/masterd/opcode"
@@ -102,35 +101,7 @@ func (a *api) changeAccess(r *http.Request) (any, error) {
 	if err := decodeBody(r, &req.AdministratorAccess); err != nil {
 		return nil, err
 	}
-	if err := a.checkAccessLevel(&req.AdministratorAccess); err != nil {
-		return nil, err
-	}
 	return a.submitAccess(r, req)
-}
-
-// checkAccessLevel refuses a request that needs a higher feature level than the cluster has. That
-// concerns two features: limiting a person to selected nodes (a scope), and options for security keys.
-// Without the check, the job could end up running on a master of an earlier release that lacks these
-// features.
-func (a *api) checkAccessLevel(req *wire.AdministratorAccess) error {
-	s, err := a.b.State()
-	if err != nil || s.FeatureLevel >= state.LevelScopes {
-		return err
-	}
-
-	// An empty list asks to remove the scope. Ignore it, since nobody has a scope at this feature
-	// level.
-	if req.On != nil && len(*req.On) == 0 {
-		req.On = nil
-	}
-
-	if req.On == nil && len(req.Options) == 0 {
-		return nil
-	}
-	return cluster.Errorf(cluster.CodeConflict,
-		"scopes and the options of security keys need feature level %d, and the cluster is at level %d",
-		state.LevelScopes, s.FeatureLevel).
-		WithHint("%s", s.LevelHint())
 }
 
 // removeAccess submits a job that removes all access of a person.

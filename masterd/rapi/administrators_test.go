@@ -16,7 +16,6 @@ import (
 func TestAdministrators(t *testing.T) {
 	b := newBench(t, 2)
 	b.runRemovals()
-	b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelPeople})
 	cert := state.RAPIAdminChange{Name: "bob", Permission: cluster.PermissionRead, Digest: cluster.DigestOf([]byte("bob")), NotAfter: b.Now().AddDate(0, 0, 1)}
 	b.Do(state.KindRAPIAdmin, cert)
 	for i, name := range []string{"alice", "bob", "carol"} {
@@ -47,14 +46,5 @@ func TestAdministrators(t *testing.T) {
 	}
 	if got := b.ask("DELETE", "/2/administrators/carol?force=1", ""); got.status != 200 {
 		t.Errorf("the last one, forced: %d %s", got.status, got.text)
-	}
-}
-
-// TestAccessNeedsTheLevel: an older master would not know the job.
-func TestAccessNeedsTheLevel(t *testing.T) {
-	b := newBench(t, 1)
-	b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelRAPI})
-	if got := b.ask("PUT", "/2/administrators/alice/access", `{"new":true}`); got.status != 409 || !strings.Contains(got.text, "feature level") {
-		t.Errorf("%d %s", got.status, got.text)
 	}
 }

@@ -17,20 +17,11 @@ import (
 )
 
 // removeAdministrator removes all access of a person. It submits the same job as removeAccess, but
-// responds only after the job has committed the removal. Below state.LevelPeople that job does not
-// exist and people have only certificates, so the certificate is removed directly.
+// responds only after the job has committed the removal.
 func (a *api) removeAdministrator(r *http.Request) (any, error) {
-	before, err := a.b.State()
-	if err != nil {
-		return nil, err
-	}
-
 	req := ops.AdminRequest{Name: mux.Vars(r)["name"], Remove: true, Force: hasFlag(r, flagForce)}
-	if before.FeatureLevel < state.LevelPeople {
-		return a.changeLogin(r, state.FormatCertificateActor(req.Name), ops.AdminCertRemove.MakeCommand(state.RAPIAdminChange{Name: req.Name}))
-	}
-
-	if before, err = a.guardWrite(r, ops.ClusterAdmin.Info); err != nil {
+	before, err := a.guardWrite(r, ops.ClusterAdmin.Info)
+	if err != nil {
 		return nil, err
 	}
 	if err := directops.CheckAdminRemoval(before, req, a.now()); err != nil || hasFlag(r, flagDryRun) {
@@ -70,7 +61,7 @@ func (a *api) awaitRemoval(ctx context.Context, job int64, name string) (*state.
 		select {
 		case <-changed:
 		case <-look.C:
-			if report := a.findStall(); report != nil {
+			if report := a.b.FindStall(); report != nil {
 				return nil, report.RefuseWait(job)
 			}
 		case <-ctx.Done():

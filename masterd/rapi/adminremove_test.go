@@ -24,7 +24,6 @@ func (b *bench) runRemovals() {
 
 func newBenchWithPeople(t *testing.T) *bench {
 	b := newBench(t, 1)
-	b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelPeople})
 	for i, name := range []string{"alice", "bob"} {
 		a := state.Admin{Name: name}
 		a.SSH = append(a.SSH, statetest.SSHKey(20+i, name))

@@ -55,7 +55,6 @@ func TestRAPICannotAdmitAMarkedNodeAsCapable(t *testing.T) {
 	rapi.FastHashes(t)
 	r, id := newRemote(t, 2), statetest.ID(2)
 	r.user("root", "the password", cluster.PermissionAdmin)
-	r.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelScopes})
 	r.Do(state.KindParamsChange, state.ParamsChange{Params: state.ParamsPatch{RAPIMayPromote: new(true), MasterCapabilityRAPIModifiable: new(true)}})
 	r.Do(state.KindAdmin, state.AdminChange{Name: "dana", Set: &state.Admin{
 		Name: "dana", SSH: []cluster.SSHKey{statetest.SSHKey(1, "dana")}, Scope: &state.Scope{Nodes: []cluster.NodeID{id}},

@@ -44,7 +44,7 @@ func (a *api) exportAuthorizedKeys(r *http.Request) (any, error) {
 		concerns = func(p *state.Admin) bool { return s.IsInScope(p, n) }
 	}
 
-	denied, err := indexDenials(a.findAssessor().AssessNodes(s), nodes)
+	denied, err := indexDenials(a.b.AssessNodes(s), nodes)
 	if err != nil {
 		return nil, err
 	}

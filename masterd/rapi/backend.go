@@ -8,6 +8,12 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/audit"
+	"rolekey/internal/finding"
+	"rolekey/internal/grants"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/internal/health"
+	"rolekey/masterd/internal/stall"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/pki"
 	"rolekey/rpc"
@@ -26,9 +32,22 @@ type Backend interface {
 	// the code not_master (its Node field is the master's name), unavailable (an election is in
 	// progress), or no_quorum.
 	Ready() error
+	// CheckOffice is like Ready, but may query other nodes to explain why there is no master.
+	CheckOffice(ctx context.Context) error
+	// FindStall returns a report if the cluster has stopped committing changes although a majority of
+	// its voters answers, and nil otherwise. It does not contact any node.
+	FindStall() *stall.Report
+	// Self returns this node's name.
+	Self() cluster.Name
+	// Audit returns the last lines of this node's audit log; see audit.Tail.
+	Audit(lines int, since time.Time) (list []json.RawMessage, more bool, err error)
+
 	// Submit queues a job that consists of the operations ops. summary has a short description of each
 	// operation.
 	Submit(ctx context.Context, ops []json.RawMessage, summary []string, actor, request string) (jobID int64, err error)
+	// Submitted returns the ID of the job that actor submitted with the given request ID, or 0 if there
+	// is none. It returns an error while that cannot be determined.
+	Submitted(ctx context.Context, actor, request string) (jobID int64, err error)
 	// Cancel requests the cancellation of a job. It returns a conflict error if the job has already
 	// finished or changed something. The outcome appears later in State.
 	Cancel(ctx context.Context, jobID int64, actor, request string) error
@@ -44,28 +63,50 @@ type Backend interface {
 	RevokeAdmission(ctx context.Context, id cluster.UUID, actor, request string) error
 	// Failover makes the named candidate the master, and returns once it has taken over.
 	Failover(ctx context.Context, to string, by audit.Caller) (rpc.FailoverReply, error)
-	// Audit returns the last lines of this node's audit log; see audit.Tail.
-	Audit(lines int, since time.Time) (list []json.RawMessage, more bool, err error)
+
 	// Nodes returns the status of each node, as of its last acknowledgement to this master.
 	Nodes() []NodeStatus
+	// AssessHealth assesses the health of the cluster.
+	AssessHealth(*state.State) *health.Assessment
+	// AssessNodes is like AssessHealth, but does not examine CA rotations, services, or which revoked
+	// credentials may still work.
+	AssessNodes(*state.State) *health.Assessment
+	// RecallSessions returns root's SSH connections as the nodes last reported them, and the time
+	// of the oldest report. ok is false unless this node is the master.
+	RecallSessions(*state.State) (list wire.Sessions, oldest time.Time, ok bool)
+	// Remaining lists the revoked credentials that may still work, from the reports that the master
+	// already has. It fails on a node that is not the master.
+	Remaining() (remaining.List, error)
+	// DescribeSearch describes the gaps in the search for remaining access: what the nodes have not
+	// checked or searched.
+	DescribeSearch() finding.List
+
+	// The remaining methods contact other nodes, which only the master may do.
+
 	// Inspect asks a node for its current state.
 	Inspect(ctx context.Context, node cluster.NodeID) (rpc.NodeState, error)
-	// Self returns this node's name.
-	Self() cluster.Name
-}
-
-// Rememberer is an optional interface of a Backend that can look up which job a request has submitted.
-// If the Backend does not implement it, the API refuses a client's retry of a job submission.
-type Rememberer interface {
-	// Submitted returns the ID of the job that actor submitted with the given request ID, or 0 if there
-	// is none. It returns an error while that cannot be determined.
-	Submitted(ctx context.Context, actor, request string) (jobID int64, err error)
-}
-
-// KeyFinder is an optional interface of a Backend. It asks a node for the SSH keys that give access to
-// its root account but were not written by Rolekey.
-type KeyFinder interface {
+	// RootKeys asks a node for the SSH keys that give access to its root account but were not written
+	// by Rolekey.
 	RootKeys(ctx context.Context, node cluster.NodeID) (rpc.RootKeysReply, error)
+	// FindMachineKeys maps the fingerprint of each of root's default SSH keys to the current and
+	// removed nodes that hold the key.
+	FindMachineKeys(ctx context.Context) (map[string][]cluster.Name, error)
+	// FetchLogins asks a node for the SSH connections to its root account.
+	FetchLogins(ctx context.Context, node cluster.NodeID) (rpc.LoginsReport, error)
+	// GrantsReport asks a node for the state of the certificates, secrets and files that its services
+	// receive through grants.
+	GrantsReport(ctx context.Context, node cluster.NodeID) (rpc.GrantsReport, error)
+	// ReportUnits asks a node for the state of systemd units, including units that the node's grants
+	// do not mention. The argument units has the format of rpc.GrantsSettleRequest.Units.
+	ReportUnits(ctx context.Context, node cluster.NodeID, units string) (rpc.GrantsReport, error)
+	// RefreshRemaining is like Remaining, but queries the nodes first.
+	RefreshRemaining(ctx context.Context) (remaining.List, error)
+	// RefreshRotations queries the nodes that the rotations of service CAs are waiting for, and then
+	// returns the unfinished rotations.
+	RefreshRotations(ctx context.Context) ([]grants.Rotation, error)
+	// ConfirmMap delivers the newest map to the nodes that have not confirmed it, and returns those
+	// that still have not.
+	ConfirmMap(ctx context.Context) ([]state.Unreachable, error)
 }
 
 // AdmitSpec holds the parameters for a join token, which lets one node join the cluster.

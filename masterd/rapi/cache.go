@@ -73,7 +73,7 @@ type confirmed struct {
 
 func (l *nodeList) getAnswer(a *api, s *state.State) (prepared, error) {
 	known := a.mapNodeStatus()
-	h := a.findAssessor().AssessNodes(s)
+	h := a.b.AssessNodes(s)
 	seen := make([]confirmed, len(h.Nodes))
 	for i, n := range h.Nodes {
 		c := known[n.ID]

@@ -65,7 +65,6 @@ func TestChangesAreJobs(t *testing.T) {
 		},
 	}
 	b := newBench(t, 2)
-	b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelSettings})
 	for _, c := range cases {
 		var id int64
 		b.want(c.verb, c.path, c.body, &id)

@@ -11,7 +11,6 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/rapitest"
-	"rolekey/masterd/state"
 )
 
 // buggyQueue panics when the queue is drained.
@@ -22,7 +21,6 @@ func (buggyQueue) DrainQueue(context.Context, bool, string, string) error { pani
 // TestPanicFailsOneRequest: the caller gets an answer, and the next request works.
 func TestPanicFailsOneRequest(t *testing.T) {
 	b := &bench{t: t, Backend: rapitest.New(t, 1)}
-	b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelSettings})
 	path := filepath.Join(t.TempDir(), "masterd.sock")
 	rapitest.ServeUnix(t, path, rapi.New(buggyQueue{b.Backend}, b.Now))
 	b.dial(func(ctx context.Context) (net.Conn, error) { return paths.DialUnix(ctx, path) })

@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strconv"
 
 	"rolekey/cluster"
 	"rolekey/internal/audit"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/redact"
 	"rolekey/masterd/internal/unsure"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 )
 
@@ -30,6 +32,7 @@ func (g *gate) protectHandler(needed cluster.Permission, h handler) http.Handler
 		id := rpc.RequestID(r.Header)
 		w.Header().Set(rpc.RequestIDHeader, id)
 		r = r.WithContext(context.WithValue(unsure.Track(r.Context()), requestKey{}, id))
+		w.Header().Set(wire.MinLevelHeader, strconv.Itoa(cluster.MinFeatureLevel))
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 
 		r, err := authorizeRequest(r, g.identify, needed)

@@ -1,7 +1,6 @@
 package rapi
 
 import (
-	"context"
 	"crypto/x509"
 	"fmt"
 	"net/http"
@@ -15,16 +14,7 @@ import (
 	"rolekey/masterd/internal/ops/directops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
-	"rolekey/rpc"
 )
-
-// GrantsReporter is an optional interface of a Backend. It asks a node for the state of the
-// certificates, secrets and files that its services receive through grants.
-type GrantsReporter interface {
-	GrantsReport(ctx context.Context, node cluster.NodeID) (rpc.GrantsReport, error)
-}
-
-var errNoGrantsReporter = cluster.Errorf(cluster.CodeUnavailable, "this daemon cannot ask the nodes for their grants")
 
 // maxGrantsBody is the size limit for the body of a request about grants. The factor allows for JSON
 // escapes, which take up to six bytes for one byte of the grants file.

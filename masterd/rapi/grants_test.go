@@ -36,7 +36,6 @@ secret = "token"
 func newGrantsBench(t *testing.T) *bench {
 	t.Helper()
 	b := newBench(t, 3)
-	b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelGrants})
 	b.Do(state.KindNodeChange, state.NodeChange{Node: statetest.ID(2), AddTags: []string{"db"}})
 	return b
 }
@@ -66,7 +65,6 @@ func (b *bench) state() *state.State {
 
 func TestGrantRenewalIsCommitted(t *testing.T) {
 	b := newGrantsBench(t)
-	b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelEvidence})
 	b.put(wire.GrantsPut{Text: described3})
 	for _, dry := range []bool{true, false} {
 		path, before := "/2/grants/renew", b.state()
@@ -260,21 +258,10 @@ func TestGrantsBadInput(t *testing.T) {
 	}
 }
 
-func TestGrantsNeedTheirLevel(t *testing.T) {
-	b := newBench(t, 1)
-	b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelGrants - 1})
-	for _, path := range []string{"/2/grants", "/2/grants/values/secret/a"} {
-		if e := b.refuse("PUT", path, `{}`, http.StatusConflict); !strings.Contains(e.Hint, "upgrade rolekey on all nodes") {
-			t.Errorf("%+v", e)
-		}
-	}
-}
-
 // TestG10GrantsAreLocal: over the network people read, and change nothing.
 func TestG10GrantsAreLocal(t *testing.T) {
 	rapi.FastHashes(t)
 	r := newRemote(t, 2)
-	r.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelGrants})
 	r.user("amy", "a good password", cluster.PermissionAdmin)
 	r.user("ron", "a good password", cluster.PermissionRead)
 	for _, c := range [][3]string{
@@ -332,7 +319,6 @@ func TestGrantsConfirm(t *testing.T) {
 // that they need a newer list.
 func TestAuthoritiesArePublic(t *testing.T) {
 	r := newRemote(t, 2)
-	r.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelGrants})
 	r.put(wire.GrantsPut{Text: described3})
 	n := r.state().Node(statetest.ID(1))
 	r.Do(state.KindGrantIssue, state.GrantIssue{Node: n.UUID, Number: 1, Until: r.Now().Add(time.Hour), List: r.state().GrantsOf(n.UUID).Digest()})

@@ -1,7 +1,6 @@
 package rapi
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 
@@ -118,13 +117,13 @@ func (a *api) renewGrant(r *http.Request) (any, error) {
 // to apply it. The response describes how the change affects the nodes.
 func (a *api) changeGrants(r *http.Request, s *state.State, c directops.GrantsChange) (any, error) {
 	c.DryRun = c.DryRun || hasFlag(r, flagDryRun)
-	e, err := c.PlanEffect(s, func(id cluster.NodeID) (rpc.GrantsReport, error) { return a.fetchGrantsReport(r.Context(), id) }, a.now())
+	e, err := c.PlanEffect(s, func(id cluster.NodeID) (rpc.GrantsReport, error) { return a.b.GrantsReport(r.Context(), id) }, a.now())
 	if err != nil {
 		return nil, err
 	}
 
-	observed := a.findAssessor().AssessHealth(s).Services
-	e.WarnOfMove(r.Context(), a.findUnitsAsker(), s)
+	observed := a.b.AssessHealth(s).Services
+	e.WarnOfMove(r.Context(), a.b.ReportUnits, s)
 
 	if !c.DryRun && !c.Made {
 		if err := a.commitCommand(r, c.Command); err != nil {
@@ -145,21 +144,13 @@ func (a *api) changeGrants(r *http.Request, s *state.State, c directops.GrantsCh
 	// these nodes are reported here instead.
 	var background task.Fanout
 	background.Go(func() {
-		e.Unconfirmed, e.UnconfirmedUnchanged = c.DescribeUnconfirmed(r.Context(), a.findUnitsAsker(), s, e.Next, observed)
+		e.Unconfirmed, e.UnconfirmedUnchanged = c.DescribeUnconfirmed(r.Context(), a.b.ReportUnits, s, e.Next, observed)
 	})
 	if c.Kind() == state.KindGrants {
-		e.Warnings = append(e.Warnings, directops.WarnOfReloads(r.Context(), a.findUnitsAsker(), e.Next, c.DryRun)...)
+		e.Warnings = append(e.Warnings, directops.WarnOfReloads(r.Context(), a.b.ReportUnits, e.Next, c.DryRun)...)
 	}
 	background.Wait()
 	return e.GrantsPlan, nil
-}
-
-func (a *api) fetchGrantsReport(ctx context.Context, node cluster.NodeID) (rpc.GrantsReport, error) {
-	reporter, ok := a.b.(GrantsReporter)
-	if !ok {
-		return rpc.GrantsReport{}, errNoGrantsReporter
-	}
-	return reporter.GrantsReport(ctx, node)
 }
 
 // followGrants submits the job that waits until the nodes have applied a change of the grants, and

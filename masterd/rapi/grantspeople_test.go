@@ -41,7 +41,6 @@ type peopleAPI struct {
 
 func newPeopleAPI(t *testing.T) *peopleAPI {
 	p := &peopleAPI{newRemote(t, 2), map[string]*x509.Certificate{}}
-	p.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelServices})
 	p.put(wire.GrantsPut{Text: peopleGrants})
 	for name, permission := range map[string]cluster.Permission{"alice": cluster.PermissionRead, "bob": cluster.PermissionAdmin, "carl": cluster.PermissionRead} {
 		cert := selfSigned(t, p.clock)

@@ -9,22 +9,14 @@ import (
 	"rolekey/masterd/state"
 )
 
-// RotationLister is an optional interface of a Backend. It lists the unfinished rotations of the
-// service CAs.
-type RotationLister interface {
-	// RefreshRotations queries the nodes that the rotations are waiting for, and then returns the
-	// unfinished rotations. It fails on a node that is not the master.
-	RefreshRotations(ctx context.Context) ([]grants.Rotation, error)
-}
-
 // describeAuthorities returns the status of each service CA, including its rotation if one is in
 // progress.
-func (a *api) describeAuthorities(ctx context.Context, lister RotationLister, s *state.State) (out []wire.AuthorityStatus, err error) {
+func (a *api) describeAuthorities(ctx context.Context, s *state.State) (out []wire.AuthorityStatus, err error) {
 	if s.Grants == nil {
 		return nil, nil
 	}
 
-	rotations, err := lister.RefreshRotations(ctx)
+	rotations, err := a.b.RefreshRotations(ctx)
 	if err != nil {
 		return nil, err
 	}

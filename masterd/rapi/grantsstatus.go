@@ -24,10 +24,6 @@ import (
 // getGrantsStatus asks the nodes which granted files their services have, and compares that with the
 // replicated state. It works only on the master, since no other node may query them.
 func (a *api) getGrantsStatus(r *http.Request) (any, error) {
-	reporter, ok := a.b.(GrantsReporter)
-	if !ok {
-		return nil, errNoGrantsReporter
-	}
 	if err := a.checkLeadership(r); err != nil {
 		return nil, err
 	}
@@ -54,21 +50,17 @@ func (a *api) getGrantsStatus(r *http.Request) (any, error) {
 	out.People = a.describePeopleFor(r, s)
 
 	var background task.Fanout
-	if lister, ok := a.b.(RotationLister); ok {
-		background.Go(func() { out.Authorities, err = a.describeAuthorities(r.Context(), lister, s) })
-	} else {
-		out.Warnings = append(out.Warnings, "this daemon cannot list the rotations of authorities")
-	}
+	background.Go(func() { out.Authorities, err = a.describeAuthorities(r.Context(), s) })
 
 	task.ForEach(nodes, directops.MaxAsked, func(i int, n *state.Node) {
-		out.Nodes[i] = askGrants(r.Context(), reporter, s, n, a.now())
+		out.Nodes[i] = askGrants(r.Context(), a.b, s, n, a.now())
 		out.Nodes[i].Withheld = append([]string{}, withheld[string(n.Name)]...)
 	})
 	background.Wait()
 	return out, err
 }
 
-func askGrants(ctx context.Context, from GrantsReporter, s *state.State, n *state.Node, now time.Time) wire.NodeGrants {
+func askGrants(ctx context.Context, from Backend, s *state.State, n *state.Node, now time.Time) wire.NodeGrants {
 	out := wire.NodeGrants{
 		Node:    string(n.Name),
 		Ends:    omitZeroTime(findLastExpiry(n)),

@@ -19,7 +19,6 @@ const kubelets = "[authority.kube]\n[grant.kubelet]\nto = ['all']\ncertificate =
 func newSubjectBench(t *testing.T) *bench {
 	t.Helper()
 	b := newGrantsBench(t)
-	b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelServices})
 	return b
 }
 
@@ -44,10 +43,6 @@ func wantWarning(t *testing.T, plan wire.GrantsPlan, want string) {
 	if len(plan.Warnings) != 1 || !strings.Contains(plan.Warnings[0], want) {
 		t.Errorf("warnings %q, want only %q", plan.Warnings, want)
 	}
-}
-
-func TestSubjectsNeedLevel(t *testing.T) {
-	newGrantsBench(t).wantRefusedGrants(kubelets+"common_name = 'a'", http.StatusConflict, "it needs feature level 7")
 }
 
 func TestApplyRefusesUnissuableSubjects(t *testing.T) {

@@ -8,7 +8,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
 )
@@ -28,7 +27,6 @@ reload = "web.service"
 
 func newUnitsBench(t *testing.T) *bench {
 	b := newGrantsBench(t)
-	b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelServices})
 	b.Services = map[cluster.NodeID]rpc.GrantsReport{}
 	return b
 }

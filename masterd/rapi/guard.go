@@ -7,7 +7,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/internal/ops"
-	"rolekey/masterd/internal/rapibackend"
 	"rolekey/masterd/internal/unsure"
 	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/opcode"
@@ -48,14 +47,11 @@ func (a *api) guardWrite(r *http.Request, op ops.Info) (*state.State, error) {
 // not. For a GET request, which changes nothing, the error omits its usual note on whether the change
 // took effect.
 func (a *api) checkLeadership(r *http.Request) error {
-	b, ok := a.b.(rapibackend.OfficeChecker)
-	switch {
-	case !ok:
-		return a.b.Ready()
-	case r.Method == http.MethodGet:
-		return voterclocks.SetOutcome(b.CheckOffice(r.Context()), "")
+	err := a.b.CheckOffice(r.Context())
+	if r.Method == http.MethodGet {
+		return voterclocks.SetOutcome(err, "")
 	}
-	return b.CheckOffice(r.Context())
+	return err
 }
 
 // checkMaster returns the state. It fails unless this node is the master, and the cluster has at least

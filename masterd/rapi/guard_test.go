@@ -36,6 +36,8 @@ type guardedWrite struct {
 
 func (w *guardedWrite) Ready() error { return w.readyErr }
 
+func (w *guardedWrite) CheckOffice(context.Context) error { return w.readyErr }
+
 func (w *guardedWrite) State() (*state.State, error) { return w.state, w.stateErr }
 
 func (w *guardedWrite) Submitted(context.Context, string, string) (int64, error) {

@@ -16,8 +16,6 @@ func TestAcceptHostKeys(t *testing.T) {
 	b := newBench(t, 2)
 	digest := strings.Repeat("ab", 32)
 	body := fmt.Sprintf(`{"digest":%q,"reject":true}`, digest)
-	b.refuse("POST", "/2/nodes/node2/host-keys", body, 409) // the master may be of an earlier release
-	b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelSSH})
 	var d wire.NodeDetails
 	if b.want("GET", "/2/nodes/node2/details", "", &d); d.PendingHostKeys != nil {
 		t.Errorf("pending: %+v", d.PendingHostKeys)

@@ -22,6 +22,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
+	"rolekey/internal/input/rapiusers"
 	"rolekey/internal/webserver"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/wire"
@@ -39,11 +40,10 @@ func newWeb(t *testing.T, b *bench) *web {
 	rapi.FastHashes(t)
 	r := &remote{bench: b}
 	r.clock = r.Now()
-	r.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelRAPI})
 	r.serveRemote()
-	for _, u := range []string{"admin:" + rapi.Realm + ":secretpw", "reader:" + rapi.Realm + ":readpw"} {
+	for _, u := range []string{"admin:" + rapiusers.Realm + ":secretpw", "reader:" + rapiusers.Realm + ":readpw"} {
 		sum := md5.Sum([]byte(u))
-		hash, err := rapi.HashHA1(hex.EncodeToString(sum[:]))
+		hash, err := rapiusers.HashHA1(hex.EncodeToString(sum[:]))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -3,7 +3,6 @@ package rapi
 import (
 	"net/http"
 
-	"rolekey/cluster"
 	"rolekey/masterd/internal/unsure"
 	"rolekey/masterd/rapi/wire"
 )
@@ -17,12 +16,7 @@ func (a *api) findSubmittedJob(r *http.Request) (int64, error) {
 	}
 
 	unsure.Mark(r.Context()) // until the outcome of the earlier attempt is known
-	b, ok := a.b.(Rememberer)
-	if !ok {
-		return 0, cluster.Errorf(cluster.CodeConflict, "it is not known whether this request has submitted a job").WithHint("gnt-job list shows it")
-	}
-
-	id, err := b.Submitted(r.Context(), nameActor(r), requestID(r))
+	id, err := a.b.Submitted(r.Context(), nameActor(r), requestID(r))
 	if id == 0 && err == nil {
 		unsure.Clear(r.Context())
 	}

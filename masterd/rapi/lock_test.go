@@ -17,7 +17,6 @@ import (
 // TestG9AutolockNeedsAProof: nobody locks the candidates who cannot unlock them.
 func TestG9AutolockNeedsAProof(t *testing.T) {
 	b := newBench(t, 3)
-	b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelPeople})
 	id, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)

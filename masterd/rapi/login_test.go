@@ -18,6 +18,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/audit"
+	"rolekey/internal/input/rapiusers"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -37,7 +38,6 @@ type remote struct {
 func newRemote(t *testing.T, nodes int) *remote {
 	r := &remote{bench: newBench(t, nodes)}
 	r.clock = r.Now()
-	r.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelRAPI})
 	r.serveRemote()
 	return r
 }
@@ -54,7 +54,7 @@ func (r *remote) serveRemote() {
 
 func (r *remote) user(name, password string, p cluster.Permission) {
 	r.t.Helper()
-	hash, err := rapi.HashPassword([]byte(password))
+	hash, err := rapiusers.HashPassword([]byte(password))
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -208,8 +208,8 @@ func TestRAPIUserChanges(t *testing.T) {
 func TestRAPIHA1(t *testing.T) {
 	rapi.FastHashes(t)
 	r := newRemote(t, 2)
-	sum := md5.Sum([]byte("zoe:" + rapi.Realm + ":secretpw"))
-	hash, err := rapi.HashHA1(strings.ToUpper(hex.EncodeToString(sum[:])))
+	sum := md5.Sum([]byte("zoe:" + rapiusers.Realm + ":secretpw"))
+	hash, err := rapiusers.HashHA1(strings.ToUpper(hex.EncodeToString(sum[:])))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -217,7 +217,7 @@ func TestRAPIHA1(t *testing.T) {
 	if a, b := r.call("GET", "/2/info", "", "zoe", "secretpw").Code, r.call("GET", "/2/info", "", "zoe", "secretpx").Code; a != 200 || b != 401 {
 		t.Errorf("%d, %d", a, b)
 	}
-	if _, err := rapi.HashHA1("00"); err == nil {
+	if _, err := rapiusers.HashHA1("00"); err == nil {
 		t.Error("a short hash")
 	}
 }
@@ -288,7 +288,6 @@ func TestG4CertificateEndsAsListed(t *testing.T) {
 // TestG4CertificateOfAPerson ends with the person's access, and with the removal at once.
 func TestG4CertificateOfAPerson(t *testing.T) {
 	r := newRemote(t, 2)
-	r.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelPeople})
 	cert := selfSigned(t, r.clock)
 	get := func() int {
 		return r.call("GET", "/2/info", "", "", "", func(req *http.Request) { req.TLS = &tls.ConnectionState{PeerCertificates: []*x509.Certificate{cert}} }).Code
@@ -316,7 +315,6 @@ func TestG4CertificateOfAPerson(t *testing.T) {
 func TestG10OnlyRootChangesPeople(t *testing.T) {
 	rapi.FastHashes(t)
 	r := newRemote(t, 2)
-	r.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelPeople})
 	r.user("root", "the password", cluster.PermissionAdmin)
 	r.Do(state.KindAdmin, state.AdminChange{Name: "alice", Set: &state.Admin{Name: "alice", SSH: []cluster.SSHKey{statetest.SSHKey(9, "alice")}}})
 	for _, c := range [][3]string{

@@ -14,7 +14,6 @@ import (
 // TestLossIsRevocation: the place in the queue follows from what a request takes away in the present state.
 func TestLossIsRevocation(t *testing.T) {
 	b, key := newBench(t, 3), statetest.SSHKey(9, "bob")
-	b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelScopes})
 	b.Do(state.KindAdmin, state.AdminChange{
 		Name: "bob",
 		Set:  &state.Admin{Name: "bob", SSH: []cluster.SSHKey{key}, From: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}, FromNodes: []cluster.NodeID{statetest.ID(2)}},

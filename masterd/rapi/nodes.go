@@ -51,7 +51,7 @@ func (a *api) getNode(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := nodeObject(s, n, a.mapNodeStatus()[n.UUID], a.findAssessor().AssessNodes(s))
+	o := nodeObject(s, n, a.mapNodeStatus()[n.UUID], a.b.AssessNodes(s))
 	o.SecondaryIP = &o.SIP
 	return o, nil
 }

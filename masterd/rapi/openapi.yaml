@@ -1428,7 +1428,7 @@ components:
     Role: {type: string, enum: [master, master-candidate, regular, drained, offline]}
     Permission: {type: string, enum: [read, write, admin]}
     Policy: {type: string, enum: [strict, best_effort]}
-    SSHReach: {type: string, enum: [candidates, master, none], description: "Whose SSH keys open the nodes. none needs feature level 7."}
+    SSHReach: {type: string, enum: [candidates, master, none], description: "Whose SSH keys open the nodes."}
     FailoverBy: {type: string, enum: [voters, master], description: "Who may move the master role while the master works."}
     SSHKeyMode: {type: string, enum: [per-candidate, shared]}
     SSHKeyStorage: {type: string, enum: [file, agent]}
@@ -1491,11 +1491,11 @@ components:
         ssh: {type: array, nullable: true, items: {$ref: "#/components/schemas/SSHKey"}, description: "instead of the present keys"}
         add_ssh: {type: array, nullable: true, items: {$ref: "#/components/schemas/SSHKey"}}
         remove_ssh: {type: array, nullable: true, items: {type: string}, description: "SHA256 or MD5 fingerprints, or all"}
-        comments: {type: object, additionalProperties: {type: string}, description: "of SSH keys, by their SHA256 fingerprints; kept from feature level 7 on"}
-        options: {type: object, additionalProperties: {$ref: "#/components/schemas/KeyOptions"}, description: "of the security keys in ssh and add_ssh, by their SHA256 fingerprints; a key without an entry has none. Needs feature level 7"}
+        comments: {type: object, additionalProperties: {type: string}, description: "of SSH keys, by their SHA256 fingerprints"}
+        options: {type: object, additionalProperties: {$ref: "#/components/schemas/KeyOptions"}, description: "of the security keys in ssh and add_ssh, by their SHA256 fingerprints; a key without an entry has none"}
         from: {type: array, nullable: true, items: {type: string}, description: "networks, addresses and node:NAME; empty: anywhere"}
         until: {type: string, format: date-time, nullable: true}
-        "on": {type: array, nullable: true, items: {type: string}, description: "the scope: tag:TAG and node:NAME, or none; empty: all nodes. Needs feature level 7"}
+        "on": {type: array, nullable: true, items: {type: string}, description: "the scope: tag:TAG and node:NAME, or none; empty: all nodes"}
         no_end: {type: boolean, description: "the access does not expire"}
         recipient: {type: string, nullable: true, description: "empty: none"}
         certificate: {nullable: true, allOf: [{$ref: "#/components/schemas/AdministratorSet"}], description: "without a request (csr) it changes only the permission of the present one"}
@@ -1604,7 +1604,7 @@ components:
         people_lease_seconds: {type: integer, minimum: 0, nullable: true}
         policy: {nullable: true, allOf: [{$ref: "#/components/schemas/Policy"}]}
         ssh_reach: {nullable: true, allOf: [{$ref: "#/components/schemas/SSHReach"}]}
-        min_rsa_bits: {type: integer, nullable: true, description: "least size of people's RSA keys, 2048 to 8192; needs feature level 7"}
+        min_rsa_bits: {type: integer, nullable: true, description: "least size of people's RSA keys, 2048 to 8192"}
         failover_by: {nullable: true, allOf: [{$ref: "#/components/schemas/FailoverBy"}]}
         rapi_may_promote: {type: boolean, nullable: true}
         master_capability_rapi_modifiable: {type: boolean, nullable: true}

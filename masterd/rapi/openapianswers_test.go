@@ -44,7 +44,6 @@ func TestOpenAPIAllowsAnswersAboutFaults(t *testing.T) {
 		b.dial(func(ctx context.Context) (net.Conn, error) { return paths.DialUnix(ctx, path) })
 	}
 	changePort := func(b *bench) {
-		b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelSSH})
 		b.Do(state.KindHostKeysClaim, state.HostKeysClaim{
 			Node: statetest.ID(1), Incarnation: 1, Issued: statetest.Epoch.Add(time.Hour), Keys: []cluster.SSHKey{statetest.SSHKey(1, "new")}, Port: 2222,
 		})

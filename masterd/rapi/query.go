@@ -28,7 +28,7 @@ var resources = map[string]resource{
 	"node": resourceOf(query.Nodes, func(a *api, _ *http.Request, s *state.State) []wire.Node {
 		var list []wire.Node
 		confirmed := a.mapNodeStatus()
-		h := a.findAssessor().AssessNodes(s)
+		h := a.b.AssessNodes(s)
 		for _, n := range s.SortedNodes() {
 			list = append(list, nodeObject(s, n, confirmed[n.UUID], h))
 		}

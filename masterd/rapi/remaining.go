@@ -11,21 +11,6 @@ import (
 	"rolekey/masterd/rapi/wire"
 )
 
-// RemainingLister is an optional interface of a Backend. It lists the revoked credentials that may
-// still work. Both methods fail on a node that is not the master.
-type RemainingLister interface {
-	// RefreshRemaining queries the nodes, and returns the updated list of remaining access.
-	RefreshRemaining(ctx context.Context) (remaining.List, error)
-	// Remaining returns the list of remaining access from the reports that the master already has.
-	Remaining() (remaining.List, error)
-}
-
-// SearchDescriber is an optional interface of a RemainingLister. It describes the gaps in the search
-// for remaining access: what the nodes have not checked or searched.
-type SearchDescriber interface {
-	DescribeSearch() finding.List
-}
-
 // listRemaining returns the list of revoked credentials that may still work. For a caller with admin
 // permission, the master first queries the nodes. Other callers get the list from the stored reports,
 // without the people's identities.
@@ -44,11 +29,7 @@ func (a *api) listRemaining(r *http.Request) (any, error) {
 // describeSearch returns findings about what the search for remaining access did not cover. Account
 // names are hidden unless isAdmin is true, because they reveal people's names.
 func (a *api) describeSearch(isAdmin bool) finding.List {
-	b, ok := a.b.(SearchDescriber)
-	if !ok {
-		return nil
-	}
-	list := b.DescribeSearch()
+	list := a.b.DescribeSearch()
 	if isAdmin {
 		return list
 	}
@@ -59,14 +40,10 @@ func (a *api) describeSearch(isAdmin bool) finding.List {
 }
 
 func (a *api) readRemaining(ctx context.Context, refresh bool) (remaining.List, error) {
-	lister, ok := a.b.(RemainingLister)
-	switch {
-	case !ok:
-		return nil, cluster.Errorf(cluster.CodeUnavailable, "this daemon cannot list the remaining access")
-	case refresh:
-		return lister.RefreshRemaining(ctx)
+	if refresh {
+		return a.b.RefreshRemaining(ctx)
 	}
-	return lister.Remaining()
+	return a.b.Remaining()
 }
 
 // dismissRemaining removes the requested entries from the list of remaining access. It removes either

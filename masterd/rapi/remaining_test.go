@@ -17,7 +17,6 @@ import (
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/masterd/state"
 )
 
 // listingBackend has one entry of bob with each severity, whose ID is the severity.
@@ -49,11 +48,6 @@ func TestDismissRemaining(t *testing.T) {
 	rapitest.ServeUnix(t, path, rapi.New(&listingBackend{Backend: b.Backend}, b.Now))
 	b.dial(func(ctx context.Context) (net.Conn, error) { return paths.DialUnix(ctx, path) })
 	const dismiss = "/2/remaining/dismiss"
-	b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelLeaders})
-	if e := b.refuse("POST", dismiss, `{"ids":["listed"]}`, http.StatusConflict); !strings.Contains(e.Message, "feature level 7") {
-		t.Errorf("%+v", e)
-	}
-	b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelVerbatim})
 	b.refuse("POST", dismiss, `{"ids":[]}`, http.StatusBadRequest)
 	b.refuse("POST", dismiss, `{"ids":["listed","open"]}`, http.StatusConflict)
 	b.refuse("POST", dismiss, `{"ids":["listed","other"]}`, http.StatusNotFound)

@@ -32,7 +32,7 @@ func (a *api) describeRootAccess(ref string) (*wire.RootAccess, error) {
 		return nil, cluster.Errorf(cluster.CodeNotFound, "Node '%.64s' not known", ref).WithHint("gnt-node list shows all")
 	}
 
-	h := a.findAssessor().AssessNodes(s)
+	h := a.b.AssessNodes(s)
 	out := &wire.RootAccess{Node: n.Name, Problem: explainOldMap(h, n), Denied: safetext.Line(h.Contacts[n.UUID].Denied)}
 	out.Entries = append(listRootPeople(s, n, a.now()), listRootNodes(s.HeadMap())...)
 	out.Current = out.Problem == ""

@@ -10,7 +10,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/ops"
-	"rolekey/masterd/internal/rapibackend"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -20,10 +19,6 @@ import (
 // listRootKeys asks the online nodes for the SSH keys that give access to root but were not written by
 // Rolekey, and returns them. It works only on the master, since no other node may query them.
 func (a *api) listRootKeys(r *http.Request) (any, error) {
-	finder, ok := a.b.(KeyFinder)
-	if !ok {
-		return nil, cluster.Errorf(cluster.CodeUnavailable, "this daemon cannot ask the nodes for their keys")
-	}
 	if err := a.checkLeadership(r); err != nil {
 		return nil, err
 	}
@@ -41,10 +36,8 @@ func (a *api) listRootKeys(r *http.Request) (any, error) {
 		Administrators: s.AdminNames(),
 		Removed:        ops.ListRemovedPeople(s, &records),
 	}}
-	if machines, ok := a.b.(rapibackend.MachineKeyFinder); ok {
-		if f.machines, err = machines.FindMachineKeys(r.Context()); err != nil {
-			return nil, err
-		}
+	if f.machines, err = a.b.FindMachineKeys(r.Context()); err != nil {
+		return nil, err
 	}
 
 	var online []*state.Node
@@ -56,7 +49,7 @@ func (a *api) listRootKeys(r *http.Request) (any, error) {
 		}
 	}
 
-	ask := func(n *state.Node) (rpc.RootKeysReply, error) { return finder.RootKeys(r.Context(), n.UUID) }
+	ask := func(n *state.Node) (rpc.RootKeysReply, error) { return a.b.RootKeys(r.Context(), n.UUID) }
 	for _, got := range task.Collect(online, task.Unlimited, ask) {
 		f.addReply(got.Item.Name, got.Value, got.Err)
 	}

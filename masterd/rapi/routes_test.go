@@ -10,11 +10,9 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/state"
-	"rolekey/masterd/state/statetest"
 )
 
 func TestEveryWritingRouteIsDeclared(t *testing.T) {
@@ -75,42 +73,5 @@ func TestRootOnlyRoutesRefuseRemoteAdmins(t *testing.T) {
 	}
 	if after, _ := r.State(); after != before || tried < 16 {
 		t.Errorf("%d routes were tried; the state has changed: %v", tried, after != before)
-	}
-}
-
-// olderBackend has the released interfaces that are about grants, and no others.
-type olderBackend struct {
-	rapi.Backend
-	rapi.GrantsReporter
-}
-
-func TestMissingBackendMethodsAreNamed(t *testing.T) {
-	b := newBench(t, 1)
-	b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: cluster.FeatureLevel})
-	root := func(*http.Request) (rapi.Caller, error) {
-		return rapi.Caller{Actor: "root", Permission: cluster.PermissionAdmin, Local: true}, nil
-	}
-	older := &remote{bench: b, h: rapi.NewRemote(olderBackend{b.Backend, b.Backend}, b.Now, root, func(audit.Event) {})}
-	for _, c := range [][4]string{
-		{"PUT", "/2/grants", `{"text":"[authority.db]\n"}`, "cannot ask the nodes whether their units can reload"},
-		{"GET", "/2/grants/status", "", "cannot list the rotations"},
-	} {
-		if w := older.call(c[0], c[1], c[2], "", ""); w.Code != http.StatusOK || !strings.Contains(w.Body.String(), c[3]) {
-			t.Errorf("%s %s: %d %s", c[0], c[1], w.Code, w.Body)
-		}
-	}
-}
-
-func TestHealthIsUnknownWithoutAssessor(t *testing.T) {
-	b := newBench(t, 1)
-	b.Confirm(rapi.NodeStatus{Node: statetest.ID(1), Version: b.state().Head().Version, Fresh: true, Reachable: true})
-	root := func(*http.Request) (rapi.Caller, error) {
-		return rapi.Caller{Actor: "root", Permission: cluster.PermissionAdmin, Local: true}, nil
-	}
-	for backend, unknown := range map[rapi.Backend]bool{b.Backend: false, olderBackend{b.Backend, b.Backend}: true} {
-		r := &remote{bench: b, h: rapi.NewRemote(backend, b.Now, root, func(audit.Event) {})}
-		if w := r.call("GET", "/2/nodes/node1", "", "", ""); w.Code != http.StatusOK || strings.Contains(w.Body.String(), `"health":"unknown"`) != unknown {
-			t.Errorf("%T: %d %s", backend, w.Code, w.Body)
-		}
 	}
 }

@@ -55,10 +55,6 @@ func TestRootAccessFollowsReach(t *testing.T) {
 
 func TestScopeRoutes(t *testing.T) {
 	b := newBench(t, 3)
-	b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelPeople})
-	if e := b.refuse("PUT", "/2/administrators/dana/access", `{"new":true,"on":["tag:db"]}`, http.StatusConflict); !strings.Contains(e.Message, "feature level 7") {
-		t.Errorf("an earlier release would ignore the scope: %+v", e)
-	}
 	b.AddScopedPeople()
 	var scope wire.Scope
 	if b.want("GET", "/2/administrators/dana/scope", "", &scope); fmt.Sprint(scope.Nodes) != "[node2.lab.test]" || len(scope.Excluded) != 1 {

@@ -12,22 +12,12 @@ import (
 	"rolekey/rpc"
 )
 
-// LoginsReporter is an optional interface of a Backend. It asks a node for the SSH connections to its
-// root account.
-type LoginsReporter interface {
-	FetchLogins(ctx context.Context, node cluster.NodeID) (rpc.LoginsReport, error)
-}
-
 // serveSessions returns the current SSH connections to the root account on all nodes.
 func (a *api) serveSessions(r *http.Request) (any, error) { return a.collectSessions(r.Context()) }
 
 // collectSessions asks all nodes for root's SSH connections. That includes nodes that are set offline,
 // since their sshd may still be running. It fails unless this node is the master.
 func (a *api) collectSessions(ctx context.Context) (wire.Sessions, error) {
-	reporter, ok := a.b.(LoginsReporter)
-	if !ok {
-		return wire.Sessions{}, cluster.Errorf(cluster.CodeUnavailable, "this daemon cannot ask the nodes for their connections")
-	}
 	if err := a.b.Ready(); err != nil {
 		return wire.Sessions{}, err
 	}
@@ -38,7 +28,7 @@ func (a *api) collectSessions(ctx context.Context) (wire.Sessions, error) {
 	}
 
 	answers := map[cluster.NodeID]sessions.Answer{}
-	ask := func(n *state.Node) (rpc.LoginsReport, error) { return reporter.FetchLogins(ctx, n.UUID) }
+	ask := func(n *state.Node) (rpc.LoginsReport, error) { return a.b.FetchLogins(ctx, n.UUID) }
 	for _, got := range task.Collect(s.SortedNodes(), task.Unlimited, ask) {
 		answers[got.Item.UUID] = sessions.Answer{Logins: got.Value, Err: got.Err}
 	}

@@ -17,7 +17,7 @@ func (a *api) listSSHHosts(*http.Request) (any, error) {
 	}
 
 	out := wire.SSHHosts{Cluster: s.Cluster.Name, Hosts: []wire.SSHHost{}}
-	contacts := a.findAssessor().AssessNodes(s).Contacts
+	contacts := a.b.AssessNodes(s).Contacts
 	for _, n := range s.SortedNodes() {
 		h := wire.SSHHost{Name: n.Name, Addresses: n.Addresses, Port: n.Ports.SSH, HostKeys: []string{}, User: contacts[n.UUID].Readiness.GetAccount()}
 		h.Unaccepted = n.PendingHostKeys != nil

@@ -5,26 +5,15 @@ import (
 	"net/http"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/rapibackend"
 	"rolekey/masterd/internal/redact"
-	"rolekey/masterd/internal/stall"
 	"rolekey/masterd/internal/unsure"
 	"rolekey/masterd/internal/voterclocks"
 )
 
-// findStall returns the backend's report on why the cluster currently cannot make changes. It returns
-// nil if the backend knows of no such problem.
-func (a *api) findStall() *stall.Report {
-	if b, ok := a.b.(rapibackend.StallFinder); ok {
-		return b.FindStall()
-	}
-	return nil
-}
-
 // checkJobCanRun returns an error if the cluster cannot run jobs. The caller should then stop waiting
 // for the given job, which may still run later.
 func (a *api) checkJobCanRun(r *http.Request, job int64) error {
-	if report := a.findStall(); report != nil {
+	if report := a.b.FindStall(); report != nil {
 		unsure.Mark(r.Context())
 		return report.RefuseWait(job)
 	}

@@ -14,14 +14,14 @@ import (
 // currently cannot make changes.
 func (a *api) getStatus(r *http.Request) (any, error) {
 	s, err := a.checkMaster(r, 0)
-	if report := a.findStall(); err != nil && report != nil {
+	if report := a.b.FindStall(); err != nil && report != nil {
 		return nil, report.Refuse("")
 	}
 	if err != nil {
 		return nil, err
 	}
 
-	h := a.findAssessor().AssessHealth(s)
+	h := a.b.AssessHealth(s)
 	v, public := verdict.Judge(h)
 	ready := h.AssessReadiness()
 	if !seesPeople(r) {

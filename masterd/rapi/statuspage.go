@@ -115,21 +115,19 @@ func (p *pageSource) collectFacts() (*ui.Facts, error) {
 		return nil, err
 	}
 
-	h := p.findAssessor().AssessHealth(s)
+	h := p.b.AssessHealth(s)
 	f := &ui.Facts{
 		State:       s,
 		Self:        p.b.Self(),
-		Leads:       h.Leads,
-		Master:      h.Master,
 		Now:         p.now(),
 		Health:      h,
-		Contacts:    map[cluster.NodeID]ui.Contact{},
+		Leases:      map[cluster.NodeID]time.Time{},
 		Audit:       p.readAuditTail(),
 		Connections: p.listConnections(s),
 	}
 
 	for _, n := range p.b.Nodes() {
-		f.Contacts[n.Node] = ui.Contact{LeaseUntil: n.LeaseUntil}
+		f.Leases[n.Node] = n.LeaseUntil
 	}
 	return f, nil
 }
@@ -137,7 +135,7 @@ func (p *pageSource) collectFacts() (*ui.Facts, error) {
 // listConnections returns up to pageConnections of root's SSH connections, as the nodes last reported
 // them. It returns nil if this candidate does not have these reports.
 func (p *pageSource) listConnections(s *state.State) *ui.Connections {
-	all, oldest, ok := p.findAssessor().RecallSessions(s)
+	all, oldest, ok := p.b.RecallSessions(s)
 	if !ok {
 		return nil
 	}

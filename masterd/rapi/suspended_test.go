@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/input/rapiusers"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
@@ -18,7 +19,7 @@ func TestG4SuspendedAccessIsRefusedUntilConfirmed(t *testing.T) {
 	rapi.FastHashes(t)
 	b := newBench(t, 3)
 	b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: cluster.FeatureLevel})
-	hash, err := rapi.HashPassword([]byte("a password"))
+	hash, err := rapiusers.HashPassword([]byte("a password"))
 	if err != nil {
 		t.Fatal(err)
 	}

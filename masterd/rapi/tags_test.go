@@ -4,20 +4,12 @@ import (
 	"slices"
 	"testing"
 
-	"rolekey/cluster"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )
 
 func TestTagsAreJobs(t *testing.T) {
 	b := newBench(t, 2)
-	if e := b.refuse("PUT", "/2/nodes/node2/tags?tag=a", "", 409); e.Reason != cluster.CodeConflict || e.Hint == "" {
-		t.Errorf("at level 1: %+v", e)
-	}
-	if e := b.refuse("POST", "/2/nodes/node2/modify?dry-run=1", `{"drained":true}`, 409); e.Reason != cluster.CodeConflict {
-		t.Errorf("a dry run at level 1: %+v", e)
-	}
-	b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: 2})
 	for _, c := range []struct{ verb, path, body, summary, op string }{
 		{"PUT", "/2/nodes/node2/tags?tag=a&tag=b", "", "TAGS_SET(node2.lab.test)", `{"OP_ID":"OP_TAGS_SET","kind":"node","name":"node2.lab.test","tags":["a","b"]}`},
 		{"DELETE", "/2/nodes/node2/tags?tag=a&dry-run=1", "", "TAGS_DEL(node2.lab.test)", `{"OP_ID":"OP_TAGS_DEL","kind":"node","name":"node2.lab.test","tags":["a"],"dry_run":true}`},

@@ -23,13 +23,6 @@ const maxTeamBody = 8 << 20
 // limited because each such job can reach the maximum size of a raft command.
 const maxTeamJobs = 16
 
-// MapConfirmer is an optional interface of a Backend. It determines which nodes lack the newest map.
-type MapConfirmer interface {
-	// ConfirmMap delivers the map to the nodes that have not confirmed it, and returns those that
-	// still have not. It fails on a node that is not the master.
-	ConfirmMap(ctx context.Context) ([]state.Unreachable, error)
-}
-
 // exportTeam returns the list of administrators in the form that applyTeam accepts.
 func (a *api) exportTeam(*http.Request) (any, error) {
 	s, err := a.b.State()
@@ -110,12 +103,7 @@ func (a *api) addOpenSubjects(ctx context.Context, req *ops.TeamRequest) error {
 // describeOpen adds to plan what earlier changes have left unfinished: the nodes that lack the newest
 // map, and people's revoked access that may still work. It is used when the plan needs no job.
 func (a *api) describeOpen(ctx context.Context, plan *wire.TeamPlan) error {
-	b, ok := a.b.(MapConfirmer)
-	if !ok {
-		return cluster.Errorf(cluster.CodeUnavailable, "this daemon cannot tell which nodes have the newest map")
-	}
-
-	late, err := b.ConfirmMap(ctx)
+	late, err := a.b.ConfirmMap(ctx)
 	if err != nil {
 		return err
 	}

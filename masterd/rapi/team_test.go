@@ -37,10 +37,6 @@ func TestApplyTeam(t *testing.T) {
 		}
 		return plan
 	}
-	b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelLeaders})
-	if e := b.refuse("PUT", "/2/team", dana, http.StatusConflict); !strings.Contains(e.Message, "feature level 7") {
-		t.Errorf("%+v", e)
-	}
 	b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: cluster.FeatureLevel})
 	b.Do(state.KindRAPIAdmin, state.RAPIAdminChange{Name: "carol", Permission: cluster.PermissionRead, Digest: cluster.DigestOf([]byte("c")), NotAfter: b.Now().AddDate(0, 0, 1)})
 	b.refuse("PUT", "/2/team", `{"people":[]}`, http.StatusBadRequest)

@@ -9,6 +9,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/input/rapiusers"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/ops/directops"
@@ -54,7 +55,7 @@ func (a *api) setUser(r *http.Request) (any, error) {
 	}
 
 	name := mux.Vars(r)["name"]
-	if err := CheckHash(cluster.NewSecret(body.Hash)); err != nil && len(body.Hash) > 0 {
+	if err := rapiusers.CheckHash(cluster.NewSecret(body.Hash)); err != nil && len(body.Hash) > 0 {
 		return nil, badRequest(err.Error())
 	}
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/input/rapiusers"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
@@ -38,7 +39,7 @@ func TestOtherOperations(t *testing.T) {
 	b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: cluster.FeatureLevel})
 	realCA(t, b)
 	b.runRemovals()
-	hash, err := rapi.HashPassword([]byte("a password"))
+	hash, err := rapiusers.HashPassword([]byte("a password"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,39 +17,26 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Contact is the status of a node according to its last exchange with the master.
-type Contact struct {
-	Version    cluster.Version // map version that the node has confirmed; zero if none
-	Fresh      bool
-	Reachable  bool
-	Locked     bool
-	Problem    string
-	LeaseUntil time.Time
-}
-
 // Facts is the input from which Build computes a Status.
 type Facts struct {
-	State    *state.State
-	Self     cluster.Name
-	Leads    bool                       // whether this node is the current master
-	Master   cluster.Name               // the current master; empty if there is none
-	Contacts map[cluster.NodeID]Contact // last status of each node; set only on the master
-	Audit    []json.RawMessage          // lines of the audit log, oldest first
-	Now      time.Time
-
-	Health      *health.Assessment // if nil, Build computes it from the other fields
-	Connections *Connections       // SSH connections to the root accounts; nil if unknown
+	State       *state.State
+	Self        cluster.Name
+	Now         time.Time
+	Health      *health.Assessment
+	Leases      map[cluster.NodeID]time.Time // when each node's trust in its map expires; set only on the master
+	Audit       []json.RawMessage            // lines of the audit log, oldest first
+	Connections *Connections                 // SSH connections to the root accounts; nil if unknown
 }
 
 // Build computes the complete data of the status page, as callers with the permission "admin" see it.
 func Build(f *Facts) *Status {
 	s := f.State
-	h := f.assessHealth()
+	h := f.Health
 	out := &Status{
 		Now:         f.Now.UTC(),
 		Cluster:     s.Cluster.Name,
 		Self:        f.Self,
-		Leads:       f.Leads,
+		Leads:       h.Leads,
 		Others:      []Place{},
 		Nodes:       []Node{},
 		People:      people(s, f.Now),
@@ -68,7 +55,7 @@ func Build(f *Facts) *Status {
 		out.Nodes = append(out.Nodes, f.describeNode(n, h, &out.Map))
 		if s.Role(n.UUID).Candidate() {
 			at := Place{n.Name, fmt.Sprintf("https://%s:%d/ui/", n.Name, n.Ports.RAPI)}
-			if n.Name == f.Master {
+			if n.Name == h.Master {
 				out.Master = &at
 			}
 			if n.Name != f.Self {
@@ -93,29 +80,6 @@ func Build(f *Facts) *Status {
 	return out
 }
 
-// assessHealth returns f.Health if it is set. Otherwise it assesses the cluster's health from the other
-// fields of f.
-func (f *Facts) assessHealth() *health.Assessment {
-	if f.Health != nil {
-		return f.Health
-	}
-
-	contacts := map[cluster.NodeID]health.Contact{}
-	for id, c := range f.Contacts {
-		contacts[id] = health.Contact{
-			Failed:   !c.Reachable,
-			Error:    c.Problem,
-			Version:  c.Version,
-			Enforced: c.Version,
-			Fresh:    c.Fresh,
-			Locked:   c.Locked,
-			Masterd:  health.MasterdWorks,
-		}
-	}
-
-	return health.Assess(health.Facts{State: f.State, Now: f.Now, Master: f.Master, Leads: f.Leads, Contacts: contacts})
-}
-
 // describeNode returns the page's entry for n. It also adds n to the counters in m, which show how many
 // nodes enforce the newest map.
 func (f *Facts) describeNode(n *state.Node, h *health.Assessment, m *Spread) Node {
@@ -130,7 +94,7 @@ func (f *Facts) describeNode(n *state.Node, h *health.Assessment, m *Spread) Nod
 	if !c.Version.IsZero() {
 		out.Map = c.Version.String()
 	}
-	if until := f.Contacts[n.UUID].LeaseUntil.UTC(); !until.IsZero() {
+	if until := f.Leases[n.UUID].UTC(); !until.IsZero() {
 		out.Lease = &until
 	}
 

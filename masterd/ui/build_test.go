@@ -9,6 +9,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding/textform"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -18,6 +19,9 @@ import (
 type field struct {
 	lab *statetest.Lab
 	Facts
+	Leads    bool
+	Master   cluster.Name
+	Contacts map[cluster.NodeID]health.Contact
 }
 
 func newField(t *testing.T) *field {
@@ -26,27 +30,38 @@ func newField(t *testing.T) *field {
 		f.lab.Add(i)
 	}
 	f.lab.Promote(2)
-	f.Self, f.Master, f.Leads, f.Contacts = statetest.Name(1), statetest.Name(1), true, map[cluster.NodeID]Contact{}
+	f.Self, f.Master, f.Leads, f.Contacts = statetest.Name(1), statetest.Name(1), true, map[cluster.NodeID]health.Contact{}
+	f.Leases = map[cluster.NodeID]time.Time{}
 	for id := range f.lab.S.Nodes {
-		f.Contacts[id] = Contact{Version: f.lab.S.Head().Version, Fresh: true, Reachable: true, LeaseUntil: f.lab.Now.Add(time.Minute)}
+		f.Contacts[id] = health.Contact{Version: f.lab.S.Head().Version, Enforced: f.lab.S.Head().Version, Fresh: true, Masterd: health.MasterdWorks}
+		f.Leases[id] = f.lab.Now.Add(time.Minute)
 	}
 	return f
 }
 
-func (f *field) edit(node int, change func(*Contact)) {
+func (f *field) edit(node int, change func(*health.Contact)) {
 	c := f.Contacts[statetest.ID(node)]
 	change(&c)
+	c.Enforced = c.Version
 	f.Contacts[statetest.ID(node)] = c
 }
 
 // build makes the data as it is a minute after the last change.
-func (f *field) build() *Status {
-	f.State, f.Now = f.lab.S, f.lab.Now.Add(time.Minute)
-	return Build(&f.Facts)
+func (f *field) build() *Status { return f.buildAt(f.lab.Now.Add(time.Minute)) }
+
+func (f *field) buildAt(now time.Time) *Status {
+	f.State, f.Now = f.lab.S, now
+	return Build(f.assess())
+}
+
+// assess returns the facts, with the health that follows from the present values of the fields.
+func (f *field) assess() *Facts {
+	f.Health = health.Assess(health.Facts{State: f.State, Now: f.Now, Master: f.Master, Leads: f.Leads, Contacts: f.Contacts})
+	return &f.Facts
 }
 
 func TestFirstLines(t *testing.T) {
-	silent := func(c *Contact) { c.Reachable, c.Problem = false, "no route\x1b[31m" }
+	silent := func(c *health.Contact) { c.Failed, c.Error = true, "no route\x1b[31m" }
 	for name, c := range map[string]struct {
 		edit     func(f *field)
 		level    Level
@@ -59,11 +74,11 @@ func TestFirstLines(t *testing.T) {
 			"on node3.lab.test: systemctl restart rolekey-noded; if the machine is gone: gnt-node modify --offline=yes node3.lab.test",
 		},
 		"two silent nodes": {func(f *field) { f.edit(3, silent); f.edit(4, silent) }, LevelError, "1 problem needs attention. node3.lab.test, node4.lab.test: does not answer", "on node4.lab.test: systemctl restart"},
-		"an older map":     {func(f *field) { f.edit(4, func(c *Contact) { c.Version.Version-- }) }, LevelError, "1 problem needs attention. node4.lab.test: has an older map", "gnt-cluster redist-conf"},
-		"a stale map":      {func(f *field) { f.edit(4, func(c *Contact) { c.Fresh = false }) }, LevelError, "1 problem needs attention. node4.lab.test: does not trust its map", "journalctl"},
-		"a locked node":    {func(f *field) { f.edit(2, func(c *Contact) { c.Locked = true }) }, LevelError, "1 problem needs attention. node2.lab.test: is locked", "on your workstation: gnt-cluster unlock node2.lab.test --identity FILE"},
+		"an older map":     {func(f *field) { f.edit(4, func(c *health.Contact) { c.Version.Version-- }) }, LevelError, "1 problem needs attention. node4.lab.test: has an older map", "gnt-cluster redist-conf"},
+		"a stale map":      {func(f *field) { f.edit(4, func(c *health.Contact) { c.Fresh = false }) }, LevelError, "1 problem needs attention. node4.lab.test: does not trust its map", "journalctl"},
+		"a locked node":    {func(f *field) { f.edit(2, func(c *health.Contact) { c.Locked = true }) }, LevelError, "1 problem needs attention. node2.lab.test: is locked", "on your workstation: gnt-cluster unlock node2.lab.test --identity FILE"},
 		"two kinds": {
-			func(f *field) { f.edit(2, func(c *Contact) { c.Locked = true }); f.edit(3, silent) }, LevelError,
+			func(f *field) { f.edit(2, func(c *health.Contact) { c.Locked = true }); f.edit(3, silent) }, LevelError,
 			"2 problems need attention. node3.lab.test: does not answer", "systemctl",
 		},
 		"not the master": {func(f *field) { f.Leads, f.Master, f.Contacts = false, statetest.Name(2), nil }, LevelPartial, "node2.lab.test is the master. Its page says whether all nodes follow.", ""},
@@ -99,9 +114,8 @@ func TestFirstLines(t *testing.T) {
 // TestNewMapIsNoProblem: while a map spreads, the page says how far it is, and blames nobody.
 func TestNewMapIsNoProblem(t *testing.T) {
 	f := newField(t)
-	f.edit(4, func(c *Contact) { c.Version.Version-- })
-	f.State, f.Now = f.lab.S, f.lab.S.HeadMap().Issued.Add(time.Second)
-	s := Build(&f.Facts)
+	f.edit(4, func(c *health.Contact) { c.Version.Version-- })
+	s := f.buildAt(f.lab.S.HeadMap().Issued.Add(time.Second))
 	if s.Level != LevelBusy || s.Map.Have != 4 || s.Map.Of != 5 || len(s.Problems) != 0 {
 		t.Errorf("%+v", s)
 	}
@@ -112,7 +126,7 @@ func (f *field) verified(ok bool, report ...string) {
 	if f.lab.S.FeatureLevel < state.LevelFindings {
 		f.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelFindings})
 		for i := range len(f.Contacts) {
-			f.edit(i+1, func(c *Contact) { c.Version = f.lab.S.Head().Version })
+			f.edit(i+1, func(c *health.Contact) { c.Version = f.lab.S.Head().Version })
 		}
 	}
 	op, err := opcode.New(opcode.ClusterVerify, "")

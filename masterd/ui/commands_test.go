@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )
@@ -12,7 +13,7 @@ import (
 // TestPageBesideGanetiNamesRolekeysPrograms: a bare gnt-node would change Ganeti's cluster.
 func TestPageBesideGanetiNamesRolekeysPrograms(t *testing.T) {
 	f := newField(t)
-	f.edit(2, func(c *Contact) { c.Reachable = false })
+	f.edit(2, func(c *health.Contact) { c.Failed = true })
 	f.build()
 
 	beside, node := *f.State, *f.State.Nodes[statetest.ID(2)]
@@ -21,7 +22,7 @@ func TestPageBesideGanetiNamesRolekeysPrograms(t *testing.T) {
 	beside.Nodes[node.UUID] = &node
 	f.State = &beside
 
-	news := NewFeed(func() (*Facts, error) { return &f.Facts, nil }).News()
+	news := NewFeed(func() (*Facts, error) { return f.assess(), nil }).News()
 	for _, may := range []cluster.Permission{cluster.PermissionAdmin, cluster.PermissionRead} {
 		data := string(news.For(may))
 		for _, want := range []string{

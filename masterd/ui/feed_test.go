@@ -34,7 +34,7 @@ func TestStreamSendsNewsOnly(t *testing.T) {
 			if asked++; broken {
 				return nil, errors.New("the others are lost")
 			}
-			return &f.Facts, nil
+			return f.assess(), nil
 		})
 		text := follow(feed, cluster.PermissionRead, 4*time.Second)
 		if n := strings.Count(text, "event: status"); n != 1 {
@@ -59,7 +59,7 @@ func TestStreamsAreBounded(t *testing.T) {
 	f := newField(t)
 	f.State, f.Now = f.lab.S, f.lab.Now
 	synctest.Test(t, func(t *testing.T) {
-		page := New(NewFeed(func() (*Facts, error) { return &f.Facts, nil }), func(*http.Request) cluster.Permission { return cluster.PermissionRead })
+		page := New(NewFeed(func() (*Facts, error) { return f.assess(), nil }), func(*http.Request) cluster.Permission { return cluster.PermissionRead })
 		ctx, cancel := context.WithCancel(t.Context())
 		ask := func() int {
 			w := httptest.NewRecorder()

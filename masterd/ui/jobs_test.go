@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rolekey/internal/remaining"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -32,10 +33,10 @@ func TestSettledJobsStaySettled(t *testing.T) {
 		edit func(*field)
 		want int
 	}{
-		"still behind":      {func(f *field) { f.edit(4, func(c *Contact) { c.Version.Version-- }) }, 1},
+		"still behind":      {func(f *field) { f.edit(4, func(c *health.Contact) { c.Version.Version-- }) }, 1},
 		"caught up":         {func(*field) {}, 0},
-		"then locked":       {func(f *field) { f.edit(4, func(c *Contact) { c.Locked = true }) }, 0},
-		"then down":         {func(f *field) { f.edit(4, func(c *Contact) { c.Reachable = false }) }, 0},
+		"then locked":       {func(f *field) { f.edit(4, func(c *health.Contact) { c.Locked = true }) }, 0},
+		"then down":         {func(f *field) { f.edit(4, func(c *health.Contact) { c.Failed = true }) }, 0},
 		"lacks a later map": {laterMap, 0},
 		"not the master":    {func(f *field) { f.Leads, f.Master, f.Contacts = false, statetest.Name(2), nil }, 0},
 	} {
@@ -54,15 +55,14 @@ func TestReadersSeeNoNames(t *testing.T) {
 	f.verified(false, "  - ERROR: administrator alice: access ends 2031-01-01", "* Summary", "  1 error of the cluster.",
 		"  Worst: administrator alice: access ends 2031-01-01", "  What to do: gnt-cluster admin modify alice")
 	f.recordMissedJob()
-	f.edit(4, func(c *Contact) { c.Version.Version--; c.Reachable, c.Problem = false, "alice" })
+	f.edit(4, func(c *health.Contact) { c.Version.Version--; c.Failed, c.Error = true, "alice" })
 	f.build()
-	f.Health = f.assessHealth()
 	f.Health.Remaining = remaining.List{{
 		Holder: remaining.Holder{Kind: remaining.Person, Name: "alice"}, Node: statetest.Name(4), Severity: remaining.Open,
 		Detail: "alice", Remedy: "alice", Until: new(time.Date(2031, 1, 1, 0, 0, 0, 0, time.UTC)),
 	}}
 	f.Connections = &Connections{List: []Connection{{Who: "alice"}}}
-	s := f.build()
+	s := Build(&f.Facts)
 	before, _ := json.Marshal(s)
 	r := s.ForReaders()
 	text, _ := json.Marshal(r)

@@ -81,7 +81,7 @@ func (w *firstEvent) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 func TestEventsPassNginx(t *testing.T) {
 	f := newField(t)
 	f.State, f.Now = f.lab.S, f.lab.Now
-	page := New(NewFeed(func() (*Facts, error) { return &f.Facts, nil }), func(*http.Request) cluster.Permission { return cluster.PermissionRead })
+	page := New(NewFeed(func() (*Facts, error) { return f.assess(), nil }), func(*http.Request) cluster.Permission { return cluster.PermissionRead })
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { page.ServeHTTP(&firstEvent{ResponseWriter: w}, r) }))
 	t.Cleanup(server.Close)
 	answer, err := startNginx(t, server.URL).Get("http://localhost/ui/events")

@@ -27,10 +27,10 @@ func TestRotationOnPage(t *testing.T) {
 		f.build()
 		r.Authority, r.Since, r.Command = "etcd", f.Now.Add(-c.waited), "the command"
 		r.Awaited = []grants.Awaited{{Node: "node4", Grant: "peer", Unit: "etcd.service", Reason: "alice"}}
-		facts := f.assessHealth().Facts
+		facts := f.Health.Facts
 		facts.Rotations = []grants.Rotation{r}
 		f.Health = health.Assess(facts)
-		s := f.build().ForReaders()
+		s := Build(&f.Facts).ForReaders()
 		text := fmt.Sprint(s.Findings)
 		if s.Level != c.level || !strings.Contains(text, c.text) || strings.Contains(text, "alice") {
 			t.Errorf("%s: %s: %s", name, s.Level, text)

@@ -28,12 +28,8 @@ type shownFinding struct {
 	Lasting bool `json:"lasting,omitempty"`
 	// Facts are the further findings about a machine that is down; see finding.Paragraph.
 	Facts    []shownFinding `json:"facts,omitempty"`
-	Remedies []shownRemedy  `json:"remedies,omitempty"`
+	Remedies []finding.Step `json:"remedies,omitempty"`
 }
-
-// shownRemedy is one step of a finding's remedy. Status is part of the released API and contains such
-// steps. This separate type keeps finding.Step itself out of that API.
-type shownRemedy finding.Step
 
 // showVerdict sets the fields of s that come from v, the overall assessment of the cluster: the level,
 // the headline, the findings, the last verify and the next expiry.
@@ -80,9 +76,7 @@ func showParagraph(p finding.Paragraph, route commandline.Route) shownFinding {
 func showFinding(f finding.Finding, route commandline.Route) shownFinding {
 	out := shownFinding{Level: cmp.Or(levels[f.Severity], LevelError), Text: f.Summarize(), Details: f.ListDetails(), Until: f.Until}
 	out.Lasting = f.NeverExpires()
-	for _, step := range (finding.Reader{Route: route}).ListSteps(f.Remedies) {
-		out.Remedies = append(out.Remedies, shownRemedy(step))
-	}
+	out.Remedies = finding.Reader{Route: route}.ListSteps(f.Remedies)
 	return out
 }
 

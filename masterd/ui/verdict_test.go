@@ -6,14 +6,14 @@ import (
 
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state/statetest"
 )
 
 func TestMachineThatIsDownIsOneProblem(t *testing.T) {
 	f := newField(t)
-	f.edit(2, func(c *Contact) { c.Reachable, c.Problem = false, "connection refused" })
+	f.edit(2, func(c *health.Contact) { c.Failed, c.Error = true, "connection refused" })
 	f.build()
-	f.Health = f.assessHealth()
 
 	restart := finding.RunOnNode(statetest.Name(2), "systemctl restart rolekey-noded").WithCondition("if the machine runs")
 	key := remaining.Entry{
@@ -25,7 +25,7 @@ func TestMachineThatIsDownIsOneProblem(t *testing.T) {
 	disk.Reason = remaining.OldLock
 	f.Health.Remaining = remaining.List{key, disk}
 
-	s := f.build()
+	s := Build(&f.Facts)
 	for reader, s := range map[string]*Status{"admin": s, "reader": s.ForReaders()} {
 		first := s.Findings[0]
 		if s.Headline != "1 problem needs attention." || len(first.Facts) != 2 || !first.Facts[1].Lasting {

@@ -16,6 +16,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/audit"
+	"rolekey/internal/input/rapiusers"
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/webserver"
 	"rolekey/masterd/rapi"
@@ -53,8 +54,7 @@ func (failing) Fatalf(format string, args ...any) { panic(fmt.Sprintf(format, ar
 // addresses.
 func serveBoth(ctx context.Context) (api, bare string, end func() error, err error) {
 	b := rapitest.New(failing{}, many)
-	b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelRAPI})
-	hash, err := rapi.HashPassword([]byte(rapiPassword))
+	hash, err := rapiusers.HashPassword([]byte(rapiPassword))
 	if err != nil {
 		return "", "", nil, err
 	}
@@ -259,7 +259,7 @@ func drip(ctx context.Context, api string) (end func(), err error) {
 
 // remoteRoles sets a node's role over HTTPS, and waits for the end of the job.
 func (b *bench) remoteRoles(ctx context.Context) error {
-	hash, err := rapi.HashPassword([]byte(rapiPassword))
+	hash, err := rapiusers.HashPassword([]byte(rapiPassword))
 	if err != nil {
 		return err
 	}

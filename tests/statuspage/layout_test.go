@@ -52,7 +52,6 @@ func (b *browser) checkLayout(name string) {
 // TestLongWordsFit: a fingerprint and long names in a warning of verify, and a node that is silent.
 func TestLongWordsFit(t *testing.T) {
 	s := serve(t, 5)
-	s.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelFindings})
 	id := s.Do(state.KindJobSubmit, state.JobSubmit{Ops: []json.RawMessage{[]byte(`{"OP_ID":"OP_CLUSTER_VERIFY"}`)}, Summary: []string{"CLUSTER_VERIFY"}}).JobID
 	s.Do(state.KindJobUpdate, state.JobUpdate{ID: id, Status: state.JobSuccess, OpResult: []json.RawMessage{[]byte("true")}, Findings: finding.List{{
 		Code: "ECLUSTERCFG", Severity: finding.Warning, Subjects: finding.About(finding.KindPerson, "anna-lena"),

@@ -7,7 +7,7 @@ import (
 	"rolekey/rpc"
 )
 
-// FetchLogins implements rapi.LoginsReporter.
+// FetchLogins implements rapi.Backend.
 func (b *Backend) FetchLogins(_ context.Context, node cluster.NodeID) (rpc.LoginsReport, error) {
 	r, ok := b.Logins[node]
 	if !ok {

@@ -70,10 +70,11 @@ type Backend struct {
 	confirmed []rapi.NodeStatus
 }
 
-// New returns a Backend for a cluster with the given number of nodes. The Backend acts as
-// node1.lab.test, the cluster's master.
+// New returns a Backend for a cluster with the given number of nodes, at cluster.MinFeatureLevel.
+// The Backend acts as node1.lab.test, the cluster's master.
 func New(tb statetest.TB, nodes int) *Backend {
 	b := &Backend{lab: statetest.New(tb), changed: make(chan struct{})}
+	b.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: cluster.MinFeatureLevel})
 	for i := 2; i <= nodes; i++ {
 		b.lab.Add(i)
 	}
@@ -153,6 +154,9 @@ func (b *Backend) Ready() error {
 	defer b.mu.Unlock()
 	return b.readyErr
 }
+
+// CheckOffice implements rapi.Backend. It returns the same error as Ready.
+func (b *Backend) CheckOffice(context.Context) error { return b.Ready() }
 
 // Submit implements rapi.Backend.
 func (b *Backend) Submit(_ context.Context, ops []json.RawMessage, summary []string, actor, request string) (int64, error) {
@@ -292,7 +296,7 @@ func (b *Backend) Inspect(_ context.Context, node cluster.NodeID) (rpc.NodeState
 	return s, nil
 }
 
-// RootKeys implements rapi.KeyFinder.
+// RootKeys implements rapi.Backend.
 func (b *Backend) RootKeys(_ context.Context, node cluster.NodeID) (rpc.RootKeysReply, error) {
 	r, ok := b.Found[node]
 	if !ok {
@@ -301,7 +305,7 @@ func (b *Backend) RootKeys(_ context.Context, node cluster.NodeID) (rpc.RootKeys
 	return r, nil
 }
 
-// GrantsReport implements rapi.GrantsReporter.
+// GrantsReport implements rapi.Backend.
 func (b *Backend) GrantsReport(_ context.Context, node cluster.NodeID) (rpc.GrantsReport, error) {
 	r, ok := b.Services[node]
 	if !ok {
@@ -310,12 +314,12 @@ func (b *Backend) GrantsReport(_ context.Context, node cluster.NodeID) (rpc.Gran
 	return r, nil
 }
 
-// RefreshRotations implements rapi.RotationLister.
+// RefreshRotations implements rapi.Backend.
 func (b *Backend) RefreshRotations(context.Context) ([]grants.Rotation, error) {
 	return b.Rotations, nil
 }
 
-// ReportUnits implements rapi.UnitsReporter.
+// ReportUnits implements rapi.Backend.
 func (b *Backend) ReportUnits(ctx context.Context, node cluster.NodeID, _ string) (rpc.GrantsReport, error) {
 	return b.GrantsReport(ctx, node)
 }

@@ -96,8 +96,7 @@ type AdministratorAccess struct {
 	NoEnd     bool       `json:"no_end,omitempty"`    // if true, the access never expires
 	Recipient *string    `json:"recipient,omitempty"` // public key to encrypt secrets to; "" removes the key
 
-	// Comments maps the SHA256 fingerprints of SSH keys to the keys' comments. The cluster stores
-	// comments only at feature level 7 or higher.
+	// Comments maps the SHA256 fingerprints of SSH keys to the keys' comments.
 	Comments map[string]string `json:"comments,omitempty"`
 
 	// On limits the SSH keys to the nodes that match these selectors (tag:TAG and node:NAME). An empty

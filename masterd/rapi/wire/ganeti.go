@@ -71,7 +71,7 @@ type GanetiRoles struct {
 	// Replaces lets the administrator accept an older Ganeti configuration. If Replaces equals the
 	// stored serial number, Serial may be lower than that number. The older configuration may list
 	// candidates that lack this role in Rolekey. Those nodes get GanetiNode.Held, so that "rolekey
-	// ganeti sync" does not promote them. Replaces needs feature level 9.
+	// ganeti sync" does not promote them.
 	Replaces int64 `json:"replaces,omitempty"`
 
 	// Older reports that the configuration is older than the stored one. From then on, until a request

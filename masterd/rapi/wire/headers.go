@@ -14,3 +14,7 @@ const LockedHeader = "Rolekey-Locked"
 // RepeatedHeader marks a request that the client resends because the response was lost. The request
 // carries the same rpc.RequestIDHeader as the first attempt, and does not submit a second job.
 const RepeatedHeader = "Rolekey-Repeated"
+
+// MinLevelHeader is in the responses of the API. Its value is the feature level below which the server
+// refuses changes. Release 0.9.0 does not send it.
+const MinLevelHeader = "Rolekey-Min-Level"

@@ -40,8 +40,7 @@ type FoundKeys struct {
 
 	Administrators []string `json:"administrators"` // names of all administrators, with or without SSH keys
 
-	// Removed lists the administrators who have been removed. It is nil if the master runs release
-	// 0.3.0 or earlier; such a master does not set FoundKey.Revoked either.
+	// Removed lists the administrators who have been removed.
 	Removed []Revocation `json:"removed"`
 }
 

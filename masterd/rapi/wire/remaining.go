@@ -10,8 +10,7 @@ import (
 type Remaining struct {
 	Remaining remaining.List `json:"remaining"`
 
-	// Findings holds the entries of Remaining, grouped by cause. Masters of release 0.3.0 or earlier do
-	// not send it.
+	// Findings holds the entries of Remaining, grouped by cause.
 	Findings finding.List `json:"findings"`
 }
 

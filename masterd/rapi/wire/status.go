@@ -29,7 +29,6 @@ type Status struct {
 	NotChecked finding.List `json:"not_checked,omitempty"`
 
 	// NotSearched explains why the checks in NotChecked returned no result, and how to fix that.
-	// Releases up to 0.7.0 omit it.
 	NotSearched finding.List `json:"not_searched,omitempty"`
 
 	// Services counts the services that use grants, by state. It is zero if no grant specifies a
@@ -37,6 +36,6 @@ type Status struct {
 	Services grants.ServiceCounts `json:"services,omitzero"`
 
 	// Readiness reports how well the cluster is prepared for an emergency, and does not affect Level.
-	// It is nil unless the response comes from a master of release 0.5.0 or later.
+	// It is nil in the status that a command reports if no master answers.
 	Readiness *readiness.Report `json:"readiness,omitempty"`
 }

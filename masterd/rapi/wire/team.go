@@ -40,8 +40,7 @@ type TeamPlan struct {
 	Unreachable []Unreachable  `json:"unreachable"`
 	Remaining   remaining.List `json:"remaining"`
 
-	// Findings holds the entries of Remaining, grouped by cause. It is absent if a job was submitted,
-	// or if the master runs release 0.3.0 or earlier.
+	// Findings holds the entries of Remaining, grouped by cause. It is absent if a job was submitted.
 	Findings finding.List `json:"findings,omitzero"`
 }
 

@@ -11,7 +11,7 @@ type Verify struct {
 	DryRun       bool     `json:"dry_run,omitempty"`   // only say what would be repaired
 
 	// FailingLogins makes the verify job also attempt forbidden SSH logins between nodes, to check that
-	// these logins fail. Releases up to 0.4.0 reject this field.
+	// these logins fail.
 	FailingLogins bool `json:"failing_logins,omitempty"`
 }
 

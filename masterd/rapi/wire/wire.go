@@ -145,7 +145,7 @@ type Node struct {
 	Fresh       bool          `json:"fresh"`
 	Reachable   bool          `json:"reachable"`
 	Locked      bool          `json:"locked"`                 // true for a master candidate that is waiting to be unlocked
-	Health      string        `json:"health,omitempty"`       // the node's worst condition, or "ok"; older releases omit it
+	Health      string        `json:"health,omitempty"`       // the node's worst condition, or "ok"
 	Isolation   string        `json:"isolation,omitempty"`    // see NodeDetails.Isolation
 	SecondaryIP *netip.Addr   `json:"secondary_ip,omitempty"` // omitted in responses that list nodes
 
