@@ -29,13 +29,12 @@ func (w *world) removeInSpiteOfFailures(t *testing.T) {
 			output: []string{"Apply team.toml", "Run rolekey node remove-tags -- node3.example.com web"},
 		},
 		{
-			name: "refused tag, on release 0.3.0", args: "--limit 'node3*'" + noInstall,
+			name: "refused tag", args: "--limit 'node3*'" + noInstall,
 			prepare: func(t *testing.T) {
 				w.admin.Must(t, "rm host_vars/*")
 				w.write(t, "host_vars/node3.example.com.yml", "rolekey_tags: ['no blanks']")
-				w.hideRevokeOnly(t)
 			},
-			output: []string{"Run rolekey node add-tags", "Run rolekey cluster admin remove", "Run rolekey cluster admin modify bob"},
+			output: []string{"Run rolekey node add-tags", "Apply team.toml"},
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -56,17 +55,4 @@ func (w *world) removeInSpiteOfFailures(t *testing.T) {
 	}
 	w.wantNodes(t, "node1 true true []", "node2 true true []", "node3 false true []", "node4 true true []")
 	w.admin.Must(t, "rm host_vars/*")
-	w.nodes[0].Must(t, "rm /usr/local/sbin/rolekey")
-}
-
-// hideRevokeOnly makes the program of the master look like release 0.3.0.
-func (w *world) hideRevokeOnly(t *testing.T) {
-	t.Helper()
-	w.nodes[0].Write(t, "/usr/local/sbin/rolekey", `#!/bin/sh
-case "$*" in
-*--help) exit 0 ;;
-*--revoke-only*) exit 1 ;;
-esac
-exec /usr/sbin/rolekey "$@"
-`, 0o755)
 }

@@ -54,7 +54,7 @@
       This node was removed from its cluster. Take it out of the inventory, or run noded leave --yes on it to let it join again.
       {%- elif status.state != 'member' -%}
       {%- elif status.cluster_name is not defined -%}
-      noded does not name its cluster, which it does from release 0.3.0 on. {{ status.problem }}
+      noded does not name its cluster. {{ status.problem }}
       {%- elif status.cluster_name != rolekey_cluster_name | lower -%}
       This machine is a node of another cluster, {{ status.cluster_name }}.
       {%- elif status.name != _rolekey_found.name -%}

@@ -21,14 +21,8 @@
           A step has failed, so the rest of the run only takes access away.
           Correct the fault, or leave its host out with --limit, and run the playbook again.
 
-    - ansible.builtin.import_tasks: run.yml
-      vars:
-        _rolekey_title: Read the options of admin apply
-        _rolekey_argv: "{{ _rolekey_cluster + ['admin', 'apply', '--help'] }}"
-      when: rolekey_team_file | length > 0
-
     - name: Take away what the team file takes away
-      ansible.builtin.include_tasks: "{{ 'apply.yml' if '--revoke-only' in _rolekey_result.stdout else 'remove.yml' }}"
+      ansible.builtin.include_tasks: apply.yml
       vars:
         _rolekey_file: {path: "{{ rolekey_team_file }}", words: [admin, apply, --revoke-only], check: [--dry-run]}
       when: rolekey_team_file | length > 0
