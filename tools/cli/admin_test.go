@@ -122,7 +122,7 @@ const adminListedJSON = `[
     "permission": null,
     "not_after": null,
     "digest": null,
-    "changed": "2026-11-22T12:00:07Z",
+    "changed": "2026-11-22T12:00:08Z",
     "ssh": [
       {
         "type": "ssh-ed25519",
@@ -146,7 +146,7 @@ const adminListedJSON = `[
     "permission": "read",
     "not_after": "2026-11-22T13:00:00Z",
     "digest": "81b637d8fcd2c6da6359e6963113a1170de795e4b725b84d1e0b4cfd9ec58ce9",
-    "changed": "2026-11-22T12:00:06Z",
+    "changed": "2026-11-22T12:00:07Z",
     "ssh": [],
     "from": [],
     "until": null,
@@ -168,7 +168,7 @@ Scope: all
 Nodes: 2
 Certificate: none
 Recipient key: age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p
-Changed: 2026-11-22 13:00:07 +0100
+Changed: 2026-11-22 13:00:08 +0100
 Administrator: bob
 Access expires: never
 SSH keys: []
@@ -177,26 +177,8 @@ Certificate:
   expires: 2026-11-22 14:00:00 +0100
   digest: 81b637d8fcd2c6da6359e6963113a1170de795e4b725b84d1e0b4cfd9ec58ce9
 Recipient key: none
-Changed: 2026-11-22 13:00:06 +0100
+Changed: 2026-11-22 13:00:07 +0100
 `
-
-// TestReleasedAdmin: with --csr alone, and below the feature level of people, the commands
-// make the released calls, which need no job.
-func TestReleasedAdmin(t *testing.T) {
-	m := rapiMaster(t, 2)
-	cert := state.RAPIAdminChange{Name: "bob", Permission: cluster.PermissionRead, Digest: cluster.DigestOf([]byte("bob")), NotAfter: statetest.Epoch.Add(time.Hour)}
-	m.b.Do(state.KindRAPIAdmin, cert)
-	file, _ := clitest.WriteKeyPair(t)
-	m.fail(ExitFailed, "it needs feature level 4", Cluster, "admin", "add", "alice", "--ssh-key", file+".pub")
-	if r := m.run(Cluster, "admin", "remove", "bob"); r != (result{}) {
-		t.Errorf("remove: %+v", r)
-	}
-	s, err := m.b.State()
-	if err != nil || len(s.RAPI.Admins) > 0 || len(s.Jobs) > 0 {
-		t.Errorf("left: %+v, %d jobs, %v", s.RAPI.Admins, len(s.Jobs), err)
-	}
-	m.fail(ExitFailed, "there is no administrator bob", Cluster, "admin", "remove", "bob")
-}
 
 func TestAdminCarriesKeyOptions(t *testing.T) {
 	token := cluster.SSHKey{Type: ssh.KeyAlgoSKED25519, Blob: ssh.Marshal(struct{ Type, Key, App string }{ssh.KeyAlgoSKED25519, strings.Repeat("k", 32), "ssh:"})}
@@ -204,11 +186,6 @@ func TestAdminCarriesKeyOptions(t *testing.T) {
 	add := []string{"admin", "add", "alice", "--ssh-key", "verify-required " + plain}
 
 	m := master(t, 2)
-	m.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelPeople})
-	if r := m.run(Cluster, add...); r.code != ExitFailed || !strings.Contains(r.err, "verify-required and no-touch-required need feature level 7") {
-		t.Errorf("at level 4: %+v", r)
-	}
-	m.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelScopes})
 	if r := m.run(Cluster, append(add, "--ssh-key", plain)...); r.code != ExitFailed || !strings.Contains(r.err, "with different options") {
 		t.Errorf("twice: %+v", r)
 	}
@@ -272,11 +249,6 @@ func TestKeyComments(t *testing.T) {
 	m.b.Do(state.KindAdmin, state.AdminChange{Name: "alice", Set: &state.Admin{Name: "alice", SSH: []cluster.SSHKey{key}, Comments: map[string]string{fingerprint: "alice@laptop"}}})
 	if out := m.want(Cluster, "admin", "show", "alice"); !strings.Contains(out, fingerprint+" (ssh-ed25519) alice@laptop\n") {
 		t.Errorf("admin show:\n%s", out)
-	}
-	mixed := master(t, 2)
-	mixed.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelLeaders})
-	if op := mixed.submitAdmin("add", "alice", "--ssh-key", line+" alice@laptop"); strings.Contains(op, "comments") {
-		t.Errorf("a master of 0.2.0 would refuse %s", op)
 	}
 }
 

@@ -42,8 +42,6 @@ func TestAddPrintsOnlyTheString(t *testing.T) {
 
 func TestAddWithWishes(t *testing.T) {
 	m := master(t, 1)
-	m.fail(ExitFailed, "it needs feature level 2", Node, "add", "--vm-capable=no", "node2.lab.test")
-	m.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: 2})
 	m.want(Node, "add", "-s", "10.78.0.2", "--node-parameters", "ssh_port=2222", "--master-capable=no", "--vm-capable=no", "node2.lab.test")
 	s, _ := m.b.State()
 	rec := s.LiveAdmissions(m.b.Now())[0]
@@ -57,7 +55,6 @@ func TestAddWithWishes(t *testing.T) {
 
 func TestReadd(t *testing.T) {
 	m := threeNodes(t)
-	m.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: 2})
 	m.fail(ExitFailed, "Node node9 not in the cluster - please retry without '--readd'\n", Node, "add", "--readd", "node9")
 	m.fail(ExitFailed, "Node node1 is the master, cannot readd\n", Node, "add", "--readd", "node1")
 	m.fail(ExitFailed, "Node node2 already in the cluster (as node2.lab.test)\n", Node, "add", "node2")
@@ -117,7 +114,6 @@ func TestTokens(t *testing.T) {
 
 func TestAddWithTags(t *testing.T) {
 	m := master(t, 2)
-	m.fail(ExitFailed, "feature level 7", Node, "add", "--tags", "db", "node9.lab.test")
 	m.isolateNode2()
 	m.fail(ExitFailed, "--tags", Node, "add", "--tags", "a b", "node9.lab.test")
 	var got nodes.AddReport

@@ -22,15 +22,15 @@ import (
 )
 
 // cannedMaster has the JSON with which a master answers. A key is a request, such as "GET /2/info",
-// a field of job 7, or "log". Like a master of an earlier release, it refuses a field that it lacks.
+// a field of job 7, or "log".
 type cannedMaster map[string]string
 
 const cannedPlan = `{"changed":true,"nodes":[],"warnings":[],"job":7}`
 
 var usualAnswers = cannedMaster{
-	"status": `"success"`, "opresult": `[[]]`, "progress": `[]`, "unreachable": `[]`, "error": `null`, "remaining": `[]`, "log": `[]`,
+	"status": `"success"`, "opresult": `[[]]`, "progress": `[]`, "unreachable": `[]`, "error": `null`, "remaining": `[]`, "findings": `null`, "log": `[]`,
 
-	"GET /2/info":                      `{"modify_ssh_setup":true,"rolekey":{"feature_level":7}}`,
+	"GET /2/info":                      `{"modify_ssh_setup":true,"rolekey":{"feature_level":13}}`,
 	"GET /2/jobs":                      `[{"id":7,"ops":[{"OP_ID":"OP_CLUSTER_RENEW_CRYPTO"}]}]`,
 	"GET /2/jobs/7":                    `{"id":7,"status":"running"}`,
 	"GET /2/nodes":                     `[]`,
@@ -59,10 +59,7 @@ func (m cannedMaster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	var values []string
 	for _, field := range req.Fields {
-		if values = append(values, m[field]); m[field] == "" {
-			http.Error(w, `{"code":400,"message":"unknown field","reason":"bad_format"}`, http.StatusBadRequest)
-			return
-		}
+		values = append(values, m[field])
 	}
 	fmt.Fprintf(w, `{"job_info":[%s],"log_entries":%s}`, strings.Join(values, ","), m["log"])
 }

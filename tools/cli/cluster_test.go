@@ -142,8 +142,6 @@ func TestDestroy(t *testing.T) {
 
 func TestRedistConf(t *testing.T) {
 	m := master(t, 2)
-	m.fail(ExitFailed, "it needs feature level 2", Cluster, "redist-conf")
-	m.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: 2})
 	var op map[string]any
 	u := succeeds(`null`)
 	m.b.OnSubmit = func(id int64, o map[string]any) {

@@ -38,12 +38,6 @@ func TestDryRunsWithoutAJobChangeNothing(t *testing.T) {
 
 // TestDryRunWithoutAJob: changes that need no job are not made in a dry run either.
 func TestDryRunWithoutAJob(t *testing.T) {
-	old := rapiMaster(t, 2)
-	old.addCertificate("bob")
-	old.want(Cluster, "admin", "remove", "bob", "--dry-run")
-	old.want(Cluster, "admin", "show", "bob")
-	old.fail(ExitFailed, "no administrator eve", Cluster, "admin", "remove", "eve", "--dry-run")
-
 	m := peopleMaster(t)
 	cert, key := clitest.MakeWebPEM(t, time.Now().Add(time.Hour))
 	file := m.file("rapi.pem", string(cert)+string(key))

@@ -23,14 +23,13 @@ const (
 		`"reason":"unmanaged-line","remedy":"delete it","severity":"open","until":null}]`
 )
 
-// jobEndings are the ways in which any job of release 0.3.0 can end.
+// jobEndings are the ways in which a job without stored findings can end.
 var jobEndings = map[string]cannedMaster{
 	"complete":    {},
 	"unreachable": {"unreachable": lateNode},
 	"remaining":   {"remaining": openEntry},
 	"warning":     {"log": `[[1,[0,0],"message"," - WARNING: a hook failed"]]`},
 	"failed":      {"status": `"error"`, "error": `"it broke"`, "unreachable": lateNode},
-	"0.2.0":       {"remaining": "", "unreachable": lateNode},
 }
 
 // resultEndings are those that only the jobs of resultCommands have.
@@ -64,7 +63,7 @@ var (
 	unchangedTeam  = map[string]cannedMaster{
 		"unchanged":              {"PUT /2/team": `{}`},
 		"unchanged, unreachable": {"PUT /2/team": `{"unreachable":` + lateNode + `}`},
-		"unchanged, remaining":   {"PUT /2/team": `{"remaining":` + openEntry + `}`},
+		"unchanged, remaining":   {"PUT /2/team": `{"findings":[{"text":"it stays"}],"remaining":` + openEntry + `}`},
 	}
 )
 
@@ -79,7 +78,7 @@ var otherEndings = map[string]map[string]cannedMaster{
 	"gnt-cluster admin remove eve --submit --json":      {"unreachable": {"unreachable": lateNode}},
 	"gnt-cluster admin remove eve --dry-run --json":     {"remaining": {"remaining": openEntry}},
 	"gnt-cluster admin remove eve --kill-processes --json": {
-		"ignored": {}, "carried out": {"opresult": `[[["option","kill-processes"]]]`},
+		"carried out": {"opresult": `[[["option","kill-processes"]]]`},
 	},
 	"gnt-cluster admin found --json": {
 		"silent":  {"GET /2/root-keys": `{"problems":[{"node":"node3","problem":"down"}]}`},

@@ -44,7 +44,6 @@ type workstation struct {
 func newWorkstation(t *testing.T) *workstation {
 	w := &workstation{machine: granting(t), dir: filepath.Join(t.TempDir(), "kube")}
 	t.Setenv(kubectlVariable, "")
-	w.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelServices})
 	w.want(Cluster, "grants", "apply", file(t, kubectlGrant))
 	server, alice := w.makeCertificate(time.Now()), w.makeCertificate(w.b.Now())
 	w.b.Do(state.KindRAPIAdmin, state.RAPIAdminChange{

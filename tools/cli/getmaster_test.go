@@ -29,7 +29,8 @@ func TestProfileIsUsedOrNamed(t *testing.T) {
 		t.Errorf("got %q, want the master of the profile's cluster", got)
 	}
 
-	u.fail(ExitFailed, `the profile "api" has its own`, Node, "list", "--profile", "api", "--cert", "bob.pem", "--key", "bob.key")
+	u.fail(ExitFailed, "read profile: ", Node, "list", "--profile", "missing", "--cert", "bob.pem")
+	u.fail(ExitFailed, `leave them out to use the profile "api"`, Node, "list", "--profile", "api", "--cert", "bob.pem", "--key", "bob.key")
 	u.fail(ExitFailed, "works only on a node", Cluster, "ssh", "--profile", "api", "node1")
 	if r := u.run(Cluster, "version", "--profile", "api"); r.code != ExitOK || !strings.Contains(r.err, "have no effect here") {
 		t.Errorf("got %+v, want a warning", r)

@@ -29,7 +29,6 @@ func granting(t *testing.T) *machine {
 	t.Helper()
 	t.Setenv("TMPDIR", t.TempDir())
 	m := master(t, 3)
-	m.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelGrants})
 	m.ends(succeeds("null"))
 	return m
 }
@@ -176,7 +175,8 @@ func TestGrantsEditAsksFirst(t *testing.T) {
 	m := master(t, 2)
 	mark := filepath.Join(t.TempDir(), "edited")
 	t.Setenv("VISUAL", "touch "+mark+"; true")
-	m.fail(ExitFailed, "", Cluster, "grants", "edit")
+	m.b.Fail(nil, &cluster.Error{Code: cluster.CodeNotMaster, Node: "node2.lab.test"})
+	m.fail(ExitNotMaster, "", Cluster, "grants", "edit")
 	if _, err := os.Lstat(mark); err == nil {
 		t.Error("the editor was opened")
 	}

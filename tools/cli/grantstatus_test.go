@@ -81,7 +81,6 @@ func TestGrantsStatus(t *testing.T) {
 // sets what a node says of the unit.
 func newUnitsMachine(t *testing.T) (*machine, func(node int, s rpc.ServiceReport, due ...rpc.UnitReport)) {
 	m := granting(t)
-	m.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelServices})
 	m.want(Cluster, "grants", "apply", file(t, "[grant.etcd]\nto = [\"all\"]\nsecret = \"s\"\nrestart = \"etcd.service\"\n[grant.plain]\nto = [\"all\"]\nsecret = \"s\"\n"))
 	st, err := m.b.State()
 	if err != nil {

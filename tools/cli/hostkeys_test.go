@@ -16,7 +16,6 @@ import (
 func TestAcceptHostKeys(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	m := master(t, 2)
-	m.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelSSH})
 	m.fail(ExitFailed, "no new host keys to accept or reject", Node, "accept-host-keys", "-f", "node1")
 	m.fail(ExitFailed, "Node 'node9' not known", Node, "accept-host-keys", "node9")
 	m.b.Do(state.KindHostKeysClaim, state.HostKeysClaim{

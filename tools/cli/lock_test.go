@@ -20,7 +20,6 @@ import (
 // lockMaster is a master whose jobs succeed, and the identity of alice, who can unlock.
 func lockMaster(t *testing.T) (*machine, *age.X25519Identity) {
 	m := master(t, 3)
-	m.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelPeople})
 	m.ends(succeeds(`[]`))
 	id, err := age.GenerateX25519Identity()
 	if err != nil {

@@ -51,7 +51,6 @@ func TestModify(t *testing.T) {
 
 func TestMove(t *testing.T) {
 	m := master(t, 2)
-	m.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: 2})
 	var op map[string]any
 	u := succeeds(`[["primary_ip","10.78.0.2"]]`)
 	m.b.OnSubmit = func(id int64, o map[string]any) {

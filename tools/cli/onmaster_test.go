@@ -78,7 +78,6 @@ func TestViaExplainsFailures(t *testing.T) {
 	s := newSite(t)
 	other := cluster.NewUUID().String()
 	for login, want := range map[string]string{
-		`echo 'rolekey: unknown command "dial-stdio" for "rolekey"' >&2; exit 1`: "runs a release of Rolekey before 0.3.0",
 		`echo "$3"; exit 0`: "but rolekey dial-stdio did not run",
 		`echo 'root@node1: Permission denied (publickey).' >&2; exit 255`:                             "a person with a scope",
 		`echo 'Host key verification failed.' >&2; exit 255`:                                          "gnt-cluster ssh-config",
@@ -223,7 +222,6 @@ func TestViaAsksNoPasswordAfterReplacingItsKey(t *testing.T) {
 
 	for loginKey, want := range map[string]bool{own.Fingerprint(): true, other.Fingerprint(): false} {
 		s := newSite(t)
-		s.level.Store(int32(cluster.FeatureLevel))
 		s.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: cluster.FeatureLevel})
 		s.b.Do(state.KindAdmin, state.AdminChange{Name: "alice", Set: &state.Admin{Name: "alice", SSH: []cluster.SSHKey{own}}})
 		addKey := `read -r _; read -r greeting; echo "${greeting%?}"',"session_key":"` + loginKey + `"}'; cat`

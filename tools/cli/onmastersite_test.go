@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strconv"
 	"sync/atomic"
 	"testing"
 
@@ -36,7 +37,6 @@ type site struct {
 	writes   atomic.Int32                                                        // that have arrived
 	override func(n int32, w http.ResponseWriter, r *http.Request) (served bool) // of the nth write
 	searches atomic.Int32                                                        // how often node1 was asked whether it is the master
-	level    atomic.Int32                                                        // the feature level that the nodes report
 	electAt  atomic.Int32                                                        // the search at which node2 becomes the master; 0: none
 }
 
@@ -109,6 +109,7 @@ func (s *site) serveNode(i int) {
 	rapitest.ServeUnix(s.t, m.at.NodedSock(), noded)
 	api := rapi.New(s.b, s.b.Now)
 	rapitest.ServeUnix(s.t, m.at.MasterdSock(), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set(wire.MinLevelHeader, strconv.Itoa(cluster.MinFeatureLevel))
 		if i == 1 && r.URL.Path == "/2/info" && s.searches.Add(1) == s.electAt.Load() {
 			s.master.Store(2)
 		}
@@ -118,7 +119,7 @@ func (s *site) serveNode(i int) {
 		case s.master.Load() == noMajority:
 			refuse(w, wire.Error{Reason: cluster.CodeNoQuorum, Message: "two voters are down", Hint: "start them"})
 		case r.URL.Path == "/2/info":
-			fmt.Fprintf(w, `{"master":%q,"rolekey":{"ready":%t,"feature_level":%d,"candidates":["node1.lab.test","node2.lab.test"]}}`, statetest.Name(i), inOffice, s.level.Load())
+			fmt.Fprintf(w, `{"master":%q,"rolekey":{"ready":%t,"feature_level":%d,"candidates":["node1.lab.test","node2.lab.test"]}}`, statetest.Name(i), inOffice, cluster.MinFeatureLevel)
 		case r.Method == http.MethodGet:
 			api.ServeHTTP(w, r)
 		case !inOffice:

@@ -23,7 +23,6 @@ import (
 	"rolekey/internal/testing/hints"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi"
-	"rolekey/masterd/state"
 )
 
 var programsByName = map[string]Program{"gnt-cluster": Cluster, "gnt-node": Node, "gnt-job": Job}
@@ -37,7 +36,6 @@ type apiUser struct {
 
 func newAPIUser(t *testing.T) *apiUser {
 	u := &apiUser{workstation: &workstation{machine: granting(t)}}
-	u.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelScopes})
 	identify := func(*http.Request) (rapi.Caller, error) {
 		return rapi.Caller{Actor: "admin:alice", Permission: cluster.PermissionAdmin}, nil
 	}

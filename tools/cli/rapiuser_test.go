@@ -18,7 +18,6 @@ import (
 
 func rapiMaster(t *testing.T, nodes int) *machine {
 	m := master(t, nodes)
-	m.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelRAPI})
 	return m
 }
 

@@ -75,7 +75,6 @@ func TestRemovalSaysItsResult(t *testing.T) {
 	if r := m.script(Cluster, "admin", "remove", "bob", "--json"); !strings.Contains(r.out, `"remaining": []`) {
 		t.Errorf("--json: %+v", r)
 	}
-	m.fail(ExitPending, "release without --kill-processes", Cluster, "admin", "remove", "bob", "--kill-processes")
 }
 
 func TestRemovalNamesCanceledJobsInJSON(t *testing.T) {

@@ -4,10 +4,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
+	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
 	"rolekey/tools/internal/termtest"
@@ -54,6 +57,7 @@ func TestRoleChangesReadAsSentences(t *testing.T) {
 		demoted = `["master_candidate","False"]`
 		voter   = "Only node1.lab.test votes"
 	)
+	promotion := finding.List{textform.DescribePromotion(textform.Promoted, "node2.lab.test", cluster.ReachCandidates)}
 	proof := finding.List{
 		{Code: remaining.CodeReceipt, Severity: finding.OK, Advisory: true, Text: receipt},
 		{Code: remaining.CodeNotChecked, Severity: finding.OK, Advisory: true, Text: "not checked: another source of keys"},
@@ -72,7 +76,7 @@ func TestRoleChangesReadAsSentences(t *testing.T) {
 		{"modify -O no node2", `["offline","False"]`, nil, []string{"Set node2 online"}},
 		{"modify --vm-capable=no node2", `["vm_capable","False"]`, nil, []string{"Modified node node2", " - vm_capable -> False"}},
 		{"remove node2", "", proof, []string{"Removed node2: " + receipt, summary, "If its machine still runs", voter}},
-		{"promote node2", `["master_candidate","True"]`, nil, []string{"Promoted node2: it may call every node, log in there as root", voter}},
+		{"promote node2", `["master_candidate","True"]`, promotion, []string{"Promoted node2: it may call every node, log in there as root", voter}},
 		{"promote node2", "", nil, []string{"Nothing changed: node2 is a master candidate already."}},
 	} {
 		m := threeNodes(t)
@@ -81,7 +85,6 @@ func TestRoleChangesReadAsSentences(t *testing.T) {
 			u.ID, u.Findings = id, c.findings
 			m.b.Do(state.KindJobUpdate, u)
 		}
-		m.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelEvidence})
 		shown := termtest.Capture(t, func(tty *os.File) {
 			if code := m.runAs(func(*app) {}, tty, tty, Node, strings.Fields(c.command)...); code != ExitOK {
 				t.Errorf("%s: exit code %d", c.command, code)
@@ -93,7 +96,7 @@ func TestRoleChangesReadAsSentences(t *testing.T) {
 				t.Errorf("%s: no line %q:\n%s", c.command, want, shown)
 			}
 		}
-		if r := m.script(Node, strings.Fields(c.command)...); strings.HasSuffix(r.err, summary+"\n") != (c.findings != nil) && c.command != "remove node2" {
+		if r := m.script(Node, strings.Fields(c.command)...); strings.HasSuffix(r.err, summary+"\n") != slices.Contains(c.want, summary) && c.command != "remove node2" {
 			t.Errorf("%s in a script: %+v", c.command, r)
 		}
 	}

@@ -66,7 +66,6 @@ func TestScopeIsSent(t *testing.T) {
 func (m *machine) isolateNode2() {
 	id := statetest.ID(2)
 	dana := state.Admin{Name: "dana", SSH: []cluster.SSHKey{statetest.SSHKey(1, "dana")}, Scope: &state.Scope{Tags: []string{"db"}}}
-	m.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelScopes})
 	m.b.Do(state.KindAdmin, state.AdminChange{Name: "dana", Set: &dana})
 	m.b.Do(state.KindNodeChange, state.NodeChange{Node: id, Flags: &state.FlagPatch{MasterCapable: new(false)}, Isolate: true, AddTags: []string{"db"}})
 	s, _ := m.b.State()

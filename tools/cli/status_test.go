@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -91,32 +90,6 @@ func TestClusterStatusWithoutTheMaster(t *testing.T) {
 
 func TestClusterStatusByWayOfANode(t *testing.T) {
 	newSite(t).wantStatus(ExitPending, finding.Unknown, "Healthy nodes:", "--via=node1.lab.test")
-}
-
-func TestClusterStatusOfAnOldMaster(t *testing.T) {
-	const leads = `"leads":true,"master":{"name":"node1"},"remaining":[],`
-	for _, c := range []struct {
-		page  string
-		code  int
-		level finding.Severity
-		says  string
-	}{
-		{leads + `"level":"ok","nodes":[{"role":"master","level":"ok"}]`, ExitOK, finding.OK, "1 of 1"},
-		{leads + `"level":"partial"`, ExitPending, finding.Unknown, "node1"},
-		{leads + `"level":"ok","verify":{"ok":true,"findings":[{"level":"warning","text":"late"}]}`, ExitPending, finding.Warning, "WARNING: late"},
-		{leads + `"level":"error","problems":[{"level":"error","text":"It is down.","remedy":"start it"}]`, ExitFailed, finding.Error, "start it"},
-		{`"leads":true,"master":{"name":"node1"},"level":"ok"`, ExitPending, finding.Unknown, "does not track"},
-		{`"master":{"name":"node2"}`, ExitNotMaster, finding.Unknown, "node2"},
-		{`"master":null`, ExitNoQuorum, finding.Error, "majority"},
-	} {
-		m, b, mux := newMachine(t), rapitest.New(t, 1), http.NewServeMux()
-		api := rapi.New(b, b.Now)
-		mux.Handle("/", api)
-		mux.Handle("/2/status", http.StripPrefix("/2", api)) // a path that it does not have
-		mux.HandleFunc("/ui/status", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintf(w, `{"cluster":"lab.test",%s}`, c.page) })
-		rapitest.ServeUnix(t, m.at.MasterdSock(), mux)
-		m.wantStatus(c.code, c.level, c.says)
-	}
 }
 
 func TestClocksArePrintedWithoutAMaster(t *testing.T) {

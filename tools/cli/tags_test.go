@@ -13,7 +13,6 @@ import (
 
 func TestTags(t *testing.T) {
 	m := master(t, 2)
-	m.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: 2})
 	var op map[string]any
 	u := succeeds(`null`)
 	m.b.OnSubmit = func(id int64, o map[string]any) {

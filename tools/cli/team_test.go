@@ -131,12 +131,6 @@ func TestAdminApplyPassesClosingOptions(t *testing.T) {
 	}
 }
 
-func TestOnAllNeedsTheLevel(t *testing.T) {
-	m := master(t, 2)
-	m.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelLeaders})
-	m.fail(ExitFailed, "--on needs feature level 7", Cluster, "admin", "modify", "alice", "--on", "all")
-}
-
 func TestRevokingOwnKeyIsAnnounced(t *testing.T) {
 	m := peopleMaster(t)
 	ownFile, own := clitest.WriteKeyPair(t)
@@ -171,7 +165,6 @@ func TestReplacingOwnKeyIsNoRefusal(t *testing.T) {
 		s := newSite(t)
 		_, own := clitest.WriteKeyPair(t)
 		_, next := clitest.WriteKeyPair(t)
-		s.level.Store(cluster.FeatureLevel)
 		s.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: cluster.FeatureLevel})
 		s.b.Do(state.KindAdmin, state.AdminChange{Name: "alice", Set: &state.Admin{Name: "alice", SSH: []cluster.SSHKey{own}}})
 		s.writeProgram("sshd", `sh -c "$1"; exit`) // the search for the key ends there, also if the test runs in tmux

@@ -23,7 +23,7 @@ func TestProfileListsURLs(t *testing.T) {
 	}
 
 	for urls, says := range map[string]string{
-		`[]`: "must be set", `[1]`: "list.toml:1: ", `"` + url + `,"`: "want https://", `["` + url + `", "http://127.0.0.1"]`: "want https://",
+		`[]`: "must be set", `[1]`: "list.toml:1: ", `"` + url + `,"`: "an entry of the list is empty", `["` + url + `", "http://127.0.0.1"]`: "want https://",
 	} {
 		writeProfile(urls)
 		u.fail(ExitFailed, says, Cluster, "getmaster", "--profile", "list")

@@ -118,8 +118,6 @@ func TestVariablesInFiles(t *testing.T) {
 		}
 	}
 	verbatim := file(t, grant+"templates = false")
-	m.fail(ExitFailed, "needs feature level 7", Cluster, "grants", "apply", "--dry-run", verbatim)
-	m.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelVerbatim})
 	if r := m.script(Cluster, "grants", "apply", verbatim); r.code != ExitOK || r.err != "" || !strings.Contains(r.out, "~tool") {
 		t.Errorf("%+v", r)
 	}

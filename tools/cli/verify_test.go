@@ -18,7 +18,6 @@ import (
 // nothing, and one cause on two nodes.
 func storeVerifyFindings(t *testing.T, severity finding.Severity) *machine {
 	m := master(t, 3)
-	m.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelFindings})
 	u := succeeds("true")
 	u.Log = []state.LogLine{{Text: "* Verifying cluster config"}}
 	for _, node := range []string{"node2", "node3"} {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/internal/finding"
 	"rolekey/internal/paths"
 	"rolekey/rpc"
 )
@@ -29,10 +30,10 @@ func serveSocket(t *testing.T, mux *http.ServeMux) (root string) {
 	return at.Root
 }
 
-// TestCheckWithoutAnswer: a daemon that is absent or older is no success, also in JSON.
+// TestCheckWithoutAnswer: a daemon that is absent or lacks the call is no success, also in JSON.
 func TestCheckWithoutAnswer(t *testing.T) {
-	for root, want := range map[string]string{t.TempDir(): "noded does not run", serveSocket(t, http.NewServeMux()): "older release"} {
-		if r := runWith(t, "", "check", "--root", root); r.code != exitFailed || r.out != "" || !strings.Contains(r.err, want) || !strings.Contains(r.err, "systemctl") {
+	for root, want := range map[string]string{t.TempDir(): "noded does not run", serveSocket(t, http.NewServeMux()): "status 404"} {
+		if r := runWith(t, "", "check", "--root", root); r.code != exitFailed || r.out != "" || !strings.Contains(r.err, want) {
 			t.Errorf("%s: %+v", want, r)
 		}
 		var reply rpc.CheckReply
@@ -47,7 +48,9 @@ func TestCheckPrintsTextOnly(t *testing.T) {
 	mux := http.NewServeMux()
 	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalCheck, func(context.Context, *rpc.CheckRequest) (any, error) {
 		return rpc.CheckReply{
-			Findings:  []rpc.CheckFinding{{Check: rpc.CheckPorts, Severity: rpc.CheckFatal, Text: "taken by \x1b[2J\nok: ports", Remedy: "true"}},
+			Report: finding.List{{
+				Severity: finding.Error, Text: "taken by \x1b[2J\nok: ports", Remedies: []finding.Remedy{finding.RunOnNode("", "true").WithCondition("remedy")},
+			}},
 			Unchecked: []rpc.CheckOmission{{Check: rpc.CheckSSHD, Reason: "silent"}},
 		}, nil
 	})

@@ -93,8 +93,8 @@ func printDenyReply(std streams, req rpc.DenyRequest, reply rpc.DenyReply, asJSO
 	return nil
 }
 
-// printProblems prints the findings in list. If list is empty, it prints texts as errors, because
-// daemons up to release 0.3.0 send plain texts instead of findings.
+// printProblems prints the findings in list. If list is empty, it prints texts as errors, so
+// that a problem for which noded has sent no finding is not lost.
 func printProblems(w io.Writer, list finding.List, texts ...string) {
 	if len(list) == 0 {
 		for _, text := range texts {

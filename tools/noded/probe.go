@@ -8,8 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rolekey/cluster"
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/probe"
 	"rolekey/internal/safetext"
 )
@@ -29,10 +27,6 @@ func probeCommand(root *string, std streams) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var result probe.Result
 			err := call(cmd.Context(), *root, http.MethodPost, probe.Path, probe.Request{Node: args[0]}, &result)
-			if err != nil && textform.IsUnknownLocalCall(err) {
-				err = cluster.Errorf(cluster.CodeUnavailable, "the running noded is too old for this command").
-					WithHint("restart it with systemctl restart rolekey-noded")
-			}
 			if err != nil {
 				return fmt.Errorf("probe: %w", err)
 			}

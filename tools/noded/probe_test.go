@@ -55,7 +55,7 @@ func TestProbeWithoutCall(t *testing.T) {
 		code int
 	}{
 		"in no cluster":      {startDaemon(t), exitNoCluster},
-		"noded is too old":   {serveMember(t, false), exitFailed},
+		"status 404":         {serveMember(t, false), exitFailed},
 		"noded does not run": {t.TempDir(), exitFailed},
 	} {
 		if got := runWith(t, "", "probe", "n2", "--json", "--root", c.root); got.code != c.code || got.out != "" || !strings.Contains(got.err, want) {

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"rolekey/cluster"
 	"rolekey/internal/paths"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
@@ -48,6 +49,8 @@ type Client struct {
 	// unconfirmed is set after a response that may be outdated, because the server could not confirm
 	// its state with a majority of the voters.
 	unconfirmed atomic.Pointer[Unconfirmed]
+	// facts describes the server that has answered last. It is nil if the next request may reach another.
+	facts atomic.Pointer[serverFacts]
 
 	// The following fields are used only by a client created with NewRemote.
 	remote     bool
@@ -102,13 +105,16 @@ func (c *Client) Get(ctx context.Context, path string, out any) error {
 
 // GetOnce is like Get, but does not retry.
 func (c *Client) GetOnce(ctx context.Context, path string, out any) error {
-	r := Request{Method: http.MethodGet, Path: path, Out: out, ID: rpc.NewRequestID(), allowUnconfirmed: !c.remote}
+	r := Request{Method: http.MethodGet, Path: path, Out: out, ID: rpc.NewRequestID(), allowUnconfirmed: !c.remote, checksAnswer: true}
 	return c.CallOnce(ctx, &r)
 }
 
 // Disconnect closes the idle connections. A tunneled client then has to find the master again for its
 // next request.
-func (c *Client) Disconnect() { c.http.CloseIdleConnections() }
+func (c *Client) Disconnect() {
+	c.facts.Store(nil)
+	c.http.CloseIdleConnections()
+}
 
 // CallOnce makes a request once. If a later attempt may succeed, the error is retryable.
 func (c *Client) CallOnce(ctx context.Context, r *Request) error {
@@ -118,8 +124,28 @@ func (c *Client) CallOnce(ctx context.Context, r *Request) error {
 	return c.sendToAny(ctx, r)
 }
 
-// send makes a request once, to the server that the client is connected with.
+// send makes a request once, to the server that the client is connected with. It sends no change to a
+// server that is too old, and does not accept the answer of such a server if r.checksAnswer is set.
 func (c *Client) send(ctx context.Context, r *Request) error {
+	server := cmp.Or(r.server, c.URL())
+	isRead := r.Method == http.MethodGet
+	if !isRead && r.Path != failoverPath {
+		if err := c.checkChange(ctx, server, r); err != nil {
+			return err
+		}
+	}
+
+	err := c.exchange(ctx, r)
+	code := cluster.CodeOf(err)
+	mayBeOldAnswer := err == nil || code == cluster.CodeNotFound || code == cluster.CodeBadFormat
+	if isRead && r.checksAnswer && r.Path != "/2/info" && mayBeOldAnswer {
+		return cmp.Or(c.checkAnswer(ctx, server, r), err)
+	}
+	return err
+}
+
+// exchange sends r and decodes the response.
+func (c *Client) exchange(ctx context.Context, r *Request) error {
 	var connected atomic.Bool
 	watched, stop := watchConnecting(ctx, r, &connected)
 	defer stop()
@@ -131,6 +157,9 @@ func (c *Client) send(ctx context.Context, r *Request) error {
 	}
 
 	answer, err := c.http.Do(q)
+	if err != nil {
+		c.facts.Store(nil)
+	}
 	if err != nil && c.remote && ctx.Err() == nil {
 		wasSent := connected.Load()
 		return &unreachableError{c.explainUnreachable(server, err, wasSent), wasSent}
@@ -139,6 +168,7 @@ func (c *Client) send(ctx context.Context, r *Request) error {
 		return c.ExplainSilence(ctx, err)
 	}
 	defer answer.Body.Close()
+	c.recordServer(server, answer.Header)
 
 	text, err := io.ReadAll(io.LimitReader(answer.Body, maxAnswer))
 	if err != nil {
@@ -150,7 +180,9 @@ func (c *Client) send(ctx context.Context, r *Request) error {
 	}
 
 	c.answered.Store(true)
-	c.recordAge(r, answer.Header)
+	if !r.isProbe {
+		c.recordAge(r, answer.Header)
+	}
 
 	if r.Out == nil {
 		return nil
@@ -210,6 +242,9 @@ type Request struct {
 	server   string // URL to use instead of the client's current one; may be empty
 	maySkip  bool   // give up if the server cannot be connected to within SkipLimit
 	repeated bool   // an earlier attempt may have been executed
+	isProbe  bool   // the request serves only to find out the server's release
+	// checksAnswer makes a read fail if the server is too old.
+	checksAnswer bool
 	// allowUnconfirmed lets the server answer from its local state if a majority of the voters is
 	// unreachable.
 	allowUnconfirmed bool

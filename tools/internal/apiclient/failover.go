@@ -12,10 +12,9 @@ import (
 	"rolekey/rpc"
 )
 
-// masterTunnel is a Tunnel that knows the name of the master that it has last logged in to.
-type masterTunnel interface {
-	GetMaster() cluster.Name
-}
+// failoverPath takes the only change that the client sends to a master of any release, because an
+// upgrade may need it.
+const failoverPath = "/2/failover"
 
 // FailOver transfers the master role to the candidate with the given name, or to this node if the name
 // is empty. If the network loses the answer, FailOver asks the cluster whether the role has moved.
@@ -35,8 +34,8 @@ func (c *Client) FailOver(ctx context.Context, to string) (r rpc.FailoverReply, 
 	})
 
 	isLost := errors.As(err, new(*url.Error)) && !errors.As(err, new(*TunnelError)) && ctx.Err() == nil
-	if t, ok := c.tunnel.(masterTunnel); ok && isLost && t.GetMaster() != "" {
-		return c.confirmFailover(ctx, t.GetMaster(), to)
+	if isLost && c.tunnel != nil && c.tunnel.GetMaster() != "" {
+		return c.confirmFailover(ctx, c.tunnel.GetMaster(), to)
 	}
 	return r, err
 }
@@ -50,7 +49,7 @@ func (c *Client) failOverRemotely(ctx context.Context, to string) (rpc.FailoverR
 	c.discoverCandidates(ctx)
 
 	var done wire.FailoverDone
-	err := c.Call(ctx, http.MethodPost, "/2/failover", wire.Failover{To: to}, &done)
+	err := c.Call(ctx, http.MethodPost, failoverPath, wire.Failover{To: to}, &done)
 	if err == error(errAnswerLost) {
 		return c.confirmFailover(ctx, before.Master, to)
 	}

@@ -22,12 +22,23 @@ var ElectionLimit = 30 * time.Second
 // Tunnel connects to masterd's socket on the current master.
 type Tunnel interface {
 	Dial(ctx context.Context) (net.Conn, error)
+	// MayPrompt reports whether Dial may prompt the user, for example for a password.
+	MayPrompt() bool
+	// GetMaster returns the name of the master that Dial has last logged in to, or "" if it is not known.
+	GetMaster() cluster.Name
 }
 
-// promptingTunnel is a Tunnel whose Dial may prompt the user, for example for a password.
-type promptingTunnel interface {
-	MayPrompt() bool
-}
+// DialFunc is a Tunnel that never prompts, and does not know the master's name.
+type DialFunc func(ctx context.Context) (net.Conn, error)
+
+// Dial implements Tunnel.
+func (f DialFunc) Dial(ctx context.Context) (net.Conn, error) { return f(ctx) }
+
+// MayPrompt implements Tunnel.
+func (DialFunc) MayPrompt() bool { return false }
+
+// GetMaster implements Tunnel.
+func (DialFunc) GetMaster() cluster.Name { return "" }
 
 // TunnelError reports that the master could not be reached, either through a Tunnel or at the
 // master_url that another candidate supplied. The request was not sent.
@@ -55,8 +66,7 @@ func NewTunneled(at paths.Layout, t Tunnel, here *Client) *Client {
 
 // mayPrompt reports whether a new connection may need an answer from the user.
 func (c *Client) mayPrompt() bool {
-	t, ok := c.tunnel.(promptingTunnel)
-	return ok && t.MayPrompt()
+	return c.tunnel != nil && c.tunnel.MayPrompt()
 }
 
 // FollowMaster makes a client of the remote API send all requests to the current master.
@@ -132,7 +142,7 @@ func (c *Client) sendToMaster(ctx context.Context, r *Request) error {
 	keepsConnection := c.mayPrompt() && r.allowUnconfirmed && cluster.CodeOf(err) == cluster.CodeUnavailable
 	if err = classifyRefusal(r, err); IsRetryable(err) && !keepsConnection {
 		c.located.Store(false)
-		c.http.CloseIdleConnections()
+		c.Disconnect()
 	}
 
 	if c.remote && cluster.CodeOf(err) == cluster.CodeForbidden {

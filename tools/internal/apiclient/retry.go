@@ -85,7 +85,7 @@ func (c *Client) Call(ctx context.Context, verb, path string, in, out any) error
 		return err
 	}
 
-	r := Request{Method: verb, Path: path, In: in, Out: out, ID: rpc.NewRequestID()}
+	r := Request{Method: verb, Path: path, In: in, Out: out, ID: rpc.NewRequestID(), checksAnswer: true}
 	r.allowUnconfirmed = verb == http.MethodGet && !c.remote
 	if r.submitsJob() {
 		c.discoverCandidates(ctx)
@@ -144,7 +144,7 @@ func isMasterUnreached(err error) bool {
 // the job must exist. "Not found" is then retried too, because the candidate that answers may not
 // have received the job yet.
 func (c *Client) PollJob(ctx context.Context, path string, in, out any, own bool) error {
-	r := Request{Method: http.MethodGet, Path: path, In: in, Out: out, ID: rpc.NewRequestID()}
+	r := Request{Method: http.MethodGet, Path: path, In: in, Out: out, ID: rpc.NewRequestID(), checksAnswer: true}
 	return Retry(ctx, func(bool) error {
 		err := c.CallOnce(ctx, &r)
 		code := cluster.CodeOf(err)

@@ -5,10 +5,12 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
 )
 
@@ -20,6 +22,7 @@ func TestJobOutlivesItsServer(t *testing.T) {
 			if gone {
 				panic(http.ErrAbortHandler)
 			}
+			w.Header().Set(wire.MinLevelHeader, strconv.Itoa(cluster.MinFeatureLevel))
 			_ = json.NewEncoder(w).Encode(wire.WaitReply{JobInfo: []json.RawMessage{[]byte(`"success"`)}})
 		}))
 		t.Cleanup(s.Close)

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -19,9 +20,15 @@ import (
 	"rolekey/masterd/rapi/wire"
 )
 
-// serveAPI runs a server that newListClient trusts, and returns its URL.
+// serveAPI runs a server that newListClient trusts, and returns its URL. h gets all requests but
+// the check of the release.
 func serveAPI(t *testing.T, h http.HandlerFunc) string {
-	s := httptest.NewUnstartedServer(h)
+	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set(wire.MinLevelHeader, strconv.Itoa(cluster.MinFeatureLevel))
+		if r.URL.Path != "/version" {
+			h(w, r)
+		}
+	}))
 	s.Config.ErrorLog = log.New(io.Discard, "", 0)
 	s.StartTLS()
 	t.Cleanup(s.Close)

@@ -38,6 +38,9 @@ func (l *urlList) UnmarshalTOML(value any) error {
 // parse returns the URLs in the form https://HOST:PORT, without repetitions.
 func (l urlList) parse() (urls []string, _ error) {
 	for text := range strings.SplitSeq(string(l), ",") {
+		if strings.TrimSpace(text) == "" {
+			return nil, usageErrorf("--rapi %.256q: an entry of the list is empty; want https://NAME:5080, with commas only between URLs", string(l))
+		}
 		u, err := url.Parse(strings.TrimSpace(text))
 		if err != nil || u.Scheme != "https" || u.Host == "" || (u.Path != "" && u.Path != "/") || u.User != nil {
 			return nil, usageErrorf("--rapi %.256s: want https://NAME:5080", text)

@@ -11,7 +11,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/textform"
 	"rolekey/rpc"
 	"rolekey/tools/internal/output"
 )
@@ -22,29 +21,7 @@ type Call func(verb, path string, req, resp any) error
 // Fetch asks the running noded to check its machine, and returns the result.
 func Fetch(req rpc.CheckRequest, call Call) (reply rpc.CheckReply, err error) {
 	err = call(http.MethodPost, rpc.LocalCheck, req, &reply)
-	if cluster.CodeOf(err) == cluster.CodeUnavailable && textform.IsUnknownLocalCall(err) {
-		err = cluster.Errorf(cluster.CodeUnavailable, "the noded that runs is of an older release, which has no checks").
-			WithHint("systemctl restart rolekey-noded rolekey-masterd; then: noded check")
-	}
-	if reply.Report == nil {
-		reply.Report = convertOldFindings(reply.Findings)
-	}
 	return reply, err
-}
-
-// convertOldFindings converts the findings that a noded of release 0.3.0 reports to the current format.
-// That release does not indicate whether a remedy is a command or plain advice.
-func convertOldFindings(rows []rpc.CheckFinding) finding.List {
-	list := finding.List{}
-	for _, row := range rows {
-		f := describeCheck(row.Check, finding.Error, row.Text)
-		if row.Severity == rpc.CheckWarning {
-			f.Severity = finding.Warning
-		}
-		f.Remedies = []finding.Remedy{finding.RunOnNode("", row.Remedy).WithCondition("remedy")}
-		list = append(list, f)
-	}
-	return list
 }
 
 func describeCheck(name rpc.CheckName, severity finding.Severity, text string) finding.Finding {

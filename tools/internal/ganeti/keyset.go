@@ -60,7 +60,7 @@ func CollectKeys(cfg Config, facts map[cluster.Name]Facts) KeySet {
 
 	// A node that is down or was removed reports no keys, but its disk still has those in the record.
 	for name, ids := range FindRecord(cfg, facts).MachineKeys {
-		if facts[name].KeepsRecord {
+		if facts[name].IsReported() {
 			continue
 		}
 		for _, id := range ids {
@@ -141,8 +141,8 @@ func (f Facts) FindObstacle() *readiness.Obstacle {
 }
 
 func (f Facts) isEmergencyKey(l KeyLine) bool {
-	if f.KeyFiles == nil || f.KeyFiles.Emergency == nil {
-		// noded is stopped or too old to list emergency keys, so accept any line without options.
+	if f.KeyFiles == nil {
+		// noded is stopped and cannot list emergency keys, so accept any line without options.
 		return !l.HasOptions
 	}
 	return slices.Contains(f.KeyFiles.Emergency, l.Fingerprint)

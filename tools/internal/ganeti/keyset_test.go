@@ -46,9 +46,9 @@ func TestRecordedMachineKeyIsNoEmergencyKey(t *testing.T) {
 	key := cluster.SSHKey{Type: "ssh-ed25519", Blob: []byte("key of node2")}
 	cfg := Config{UUID: "ganeti", Nodes: []Node{{Name: "node1", Candidate: true}, {Name: "node2"}}}
 	node1 := Facts{
-		KeepsRecord: true,
-		Record:      Record{UUID: cfg.UUID, Changed: time.Now(), MachineKeys: map[cluster.Name][]Identity{"node2": {{Key: key}}}},
-		Authorized:  []KeyLine{{Fingerprint: key.Fingerprint()}},
+		Name:       "node2",
+		Record:     Record{UUID: cfg.UUID, Changed: time.Now(), MachineKeys: map[cluster.Name][]Identity{"node2": {{Key: key}}}},
+		Authorized: []KeyLine{{Fingerprint: key.Fingerprint()}},
 	}
 
 	for name, c := range map[string]struct {
@@ -56,7 +56,7 @@ func TestRecordedMachineKeyIsNoEmergencyKey(t *testing.T) {
 		want  int
 	}{
 		"node2 does not answer":       {Facts{}, 0},
-		"the key was moved off node2": {Facts{KeepsRecord: true}, 1},
+		"the key was moved off node2": {Facts{Name: "node2"}, 1},
 	} {
 		keys := CollectKeys(cfg, map[cluster.Name]Facts{"node1": node1, "node2": c.node2})
 		if got := keys.ListEmergencyKeys(node1); len(got) != c.want {

@@ -142,8 +142,7 @@ type Facts struct {
 	// as set by OfferOwnKey, RestoreKeys or RestoreRetired.
 	OffersOwnKey bool `json:"offers_own_key"`
 
-	// KeepsRecord reports whether the machine's version of Rolekey can store a Record. It is false for
-	// Rolekey 0.3.0, which sends none of the fields below.
+	// KeepsRecord is always true. Release 0.9.0 ignores the fields below unless it is.
 	KeepsRecord    bool       `json:"keeps_record"`
 	Record         Record     `json:"record,omitzero"`
 	RetiredEarlier []string   `json:"retired_earlier"` // fingerprints of the keys that earlier adoptions removed
@@ -153,9 +152,11 @@ type Facts struct {
 
 	// Unproved lists root's private key files for which the node failed to sign a proof of possession.
 	// A key is not listed if it has a passphrase, or if it is on a security token or in an agent.
-	// Rolekey releases before 0.7.0 do not send this field.
 	Unproved []string `json:"unproved,omitempty"`
 }
+
+// IsReported reports whether f is the answer of a machine, rather than the zero value.
+func (f Facts) IsReported() bool { return f.Name != "" }
 
 // KeyFiles is noded's report on the files in which sshd looks for root's authorized keys.
 type KeyFiles struct {
@@ -167,8 +168,7 @@ type KeyFiles struct {
 	// HasOtherSource says that sshd may accept keys that are in no file, as with AuthorizedKeysCommand.
 	HasOtherSource bool `json:"has_other_source"`
 
-	// Emergency holds the fingerprints of root's emergency SSH keys. It is nil if noded is too old to
-	// report them; see rpc.LocalRootKeysReply.
+	// Emergency holds the fingerprints of root's emergency SSH keys.
 	Emergency []string `json:"emergency,omitzero"`
 
 	// Obstacle is one reason why a key does not count as an emergency key, or nil.

@@ -37,14 +37,14 @@ func isUnconfirmed(f finding.Finding) bool { return f.Code == CodeUnconfirmed }
 
 // ListFindings returns the findings of the job. The result is never nil.
 //
-// Masters up to release 0.3.0 store no findings, and the cancellation of a job is written only to its
-// log. In both cases, the findings are derived from the log and the job's other fields.
+// A job that was submitted below feature level 8 has no stored findings, and the cancellation of a job
+// is written only to its log. In both cases, the findings are derived from the log and the job's other
+// fields.
 //
 // Otherwise ListFindings returns the stored findings, with two corrections. First, it rebuilds the
 // findings about nodes that have not confirmed the change (see listUnconfirmed). Second, if all stored
-// findings are merely advisory, it adds findings for any unfinished work listed in j.Result. Commands
-// of older releases derive their exit code from j.Result. Whenever they would report unfinished work,
-// this release must do so, too.
+// findings are merely advisory, it adds findings for any unfinished work listed in j.Result. Scripts
+// read j.Result, too, so the exit code must not contradict it.
 func (j *Job) ListFindings() finding.List {
 	list := append(finding.List{}, j.Findings...)
 	lacksFindings := j.Findings == nil || j.Status == "canceled"
@@ -213,8 +213,8 @@ func (j *Job) describeTrust(n wire.Unreachable) string {
 
 // hasOnlyLateServices reports whether node n has applied the new candidate map, and only its services
 // are not up to date. There is no field for this; the master signals it by setting RPCUntil and
-// SSHUntil to the same time in the past. Masters up to release 0.6.0 also do that for a node that does
-// not answer.
+// SSHUntil to the same time in the past. Jobs that releases up to 0.6.0 have stored also have such
+// times for a node that did not answer.
 func (j *Job) hasOnlyLateServices(n wire.Unreachable) bool {
 	if n.Answer != "" && times.HaveExpiredTogether(n.RPCUntil, n.SSHUntil, time.Now()) {
 		return true

@@ -12,9 +12,8 @@ import (
 
 // Job holds the information that a command has received from the master about a job.
 //
-// Its fields overlap, because the master also serves commands of older releases. For example, a node
-// that has not confirmed a change appears in Progress, Unreachable and Findings. Older masters do not
-// send Findings, and the oldest do not send Remaining either. To learn what is unfinished, use
+// Its fields overlap. For example, a node that has not confirmed a change appears in Progress,
+// Unreachable and Findings. Some stored jobs have no Findings. To learn what is unfinished, use
 // [Job.ListFindings], which reconciles the fields. Work can be unfinished even if Status is "success".
 type Job struct {
 	ID          int64
@@ -23,7 +22,7 @@ type Job struct {
 	Progress    []wire.Progress
 	Unreachable []wire.Unreachable // nodes that have not confirmed the change, even if they answer
 	Err         *string
-	Remaining   remaining.List // revoked access that may still work; nil if the master is too old
+	Remaining   remaining.List // revoked access that may still work
 	Findings    finding.List   // nil if the master stored no findings; use ListFindings
 	Log         []string
 
@@ -33,22 +32,17 @@ type Job struct {
 }
 
 // ListFields returns the names of the job fields to request from the remote API in order to fill a Job.
-// A master rejects fields that it does not know, so there are several lists to try: first the one for
-// the newest masters, then shorter ones for older releases.
-func ListFields() [][]string {
-	all := []string{"status", "opresult", "progress", "unreachable", "error", "remaining", "findings"}
-	return [][]string{all, all[:6], all[:5]}
+func ListFields() []string {
+	return []string{"status", "opresult", "progress", "unreachable", "error", "remaining", "findings"}
 }
 
-// DecodeFields fills j from values, which is the master's answer to one of the field lists from
-// ListFields. It keeps j.ID and j.Log, and resets all other fields first.
+// DecodeFields fills j from values, which is the master's answer to the fields from ListFields.
+// It keeps j.ID and j.Log, and resets all other fields first.
 func (j *Job) DecodeFields(values []json.RawMessage) error {
 	*j = Job{ID: j.ID, Log: j.Log}
 	into := []any{&j.Status, &j.Result, &j.Progress, &j.Unreachable, &j.Err, &j.Remaining, &j.Findings}
 
-	lists := ListFields()
-	oldest := lists[len(lists)-1]
-	if len(values) > len(into) || len(values) < len(oldest) {
+	if len(values) != len(into) {
 		return fmt.Errorf("read job: %d fields, want %d", len(values), len(into))
 	}
 

@@ -12,7 +12,7 @@
 // A job's log and progress are plain text, in formats that cannot change because released commands
 // parse them. This package parses them too:
 //
-//   - Whatever the master's release, progress.go recognizes the node count "effective on ..." and
+//   - For every job, progress.go recognizes the node count "effective on ..." and
 //     result lines, such as the plan of a dry run, because the job has no field for either. It also
 //     recognizes warnings, which the master both logs and stores as findings, so that they are
 //     printed only once.

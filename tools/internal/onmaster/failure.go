@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/textform"
 )
 
 const (
@@ -79,11 +78,6 @@ func describeFailure(to login, exit int, said string) *cluster.Error {
 // explainLogin returns the error for the case that the SSH login succeeded, but "rolekey dial-stdio"
 // did not run. The parameter said is ssh's error output.
 func explainLogin(to login, said string) *cluster.Error {
-	if textform.IsUnknownCommand(said, RelayCommand) {
-		return cluster.Errorf(cluster.CodeUnsupportedFormat, "%s runs a release of Rolekey before 0.3.0, which does not serve --on-master", to.host).
-			WithHint("upgrade it, or log in to the master and run the command there")
-	}
-
 	said = cmp.Or(said, "it gives no reason")
 	if to.account != root {
 		return cluster.Errorf(cluster.CodeConflict,

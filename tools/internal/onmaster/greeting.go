@@ -51,19 +51,17 @@ type greeting struct {
 	// Problem is the error that prevented the node from filling in the greeting, if any.
 	Problem string `json:"problem,omitempty"`
 
-	// SessionKey is the fingerprint of the SSH key used for this login. Releases up to 0.4.0 do not
-	// send it.
+	// SessionKey is the fingerprint of the SSH key used for this login.
 	SessionKey string `json:"session_key,omitempty"`
 
 	// Hosts holds the SSH addresses and host keys of all nodes, if the caller asked for them with
 	// --hosts.
 	Hosts *wire.SSHHosts `json:"hosts,omitempty"`
 
-	// Vacancy explains why this candidate has no master. Releases up to 0.6.0 do not send it.
+	// Vacancy explains why this candidate has no master.
 	Vacancy *vacancy `json:"vacancy,omitempty"`
 
-	// BesideGaneti is true if the cluster has adopted a Ganeti cluster. Releases up to 0.8.0 do not send
-	// it.
+	// BesideGaneti is true if the cluster has adopted a Ganeti cluster.
 	BesideGaneti bool `json:"beside_ganeti,omitempty"`
 
 	isCandidate bool // the node's verified map lists it as a master candidate

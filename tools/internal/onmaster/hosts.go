@@ -17,7 +17,7 @@ import (
 
 // FetchHosts returns the SSH addresses and host keys of all nodes, and the host that supplied them. It
 // asks the first --via host that has answered, so it works without a master. It returns nil if no host
-// has answered, or if that host cannot supply the list, as with releases up to 0.4.0.
+// has answered, or if that host cannot supply the list.
 func (l *Link) FetchHosts(ctx context.Context) (hosts *wire.SSHHosts, from string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"unicode/utf8"
 
-	"golang.org/x/sys/unix"
+	"golang.org/x/term"
 
 	"rolekey/internal/safetext"
 )
@@ -32,8 +32,8 @@ var (
 // or the width is unknown.
 func findWrapWidth(w io.Writer) int {
 	if f, ok := safetext.Raw(w).(*os.File); ok {
-		if size, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ); err == nil {
-			return int(size.Col)
+		if width, _, err := term.GetSize(int(f.Fd())); err == nil {
+			return width
 		}
 	}
 	return 0

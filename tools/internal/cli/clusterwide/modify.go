@@ -4,14 +4,12 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"rolekey/internal/remaining"
 	"rolekey/internal/settings"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/masterd/state"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/jobrun"
 	"rolekey/tools/internal/cli/keys"
@@ -54,9 +52,6 @@ func NewModifyClusterCommand(a *core.App) *cobra.Command {
 				return keys.ChangeLock(cmd.Context(), a, s, lock)
 			}
 
-			if err := checkSettingsLevel(cmd.Context(), a, &c, cmd.Flags().Changed); err != nil {
-				return err
-			}
 			return changeCluster(cmd.Context(), a, s, "/2/modify", c.m)
 		},
 	})
@@ -80,24 +75,6 @@ func (c *clusterChange) parseFlags(cmd *cobra.Command) error {
 	}
 	if c.m == (wire.ClusterModify{}) {
 		return errNoChange
-	}
-	return nil
-}
-
-// checkSettingsLevel returns an error if a setting or value on the command line needs a higher feature
-// level than the cluster has. It checks only the settings and values that were added after release
-// 0.2.0.
-func checkSettingsLevel(ctx context.Context, a *core.App, c *clusterChange, given func(string) bool) error {
-	for _, f := range c.settings {
-		if !given(f.setting.Flag) {
-			continue
-		}
-		v, _ := f.parseValue() // parseFlags has already validated the value
-		if level := f.setting.FindValueLevel(v); level >= state.LevelScopes {
-			if err := a.RequireLevel(ctx, strings.TrimSpace("--"+f.setting.Flag+" "+v.Word)+" needs", level); err != nil {
-				return err
-			}
-		}
 	}
 	return nil
 }

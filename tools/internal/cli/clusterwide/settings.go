@@ -173,7 +173,7 @@ func DescribeSetting(s *settings.Setting, i *wire.Info) output.Item {
 	item := output.Item{Key: cmp.Or(s.Label, s.Name()), Value: v.Word}
 	switch s.Kind {
 	case settings.Number:
-		// Fall back to the default, because an older master may not report this setting.
+		// The state has no value for a setting that has never been changed from its default.
 		item.Value = int(cmp.Or(v.Number, s.Default.Number))
 	case settings.Duration:
 		item.Value = flagvalue.FormatSeconds(uint32(v.Number))

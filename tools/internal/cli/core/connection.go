@@ -2,6 +2,7 @@ package core
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -44,7 +45,10 @@ func (f *remoteFlags) SelectServer() (*apiclient.Server, error) {
 	case f.Via != "":
 		return &f.Server, nil
 	case name != "" && f.Cert+f.Key != "":
-		return nil, UsageErrorf("--cert and --key work only with --rapi URL; the profile %.64q has its own", name)
+		if _, err := apiclient.ReadProfile(name); err != nil {
+			return nil, err
+		}
+		return nil, UsageErrorf("--cert and --key work only with --rapi URL; leave them out to use the profile %.64q", name)
 	case name != "":
 		return apiclient.ReadProfile(name)
 	case f.URL == "" && f.Cert+f.Key != "":
@@ -99,6 +103,10 @@ func (a *App) selectClient(at paths.Layout, server *apiclient.Server) (*apiclien
 	}
 	return c, err
 }
+
+// Connect makes a request that changes nothing. With --via, the SSH login happens only at the first
+// request, so a command calls Connect if it needs to know earlier which key it logs in with.
+func (a *App) Connect(ctx context.Context) error { return a.Client.Get(ctx, "/2/info", nil) }
 
 // WarnOfUnusedConnection warns that the command does not use --rapi or --profile, if the user has given
 // one of them. $ROLEKEY_PROFILE is only a default, and causes no warning.

@@ -28,7 +28,7 @@ func TestRemediesFitTheReader(t *testing.T) {
 	for want, a := range map[string]*App{
 		"  On this node:\n    noded check\n  Run:\n    gnt-cluster verify\n": {Client: apiclient.New(at)},
 		"  On n1.test:\n    noded check\n  Run:\n    gnt-cluster verify --profile lab --on-master\n": {
-			Client: apiclient.NewTunneled(at, refusingTunnel{}, nil), Remote: remoteFlags{Profile: "lab", OnMaster: true},
+			Client: apiclient.NewTunneled(at, refusingTunnel, nil), Remote: remoteFlags{Profile: "lab", OnMaster: true},
 		},
 	} {
 		var out strings.Builder

@@ -39,7 +39,7 @@ func (a *App) CheckOnMaster(cmd *cobra.Command) error {
 	case aboutMachine && a.link != nil:
 		// The SSH link comes from "via" in the profile, not from a flag. Fail only if the command
 		// actually tries to use the link.
-		a.Client = apiclient.NewTunneled(a.Client.Layout, refusingTunnel{}, nil)
+		a.Client = apiclient.NewTunneled(a.Client.Layout, refusingTunnel, nil)
 	case need == commandline.MasterShell && a.Client.FollowsMaster():
 		return UsageErrorf("--rapi-certificate would send a private key, so it does not work with --on-master or --via: run the command on the master")
 	}
@@ -60,10 +60,7 @@ func describeCall(cmd *cobra.Command) commandline.Call {
 
 // refusingTunnel is a tunnel whose Dial always fails. It is used when a command concerns the local
 // machine, but the profile points to a cluster elsewhere.
-type refusingTunnel struct{}
-
-// Dial implements apiclient.Tunnel.
-func (refusingTunnel) Dial(context.Context) (net.Conn, error) {
+var refusingTunnel apiclient.DialFunc = func(context.Context) (net.Conn, error) {
 	return nil, UsageErrorf("This command is about the machine where it runs, so it does not work with a profile that has via")
 }
 

@@ -13,13 +13,9 @@ import (
 )
 
 // printReadiness prints the last section of "gnt-cluster status", which shows how well the cluster is
-// prepared for an emergency. r is nil if the master runs an older release.
+// prepared for an emergency.
 func printReadiness(ctx context.Context, a *core.App, r *readiness.Report) {
 	a.PrintData("")
-	if r == nil {
-		a.PrintData("Readiness:        unknown; the master runs an older release")
-		return
-	}
 	a.PrintData("Last backup:      %s", describeBackup(r.Backup))
 	if r.EmergencyKey != nil {
 		a.PrintData("Emergency key:    %s", describeEmergencyKey(r.EmergencyKey))

@@ -40,10 +40,6 @@ func listRemaining(ctx context.Context, a *core.App, showEntries bool) error {
 	if err := a.Client.Get(ctx, "/2/remaining", &r); err != nil {
 		return err
 	}
-	if r.Findings == nil {
-		// A master of release 0.3.0 sends no findings, so derive them from the entries.
-		r.Findings = r.Remaining.ListFindings().GroupByCause()
-	}
 
 	shown := slices.DeleteFunc(slices.Clone(r.Findings), func(f finding.Finding) bool { return f.Code == remaining.CodeNotChecked })
 	switch {

@@ -64,16 +64,13 @@ func showStatus(ctx context.Context, a *core.App) error {
 }
 
 func fetchStatus(ctx context.Context, a *core.App) (s wire.Status, err error) {
-	if err = a.Client.Get(ctx, "/2/status", &s); cluster.CodeOf(err) == cluster.CodeNotFound {
-		s, err = fetchOldStatus(ctx, a)
-	}
+	err = a.Client.Get(ctx, "/2/status", &s)
 	if err == nil && a.GetUnconfirmed() != nil {
 		err = errNoMajority
 	}
 	// If nodes are stale and the master reports no clock problem, ask the local noded to compare the
 	// clocks. The master may have missed a clock problem. Its regular clock readings come from the
-	// replies to beacons, so the readings stop when the beacons do. The replies of release 0.4.0
-	// contain no reading at all.
+	// replies to beacons, so the readings stop when the beacons do.
 	isStaleUnexplained := len(s.Findings.SelectCode("stale")) > 0 && len(clocks.SelectFindings(s.Findings)) == 0
 	if err == nil && isStaleUnexplained {
 		s.Findings = append(a.Client.CompareClocks(ctx), s.Findings...)
@@ -127,7 +124,9 @@ func printStatus(ctx context.Context, a *core.App, s wire.Status) {
 	a.PrintData("Last verify:      %s", verified)
 	a.PrintFindings(ctx, a.Out, s.NotSearched)
 
-	printReadiness(ctx, a, s.Readiness)
+	if s.Readiness != nil {
+		printReadiness(ctx, a, s.Readiness)
+	}
 }
 
 var errNoMajority = cluster.Errorf(cluster.CodeNoQuorum, "a majority of the voters must be up to elect a master").

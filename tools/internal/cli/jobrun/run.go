@@ -94,22 +94,13 @@ func countNodes(ctx context.Context, a *core.App) int {
 // command that changes something uses RunJob or FollowJob instead, which also report the parts of the
 // change that are not yet in effect.
 func AwaitJob(ctx context.Context, a *core.App, id int64, f Follower) (State, error) {
-	fields := jobend.ListFields()
-	req := wire.WaitRequest{Fields: fields[0]}
+	req := wire.WaitRequest{Fields: jobend.ListFields()}
 	state := State{jobend.Job{ID: id}}
 	shown := 0 // the number of lines of progress that f has received
 
 	for {
 		var reply *wire.WaitReply // stays nil if the job has not changed
 		err := a.Client.PollJob(ctx, fmt.Sprintf("/2/jobs/%d/wait", id), req, &reply, f.own)
-		mayBeOlderMaster := cluster.CodeOf(err) == cluster.CodeBadFormat && len(fields) > 1
-		if mayBeOlderMaster { // ask again with the fields of the previous release
-			fields = fields[1:]
-			req.Fields = fields[0]
-			req.PreviousJobInfo = nil
-			continue
-		}
-
 		if err != nil {
 			if f.screen != nil {
 				f.screen.ClearStatus()

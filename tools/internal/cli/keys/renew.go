@@ -9,7 +9,6 @@ import (
 	"rolekey/internal/remaining"
 	"rolekey/internal/settings"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/masterd/state"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/flagvalue"
 	"rolekey/tools/internal/cli/jobrun"
@@ -240,7 +239,7 @@ func renewNow(ctx context.Context, a *core.App, f *renewFlags, own *ownCertifica
 	var answer wire.RAPICertificateKnown
 	switch {
 	case own != nil && f.DryRun:
-		if err := checkOwnCertificate(ctx, a, &own.body, &answer); err != nil {
+		if err := a.Client.Call(ctx, http.MethodPut, "/2/rapi-certificate?dry-run=1", &own.body, &answer); err != nil {
 			return err
 		}
 		a.PrintResult("Dry run: would install the certificate of %s for the remote API", f.certFile)
@@ -287,17 +286,6 @@ func (f *renewFlags) describeSuccess() string {
 		text += "\nEach master candidate uses a new certificate for the remote API as soon as it is reachable."
 	}
 	return text
-}
-
-// checkOwnCertificate asks the master in a dry run whether it would accept the administrator's
-// certificate for the remote API. It skips the check below feature level state.LevelVerbatim, where the
-// master may run a release that installs the certificate even in a dry run.
-func checkOwnCertificate(ctx context.Context, a *core.App, own *wire.RAPICertificate, answer *wire.RAPICertificateKnown) error {
-	level, err := a.FetchFeatureLevel(ctx)
-	if err != nil || level < state.LevelVerbatim {
-		return err
-	}
-	return a.Client.Call(ctx, http.MethodPut, "/2/rapi-certificate?dry-run=1", own, answer)
 }
 
 // listParts returns the names of what will be replaced.

@@ -20,7 +20,6 @@ import (
 	"rolekey/internal/remaining"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/masterd/state"
 	"rolekey/tools/internal/cli/complete"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/flagvalue"
@@ -131,13 +130,6 @@ type AddReport struct {
 func admitNode(ctx context.Context, a *core.App, s jobrun.Submission, req wire.Admit) error {
 	if err := checkKnown(ctx, a, &req); err != nil {
 		return err
-	}
-	// Check the feature level first. Otherwise the command could fail because of --tags after --readd
-	// has already revoked the node's role.
-	if len(req.Tags) > 0 {
-		if err := a.RequireLevel(ctx, "--tags needs", state.LevelScopes); err != nil {
-			return err
-		}
 	}
 
 	if s.DryRun {

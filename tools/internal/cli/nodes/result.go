@@ -108,17 +108,9 @@ func describeRoleChange(ctx context.Context, a *core.App, e *jobend.Ending, node
 	// Changing a flag such as "drained" may demote or promote the node as a side effect. The result
 	// message then mentions that flag, and a promotion is reported in a separate finding.
 	others := slices.DeleteFunc(slices.Clone(changes), func(c [2]string) bool { return c == demoted || c == promoted })
-	isPromoted := slices.Contains(changes, promoted)
-	if isPromoted && len(e.Job.ListFindings().SelectCode(textform.CodePromotion)) == 0 {
-		// Masters up to release 0.5.0 send no finding for a promotion, so create it here.
-		if m == nil {
-			return false
-		}
-		e.Findings = append(e.Findings, textform.DescribePromotion(textform.Promoted, cluster.Name(node), findReach(m)))
-	}
 
 	switch {
-	case len(others) == 0 && isPromoted:
+	case len(others) == 0 && slices.Contains(changes, promoted):
 	case len(others) == 0:
 		setResultWithReceipt(e, "Demoted "+node)
 	case len(others) > 1:

@@ -11,14 +11,12 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/tools/internal/cli/complete"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/jobrun"
 	"rolekey/tools/internal/cli/services"
-	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 )
 
@@ -115,7 +113,7 @@ func checkOneName(cmd *cobra.Command, args []string) error {
 }
 
 // issueCertificate has the master issue a certificate to the named person, without any other change of
-// access, and prints it. This needs no job and works at every feature level.
+// access, and prints it. This needs no job.
 func issueCertificate(ctx context.Context, a *core.App, name string, f *accessFlags) error {
 	set, err := f.buildCertificateRequest(a)
 	if err != nil {
@@ -183,9 +181,7 @@ func newAdminModifyCommand(a *core.App) *cobra.Command {
 			}
 
 			if body.SSH != nil || len(body.RemoveSSH) > 0 {
-				// warnOfOwnKey needs to know which SSH key this command logs in with. With --via, the
-				// login happens only at the first request, so make a request here.
-				if _, err := a.FetchFeatureLevel(cmd.Context()); err != nil {
+				if err := a.Connect(cmd.Context()); err != nil {
 					return err
 				}
 				warnOfOwnKey(cmd.Context(), a, f.s, matchRemovedKeys(args[0], body))
@@ -230,12 +226,8 @@ func newAdminRemoveCommand(a *core.App) *cobra.Command {
 		Args: core.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			a.Deniable = args
-			level, err := a.FetchFeatureLevel(cmd.Context())
-			if err != nil {
+			if err := a.Connect(cmd.Context()); err != nil {
 				return err
-			}
-			if level < state.LevelPeople {
-				return removeCertificate(cmd.Context(), a, args[0], &f)
 			}
 
 			warnOfOwnKey(cmd.Context(), a, f.s, func(person string, _ wire.PersonKey) bool { return person == args[0] })
@@ -247,33 +239,4 @@ func newAdminRemoveCommand(a *core.App) *cobra.Command {
 	f.addForceFlag(cmd)
 	f.addClosingFlags(cmd)
 	return cmd
-}
-
-// removeCertificate implements "admin remove" below feature level state.LevelPeople, where a person has
-// nothing but a certificate. Masters at those levels ignore the dry-run parameter, so a dry run sends
-// no removal and only checks that the person exists.
-func removeCertificate(ctx context.Context, a *core.App, name string, f *accessFlags) (err error) {
-	switch {
-	case len(f.listClosing()) > 0:
-		return core.UsageErrorf("--%s is for SSH keys, which people have from feature level %d on", f.listClosing()[0], state.LevelPeople)
-	case f.s.DryRun:
-		_, err = fetchPerson(ctx, a, name)
-	default:
-		err = jobrun.ChangeLogin(ctx, a, http.MethodDelete, buildAdminPath(name), nil)
-	}
-
-	if err == nil && a.AsJSON {
-		return a.End(ctx, jobend.Ending{
-			JSON: accessChanged{
-				Name:        name,
-				Changes:     [][2]string{{"certificate", "none"}},
-				Unreachable: []wire.Unreachable{},
-				Remaining:   remaining.List{},
-			},
-		})
-	}
-	if err == nil && f.s.DryRun {
-		a.PrintResult("Dry run: would remove administrator %s", name)
-	}
-	return err
 }

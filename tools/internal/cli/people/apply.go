@@ -19,7 +19,6 @@ import (
 	"rolekey/internal/remaining"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/masterd/state"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/jobrun"
 	"rolekey/tools/internal/jobend"
@@ -85,7 +84,7 @@ func applyTeamFile(ctx context.Context, a *core.App, f *teamFlags, path string) 
 		file = partial.File
 	}
 	if err == nil {
-		err = a.RequireLevel(ctx, "admin apply needs", state.LevelScopes)
+		err = a.Connect(ctx)
 	}
 	if err != nil {
 		return explainRefusedTeam(ctx, a, file, err)
@@ -221,9 +220,6 @@ func reportUnchangedTeam(ctx context.Context, a *core.App, out teamApplied, s jo
 	out.Incomplete = slices.Compact(slices.Sorted(slices.Values(out.Incomplete)))
 
 	e := jobend.Ending{Job: jobend.Job{Findings: plan.Findings}, DryRun: s.DryRun}
-	if plan.Findings == nil { // masters of earlier releases send no findings
-		e.Job.Findings = plan.Remaining.ListFindings()
-	}
 	// a.End adds the "findings" field to the JSON itself.
 	out.Findings = nil
 	if s.DryRun {

@@ -22,6 +22,7 @@ func TestUnchangedTeamNamesWhatIsOpen(t *testing.T) {
 		"open":        {wire.TeamPlan{Remaining: entry(remaining.Open)}, true},
 		"behind":      {wire.TeamPlan{Unreachable: []wire.Unreachable{{Node: "node2"}}}, true},
 	} {
+		c.plan.Findings = c.plan.Remaining.ListLaterFindings()
 		var out strings.Builder
 		a := &core.App{Out: &out, Err: &out, Notes: &out, Now: time.Now}
 		if err := reportUnchangedTeam(t.Context(), a, teamApplied{TeamPlan: c.plan}, jobrun.Submission{}); (err != nil) != c.pending {

@@ -49,7 +49,6 @@ func changeAccess(ctx context.Context, a *core.App, f *accessFlags, name, action
 		}
 
 		e.JSON = out
-		e.Findings = f.listIgnoredOptions(e.Job)
 		describeAccessChange(a, e, out, action, f.s)
 
 		var removed []string
@@ -77,23 +76,6 @@ func (f *accessFlags) addQuery(path string) string {
 		path = jobrun.AppendQuery(path, option+"=1")
 	}
 	return path
-}
-
-// listIgnoredOptions returns a warning for each option that the user gave but the master ignored.
-// Masters of older releases ignore --unmanaged-too and --kill-processes. A master that supports these
-// options lists them in the job's results.
-func (f *accessFlags) listIgnoredOptions(job jobend.Job) (list finding.List) {
-	for _, option := range f.listClosing() {
-		if !slices.Contains(job.SelectResults(opcode.ResultOption), option) {
-			list = append(list, finding.Finding{
-				Code:     "option-ignored",
-				Severity: finding.Warning,
-				Text:     "the master runs a release without --" + option + ", and has ignored it",
-				Remedies: []finding.Remedy{finding.GiveAdvice("upgrade rolekey there, and repeat the command")},
-			})
-		}
-	}
-	return list
 }
 
 func decodeAccessChange(job jobend.Job, name string) (accessChanged, error) {

@@ -47,7 +47,7 @@ func newAdminExportCommand(a *core.App) *cobra.Command {
 func exportTeam(ctx context.Context, a *core.App) error {
 	var team wire.Team
 	if err := a.Client.Get(ctx, teamPath, &team); err != nil {
-		return core.ExplainUnknownPath(err, "admin export")
+		return err
 	}
 	if a.AsJSON {
 		return a.PrintJSON(team)
@@ -66,7 +66,7 @@ func exportAuthorizedKeys(ctx context.Context, a *core.App, path string) error {
 
 	var keys wire.AuthorizedKeys
 	if err := a.Client.Get(ctx, path, &keys); err != nil {
-		return core.ExplainUnknownPath(err, "admin export --authorized-keys")
+		return err
 	}
 
 	for _, k := range keys.LeftOut {

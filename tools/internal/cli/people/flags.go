@@ -113,23 +113,7 @@ func (f *accessFlags) buildRequest(ctx context.Context, a *core.App, given func(
 		}
 	}
 
-	if err := checkAccessLevel(ctx, a, body); err != nil {
-		return body, err
-	}
-	return body, fitComments(ctx, a, &body)
-}
-
-// checkAccessLevel returns an error if the request needs a higher feature level than the cluster has.
-// This concerns requests with a scope (--on) or with SSH key options, which an older master may not
-// understand.
-func checkAccessLevel(ctx context.Context, a *core.App, body wire.AdministratorAccess) error {
-	switch {
-	case body.On != nil:
-		return a.RequireLevel(ctx, "--on needs", state.LevelScopes)
-	case len(body.Options) > 0:
-		return a.RequireLevel(ctx, "verify-required and no-touch-required need", state.LevelScopes)
-	}
-	return nil
+	return body, nil
 }
 
 // readKeys reads the keys given with --ssh-key, --add-ssh-key and --remove-ssh-key into body.
@@ -166,20 +150,6 @@ func splitComments(list []personKey, comments map[string]string) (keys []cluster
 		}
 	}
 	return keys
-}
-
-// fitComments removes the SSH key comments from body, with a warning, if the cluster's feature level is
-// too low to store them.
-func fitComments(ctx context.Context, a *core.App, body *wire.AdministratorAccess) error {
-	if len(body.Comments) == 0 {
-		return nil
-	}
-	level, err := a.FetchFeatureLevel(ctx)
-	if err == nil && level < state.LevelVerbatim {
-		body.Comments = nil
-		a.PrintWarning("The comments of the keys are not kept: that needs feature level %d.", state.LevelVerbatim)
-	}
-	return err
 }
 
 // buildCertificateRequest builds the API request for a person's certificate. Without --csr, the request

@@ -15,7 +15,6 @@ import (
 	"rolekey/internal/input/rapiusers"
 	"rolekey/internal/input/usertext"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/masterd/state"
 	"rolekey/tools/internal/apiclient"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/jobrun"
@@ -187,16 +186,9 @@ func storeUsers(ctx context.Context, a *core.App, users []importedUser) error {
 // checkUsers validates each user without storing any, first in the client and then with a dry run on
 // the master.
 func checkUsers(ctx context.Context, a *core.App, users []importedUser) error {
-	level, err := a.FetchFeatureLevel(ctx)
-	if err != nil {
-		return err
-	}
-
 	for _, u := range users {
 		err := a.Client.CheckSendable([]byte(buildUserPath(u.name)))
-		// Skip the dry run at lower feature levels, where the master might ignore the dry-run parameter
-		// and store the user.
-		if err == nil && level >= state.LevelScopes {
+		if err == nil {
 			err = a.Client.Call(ctx, http.MethodPut, jobrun.Submission{DryRun: true}.AddQuery(buildUserPath(u.name)), u.body, nil)
 		}
 		if err != nil {

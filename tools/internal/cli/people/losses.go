@@ -33,12 +33,12 @@ type keptAccess struct {
 }
 
 // fetchLosses fetches the cluster's administrators and works out which access the team file would take
-// from them. It uses only requests that a master of release 0.3.0 supports.
+// from them.
 func fetchLosses(ctx context.Context, a *core.App, file *teamfile.File) (t teamLosses, err error) {
 	var team wire.Team
 	var people []wire.Person
 	if err := a.Client.Get(ctx, teamPath, &team); err != nil {
-		return t, core.ExplainUnknownPath(err, "admin apply")
+		return t, err
 	}
 	if err := a.Client.Get(ctx, "/2/administrators", &people); err != nil {
 		return t, err

@@ -25,7 +25,7 @@ type keyFilter func(person string, key wire.PersonKey) bool
 // returns true if the connection will be closed. In a dry run, the result is always false.
 //
 // Call warnOfOwnKey before sending the change, because the node may close the connection before the
-// reply arrives. With --via, make some other request first, because the key is unknown until ssh has
+// reply arrives. Call core.App.Connect first, because with --via the key is unknown until ssh has
 // logged in.
 func warnOfOwnKey(ctx context.Context, a *core.App, s jobrun.Submission, revokes keyFilter) (willEnd bool) {
 	own := a.ListSessionKeys(ctx)

@@ -31,7 +31,7 @@ func listRootAccess(ctx context.Context, a *core.App, node string, format output
 
 	var got wire.RootAccess
 	if err := a.Client.Get(ctx, path, &got); err != nil {
-		return core.ExplainUnknownPath(err, "admin list --node")
+		return err
 	}
 
 	e := jobend.Ending{Verdict: "The list may not hold on " + string(got.Node) + "."}

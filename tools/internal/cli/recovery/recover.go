@@ -218,7 +218,7 @@ func printRecovery(a *core.App, printf func(format string, args ...any), r rpc.R
 	a.ListNames("Removed, because the newest roster does not have them:", r.Removed)
 	printConsequences(a, printf, r)
 	warnOfErasure(a, r)
-	if r.Copies != nil { // daemons of older releases do not send Copies
+	if r.Copies != nil {
 		printCopies(a, printf, *r.Copies)
 	}
 }

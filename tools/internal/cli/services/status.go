@@ -150,8 +150,7 @@ func listGrantRows(n wire.NodeGrants) (rows []grantRow) {
 }
 
 // chooseStatus returns the status to display for a grant on a node. A grant with a systemd unit is
-// shown as "ok" only if there is evidence that the unit has loaded the files. Masters up to release
-// 0.4.0 send no such evidence.
+// shown as "ok" only if there is evidence that the unit has loaded the files.
 func chooseStatus(g wire.GrantState) string {
 	isUnitless := g.Unit == "" && g.Evidence == ""
 	if g.Status != wire.GrantOK || g.Evidence == grants.EvidenceConfirmed || isUnitless {

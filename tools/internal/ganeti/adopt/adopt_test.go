@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/ganeti"
@@ -248,7 +249,10 @@ func TestOnlyTheFirstCandidatesAreConfirmed(t *testing.T) {
 
 func TestVerifyDecidesTheResult(t *testing.T) {
 	w := newWorld(t, 3)
-	w.verify = verifyReport{Errors: []verifyRow{{"ENODETIME", "node", "node2", "the clock is wrong", "set it"}}, Warnings: []verifyRow{{Code: "EX", Text: "odd"}}}
+	w.verify = verifyReport{
+		Errors:   []textform.VerifyRow{{Code: "ENODETIME", Object: "node", Name: "node2", Text: "the clock is wrong", Remedy: "set it"}},
+		Warnings: []textform.VerifyRow{{Code: "EX", Text: "odd"}},
+	}
 	if r := w.adopt(full); !slices.Equal(r.Open, []string{"ENODETIME node2: the clock is wrong; remedy: set it"}) || !slices.Equal(r.Warnings, []string{"EX: odd"}) {
 		t.Errorf("%+v", r)
 	}

@@ -7,7 +7,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/masterd/state"
 	"rolekey/tools/internal/ganeti"
 )
 
@@ -99,9 +98,9 @@ func (s *survey) checkSettings() []Problem {
 		fmt.Sprintf("This machine is in Rolekey's cluster %s, and --name says %s", info.Name, s.want.Name), "leave --name out")
 	l.addIf(info.Rolekey.RecoveryKeys == 0, "Rolekey's cluster has no recovery key",
 		"on its master: rolekey cluster recovery-key new --recovery-recipient FILE.pub")
-	l.addIf(info.Rolekey.FeatureLevel < state.LevelScopes,
-		fmt.Sprintf("Rolekey's cluster is at feature level %d, and needs %d", info.Rolekey.FeatureLevel, state.LevelScopes),
-		"upgrade all its nodes; rolekey cluster verify names those that hold the level")
+	l.addIf(info.Rolekey.FeatureLevel < cluster.MinFeatureLevel,
+		fmt.Sprintf("Rolekey's cluster is at feature level %d, and needs %d", info.Rolekey.FeatureLevel, cluster.MinFeatureLevel),
+		"upgrade all its nodes; rolekey cluster status names what holds the level")
 	l.addIf(info.Rolekey.QueueDrained, "Rolekey's job queue is drained", "on its master: rolekey cluster queue undrain")
 	l.addIf(s.want.Mode == cluster.GanetiFull && info.Rolekey.MasterIP != "",
 		"Rolekey's cluster has an address of its own, and Ganeti keeps the cluster address",

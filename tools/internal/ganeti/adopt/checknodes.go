@@ -67,7 +67,7 @@ func (s *survey) checkSoftware(n node) []Problem {
 	l.addIf(s.want.Mode == cluster.GanetiFull && !canPin(n.facts.OpenSSHVersion),
 		fmt.Sprintf("its OpenSSH has the version %q, and pinned host keys need %d.%d", n.facts.OpenSSHVersion, leastSSHMajor, leastSSHMinor),
 		"upgrade OpenSSH, or adopt with --people-only")
-	l.addIf(s.want.Mode == cluster.GanetiFull && n.statusErr == nil && n.facts.KeepsRecord && n.facts.KeyFiles == nil,
+	l.addIf(s.want.Mode == cluster.GanetiFull && n.statusErr == nil && n.facts.KeyFiles == nil,
 		"its noded does not tell which key files sshd reads", "see rolekey noded check on the node; after an upgrade, restart rolekey-noded")
 
 	for _, o := range n.obstacles {

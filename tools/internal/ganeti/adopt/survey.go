@@ -103,7 +103,7 @@ func (a *Adopter) inspectNode(ctx context.Context, of ganeti.Node, m ganeti.Mach
 	if n.facts, n.err = m.Inspect(ctx); n.err != nil {
 		return n
 	}
-	if a.Mode == cluster.GanetiFull && n.facts.Installed != cluster.GanetiFull && n.facts.KeepsRecord && canPin(n.facts.OpenSSHVersion) {
+	if a.Mode == cluster.GanetiFull && n.facts.Installed != cluster.GanetiFull && canPin(n.facts.OpenSSHVersion) {
 		n.obstacles, n.err = m.PredictPins(ctx)
 	}
 

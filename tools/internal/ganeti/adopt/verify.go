@@ -35,20 +35,12 @@ type Result struct {
 
 // verifyReport is the part of the output of "rolekey cluster verify --json" that the adoption uses.
 type verifyReport struct {
-	OK       bool        `json:"ok"`
-	Errors   []verifyRow `json:"errors"`
-	Warnings []verifyRow `json:"warnings"`
+	OK       bool                 `json:"ok"`
+	Errors   []textform.VerifyRow `json:"errors"`
+	Warnings []textform.VerifyRow `json:"warnings"`
 }
 
-type verifyRow struct {
-	Code   string `json:"code"`
-	Object string `json:"object"`
-	Name   string `json:"name"`
-	Text   string `json:"text"`
-	Remedy string `json:"remedy"`
-}
-
-func (f verifyRow) String() string {
+func describeRow(f textform.VerifyRow) string {
 	if f.Object == "cluster" {
 		f.Name = "" // for cluster-wide findings, the name is Ganeti's placeholder "None"
 	}
@@ -73,10 +65,10 @@ func (r *run) verifyCluster(ctx context.Context) error {
 
 	report, err := r.fetchVerifyReport(ctx)
 	for _, f := range report.Errors {
-		r.result.Open = append(r.result.Open, f.String())
+		r.result.Open = append(r.result.Open, describeRow(f))
 	}
 	for _, f := range report.Warnings {
-		r.result.Warnings = append(r.result.Warnings, f.String())
+		r.result.Warnings = append(r.result.Warnings, describeRow(f))
 	}
 	return err
 }

@@ -177,7 +177,7 @@ func (w *world) found(m *ganetitest.Machine, args []string) error {
 		return errors.New("init is refused")
 	}
 	w.state.Info = wire.Info{Name: cluster.Name(args[2]), UUID: ownUUID, Master: m.Name, PoolSize: 5, ModifySSHSetup: true, Rolekey: wire.RolekeyInfo{
-		SSHReach: cluster.ReachCandidates, SSHLeaseSeconds: 86400, RecoveryKeys: 1, FeatureLevel: 7, RAPIMayPromote: true,
+		SSHReach: cluster.ReachCandidates, SSHLeaseSeconds: 86400, RecoveryKeys: 1, FeatureLevel: cluster.MinFeatureLevel, RAPIMayPromote: true,
 	}}
 	w.admit(m.Name)
 	return w.modify(args)

@@ -106,9 +106,7 @@ func (m *Machine) collectFacts() ganeti.Facts {
 
 	f.Listed = maps.Clone(m.Listed)
 	f.Authorized, f.Retired, f.OffersOwnKey = describeLines(m.Authorized), describeLines(m.Retired), m.OffersOwnKey
-	if f.KeepsRecord {
-		m.addSiteFacts(&f)
-	}
+	m.addSiteFacts(&f)
 	return f
 }
 

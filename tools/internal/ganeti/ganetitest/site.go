@@ -59,6 +59,11 @@ func (m *Machine) addSiteFacts(f *ganeti.Facts) {
 		line.File = SiteFile
 		f.KeyFiles.Lines = append(f.KeyFiles.Lines, line)
 	}
+	for _, l := range f.KeyFiles.Lines {
+		if !l.HasOptions {
+			f.KeyFiles.Emergency = append(f.KeyFiles.Emergency, l.Fingerprint)
+		}
+	}
 }
 
 func (m *Machine) listAccepted() []string {

@@ -44,8 +44,8 @@ func (l *Local) appendClusterName(text []byte, pins []pin) []byte {
 	// List ssh's default key files explicitly, because any IdentityFile line disables the defaults.
 	for _, name := range defaultKeyFiles {
 		if name == machinekey.PostQuantumFile && !atomicfile.Exists(l.inRootSSH(name)) {
-			// Rolekey 0.6.0 does not list this key file. Listing it needlessly would make the generated
-			// file appear modified after each upgrade from, or rollback to, that release.
+			// The files that are installed on the nodes list this key file only if it exists. Listing it
+			// needlessly would make them appear modified after an upgrade or a rollback.
 			continue
 		}
 		text = fmt.Appendf(text, "\tIdentityFile %s\n", quotePath(l.inRootSSH(name)))

@@ -217,6 +217,9 @@ func TestRemoteExplainsFailures(t *testing.T) {
 	if err := w.callRemote(SSHOptions{}); !errors.Is(err, ganeti.ErrNoRolekey) || strings.Contains(err.Error(), "\033") {
 		t.Errorf("an earlier release: %q", err)
 	}
+	w.writeScript("/path/rolekey", "#!/bin/sh\necho '"+answerPrefix+`{"facts":{"rolekey_version":"0.8.0","keeps_record":true}}'`+"\n")
+	_, err = NewRemote(testCluster, w.node, SSHOptions{Layout: w.layout}).Inspect(t.Context())
+	expectError(t, err, `it has version "0.8.0"`)
 	must(t, os.Remove(w.layout.In("/path/rolekey")))
 	expectError(t, w.callRemote(SSHOptions{}), "install the package rolekey")
 }

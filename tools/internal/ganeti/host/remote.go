@@ -107,11 +107,15 @@ func decodeAnswer(node cluster.Name, r ganeti.Result) (a answer, err error) {
 	case json.Unmarshal([]byte(line), &a) != nil:
 		return answer{}, fmt.Errorf("%s %w: its answer is not valid; install version %s there", node, ganeti.ErrNoRolekey, buildinfo.Version())
 	case a.Unsupported:
-		return answer{}, fmt.Errorf("%s %w: it has version %.40q; install version %s there", node, ganeti.ErrNoRolekey, a.Version, buildinfo.Version())
+		return answer{}, refuseVersion(node, a.Version)
 	case a.Error != "":
 		return answer{}, errors.New(string(node) + ": " + safetext.Line(safetext.Shorten(a.Error, 2*maxMessage)))
 	}
 	return a, nil
+}
+
+func refuseVersion(node cluster.Name, version string) error {
+	return fmt.Errorf("%s %w: it has version %.40q; install version %s there", node, ganeti.ErrNoRolekey, version, buildinfo.Version())
 }
 
 func explainMissingAnswer(node cluster.Name, r ganeti.Result) error {

@@ -88,7 +88,7 @@ func collectKeys(cfg ganeti.Config, facts map[cluster.Name]ganeti.Facts) (keys [
 
 	maps.Copy(held, record.MachineKeys)
 	for _, n := range cfg.Nodes {
-		if f := facts[n.Name]; f.KeepsRecord {
+		if f := facts[n.Name]; f.IsReported() {
 			held[n.Name] = ganeti.ListIdentities(n, f)
 			unproved := ganeti.ListUnprovedFiles(n, f)
 			for _, id := range record.MachineKeys[n.Name] {
@@ -174,7 +174,7 @@ func (s *search) hasOtherSource() bool {
 
 func (s *search) askSSHD(ctx context.Context, m ganeti.Machine, keys []cluster.SSHKey) {
 	if s.facts.KeyFiles == nil {
-		s.unknown = []string{"its noded does not run, is older than this one, or cannot read sshd's configuration"}
+		s.unknown = []string{"its noded does not run, or cannot read sshd's configuration"}
 		return
 	}
 

@@ -42,7 +42,6 @@ func TestFind(t *testing.T) {
 		"a candidate needs no signature":          {func(w world) { claim(w, 1, 3) }, "in id on node1.example.com"},
 		"Ganeti's key in another file":            {func(w world) { w.getNode(2).SiteLines = []string{w.getNode(1).RootKey} }, "authorized in /etc/ssh/userkeys/root on node2"},
 		"AuthorizedKeysCommand":                   {func(w world) { w.getNode(1).CommandKeys = []string{w.getNode(4).RootKey} }, "by AuthorizedKeysCommand"},
-		"a node of release 0.3.0":                 {func(w world) { w.getNode(3).Facts.KeepsRecord = false }, "it is not known"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := world{ganetitest.NewCluster(4, 3)}

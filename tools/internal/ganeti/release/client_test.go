@@ -1,8 +1,6 @@
 package release
 
 import (
-	"context"
-	"net"
 	"net/http"
 	"slices"
 	"testing"
@@ -15,17 +13,13 @@ import (
 	"rolekey/tools/internal/ganeti/rolesync"
 )
 
-type dialFunc func(context.Context) (net.Conn, error)
-
-func (f dialFunc) Dial(ctx context.Context) (net.Conn, error) { return f(ctx) }
-
 // runAdopted starts four nodes with real daemons in virtual time, and adopts a Ganeti with three candidates.
 func runAdopted(t *testing.T, scenario func(*testing.T, *vcluster.Cluster, Client)) {
 	t.Parallel()
 	opts := vcluster.Options{Pool: 1, Recovery: must(vcluster.NewIdentity()).Recipient().String(), Lease: time.Minute}
 	vcluster.Run(t, 4, opts, func(t *testing.T, c *vcluster.Cluster) {
 		connect := func() *apiclient.Client {
-			return apiclient.NewTunneled(c.Node(1).Paths(), dialFunc(c.Node(1).DialMasterd), nil)
+			return apiclient.NewTunneled(c.Node(1).Paths(), apiclient.DialFunc(c.Node(1).DialMasterd), nil)
 		}
 		client := Client{Master: &rolesync.Conn{Client: connect()}, Here: connect()}
 		defer client.Master.Close()

@@ -24,12 +24,7 @@ type keepers struct {
 // leaveCluster makes the machine m, which f describes, leave the Rolekey cluster. It adds the node to
 // r.keepers if noded has kept the administrators' keys.
 func (r *run) leaveCluster(ctx context.Context, m ganeti.Machine, f ganeti.Facts) error {
-	args := []string{"noded", "leave", "--yes-do-it"}
-	if f.KeepsRecord { // Rolekey 0.3.0 has neither the record nor this option
-		args = append(args, "--json")
-	}
-
-	result, err := m.RunRolekey(ctx, nil, args...)
+	result, err := m.RunRolekey(ctx, nil, "noded", "leave", "--yes-do-it", "--json")
 	if err != nil {
 		return err
 	}

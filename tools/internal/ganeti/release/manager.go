@@ -65,7 +65,7 @@ func (r *run) checkGanetiKeys() error {
 	if sharing := ganeti.FindSharedKey(r.cfg, r.facts); len(sharing) > 0 && r.facts[sharing[0]].HasGanetiKey(r.cfg) {
 		return refuseSharedKey(sharing)
 	}
-	lacksKey := func(n ganeti.Node) bool { return r.facts[n.Name].KeepsRecord && !r.facts[n.Name].HasGanetiKey(r.cfg) }
+	lacksKey := func(n ganeti.Node) bool { return !r.facts[n.Name].HasGanetiKey(r.cfg) }
 	if r.cfg.SSHKeyType == "dsa" && slices.ContainsFunc(r.listReached(), lacksKey) {
 		return cluster.Errorf(cluster.CodeConflict, "Ganeti's ssh_key_type is dsa, and not all nodes have such a key. OpenSSH has dropped that type").
 			WithHint("to return to the keys that the nodes had before the adoption: rolekey ganeti release --keys-by=site")

@@ -48,7 +48,7 @@ func (r *run) printKeyPlan() {
 		if n.Candidate {
 			opens = "all nodes"
 		}
-		if f := r.facts[n.Name]; !f.HasGanetiKey(r.cfg) && (f.KeepsRecord || len(f.OwnKeys) == 0) {
+		if !r.facts[n.Name].HasGanetiKey(r.cfg) {
 			made = "new "
 		}
 		r.Print("  %s: its %skey opens %s", n.Name, made, opens)

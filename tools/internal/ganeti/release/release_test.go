@@ -247,9 +247,6 @@ func TestClonedKeyIsRefused(t *testing.T) {
 	w.Machine(node1).Facts.Record = ganeti.Record{KeysBy: ganeti.ManagedByGaneti}.MakeSuccessor(w.Config, time.Now())
 	w.requireError("node2.example.com, node4.example.com share root's key")
 	w.requireOnlyCalls()
-	w.Machine(node4).Facts.KeepsRecord = false // release 0.3.0 tells its key only later
-	w.requireError("node2.example.com, node4.example.com share root's key")
-	w.requireOnlyCalls("EnsureKeys")
 }
 
 func TestLineWithOptionsStays(t *testing.T) {

@@ -80,8 +80,8 @@ func (r *run) checkDemotionsCopied(ctx context.Context) bool {
 	for _, name := range uncopied {
 		remedy := "rolekey ganeti sync"
 		if rolesync.IsOlder(r.cfg, r.record) {
-			// A plain sync ignores an older Ganeti configuration. Suggest a manual demotion, which,
-			// unlike --accept-older, works at every feature level.
+			// A plain sync ignores an older Ganeti configuration. A manual demotion takes the
+			// access away without accepting the rest of that configuration.
 			remedy = "on Rolekey's master: rolekey node demote " + string(name)
 		}
 		r.addOpen(name, remedy, "Rolekey has not copied its demotion in Ganeti, so the adoption is not ended")
@@ -196,7 +196,7 @@ func (r *run) cleanMachine(ctx context.Context, m ganeti.Machine, f ganeti.Facts
 	if err := m.Uninstall(ctx); err != nil {
 		return err
 	}
-	if err := m.OfferOwnKey(ctx, false); err != nil || !f.KeepsRecord || (!r.keysReturned && !f.Record.IsStored()) {
+	if err := m.OfferOwnKey(ctx, false); err != nil || (!r.keysReturned && !f.Record.IsStored()) {
 		return err
 	}
 	return m.ClearRecord(ctx)

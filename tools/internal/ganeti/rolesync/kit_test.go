@@ -54,10 +54,6 @@ func runWorld(t *testing.T, nodes int, scenario func(t *testing.T, w *world)) {
 	})
 }
 
-type dialFunc func(context.Context) (net.Conn, error)
-
-func (f dialFunc) Dial(ctx context.Context) (net.Conn, error) { return f(ctx) }
-
 func (w *world) findSelf() *vcluster.Node {
 	return w.Nodes[slices.IndexFunc(w.Nodes, func(n *vcluster.Node) bool { return n.Name == w.cfg.Master })]
 }
@@ -65,7 +61,7 @@ func (w *world) findSelf() *vcluster.Node {
 // connect waits for a master as onmaster.Link does.
 func (w *world) connect(as Caller) (*Conn, func()) {
 	life, end := context.WithCancel(w.t.Context())
-	c := &Conn{Client: apiclient.NewTunneled(w.findSelf().Paths(), dialFunc(func(context.Context) (net.Conn, error) {
+	c := &Conn{Client: apiclient.NewTunneled(w.findSelf().Paths(), apiclient.DialFunc(func(context.Context) (net.Conn, error) {
 		var masters []*vcluster.Node
 		if err := task.Until(life, 100*time.Millisecond, func() (bool, error) { masters = w.Masters(); return len(masters) == 1, nil }); err != nil {
 			return nil, err
@@ -116,7 +112,7 @@ func (w *world) ReadConfig(context.Context) (ganeti.Config, error) {
 }
 
 func (w *world) connectHere() *apiclient.Client {
-	return apiclient.NewTunneled(w.findSelf().Paths(), dialFunc(w.findSelf().DialMasterd), nil)
+	return apiclient.NewTunneled(w.findSelf().Paths(), apiclient.DialFunc(w.findSelf().DialMasterd), nil)
 }
 
 func (w *world) ObserveHere(ctx context.Context) (View, bool, error) {

@@ -21,10 +21,7 @@ import (
 // older than the one that Rolekey last copied.
 const AcceptCommand = "rolekey ganeti sync --accept-older"
 
-const (
-	acceptLevel = 9 // the feature level that --accept-older needs; equals state.LevelOlderGaneti
-	maxPolled   = 32
-)
+const maxPolled = 32
 
 // IsOlder reports whether CheckConfig rejects cfg only because it is older than the configuration that
 // Rolekey has recorded. It is false once the regression itself is recorded.
@@ -38,9 +35,6 @@ func acceptConfig(cfg ganeti.Config, record wire.Ganeti) wire.Ganeti {
 	record.Older = false
 	return forgetVersions(record)
 }
-
-// CanAcceptOlder reports whether the cluster has the feature level for AcceptCommand.
-func (v View) CanAcceptOlder() bool { return v.FeatureLevel >= acceptLevel }
 
 // PlanOlder returns the plan that applies if the administrator accepts cfg although it is older
 // than the recorded configuration. The plan promotes no node.
@@ -117,7 +111,7 @@ func (p Pass) observeInOrder(ctx context.Context, c Cluster) (_ *run, err error)
 }
 
 // planAcceptance prepares a run for --accept-older. It returns nil if there is no older configuration to
-// accept, or if the cluster's feature level is too low.
+// accept.
 func (p Pass) planAcceptance(ctx context.Context, root Cluster) (*run, error) {
 	r, err := p.observeInOrder(ctx, root)
 	if err != nil {
@@ -126,7 +120,7 @@ func (p Pass) planAcceptance(ctx context.Context, root Cluster) (*run, error) {
 
 	isRecorded := r.view.Record.Older && CheckConfig(r.cfg, r.view.Record) == ""
 	needsAcceptance := isRecorded || IsOlder(r.cfg, r.view.Record)
-	if !needsAcceptance || !r.view.CanAcceptOlder() {
+	if !needsAcceptance {
 		return nil, nil
 	}
 

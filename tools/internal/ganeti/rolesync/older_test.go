@@ -9,7 +9,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/masterd/state"
 )
 
 func (w *world) expectIgnoredDemotions(want int) {
@@ -22,9 +21,6 @@ func (w *world) expectIgnoredDemotions(want int) {
 }
 
 func TestRootAcceptsOlderConfiguration(t *testing.T) {
-	if acceptLevel != state.LevelOlderGaneti {
-		t.Errorf("the level is %d", acceptLevel)
-	}
 	runWorld(t, 4, func(t *testing.T, w *world) {
 		w.cfg.Serial = 20
 		w.setCandidates(1, 3, 4)

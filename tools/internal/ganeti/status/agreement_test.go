@@ -1,8 +1,6 @@
 package status
 
 import (
-	"context"
-	"net"
 	"net/http"
 	"slices"
 	"testing"
@@ -61,14 +59,10 @@ func TestMasterRatesRolesAsTheComparisonDoes(t *testing.T) {
 	}
 }
 
-type masterSocket struct{ *vcluster.Node }
-
-func (s masterSocket) Dial(ctx context.Context) (net.Conn, error) { return s.DialMasterd(ctx) }
-
 // compareLevels adopts a Ganeti, and goes through ganetiRoles.
 func compareLevels(t *testing.T, c *vcluster.Cluster) {
 	ctx, uuid := t.Context(), newWorld().Config.UUID
-	master := &rolesync.Conn{Client: apiclient.NewTunneled(c.Node(1).Paths(), masterSocket{c.Node(1)}, nil)}
+	master := &rolesync.Conn{Client: apiclient.NewTunneled(c.Node(1).Paths(), apiclient.DialFunc(c.Node(1).DialMasterd), nil)}
 	defer master.Close()
 	mustSucceed(t, master.Call(ctx, http.MethodPut, "/2/ganeti", wire.GanetiAdoption{Mode: cluster.GanetiFull, UUID: uuid}, nil))
 

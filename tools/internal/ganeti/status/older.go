@@ -42,11 +42,7 @@ func (c *comparison) addOlder() {
 	}
 
 	if plan.KeepsMaster {
-		successor := "NODE"
-		if len(plan.Successors) > 0 {
-			successor = safetext.QuoteWord(string(plan.Successors[0]))
-		}
-		c.addKeptAccess(c.View.Master, finding.RunOnNode(c.View.Master, "rolekey cluster master-failover --to "+successor).WithCondition("first"))
+		c.addKeptAccess(c.View.Master)
 	}
 
 	for _, name := range plan.Removed {
@@ -61,19 +57,10 @@ func (c *comparison) addOlder() {
 }
 
 // addKeptAccess adds an error for a node whose demotion in Ganeti is ignored because Ganeti's
-// configuration is too old. The usual remedy is --accept-older.
-//
-// If the cluster's feature level is too low for that option, the finding lists the given remedies,
-// followed by a manual demotion. It then has the code GanetiRoleDiffers, since the master may not know
-// the newer code GanetiDemotionIgnored.
-func (c *comparison) addKeptAccess(name cluster.Name, first ...finding.Remedy) {
-	code := wire.GanetiDemotionIgnored
-	remedies := []finding.Remedy{c.adviseAcceptance()}
-	if !c.View.CanAcceptOlder() {
-		code = wire.GanetiRoleDiffers
-		remedies = append(first, runHere("on Rolekey's master", "rolekey node demote "+safetext.QuoteWord(string(name))))
-	}
-	c.addError(code, finding.AboutNode(name, ""), "it keeps its access as a master candidate of Rolekey, although it is none in Ganeti", remedies...)
+// configuration is too old.
+func (c *comparison) addKeptAccess(name cluster.Name) {
+	c.addError(wire.GanetiDemotionIgnored, finding.AboutNode(name, ""),
+		"it keeps its access as a master candidate of Rolekey, although it is none in Ganeti", c.adviseAcceptance())
 }
 
 // adviseAcceptance returns the remedy that tells the user to run "sync --accept-older". The command
@@ -81,12 +68,9 @@ func (c *comparison) addKeptAccess(name cluster.Name, first ...finding.Remedy) {
 // have lost that access through a demotion that its outdated configuration does not show. The remedy
 // then specifies Rolekey's master instead.
 func (c *comparison) adviseAcceptance() finding.Remedy {
-	where, condition := c.Config.Master, "to accept Ganeti's older configuration"
+	where := c.Config.Master
 	if c.isFull() && !c.View.FindMember(where).Candidate {
 		where = c.View.Master
 	}
-	if !c.View.CanAcceptOlder() {
-		condition = "when Rolekey is upgraded on all nodes"
-	}
-	return finding.RunOnNode(where, rolesync.AcceptCommand).WithCondition(condition)
+	return finding.RunOnNode(where, rolesync.AcceptCommand).WithCondition("to accept Ganeti's older configuration")
 }

@@ -73,7 +73,7 @@ func (s Survey) planRecord(dismissed []string) ganeti.Record {
 func (u Upkeep) distributeRecord(ctx context.Context, s Survey, dismissed []string) error {
 	record := s.planRecord(dismissed)
 	lacking := slices.DeleteFunc(slices.Sorted(maps.Keys(s.Facts)), func(n cluster.Name) bool {
-		return !s.Facts[n].KeepsRecord || s.Facts[n].Record.Changed.Equal(record.Changed)
+		return s.Facts[n].Record.Changed.Equal(record.Changed)
 	})
 	if !s.isFull() || !record.IsStored() || len(lacking) == 0 {
 		return nil

@@ -158,14 +158,8 @@ func TestFindings(t *testing.T) {
 		"master down":  {func(w *world) { w.onRead = func() error { return errors.New("no route") } }, []string{"error EGANETIUNKNOWN : no route"}},
 		"old serial":   {func(w *world) { w.view.Record.Serial = 999 }, []string{"error EGANETIUNKNOWN : serial number"}},
 		"older, with a demotion": {
-			func(w *world) { w.view.Record.Serial, w.view.FeatureLevel, w.view.Members[3].Candidate = 999, 9, true },
+			func(w *world) { w.view.Record.Serial, w.view.Members[3].Candidate = 999, true },
 			[]string{"error EGANETIDEMOTED node4: on node1.example.com: rolekey ganeti sync --accept-older", "error EGANETIUNKNOWN : --accept-older"},
-		},
-		"older, below the level": {
-			func(w *world) {
-				w.view.Record.Serial, w.view.Master, w.view.Members[3].Candidate = 999, ganetitest.NameNode(4), true
-			},
-			[]string{"error EGANETIROLE node4: --to node1.example.com; on Rolekey's master: rolekey node demote node4", "error EGANETIUNKNOWN : is upgraded"},
 		},
 		"older, on a demoted master": {
 			func(w *world) {
