@@ -34,13 +34,13 @@ func checkCaller(r *http.Request, op ops.Info) error {
 	return nil
 }
 
-// guardWrite checks that the caller may request op, that this node is the master, and that the
-// cluster's feature level supports op. It returns the current state.
+// guardWrite checks that the caller may request op, and that the cluster can carry it out; see
+// checkMaster. It returns the current state.
 func (a *api) guardWrite(r *http.Request, op ops.Info) (*state.State, error) {
 	if err := checkCaller(r, op); err != nil {
 		return nil, err
 	}
-	return a.checkMaster(r, op.Level)
+	return a.checkMaster(r, op)
 }
 
 // checkLeadership returns nil if this node is the active master, and otherwise an error that explains why
@@ -54,17 +54,21 @@ func (a *api) checkLeadership(r *http.Request) error {
 	return err
 }
 
-// checkMaster returns the state. It fails unless this node is the master, and the cluster has at least
-// the given feature level.
-func (a *api) checkMaster(r *http.Request, level int) (*state.State, error) {
+// checkMaster returns the state. It fails unless this node is the master, and the cluster's feature level
+// allows op. That includes a dry run, so that a parked master refuses every change with the same error.
+func (a *api) checkMaster(r *http.Request, op ops.Info) (*state.State, error) {
 	if err := a.checkLeadership(r); err != nil {
 		return nil, err
 	}
+	if err := op.CheckParked(a.b.FindStall()); err != nil {
+		return nil, err
+	}
+
 	s, err := a.b.State()
 	if err != nil {
 		return nil, err
 	}
-	return s, ops.CheckLevel(s, level)
+	return s, ops.CheckLevel(s, op.Level)
 }
 
 // submitJob queues a job of one operation and returns its number.
@@ -83,7 +87,7 @@ func submitJob[R any](a *api, r *http.Request, job *ops.Job[R], req R) (int64, e
 		return id, err
 	}
 
-	s, err := a.checkMaster(r, op.Level)
+	s, err := a.checkMaster(r, op)
 	if err != nil {
 		return 0, err
 	}

@@ -13,6 +13,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/internal/stall"
 	"rolekey/masterd/internal/unsure"
 	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/opcode"
@@ -28,6 +29,7 @@ type guardedWrite struct {
 	call     ops.Call[wire.Verify]
 	request  *http.Request
 	state    *state.State
+	stall    *stall.Report
 	firstJob int64
 	isDone   bool
 
@@ -37,6 +39,8 @@ type guardedWrite struct {
 func (w *guardedWrite) Ready() error { return w.readyErr }
 
 func (w *guardedWrite) CheckOffice(context.Context) error { return w.readyErr }
+
+func (w *guardedWrite) FindStall() *stall.Report { return w.stall }
 
 func (w *guardedWrite) State() (*state.State, error) { return w.state, w.stateErr }
 
@@ -91,6 +95,7 @@ func TestEachCheckStopsAWrite(t *testing.T) {
 	asWriter := func(w *write) { w.caller.Permission = cluster.PermissionWrite }
 	asSync := func(w *write) { w.caller.Actor = state.GanetiSyncActor; w.call.ForGanetiSync = true }
 	onlyRoot := func(w *write) { w.call.OverRAPI = false; w.call.Forbidden = refusal }
+	park := func(w *write) { w.stall = &stall.Report{Parked: "held"} }
 	repeat := func(w *write) { w.request.Header.Set(wire.RepeatedHeader, "1") }
 
 	for name, c := range map[string]struct {
@@ -109,6 +114,9 @@ func TestEachCheckStopsAWrite(t *testing.T) {
 		"not the master":          {all, func(w *write) { w.readyErr = refusal }, false, refusal},
 		"no state":                {all, func(w *write) { w.stateErr = refusal }, false, refusal},
 		"a later feature level":   {all, func(w *write) { w.call.Needs.Level = s.FeatureLevel + 1 }, false, &cluster.Error{Code: cluster.CodeConflict}},
+		"parked":                  {all, park, false, &cluster.Error{Code: cluster.CodeConflict}},
+		"parked, a dry run":       {all, func(w *write) { park(w); w.request.URL.RawQuery = "dry-run=1" }, false, &cluster.Error{Code: cluster.CodeConflict}},
+		"parked, a failover":      {"call", func(w *write) { park(w); w.call.Traits = ops.WorksWhileParked }, true, nil},
 		"the write fails":         {all, func(w *write) { w.writeErr = refusal }, true, refusal},
 		"repeated":                {"job", func(w *write) { repeat(w); w.firstJob = 7 }, false, nil},
 		"perhaps repeated":        {"job", func(w *write) { repeat(w); w.lookupErr = refusal }, false, refusal},
@@ -155,7 +163,7 @@ func TestOfficeCheckerDecidesWhoIsMaster(t *testing.T) {
 	} {
 		a := &api{b: checkedOffice{newGuardedWrite(state.New()), c.answer}}
 
-		_, err := a.checkMaster(httptest.NewRequest(c.method, "/", nil), 0)
+		_, err := a.checkMaster(httptest.NewRequest(c.method, "/", nil), ops.Info{})
 		if !reflect.DeepEqual(err, c.want) {
 			t.Errorf("%s: got %v, want %v", name, err, c.want)
 		}

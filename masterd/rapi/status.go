@@ -7,13 +7,18 @@ import (
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/internal/verdict"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
 )
 
 // getStatus returns the overall assessment of the cluster's health, without contacting any node. Only
 // the master can provide it. Other candidates return an error, which also reports if the cluster
 // currently cannot make changes.
 func (a *api) getStatus(r *http.Request) (any, error) {
-	s, err := a.checkMaster(r, 0)
+	var s *state.State
+	err := a.checkLeadership(r)
+	if err == nil {
+		s, err = a.b.State()
+	}
 	if report := a.b.FindStall(); err != nil && report != nil {
 		return nil, report.Refuse("")
 	}
