@@ -38,10 +38,8 @@ func (d *Daemon) Admit(ctx context.Context, spec rapi.AdmitSpec) (rapi.AdmitResu
 	if err != nil {
 		return rapi.AdmitResult{}, err
 	}
-	rec.Remote = spec.Remote && m.node.State().FeatureLevel >= state.LevelGrants
-	if m.node.State().FeatureLevel >= state.LevelInventory {
-		rec.Person = audit.CallerOf(ctx).Person
-	}
+	rec.Remote = spec.Remote
+	rec.Person = audit.CallerOf(ctx).Person
 
 	if _, err := m.Change(ctx, state.KindAdmissionCreate, state.AdmissionCreate{Record: rec}, spec.Actor, spec.Request); err != nil {
 		return rapi.AdmitResult{}, err

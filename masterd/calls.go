@@ -219,8 +219,7 @@ func (c calls) KillLeftovers(ctx context.Context, node cluster.NodeID, r rpc.Kil
 	return sendOrder[rpc.KillLeftoversReply](ctx, c, node, rpc.MethodKillLeftovers, r)
 }
 
-// SearchAccess is like FetchAccess, but also sends the query q. Nodes that run release 0.3.0 ignore the
-// query.
+// SearchAccess is like FetchAccess, but also sends the query q.
 func (c calls) SearchAccess(ctx context.Context, node cluster.NodeID, q accessquery.Query) (rpc.AccessReport, error) {
 	return fetchReply[rpc.AccessReport](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodAccess, "", q)
 }

@@ -41,7 +41,6 @@ type candidate struct {
 	keys       *keyserver.Server
 	log        *zap.Logger
 	office     office
-	drain      rootDrain
 	logEnd     logEndCache
 
 	ring      *seal.Keyring // encrypts the raft log (store) and the snapshots (snaps)

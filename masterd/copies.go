@@ -160,8 +160,7 @@ func (m *candidate) askForCopy(ctx context.Context, c candmap.Candidate) copyAns
 	a.HasLog = seen.Last > 0
 	a.CannotStore = seen.Disk != ""
 
-	// Ignore errors, since older releases lack this RPC method. a.End then stays nil, which means that
-	// the age of the candidate's copy is unknown.
+	// After an error, a.End stays nil, which means that the age of the candidate's copy is unknown.
 	var end statecopy.End
 	if err := m.client.Call(ctx, rpc.Target{Node: c.UUID, Daemon: rpc.Masterd}, rpc.MethodLogEnd, "", nil, &end); err == nil {
 		a.End = &end

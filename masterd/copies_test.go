@@ -29,7 +29,7 @@ type testCopy struct {
 	hasGrown  bool // it has led since its revert, which has added entries but no change
 	mayStop   bool // it may notice that it is outdated
 	isStopped bool // it has noticed that, so it answers nobody, and may refuse a recovery
-	isOld     bool // its release does not say where its log ends
+	isUnsaid  bool // it has failed to say where its log ends
 	end       statecopy.End
 }
 
@@ -50,10 +50,10 @@ func TestWhereToRecover(t *testing.T) {
 			c.maps = strings.Count(history[:c.changes], "M")
 			c.end = storeAndReplay(t, history[:c.changes], c.hasGrown)
 
-			old, stopped := c, c
-			old.isOld = true
+			unsaid, stopped := c, c
+			unsaid.isUnsaid = true
 			stopped.isStopped = true
-			all = append(all, c, old)
+			all = append(all, c, unsaid)
 			if c.mayStop {
 				all = append(all, stopped)
 			}
@@ -132,7 +132,7 @@ func makeReport(row []testCopy, self int) statecopy.Report {
 	r := statecopy.Report{Own: row[self].end, IsOutdated: row[self].mayStop}
 	for i, c := range row {
 		p := statecopy.Peer{Name: cluster.Name(fmt.Sprint("node", i)), HasLog: !c.isStopped}
-		if !c.isStopped && !c.isOld {
+		if !c.isStopped && !c.isUnsaid {
 			p.End = &c.end
 		}
 		if i != self {
@@ -147,7 +147,7 @@ var sendsTo = regexp.MustCompile(`take the recovery key to node(\d)`)
 // checkAdvice follows the advice from the first candidate of a row.
 func checkAdvice(row []testCopy) error {
 	var visited []int
-	for at := 0; !row[at].isOld; { // the plan of an older release warns of all other candidates
+	for at := 0; !row[at].isUnsaid; { // the advice cannot be followed further
 		if slices.Contains(visited, at) {
 			return fmt.Errorf("the candidates %v point at each other", visited)
 		}
@@ -166,7 +166,7 @@ func checkAdvice(row []testCopy) error {
 		next := int(target[len(target)-1] - '0')
 		saysNewer := strings.Contains(refusal.Error()+cluster.HintOf(refusal), "newer")
 		isBetter := row[next].changes > row[at].changes || row[next].canPassFor(row[at])
-		if saysNewer == row[next].isOld || (saysNewer && !isBetter) {
+		if saysNewer == row[next].isUnsaid || (saysNewer && !isBetter) {
 			return fmt.Errorf("node%d wrongly says: %w", at, refusal)
 		}
 		at = next
@@ -182,8 +182,8 @@ func (c testCopy) canPassFor(other testCopy) bool { return c.hasGrown && c.maps 
 func checkLoss(row []testCopy, at int, r statecopy.Report) error {
 	for i, c := range row {
 		switch {
-		case c.isOld:
-			return fmt.Errorf("node%d recovers beside an older release", at)
+		case c.isUnsaid:
+			return fmt.Errorf("node%d recovers beside a copy of unknown age", at)
 		case c.changes <= row[at].changes:
 		case !c.isStopped && !row[at].canPassFor(c), !strings.Contains(r.Advise(), fmt.Sprint("node", i)):
 			return fmt.Errorf("node%d erases the better copy of node%d, and says: %s", at, i, r.Advise())

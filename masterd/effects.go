@@ -6,6 +6,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/candmap"
+	"rolekey/internal/wake"
 	"rolekey/masterd/standing"
 )
 
@@ -36,7 +37,7 @@ func (d *Daemon) Apply(context.Context, *candmap.View) error { return nil }
 // It also lets a stopped candidate try to start again. The candidate may have stopped only because one
 // of these voters claimed that this node's disk was restored from an old copy.
 func (d *Daemon) EvictionsChanged() {
-	d.poke()
+	wake.Poke(d.changed)
 	m := d.current()
 	if m == nil {
 		return
@@ -60,5 +61,5 @@ func (d *Daemon) ViewTaken(self *standing.Node) {
 		d.vault.Settle(self.SigningKey())
 		d.recovery.Settle(self.Keeper.View().Map)
 	}
-	d.poke()
+	wake.Poke(d.changed)
 }

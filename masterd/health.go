@@ -41,7 +41,7 @@ func (d *Daemon) RecallSessions(st *state.State) (list wire.Sessions, oldest tim
 
 	answers := map[cluster.NodeID]sessions.Answer{}
 	for id, r := range l.ListAccessReports() {
-		if r.Time.IsZero() || r.Partial || r.Error != "" || l.Contact(id).Failures > 0 {
+		if r.Time.IsZero() || r.Error != "" || l.Contact(id).Failures > 0 {
 			continue
 		}
 		answers[id] = sessions.Answer{Logins: r.Logins}

@@ -106,7 +106,6 @@ func (m *candidate) lead(term context.Context) <-chan error {
 		Self:    m.self.UUID,
 		Keeper:  m.keeper,
 		Nodes:   calls{m},
-		Access:  calls{m},
 		Own:     ownCert{m},
 		Evicted: m.d.noded.Evicts,
 		Now:     m.d.cfg.Now,

@@ -12,6 +12,7 @@ import (
 	"rolekey/internal/probe"
 	"rolekey/internal/readiness"
 	"rolekey/internal/startfiles"
+	"rolekey/internal/wake"
 	"rolekey/rpc"
 )
 
@@ -20,7 +21,7 @@ import (
 func (d *Daemon) localRoutes() http.Handler {
 	top := http.NewServeMux()
 	rpc.HandleLocal(top, http.MethodPost, rpc.LocalView, func(ctx context.Context, v *rpc.LocalViewReply) (any, error) {
-		v.Origin, _ = time.Parse(time.RFC3339Nano, rpc.LocalQuery(ctx, "origin")) // stays zero if an older noded omits the parameter
+		v.Origin, _ = time.Parse(time.RFC3339Nano, rpc.LocalQuery(ctx, "origin")) // stays zero if the parameter is absent
 		err := d.noded.Take(ctx, v)
 		return rpc.LocalViewAnswer{Recovered: d.recovery.News(v.Map), News: d.mapForStaleNoded(v), Locked: d.locked(), Starting: d.starting()}, err
 	})
@@ -61,7 +62,7 @@ func (d *Daemon) createKeys(_ context.Context, r *rpc.LocalKeysRequest) (any, er
 	if err != nil {
 		return nil, cmp.Or(d.refuseLostFolder(), err)
 	}
-	d.poke()
+	wake.Poke(d.changed)
 	return keys, nil
 }
 
@@ -132,7 +133,7 @@ func (d *Daemon) endCandidate(ctx context.Context) error {
 		return cluster.Errorf(cluster.CodeBusy, "the map that masterd holds still names this node as a candidate; its keys are in use").
 			WithHint("it goes by the newest map in a moment")
 	}
-	d.poke()
+	wake.Poke(d.changed)
 	return d.use(ctx)
 }
 

@@ -19,6 +19,7 @@ import (
 	"rolekey/internal/newer"
 	"rolekey/internal/sdnotify"
 	"rolekey/internal/task"
+	"rolekey/internal/wake"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/lock"
 	"rolekey/masterd/peers"
@@ -225,7 +226,7 @@ func (d *Daemon) runCandidate(ctx context.Context, self *standing.Node) error {
 	}
 	d.setCandidate(m)
 	defer d.setCandidate(nil)
-	d.poke() // check the role again: a new map may have arrived during the start
+	wake.Poke(d.changed) // check the role again: a new map may have arrived during the start
 	return m.run(ctx)
 }
 
@@ -357,14 +358,6 @@ func (d *Daemon) running() (*candidate, error) {
 }
 
 var errStarting = cluster.Errorf(cluster.CodeUnavailable, "this candidate is starting").WithHint("try again in a moment")
-
-// poke wakes the follow loop, which then checks again whether this node should run as a candidate.
-func (d *Daemon) poke() {
-	select {
-	case d.changed <- struct{}{}:
-	default:
-	}
-}
 
 // certificate returns the TLS certificate that masterd presents, both as client and as server.
 func (d *Daemon) certificate() (*tls.Certificate, error) {

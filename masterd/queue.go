@@ -16,7 +16,6 @@ import (
 	"rolekey/masterd/internal/stall"
 	"rolekey/masterd/internal/unsure"
 	"rolekey/masterd/internal/voterclocks"
-	"rolekey/masterd/leader"
 	"rolekey/masterd/state"
 )
 
@@ -230,17 +229,6 @@ func (d *Daemon) Archive(ctx context.Context, ids []int64, actor, request string
 	return err
 }
 
-// rootDrain records in memory that the job queue was drained by root on the master, rather than through
-// the remote API. After a drain through the remote API, root can still submit revocations. A drain by
-// root blocks these, too.
-//
-// From the feature level state.LevelVerbatim on, the replicated state stores whether root drained the
-// queue. Below that level, the next master does not know, and accepts root's revocations.
-type rootDrain struct {
-	mu     sync.Mutex
-	during *leader.Leader // the Leader under which root drained the queue; nil if root has not
-}
-
 // DrainQueue implements rapi.Backend. It commits the change directly instead of submitting a job,
 // because a drained queue accepts no jobs. Jobs that the cluster creates itself still run.
 func (d *Daemon) DrainQueue(ctx context.Context, drained bool, actor, request string) error {
@@ -248,27 +236,8 @@ func (d *Daemon) DrainQueue(ctx context.Context, drained bool, actor, request st
 	if err != nil {
 		return err
 	}
-	if !drained {
-		// Clear the record before the commit, which may take effect even if it returns an error.
-		m.drain.set(nil)
-	}
 	_, err = m.Change(ctx, state.KindClusterChange, state.ClusterChange{QueueDrained: &drained}, actor, request)
-	if err == nil && drained && !state.IsRemoteActor(actor) {
-		m.drain.set(m.office.holder())
-	}
 	return err
-}
-
-func (r *rootDrain) set(during *leader.Leader) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.during = during
-}
-
-func (r *rootDrain) isSet(during *leader.Leader) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return during != nil && r.during == during
 }
 
 // checkQueue returns an error if the queue does not accept a job with the operations in bodies from
@@ -281,8 +250,7 @@ func (m *candidate) checkQueue(bodies []json.RawMessage, actor string) error {
 		return nil
 	}
 	revokes := state.IsRootRevocation(actor, bodies)
-	byRoot := s.DrainedByRoot || (s.FeatureLevel < state.LevelVerbatim && m.drain.isSet(m.office.holder()))
-	if s.QueueDrained && !ops.PassesDrain(bodies) && (byRoot || !revokes) {
+	if s.QueueDrained && !ops.PassesDrain(bodies) && (s.DrainedByRoot || !revokes) {
 		return cluster.Errorf(cluster.CodeQueueDrained, "Job queue is drained, cannot submit").
 			WithHint("gnt-cluster queue undrain makes it take jobs again")
 	}

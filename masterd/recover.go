@@ -10,6 +10,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/statecopy"
 	"rolekey/internal/task"
+	"rolekey/internal/wake"
 	"rolekey/masterd/bootstrap"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/recovery"
@@ -163,16 +164,16 @@ func (m *candidate) refuseLostLog() error {
 // suspend stops the running candidate, if any, and keeps it from starting until resume is called.
 func (d *Daemon) suspend(ctx context.Context) (resume func(), err error) {
 	d.suspended.Store(true)
-	d.poke()
+	wake.Poke(d.changed)
 	if err := d.use(ctx); err != nil {
 		d.suspended.Store(false)
-		d.poke()
+		wake.Poke(d.changed)
 		return nil, err
 	}
 	return func() {
 		d.suspended.Store(false)
 		d.unuse()
-		d.poke()
+		wake.Poke(d.changed)
 	}, nil
 }
 

@@ -120,7 +120,7 @@ func (d *Daemon) listUnopenedFiles() (files []startfiles.File) {
 
 	for _, path := range []string{at.Keyring(), at.SigningKey(), at.CandidateKey()} {
 		files = append(files, startfiles.File{Path: path, Kind: startfiles.Unopened, Compare: func() error {
-			_, err := atomicfile.ReadPlain(path, 1)
+			_, err := atomicfile.ReadPlainStart(path, 1)
 			return err
 		}})
 	}

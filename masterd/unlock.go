@@ -13,6 +13,7 @@ import (
 	"rolekey/internal/audit"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
+	"rolekey/internal/wake"
 	"rolekey/masterd/lock"
 	"rolekey/masterd/standing"
 	"rolekey/rpc"
@@ -85,7 +86,7 @@ func (d *Daemon) unlock(ctx context.Context, r *rpc.UnlockRequest) (any, error) 
 	}
 	// Wake the follow loop even if the node was not marked as locked, because the loop may be just
 	// about to mark it so.
-	d.poke()
+	wake.Poke(d.changed)
 	return reply, nil
 }
 
@@ -97,7 +98,7 @@ func (d *Daemon) noteUnsealed(fits bool) {
 		d.log.Info("unlocked by the TPM")
 		d.setProblem(nil)
 	}
-	d.poke()
+	wake.Poke(d.changed)
 }
 
 // checkEnrollable returns nil if this node has a lock key that could be sealed with the TPM, which

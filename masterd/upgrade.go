@@ -6,6 +6,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/internal/newer"
+	"rolekey/internal/wake"
 	"rolekey/masterd/state"
 	"rolekey/seal"
 )
@@ -26,7 +27,7 @@ func (d *Daemon) stopRaft(err error) {
 	}
 	if d.outdated.CompareAndSwap(nil, &err) {
 		d.log.Error("not serving as a candidate", zap.Error(err))
-		d.poke()
+		wake.Poke(d.changed)
 	}
 }
 

@@ -182,10 +182,7 @@ func runOnNode(ctx context.Context, ask Asker, n *state.Node, req rpc.HooksReque
 		idle.Add(n.UUID)
 	}
 
-	switch {
-	case cluster.CodeOf(err) == cluster.CodeNotFound:
-		return nil // the node runs an older build that does not support hooks
-	case err != nil:
+	if err != nil {
 		return Report{{Node: n.Name, Unasked: sanitizeText(err.Error(), maxReason)}}
 	}
 

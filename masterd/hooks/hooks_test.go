@@ -65,7 +65,7 @@ func lab(t *testing.T) *state.State {
 }
 
 // TestOnlyAnswersVeto: neither an offline node, nor one that does not answer or
-// is of an older build, nor a script that must not be run.
+// is too old, nor a script that must not be run.
 func TestOnlyAnswersVeto(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := lab(t)
@@ -74,7 +74,7 @@ func TestOnlyAnswersVeto(t *testing.T) {
 			2: result(rpc.HookRefused, "is writable by others than its owner", ""),
 			3: hang,
 			4: func(context.Context) (rpc.HooksReply, error) {
-				return rpc.HooksReply{}, cluster.Errorf(cluster.CodeNotFound, "no such call")
+				return rpc.HooksReply{}, cluster.Errorf(cluster.CodeTooOld, "too old")
 			},
 			5: result(rpc.HookFailed, "exit code 1", "offline nodes are not asked"),
 			6: result(rpc.HookFailed, "exit code 1", "nor is who is away"),
@@ -87,6 +87,7 @@ func TestOnlyAnswersVeto(t *testing.T) {
 		want := []string{
 			"On node node2.lab.test hook script s was not run: is writable by others than its owner",
 			"Hooks were not run on node node3.lab.test: it does not answer: context deadline exceeded",
+			"Hooks were not run on node node4.lab.test: too old",
 			"Hooks were not run on node node6.lab.test: it does not answer",
 		}
 		if got := r.Warnings(); !slices.Equal(got, want) {
@@ -183,10 +184,7 @@ func TestVerifyTellsTags(t *testing.T) {
 	l.Add(2)
 	tags := []string{"rack:b7", "web*"}
 	l.Do(state.KindNodeChange, state.NodeChange{Node: statetest.ID(2), AddTags: tags})
-	if vars := Verify(l.S).Vars; len(vars) != 1 {
-		t.Errorf("a node of an older release is told %v", vars)
-	}
-	l.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelHookTags})
+	l.Do(state.KindFeatureLevel, state.FeatureLevel{Level: cluster.MinFeatureLevel})
 	l.Do(state.KindClusterChange, state.ClusterChange{AddTags: []string{"dmz"}})
 	env := request(l.S, Call{Op: Verify(l.S), Phase: rpc.HooksPost})
 	if err := env.Check(); err != nil {

@@ -60,9 +60,7 @@ func Place(prefix string, addresses []netip.Addr) map[string]string {
 // Verify returns the Op that runs the hooks of "gnt-cluster verify" on all nodes.
 func Verify(s *state.State) Op {
 	vars := map[string]string{"OP_TARGET": string(s.Cluster.Name)}
-	if s.FeatureLevel >= state.LevelHookTags {
-		addTags(s, vars)
-	}
+	addTags(s, vars)
 	return Op{Hook: rpc.HookClusterVerify, Code: opcode.ClusterVerify, Vars: vars, Nodes: All(s)}
 }
 

@@ -182,7 +182,7 @@ func (l *Leader) needsSSHRotation(st *state.State) bool {
 			continue
 		}
 
-		if slices.Contains(behind, n.UUID) || (st.FeatureLevel >= state.LevelSSH && l.keyConfirmations.get(n.UUID).hasUnlistedKeys(n)) {
+		if slices.Contains(behind, n.UUID) || l.keyConfirmations.get(n.UUID).hasUnlistedKeys(n) {
 			return true
 		}
 	}

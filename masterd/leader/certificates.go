@@ -50,7 +50,7 @@ type certWatch struct {
 func (l *Leader) ensureCertificates(ctx context.Context) {
 	st := l.cfg.Raft.State()
 	w := &l.certs
-	if st.FeatureLevel < state.LevelRenew || len(slices.Collect(st.ActiveJobs())) > 0 {
+	if len(slices.Collect(st.ActiveJobs())) > 0 {
 		return
 	}
 

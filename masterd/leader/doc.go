@@ -22,6 +22,12 @@
 // it, and maintains keys and certificates (reconcile.go). Another loop keeps raft's voters equal to
 // the voters in the map (voters.go). Leader.runTerm starts these and the other background loops.
 //
+// # Older releases
+//
+// Below cluster.MinFeatureLevel the master is parked: it refuses changes and runs no jobs until it has
+// raised the level (parked.go). A node whose release is older than that level gets maps, but its answers
+// do not count (release.go).
+//
 // # Invariants
 //
 //   - A map is published only after it is committed. So a new leader finds in the log what its

@@ -1,7 +1,6 @@
 package leader
 
 import (
-	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -171,11 +170,9 @@ func describeAnswer(ack *rpc.MapAck, now time.Time) health.Contact {
 		Readiness:     ack.Readiness,
 		HasFork:       ack.Forks > 0,
 		TooFewAnswers: ack.TooFewAnswers,
+		Release:       sanitizeText(ack.Software),
 	}
 
-	if isForCandidate := ack.Resources != nil; isForCandidate {
-		c.Release = cmp.Or(sanitizeText(ack.Software), "0.4.0 or older")
-	}
 	if !ack.EnforcesMap() && !ack.Faults.HasCode(fault.Unfinished) {
 		c.Unenforced = describeFaults(*ack)
 	}

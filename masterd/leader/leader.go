@@ -31,7 +31,6 @@ type Config struct {
 	Self    cluster.NodeID
 	Keeper  *candmap.Keeper // this node's store of verified maps
 	Nodes   Nodes
-	Access  AccessFetcher             // if nil, nodes are asked only for root's key lines, as if they ran release 0.2.0
 	Own     OwnCert                   // if nil, the leader does not renew its own expired certificate
 	Evicted func(cluster.NodeID) bool // reports whether root on this node has evicted a node; may be nil
 	Now     func() time.Time

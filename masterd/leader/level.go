@@ -130,7 +130,7 @@ func (l *Leader) askLevels(ctx context.Context, st *state.State) (answers []leve
 
 // askLevel asks a daemon for the highest feature level that it supports, and whether its node blocks an
 // increase of the cluster's level. The returned level is 0 if the daemon does not answer. It is 1 for a
-// masterd of the first release, which does not implement the call.
+// masterd that does not implement the call, and so is too old.
 func (l *Leader) askLevel(ctx context.Context, to rpc.Target) (knows int, holds bool) {
 	v, err := l.cfg.Nodes.VersionAt(ctx, to)
 	switch {

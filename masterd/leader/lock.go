@@ -32,7 +32,7 @@ type lockWatch struct {
 func (l *Leader) ensureLocks(ctx context.Context) {
 	st := l.cfg.Raft.State()
 	now := l.now()
-	if st.FeatureLevel < state.LevelPeople || now.Sub(l.locks.checked).Abs() < lockRound || len(slices.Collect(st.ActiveJobs())) > 0 {
+	if now.Sub(l.locks.checked).Abs() < lockRound || len(slices.Collect(st.ActiveJobs())) > 0 {
 		return
 	}
 

@@ -104,7 +104,7 @@ func (l *Leader) replaceMap(ctx context.Context, necessary func() bool) bool {
 	st := l.cfg.Raft.State()
 	anew := st.FeatureLevel >= state.LevelLeaders
 	if !anew && st.Master == l.cfg.Self {
-		return false // older releases cannot produce a new map unless its content changes
+		return false // at this level, the state produces no new map unless its content changes
 	}
 
 	err := l.checkClock(ctx)

@@ -40,8 +40,11 @@ type Nodes interface {
 	SeekInReport(ctx context.Context, node cluster.NodeID, r rpc.AccessSoughtRequest) (rpc.AccessReport, error)
 	SeekInRootKeys(ctx context.Context, node cluster.NodeID, keys rpc.SoughtKeys) (rpc.RootKeysReply, error)
 
-	// SearchAccess fetches a node's report on who can access it. q specifies the checks that the node
-	// must run again instead of using cached results.
+	// FetchAccess fetches a node's access report, which lists the ways into the node's root account that
+	// are outside the control of the map.
+	FetchAccess(ctx context.Context, node cluster.NodeID) (rpc.AccessReport, error)
+	// SearchAccess is like FetchAccess. q specifies the checks that the node must run again instead of
+	// using cached results.
 	SearchAccess(ctx context.Context, node cluster.NodeID, q accessquery.Query) (rpc.AccessReport, error)
 	FetchMachineKeys(ctx context.Context, to rpc.Target) (rpc.MachineKeysReply, error)
 	DisableLines(ctx context.Context, node cluster.NodeID, r rpc.DisableLinesRequest) (rpc.DisableLinesReply, error)

@@ -16,9 +16,10 @@ import (
 	"rolekey/rpc"
 )
 
-// Below feature level 7, the replicated state keeps no record of a recovery. The nodes may still have
-// maps that were unknown to the recovery; these are called overruled maps. In such a cluster, each new
-// master asks the nodes once for these maps, and keeps the maps in memory.
+// The replicated state keeps no record of a recovery that took place below feature level 7, such as the
+// restore of a backup of that level. The nodes may still have maps that were unknown to the recovery;
+// these are called overruled maps. In such a cluster, each new master asks the nodes once for these maps,
+// and keeps the maps in memory.
 
 // unrecordedTimeout is the timeout for fetching the maps that the nodes held before a recovery of the
 // cluster. It applies while a client is waiting for the list of remaining access.
@@ -93,7 +94,7 @@ func (l *Leader) queryUnrecorded(ctx context.Context) {
 		return
 	}
 
-	for id, claim := range verify.FetchClaims(ctx, anyRelease{l.cfg.Nodes, st.Head().Version.Epoch}, st, nodes) {
+	for id, claim := range verify.FetchClaims(ctx, l.cfg.Nodes, st, nodes) {
 		var o *state.Overruled
 		if l.unrecorded.lacksProof(claim) {
 			proof, err := verify.FetchProof(ctx, l.cfg.Nodes, id)
@@ -120,23 +121,6 @@ func (l *Leader) queryUnrecordedBriefly(ctx context.Context) {
 	ctx, cancel := slack.WithTimeout(ctx, unrecordedTimeout)
 	defer cancel()
 	l.queryUnrecorded(ctx)
-}
-
-// anyRelease wraps an OverruledAsker so that it also works with nodes of older releases. Such a node
-// does not keep its previous map after a recovery of the cluster, and is treated as having no map to
-// report.
-type anyRelease struct {
-	verify.OverruledAsker
-	epoch uint64
-}
-
-// FetchOverruledClaim implements verify.OverruledAsker.
-func (a anyRelease) FetchOverruledClaim(ctx context.Context, node cluster.NodeID) (rpc.OverruledClaim, error) {
-	claim, err := a.OverruledAsker.FetchOverruledClaim(ctx, node)
-	if err != nil && cluster.CodeOf(err) == cluster.CodeNotFound {
-		return rpc.OverruledClaim{Epoch: a.epoch}, nil
-	}
-	return claim, err
 }
 
 // describeRecovery returns input for computing the list of remaining access after a recovery of the

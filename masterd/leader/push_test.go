@@ -13,6 +13,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/candmap/candmaptest"
 	"rolekey/cluster"
+	"rolekey/internal/accessquery"
 	"rolekey/internal/finding/fault"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -20,6 +21,14 @@ import (
 
 // nobody is for twins that answer some calls: the others panic.
 type nobody struct{ Nodes }
+
+func (nobody) FetchAccess(context.Context, cluster.NodeID) (rpc.AccessReport, error) {
+	return rpc.AccessReport{}, errUnanswered
+}
+
+func (n nobody) SearchAccess(ctx context.Context, node cluster.NodeID, _ accessquery.Query) (rpc.AccessReport, error) {
+	return n.FetchAccess(ctx, node)
+}
 
 func (nobody) VersionAt(context.Context, rpc.Target) (rpc.VersionReply, error) {
 	return rpc.VersionReply{Features: cluster.MinFeatureLevel}, nil

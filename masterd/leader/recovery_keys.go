@@ -21,7 +21,7 @@ func (l *Leader) ReplaceRecovery(ctx context.Context, r *rpc.RecoveryKeysRequest
 
 	if len(r.Payload) == 0 {
 		var err error
-		reply.WantsRecipients = st.FeatureLevel >= state.LevelReadiness
+		reply.WantsRecipients = true
 		reply.Payload, err = state.OfferRecovery(st, r.Recovery, meta)
 		return reply, err
 	}

@@ -15,20 +15,6 @@ import (
 	"rolekey/rpc"
 )
 
-// AccessFetcher fetches a node's access report. The report lists the ways into the node's root account
-// that are outside the control of the map.
-type AccessFetcher interface {
-	FetchAccess(ctx context.Context, node cluster.NodeID) (rpc.AccessReport, error)
-}
-
-// Packages jobs and verify obtain access.Lister by a type assertion, because their own interfaces are
-// released API and cannot gain methods. So check at compile time that these types implement it.
-var (
-	_ access.Lister = (*Leader)(nil)
-	_ access.Lister = worker{}
-	_ access.Lister = verifier{}
-)
-
 // accessWatch stores what the nodes have reported to this master about remaining access: revoked keys
 // that may still work, and their sessions.
 type accessWatch struct {
@@ -51,9 +37,7 @@ type accessWatch struct {
 
 	sought soughtCache // has its own lock
 
-	derived     state.Revocations // cached result of derivedFrom.ListRevocations, for older feature levels
-	derivedFrom *state.State
-	commitLock  chan struct{} // lock that serializes storeConfirmations
+	commitLock chan struct{} // lock that serializes storeConfirmations
 }
 
 // accessAnswers holds the answers about remaining access from one incarnation (installation) of a node.
@@ -149,28 +133,13 @@ func (w *accessWatch) followIncarnation(n *state.Node) {
 	w.nodes[n.UUID] = accessAnswers{incarnation: n.Incarnation}
 }
 
-// listRevocations returns st.ListRevocations. At older feature levels the result has to be computed, so
-// it is cached for the most recent st.
-func (w *accessWatch) listRevocations(st *state.State) state.Revocations {
-	if st.FeatureLevel >= state.LevelVerbatim {
-		return st.Revocations
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.derivedFrom != st {
-		w.derived = st.ListRevocations()
-		w.derivedFrom = st
-	}
-	return w.derived
-}
-
 // observeAccess returns a snapshot of everything that this master has collected about remaining access,
 // as input for package access.
 func (l *Leader) observeAccess() access.Input {
 	st := l.cfg.Raft.State()
 	in := access.Input{
 		State:       st,
-		Revocations: l.access.listRevocations(st),
+		Revocations: st.ListRevocations(),
 		Nodes:       make(map[cluster.NodeID]access.Node, len(st.Nodes)),
 		Now:         l.now(),
 	}
@@ -268,9 +237,8 @@ func (l *Leader) DescribeSearch(people []string) finding.List {
 // NodeReport is the last access report of a node.
 type NodeReport struct {
 	rpc.AccessReport
-	Time    time.Time // when the master requested the report; zero if there is no report
-	Partial bool      // the node's release is too old to report connections and locally denied people
-	Error   string    // why the last request failed; empty if it succeeded
+	Time  time.Time // when the master requested the report; zero if there is no report
+	Error string    // why the last request failed; empty if it succeeded
 }
 
 // ListAccessReports returns the last access report of every node, without I/O. As long as it is called
@@ -286,7 +254,7 @@ func (l *Leader) ListAccessReports() map[cluster.NodeID]NodeReport {
 		a := l.access.getAnswers(n)
 		out[id] = NodeReport{Error: a.reportError}
 		if r := a.report; r != nil {
-			out[id] = NodeReport{r.AccessReport, r.Time, r.Partial, a.reportError}
+			out[id] = NodeReport{r.AccessReport, r.Time, a.reportError}
 		}
 	}
 	return out

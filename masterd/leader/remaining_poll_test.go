@@ -13,11 +13,11 @@ import (
 	"rolekey/rpc"
 )
 
-// keylessNodes have no other keys of root.
+// keylessNodes report no other access.
 type keylessNodes struct{ Nodes }
 
-func (keylessNodes) RootKeys(context.Context, cluster.NodeID) (rpc.RootKeysReply, error) {
-	return rpc.RootKeysReply{}, nil
+func (keylessNodes) FetchAccess(context.Context, cluster.NodeID) (rpc.AccessReport, error) {
+	return rpc.AccessReport{}, nil
 }
 
 // TestPollWaitsForRevocation: the job of a revocation asks the nodes itself, but one that hangs does not

@@ -34,7 +34,7 @@ func newReportingNode(t *testing.T) *reportingNode {
 
 	l := newReign(t, lab).l
 	n := &reportingNode{Nodes: l.cfg.Nodes, leader: l, node: lab.S.Node(statetest.ID(2))}
-	l.cfg.Nodes, l.cfg.Access = n, n
+	l.cfg.Nodes = n
 	l.push.contacts.noteAnswer(n.node.UUID, rpc.MapAck{Enforced: true, Version: lab.S.Head().Version}, l.now(), 0)
 	return n
 }

@@ -189,11 +189,7 @@ func (l *Leader) askReport(ctx context.Context, n *state.Node, number int, searc
 		return
 	}
 
-	if reply.isPartial {
-		reply.Version = before.Ack.Version
-	}
 	report := access.NewReport(before, reply.AccessReport, asked)
-	report.Partial = reply.isPartial
 	report.Sought = reply.sought
 	report.Named = search.Keys
 	report.DropRefusals(keys[len(search.Keys):])
@@ -235,29 +231,12 @@ func (w *accessWatch) storeReport(n *state.Node, heard access.Node, report *acce
 	})
 }
 
-// fetchAccess fetches a node's access report. partial is true for nodes of older releases: 0.2.0
-// reports only the key lines that Rolekey does not manage, and 0.1.0, which does not support
-// administrators, reports nothing.
-func (l *Leader) fetchAccess(
-	ctx context.Context, node cluster.NodeID, search accessquery.Query,
-) (reply rpc.AccessReport, partial bool, err error) {
-	if l.cfg.Access != nil {
-		if search.Again || len(search.Keys) > 0 {
-			reply, err = l.cfg.Nodes.SearchAccess(ctx, node, search)
-		} else {
-			reply, err = l.cfg.Access.FetchAccess(ctx, node)
-		}
-		if cluster.CodeOf(err) != cluster.CodeNotFound {
-			return reply, false, err
-		}
+// fetchAccess fetches a node's access report. It sends search only if that asks for something.
+func (l *Leader) fetchAccess(ctx context.Context, node cluster.NodeID, search accessquery.Query) (rpc.AccessReport, error) {
+	if search.Again || len(search.Keys) > 0 {
+		return l.cfg.Nodes.SearchAccess(ctx, node, search)
 	}
-
-	reply.RootKeys, err = l.cfg.Nodes.RootKeys(ctx, node)
-	predatesPeople := cluster.CodeOf(err) == cluster.CodeNotFound && l.cfg.Raft.State().FeatureLevel < state.LevelPeople
-	if predatesPeople {
-		err = nil
-	}
-	return reply, true, err
+	return l.cfg.Nodes.FetchAccess(ctx, node)
 }
 
 // askLock asks candidate n which generation of the autolock key it uses, and records the answer. The

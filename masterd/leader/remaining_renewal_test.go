@@ -59,7 +59,7 @@ func TestG4ReportsAreRenewedWithoutReaders(t *testing.T) {
 
 			l := newReign(t, lab).l
 			reports := &countedReports{version: lab.S.Head().Version}
-			l.cfg.Nodes, l.cfg.Access = reports, reports
+			l.cfg.Nodes = reports
 			for second := range hour {
 				if second%c.beaconEvery == 0 {
 					ack := rpc.MapAck{Enforced: true, Durable: true, Version: reports.version, AccessRevision: c.revision(second)}

@@ -44,8 +44,7 @@ func (l *Leader) listSoughtKeys() *rpc.SoughtKeys {
 // fetchedReport is a node's access report, with the way in which it was obtained.
 type fetchedReport struct {
 	rpc.AccessReport
-	isPartial bool            // see fetchAccess
-	sought    *rpc.SoughtKeys // the keys that the request has named, or nil
+	sought *rpc.SoughtKeys // the keys that the request has named, or nil
 }
 
 // fetchReport fetches a node's access report. If the report is truncated, or if the node's last one was,
@@ -58,13 +57,13 @@ func (l *Leader) fetchReport(ctx context.Context, node cluster.NodeID, search ac
 		}
 	}
 
-	reply, isPartial, err := l.fetchAccess(ctx, node, search)
+	reply, err := l.fetchAccess(ctx, node, search)
 	if err == nil && reply.IsTruncated() && !wasTruncated {
 		if r, ok := l.seekInReport(ctx, node, search); ok {
 			return r, nil
 		}
 	}
-	return fetchedReport{AccessReport: reply, isPartial: isPartial}, err
+	return fetchedReport{AccessReport: reply}, err
 }
 
 func (l *Leader) seekInReport(ctx context.Context, node cluster.NodeID, search accessquery.Query) (_ fetchedReport, ok bool) {

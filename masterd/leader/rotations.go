@@ -16,15 +16,6 @@ import (
 	"rolekey/rpc"
 )
 
-// Packages jobs and verify obtain rotation.Lister by a type assertion, because their own interfaces are
-// released API and cannot gain methods. So check the implementations at compile time.
-var (
-	_ rotation.Lister = (*Leader)(nil)
-	_ rotation.Lister = worker{}
-	_ rotation.Lister = verifier{}
-	_ rotator.Owner   = worker{}
-)
-
 // rotateAuthorities advances the rotations of the service CAs until ctx is done. It runs outside the
 // job queue, so a rotation does not hold up any job.
 func (l *Leader) rotateAuthorities(ctx context.Context) error {

@@ -25,8 +25,8 @@ type runningClock struct {
 	began time.Time     // when the measurement began, with a monotonic reading
 }
 
-// readTotal returns the cluster's total running time, or 0 below feature level clocks.Level. s must
-// include all log entries of earlier terms.
+// readTotal returns the cluster's total running time, or 0 below feature level clocks.Level, whose commands
+// lack it. s must include all log entries of earlier terms.
 func (c *runningClock) readTotal(s *state.State) time.Duration {
 	if s.FeatureLevel < clocks.Level {
 		return 0
@@ -51,7 +51,7 @@ func (c *runningClock) isTickDue(s *state.State) bool {
 // service CAs, dormant or in use, needs either.
 func (l *Leader) commitTick(ctx context.Context) {
 	st := l.cfg.Raft.State()
-	if st.FeatureLevel < clocks.Level || len(rotation.ListAuthorities(st))+len(st.Grants.ListDormant()) == 0 {
+	if len(rotation.ListAuthorities(st))+len(st.Grants.ListDormant()) == 0 {
 		return
 	}
 

@@ -145,7 +145,7 @@ func decodeOffice(o *rpc.Office) consensus.Office {
 	return consensus.Office{Term: o.Term, Leader: raft.ServerID(o.Leader)}
 }
 
-// maxProof is the maximum size of a signed map in a reply of ServeSeen, because older releases read
+// maxProof is the maximum size of a signed map in a reply of ServeSeen, because callers read
 // only 64 KiB of the reply. A larger map is left out, and the caller then relies on the raft position
 // alone.
 const maxProof = 40 << 10

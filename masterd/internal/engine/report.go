@@ -109,7 +109,7 @@ func (r *Run) ReportMessages(messages ...roles.Message) {
 }
 
 // ReportWithResult is like Report, but also specifies the (kind, value) pair that represents the
-// finding in the operation's result. Release 0.3.0 expects particular pairs for some findings. New
+// finding in the operation's result. Scripts may rely on the particular pairs of some findings. New
 // kinds of findings can use Report.
 func (r *Run) ReportWithResult(f finding.Finding, kind, value string) {
 	f = limitTexts(f)
@@ -136,7 +136,7 @@ func (r *Run) RecordFindings(list finding.List) {
 // selects none. All other entries are advisory. They get the severity Warning, except for notices,
 // in a dry run or on an unreachable node.
 //
-// The findings are not logged, because older commands already print the job's list of remaining access.
+// The findings are not logged, because commands print them at the end of the job.
 func (r *Run) RecordAccess(op int, list remaining.List, awaits func(remaining.Entry) bool) {
 	isLate := map[string]bool{}
 	for _, u := range r.ListUnreachable() {
@@ -245,8 +245,8 @@ func limitText(text string) string {
 }
 
 // describeFinding formats f as one log line, omitting the subjects that are people. It lists more
-// subjects than commands normally display, because below feature level state.LevelFindings the log is
-// the only record of a finding.
+// subjects than commands normally display, because the log is the only record of a finding if the
+// job is canceled.
 func describeFinding(f finding.Finding) string {
 	var parts []string
 	named := map[finding.Kind]bool{finding.KindPerson: true}

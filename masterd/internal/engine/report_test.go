@@ -13,6 +13,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/internal/ops"
@@ -90,9 +91,6 @@ func (m *labMaster) runJob(ctx context.Context, t *testing.T, plan, step func(*R
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s.FeatureLevel < state.LevelFindings && strings.Contains(string(snapshot), `"findings`) {
-		t.Error("the snapshot has findings below their level")
-	}
 	return s.Jobs[1]
 }
 
@@ -124,21 +122,19 @@ func wantEnd(t *testing.T, j *state.Job, result string, findings, lines int) {
 func TestReportedFindingCounts(t *testing.T) {
 	const open = `[["incomplete","a"]]`
 	for name, c := range map[string]struct {
-		level    int
 		op       string
 		step     func(*Run)
 		result   string
 		findings int
 	}{
-		"without a trait": {8, newOp, reportOn("a"), open, 1},
-		"level 7":         {7, newOp, reportOn("a"), open, 0},
-		"no subject":      {8, newOp, func(r *Run) { r.Report(finding.Finding{}) }, `[["incomplete","the cluster"]]`, 1},
-		"warning":         {8, newOp, func(r *Run) { r.ReportWarning("w", nil, "careful") }, "[]", 1},
-		"dry run":         {8, `{"OP_ID":"OP_NEW","dry_run":true}`, reportOn("a"), "[]", 1},
-		"completes later": {8, `{"OP_ID":"` + opcode.NodeReadd + `"}`, reportOn("a"), "[]", 1},
+		"without a trait": {newOp, reportOn("a"), open, 1},
+		"no subject":      {newOp, func(r *Run) { r.Report(finding.Finding{}) }, `[["incomplete","the cluster"]]`, 1},
+		"warning":         {newOp, func(r *Run) { r.ReportWarning("w", nil, "careful") }, "[]", 1},
+		"dry run":         {`{"OP_ID":"OP_NEW","dry_run":true}`, reportOn("a"), "[]", 1},
+		"completes later": {`{"OP_ID":"` + opcode.NodeReadd + `"}`, reportOn("a"), "[]", 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			wantEnd(t, submitAtLevel(t, c.level, c.op).runJob(t.Context(), t, reportNothing, c.step), c.result, c.findings, 1)
+			wantEnd(t, submitAtLevel(t, cluster.MinFeatureLevel, c.op).runJob(t.Context(), t, reportNothing, c.step), c.result, c.findings, 1)
 		})
 	}
 }
@@ -148,13 +144,13 @@ func TestJobFromLevel7StoresNoFindings(t *testing.T) {
 	if _, err := m.lab.Try(state.KindJobUpdate, state.JobUpdate{ID: 1, Findings: finding.List{}}); err == nil {
 		t.Error("level 7 accepts findings")
 	}
-	m.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelFindings})
+	m.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: cluster.MinFeatureLevel})
 	wantEnd(t, m.runJob(t.Context(), t, reportOn("a"), reportNothing), `[["incomplete","a"]]`, 0, 1)
 }
 
 // TestFindingsSurviveFailover: the plan's finding stays open, and the repeated step succeeds on c.
 func TestFindingsSurviveFailover(t *testing.T) {
-	m := submitAtLevel(t, 8, newOp)
+	m := submitAtLevel(t, cluster.MinFeatureLevel, newOp)
 	term, endTerm := context.WithCancel(t.Context())
 	defer endTerm()
 	j := m.runJob(term, t, reportOn("a"), func(r *Run) {
@@ -171,7 +167,7 @@ func TestFindingsSurviveFailover(t *testing.T) {
 
 func TestSecondPlanAddsNoFinding(t *testing.T) {
 	plans := 0
-	j := submitAtLevel(t, 8, newOp).runJob(t.Context(), t, func(r *Run) {
+	j := submitAtLevel(t, cluster.MinFeatureLevel, newOp).runJob(t.Context(), t, func(r *Run) {
 		reportOn("a")(r)
 		if plans++; plans == 1 {
 			r.MarkOutdated()
@@ -187,7 +183,7 @@ func TestFindingsNeverFailAJob(t *testing.T) {
 			r.ReportWarning("w", finding.AboutNode("\xff", strings.Repeat("<", 5000)), fmt.Sprint(i))
 		}
 	}
-	j := submitAtLevel(t, 8, newOp).runJob(t.Context(), t, flood, reportOn("a"))
+	j := submitAtLevel(t, cluster.MinFeatureLevel, newOp).runJob(t.Context(), t, flood, reportOn("a"))
 	if j.Status != state.JobSuccess {
 		t.Fatal(j.Error)
 	}
@@ -198,7 +194,7 @@ func TestFindingsNeverFailAJob(t *testing.T) {
 }
 
 func TestUnconfirmedNodeIsAdvisedOnce(t *testing.T) {
-	j := submitAtLevel(t, 8, newOp).runJob(t.Context(), t, reportNothing, func(r *Run) {
+	j := submitAtLevel(t, cluster.MinFeatureLevel, newOp).runJob(t.Context(), t, reportNothing, func(r *Run) {
 		r.ReportSpread(Spread{All: 2, Unreachable: []state.Unreachable{{Node: "a"}, {Node: "b"}}})
 		r.RecordAccess(0, remaining.List{{Node: "a", Reason: remaining.Unreachable, Severity: remaining.Open}}, nil)
 	})

@@ -9,9 +9,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// The result of an operation is a list of (kind, value) pairs. Commands up to release 0.3.0 derive
-// their exit code from these pairs, and so do all commands while the cluster is below feature level
-// state.LevelFindings.
+// The result of an operation is a list of (kind, value) pairs. The remote API returns them with the job,
+// for scripts that do not read its findings.
 
 // WholeCluster replaces the node name in an "incomplete" result if the finding is not about a
 // particular node.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"rolekey/internal/clocks"
 	"rolekey/internal/safetext"
 	"rolekey/internal/times"
 	"rolekey/masterd/state"
@@ -37,20 +36,7 @@ func (r *Run) BuildUpdate() state.JobUpdate {
 	u.Progress = u.Progress[FindTail(u.Progress, len(u.Progress), maxProgress, MeasureJSON):]
 
 	if u.Unreachable != nil {
-		short := shortenUnreachable(*u.Unreachable)
-		if r.State().FeatureLevel < state.LevelAnswers {
-			for i := range short {
-				short[i].Code, short[i].Answer = "", ""
-			}
-		}
-		if r.State().FeatureLevel < clocks.Level {
-			// This feature level cannot store EndUnknown. The job's progress and findings contain the
-			// same explanation.
-			for i := range short {
-				short[i].EndUnknown = ""
-			}
-		}
-		u.Unreachable = &short
+		u.Unreachable = new(shortenUnreachable(*u.Unreachable))
 	}
 
 	room := maxUpdate - MeasureJSON(u)

@@ -21,7 +21,7 @@ import (
 
 // stepSurvey is the value of Job.Step for a job that has left the queue to finish in the background.
 // The job's operations are done. The job may still have to wait for slow nodes, and to ask the nodes
-// which revoked access still works. A master of an earlier release ends such a job without asking.
+// which revoked access still works.
 const stepSurvey = "survey"
 
 // errRevocationWaits is the cause with which a job's survey of the nodes is canceled when it holds up a

@@ -23,7 +23,7 @@ func assessEmergencyKey(s *state.State, nodes map[cluster.NodeID]readiness.Node,
 	if !s.Params.SSHSetup {
 		return nil
 	}
-	owners, hasRevokedPeople := indexKeyOwners(s, now)
+	owners := indexKeyOwners(s, now)
 	isEmergencyKey := func(fingerprint string) bool {
 		_, isKnown := owners[fingerprint]
 		return !isKnown
@@ -41,11 +41,9 @@ func assessEmergencyKey(s *state.State, nodes map[cluster.NodeID]readiness.Node,
 			k.UnknownOn = append(k.UnknownOn, n.Name)
 		case !*has:
 			k.MissingOn = append(k.MissingOn, n.Name)
-		case keys == nil && hasRevokedPeople:
-			// An older release sends no fingerprints, and may have counted a revoked person's key as an
-			// emergency key.
+		case keys == nil: // without the fingerprints, the key may be that of a revoked person
 			k.UnknownOn = append(k.UnknownOn, n.Name)
-		case keys == nil || slices.ContainsFunc(*keys, isEmergencyKey):
+		case slices.ContainsFunc(*keys, isEmergencyKey):
 		case unsure != nil && slices.ContainsFunc(*unsure, isEmergencyKey):
 			k.UnknownOn = append(k.UnknownOn, n.Name)
 		case slices.ContainsFunc(*keys, isPersonal):
@@ -60,14 +58,12 @@ func assessEmergencyKey(s *state.State, nodes map[cluster.NodeID]readiness.Node,
 }
 
 // indexKeyOwners maps the fingerprint of each SSH key to the administrator who owns it, or to nil if
-// the key is revoked or a machine holds it. hasRevokedPeople reports whether any revoked key belonged to
-// a person.
-func indexKeyOwners(s *state.State, now time.Time) (owners map[string]*state.Admin, hasRevokedPeople bool) {
-	owners = map[string]*state.Admin{}
+// the key is revoked or a machine holds it.
+func indexKeyOwners(s *state.State, now time.Time) map[string]*state.Admin {
+	owners := map[string]*state.Admin{}
 	for _, k := range s.ListRevocations().Keys {
 		if k.Credential == remaining.SSHKey && k.IsRevoked(now) {
 			owners[k.Fingerprint] = nil
-			hasRevokedPeople = hasRevokedPeople || k.Holder.Kind == remaining.Person
 		}
 	}
 
@@ -82,7 +78,7 @@ func indexKeyOwners(s *state.State, now time.Time) (owners map[string]*state.Adm
 			owners[k.Fingerprint()] = &a
 		}
 	}
-	return owners, hasRevokedPeople
+	return owners
 }
 
 // listEmergencyNotices returns notices about the nodes that lack an emergency key: those with no key at

@@ -72,7 +72,7 @@ func listCodes(list finding.List) (codes []finding.Code) {
 func TestGapsAreNoticesWithRemedies(t *testing.T) {
 	f := newFacts(t)
 	for i := 1; i <= 3; i++ {
-		f.Contacts[statetest.ID(i)] = Contact{Failed: i == 3, Readiness: readiness.Node{HasEmergencyKey: new(i != 2)}}
+		f.Contacts[statetest.ID(i)] = Contact{Failed: i == 3, Readiness: readiness.Node{HasEmergencyKey: new(i != 2), EmergencyKeys: &[]string{"SHA256:emergency"}}}
 	}
 	r := f.AssessReadiness()
 	const want = "{[node2.lab.test] [node3.lab.test] []} [backup-unknown no-emergency-key single-voter recovery-recipients-unknown]"
@@ -157,12 +157,12 @@ func TestKeysOfPeopleAreNoEmergencyKeys(t *testing.T) {
 		at   time.Time
 		want string
 	}{
-		"another key":   {&[]string{revoked, "SHA256:other", current}, lab.Now, "{[] [] []}"},
-		"revoked":       {&[]string{revoked}, lab.Now, missing},
-		"everyday key":  {&[]string{revoked, current}, lab.Now, personal},
-		"expired":       {&[]string{current}, end, missing},
-		"cut list":      {new(slices.Repeat([]string{revoked}, readiness.MaxEmergencyKeys)), lab.Now, unknown},
-		"older release": {nil, lab.Now, unknown},
+		"another key":  {&[]string{revoked, "SHA256:other", current}, lab.Now, "{[] [] []}"},
+		"revoked":      {&[]string{revoked}, lab.Now, missing},
+		"everyday key": {&[]string{revoked, current}, lab.Now, personal},
+		"expired":      {&[]string{current}, end, missing},
+		"cut list":     {new(slices.Repeat([]string{revoked}, readiness.MaxEmergencyKeys)), lab.Now, unknown},
+		"no list":      {nil, lab.Now, unknown},
 	} {
 		nodes := map[cluster.NodeID]readiness.Node{statetest.ID(1): {HasEmergencyKey: new(true), EmergencyKeys: c.keys}}
 		r := AssessReadiness(lab.S, nodes, c.at)

@@ -65,18 +65,12 @@ func listRecoveryNotices(s *state.State, k readiness.RecoveryKey) finding.List {
 	case readiness.None:
 		return finding.List{makeNotice("no-recovery-key", nil, "the cluster has no recovery key", finding.RunOnNode(s.NameOf(s.Master), newRecoveryKey))}
 	case readiness.Unknown:
-		return finding.List{makeNotice(readiness.CodeRecipientsUnknown, nil, "it is unknown who can open the recovery key", adviseRecording(s))}
+		replace := AdviseNewRecoveryKey(s).WithCondition("to replace it")
+		return finding.List{makeNotice(readiness.CodeRecipientsUnknown, nil, "it is unknown who can open the recovery key", replace)}
 	case readiness.Outdated:
 		return finding.List{describeRevokedRecipients(s, k, "a revoked key")}
 	}
 	return nil
-}
-
-func adviseRecording(s *state.State) finding.Remedy {
-	if s.FeatureLevel < state.LevelReadiness {
-		return AdviseNewRecoveryKey(s).WithCondition("to replace it when the upgrade is complete")
-	}
-	return AdviseNewRecoveryKey(s).WithCondition("to replace it")
 }
 
 // describeRevokedRecipients returns a notice that revoked keys can decrypt the recovery key. The notice

@@ -91,8 +91,7 @@ func isWatched(f finding.Finding, h *health.Assessment) bool {
 }
 
 // areClocksKnown reports whether the master has a clock reading for every node that finding f may
-// concern. Readings can be missing because nodes that run release 0.4.0 report their time only during a
-// verify job.
+// concern. The reading of a node that has not answered this master is missing.
 func areClocksKnown(f finding.Finding, h *health.Assessment) bool {
 	names := f.ListNames(finding.KindNode)
 	isAboutAll := len(names) == 0 || f.Omitted > 0
