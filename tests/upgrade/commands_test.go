@@ -18,18 +18,15 @@ var programs = []string{"noded", "masterd", "gnt-cluster", "gnt-node", "gnt-job"
 // accept the same kinds of values. Each line of the list is run with --help at its end.
 func TestReleasedCommands(t *testing.T) {
 	suite.Require(t, suite.Slow)
-	forReleases(t, checkCommands)
+	forReleases(t, listSince(firstPromised), checkCommands)
 }
 
 func checkCommands(t *testing.T, r Release) {
 	bin := checkout.Programs.MustBuild(t)
 	var have []string
 	if writing() {
-		for _, p := range append(programs, "devcluster") {
+		for _, p := range append(programs, "devcluster", "rolekey ganeti") {
 			have = append(have, commands(t, bin, p)...)
-		}
-		if _, err := help(bin, []string{"rolekey", "ganeti"}); err == nil {
-			have = append(have, commands(t, bin, "rolekey ganeti")...)
 		}
 		r.compare(t, "commands", have)
 	}

@@ -21,7 +21,7 @@ var codes = []cluster.Code{
 	cluster.CodeNoCertificate, cluster.CodeNotInRoster, cluster.CodeNotInMap, cluster.CodeNotMaster, cluster.CodeNotFound, cluster.CodeConflict,
 	cluster.CodeAlreadyExists, cluster.CodeHooksFailed, cluster.CodeTooLarge, cluster.CodeBadFormat, cluster.CodeUnsupportedFormat, cluster.CodeInternal,
 	cluster.CodeNoMap, cluster.CodeNoQuorum, cluster.CodeQueueDrained, cluster.CodeUnauthorized, cluster.CodeForbidden, cluster.CodeMapStale,
-	"locked", // 0.1.0 has no name for it
+	cluster.CodeLocked,
 }
 
 // TestReleasedExitCodes: scripts can distinguish refusals by their exit codes.

@@ -38,7 +38,7 @@ func TestFreeze(t *testing.T) {
 	if !writing() {
 		return
 	}
-	forReleases(t, func(t *testing.T, r Release) {
+	forReleases(t, Releases(), func(t *testing.T, r Release) {
 		c := up(t, r, 5)
 		c.populate()
 		c.freeze(filepath.Join("testdata", r.Version, frozenFile))

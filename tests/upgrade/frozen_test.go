@@ -37,7 +37,7 @@ type frozen struct {
 // TestFrozenClusters opens what each release has stored, and compares it with what that release
 // has reported. No check depends on today's date.
 func TestFrozenClusters(t *testing.T) {
-	forReleases(t, func(t *testing.T, r Release) {
+	forReleases(t, Releases(), func(t *testing.T, r Release) {
 		checkFrozen(t, filepath.Join("testdata", r.Version, frozenFile), r)
 	})
 	t.Run("all levels", func(t *testing.T) { checkFrozen(t, allLevelsFile, Releases()...) })

@@ -160,6 +160,7 @@ func (c *lab) restore(backup, digest string) {
 		_, err := c.on("node1", "gnt-cluster", "restore", backup, "--identity", c.person.identityFile, "--no-recovery-key", "--node-name", "node1.example", "--yes-do-it")
 		return c.failIfRefused(err)
 	})
+	c.awaitMinLevel()
 	c.shows("gnt-cluster admin list --json", digest)
 	c.shows("gnt-node list", "node2", "node3", "node4")
 	c.checkFurniture("node1")

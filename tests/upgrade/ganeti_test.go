@@ -27,39 +27,38 @@ const ganetiUUID = "6a1b0c9e-3f52-4d7a-9c41-0e8d5b27f3a6"
 // node1 has its configuration files, and the test makes the request by which "rolekey ganeti adopt"
 // stores the record. The release's own masterd and sync do the rest.
 func TestUpgradeWithGaneti(t *testing.T) {
-	forReleasesWithLevel(t, 7, func(c *lab) {
-		for _, node := range []string{"node2", "node3", "node4"} {
-			c.wants("gnt-node", "modify", "-C", "yes", node)
-		}
-		c.wants("gnt-cluster", "recovery-key", "new", "--yes-do-it", "--recovery-recipient", c.person.identity.Recipient().String())
-		c.wants("gnt-cluster", "modify", "--candidate-pool-size=1")
-		c.callMasterd(http.MethodPut, fmt.Sprintf(`{"mode":"full","uuid":%q}`, ganetiUUID))
-		c.syncGaneti(c.oldBin, cli.ExitOK, 10, "node1", "node2", "node3", "node4")
-		c.checkCandidates("node1", "node2", "node3", "node4")
-		c.wants("gnt-node", "demote", "node4")
-		stored := c.readGanetiRecord()
-		if held := (wire.GanetiNode{Name: "node4.example", Role: cluster.GanetiCandidate, Held: true}); stored.Serial != 10 || !slices.Contains(stored.Nodes, held) {
-			c.t.Fatalf("the release has stored %+v", stored)
-		}
+	c := up(t, findPrevious(), 4)
+	for _, node := range []string{"node2", "node3", "node4"} {
+		c.wants("gnt-node", "modify", "-C", "yes", node)
+	}
+	c.wants("gnt-cluster", "recovery-key", "new", "--yes-do-it", "--recovery-recipient", c.person.identity.Recipient().String())
+	c.wants("gnt-cluster", "modify", "--candidate-pool-size=1")
+	c.callMasterd(http.MethodPut, fmt.Sprintf(`{"mode":"full","uuid":%q}`, ganetiUUID))
+	c.syncGaneti(c.oldBin, cli.ExitOK, 10, "node1", "node2", "node3", "node4")
+	c.checkCandidates("node1", "node2", "node3", "node4")
+	c.wants("gnt-node", "demote", "node4")
+	stored := c.readGanetiRecord()
+	if held := (wire.GanetiNode{Name: "node4.example", Role: cluster.GanetiCandidate, Held: true}); stored.Serial != 10 || !slices.Contains(stored.Nodes, held) {
+		c.t.Fatalf("the release has stored %+v", stored)
+	}
 
-		c.installAll(c.newBin, "node4", "node3", "node2", "node1")
-		c.levelIs(cluster.FeatureLevel)
-		if now := c.readGanetiRecord(); !reflect.DeepEqual(now, stored) {
-			c.t.Errorf("the record is\n%+v\nand was\n%+v", now, stored)
-		}
-		c.check(lacks(c.runOnMaster(cli.ExitFailed, "gnt-cluster", "modify", "--candidate-pool-size=3"), "Ganeti"))
-		c.check(lacks(c.syncGaneti(c.newBin, cli.ExitPending, 9, "node1", "node2"), "configuration is ignored"))
-		c.checkCandidates("node1", "node2", "node3")
+	c.installAll(c.newBin, "node4", "node3", "node2", "node1")
+	c.levelIs(cluster.FeatureLevel)
+	if now := c.readGanetiRecord(); !reflect.DeepEqual(now, stored) {
+		c.t.Errorf("the record is\n%+v\nand was\n%+v", now, stored)
+	}
+	c.check(lacks(c.runOnMaster(cli.ExitFailed, "gnt-cluster", "modify", "--candidate-pool-size=3"), "Ganeti"))
+	c.check(lacks(c.syncGaneti(c.newBin, cli.ExitPending, 9, "node1", "node2"), "configuration is ignored"))
+	c.checkCandidates("node1", "node2", "node3")
 
-		key := strings.Fields(c.runOn("node3", cli.ExitOK, "ssh-keygen", "-y", "-f", filepath.Join(c.root("node3"), "var/lib/rolekey/ssh/id")))[1]
-		c.await("the key of node3 on node2", func() error { return c.admits("node2", key, true) })
-		c.check(lacks(c.syncGaneti(c.newBin, cli.ExitPending, 11, "node1", "node2", "node4"), "node4.example"))
-		c.checkCandidates("node1", "node2") // node4 is still held
-		c.check(cmp.Or(c.admits("node1", key, false), c.admits("node2", key, false), c.admits("node4", key, false)))
-		c.wants("gnt-node", "promote", "node4")
-		c.syncGaneti(c.newBin, cli.ExitOK, 12, "node1", "node2", "node3", "node4")
-		c.checkCandidates("node1", "node2", "node3", "node4")
-	})
+	key := strings.Fields(c.runOn("node3", cli.ExitOK, "ssh-keygen", "-y", "-f", filepath.Join(c.root("node3"), "var/lib/rolekey/ssh/id")))[1]
+	c.await("the key of node3 on node2", func() error { return c.admits("node2", key, true) })
+	c.check(lacks(c.syncGaneti(c.newBin, cli.ExitPending, 11, "node1", "node2", "node4"), "node4.example"))
+	c.checkCandidates("node1", "node2") // node4 is still held
+	c.check(cmp.Or(c.admits("node1", key, false), c.admits("node2", key, false), c.admits("node4", key, false)))
+	c.wants("gnt-node", "promote", "node4")
+	c.syncGaneti(c.newBin, cli.ExitOK, 12, "node1", "node2", "node3", "node4")
+	c.checkCandidates("node1", "node2", "node3", "node4")
 }
 
 // syncGaneti gives Ganeti a configuration with these candidates, and runs its hook with the

@@ -3,7 +3,6 @@ package upgrade
 import (
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 
 	"rolekey/internal/testing/suite"
@@ -33,11 +32,12 @@ const loginCommand = "ssh -F /dev/null -o BatchMode=yes -o IdentitiesOnly=yes -o
 const findLoggedLogin = `gnt-cluster sessions | grep frank &&
 	grep -o '{[^{}]*"logged":true' /var/lib/rolekey/node/logins-details.json | grep -F "$(ssh-keygen -lf frank.pub | cut -d' ' -f2)"`
 
-// rollBackInUse: the release knows whose logins and processes a node has, although the journal does not,
-// and this checkout still knows after another upgrade.
-func rollBackInUse(t *testing.T, from Release) {
-	all := Releases()
-	suite.KeepInCI(t, slices.Contains(all[len(all)-2:], from))
+// TestRollbackInUse: the previous release knows whose logins and processes a node has, although the
+// journal does not, and this checkout still knows after another upgrade. The node has systemd, without
+// which it stores little about logins and units.
+func TestRollbackInUse(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	from := findPrevious()
 	t.Parallel()
 	deb := machines.Deb(t)
 	older, err := os.ReadFile(filepath.Join(Programs(t, top(t), from.Version), "rolekey"))
@@ -58,8 +58,9 @@ func rollBackInUse(t *testing.T, from Release) {
 	m.Must(t, "gnt-cluster init cluster.example.com --no-recovery-key")
 	install("newer")
 	m.MustWhenIdle(t, useNode)
-	m.Await(t, `gnt-cluster sessions; for name in alice bob carol; do
-		grep -F "$(ssh-keygen -lf $name.pub | cut -d' ' -f2)" /var/lib/rolekey/node/logins.json || exit; done`)
+	m.Await(t, `gnt-cluster sessions; grep -F "$(ssh-keygen -lf carol.pub | cut -d' ' -f2)" /var/lib/rolekey/node/logins.json`)
+	m.AwaitRecordedSession(t, "alice.pub")
+	m.AwaitRecordedSession(t, "bob.pub")
 	m.Await(t, "rm /run/reloaded")
 	m.AwaitIdle(t)
 
@@ -72,18 +73,13 @@ func rollBackInUse(t *testing.T, from Release) {
 	m.Must(t, "echo second | gnt-cluster secret set token")
 	m.Await(t, "rm /run/reloaded")
 
-	hasDetails := levels[from.Version] >= 10
-	if hasDetails {
-		m.Must(t, loginCommand+" -i frank -N -f >/dev/null 2>&1")
-		m.Await(t, findLoggedLogin)
-	}
+	m.Must(t, loginCommand+" -i frank -N -f >/dev/null 2>&1")
+	m.Await(t, findLoggedLogin)
 
 	install("newer")
 	m.MustWhenIdle(t, "gnt-cluster admin remove carol")
 	m.Await(t, "! ssh -S carol.sock -O check x")
 	machines.Runner{Limit: limit}.WantExit(t, cli.ExitPending, m, "gnt-cluster admin remove alice")
 	m.Must(t, "gnt-cluster admin remove alice --kill-processes && ! pgrep -fx 'sleep 9001'")
-	if hasDetails { // noded has rewritten the file, because logins have ended
-		m.Must(t, findLoggedLogin)
-	}
+	m.Must(t, findLoggedLogin) // noded has rewritten the file, because logins have ended
 }

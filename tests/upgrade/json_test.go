@@ -15,22 +15,15 @@ var printers = []string{
 	"gnt-cluster add-tags --json released", "gnt-cluster list-tags --json", "gnt-cluster search-tags --json released", "gnt-cluster verify --json",
 	"gnt-cluster command --json true", "gnt-node list --json", "gnt-node info --json", "gnt-node list-fields --json", "gnt-node add --json spare.example",
 	"gnt-node tokens list --json", "gnt-node modify --json -D no node4", "gnt-job list --json", "gnt-job info --json 1", "noded status --json",
-}
-
-// laterPrinters are those of the releases with people and grants.
-var laterPrinters = []string{
 	"gnt-cluster admin list --json", "gnt-cluster admin show --json bob", "gnt-cluster admin found --json", "gnt-cluster grants status --json",
 	"gnt-cluster secret list --json", "gnt-cluster file list --json",
-}
-
-// level7Printers are those of the releases with scopes.
-var level7Printers = []string{
 	"gnt-cluster admin export --json", "gnt-cluster admin list --json --node node4", "gnt-cluster admin remove --json --dry-run alice",
 	"gnt-cluster grants show --json", "gnt-cluster remaining --json", "gnt-cluster suspended --json", "noded deny --json",
+	statusPrinter,
 }
 
-// level8Printers are those of the releases with findings.
-var level8Printers = []string{"gnt-cluster status --json"}
+// statusPrinter is the printer that exits with 3 while work is pending.
+const statusPrinter = "gnt-cluster status --json"
 
 // document finds the JSON behind what is said on standard error.
 var document = regexp.MustCompile(`(?ms)^[[{].*`)
@@ -39,20 +32,10 @@ var document = regexp.MustCompile(`(?ms)^[[{].*`)
 func (c *lab) printed() []string {
 	c.t.Helper()
 	var out []string
-	commands := printers
-	if c.hasPeople() {
-		commands = slices.Concat(printers, laterPrinters)
-	}
-	if c.hasScopes() {
-		commands = slices.Concat(commands, level7Printers)
-	}
-	if levels[c.from.Version] >= 8 {
-		commands = slices.Concat(commands, level8Printers)
-	}
-	for _, command := range commands {
+	for _, command := range printers {
 		c.await(command, func() error {
 			text, err := c.onMaster(strings.Fields(command)...)
-			if slices.Contains(level8Printers, command) {
+			if command == statusPrinter {
 				if err == nil {
 					return errors.New("it exits with 0, although the rotation that furnish has begun waits")
 				}

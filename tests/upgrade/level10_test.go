@@ -35,18 +35,17 @@ secret = 'token'
 // TestUpgradeWithLevel10: what a release has stored about a demoted node is whole after the upgrade,
 // and the new release recognizes that node when it is promoted again.
 func TestUpgradeWithLevel10(t *testing.T) {
-	forReleasesWithLevel(t, 10, func(c *lab) {
-		stored := c.storeLevel10()
+	c := up(t, findPrevious(), 4)
+	stored := c.storeLevel10()
 
-		c.installAll(c.newBin, "node4", "node3", "node2", "node1")
-		c.levelIs(cluster.FeatureLevel)
-		c.compareRecords(level10Records, stored, c.readState("new.backup"))
+	c.installAll(c.newBin, "node4", "node3", "node2", "node1")
+	c.levelIs(cluster.FeatureLevel)
+	c.compareRecords(level10Records, stored, c.readState("new.backup"))
 
-		c.wants("gnt-node", "modify", "-C", "yes", "node4")
-		if got := c.selectRecords(c.readState("promoted.backup"), "grants.values", "exposed"); len(got) > 0 {
-			c.t.Errorf("after the node's return, %d secrets are exposed, want none", len(got))
-		}
-	})
+	c.wants("gnt-node", "modify", "-C", "yes", "node4")
+	if got := c.selectRecords(c.readState("promoted.backup"), "grants.values", "exposed"); len(got) > 0 {
+		c.t.Errorf("after the node's return, %d secrets are exposed, want none", len(got))
+	}
 }
 
 // storeLevel10 makes the level10Records: it demotes node4, on which root has a key of its own. It returns

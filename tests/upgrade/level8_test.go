@@ -54,26 +54,25 @@ var level8Records = []recordKind{
 // TestUpgradeWithLevel8: the records of level 8 and a denial, all stored by a release, are whole after
 // the upgrade, and the new release continues with them.
 func TestUpgradeWithLevel8(t *testing.T) {
-	forReleasesWithLevel(t, 8, func(c *lab) {
-		erin := c.storeLevel8()
-		stored, denied := c.readState("old.backup"), c.read("node2", deniedFile)
-		c.check(lacks(strings.ReplaceAll(denied, " ", ""), `"format":1,`, "erin"))
-		c.check(lacks(strings.Join(c.selectRecords(stored, "jobs", "findings_final"), ""), `"secrets-known"`))
+	c := up(t, findPrevious(), 4)
+	erin := c.storeLevel8()
+	stored, denied := c.readState("old.backup"), c.read("node2", deniedFile)
+	c.check(lacks(strings.ReplaceAll(denied, " ", ""), `"format":1,`, "erin"))
+	c.check(lacks(strings.Join(c.selectRecords(stored, "jobs", "findings_final"), ""), `"secrets-known"`))
 
-		c.installAll(c.newBin, "node3", "node2", "node1")
-		c.levelIs(cluster.FeatureLevel)
-		c.compareRecords(level8Records, stored, c.readState("new.backup"))
-		if now := c.read("node2", deniedFile); now != denied {
-			c.t.Errorf("the denials are\n%s\nand were\n%s", now, denied)
-		}
-		c.check(cmp.Or(c.admits("node1", erin, true), c.admits("node2", erin, false)))
-		c.check(lacks(c.runOnMaster(cli.ExitOK, "gnt-cluster", "remaining", "--json"), `"removed-machine"`, `"frank"`, `"known-secret"`))
+	c.installAll(c.newBin, "node3", "node2", "node1")
+	c.levelIs(cluster.FeatureLevel)
+	c.compareRecords(level8Records, stored, c.readState("new.backup"))
+	if now := c.read("node2", deniedFile); now != denied {
+		c.t.Errorf("the denials are\n%s\nand were\n%s", now, denied)
+	}
+	c.check(cmp.Or(c.admits("node1", erin, true), c.admits("node2", erin, false)))
+	c.check(lacks(c.runOnMaster(cli.ExitOK, "gnt-cluster", "remaining", "--json"), `"removed-machine"`, `"frank"`, `"known-secret"`))
 
-		c.wants("gnt-cluster", "grants", "renew", "db")
-		if got := c.selectRecords(c.readState("renewed.backup"), "grants.renewals", "number"); !slices.Equal(got, []string{`{"grant":"db","number":2}`}) {
-			c.t.Errorf("after the second renewal, the records are %s", got)
-		}
-	})
+	c.wants("gnt-cluster", "grants", "renew", "db")
+	if got := c.selectRecords(c.readState("renewed.backup"), "grants.renewals", "number"); !slices.Equal(got, []string{`{"grant":"db","number":2}`}) {
+		c.t.Errorf("after the second renewal, the records are %s", got)
+	}
 }
 
 // storeLevel8 makes the level8Records, for which it removes node4. It returns the SSH key of erin,

@@ -22,34 +22,33 @@ const (
 // TestUpgradeWithLevel9: the records of level 9, sshd's settings and the note of the last backup, all
 // stored by a release, are whole after the upgrade, and the new release continues with them.
 func TestUpgradeWithLevel9(t *testing.T) {
-	forReleasesWithLevel(t, 9, func(c *lab) {
-		c.storeLevel9()
-		stored, settings := c.readState("old.backup"), c.read("node2", sshdSettingsFile)
-		c.check(lacks(settings, `"format":`, "authorized_keys"))
-		var backup struct{ Time time.Time }
-		c.decode(c.read(c.master(), lastBackupFile), &backup)
+	c := up(t, findPrevious(), 4)
+	c.storeLevel9()
+	stored, settings := c.readState("old.backup"), c.read("node2", sshdSettingsFile)
+	c.check(lacks(settings, `"format":`, "authorized_keys"))
+	var backup struct{ Time time.Time }
+	c.decode(c.read(c.master(), lastBackupFile), &backup)
 
-		c.installAll(c.newBin, "node4", "node3", "node2", "node1")
-		c.levelIs(cluster.FeatureLevel)
-		c.wantCleanVerify()
-		status := c.runOnMaster(cli.ExitPending, "gnt-cluster", "status", "--json") // the revoked certificate has not expired
-		c.check(lacks(status, `"time": "`+backup.Time.UTC().Format("2006-01-02T15:04:05"), `"person": "bob"`))
-		if now := c.read("node2", sshdSettingsFile); !c.keepsMembers(now, settings) {
-			c.t.Errorf("sshd's settings are\n%s\nand were\n%s", now, settings)
+	c.installAll(c.newBin, "node4", "node3", "node2", "node1")
+	c.levelIs(cluster.FeatureLevel)
+	c.wantCleanVerify()
+	status := c.runOnMaster(cli.ExitPending, "gnt-cluster", "status", "--json") // the revoked certificate has not expired
+	c.check(lacks(status, `"time": "`+backup.Time.UTC().Format("2006-01-02T15:04:05"), `"person": "bob"`))
+	if now := c.read("node2", sshdSettingsFile); !c.keepsMembers(now, settings) {
+		c.t.Errorf("sshd's settings are\n%s\nand were\n%s", now, settings)
+	}
+	kept := c.readState("new.backup")
+	c.compareRecords(level9Records, stored, kept)
+	var before, after struct {
+		Cluster struct {
+			FirstLevel int `json:"first_level"`
 		}
-		kept := c.readState("new.backup")
-		c.compareRecords(level9Records, stored, kept)
-		var before, after struct {
-			Cluster struct {
-				FirstLevel int `json:"first_level"`
-			}
-			Running struct{ Total time.Duration }
-		}
-		c.check(errors.Join(json.Unmarshal(stored, &before), json.Unmarshal(kept, &after)))
-		if after.Cluster.FirstLevel != levels[c.from.Version] || before.Running.Total == 0 || after.Running.Total <= before.Running.Total {
-			c.t.Errorf("%+v became %+v; want the same first level, and more running time", before, after)
-		}
-	})
+		Running struct{ Total time.Duration }
+	}
+	c.check(errors.Join(json.Unmarshal(stored, &before), json.Unmarshal(kept, &after)))
+	if after.Cluster.FirstLevel != levels[c.from.Version] || before.Running.Total == 0 || after.Running.Total <= before.Running.Total {
+		c.t.Errorf("%+v became %+v; want the same first level, and more running time", before, after)
+	}
 }
 
 // storeLevel9 makes the level9Records.

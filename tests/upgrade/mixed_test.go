@@ -12,12 +12,11 @@ import (
 	"rolekey/tools/cli"
 )
 
-// TestRemovalBetweenReleases: 0.3.0 decides by the wording of answers, and later releases by their
-// members. No mixture of commands, master and node reports a false success or a false alarm.
+// TestRemovalBetweenReleases: no mixture of commands, master and node of this checkout and the previous
+// release reports a false success or a false alarm.
 func TestRemovalBetweenReleases(t *testing.T) {
 	suite.Require(t, suite.Systems)
-	all := Releases()
-	c := up(t, all[slices.IndexFunc(all, func(r Release) bool { return r.Version == "0.3.0" })], 2)
+	c := up(t, findPrevious(), 2)
 	c.wants("gnt-cluster", "modify", "--candidate-pool-size", "1")
 	c.wants("gnt-node", "modify", "--master-candidate=no", "node2") // so node1 is a majority
 	c.addPeople("alice")

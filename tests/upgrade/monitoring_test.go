@@ -19,7 +19,7 @@ var mayBeAbsent = []string{
 	"ALERTS",                                // made by Prometheus
 	"rolekey_rpc_refusals_total",            // needs a refusal
 	"rolekey_node_unhealthy",                // needs a fault
-	"rolekey_last_backup_timestamp_seconds", // early releases record no backup
+	"rolekey_last_backup_timestamp_seconds", // needs a backup by the current master
 }
 
 // isWatched: the daemons export all that the alerts and the dashboard ask for.

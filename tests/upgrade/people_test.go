@@ -10,10 +10,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 )
 
-// hire makes somebody an administrator, in the way of 0.1.0, and returns the
-// digest of the certificate.
+// hire makes somebody an administrator with a certificate, and returns its digest.
 func (c *lab) hire(name string) string {
 	c.t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -30,6 +30,16 @@ func (c *lab) hire(name string) string {
 		c.t.Fatal(err)
 	}
 	return digest
+}
+
+const authorizedKeys = "root/.ssh/authorized_keys"
+
+// admits returns an error unless root's authorized_keys on a node has the key, or lacks it.
+func (c *lab) admits(node, key string, want bool) error {
+	if text := c.read(node, authorizedKeys); strings.Contains(text, key) != want {
+		return fmt.Errorf("%s must have the key %s: %t, but has:\n%s", node, key, want, text)
+	}
+	return nil
 }
 
 // file writes a file that the commands on all nodes can read.

@@ -2,11 +2,11 @@ package upgrade
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"rolekey/cluster"
 	"rolekey/internal/input/recipients/keytest"
 	"rolekey/internal/testing/suite"
 )
@@ -16,11 +16,9 @@ import (
 // brings the cluster back.
 func TestStoredKeyThatCrashes(t *testing.T) {
 	suite.Require(t, suite.Systems)
-	all := Releases()
-	c := up(t, all[slices.IndexFunc(all, func(r Release) bool { return r.Version == "0.2.0" })], 3)
+	c := up(t, listSince("0.2.0")[0], 3)
 	carol := keytest.NewPGP(t, "carol", 4, time.Now().Add(-time.Hour))
 	c.furnish()
-	c.write("node3", holdFile, "") // it is rolled back at the end
 	c.wants("gnt-cluster", "admin", "add", "dave", "--recipient", keytest.UselessAge, "--submit")
 	_ = c.try("gnt-cluster", "admin", "add", "carol", "--recipient", c.file("carol.asc", []byte(carol.Public())), "--submit") // the panic may take the answer
 	c.await("the panic", func() error { return lacks(c.readLogs(), "nil pointer dereference") })
@@ -37,6 +35,7 @@ func TestStoredKeyThatCrashes(t *testing.T) {
 	for _, node := range c.names() {
 		c.await("carol's copy on "+node, func() error { return c.unlockAs("carol", carol, node) })
 	}
+	c.levelIs(cluster.FeatureLevel)
 	c.await("a backup", func() error {
 		out, err := c.onMaster("gnt-cluster", "backup", c.file("backup", nil))
 		return cmp.Or(err, lacks(out, "Encrypted to carol"), lacks(out, "Not encrypted to dave"))
@@ -47,13 +46,6 @@ func TestStoredKeyThatCrashes(t *testing.T) {
 	})
 	c.wants("gnt-cluster", "admin", "remove", "carol")
 	c.wants("gnt-cluster", "admin", "remove", "dave")
-
-	// Such a key, stored by this release, does no harm to a candidate that runs the old one.
-	c.wants("gnt-cluster", "admin", "add", "carol", "--recipient", c.file("carol.asc", []byte(carol.Public())))
-	c.wants("gnt-cluster", "admin", "add", "erin", "--recipient", c.person.identity.Recipient().String())
-	c.install("node3", c.oldBin)
-	c.wantPendingIf(true, "gnt-cluster", "admin", "remove", "erin")
-	c.await("the old release leaves carol out", func() error { return lacks(c.read("node3", masterdLog), "damaged or not complete") })
 	if now := strings.Count(c.readLogs(), "nil pointer dereference"); now != panics {
 		t.Errorf("%d panics after the upgrade", now-panics)
 	}

@@ -42,12 +42,6 @@ func Programs(t testing.TB, top, version string) string {
 	return ""
 }
 
-// Previous returns the Programs of 0.1.0.
-func Previous(t testing.TB, top string) string {
-	t.Helper()
-	return Programs(t, top, "0.1.0")
-}
-
 // buildScript builds commit $4 of the checkout $1 in the folder $2 with that release's own
 // Makefile, as version $5, and moves the programs to $3.
 const buildScript = `set -euo pipefail; rm -rf "$2"; mkdir -p "$2"; git -C "$1" archive "$4" | tar -x -C "$2"

@@ -17,16 +17,11 @@ cp releases release.go {released,commands,exits,rapi}_test.go "$src/tests/upgrad
 cp "testdata/$version"/*.toml "$lists/"
 cp -r ../../internal/testing/{checkout,suite} "$src/internal/testing/"
 make -C "$src" build
-# Before 0.5.0, the Makefile builds only into bin.
-grep -q "^BIN :=" "$src/Makefile" || { mkdir "$src/bin/test" && ln -s .. "$src/bin/test/programs"; }
 ROLEKEY_RELEASED=$version go -C "$src" test -vet=off -count=1 -run TestReleased ./tests/upgrade
 cp "$lists"/* "testdata/$version/"
 
 if [ "$(tail -n 1 releases)" = "$version $commit" ]; then
 	cp ../../tools/cli/optionsrecord_test.go "$src/tools/cli/"
-	if [ "$version" = 0.2.0 ]; then # that release has other names for two private functions
-		sed -i 's/allowAbbreviations(/abbreviate(/; s/prepareProgram(/prepare(/' "$src/tools/cli/optionsrecord_test.go"
-	fi
 	ROLEKEY_RECORD_OPTIONS=$src/options go -C "$src" test -vet=off -count=1 -run TestRecordOptions ./tools/cli
 	echo "# Release $version. Written by tests/upgrade/released.sh." | cat - "$src/options" >../../tools/cli/optionsreleased.txt
 fi

@@ -14,16 +14,31 @@ import (
 	"rolekey/rpc"
 )
 
-// forReleases runs a test for each release. While released.sh writes the lists of the release that
-// ROLEKEY_RELEASED names, it runs for that one alone.
-func forReleases(t *testing.T, test func(t *testing.T, r Release)) {
+// forReleases runs a test for each of the releases. While released.sh writes the lists of the release
+// that ROLEKEY_RELEASED names, it runs for that one alone.
+func forReleases(t *testing.T, releases []Release, test func(t *testing.T, r Release)) {
 	t.Helper()
-	for _, r := range Releases() {
+	for _, r := range releases {
 		if !writing() || os.Getenv("ROLEKEY_RELEASED") == r.Version {
 			t.Run(r.Version, func(t *testing.T) { test(t, r) })
 		}
 	}
 }
+
+// findPrevious returns the latest release, with which the daemons and clients of this checkout work.
+func findPrevious() Release {
+	all := Releases()
+	return all[len(all)-1]
+}
+
+// listSince returns the release with this version, and all later ones.
+func listSince(version string) []Release {
+	all := Releases()
+	return all[slices.IndexFunc(all, func(r Release) bool { return r.Version == version }):]
+}
+
+// firstPromised is the oldest release whose commands, exit codes, JSON and remote API must keep working.
+const firstPromised = "0.9.0"
 
 func writing() bool { return os.Getenv("ROLEKEY_RELEASED") != "" }
 
@@ -45,10 +60,10 @@ func (r Release) compare(t *testing.T, name string, have []string) {
 	}
 }
 
-// released compares the current state with a list of each release.
+// released compares the current state with a list of each release from firstPromised on.
 func released(t *testing.T, name string, have []string) {
 	t.Helper()
-	forReleases(t, func(t *testing.T, r Release) { r.compare(t, name, have) })
+	forReleases(t, listSince(firstPromised), func(t *testing.T, r Release) { r.compare(t, name, have) })
 }
 
 // lines reads a list.
@@ -61,7 +76,7 @@ func (r Release) lines(t *testing.T, name string) []string {
 	return strings.Split(strings.TrimSpace(string(text)), "\n")
 }
 
-// TestReleasedCalls: nodes of both releases find each other's methods, which must not
+// TestReleasedCalls: nodes of this checkout and of the previous release find each other's methods, which must not
 // require a higher tier than before.
 func TestReleasedCalls(t *testing.T) {
 	var have []string
@@ -72,12 +87,12 @@ func TestReleasedCalls(t *testing.T) {
 			}
 		}
 	}
-	released(t, "rpc", have)
+	forReleases(t, []Release{findPrevious()}, func(t *testing.T, r Release) { r.compare(t, "rpc", have) })
 }
 
 // TestReleasedConfiguration: configuration files with all old keys are accepted and have
 // the same meaning.
-func TestReleasedConfiguration(t *testing.T) { forReleases(t, checkConfiguration) }
+func TestReleasedConfiguration(t *testing.T) { forReleases(t, Releases(), checkConfiguration) }
 
 func checkConfiguration(t *testing.T, r Release) {
 	at := paths.Layout{Root: t.TempDir()}

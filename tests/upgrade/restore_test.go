@@ -18,6 +18,9 @@ func TestSurvivorFollowsOldBackup(t *testing.T) {
 	suite.Require(t, suite.Systems)
 	for _, from := range Releases() {
 		for _, held := range []bool{false, true} {
+			if held && from != findPrevious() {
+				continue // a cluster that is held at a lower level makes no changes
+			}
 			t.Run(fmt.Sprintf("%s/held=%t", from.Version, held), func(t *testing.T) {
 				c := prepareLab(t, from, 4)
 				c.bringUp("--init-arg=--recovery-recipient", "--init-arg="+c.person.identity.Recipient().String())
@@ -37,9 +40,7 @@ func (c *lab) restoreWithSurvivor(held bool) {
 		level = levels[c.from.Version]
 		c.write("node4", holdFile, "")
 	}
-	for _, node := range []string{"node4", "node3", "node2", "node1"} {
-		c.install(node, c.newBin)
-	}
+	c.upgradeStopped(c.names()...)
 	c.levelIs(level)
 	c.wants("gnt-cluster", "admin", "remove", "alice")
 	c.wants("gnt-cluster", "renew-crypto", "--new-cluster-certificate", "--new-signing-keys", "--force")
@@ -57,9 +58,10 @@ func (c *lab) restoreWithSurvivor(held bool) {
 	if held {
 		c.levelIs(level)
 	}
+	c.awaitMinLevel()
 	c.checkFurniture("node4")
-	if out, err := c.onMaster("gnt-cluster", "admin", "list", "--json"); err != nil || level > levels["0.1.0"] && strings.Contains(out, digest) {
-		c.t.Errorf("alice is back: %v\n%s", err, out) // the maps of 0.1.0 say nothing about people
+	if out, err := c.onMaster("gnt-cluster", "admin", "list", "--json"); err != nil || strings.Contains(out, digest) {
+		c.t.Errorf("alice is back: %v\n%s", err, out)
 	}
 	c.runOnMaster(cli.ExitPending, "gnt-node", "remove", "node2") // node3 does not answer
 	c.wants("gnt-node", "remove", "node3")

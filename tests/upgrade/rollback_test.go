@@ -12,21 +12,6 @@ import (
 
 const holdFile = "etc/rolekey/hold-feature-level"
 
-// TestRollback: a regular node has the file from before its upgrade. The level stays when all nodes
-// are upgraded, also when that node is dead and offline and the master changes. The earlier release
-// then takes over all that the new one has written. Meanwhile a cluster of 0.2.0 refuses all that
-// needs level 7. At last the level rises, without a node of 0.2.0 that is offline.
-//
-// The rows "in use" have systemd, without which a node stores little about logins and units.
-func TestRollback(t *testing.T) {
-	forReleases(t, rollBack)
-	for _, r := range Releases() {
-		if levels[r.Version] >= 8 { // earlier releases do not record logins
-			t.Run(r.Version+" in use", func(t *testing.T) { rollBackInUse(t, r) })
-		}
-	}
-}
-
 // refusedFile matches a line in which a daemon says that it cannot decode a file.
 var refusedFile = regexp.MustCompile(`.*(/var/lib/rolekey/\S+: (json:|.*upgrade this node)|\.json: |damaged).*`)
 
@@ -34,32 +19,21 @@ var refusedFile = regexp.MustCompile(`.*(/var/lib/rolekey/\S+: (json:|.*upgrade 
 func wantNoRefusedFile(t *testing.T, r Release, log string) {
 	t.Helper()
 	for _, line := range refusedFile.FindAllString(log, -1) {
-		// 0.4.0 and 0.5.0 need this member; see "From 0.3.0" in docs/upgrade.rst.
-		if r.Version != "0.3.0" || !strings.Contains(line, `logins.json: json: unknown field \"logins\"`) {
-			t.Errorf("%s refuses a file: %s", r.Version, line)
-		}
+		t.Errorf("%s refuses a file: %s", r.Version, line)
 	}
 }
 
-func rollBack(t *testing.T, from Release) {
-	limitCITo(t, findNewestRelease(cluster.FeatureLevel-1), from) // only a level that could rise can be held
+// TestRollback: a regular node has the file from before its upgrade. The level stays when all nodes
+// are upgraded, also when that node is dead and offline and the master changes. The previous release
+// then takes over all that the new one has written. At last the level rises.
+func TestRollback(t *testing.T) {
+	from := findPrevious()
 	c := up(t, from, 4)
 	c.settleRoles()
 	c.furnish()
 	c.write("node4", holdFile, "")
-	c.install("node4", c.newBin)
-	lacksLevel7 := c.hasPeople() && !c.hasScopes()
-	if from.Version == "0.1.0" {
-		c.holdAgainst("0.2.0")
-	} else if lacksLevel7 {
-		c.checkLevel7IsRefused() // by a master of the old release
-		c.checkLaterPathsAreNamed()
-	}
-	c.installAll(c.newBin, "node3", "node2", "node1")
+	c.installAll(c.newBin, "node4", "node3", "node2", "node1")
 	c.shows("gnt-cluster info", "feature level held by:\n    - node4.example")
-	if lacksLevel7 {
-		c.checkLevel7IsRefused()
-	}
 	if c.beganBelowNewestLevel() {
 		c.wantCleanVerify(fmt.Sprintf("the feature level is held at %d by /%s on node4.example", levels[from.Version], holdFile))
 		c.holdWhileDead("node4")
@@ -74,24 +48,12 @@ func rollBack(t *testing.T, from Release) {
 		wantNoRefusedFile(t, from, c.read(node, nodedLog)+c.read(node, masterdLog))
 	}
 	c.wants("gnt-cluster", "backup", "--verify", backup, "--identity", c.person.identityFile)
-	if c.checkFurniture(c.names()...); c.hasPeople() {
-		c.await("carol's key", func() error { return lacks(c.read("node2", "root/.ssh/authorized_keys"), carol) })
-		c.wants("gnt-cluster", "admin", "remove", "carol", "--yes-do-it")
-	}
+	c.checkFurniture(c.names()...)
+	c.await("carol's key", func() error { return c.admits("node2", carol, true) })
+	c.wants("gnt-cluster", "admin", "remove", "carol", "--yes-do-it")
 
-	if !lacksLevel7 {
-		c.installAll(c.newBin, "node4", "node3", "node2", "node1")
-		c.endHold("node4")
-		return
-	}
-	behind, other := "node3", "node2"
-	if c.master() == behind {
-		behind, other = other, behind
-	}
-	erin := c.leaveBehind(behind)
-	c.installAll(c.newBin, "node4", other, "node1")
+	c.installAll(c.newBin, "node4", "node3", "node2", "node1")
 	c.endHold("node4")
-	c.catchUp(behind, erin, c.scopeWithout(behind, erin))
 }
 
 // endHold removes the file from a node, and waits until the level has risen.
@@ -119,14 +81,6 @@ func (c *lab) installAll(bin string, nodes ...string) {
 	for _, node := range nodes {
 		c.install(node, bin)
 	}
-}
-
-// holdAgainst gives the candidates a release that knows a higher level than the cluster has, and
-// nothing of the file.
-func (c *lab) holdAgainst(version string) {
-	c.t.Helper()
-	c.installAll(Programs(c.t, top(c.t), version), "node3", "node2", "node1")
-	c.failOverAndHold("node4")
 }
 
 // holdWhileDead checks that a new master knows of the hold of a node that it has never heard.
@@ -179,9 +133,6 @@ func (c *lab) changeAll() (carol string) {
 	c.wants("gnt-node", "modify", "-C", "yes", "node4")
 	c.wants("gnt-node", "modify", "-C", "no", "node4")
 	c.wants("gnt-cluster", "renew-crypto", "--new-node-certificates", "--new-ssh-keys", "--force")
-	if !c.hasPeople() {
-		return ""
-	}
 	carol = c.newSSHKey()
 	key := c.file("carol.pub", []byte(carol+" carol@desk\n"))
 	c.wants("gnt-cluster", "admin", "add", "carol", "--ssh-key", key, "--until", "30d")

@@ -28,34 +28,33 @@ type team struct {
 // force during the upgrade, after a rollback and after the level has risen. The new release then
 // continues each of them, and restores the old one's backup.
 func TestUpgradeWithTeam(t *testing.T) {
-	forReleasesWithLevel(t, 7, func(c *lab) {
-		c.settleRoles()
-		digest := c.hire("alice")
-		c.furnish() // autolock begins a rotation, which waits because the grant has no unit
-		m := c.foundTeam()
-		backup := c.backUp("old.backup")
-		c.write("node4", holdFile, "")
+	c := up(t, findPrevious(), 4)
+	c.settleRoles()
+	digest := c.hire("alice")
+	c.furnish() // autolock begins a rotation, which waits because the grant has no unit
+	m := c.foundTeam()
+	backup := c.backUp("old.backup")
+	c.write("node4", holdFile, "")
 
-		c.installAll(c.newBin, "node4", "node2")
-		c.wants("gnt-cluster", "renew-crypto", "--new-node-certificates", "--force") // the roster changes in its pins alone
-		m.checkUnchanged()
-		c.installAll(c.newBin, "node3", "node1")
-		m.checkUnchanged()
-		c.installAll(c.oldBin, "node4", "node3", "node2", "node1")
-		m.checkUnchanged()
-		c.installAll(c.newBin, "node4", "node3", "node2", "node1")
-		c.endHold("node4")
-		m.checkUnchanged()
+	c.installAll(c.newBin, "node4", "node2")
+	c.wants("gnt-cluster", "renew-crypto", "--new-node-certificates", "--force") // the roster changes in its pins alone
+	m.checkUnchanged()
+	c.installAll(c.newBin, "node3", "node1")
+	m.checkUnchanged()
+	c.installAll(c.oldBin, "node4", "node3", "node2", "node1")
+	m.checkUnchanged()
+	c.installAll(c.newBin, "node4", "node3", "node2", "node1")
+	c.endHold("node4")
+	m.checkUnchanged()
 
-		m.continueTeamFile()
-		m.undoDenial()
-		m.endScope()
-		c.finishRotation()
+	m.continueTeamFile()
+	m.undoDenial()
+	m.endScope()
+	c.finishRotation()
 
-		c.restore(backup, digest)
-		c.shows("gnt-cluster admin show dana --json", "tag:db")
-		c.check(cmp.Or(c.admits("node1", m.dana, false), c.admits("node1", m.frank, false)))
-	})
+	c.restore(backup, digest)
+	c.shows("gnt-cluster admin show dana --json", "tag:db")
+	c.check(cmp.Or(c.admits("node1", m.dana, false), c.admits("node1", m.frank, false)))
 }
 
 func formatPerson(name, key string, limits ...string) string {

@@ -14,7 +14,6 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/waittest"
 	"rolekey/tools/cli"
 )
@@ -22,20 +21,18 @@ import (
 // levels are the newest feature levels that the releases know.
 var levels = map[string]int{"0.1.0": 3, "0.2.0": 6, "0.3.0": 7, "0.4.0": 8, "0.5.0": 9, "0.6.0": 10, "0.7.0": 11, "0.8.0": 12, "0.9.0": 13}
 
-// TestRollingUpgrade upgrades the nodes of a running cluster one by one while roles change.
-// Features of the new release stay off until all nodes are upgraded. If the level rises, a candidate
-// that is then downgraded refuses to take part, and returns when it is upgraded again. At last the
-// new release restores a backup of the old one.
-func TestRollingUpgrade(t *testing.T) { forReleases(t, rollUpgrade) }
-
-func rollUpgrade(t *testing.T, from Release) {
-	suite.KeepInCI(t, writing() || from == Releases()[0] || from == findNewestRelease(cluster.FeatureLevel))
+// TestRollingUpgrade upgrades the nodes of a running cluster of the previous release one by one while
+// roles change. Features of the new release stay off until all nodes are upgraded. If the level rises, a
+// candidate that is then downgraded refuses to take part, and returns when it is upgraded again. At last
+// the new release restores a backup of the old one.
+func TestRollingUpgrade(t *testing.T) {
+	from := findPrevious()
 	c := up(t, from, 4)
 	c.settleRoles()
 	digest := c.hire("alice")
 	c.furnish()
 	if writing() {
-		from.compare(t, "json", c.printed())
+		released(t, "json", c.printed())
 		return
 	}
 	backup := c.backUp("old.backup")
@@ -52,8 +49,8 @@ func rollUpgrade(t *testing.T, from Release) {
 		c.downgrade("node3")
 	}
 	c.wantCleanVerify()
-	from.compare(t, "json", c.printed())
-	c.useNewFeatures(digest)
+	released(t, "json", c.printed())
+	c.makeChanges(digest)
 	c.restore(backup, digest)
 }
 
@@ -73,8 +70,8 @@ func (c *lab) settleRoles() {
 	}
 }
 
-// useNewFeatures uses what needs a higher feature level than 0.1.0 has.
-func (c *lab) useNewFeatures(digest string) {
+// makeChanges makes changes of several kinds, and checks that the metrics are complete.
+func (c *lab) makeChanges(digest string) {
 	c.t.Helper()
 	c.wants("gnt-cluster", "modify", "--ssh-key-type", "ecdsa") // needs noded of every candidate
 	c.wants("gnt-cluster", "modify", "--candidate-pool-size", "4", "--failover-by", "master")
@@ -102,17 +99,13 @@ func (c *lab) downgrade(node string) {
 	c.must("stop", node)
 	c.release(node, c.oldBin)
 	_ = c.cluster("start", node) // its daemons may end before they are ready
-	log, says := masterdLog, "upgrade this node"
-	if !c.hasPeople() {
-		log, says = nodedLog, "is unknown here" // without a map, masterd has no role
-	}
 	c.await("the old release refuses the state", func() error {
 		_ = c.unlock(node) // masterd ends when it has read its log
-		return lacks(c.read(node, log), says)
+		return lacks(c.read(node, masterdLog), "upgrade this node")
 	})
 	c.await("verify advises an upgrade", func() error { return c.advisesUpgrade(node) })
 	for _, drained := range []string{"yes", "no"} {
-		c.wantPendingIf(!c.hasPeople(), "gnt-node", "modify", "-D", drained, "node4") // only 0.1.0 cannot read the map
+		c.wants("gnt-node", "modify", "-D", drained, "node4")
 	}
 	c.install(node, c.newBin)
 }
@@ -178,22 +171,25 @@ func (c *lab) level(want int) error { return c.levelOn(c.master(), want) }
 
 // levelOn checks the feature level in the state of a candidate.
 func (c *lab) levelOn(node string, want int) error {
+	level, err := c.readLevel(node)
+	if err == nil && level != want {
+		return fmt.Errorf("feature level %d, want %d", level, want)
+	}
+	return err
+}
+
+func (c *lab) readLevel(node string) (int, error) {
 	out, err := c.on(node, "gnt-cluster", "info", "--json")
 	if err != nil {
-		return err
+		return 0, err
 	}
 	var info struct {
 		Rolekey struct {
 			Level int `json:"feature_level"`
 		} `json:"rolekey"`
 	}
-	if err := json.Unmarshal([]byte(out), &info); err != nil {
-		return err
-	}
-	if info.Rolekey.Level != want {
-		return fmt.Errorf("feature level %d, want %d", info.Rolekey.Level, want)
-	}
-	return nil
+	err = json.Unmarshal([]byte(document.FindString(out)), &info)
+	return info.Rolekey.Level, err
 }
 
 func (c *lab) levelIs(want int) {
@@ -226,8 +222,7 @@ func (c *lab) fresh(node string) error {
 	return fmt.Errorf("%s does not hold the newest map, fresh", node)
 }
 
-// settingsEverywhere checks that all nodes have the settings that exist from feature
-// level 2 on.
+// settingsEverywhere checks that all nodes have the cluster's name from the roster's settings.
 func (c *lab) settingsEverywhere() error {
 	for i := 1; i <= c.nodes; i++ {
 		path := filepath.Join(c.root(fmt.Sprintf("node%d", i)), "var/lib/rolekey/ssconf_cluster_name")

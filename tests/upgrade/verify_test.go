@@ -8,7 +8,7 @@ import (
 )
 
 // wantCleanVerify waits until no work is pending, and runs verify once. It must succeed and print
-// all of want. All nodes must run this checkout, because releases up to 0.3.0 report no pending work.
+// all of want.
 func (c *lab) wantCleanVerify(want ...string) {
 	c.t.Helper()
 	c.await("no pending work", func() error {
