@@ -16,12 +16,18 @@ import (
 // trying for up to ElectionLimit.
 func (c *Client) locateMaster(ctx context.Context) error {
 	err := Retry(ctx, func(bool) error {
+		first := c.URL()
 		err := c.followMasterURL(ctx)
 		inElection := errors.As(err, new(*notActiveMasterError))
 		if !inElection && (!IsRetryable(err) || !c.answered.Load()) {
 			return err
 		}
 
+		// One of the user's URLs may have answered in place of a dead candidate. Continue after that
+		// candidate, or the search would alternate between the two and never reach the others.
+		if slices.Contains(c.candidates, first) {
+			c.SetURL(first)
+		}
 		c.leaveServer()
 		return MarkRetryable(cluster.Errorf(cluster.CodeNoQuorum, "No master in office was reached within %s\n%v", ElectionLimit, err), ElectionLimit)
 	})

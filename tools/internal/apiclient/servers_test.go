@@ -123,3 +123,22 @@ func TestUnknownCAIsReportedForItsOwnURL(t *testing.T) {
 		t.Errorf("got %v, want %q", err, want)
 	}
 }
+
+// TestSearchPassesDeadCandidate: the user's server cannot lead to the master, and the candidate after it
+// is down.
+func TestSearchPassesDeadCandidate(t *testing.T) {
+	follower := serveAPI(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/2/info" {
+			fmt.Fprint(w, "{}")
+			return
+		}
+		refuseWith(wire.Error{Reason: cluster.CodeNotMaster, Node: "node3"})(w, r)
+	})
+	master := serveAPI(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"rolekey":{"ready":true}}`) })
+
+	c := newListClient(t, follower)
+	c.candidates = []string{follower, closedURL, master}
+	if err := c.locateMaster(t.Context()); err != nil || c.URL() != master {
+		t.Errorf("the search ends at %s with %v, want %s", c.URL(), err, master)
+	}
+}
