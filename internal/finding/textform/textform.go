@@ -344,16 +344,6 @@ func IsAlreadyMaster(text string) bool { return strings.HasSuffix(text, "is alre
 
 // The following formats are used in the errors of commands, and in the calls of "rolekey ganeti".
 
-// IsUnknownPath reports whether an error message of the remote API means that the server's release does
-// not support the requested path.
-func IsUnknownPath(message string) bool { return message == "Not Found" }
-
-// IsUnknownCommand takes the output of a rolekey program, and reports whether the output says that the
-// program lacks the given subcommand.
-func IsUnknownCommand(said, command string) bool {
-	return strings.Contains(said, `unknown command "`+command+`"`)
-}
-
 // obstacleSeparator separates the problem from its remedy when a Ganeti node reports why Rolekey cannot
 // adopt it.
 const obstacleSeparator = "; remedy: "
