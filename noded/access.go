@@ -21,9 +21,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-// Time limits for an access report. Masters of all releases wait 5 s for the report, and then treat the
-// whole node as unreachable. So the node answers earlier, and reports any unfinished check as not
-// performed.
+// Time limits for an access report. The master waits 5 s for the report, and then treats the whole node
+// as unreachable. So the node answers earlier, and reports any unfinished check as not performed.
 const (
 	accessReportTime = 4500 * time.Millisecond
 	// minSearchTime is the time reserved for the search for revoked keys, even if the other checks

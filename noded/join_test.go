@@ -230,16 +230,8 @@ func TestJoinByWayOfCandidate(t *testing.T) {
 	}
 }
 
-// During an election nobody is master; joining waits for a while. A master of 0.6.0
-// reports the end of its leadership as an internal error.
+// During an election nobody is master; joining waits for a while.
 func TestJoinDuringElection(t *testing.T) {
-	t.Parallel()
-	for _, code := range []cluster.Code{cluster.CodeNoQuorum, cluster.CodeInternal} {
-		t.Run(string(code), func(t *testing.T) { joinAfterRefusal(t, code) })
-	}
-}
-
-func joinAfterRefusal(t *testing.T, code cluster.Code) {
 	t.Parallel()
 	w, _ := founded(t)
 	h := newHost(t)
@@ -248,7 +240,7 @@ func joinAfterRefusal(t *testing.T, code cluster.Code) {
 	tries := 0
 	w.refuse = func() error {
 		if tries++; tries == 1 {
-			return cluster.Errorf(code, "no master at present")
+			return cluster.Errorf(cluster.CodeNoQuorum, "no master at present")
 		}
 		return nil
 	}

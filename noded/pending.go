@@ -11,8 +11,8 @@ import (
 )
 
 // listPending returns the background work that this machine's daemons have not finished yet. The result
-// is never nil, so that a client can distinguish "nothing pending" from the reply of an older release
-// that does not report pending work.
+// is never nil, so that a client can distinguish "nothing pending" from a reply that does not list
+// pending work.
 func (d *Daemon) listPending(ctx context.Context) []pending.Work {
 	list := []pending.Work{}
 	m := d.runningMember()

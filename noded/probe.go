@@ -7,7 +7,6 @@ import (
 	"net/http"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/probe"
 	"rolekey/internal/slack"
 	"rolekey/noded/internal/noderef"
@@ -48,10 +47,6 @@ func (m *member) probeAsCandidate(ctx context.Context, to probe.Target) (result 
 	}
 
 	err = m.callMasterd(ctx, http.MethodPost, probe.Path, to, &result)
-	if err != nil && textform.IsUnknownLocalCall(err) {
-		return result, cluster.Errorf(cluster.CodeUnavailable, "the running masterd is too old for this command").
-			WithHint("restart it with systemctl restart rolekey-masterd")
-	}
 	return result, err
 }
 

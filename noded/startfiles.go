@@ -45,15 +45,17 @@ func (m *member) checkStartFiles(ctx context.Context) *startfiles.Report {
 
 func (m *member) checkMasterdFiles(ctx context.Context) *startfiles.Report {
 	reply, err := m.askMasterdFiles(ctx)
-	switch {
-	case err != nil && m.candidate(m.view()):
-		return &startfiles.Report{Unchecked: "masterd has not compared its files: " + err.Error()}
-	case reply.StartFiles == nil:
-		// Either masterd's release is too old for this check, or masterd did not answer. A missing
-		// answer is harmless here, because this node is not a candidate and does not need masterd.
-		return &startfiles.Report{OlderMasterd: err == nil}
+	if err == nil && reply.StartFiles == nil {
+		err = errors.New("its reply has no report")
 	}
-	return reply.StartFiles
+
+	switch {
+	case err == nil:
+		return reply.StartFiles
+	case m.candidate(m.view()):
+		return &startfiles.Report{Unchecked: "masterd has not compared its files: " + err.Error()}
+	}
+	return &startfiles.Report{} // only a candidate needs masterd
 }
 
 // askMasterdFiles has masterd compare its files on disk with its state in memory.

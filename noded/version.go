@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/buildinfo"
@@ -29,27 +28,7 @@ func (m *member) serveVersion(_ context.Context, q *rpc.Request) (any, error) {
 	if q.Grant.Tier > rpc.TierOpen {
 		v.Instance = m.instance.id
 	}
-	if v.HoldsLevel {
-		v.Features = heldLevel(m.view())
-		v.Knows = cluster.FeatureLevel
-	}
 	return v, nil
-}
-
-// heldLevel returns the feature level that this node reports in order to keep the cluster at its
-// current level. Masters of releases 0.1.0 and 0.2.0 raise the cluster to the lowest level that any
-// node reports. But they refuse a node that reports less than the cluster's level.
-//
-// noded can infer the cluster's level only from the format of the current map. To avoid being refused,
-// it reports the highest level that uses this format.
-func heldLevel(v *candmap.View) int {
-	switch {
-	case v.Map == nil || v.Map.Type() == candmap.MapType:
-		return 3
-	case v.Map.Type() == candmap.MapType2:
-		return 5
-	}
-	return cluster.FeatureLevel // masters that support levels above 6 read the HoldsLevel field instead
 }
 
 // masterdQueryTimeout is the timeout for status queries to masterd, so that a hung masterd does not block "noded

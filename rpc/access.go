@@ -19,8 +19,7 @@ type AccessReport struct {
 	Logins   LoginsReport    `json:"logins"`
 	Denied   []Denial        `json:"denied,omitempty"`
 
-	// Search is the result of looking for keys outside root's key files. It is nil if the node runs
-	// release 0.3.0.
+	// Search is the result of looking for keys outside root's key files.
 	Search *KeySearch `json:"search,omitempty"`
 }
 
@@ -70,12 +69,11 @@ type KeySearch struct {
 	// Notes are human-readable descriptions of what was not tested or searched.
 	Notes []string `json:"notes,omitempty"`
 
-	// NodeKeys is true if the search also covered the keys of nodes. Releases up to 0.4.0 search only
-	// for people's keys.
+	// NodeKeys is always true: the search covers the keys of nodes. A master of release 0.9.0 requires
+	// it.
 	NodeKeys bool `json:"node_keys,omitempty"`
 
-	// Unchecked lists the checks that produced no result. Releases up to 0.4.0 report them only in
-	// Notes.
+	// Unchecked lists the checks that produced no result.
 	Unchecked []unchecked.Check `json:"unchecked,omitempty"`
 }
 
@@ -93,8 +91,7 @@ type KeyOffer struct {
 	Refused bool `json:"refused,omitempty"`
 
 	// Inconclusive is true if all sshd listeners refused the key, but one of them also refuses a valid
-	// key, so that the refusal proves nothing. Repeating the test would not help. Releases up to 0.7.0
-	// never set it.
+	// key, so that the refusal proves nothing. Repeating the test would not help.
 	Inconclusive bool `json:"inconclusive,omitempty"`
 }
 

@@ -2,8 +2,7 @@ package rpc
 
 import "rolekey/internal/finding"
 
-// LocalCheck is the path at which noded checks its machine for configuration problems. Release 0.2 does
-// not support it.
+// LocalCheck is the path at which noded checks its machine for configuration problems.
 const LocalCheck = "/local/v1/check" // noded, POST CheckRequest -> CheckReply
 
 // CheckRequest holds the settings of the cluster that the checked machine is going to join. A machine
@@ -64,8 +63,7 @@ type CheckReply struct {
 	// Skipped lists the checks that do not apply to this machine.
 	Skipped []CheckOmission `json:"skipped"`
 
-	// Report repeats Findings in the format of package finding, which all commands share. Releases up
-	// to 0.3.0 do not send it.
+	// Report repeats Findings in the format of package finding, which all commands share.
 	Report finding.List `json:"report"`
 
 	// Inventory is a human-readable list of a node's sshd listeners and of root's SSH sessions.

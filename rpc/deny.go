@@ -44,7 +44,7 @@ type DenyReply struct {
 	// Problems are human-readable reasons why the request has not taken full effect.
 	Problems []string `json:"problems"`
 
-	// Findings repeats Problems in structured form. Releases up to 0.3.0 do not send it.
+	// Findings repeats Problems in structured form.
 	Findings finding.List `json:"findings,omitempty"`
 }
 
@@ -60,7 +60,6 @@ type StatusReply struct {
 	// has the parameter pending=1.
 	Pending []pending.Work `json:"pending,omitzero"`
 
-	// Findings repeats LocalStatusReply.Problem in structured form. Releases up to 0.3.0 do not send
-	// it.
+	// Findings repeats LocalStatusReply.Problem in structured form.
 	Findings finding.List `json:"findings,omitempty"`
 }

@@ -69,8 +69,7 @@ type NodeFacts struct {
 	// because a command supplied by a node must not be run on the master.
 	Machine []CheckFinding `json:"machine,omitempty"`
 
-	// StartFiles reports whether the files that the daemons need for a restart are intact. Releases up
-	// to 0.6.0 do not send it.
+	// StartFiles reports whether the files that the daemons need for a restart are intact.
 	StartFiles *startfiles.Report `json:"start_files,omitempty"`
 }
 

@@ -58,9 +58,7 @@ type GrantCSR struct {
 type GrantCertsReply struct {
 	Certificates [][]byte `json:"certificates"`
 
-	// Time is the master's current time. Masters of releases up to 0.4.0 omit this field. Such masters
-	// answer a repeated request with the same certificates, even if the certificates are dated in the
-	// future.
+	// Time is the master's current time.
 	Time time.Time `json:"time,omitzero"`
 }
 
@@ -74,15 +72,14 @@ type GrantsSettleRequest struct {
 	WaitMS int64          `json:"wait_ms"` // maximum wait in milliseconds; 0 means reply immediately
 
 	// Units lists additional systemd units to report in GrantsReport.Services, up to MaxAskedUnits,
-	// separated by spaces. Releases before 0.3.0 refuse a request with this field.
+	// separated by spaces.
 	Units string `json:"units,omitempty"`
 
-	// SendTrust asks the node to fill in GrantsReport.Authorities. Releases before 0.3.0 refuse a
-	// request with this field.
+	// SendTrust asks the node to fill in GrantsReport.Authorities.
 	SendTrust bool `json:"send_trust,omitempty"`
 
 	// Check asks the node to connect to its services and report their certificates in
-	// GrantReport.Presented. Releases before 0.4.0 refuse a request with this field.
+	// GrantReport.Presented.
 	Check bool `json:"check,omitempty"`
 }
 
@@ -107,12 +104,10 @@ type GrantsReport struct {
 	// are.
 	Problem string `json:"problem,omitempty"`
 
-	// Services has the state of every systemd unit that the node's grants refer to. Releases before
-	// 0.3.0 do not send it.
+	// Services has the state of every systemd unit that the node's grants refer to.
 	Services []ServiceReport `json:"services,omitempty"`
 
-	// Roots lists the root certificates of every grant that has a ca.pem on disk. Releases before 0.3.0
-	// do not send it.
+	// Roots lists the root certificates of every grant that has a ca.pem on disk.
 	Roots []RootsReport `json:"roots,omitempty"`
 
 	// Authorities holds the service CAs that the node trusts. It is set only if the request had
@@ -151,7 +146,7 @@ type GrantReport struct {
 
 	// Unanswered is set together with Unchecked if the checked port sent nothing, or did not finish the
 	// TLS handshake in time. The service may then still be using an old certificate. The field
-	// distinguishes this case from a port that does not speak TLS. Releases up to 0.4.0 do not send it.
+	// distinguishes this case from a port that does not speak TLS.
 	Unanswered bool `json:"unanswered,omitempty"`
 }
 
@@ -176,8 +171,7 @@ type RootsReport struct {
 
 	// Requested holds the CA subjects (as in x509.Certificate.RawSubject) that the service listed when
 	// it asked for a client certificate, in the TLS handshake made for GrantReport.Presented. They may
-	// include removed root certificates and unrelated CAs. An empty list proves nothing. Releases up to
-	// 0.4.0 do not send it.
+	// include removed root certificates and unrelated CAs. An empty list proves nothing.
 	Requested [][]byte `json:"requested,omitempty"`
 
 	// NoClientAuth is true if that handshake completed without a request for a client certificate.
@@ -208,8 +202,6 @@ type ServiceReport struct {
 	// Such a change alone does not trigger a restart.
 	StaleCRL []string `json:"stale_crl,omitempty"`
 
-	// Releases before 0.4.0 do not send the fields below.
-
 	Failed     bool `json:"failed,omitempty"`      // the unit is stopped because it has failed
 	StartLimit bool `json:"start_limit,omitempty"` // the unit has hit systemd's start rate limit
 
@@ -219,9 +211,6 @@ type ServiceReport struct {
 	// Unopened lists the changed credentials for which the unit was reloaded, but with no evidence that
 	// the service uses them.
 	Unopened []UnopenedPart `json:"unopened,omitempty"`
-
-	// Nodes of releases up to 0.4.0 do not send the fields below, and so never confirm that a service
-	// has loaded its files.
 
 	// Confirmed lists the parts of a grant (certificate, roots and so on) that the service is known to
 	// have loaded. It is set only while the unit is active, has a main process and has not failed. The
@@ -260,8 +249,7 @@ const (
 )
 
 // UnopenedPart describes a changed part of a grant, such as the certificate. The systemd unit was
-// reloaded for the change but has not been restarted since, so the service may not have loaded the
-// part. Release 0.4.0 stops reporting a part once any process has opened the part's file.
+// reloaded for the change but has not been restarted since, so the service may not have loaded the part.
 type UnopenedPart struct {
 	Grant string        `json:"grant"`
 	Part  grants.Part   `json:"part"`
@@ -327,6 +315,6 @@ type UnitReport struct {
 	Blocked bool `json:"blocked,omitempty"`
 
 	// FilesGone is true if one of the unit's grants was removed from the node, the reload or restart
-	// after that has failed, and the unit is still running. Releases up to 0.7.0 do not send it.
+	// after that has failed, and the unit is still running.
 	FilesGone bool `json:"files_gone,omitempty"`
 }

@@ -20,7 +20,7 @@ type Instance struct {
 }
 
 // ReadInstance returns the Instance.ID that the calling noded sent. It returns zero if the caller is
-// masterd or runs release 0.3.0, which send none.
+// masterd, which sends none.
 func (q *Request) ReadInstance() cluster.UUID {
 	id, _ := cluster.ParseUUID(q.HTTP.Header.Get(instanceHeader))
 	return id

@@ -116,8 +116,7 @@ type JoinReply struct {
 	// which the node should be reachable.
 	Unreached netip.AddrPort `json:"unreached,omitzero"`
 
-	// Ports holds the node's ports. It is set only together with Unreached, and not by releases up to
-	// 0.4.0.
+	// Ports holds the node's ports. It is set only together with Unreached.
 	Ports cluster.Ports `json:"ports,omitzero"`
 
 	// Replaced describes the machine that this node ran on before. It is set if the node was re-added
@@ -228,7 +227,8 @@ type LocalViewReply struct {
 	Whole bool `json:"whole,omitempty"` // true if Chain does not omit the maps that masterd already has
 
 	// Origin is noded's estimate of when this machine booted (candmap.Lease.Origin). It is sent in the
-	// query parameter "origin", because a masterd of an older release refuses unknown JSON fields.
+	// query parameter "origin", because masterd refuses unknown JSON fields, and that of release 0.9.0
+	// has none for it.
 	Origin time.Time `json:"-"`
 }
 

@@ -6,8 +6,7 @@ import (
 )
 
 // LocalRootKeys is the path at which noded lists the SSH keys that give access to root's account
-// independently of the map. It also works on a machine that is not in a cluster. Release 0.3 does not
-// support it.
+// independently of the map. It also works on a machine that is not in a cluster.
 const LocalRootKeys = "/local/v1/root-keys" // noded, POST LocalRootKeysRequest -> LocalRootKeysReply
 
 // LocalRootKeysRequest lists public keys for noded to test against each sshd on its machine.
@@ -24,7 +23,7 @@ type LocalRootKeysReply struct {
 	Offers  []KeyOffer `json:"offers"`
 
 	// Emergency holds the fingerprints of root's emergency SSH keys, including the keys that only may
-	// open the account. It is nil if noded runs a release before 0.5.0.
+	// open the account.
 	Emergency []string `json:"emergency,omitzero"`
 
 	// Obstacle is one reason why a key does not count as an emergency key, or nil.

@@ -64,7 +64,7 @@ const LocalEnrollTPM = "/local/v1/enroll-tpm"
 // SealedLockKeys are encrypted copies of the key that unlocks a candidate.
 type SealedLockKeys struct {
 	Copies [][]byte `json:"copies"` // each copy is an ASCII-armored encrypted file
-	// People are the names of all who can unlock the candidate. Releases up to 0.8.0 do not send them.
+	// People are the names of all who can unlock the candidate.
 	People []string `json:"people,omitempty"`
 }
 

@@ -15,8 +15,6 @@ type LoginsReport struct {
 	Leftovers   []Leftover      `json:"leftovers,omitempty"`
 	Problems    []string        `json:"problems,omitempty"` // human-readable reasons why the lists may be incomplete
 
-	// Release 0.3.0 does not send the fields below.
-
 	// Unknown lists disconnected sessions that still have processes, and whose login key is unknown.
 	// Their Key is empty.
 	Unknown []Leftover `json:"unknown,omitempty"`
@@ -35,7 +33,7 @@ type LoginsReport struct {
 	// reused after a reboot.
 	Boot string `json:"boot,omitempty"`
 
-	// Unchecked lists the checks that produced no result. Releases up to 0.4.0 do not send it.
+	// Unchecked lists the checks that produced no result.
 	Unchecked []unchecked.Check `json:"unchecked,omitempty"`
 }
 
@@ -83,8 +81,7 @@ type Leftover struct {
 	HasPanes bool `json:"has_panes,omitempty"`
 
 	// Unscoped is true if the processes are outside the systemd scope of any SSH session, so that only
-	// their environment variables indicate their owner. The node never kills such processes. Releases
-	// up to 0.4.0 do not look for them.
+	// their environment variables indicate their owner. The node never kills such processes.
 	Unscoped bool `json:"unscoped,omitempty"`
 }
 
@@ -109,7 +106,7 @@ type LeftoverProcess struct {
 	PID  int    `json:"pid"`
 	Name string `json:"name"`
 
-	// Start is the field starttime of /proc/PID/stat. Releases up to 0.4.0 do not report it.
+	// Start is the field starttime of /proc/PID/stat.
 	Start uint64 `json:"start,omitempty"`
 }
 

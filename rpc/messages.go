@@ -20,12 +20,11 @@ type VersionReply struct {
 	Daemon   string `json:"daemon"`
 
 	// HoldsLevel is true while the node has the file hold-feature-level, which keeps the cluster from
-	// raising its feature level. Masters of earlier releases ignore this field. To hold those masters
-	// back too, the node may report a lower level in Features than it supports.
+	// raising its feature level.
 	HoldsLevel bool `json:"holds_level,omitempty"`
 
-	// Knows is the highest feature level that noded really supports. It is needed because the field
-	// Features may be lower while HoldsLevel is true. A value of 0 means that Features is accurate.
+	// Knows is sent only by a noded of release 0.9.0 or older that holds the level. Such a node may
+	// report a low level in Features, and Knows is then the highest level that it supports.
 	Knows int `json:"knows,omitempty"`
 
 	// NeedsUpgrade is true if noded has received a map or a roster in the format of a newer release.
@@ -42,15 +41,14 @@ type HealthReply struct {
 	Version cluster.Version `json:"version"`
 	Fresh   bool            `json:"fresh"`
 
-	// Hash is the hash of the node's current map. Releases before 0.5.0 do not send it.
+	// Hash is the hash of the node's current map.
 	Hash cluster.Digest `json:"hash,omitzero"`
 
 	// Master is true if the node's current map lists this node as the master. It is meaningful only if
 	// Hash is set.
 	Master bool `json:"master,omitempty"`
 
-	// Time is the node's wall clock, which it uses to decide whether its map's lease has expired. It is
-	// zero if the node's release does not report it.
+	// Time is the node's wall clock, which it uses to decide whether its map's lease has expired.
 	Time time.Time `json:"time,omitzero"`
 
 	// MasterdLocked is true if masterd on this node is waiting for somebody to unlock its keys. It is
@@ -63,8 +61,7 @@ type MapDelivery struct {
 	Maps []candmap.Envelope `json:"maps"`
 	Docs [][]byte           `json:"docs"`
 
-	// Delta is one more map, encoded as its difference from a map that the receiver has. Releases
-	// before 0.3.0 refuse a delivery with this field.
+	// Delta is one more map, encoded as its difference from a map that the receiver has.
 	Delta *MapDelta `json:"delta,omitempty"`
 
 	text func() ([]byte, error)
@@ -114,8 +111,7 @@ type MapAck struct {
 	// time at which noded stops authorizing keys.
 	SSHCommand bool `json:"ssh_command,omitempty"`
 
-	// Resources describes the node's memory, disk and CPUs. It is sent only to candidates, and not by
-	// older releases.
+	// Resources describes the node's memory, disk and CPUs. It is sent only to candidates.
 	Resources *Resources `json:"resources,omitempty"`
 
 	// SSHMissing is true if the map lists SSH keys of this candidate and the node
@@ -151,10 +147,10 @@ type MapAck struct {
 	// to candidates.
 	Denied []string `json:"denied,omitempty"`
 
-	// Time is the node's wall clock. Releases before 0.5.0 do not send it.
+	// Time is the node's wall clock.
 	Time time.Time `json:"time,omitzero"`
 
-	// Software is the release of noded. It is sent only to candidates, and not by releases before 0.5.0.
+	// Software is the release of noded. It is sent only to candidates.
 	Software string `json:"software,omitempty"`
 
 	// Readiness reports how well the node is prepared for an emergency, such as whether it has an
@@ -192,7 +188,7 @@ type MapPull struct {
 	Beacon *candmap.Envelope  `json:"beacon"`
 
 	// Stale is true if the lease of the sender's map is not valid. The sender may have read that map
-	// from its disk, so it is no evidence that the map is current. Releases up to 0.8.0 do not send it.
+	// from its disk, so it is no evidence that the map is current.
 	Stale bool `json:"stale,omitempty"`
 }
 
@@ -205,9 +201,6 @@ type SSHProbeRequest struct {
 
 	// OwnKeysOnly makes the probing node offer only its own SSH keys. By default, the node first offers
 	// an unauthorized key, to test that sshd refuses that key.
-	//
-	// Nodes of older releases reject a request with this field. A node that supports the field says so
-	// in NodeState.ProbesOwnSSHD.
 	OwnKeysOnly bool `json:"own_keys_only,omitempty"`
 }
 

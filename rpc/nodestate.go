@@ -114,10 +114,11 @@ type NodeState struct {
 	SSHPorts      []uint16 `json:"ssh_ports,omitempty"`      // sshd's ports, if it does not listen on the port in the roster
 
 	// SSHDStopped is true if the node is certain that its sshd does not listen on the network. It is
-	// absent if the node cannot tell, and in releases up to 0.8.0.
+	// absent if the node cannot tell.
 	SSHDStopped bool `json:"sshd_stopped,omitempty"`
 
-	// ProbesOwnSSHD is true if the node supports ProbeRequest.OwnSSHD and SSHProbeRequest.OwnKeysOnly.
+	// ProbesOwnSSHD is always true. Without it, a master of release 0.9.0 sends neither
+	// ProbeRequest.OwnSSHD nor SSHProbeRequest.OwnKeysOnly.
 	ProbesOwnSSHD bool `json:"probes_own_sshd,omitempty"`
 
 	SSHAccount string `json:"ssh_account,omitempty"` // account to which the cluster's keys give access; empty if unknown

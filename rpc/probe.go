@@ -21,12 +21,10 @@ type ProbeRequest struct {
 	// afterwards, so nobody can have authorized it.
 	Logins []cluster.NodeID `json:"logins"`
 
-	// OwnSSHD asks the node to test its own sshd. Nodes of older releases reject a request with this
-	// field. A node that supports the field says so in NodeState.ProbesOwnSSHD.
+	// OwnSSHD asks the node to test its own sshd.
 	OwnSSHD *OwnSSHDProbe `json:"own_sshd,omitempty"`
 
-	// Masterd, if set, asks the node to check that it can connect to the masterd of this candidate. It
-	// needs feature level 11.
+	// Masterd, if set, asks the node to check that it can connect to the masterd of this candidate.
 	Masterd cluster.NodeID `json:"masterd,omitzero"`
 }
 

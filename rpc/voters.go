@@ -69,8 +69,6 @@ type SeenReply struct {
 	// them.
 	Evicted []cluster.NodeID `json:"evicted,omitempty"`
 
-	// Older releases do not send the fields below.
-
 	// Stalled is true if the cluster has stopped making changes although a majority of the voters
 	// responds. It is for display only.
 	Stalled bool `json:"stalled,omitempty"`

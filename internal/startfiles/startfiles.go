@@ -52,9 +52,8 @@ type Report struct {
 	Intact    bool    `json:"intact,omitempty"`    // true if masterd has the current state and could reload it from disk
 	Unchecked string  `json:"unchecked,omitempty"` // human-readable reason why a candidate's masterd did not answer
 
-	OlderMasterd bool `json:"older_masterd,omitempty"` // true if masterd's release is too old to check its files
-	HasState     bool `json:"has_state,omitempty"`     // true if masterd holds a copy of the cluster state in memory
-	NoSnapshot   bool `json:"no_snapshot,omitempty"`   // true if masterd has lost the snapshot that a new candidate would need
+	HasState   bool `json:"has_state,omitempty"`   // true if masterd holds a copy of the cluster state in memory
+	NoSnapshot bool `json:"no_snapshot,omitempty"` // true if masterd has lost the snapshot that a new candidate would need
 }
 
 // HasFault reports whether r contains a fault of any of the given kinds. r may be nil.

@@ -146,7 +146,6 @@ func isTransient(err error) bool {
 	e, ok := errors.AsType[*cluster.Error](err)
 	return ok && !errors.Is(err, errNoSSH) && slices.Contains([]cluster.Code{
 		cluster.CodeNotMaster, cluster.CodeNoQuorum, cluster.CodeUnavailable, cluster.CodeBusy,
-		cluster.CodeInternal, // masters up to release 0.6.0 return this after losing leadership
 	}, e.Code)
 }
 

@@ -94,8 +94,8 @@ func (i *Installer) completeInit(r *rpc.InitRequest) error {
 	return checkRecovery(r)
 }
 
-// completeSettings fills in the defaults of the settings that every release of masterd expects to find
-// in r, and checks that each setting is within its range.
+// completeSettings fills in the defaults of the settings that masterd expects to find in r, and checks
+// that each setting is within its range.
 func completeSettings(r *rpc.InitRequest) error {
 	for _, s := range settings.ListIn(settings.InInit) {
 		if v, _ := settings.Read(s, r); v == (settings.Value{}) && s.Level == 1 {

@@ -82,7 +82,7 @@ func (a *authorities) saveLocked() error {
 }
 
 // follow replaces the trusted CAs with those listed in v's roster, provided that they belong to the
-// given cluster. If the roster lists none, as with a master of an older release, nothing changes.
+// given cluster. If the roster lists none, as below feature level 3, nothing changes.
 func (a *authorities) follow(v *candmap.View, of cluster.UUID) (changed bool, err error) {
 	if !v.Complete() || v.Roster.Settings() == nil || len(v.Roster.Settings().CA) == 0 {
 		return false, nil

@@ -112,7 +112,7 @@ func (f *fleet) Call(ctx context.Context, to rpc.Target, m rpc.Method, arg strin
 	keeper := node.cfg.Keeper
 	switch m.Name {
 	case rpc.MethodHealth.Name:
-		*resp.(*rpc.HealthReply) = rpc.HealthReply{OK: true, Version: keeper.View().At()}
+		*resp.(*rpc.HealthReply) = rpc.HealthReply{OK: true, Version: keeper.View().At(), Hash: keeper.View().Map.Hash}
 		if f.onHealth != nil {
 			f.onHealth(to.Node, resp.(*rpc.HealthReply))
 		}

@@ -103,7 +103,7 @@ func (f *Feed) fetchOrigin(ctx context.Context, voter cluster.NodeID, held *cand
 	if err := f.callNoded(ctx, voter, rpc.MethodHealth, "", &h); err != nil {
 		return time.Time{}, err
 	}
-	holdsMap := h.Version == held.At() && (h.Hash.IsZero() || h.Hash == held.Hash)
+	holdsMap := h.Version == held.At() && h.Hash == held.Hash
 	if !holdsMap || h.Time.IsZero() {
 		return time.Time{}, cluster.Errorf(cluster.CodeConflict, "the voter reports no time for map %s", held.At())
 	}

@@ -19,7 +19,7 @@ import (
 
 const (
 	// successorMark is a suffix for the version in a request for maps. It asks for only the map that
-	// directly follows that version. Releases up to 0.5.0 reject it.
+	// directly follows that version.
 	successorMark = "-next"
 
 	maxSkips  = 4 // maximum number of version skips queued for checkSkips
@@ -65,7 +65,7 @@ func (f *Feed) checkSuccessor(ctx context.Context, left *candmap.Verified) (isDo
 		if err == nil && f.judgeSuccessor(ctx, left, got.Maps) {
 			return true
 		}
-		isDone = isDone || err == nil || cluster.CodeOf(err) == cluster.CodeBadFormat
+		isDone = isDone || err == nil
 	}
 	return isDone
 }

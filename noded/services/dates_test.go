@@ -1,26 +1,14 @@
 package services
 
 import (
-	"context"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"rolekey/cluster"
 	"rolekey/internal/grants"
-	"rolekey/rpc"
 )
-
-// datedMaster reports its time.
-type datedMaster struct{ *world }
-
-func (m datedMaster) Certificates(ctx context.Context, master cluster.NodeID, r rpc.GrantCertsRequest) (rpc.GrantCertsReply, error) {
-	reply, err := m.world.Certificates(ctx, master, r)
-	reply.Time = time.Now()
-	return reply, err
-}
 
 // A node with a wrong clock says so at once, keeps its certificate, and gets revocations.
 func TestWrongClockCausesNoLoop(t *testing.T) {
@@ -29,7 +17,7 @@ func TestWrongClockCausesNoLoop(t *testing.T) {
 			var offset atomic.Int64
 			n.stop()
 			cfg := n.cfg
-			cfg.Master, cfg.Now = datedMaster{w}, func() time.Time { return time.Now().Add(time.Duration(offset.Load())) }
+			cfg.Now = func() time.Time { return time.Now().Add(time.Duration(offset.Load())) }
 			n.run(cfg)
 			w.change(func() { w.grants = []grants.Grant{certGrant("db")} })
 			n.settled(t)

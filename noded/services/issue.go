@@ -88,7 +88,7 @@ func (f *Follower) issue(ctx context.Context, want Want, k *known, due []*grants
 
 	changes, err := f.receive(k, due, reply.Certificates)
 	isOld := err != nil && f.cfg.Now().Sub(f.pending.made).Abs() > pendingTime
-	if errors.Is(err, errDates) && !reply.Time.IsZero() {
+	if errors.Is(err, errDates) {
 		// Keep the request, because certificates for new keys would get the same dates.
 		isOld = false
 		err = fmt.Errorf("%w; the master's clock shows %s", err, clocks.FormatTime(reply.Time))

@@ -37,23 +37,24 @@ var (
 type world struct {
 	t *testing.T
 
-	mu      sync.Mutex
-	roots   map[string][]*services.Root // by authority; the first one issues
-	revoked map[string]*grants.Revocations
-	grants  []grants.Grant
-	values  map[string]string // of secrets and files
-	name    cluster.Name
-	want    Want
-	down    bool
-	refuses bool          // to issue certificates
-	lose    int           // how many answers are lost
-	ahead   time.Duration // of the master's clock
-	asked   int           // for grants
-	issues  int
-	request string // of the newest issue
-	answer  [][]byte
-	changed func()
-	issued  func() // after each issue
+	mu       sync.Mutex
+	roots    map[string][]*services.Root // by authority; the first one issues
+	revoked  map[string]*grants.Revocations
+	grants   []grants.Grant
+	values   map[string]string // of secrets and files
+	name     cluster.Name
+	want     Want
+	down     bool
+	refuses  bool          // to issue certificates
+	lose     int           // how many answers are lost
+	ahead    time.Duration // of the master's clock
+	asked    int           // for grants
+	issues   int
+	request  string // of the newest issue
+	answer   [][]byte
+	answered time.Time // when answer was issued
+	changed  func()
+	issued   func() // after each issue
 }
 
 func newWorld(t *testing.T) *world {
@@ -166,7 +167,8 @@ func (w *world) Grants(ctx context.Context, master cluster.NodeID, r rpc.GrantsR
 	return overTheWire(w.t, reply), nil
 }
 
-// Certificates implements Master. A repeated request has the same answer.
+// Certificates implements Master. A repeated request has the same answer, unless that is dated in the
+// future.
 func (w *world) Certificates(ctx context.Context, master cluster.NodeID, r rpc.GrantCertsRequest) (reply rpc.GrantCertsReply, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -175,15 +177,16 @@ func (w *world) Certificates(ctx context.Context, master cluster.NodeID, r rpc.G
 		return reply, errDown
 	}
 	text, _ := json.Marshal(r) // plain values marshal
-	if string(text) != w.request {
+	now := time.Now().Add(w.ahead)
+	if string(text) != w.request || grants.IsDatedAhead(w.answered, now) {
 		w.issues++
-		w.request, w.answer = string(text), nil
+		w.request, w.answer, w.answered = string(text), nil, now
 		for _, q := range r.Requests {
 			w.answer = append(w.answer, w.issue(list, q))
 		}
 		w.issued()
 	}
-	return rpc.GrantCertsReply{Certificates: w.answer}, w.lost()
+	return rpc.GrantCertsReply{Certificates: w.answer, Time: now}, w.lost()
 }
 
 func (w *world) issue(list *grants.List, q rpc.GrantCSR) []byte {

@@ -7,11 +7,9 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/probe"
 	"rolekey/internal/testing/suite"
 	"rolekey/pki"
-	"rolekey/rpc"
 )
 
 // checkProbe does the same as noded probe, and compares the digest with the certificate on the disk.
@@ -82,14 +80,6 @@ func TestProbeDoesNotFallBack(t *testing.T) {
 		c.Lock(true)
 		c.Await(Limit, c.following)
 		n := c.other()
-
-		// noded recognizes an older masterd by this answer, also on a candidate that is not the master.
-		masterd := rpc.NewLocalClient(n.DialMasterd)
-		err := masterd.Do(t.Context(), http.MethodPost, probe.Path+"-unknown", probe.Target{}, nil)
-		masterd.Close()
-		if err == nil || !textform.IsUnknownLocalCall(err) {
-			t.Errorf("got %v, want an unknown call", err)
-		}
 
 		start := n.StopMasterd()
 		checkProbeFails(t, n, "node1", "masterd does not run")

@@ -59,7 +59,7 @@ func summarizeUnread(gaps []unchecked.Check) []unchecked.Check {
 }
 
 // FormatNotes formats gaps, the checks that could not be completed, as text for "noded check" and for
-// masters up to release 0.4.0.
+// KeySearch.Notes.
 func FormatNotes(gaps []unchecked.Check) (notes []string) {
 	var accounts []string
 	var why string

@@ -115,8 +115,8 @@ type result struct {
 }
 
 // addFinding reports a problem, unless it is a duplicate. The problem is added to the reply's Report,
-// and also to Findings, the older format that is kept for compatibility. The parameter people holds
-// the names of any people mentioned in the text.
+// and also to Findings, which scripts and the master read. The parameter people holds the names of any
+// people mentioned in the text.
 func (r *result) addFinding(severity rpc.CheckSeverity, text string, cure remedies, people ...string) {
 	row := rpc.CheckFinding{Check: r.name, Severity: severity, Text: text, Remedy: cure.formatLine()}
 	r.noted = true

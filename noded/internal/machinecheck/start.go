@@ -55,12 +55,9 @@ func AddStartFiles(reply *rpc.CheckReply, report *startfiles.Report, held *candm
 		r.addUnchecked("%s", report.Unchecked)
 	}
 
-	switch {
-	case r.noted:
+	if r.noted {
 		reply.OK = false
-	case report.OlderMasterd:
-		r.skip("noded's files are in order, but masterd's release cannot check its own")
-	default:
+	} else {
 		reply.Passed = append(reply.Passed, checkStart)
 	}
 }
