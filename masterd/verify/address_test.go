@@ -28,7 +28,6 @@ func TestClusterAddress(t *testing.T) {
 		"another has trouble": {func(f *field) { f.at(4).MasterAddress = &rpc.AddressState{Problem: "busy"} }, []string{n4 + "cluster address: busy"}},
 	} {
 		f := newField(t)
-		f.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelSettings})
 		f.lab.Do(state.KindParamsChange, state.ParamsChange{Params: state.ParamsPatch{MasterAddress: address}})
 		f.publish()
 		f.at(1).MasterAddress = held()

@@ -37,7 +37,6 @@ func (f *field) wantOneCause() finding.Finding {
 
 func TestOneSettingIsOneCause(t *testing.T) {
 	f, people := newField(t), []string{"alice", "bob", "carol"}
-	f.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelPeople})
 	for _, name := range people {
 		f.admit(name, func(*state.Admin) {})
 	}
@@ -45,9 +44,9 @@ func TestOneSettingIsOneCause(t *testing.T) {
 	f.logins = func(_, _ cluster.NodeID) string { return "ssh: unable to authenticate" }
 	for i := 1; i <= 6; i++ {
 		a := f.at(i)
-		a.BlockProblems = []string{fmt.Sprintf("PermitRootLogin no (sshd_config:%d)", i%2)}
+		a.BlockFaults = refuseLogins(fmt.Sprintf("PermitRootLogin no (sshd_config:%d)", i%2))
 		for _, name := range people {
-			a.RefusedKeys = append(a.RefusedKeys, rpc.RefusedKey{Key: statetest.SSHKey(1, name), Why: a.BlockProblems})
+			a.RefusedKeys = append(a.RefusedKeys, rpc.RefusedKey{Key: statetest.SSHKey(1, name), Why: []string{a.BlockFaults[0].Text}})
 		}
 	}
 	for opts, want := range map[string]int{`{"error_codes":true}`: 20, `{"verbose":true}`: 20, `{}`: maxRepeats + 1} {

@@ -5,14 +5,12 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/clocks"
 	"rolekey/masterd/state"
 )
 
 // TestClockWithinTheAllowanceIsOnlyAWarning: that node has already dropped a key whose access is about to end.
 func TestClockWithinTheAllowanceIsOnlyAWarning(t *testing.T) {
 	f := newField(t)
-	f.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: clocks.Level})
 	f.admit("alice", func(*state.Admin) {})
 	f.admit("bob", func(a *state.Admin) { a.Until = f.lab.Now.Add(20 * time.Second).UTC() })
 	f.publish()

@@ -83,7 +83,6 @@ func TestFailedLoginIsKeptOnlyWhilePermitted(t *testing.T) {
 			f.publish()
 		}, false},
 		"no node may, and failing logins are requested": {func(f *field) {
-			f.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: lastverify.Level})
 			f.setReach(cluster.ReachNone)
 			f.opts = allPairs
 		}, false},

@@ -22,7 +22,6 @@ import (
 )
 
 // checkFacts checks the nodes' facts, which are their reports about their files and their environment.
-// Nodes that run an earlier release cannot send these reports.
 func (c *check) checkFacts() {
 	found := c.facts
 	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
@@ -119,7 +118,7 @@ const (
 func (c *check) awaitFacts(ctx context.Context) map[cluster.NodeID]rpc.NodeFacts {
 	for try := 1; ; try++ {
 		found, failed := c.askFacts(ctx)
-		if try == factsTries || (haveSameFiles(found) && c.isGossipComplete(found) &&
+		if try == factsTries || (haveSameFiles(found) && isGossipComplete(found) &&
 			!slices.ContainsFunc(slices.Collect(maps.Values(found)), hasDerivedProblem)) {
 			c.reportFactsErrors(failed)
 			return found
@@ -136,13 +135,13 @@ func hasDerivedProblem(f rpc.NodeFacts) bool { return len(f.Derived) > 0 }
 
 // isGossipComplete reports whether the nodes that sent the given reports can all reach each other by
 // gossip.
-func (c *check) isGossipComplete(found map[cluster.NodeID]rpc.NodeFacts) bool {
+func isGossipComplete(found map[cluster.NodeID]rpc.NodeFacts) bool {
 	at := make(map[cluster.NodeID]int, len(found))
 	for id := range found {
 		at[id] = len(at)
 	}
 	for _, f := range found {
-		if len(c.findUnreached(f, at)) > 0 {
+		if len(findUnreached(f, at)) > 0 {
 			return false
 		}
 	}
@@ -168,7 +167,7 @@ func (c *check) askFacts(ctx context.Context) (map[cluster.NodeID]rpc.NodeFacts,
 	ctx, cancel := context.WithTimeout(ctx, c.scaleTimeout())
 	defer cancel()
 
-	req := rpc.FactsRequest{Keys: []cluster.SSHKey{}, Unreached: c.listsUnreached()}
+	req := rpc.FactsRequest{Keys: []cluster.SSHKey{}, Unreached: true}
 	for _, e := range c.held.Candidates {
 		for _, k := range e.SSH {
 			if !slices.ContainsFunc(req.Keys, k.Equal) {
@@ -200,11 +199,7 @@ func (c *check) askFacts(ctx context.Context) (map[cluster.NodeID]rpc.NodeFacts,
 
 func (c *check) reportFactsErrors(failed map[cluster.NodeID]error) {
 	c.forEachAnswer(func(n *state.Node, _ rpc.NodeState) {
-		switch err := failed[n.UUID]; {
-		case err == nil:
-		case cluster.CodeOf(err) == cluster.CodeNotFound:
-			c.addFinding("WARNING", CodeNodeVersion, "node", string(n.Name), "its release cannot report its files; upgrade it")
-		default:
+		if err := failed[n.UUID]; err != nil {
 			c.reportNode(n, CodeNodeRPC, "while asking for its files: %s", describeError(err)).
 				setCause("noded does not report its files", describeError(err))
 		}

@@ -10,7 +10,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/finding/textform"
+	"rolekey/internal/finding/fault"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -21,36 +21,30 @@ import (
 // code and its node, and there are no other findings.
 func TestFactsOfNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		all := func(f *field) (ids []cluster.NodeID) {
-			for _, n := range f.lab.S.SortedNodes() {
-				ids = append(ids, n.UUID)
-			}
-			return ids
-		}
 		files := map[string]cluster.Digest{"ssconf_master_node": {1}}
 		for what, c := range map[string]struct {
 			spoil func(f *field) rpc.NodeFacts
 			want  string
 		}{
 			"a mode": {func(f *field) rpc.NodeFacts {
-				return rpc.NodeFacts{Files: files, Gossip: all(f), Modes: []string{"/x has mode 0644, want at most 0600"}}
+				return rpc.NodeFacts{Files: files, ModeFaults: fault.List{{Code: fault.WrongMode, Text: "/x has mode 0644, want at most 0600"}}}
 			}, "ERROR:ENODEFILECHECK:node:node4.lab.test:/x has mode 0644"},
 			"a copy": {func(f *field) rpc.NodeFacts {
-				return rpc.NodeFacts{Files: files, Gossip: all(f), Copies: []rpc.KeyCopy{{Path: "/root/key", Key: f.node(2).Keys.SSH[0]}}}
+				return rpc.NodeFacts{Files: files, Copies: []rpc.KeyCopy{{Path: "/root/key", Key: f.node(2).Keys.SSH[0]}}}
 			}, "ERROR:ENODEKEY:node:node4.lab.test:A copy of the private SSH key of node2.lab.test"},
 			"gossip": {func(f *field) rpc.NodeFacts {
-				return rpc.NodeFacts{Files: files, Gossip: slices.DeleteFunc(all(f), func(id cluster.NodeID) bool { return id == statetest.ID(2) })}
+				return rpc.NodeFacts{Files: files, Unreached: []cluster.NodeID{statetest.ID(2)}}
 			}, "WARNING:ENODENET:node:node4.lab.test:gossip does not reach node2.lab.test"},
 			"a full disk": {func(f *field) rpc.NodeFacts {
 				old := map[string]cluster.Digest{"ssconf_master_node": {2}}
-				return rpc.NodeFacts{Files: old, Gossip: all(f), Unsaved: []string{"no space left on device", "roster: no space left on device"}}
+				return rpc.NodeFacts{Files: old, Unsaved: []string{"no space left on device", "roster: no space left on device"}}
 			}, "ERROR:ENODEMAP:node:node4.lab.test:uses its candidate map but cannot save it: no space left on device"},
 			"a missing file": {
-				func(f *field) rpc.NodeFacts { return rpc.NodeFacts{Gossip: all(f)} },
+				func(f *field) rpc.NodeFacts { return rpc.NodeFacts{} },
 				"ERROR:ECLUSTERFILECHECK:cluster:None:File ssconf_master_node is missing from node(s) node4.lab.test",
 			},
 			"another file": {func(f *field) rpc.NodeFacts {
-				return rpc.NodeFacts{Files: map[string]cluster.Digest{"ssconf_master_node": {2}}, Gossip: all(f)}
+				return rpc.NodeFacts{Files: map[string]cluster.Digest{"ssconf_master_node": {2}}}
 			}, "ERROR:ECLUSTERFILECHECK:cluster:None:File ssconf_master_node found with 2 different checksums (variant 1 on node1.lab.test"},
 		} {
 			f := newField(t)
@@ -66,7 +60,8 @@ func TestFactsOfNodes(t *testing.T) {
 // TestLinkIsNotRepaired: the report does not claim a repair that is impossible.
 func TestLinkIsNotRepaired(t *testing.T) {
 	f := newField(t)
-	f.facts = map[cluster.NodeID]rpc.NodeFacts{statetest.ID(4): f.told(rpc.NodeFacts{Modes: []string{"/x" + textform.NodeSymbolicLink, "/y has mode 0644"}})}
+	faults := fault.List{{Code: fault.SymbolicLink, Text: "/x is a link"}, {Code: fault.WrongMode, Text: "/y has mode 0644"}}
+	f.facts = map[cluster.NodeID]rpc.NodeFacts{statetest.ID(4): f.told(rpc.NodeFacts{ModeFaults: faults})}
 	if _, got := f.run(); len(got) != 2 || f.report.Findings[0].Repair != RepairNone || f.report.Findings[1].Repair != RepairNode {
 		t.Errorf("%q", got)
 	}
@@ -160,7 +155,11 @@ func TestGossipIsToldOnce(t *testing.T) {
 		f.facts = map[cluster.NodeID]rpc.NodeFacts{}
 		for id := range f.answers {
 			facts := f.told(rpc.NodeFacts{})
-			facts.Gossip = slices.DeleteFunc(facts.Gossip, func(o cluster.NodeID) bool { return o != id && (o == statetest.ID(4) || id == statetest.ID(4)) })
+			for o := range f.answers {
+				if o != id && (o == statetest.ID(4) || id == statetest.ID(4)) {
+					facts.Unreached = append(facts.Unreached, o)
+				}
+			}
 			f.facts[id] = facts
 		}
 		if _, bad := f.run(); len(bad) != 1 || !strings.HasPrefix(bad[0], "  - WARNING:ENODENET:node:node4.lab.test:gossip does not reach node1.lab.test, node2") {
@@ -244,11 +243,10 @@ func TestNewVotersAreAwaited(t *testing.T) {
 	})
 }
 
-// From feature level 6 on, nodes tell only whom gossip does not reach.
+// A node may name a peer twice, or one that is not in the cluster.
 func TestGossipByWhatIsMissing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newField(t)
-		f.lab.S.FeatureLevel = state.LevelLeaders
 		f.facts = map[cluster.NodeID]rpc.NodeFacts{statetest.ID(4): {Unreached: []cluster.NodeID{statetest.ID(2), statetest.ID(2), statetest.ID(99)}}}
 		var c check
 		c.s, c.answers, c.opts.ErrorCodes, c.counts = f.lab.S, map[cluster.NodeID]rpc.NodeState{}, true, map[string]int{}
@@ -266,20 +264,12 @@ func TestGossipByWhatIsMissing(t *testing.T) {
 	})
 }
 
-// TestFactsAreAskedOnce: if all is well there is nothing to wait for, whichever way the nodes
-// tell whom gossip reaches.
+// TestFactsAreAskedOnce: if all is well there is nothing to wait for.
 func TestFactsAreAskedOnce(t *testing.T) {
-	for _, level := range []int{state.LevelLeaders - 1, state.LevelLeaders} {
-		f := newField(t)
-		f.lab.S.FeatureLevel = level
-		var asked atomic.Int32
-		f.telling = func(_ cluster.NodeID, facts *rpc.NodeFacts) {
-			if asked.Add(1); level >= state.LevelLeaders {
-				facts.Gossip = []cluster.NodeID{}
-			}
-		}
-		if ok, bad := f.run(); !ok || len(bad) > 0 || int(asked.Load()) != len(f.answers)-1 { // one is offline
-			t.Errorf("level %d: of %d nodes, %d were asked: %q", level, len(f.answers), asked.Load(), bad)
-		}
+	f := newField(t)
+	var asked atomic.Int32
+	f.telling = func(cluster.NodeID, *rpc.NodeFacts) { asked.Add(1) }
+	if ok, bad := f.run(); !ok || len(bad) > 0 || int(asked.Load()) != len(f.answers)-1 { // one is offline
+		t.Errorf("of %d nodes, %d were asked: %q", len(f.answers), asked.Load(), bad)
 	}
 }

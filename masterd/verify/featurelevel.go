@@ -29,6 +29,17 @@ func (c *check) askVersions(ctx context.Context, failed map[cluster.NodeID]error
 	}
 }
 
+// reportTooOld reports a node that the master does not query, because its release is too old. err is the
+// refusal of the query. The node has no entry in c.answers, so no check runs on it, and the run counts it
+// as missed.
+func (c *check) reportTooOld(n *state.Node, err error) {
+	c.reportNode(n, CodeNodeVersion, "it is not checked: %s", extractMessage(err)).
+		setCondition(health.TooOld).
+		setCause(health.TooOld.Describe().Text, "").
+		setRemedies(RepairNone, health.TooOld.ListRemedies(n)...)
+	c.outdated[n.UUID], c.rejectedByPeers[n.UUID] = true, true
+}
+
 // reportOutdated adds an error and returns true if n runs a release that is too old for the cluster's
 // state. It also marks the node as outdated, because the old release explains why the node does not
 // apply the map or take part in raft.

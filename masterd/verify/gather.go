@@ -43,7 +43,10 @@ func (c *check) gatherStates(ctx context.Context) {
 	c.askVersions(ctx, failed)
 
 	for _, n := range c.listOnline() {
-		if err := failed[n.UUID]; !c.reportOutdated(n) && err != nil {
+		switch err := failed[n.UUID]; {
+		case cluster.CodeOf(err) == cluster.CodeTooOld:
+			c.reportTooOld(n, err)
+		case !c.reportOutdated(n) && err != nil:
 			c.reportUnreachable(ctx, n, err)
 		}
 	}

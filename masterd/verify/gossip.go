@@ -29,7 +29,7 @@ func (c *check) checkGossip(found map[cluster.NodeID]rpc.NodeFacts) {
 	}
 
 	for _, n := range all {
-		for _, i := range c.findUnreached(found[n.UUID], at) {
+		for _, i := range findUnreached(found[n.UUID], at) {
 			lost[n] = append(lost[n], all[i])
 			by[all[i]]++
 		}
@@ -64,35 +64,15 @@ func (c *check) checkGossip(found map[cluster.NodeID]rpc.NodeFacts) {
 	}
 }
 
-// listsUnreached reports whether the cluster's feature level lets nodes report the peers that they
-// cannot reach by gossip. Earlier releases list all the peers that they can reach instead.
-func (c *check) listsUnreached() bool { return c.s.FeatureLevel >= state.LevelLeaders }
-
 // findUnreached reads from a node's report f which peers the node cannot reach by gossip. The
 // parameter at assigns an index to each peer of interest. The result holds the sorted indexes of
 // the unreachable peers.
-func (c *check) findUnreached(f rpc.NodeFacts, at map[cluster.NodeID]int) (lost []int) {
-	if c.listsUnreached() {
-		for _, id := range f.Unreached {
-			if i, ok := at[id]; ok {
-				lost = append(lost, i)
-			}
-		}
-		slices.Sort(lost)
-		return slices.Compact(lost)
-	}
-
-	heard := make([]bool, len(at))
-	for _, id := range f.Gossip {
+func findUnreached(f rpc.NodeFacts, at map[cluster.NodeID]int) (lost []int) {
+	for _, id := range f.Unreached {
 		if i, ok := at[id]; ok {
-			heard[i] = true
-		}
-	}
-
-	for i, ok := range heard {
-		if !ok {
 			lost = append(lost, i)
 		}
 	}
-	return lost
+	slices.Sort(lost)
+	return slices.Compact(lost)
 }

@@ -37,7 +37,7 @@ type grantReports struct {
 // has no grants.
 func (c *check) askGrants(ctx context.Context) *grantReports {
 	r := &grantReports{asked: map[cluster.NodeID]rpc.GrantsSettleRequest{}, answers: map[cluster.NodeID]task.Result[*state.Node, rpc.GrantsReport]{}}
-	if c.s.Grants == nil || c.s.FeatureLevel < state.LevelGrants {
+	if c.s.Grants == nil {
 		return r
 	}
 
@@ -77,7 +77,7 @@ func buildSettleRequest(s *state.State, id cluster.NodeID) rpc.GrantsSettleReque
 func (c *check) checkGrants(r *grantReports) {
 	r.background.Wait()
 	c.reportWithheldScopes()
-	if c.s.Grants == nil || c.s.FeatureLevel < state.LevelGrants {
+	if c.s.Grants == nil {
 		// After a recovery, nodes may still hold grants that are missing from the recovered state.
 		c.reportUnconfirmed()
 		return

@@ -26,7 +26,6 @@ type granted struct {
 func newGranted(t *testing.T) *granted {
 	t.Helper()
 	f := &granted{field: newField(t)}
-	f.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelGrants})
 	f.lab.Do(state.KindGrants, state.GrantsChange{
 		Text: "text", Was: cluster.DigestOf(nil),
 		Config: grants.Config{Authorities: []string{"services"}, Grants: []grants.Grant{
@@ -212,11 +211,4 @@ func TestGrantForRenamedNode(t *testing.T) {
 	f.lab.Do(state.KindNodeAddress, state.NodeAddress{Node: statetest.ID(4), Name: new(cluster.Name("db4.lab.test"))})
 	f.publish()
 	f.check("renamed", "WARNING:ECLUSTERGRANT:cluster:None:grant token is for node:node4.lab.test, and no node has that name", "gnt-cluster grants edit", RepairNone)
-}
-
-// TestGrantsBeforeTheirLevel: nodes of an earlier release are not asked.
-func TestGrantsBeforeTheirLevel(t *testing.T) {
-	f := newGranted(t)
-	f.lab.S.FeatureLevel, f.silent = state.LevelGrants-1, errors.New("not found")
-	f.check("an earlier level", "", "", RepairNone)
 }

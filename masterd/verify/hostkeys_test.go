@@ -13,6 +13,7 @@ func TestHostKeys(t *testing.T) {
 	keys := func(i int, use string) []cluster.SSHKey { return []cluster.SSHKey{statetest.SSHKey(i, use)} }
 	claim := func(f *field, i int) {
 		f.lab.Do(state.KindHostKeysClaim, state.HostKeysClaim{Node: statetest.ID(i), Incarnation: 1, Issued: f.lab.Now, Keys: keys(i, "new"), Port: 22})
+		f.publish()
 		f.at(i).HostKeys = keys(i, "new")
 	}
 	const n2, n4 = "  - ERROR:ENODESSH:node:node2.lab.test:", "  - ERROR:ENODESSH:node:node4.lab.test:"
@@ -35,6 +36,8 @@ func TestHostKeys(t *testing.T) {
 				f.t.Fatal(err)
 			}
 			f.lab.Do(state.KindHostKeysDecide, state.HostKeysDecision{Node: statetest.ID(2), Digest: digest})
+			f.publish()
+			f.at(2).HostKeys = keys(2, "new")
 		}, []string{n2 + "still has host keys", "rejected"}},
 		"clones": {func(f *field) {
 			shared := keys(2, "host")
@@ -43,7 +46,6 @@ func TestHostKeys(t *testing.T) {
 		}, []string{"  - WARNING:ENODESSH:node:node4.lab.test:has the host key SHA256:", "of node node2.lab.test"}},
 	} {
 		f := newField(t)
-		f.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelSSH})
 		f.publish()
 		c.edit(f)
 		_, got := f.run()

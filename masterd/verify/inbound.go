@@ -13,10 +13,8 @@ import (
 	"rolekey/rpc"
 )
 
-const (
-	levelInbound = 11 // feature level that introduced rpc.ProbeRequest.Masterd
-	maxInbound   = 32 // limit on probing nodes; more parallel handshakes could time out on a healthy master
-)
+// maxInbound limits the probing nodes, because more parallel handshakes could time out on a healthy master.
+const maxInbound = 32
 
 // inboundProbe tests whether a node can connect to the masterd of a candidate. Such connections need a
 // test of their own. A firewall that blocks them does not affect raft or the distribution of maps,
@@ -32,7 +30,7 @@ type inboundProbe struct {
 // It considers only nodes with the newest map and roster.
 func (c *check) planInbound() (all []*inboundProbe) {
 	master := c.s.Node(c.held.Master)
-	if master == nil || c.s.FeatureLevel < levelInbound {
+	if master == nil {
 		return nil
 	}
 

@@ -15,7 +15,6 @@ import (
 func TestLinesWithoutVerifyRequired(t *testing.T) {
 	f, pin := newField(t), cluster.KeyOptions{VerifyRequired: true}
 	token := cluster.SSHKey{Type: ssh.KeyAlgoSKED25519, Blob: ssh.Marshal(struct{ Type, Key, App string }{ssh.KeyAlgoSKED25519, strings.Repeat("k", 32), "ssh:"})}
-	f.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelScopes})
 	f.admit("alice", func(a *state.Admin) { a.SSH, a.Options = []cluster.SSHKey{token}, a.Options.With(token, pin) })
 	f.publish()
 	good := rpc.SecurityKeyLine{Fingerprint: token.Fingerprint(), KeyOptions: pin}

@@ -14,6 +14,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/grants"
 	"rolekey/internal/startfiles"
 	"rolekey/masterd/hooks"
@@ -68,6 +70,7 @@ type field struct {
 func newField(t *testing.T) *field {
 	t.Helper()
 	lab := statetest.New(t)
+	lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: cluster.MinFeatureLevel})
 	for i := 2; i <= 6; i++ {
 		lab.Add(i)
 	}
@@ -144,7 +147,7 @@ func (f *field) clean(n *state.Node) *rpc.NodeState {
 	a := &rpc.NodeState{
 		Node: n.UUID, Name: n.Name, Time: f.lab.Now, Version: f.held.At(), Hash: f.held.Hash, Roster: f.held.Roster,
 		LeaseSeconds: f.held.LeaseSeconds, Policy: f.held.Policy, Fresh: true, Server: n.Server[0], Identity: n.Identity[0],
-		ServerEnds: year, IdentityEnds: year, SSHSetup: true, Authorized: f.authorized(), People: f.people(n), ProbesOwnSSHD: true,
+		ServerEnds: year, IdentityEnds: year, SSHSetup: true, Authorized: f.authorized(), People: f.people(n),
 	}
 	if n.Keys != nil {
 		a.Client, a.MasterKeys, a.PrivateKey, a.PublicKey = n.Keys.Client, true, true, &n.Keys.SSH[0]
@@ -200,9 +203,6 @@ func (f *field) Facts(_ context.Context, node cluster.NodeID, r rpc.FactsRequest
 		return got, nil
 	}
 	out := rpc.NodeFacts{Files: map[string]cluster.Digest{"ssconf_master_node": {1}}, StartFiles: &startfiles.Report{Intact: true}}
-	for _, n := range f.lab.S.SortedNodes() {
-		out.Gossip = append(out.Gossip, n.UUID)
-	}
 	for _, e := range f.held.Candidates {
 		if len(e.SSH) > 0 && len(r.Keys) == 0 {
 			return out, errors.New("no keys are asked for")
@@ -217,9 +217,6 @@ func (f *field) Facts(_ context.Context, node cluster.NodeID, r rpc.FactsRequest
 // told completes the facts that a node reports about itself.
 func (f *field) told(facts rpc.NodeFacts) rpc.NodeFacts {
 	facts.Files = map[string]cluster.Digest{"ssconf_master_node": {1}}
-	for _, n := range f.lab.S.SortedNodes() {
-		facts.Gossip = append(facts.Gossip, n.UUID)
-	}
 	return facts
 }
 
@@ -253,7 +250,10 @@ func (f *field) Probe(_ context.Context, node cluster.NodeID, r rpc.ProbeRequest
 	if r.OwnSSHD != nil {
 		return rpc.ProbeReply{OwnSSHD: f.probeOwnSSHD(node, *r.OwnSSHD)}, nil
 	}
-	if !r.Masterd.IsZero() && f.connects != nil {
+	if !r.Masterd.IsZero() {
+		if f.connects == nil {
+			return reply, nil
+		}
 		return f.connects(node, r.Masterd)
 	}
 	f.handshakes.Add(int32(len(r.Logins)))
@@ -271,7 +271,6 @@ func (f *field) Probe(_ context.Context, node cluster.NodeID, r rpc.ProbeRequest
 }
 
 func (f *field) probeOwnSSHD(node cluster.NodeID, p rpc.OwnSSHDProbe) *rpc.OwnSSHDResult {
-	f.wantNewRelease(node)
 	f.handshakes.Add(1)
 	r := &rpc.OwnSSHDResult{Stranger: rpc.LoginRefused}
 	if f.takesAll[node] {
@@ -281,12 +280,6 @@ func (f *field) probeOwnSSHD(node cluster.NodeID, p rpc.OwnSSHDProbe) *rpc.OwnSS
 		f.ownSSHD(node, p, r)
 	}
 	return r
-}
-
-func (f *field) wantNewRelease(node cluster.NodeID) {
-	if !f.answers[node].ProbesOwnSSHD {
-		f.t.Errorf("%s gets a member that its release refuses", f.answers[node].Name)
-	}
 }
 
 // PutMap implements Asker. The nodes verify maps.
@@ -336,9 +329,7 @@ func (f *field) SSHProbe(_ context.Context, node cluster.NodeID, r rpc.SSHProbeR
 	ownKeysOnly := r.OwnKeysOnly
 	for _, target := range r.Targets {
 		r := rpc.SSHProbeResult{Node: target.Node}
-		if f.handshakes.Add(1); ownKeysOnly {
-			f.wantNewRelease(node)
-		} else {
+		if f.handshakes.Add(1); !ownKeysOnly {
 			f.failures.Add(1)
 			r.Stranger = rpc.LoginRefused
 		}
@@ -347,6 +338,7 @@ func (f *field) SSHProbe(_ context.Context, node cluster.NodeID, r rpc.SSHProbeR
 		} else {
 			r.Error = f.logins(node, target.Node)
 		}
+		r.Fault = findLoginFault(r.Error)
 		if f.takesAll[target.Node] && !ownKeysOnly {
 			r.Stranger = rpc.LoginAdmitted
 		}
@@ -354,6 +346,26 @@ func (f *field) SSHProbe(_ context.Context, node cluster.NodeID, r rpc.SSHProbeR
 	}
 	return reply, nil
 }
+
+// findLoginFault returns the code that noded sends with the error of a login in these tests.
+func findLoginFault(text string) fault.Code {
+	for _, f := range (fault.List{
+		{Code: fault.NoCommand, Text: "no command runs"},
+		{Code: fault.TooSlow, Text: "too slowly"},
+		{Code: fault.Blocked, Text: textform.LoginBlocked},
+		{Code: fault.UnknownHostKey, Text: textform.LoginHostKey},
+		{Code: fault.LoginRefused, Text: "unable to authenticate"},
+		{Code: fault.LoginRefused, Text: "handshake failed: EOF"},
+	}) {
+		if strings.Contains(text, f.Text) {
+			return f.Code
+		}
+	}
+	return fault.Unreachable
+}
+
+// refuseLogins returns the faults of a node whose sshd refuses the cluster's keys for the given reason.
+func refuseLogins(why string) fault.List { return fault.List{{Code: fault.LoginRefused, Text: why}} }
 
 // RootKeys implements KeyFinder.
 func (f *field) RootKeys(_ context.Context, node cluster.NodeID) (rpc.RootKeysReply, error) {

@@ -42,7 +42,6 @@ func lockedField(t *testing.T) *field {
 	t.Helper()
 	f := newField(t)
 	f.lockErrs = map[cluster.NodeID]error{}
-	f.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelPeople})
 	f.lab.Do(state.KindAdmin, state.AdminChange{Name: "alice", Set: &state.Admin{Name: "alice", Recipient: ageKey(t)}})
 	f.lab.Do(state.KindLock, state.LockChange{On: new(true)})
 	f.lab.Do(state.KindParamsChange, state.ParamsChange{Params: state.ParamsPatch{SSHKeyStorage: new(cluster.StorageAgent)}})

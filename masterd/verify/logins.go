@@ -213,17 +213,8 @@ func (c *check) listAnswering() []*state.Node {
 
 // listSources returns the responsive candidates that make the test logins. If the map authorizes only
 // the master's SSH key, only the master makes them. Otherwise every candidate does.
-//
-// On an older release, every test login also offers an unknown key, which sshd must refuse. Candidates
-// with such a release are therefore included only if the FailingLogins option is set.
 func (c *check) listSources() []*state.Node {
-	var list []*state.Node
-	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
-		if (a.ProbesOwnSSHD || c.opts.FailingLogins) && c.isLoginSource(n) {
-			list = append(list, n)
-		}
-	})
-	return list
+	return slices.DeleteFunc(c.listAnswering(), func(n *state.Node) bool { return !c.isLoginSource(n) })
 }
 
 // isLoginSource reports whether n is a candidate in the map and, if the map authorizes only the master's

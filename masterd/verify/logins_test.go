@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
@@ -83,15 +84,15 @@ func TestFaultIsToldOnce(t *testing.T) {
 		},
 		{"sshd's settings are the cause", func(f *field) {
 			fails(denied, to4)(f)
-			f.at(4).BlockProblems = []string{"PermitRootLogin no"}
+			f.at(4).BlockFaults = refuseLogins("PermitRootLogin no")
 		}, "node4", "PermitRootLogin no", ""},
 		{"sshd closes the connection of whom it refuses", func(f *field) {
 			fails("log in: ssh: handshake failed: EOF", to4)(f)
-			f.at(4).BlockProblems = []string{"PermitRootLogin forced-commands-only"}
+			f.at(4).BlockFaults = refuseLogins("PermitRootLogin forced-commands-only")
 		}, "node4", "PermitRootLogin forced", ""},
 		{"sshd lets in and runs nothing", func(f *field) {
 			fails("root can log in, and no command runs: rejected", to4)(f)
-			f.at(4).BlockProblems = []string{"MaxSessions 0"}
+			f.at(4).BlockFaults = fault.List{{Code: fault.NoCommand, Text: "MaxSessions 0"}}
 		}, "node4", "MaxSessions 0", ""},
 		{"a missing line is the cause", func(f *field) {
 			fails(denied, func(from, to cluster.NodeID) bool { return from == n(2) && to == n(4) })(f)

@@ -12,7 +12,7 @@ var machineCodes = map[rpc.CheckName]string{rpc.CheckPorts: CodeNodeNet, rpc.Che
 
 // hasFailedWrite reports whether a node's answer a or its facts f suggest that it cannot write a file.
 func hasFailedWrite(a rpc.NodeState, f rpc.NodeFacts) bool {
-	return len(a.BlockProblems)+len(f.Unsaved) > 0
+	return len(a.BlockFaults)+len(f.Unsaved) > 0
 }
 
 // reportMachine reports the problems that the checks of the "noded check" command found on n.

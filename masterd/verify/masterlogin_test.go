@@ -23,7 +23,6 @@ func TestNobodyLogsInToMaster(t *testing.T) {
 		"no SSH key": {func(a *state.Admin) { a.SSH, a.Recipient = nil, ageKey(t) }, "NOTICE"},
 	} {
 		f := newField(t)
-		f.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelScopes})
 		f.admit("alice", c.edit)
 		f.publish()
 		f.run()

@@ -38,7 +38,7 @@ func TestHintIsNotCutInMidWord(t *testing.T) {
 	const hint = "systemctl edit rolekey-noded"
 	for room := range len(hint) {
 		f := newField(t)
-		f.at(4).BlockProblems = []string{strings.Repeat("x", maxText-room-len("; ")) + "; " + hint}
+		f.at(4).BlockFaults = refuseLogins(strings.Repeat("x", maxText-room-len("; ")) + "; " + hint)
 		f.run()
 		if text := f.report.Findings[0].Row.Text; strings.Contains(text, "; s") || !strings.HasSuffix(text, " …") {
 			t.Errorf("room for %d bytes: %q", room, text[len(text)-40:])

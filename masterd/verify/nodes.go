@@ -297,7 +297,7 @@ const (
 // isUnread reports whether the node that gave the answer a has problems with authorized_keys and lists no
 // keys. The file then counts as unreadable, and its problems are reported instead of every missing key.
 func (c *check) isUnread(a rpc.NodeState) bool {
-	return len(a.Authorized) == 0 && (!c.forbidsReach() || len(a.People) == 0) && len(a.BlockProblems) > 0
+	return len(a.Authorized) == 0 && (!c.forbidsReach() || len(a.People) == 0) && len(a.BlockFaults) > 0
 }
 
 // checkAuthorizedKeys compares a node's authorized keys with those of the map.

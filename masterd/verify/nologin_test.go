@@ -26,7 +26,7 @@ func TestNoticeNamesNodesWithoutLogin(t *testing.T) {
 		},
 		"master": {cluster.ReachMaster, func(f *field) { f.opts = `{"all_pairs":true}` }, "node1.lab.test (ssh_reach=master)."},
 		"one candidate can try": {
-			cluster.ReachCandidates, func(f *field) { f.at(2).ProbesOwnSSHD, f.at(3).ProbesOwnSSHD = false, false },
+			cluster.ReachCandidates, func(f *field) { f.noProbes = map[cluster.NodeID]bool{statetest.ID(2): true, statetest.ID(3): true} },
 			"node1.lab.test (no other master candidate could try).",
 		},
 		"no candidate can try": {cluster.ReachCandidates, func(f *field) { f.logins = nil }, all + " (no other master candidate could try)."},

@@ -101,7 +101,7 @@ func TestFindingStaysUntilItsCheckRuns(t *testing.T) {
 		{lastverify.CheckState, func(f *field) { f.at(2).SSHDStopped, f.logins = true, nil }, nil},
 		{lastverify.CheckKeyCopies, copyKey, []step{tellOf(2, func(facts *rpc.NodeFacts) { facts.Unsearched = []string{"/root"} })}},
 		{lastverify.CheckAuthorizedKeys, func(f *field) { f.at(2).Foreign = []string{"SHA256:a"} }, []step{
-			func(f *field) { f.at(2).Authorized, f.at(2).BlockProblems = nil, []string{"unreadable"} },
+			func(f *field) { f.at(2).Authorized, f.at(2).BlockFaults = nil, refuseLogins("unreadable") },
 		}},
 		{lastverify.CheckMasterd, func(f *field) { f.at(2).Client = f.at(3).Client }, []step{lock, func(f *field) { f.at(2).Client = nil }}},
 		{

@@ -36,10 +36,6 @@ func (c *check) planOwnOffers(turn int) (all []*ownOffer) {
 	}
 
 	for i, n := range c.listAnswering() {
-		if !c.answers[n.UUID].ProbesOwnSSHD {
-			continue
-		}
-
 		o := &ownOffer{node: n}
 		for _, l := range accepted {
 			if l.to == n.UUID && slices.Contains(barred, l.from) {
@@ -137,20 +133,5 @@ func (c *check) reportAcceptedCandidates(o *ownOffer) {
 				setCause("sshd accepts the key of a node that ssh_reach excludes", "the key of "+string(e.Name)).setPeer(c.s.Node(id)).
 				setRemedies(RepairNone, adviseOnNodeKey(e.Name)...)
 		}
-	}
-}
-
-// reportOlderNodes adds a notice that lists the nodes whose SSH tests were skipped. Their older release
-// can test SSH only with deliberately failing logins, which require the FailingLogins option.
-func (c *check) reportOlderNodes() {
-	var names []string
-	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
-		if !a.ProbesOwnSSHD {
-			names = append(names, string(n.Name))
-		}
-	})
-	if len(names) > 0 && !c.opts.FailingLogins {
-		c.reportNotice("Not checked on " + joinNames(names) + ": logins from there, and whether sshd refuses unauthorized keys. " +
-			"Releases up to 0.4.0 test these only with --failing-logins.")
 	}
 }

@@ -48,19 +48,6 @@ func TestNoLoginFailsBetweenNodes(t *testing.T) {
 	}
 }
 
-func TestOlderNodeFailsNoLogin(t *testing.T) {
-	f := newField(t)
-	f.at(2).ProbesOwnSSHD, f.at(4).ProbesOwnSSHD = false, false
-	const notice = "Not checked on node2.lab.test, node4.lab.test: logins from there"
-	if ok, _ := f.run(); !ok || f.failures.Load() > 0 || !f.hasLine(notice) || !f.hasLine("5 logins succeeded") {
-		t.Errorf("%d logins fail: %q", f.failures.Load(), f.lines)
-	}
-	f.opts, f.takesAll = `{"failing_logins":true}`, map[cluster.NodeID]bool{statetest.ID(4): true}
-	if ok, bad := f.run(); ok || len(bad) != 1 || f.hasLine(notice) {
-		t.Errorf("with the option: %q", f.lines)
-	}
-}
-
 // TestAcceptedKeyOfCandidate: each candidate has its turn, and a key in a file is reported once.
 func TestAcceptedKeyOfCandidate(t *testing.T) {
 	for reach, runs := range map[cluster.SSHReach]int{cluster.ReachMaster: 2, cluster.ReachNone: 3} {

@@ -23,7 +23,6 @@ func (f *field) admit(name string, edit func(a *state.Admin)) {
 // TestG4PeopleOnNodes: verify compares the keys of people on the nodes with the map.
 func TestG4PeopleOnNodes(t *testing.T) {
 	f := newField(t)
-	f.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelPeople})
 	f.admit("alice", func(*state.Admin) {})
 	f.publish()
 	f.at(3).People = nil
@@ -78,7 +77,6 @@ func TestPeople(t *testing.T) {
 		}, []string{"WARNING:" + alice, "the SSH keys open nothing", "ERROR:ECLUSTERCFG:cluster:", "no administrator can log in to the master"}},
 	} {
 		f := newField(t)
-		f.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelPeople})
 		c.edit(f)
 		f.publish()
 		_, faults := f.run()

@@ -70,9 +70,6 @@ type strayLine struct {
 // Rolekey did not write. No node is queried if there are no keys to search for.
 func (c *check) findKeys(ctx context.Context) *strayKeys {
 	k := &strayKeys{shared: sharedKeys{map[string][]keyPlace{}, map[string][]keyPlace{}}, searched: map[cluster.NodeID]extent{}}
-	if c.s.FeatureLevel < state.LevelPeople {
-		return k
-	}
 
 	nodes := c.listAnswering()
 	s := c.s

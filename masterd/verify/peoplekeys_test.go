@@ -27,7 +27,6 @@ func TestOtherLinesAreJudgedByOptions(t *testing.T) {
 		"plain, with a limit":      {limited: true, want: "is not limited by --from and --until"},
 	} {
 		f := newField(t)
-		f.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelPeople})
 		f.admit("alice", func(a *state.Admin) {
 			if c.limited {
 				a.Until = f.lab.Now.Add(100 * 24 * time.Hour).UTC()

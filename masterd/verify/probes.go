@@ -66,13 +66,11 @@ func (c *check) reportRejections(a *attempts) {
 	}
 	c.count.refusedCalls += a.own.refused
 
-	old := map[cluster.NodeID]bool{}
 	for _, p := range a.probes {
-		c.reportProbe(p, old, len(a.own.found[p.to.UUID]) == 0)
+		c.reportProbe(p, len(a.own.found[p.to.UUID]) == 0)
 	}
 	if c.s.Params.SSHSetup {
 		c.reportOwnOffers(a.offers)
-		c.reportOlderNodes()
 	}
 
 	c.forEachAnswer(func(n *state.Node, _ rpc.NodeState) {
@@ -186,8 +184,6 @@ func (c *check) runProbe(ctx context.Context, p *peerProbe) verdict {
 
 	p.reply, p.err = c.ask.Probe(ctx, p.from.UUID, req)
 	switch slow := time.Since(began) >= unansweredAfter; {
-	case p.err != nil && cluster.CodeOf(p.err) == cluster.CodeNotFound:
-		return verdict{fromGone: unknownProbe}
 	case p.err != nil && (slow || cluster.CodeOf(p.err) == cluster.CodeUnavailable):
 		return verdict{fromGone: sourceSilent}
 	case slow && !isAnswered(p.reply):
@@ -207,21 +203,15 @@ func isAnswered(r rpc.ProbeReply) bool {
 
 const untestedCause = "some unauthorized attempts could not be made"
 
-// reportProbe reports the result of probe p. The parameter old tracks the source nodes that were
-// already reported as running a release too old for probes. The parameter refuses is true if the
-// target refused all of the master's own test calls.
-func (c *check) reportProbe(p *peerProbe, old map[cluster.NodeID]bool, refuses bool) {
+// reportProbe reports the result of probe p. The parameter refuses is true if the target refused all
+// of the master's own test calls.
+func (c *check) reportProbe(p *peerProbe, refuses bool) {
 	warn := func(code, text string) {
 		c.addFinding("WARNING", code, "node", string(p.from.Name), text).groupUnder(untestedCause)
 	}
 	about := "could not test what node '" + string(p.to.Name) + "' refuses: "
 
 	switch {
-	case p.skipped == unknownProbe || (cluster.CodeOf(p.err) == cluster.CodeNotFound && p.err != nil):
-		if !old[p.from.UUID] {
-			warn(CodeNodeVersion, unknownProbe.String())
-		}
-		old[p.from.UUID] = true
 	case p.skipped == noAnswer:
 		c.count.cutOff++
 	case p.skipped != 0:

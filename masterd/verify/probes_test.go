@@ -75,10 +75,6 @@ func TestStrangers(t *testing.T) {
 			func(r *rpc.ProbeReply) error { r.Calls = nil; return nil },
 			"WARNING:ENODERPC:node:node4.lab.test:could not test what node 'TARGET' refuses: there was no attempt",
 		},
-		"earlier release": {
-			func(*rpc.ProbeReply) error { return cluster.Errorf(cluster.CodeNotFound, "no such call") },
-			"WARNING:ENODEVERSION:node:node4.lab.test:its release cannot make such attempts; upgrade it",
-		},
 		"broken": {
 			func(*rpc.ProbeReply) error { return errors.New("disk\nfull") },
 			"WARNING:ENODERPC:node:node4.lab.test:could not test what node 'TARGET' refuses: disk full",
@@ -94,11 +90,8 @@ func TestStrangers(t *testing.T) {
 		}
 		ok, got := f.run()
 		most := 4 // the other nodes that answer
-		switch {
-		case c.want == "":
+		if c.want == "" {
 			most = 0 // firewalls may do this
-		case what == "earlier release":
-			most = 1 // reported once
 		}
 		if len(got) != most || ok != !strings.HasPrefix(c.want, "ERROR") {
 			t.Errorf("%s: %t, %q", what, ok, got)
@@ -315,7 +308,7 @@ func TestTimeOfTheWayIsNotSkew(t *testing.T) {
 			}
 			var bad []string
 			_, err := Run(t.Context(), f, func() (*state.State, *candmap.Verified) { return f.lab.S, f.held }, json.RawMessage(`{}`), now, func(line string) {
-				if strings.HasPrefix(line, "  - ERROR") {
+				if strings.HasPrefix(line, "  - ERROR") || strings.HasPrefix(line, "  - WARNING") {
 					bad = append(bad, line)
 				}
 			})

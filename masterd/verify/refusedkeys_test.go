@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/textform"
+	"rolekey/internal/finding/fault"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
@@ -14,7 +14,6 @@ import (
 // TestRefusedKeysOfPeople: it is an error if no key is left, and keys of nobody are ignored.
 func TestRefusedKeysOfPeople(t *testing.T) {
 	f := newField(t)
-	f.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelPeople})
 	f.admit("alice", func(*state.Admin) {})
 	f.admit("bob", func(a *state.Admin) { a.SSH = []cluster.SSHKey{statetest.SSHKey(1, "bob"), statetest.SSHKey(2, "bob")} })
 	f.publish()
@@ -28,16 +27,13 @@ func TestRefusedKeysOfPeople(t *testing.T) {
 	}
 }
 
-// TestOnlyKnownRemedyOfNode: any other command stays a part of what the node said.
+// TestOnlyKnownRemedyOfNode: a node cannot put a command of its own into a remedy.
 func TestOnlyKnownRemedyOfNode(t *testing.T) {
-	for remedy, taken := range map[string]bool{
-		"gnt-cluster modify --ssh-key-type=rsa --ssh-key-bits=4096":    true,
-		"gnt-cluster modify --ssh-key-type=ecdsa; gnt-cluster destroy": false,
-	} {
+	for keyType, isTaken := range map[string]bool{"ecdsa": true, "ecdsa; gnt-cluster destroy": false} {
 		f := newField(t)
-		f.at(3).BlockProblems = []string{"refused" + textform.NodeRemedyPrefix + remedy}
-		if _, got := f.run(); len(got) != 1 || strings.Contains(got[0], textform.NodeRemedyPrefix) == taken {
-			t.Errorf("%s: %q", remedy, got)
+		f.at(3).BlockFaults = fault.List{{Code: fault.LoginRefused, Text: "refused", KeyType: keyType}}
+		if _, got := f.run(); len(got) != 1 || strings.Contains(f.report.Findings[0].Row.Remedy, "--ssh-key-type=ecdsa") != isTaken {
+			t.Errorf("%s: %q, %+v", keyType, got, f.report.Findings)
 		}
 	}
 }

@@ -55,7 +55,6 @@ func TestRemainingAccess(t *testing.T) {
 		"a denial": {func(f *field) { f.at(4).Denied = []rpc.Denial{{Name: "bob"}} }, true, "WARNING:ENODESSH:node:node4.lab.test:it has refused the SSH keys of bob"},
 	} {
 		f := newField(t)
-		f.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelVerbatim})
 		f.admit("bob", func(*state.Admin) {})
 		f.lab.Do(state.KindAdmin, state.AdminChange{Name: "bob"})
 		f.publish()
@@ -72,7 +71,6 @@ func TestRemainingAccess(t *testing.T) {
 
 func TestKeysCommandIsOneCause(t *testing.T) {
 	f := newField(t)
-	f.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelVerbatim})
 	for _, name := range []string{"bob", "carol", "dana"} {
 		f.admit(name, func(*state.Admin) {})
 		f.lab.Do(state.KindAdmin, state.AdminChange{Name: name})

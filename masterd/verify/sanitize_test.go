@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
@@ -23,17 +24,14 @@ func TestHostileAnswerHidesNothing(t *testing.T) {
 	nasty := "\x1b[2J\x1b]0;x\a\u202e\u009b31m\n  - ERROR:ENODEKEY:node:node2.lab.test:forged\r" + strings.Repeat("x", 1000)
 	a, facts := f.at(4), rpc.NodeFacts{Files: map[string]cluster.Digest{}}
 	for i := range 3000 {
-		a.BlockProblems = append(a.BlockProblems, nasty)
+		a.BlockFaults = append(a.BlockFaults, refuseLogins(nasty)...)
 		a.KeyFiles = append(a.KeyFiles, nasty)
-		facts.Modes = append(facts.Modes, nasty)
+		facts.ModeFaults = append(facts.ModeFaults, fault.Fault{Code: fault.WrongMode, Text: nasty})
 		facts.Unsearched = append(facts.Unsearched, nasty)
 		facts.Files[fmt.Sprintf("ssconf_%d%s", i, nasty)] = cluster.Digest{1}
 		facts.Copies = append(facts.Copies, rpc.KeyCopy{Path: nasty, Key: f.node(1).Keys.SSH[0]})
 	}
 	a.Software = nasty
-	for _, n := range f.lab.S.SortedNodes() {
-		facts.Gossip = append(facts.Gossip, n.UUID)
-	}
 	facts.Files["ssconf_master_node"] = cluster.Digest{1}
 	f.facts = map[cluster.NodeID]rpc.NodeFacts{statetest.ID(4): facts}
 	f.errs[statetest.ID(6)] = errors.New(nasty)

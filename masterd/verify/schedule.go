@@ -39,7 +39,6 @@ const (
 	noAnswer skipReason = iota + 1
 	sourceGone
 	sourceSilent
-	unknownProbe
 )
 
 func (r skipReason) String() string {
@@ -47,7 +46,6 @@ func (r skipReason) String() string {
 		noAnswer:     "it did not answer in time, so there was no other attempt",
 		sourceGone:   "the node cannot make attempts",
 		sourceSilent: "the node no longer answers",
-		unknownProbe: "its release cannot make such attempts; upgrade it",
 	}[r]
 }
 

@@ -15,7 +15,6 @@ import (
 // newScopedField returns a cluster in which dana is root on node 4 only, until tomorrow if expires is set.
 func newScopedField(t *testing.T, expires bool) *field {
 	f := newField(t)
-	f.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelScopes})
 	n := f.node(4)
 	n.Flags.MasterCapable, n.Isolation = false, state.IsolationComplete
 	f.admit("dana", func(a *state.Admin) {

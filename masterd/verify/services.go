@@ -229,7 +229,7 @@ func (c *check) reportUnit(n *state.Node, u rpc.UnitReport) {
 	case u.Blocked:
 		c.reportNode(n, CodeNodeGrant, "%s", text).setCause(cause, detail).
 			setRemedies(RepairNone, giveAdvice("make sure that the other node is online and runs the unit"), c.adviseRestart(n, u.Unit))
-	case restarts.IsPending(u) && c.now.Sub(u.Since).Abs() < patience:
+	case u.Pending && c.now.Sub(u.Since).Abs() < patience:
 		c.addFinding("WARNING", CodeNodeGrant, "node", string(n.Name), text).setCause(cause, detail).
 			setRemedies(RepairNone, runInCluster("gnt-cluster grants status").WithCondition("the "+action+" is under way; to follow it"))
 	default:

@@ -18,7 +18,6 @@ func TestUnitsOnNodes(t *testing.T) {
 		repair       Repair
 	}{
 		"reload runs":     {rpc.UnitReport{Since: now, Pending: true}, warning + unit + " is not reloaded", "under way", RepairNone},
-		"reload of 0.2.0": {rpc.UnitReport{Since: now, Problem: "it is due"}, warning + unit + " is not reloaded", "under way", RepairNone},
 		"reload overdue":  {rpc.UnitReport{Since: now.Add(-time.Hour), Pending: true}, err + unit + " is not reloaded", "systemctl status", RepairNode},
 		"restart waits":   {rpc.UnitReport{Since: now.Add(-10 * time.Minute), Pending: true, Restart: true}, warning + unit + " is not restarted", "under way", RepairNone},
 		"restart overdue": {rpc.UnitReport{Since: now.Add(-2 * time.Hour), Pending: true, Restart: true}, err + unit + " is not restarted", "systemctl status", RepairNode},

@@ -1,7 +1,6 @@
 package verify
 
 import (
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -36,7 +35,7 @@ func TestNodeThatJustStarted(t *testing.T) {
 		heard := time.Now().Add(time.Second)
 		f.telling = func(node cluster.NodeID, facts *rpc.NodeFacts) {
 			if node == statetest.ID(1) && time.Now().Before(heard) {
-				facts.Gossip = slices.DeleteFunc(facts.Gossip, func(id cluster.NodeID) bool { return id == statetest.ID(4) })
+				facts.Unreached = []cluster.NodeID{statetest.ID(4)}
 			}
 		}
 		if ok, got := f.run(); !ok || len(got) > 0 {

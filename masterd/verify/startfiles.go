@@ -13,7 +13,7 @@ import (
 // start.
 func (c *check) reportStartFiles(n *state.Node) {
 	report := c.facts[n.UUID].StartFiles
-	if report == nil { // older releases do not send this report
+	if report == nil {
 		return
 	}
 	if report.Unchecked != "" && !c.rejectedByPeers[n.UUID] { // skip if a fault of this masterd is already reported

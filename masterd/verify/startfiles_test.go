@@ -17,7 +17,7 @@ func TestStateIsDiscardedOnlyIfAnotherIsIntact(t *testing.T) {
 		want  Repair
 	}{
 		"intact":           {&startfiles.Report{Intact: true}, RepairRekey},
-		"older release":    {nil, RepairNone},
+		"no report":        {nil, RepairNone},
 		"locked or behind": {&startfiles.Report{}, RepairNone},
 		"lost, too":        {lost, RepairNone},
 		"noded is faulty":  {&startfiles.Report{Intact: true, Faults: []startfiles.Fault{{Kind: startfiles.NodeFile}}}, RepairNone},
@@ -31,7 +31,7 @@ func TestStateIsDiscardedOnlyIfAnotherIsIntact(t *testing.T) {
 		}
 
 		c.reportStartFiles(c.s.Node(statetest.ID(2)))
-		c.reportStartFiles(c.s.Node(statetest.ID(3))) // an older release
+		c.reportStartFiles(c.s.Node(statetest.ID(3))) // it has sent no facts
 		if len(c.findings) != 1 {
 			t.Fatalf("%s: got %d findings, want 1", name, len(c.findings))
 		}

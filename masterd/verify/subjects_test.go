@@ -18,7 +18,6 @@ func TestUnissuableCertificate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelServices})
 	f.lab.Do(state.KindGrants, state.GrantsChange{Text: text, Config: *config, Was: cluster.DigestOf([]byte("text"))})
 	f.put(state.ValueSecret, "token", "")
 	f.put(state.ValueFile, "hosts", "")

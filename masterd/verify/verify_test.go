@@ -29,12 +29,11 @@ func TestCleanClusterPasses(t *testing.T) {
 		"* Verifying cluster config", "* Verifying cluster certificate files", "* Gathering data (5 nodes)",
 		"* Verifying configuration file consistency", "* Verifying voters",
 		"* Verifying node status",
-		"  - NOTICE: Not checked: whether the voters can connect to each other (the feature level is too low).",
 		"* Verifying ssh logins", "* Verifying refusals", "NOTICE: probes", "* Other Notes",
 		"  - NOTICE: 1 offline node(s) found.", "  - NOTICE: 1 drained node(s) found.",
 		"  - NOTICE: the SSH key of every master candidate opens every node (ssh_reach=candidates).",
 		"  - NOTICE: it is unknown whether there is a backup; on node1.lab.test: gnt-cluster backup FILE --recipient KEY",
-		"  - NOTICE: it is unknown who can open the recovery key; to replace it when the upgrade is complete, on node1.lab.test: " +
+		"  - NOTICE: it is unknown who can open the recovery key; to replace it, on node1.lab.test: " +
 			"gnt-cluster recovery-key new --recovery-recipient KEY --recovery-key FILE --identity FILE",
 		"* Summary", "  No errors. 5 nodes answered; 5 logins succeeded; 28 unauthorized attempts were rejected.",
 	}
@@ -95,12 +94,12 @@ func TestG5FaultsAreFound(t *testing.T) {
 			[]string{"ERROR:ENODEMAP:node:" + n4 + ":has evidence of 2 signed map(s) that contradict another map of the same version: signing keys were misused, or a voter's disk was copied"},
 		},
 		{
-			"clock ahead", func(f *field) { f.at(4).Time = f.lab.Now.Add(candmap.MaxSkew + time.Second) },
-			[]string{"ERROR:ENODETIME:node:" + n4 + ":Node time diverges by at least 3.0s from master node time; it is 3s ahead of most others: it shows 2026-11-22T12:00:25Z when they show 2026-11-22T12:00:22Z"},
+			"clock ahead", func(f *field) { f.at(4).Time = f.lab.Now.Add(time.Minute) },
+			[]string{"ERROR:ENODETIME:node:" + n4 + ":Node time diverges by at least 60.0s from master node time; it is 1m0s ahead of most others: it shows 2026-11-22T12:01:23Z when they show 2026-11-22T12:00:23Z"},
 		},
 		{
-			"clock behind", func(f *field) { f.at(4).Time = f.lab.Now.Add(-candmap.MaxSkew - time.Second) },
-			[]string{"ERROR:ENODETIME:node:" + n4 + ":Node time diverges by at least 3.0s from master node time; it is 3s behind most others: it shows 2026-11-22T12:00:19Z when they show 2026-11-22T12:00:22Z"},
+			"clock slightly behind", func(f *field) { f.at(4).Time = f.lab.Now.Add(-candmap.MaxSkew - time.Second) },
+			[]string{"WARNING:ENODETIME:node:" + n4 + ":Node time diverges by at least 3.0s from master node time; it is 3s behind most others: it shows 2026-11-22T12:00:20Z when they show 2026-11-22T12:00:23Z"},
 		},
 		{"clock within bounds", func(f *field) { f.at(4).Time = f.lab.Now.Add(candmap.MaxSkew) }, nil},
 		{
@@ -228,11 +227,11 @@ func TestG5FaultsAreFound(t *testing.T) {
 			[]string{"ERROR:ENODESSH:node:" + n4 + ":A line that Rolekey did not write contains the cluster key SHA256:abc in the 'authorized_keys' file of node '" + n4 + "'."},
 		},
 		{
-			"sshd ignores the file", func(f *field) { f.at(4).BlockProblems = []string{"root's home is writable by all"} },
+			"sshd ignores the file", func(f *field) { f.at(4).BlockFaults = refuseLogins("root's home is writable by all") },
 			[]string{"ERROR:ENODESSH:node:" + n4 + ":root's home is writable by all"},
 		},
 		{
-			"sshd reads no file", func(f *field) { f.at(4).Authorized, f.at(4).BlockProblems = nil, []string{"sshd reads no file"} },
+			"sshd reads no file", func(f *field) { f.at(4).Authorized, f.at(4).BlockFaults = nil, refuseLogins("sshd reads no file") },
 			[]string{"ERROR:ENODESSH:node:" + n4 + ":sshd reads no file"},
 		},
 		{"a login fails", func(f *field) {
@@ -443,7 +442,7 @@ func (shortProbe) SSHProbe(context.Context, cluster.NodeID, rpc.SSHProbeRequest)
 
 func TestOptions(t *testing.T) {
 	f := newField(t)
-	f.at(4).Fresh, f.at(4).Time = false, f.lab.Now.Add(5*time.Second)
+	f.at(4).Fresh, f.at(4).Time = false, f.lab.Now.Add(-time.Minute)
 
 	f.opts = `{}`
 	if _, got := f.run(); !slices.Contains(got, "  - ERROR: node node4.lab.test: its candidate map is stale, because no beacon arrived in time") {
@@ -477,7 +476,6 @@ func TestCanceledRunIsNoVerdict(t *testing.T) {
 // TestKeysToBeReplaced: keys that still have to be replaced are not an error.
 func TestKeysToBeReplaced(t *testing.T) {
 	f := newField(t)
-	f.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelSSH})
 	f.lab.Do(state.KindParamsChange, state.ParamsChange{Params: state.ParamsPatch{SSHKeyMode: new(cluster.KeyShared)}})
 	f.publish()
 	if ok, _ := f.run(); !ok || strings.Count(strings.Join(f.lines, "\n"), "its SSH key is not of the kind in the cluster's settings") != 3 {

@@ -15,10 +15,6 @@ import (
 //
 // It must run after checkVoters. A voter whose masterd is already reported as faulty is not a target.
 func (c *check) planVoterLinks() (all []*inboundProbe) {
-	if c.s.FeatureLevel < levelInbound {
-		return nil
-	}
-
 	var voters []*state.Node
 	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
 		if slices.Contains(c.voting.MapVoters, n.UUID) && c.hasNewestRoster(a) {
@@ -49,10 +45,6 @@ func (c *check) hasWorkingMasterd(id cluster.NodeID) bool {
 // because the cluster works for as long as its master does.
 func (c *check) reportVoterLinks(all []*inboundProbe) {
 	defer c.beginCheck(lastverify.CheckConnection)()
-
-	if c.s.FeatureLevel < levelInbound && len(c.voting.MapVoters) > 1 {
-		c.reportNotice("Not checked: whether the voters can connect to each other (the feature level is too low).")
-	}
 
 	var unasked []string
 	for _, p := range all {

@@ -11,7 +11,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/roles"
-	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
 )
@@ -33,13 +32,6 @@ func (f *field) recordLinks(blocked ...string) func() []string {
 		return reply, nil
 	}
 	return func() []string { return slices.Sorted(slices.Values(tried)) }
-}
-
-func newFieldAtLevel(t *testing.T, level int) *field {
-	f := newField(t)
-	f.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: level})
-	f.publish()
-	return f
 }
 
 func TestVotersConnectToEachOther(t *testing.T) {
@@ -67,7 +59,7 @@ func TestVotersConnectToEachOther(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				f := newFieldAtLevel(t, levelInbound)
+				f := newField(t)
 				listTried := f.recordLinks(c.blocked...)
 				if c.edit != nil {
 					c.edit(f)
@@ -86,7 +78,7 @@ func TestVotersConnectToEachOther(t *testing.T) {
 						warnings = append(warnings, text)
 					}
 				}
-				if !slices.Equal(warnings, c.warnings) || (c.edit == nil && len(rows) != len(c.warnings)) || f.hasLine("Not checked: whether the voters") {
+				if !slices.Equal(warnings, c.warnings) || (c.edit == nil && len(rows) != len(c.warnings)) {
 					t.Errorf("got %q, want the warnings %q", f.lines, c.warnings)
 				}
 			})
@@ -95,13 +87,7 @@ func TestVotersConnectToEachOther(t *testing.T) {
 }
 
 func TestUntriedVoterLinksAreNamed(t *testing.T) {
-	f := newFieldAtLevel(t, levelInbound-1)
-	listTried := f.recordLinks()
-	if f.run(); len(listTried()) > 0 || !f.hasLine("Not checked: whether the voters can connect to each other") {
-		t.Errorf("with older nodes: tried %q, want no connection and a notice in %q", listTried(), f.lines)
-	}
-
-	f = newFieldAtLevel(t, levelInbound)
+	f := newField(t)
 	f.connects = func(from, _ cluster.NodeID) (rpc.ProbeReply, error) {
 		return rpc.ProbeReply{}, map[cluster.NodeID]error{statetest.ID(1): errors.New("busy")}[from]
 	}
@@ -111,7 +97,7 @@ func TestUntriedVoterLinksAreNamed(t *testing.T) {
 }
 
 func TestVotersOfLargeClusterConnectToMaster(t *testing.T) {
-	f := newFieldAtLevel(t, levelInbound)
+	f := newField(t)
 	for i := 7; i < 4*maxInbound; i++ {
 		f.lab.Add(i)
 	}
