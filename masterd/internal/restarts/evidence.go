@@ -167,7 +167,7 @@ func AdviseEvidence(i *grants.Item, parts []grants.Part) string {
 	const restart = "write restart instead of reload in the grant"
 	switch {
 	case i.Restart != "":
-		return "that needs a unit with a main process, and a noded newer than 0.4.0"
+		return "that needs a unit with a main process"
 	case i.Certificate == nil || !slices.Contains(i.Certificate.Use, grants.UseServer):
 		return "to change that, " + restart
 	case i.Check == "":
@@ -247,8 +247,8 @@ func (s Service) isBehindSince(g *state.Grants, at time.Time) bool {
 
 // CheckDates checks grant i against the master's clock. It returns an error if the grant's certificate
 // has expired or is not valid yet, or if a revocation list is not valid yet. The argument ends is the
-// certificate's expiry time. The master makes this check because a node with a wrong clock or an older
-// release would not report the problem.
+// certificate's expiry time. The master makes this check because a node with a wrong clock would not
+// report the problem.
 func CheckDates(g *state.Grants, i *grants.Item, ends, now time.Time) error {
 	for _, name := range i.ListAuthorities() {
 		if a := g.Authority(name); a != nil && a.Updated.Sub(now) > grants.Backdate {

@@ -36,7 +36,7 @@ func JudgeLoading(r *rpc.GrantsReport, unit string) Loading {
 		return LoadingDone
 	case r.Units[at].Blocked:
 		return LoadingBlocked
-	case IsPending(r.Units[at]):
+	case r.Units[at].Pending:
 		return LoadingDue
 	}
 	return LoadingFailed
@@ -175,7 +175,7 @@ func (s Service) hasDeliveryProblem() bool {
 }
 
 // lacksValue reports whether the node's disk lacks the current value of the grant's secret. A zero
-// digest is not treated as a mismatch, because the oldest releases do not report the digest.
+// digest is not treated as a mismatch, because it only means that the node has no record of the value.
 func (s Service) lacksValue() bool {
 	value := s.findFiles().Value
 	return !s.HasFiles() || (!value.IsZero() && value != s.Item.Value)

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/grants"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
@@ -71,9 +70,8 @@ func (s Status) isUsing(t state.RestartTurn) bool {
 	return s.State == rpc.ServiceStarting || s.Pending
 }
 
-// IsPending reports whether a unit's reload or restart is in progress and has not failed. Releases
-// before 0.3.0 signal this in the text of u.Problem instead of in u.Pending.
-func IsPending(u rpc.UnitReport) bool { return u.Pending || textform.IsUnitDue(u.Problem) }
+// IsPending reports whether a unit's reload or restart is in progress and has not failed.
+func IsPending(u rpc.UnitReport) bool { return u.Pending }
 
 // HasDied reports whether a unit exited during its last reload or restart, and has not run since.
 func HasDied(r *rpc.GrantsReport, unit string) bool {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/internal/clocks"
 	"rolekey/internal/grants"
 	"rolekey/masterd/state"
 	"rolekey/pki"
@@ -21,13 +20,9 @@ const expiryMargin = 30 * 24 * time.Hour
 // be replaced or dropped.
 func (in *Input) plausibleNow() time.Time { return in.State.LimitDate(in.Now) }
 
-// MakeRoot creates a root certificate and key for a service CA. From feature level clocks.Level on, the
-// certificate is valid from 1970, so that it is usable even if the clock was ahead. Lower levels do not
-// do this, because older releases would consider such a certificate old.
+// MakeRoot creates a root certificate and key for a service CA. The certificate is valid from 1970,
+// so that it is usable even if the clock was ahead.
 func MakeRoot(s *state.State, authority string, now time.Time) (*services.Root, error) {
-	if s.FeatureLevel < clocks.Level {
-		return services.NewRoot(authority, s.Cluster.Name, now)
-	}
 	if now.Before(s.Running.Date) { // do not let a clock that is behind shorten the certificate's lifetime
 		now = s.Running.Date
 	}

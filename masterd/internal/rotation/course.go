@@ -59,18 +59,10 @@ func newCARotation(in *Input, a *state.GrantAuthority, record state.GrantRotatio
 	return c
 }
 
-// isShared reports whether all service CAs must go through the rotation phases together, as they do at
-// older feature levels.
-func (in *Input) isShared() bool { return in.State.FeatureLevel < state.LevelServices }
-
-// canPrepare reports whether the CA needs a next root certificate and can get one now. The CA may
-// already have a next root that does not issue certificates yet. If the cluster's feature level is
-// below state.LevelServices, that root cannot be replaced until it has become the issuing root.
+// canPrepare reports whether the CA needs a next root certificate and can get one now. If the CA
+// already has a next root that does not issue certificates yet, the new one replaces it.
 func (c *caRotation) canPrepare() bool {
-	if c.Next {
-		return c.wantsRoot && !c.in.isShared()
-	}
-	return c.wantsRoot && c.HasRoom()
+	return c.wantsRoot && (c.Next || c.HasRoom())
 }
 
 // isUnpublished reports whether the rotation has yet to create the root certificate that the services
@@ -227,7 +219,7 @@ func (c *caRotation) listRepairs() (list []finding.Remedy) {
 
 func (c *caRotation) chooseCommand(alone bool) (command string, restart finding.Remedy) {
 	only := ""
-	if !alone && !c.in.isShared() {
+	if !alone {
 		only = " --authority " + c.Name
 	}
 

@@ -73,6 +73,8 @@ type Answer struct {
 	Report *rpc.GrantsReport
 	Silent bool // true if the node did not answer; Report is then nil
 	Missed int  // consecutive unanswered queries while the node was otherwise reachable
+
+	IsTooOld bool // true if the node is silent because its release is too old to be asked
 }
 
 // Order holds instructions from the administrator or the master that advance or delay rotations.

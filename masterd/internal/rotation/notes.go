@@ -16,9 +16,9 @@ func WantsRoot(a *state.GrantAuthority, now time.Time) bool {
 // FollowNotes returns a copy of the given notes that is up to date with s. A note is the master's
 // in-memory record of a CA rotation that the replicated state does not store.
 //
-// Below feature level state.LevelServices, every rotation needs a note. From that level on, notes are
-// mainly for rotations that a root certificate's age has made necessary. A new master reconstructs the
-// notes from s, and assumes the worst where s lacks information.
+// Notes are mainly for rotations that a root certificate's age has made necessary, and for those that
+// began below feature level state.LevelServices. A new master reconstructs the notes from s, and assumes
+// the worst where s lacks information.
 func FollowNotes(notes map[string]state.GrantRotation, s *state.State, now time.Time) map[string]state.GrantRotation {
 	next := map[string]state.GrantRotation{}
 	for _, a := range ListAuthorities(s) {

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"rolekey/internal/grants"
-	"rolekey/internal/lists"
 	"rolekey/masterd/state"
 )
 
@@ -26,12 +25,6 @@ func MakePlan(in Input) Plan {
 	}
 	p.Ask, p.Delaying = sortNodes(p.Ask), sortNodes(p.Delaying)
 
-	if in.isShared() {
-		p.Change = planShared(&in, courses)
-		shareWaits(p.Rotations, courses)
-		return p
-	}
-
 	for _, c := range courses {
 		p.Change = c.planStep()
 		if p.Change != nil {
@@ -44,7 +37,7 @@ func MakePlan(in Input) Plan {
 // PlanAuthority returns the next rotation step for the given CA, even if MakePlan would advance another
 // CA first. It returns nil if no step is possible.
 func PlanAuthority(in Input, authority string) *Change {
-	if in.isShared() || !in.State.Grants.Held.IsZero() {
+	if !in.State.Grants.Held.IsZero() {
 		if change := MakePlan(in).Change; change != nil && slices.Contains(change.Authorities, authority) {
 			return change
 		}
@@ -74,74 +67,4 @@ func (c *caRotation) planStep() *Change {
 		return &Change{Step: state.AuthoritiesPrepare, Authorities: []string{c.Name}, Fresh: []string{c.Name}}
 	}
 	return nil
-}
-
-// planShared returns the next rotation step for a cluster whose feature level is too low to rotate each
-// service CA separately. Such a cluster has only the raft commands of state.LevelGrants, which act on
-// all CAs together. One command switches every CA to its next root certificate. Another retires all
-// previous roots once no CA has a next root.
-func planShared(in *Input, courses []*caRotation) *Change {
-	for _, c := range courses {
-		if c.phase == grants.PhaseDrop && c.isReady() {
-			return c.planStep()
-		}
-	}
-
-	group := selectFront(courses)
-	isExpiring := slices.ContainsFunc(courses, (*caRotation).isExpiring)
-	if len(group) > 0 && (isExpiring || !slices.ContainsFunc(group, func(c *caRotation) bool { return !c.isReady() })) {
-		change := &Change{Step: endings[group[0].phase], Authorities: listNames(group), Shared: true}
-		for _, c := range group {
-			change.Skipped = append(change.Skipped, c.listSkipped()...)
-			change.Unconfirmed = append(change.Unconfirmed, c.unconfirmedServices...)
-		}
-		return change
-	}
-
-	if fresh := listNames(selectCARotations(courses, (*caRotation).canPrepare)); len(fresh) > 0 && !in.Overheard {
-		return &Change{Step: state.AuthoritiesPrepare, Authorities: fresh, Fresh: fresh, Shared: true}
-	}
-	return nil
-}
-
-// selectFront returns the rotations that the next step advances when all CAs must move together. These
-// are the CAs with a next root certificate or, if there are none, the CAs in the issue phase.
-func selectFront(courses []*caRotation) []*caRotation {
-	if next := selectCARotations(courses, func(c *caRotation) bool { return c.Next }); len(next) > 0 {
-		return next
-	}
-	return selectCARotations(courses, func(c *caRotation) bool { return c.phase == grants.PhaseIssue })
-}
-
-// shareWaits is used when all CAs must advance together, so that a rotation may be ready but held up by
-// others. To explain the delay, shareWaits copies the awaited services and the remedies of the blocking
-// rotations into each ready rotation.
-func shareWaits(rotations []grants.Rotation, courses []*caRotation) {
-	blockers := selectCARotations(selectFront(courses), func(c *caRotation) bool { return !c.isReady() })
-	for i, c := range courses {
-		if c.phase == grants.PhaseDrop || !c.isReady() {
-			continue
-		}
-
-		for _, b := range blockers {
-			r := &rotations[i]
-			other := b.describe(true)
-			r.Awaited = append(r.Awaited, other.Awaited...)
-			r.Repairs = lists.AppendNew(r.Repairs, other.Repairs...)
-			if other.NeedsStep {
-				r.NeedsStep, r.Command = true, other.Command
-			}
-		}
-	}
-}
-
-func selectCARotations(courses []*caRotation, keep func(*caRotation) bool) []*caRotation {
-	return slices.DeleteFunc(slices.Clone(courses), func(c *caRotation) bool { return !keep(c) })
-}
-
-func listNames(courses []*caRotation) (names []string) {
-	for _, c := range courses {
-		names = append(names, c.Name)
-	}
-	return names
 }

@@ -48,6 +48,11 @@ func newLab(t *testing.T, mode grants.RenewMode, steps ...string) *statetest.Lab
 func makeInput(l *statetest.Lab, change func(*rpc.GrantsReport)) Input {
 	id := statetest.ID(1)
 	r := &rpc.GrantsReport{Trust: l.S.Roster().Settings().Grants, List: l.S.Roster().Node(id).Grants, Grants: []rpc.GrantReport{{Name: "web"}}}
+	a := l.S.Grants.Authority("tls")
+	r.Roots = []rpc.RootsReport{{Grant: "web", Issuer: cluster.DigestOf(a.Roots[0].Cert)}}
+	for _, root := range a.Roots {
+		r.Roots[0].Trusted = append(r.Roots[0].Trusted, cluster.DigestOf(root.Cert))
+	}
 	change(r)
 	return Input{State: l.S, Now: l.Now, Answers: map[cluster.NodeID]Answer{id: {Report: r}}, Notes: FollowNotes(nil, l.S, l.Now)}
 }
@@ -91,18 +96,16 @@ func TestWhatConfirmsAPhase(t *testing.T) {
 		"new certificate":      {2, withRoots("new", "new", "old"), state.AuthoritiesRetire},
 		"former root":          {3, withRoots("new", "new", "old"), "pending"},
 		"no former root":       {3, withRoots("new", "new"), state.AuthoritiesFinish},
-		"0.2.0":                {1, func(*rpc.GrantsReport) {}, state.AuthoritiesSwitch},
-		"0.2.0, other roots":   {1, func(r *rpc.GrantsReport) { r.Trust[0]++ }, "pending"},
-		"0.2.0, outdated":      {2, func(r *rpc.GrantsReport) { r.Grants[0].Outdated = true }, "pending"},
-		"0.2.0, reload runs":   {1, withUnit(rpc.UnitReport{Problem: "it is due"}), "pending"},
 		"reload runs":          {1, withUnit(rpc.UnitReport{Pending: true}), "pending"},
 		"reload failed":        {3, withUnit(rpc.UnitReport{Problem: "exit status 1"}), "failed"},
 		"restart is blocked":   {1, withUnit(rpc.UnitReport{Pending: true, Restart: true, Blocked: true}), "failed"},
 		"no systemd":           {1, withUnit(rpc.UnitReport{Manual: true}), "root"},
 		"no systemd, dropped":  {3, withUnit(rpc.UnitReport{Manual: true}), state.AuthoritiesFinish},
-		"nothing about it":     {1, func(r *rpc.GrantsReport) { r.Grants = nil }, "pending"},
+		"nothing about it":     {1, func(r *rpc.GrantsReport) { r.Grants, r.Roots = nil, nil }, "pending"},
 		"other list of grants": {1, func(r *rpc.GrantsReport) { r.List[0]++; r.Problem = "disk full" }, "failed"},
-		"no group, no files":   {2, func(r *rpc.GrantsReport) { r.Grants[0].Missing, r.Grants[0].Cause = true, rpc.GrantCauseGroup }, state.AuthoritiesRetire},
+		"no group, no files": {2, func(r *rpc.GrantsReport) {
+			r.Grants[0].Missing, r.Grants[0].Cause, r.Roots = true, rpc.GrantCauseGroup, nil
+		}, state.AuthoritiesRetire},
 	} {
 		if got := summarizePlan(MakePlan(makeInput(newLab(t, grants.RenewAutomatic, steps[:c.phase]...), c.report))); got != c.want {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
@@ -160,7 +163,7 @@ func TestRecoveredStateCutsNobodyOff(t *testing.T) {
 		"key is known":  {trust("old"), trust("old"), func(*rpc.GrantsReport) {}, state.AuthoritiesAdopt},
 		"key is lost":   {trust("lost"), trust("lost"), func(*rpc.GrantsReport) {}, "root"},
 		"forged":        {trust("lost"), trust("old"), func(*rpc.GrantsReport) {}, "root"},
-		"nothing said":  {trust("lost"), nil, func(r *rpc.GrantsReport) { r.Grants = nil }, "failed"},
+		"nothing said":  {trust("lost"), nil, func(r *rpc.GrantsReport) { r.Grants, r.Roots = nil, nil }, "failed"},
 		"no files":      {trust("lost"), nil, func(r *rpc.GrantsReport) { *r = rpc.GrantsReport{} }, state.AuthoritiesReplace},
 		"all has ended": {trust("lost"), trust("lost"), func(r *rpc.GrantsReport) { r.Grants[0].Ends = time.Unix(1, 0) }, state.AuthoritiesReplace},
 	} {

@@ -22,12 +22,12 @@ import (
 func planRecovered(in *Input) Plan {
 	g := in.State.Grants
 	p := Plan{Ask: ListHolders(in.State)}
-	canAdopt := !in.isShared() && g.CanAdopt(in.Newest)
+	canAdopt := g.CanAdopt(in.Newest)
 	areAllUnused := !slices.ContainsFunc(g.Authorities, func(a state.GrantAuthority) bool { return len(describeRecovered(in, &a).Awaited) > 0 })
 	isProtected := slices.ContainsFunc(g.Authorities, func(a state.GrantAuthority) bool {
 		return a.IsAfterRecovery || g.Config.Renew[a.Name] == grants.RenewManual
 	})
-	hopeless := !canAdopt && (in.isShared() || in.Newest != nil || (areAllUnused && isProtected))
+	hopeless := !canAdopt && (in.Newest != nil || (areAllUnused && isProtected))
 	mayAnswer := func(id cluster.NodeID) bool { return !in.Answers[id].Silent || in.Answers[id].Missed > 0 }
 	areAllSilent := len(p.Ask) > 0 && !slices.ContainsFunc(p.Ask, mayAnswer)
 

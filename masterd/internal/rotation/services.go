@@ -6,7 +6,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/textform"
 	"rolekey/internal/grants"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/health"
@@ -88,6 +87,9 @@ func (c *caRotation) judgeService(s service) service {
 		s.remedy = "gnt-cluster grants confirm " + string(s.Node)
 		s.repairs = []finding.Remedy{finding.RunInCluster(s.remedy).WithCondition("if its grants are right")}
 		return s.withProgress(failed, "the node keeps its files from before the recovery; if its grants are right: "+s.remedy)
+	case answer.IsTooOld:
+		s.repairs = health.TooOld.ListRemedies(s.node)
+		return s.withProgress(failed, "the node's release is too old")
 	case answer.Missed >= maxMissed:
 		s.repairs = []finding.Remedy{finding.RunOnNode(s.Node, "journalctl -u rolekey-noded").WithCondition("to see why")}
 		return s.withProgress(failed, "the node answers, but does not report its services")
@@ -159,20 +161,17 @@ func findGrant(r *rpc.GrantsReport, name string) rpc.GrantReport {
 // hasFiles reports whether the node has written the files that service s needs for the current rotation
 // phase.
 func (c *caRotation) hasFiles(s service, r *rpc.GrantsReport) bool {
-	roster := c.in.State.Roster()
-	if c.isUnpublished() || r.List != roster.Node(s.node.UUID).Grants {
+	if c.isUnpublished() || r.List != c.in.State.Roster().Node(s.node.UUID).Grants {
 		return false
 	}
 
-	certified := c.phase != grants.PhaseTrust && c.issuesFor(s)
 	at := slices.IndexFunc(r.Roots, func(roots rpc.RootsReport) bool { return roots.Grant == s.Grant })
 	if at < 0 {
-		// Releases before 0.3.0 do not report each grant's root certificates, so compare the digest of
-		// the CA data that the node has applied.
 		files := findGrant(r, s.Grant)
-		return r.Trust == roster.Settings().Grants && !files.Missing && (!certified || !files.Outdated)
+		return r.Trust == c.in.State.Roster().Settings().Grants && !files.Missing && (c.phase == grants.PhaseTrust || !c.issuesFor(s) || !files.Outdated)
 	}
 
+	certified := c.phase != grants.PhaseTrust && c.issuesFor(s)
 	roots := r.Roots[at]
 	return slices.Contains(roots.Trusted, c.newest) && (!certified || roots.Issuer == c.newest) &&
 		(c.phase != grants.PhaseDrop || !slices.ContainsFunc(roots.Trusted, func(root cluster.Digest) bool { return !c.isPublished(s, root) }))
@@ -276,7 +275,7 @@ func judgeUnit(s service, r *rpc.GrantsReport) service {
 		return s.withProgress(failed, "its restart waits: "+quoteNode(u.Problem))
 	case u.Pending && u.Restart:
 		return s.withProgress(queued, "its restart is under way")
-	case u.Pending || textform.IsUnitDue(u.Problem):
+	case u.Pending:
 		return s.withProgress(pending, "its reload is under way")
 	}
 	return s.withProgress(failed, "it has not loaded its files: "+quoteNode(u.Problem))

@@ -9,7 +9,6 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/rotation"
-	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
 
@@ -52,6 +51,8 @@ func (d *Driver) askNode(ctx context.Context, id cluster.NodeID) rotation.Answer
 	defer cancel()
 	report, err := d.c.GrantsSettle(ctx, id, d.makeRequest(id))
 	switch {
+	case cluster.CodeOf(err) == cluster.CodeTooOld:
+		return rotation.Answer{Silent: true, IsTooOld: true}
 	case err != nil && d.IsReachable(id, err):
 		return rotation.Answer{Silent: true, Missed: last.Missed + 1}
 	case err != nil:
@@ -70,7 +71,7 @@ func (d *Driver) makeRequest(id cluster.NodeID) (r rpc.GrantsSettleRequest) {
 	r.Check = s.GrantsOf(id).HasCheck()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if s.Grants != nil && !s.Grants.Held.IsZero() && s.FeatureLevel >= state.LevelServices && d.newest == nil {
+	if s.Grants != nil && !s.Grants.Held.IsZero() && d.newest == nil {
 		r.Trust, r.SendTrust = s.Grants.Held, true
 	}
 	return r

@@ -26,8 +26,7 @@ type Cluster interface {
 	GrantsSettle(ctx context.Context, node cluster.NodeID, r rpc.GrantsSettleRequest) (rpc.GrantsReport, error)
 }
 
-// Owner provides the Driver for the current leadership term. It is a separate interface because the
-// public interface jobs.Cluster cannot gain methods. Package jobs detects it by a type assertion.
+// Owner provides the Driver for the current leadership term.
 type Owner interface {
 	Rotator() *Driver
 }

@@ -6,13 +6,14 @@ import (
 	"testing"
 	"time"
 
+	"rolekey/cluster"
 	"rolekey/internal/grants"
 	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )
 
-var levels = map[string]int{"held": state.LevelLeaders, "newest": state.LevelServices}
+var levels = map[string]int{"held": cluster.MinFeatureLevel, "newest": cluster.FeatureLevel}
 
 // settle lets all nodes but the given one follow, until nothing changes.
 func (w *world) settle(but int) []grants.Rotation {
@@ -68,15 +69,57 @@ func TestRootsThatServicesUseStay(t *testing.T) {
 	}
 }
 
-// TestManualAuthorityHoldsOthersOnlyBelowLevel, and then they say what they wait for.
-func TestManualAuthorityHoldsOthersOnlyBelowLevel(t *testing.T) {
-	for level, want := range map[int]int{state.LevelLeaders: 2, state.LevelServices: 1} {
-		w := newWorld(t, level, "")
-		w.demote(statetest.ID(2))
-		got := w.settle(0)
-		if len(got) != want || slices.ContainsFunc(got, func(r grants.Rotation) bool { return !r.NeedsStep || len(r.Awaited) != worldSize }) {
-			t.Errorf("level %d: %+v", level, got)
+func TestManualAuthorityHoldsNoOther(t *testing.T) {
+	w := newWorld(t, cluster.FeatureLevel, "")
+	w.demote(statetest.ID(2))
+	if got := w.settle(0); len(got) != 1 || !got[0].NeedsStep || len(got[0].Awaited) != worldSize {
+		t.Errorf("got %+v, want only the manual authority, waiting for all nodes", got)
+	}
+}
+
+// Below feature level 7, each step moved all authorities, and the state had no record of the rotation.
+// After the raise, such a rotation ends from any phase, and cuts nobody off.
+func TestSharedRotationEndsAfterTheRaise(t *testing.T) {
+	steps := []string{state.AuthoritiesPrepare, state.AuthoritiesSwitch, state.AuthoritiesRetire}
+	for taken := range len(steps) + 1 {
+		w := newWorld(t, state.LevelLeaders, "b.service")
+		var known []cluster.Digest
+		w.loseRole(statetest.ID(2), &known)
+		for _, step := range steps[:taken] {
+			for id := range w.machines {
+				w.followAll(id)
+			}
+			change := rotation.Change{Step: step}
+			if step == state.AuthoritiesPrepare {
+				change.Fresh = authorities
+			}
+			command, err := makeCommand(&rotation.Input{State: w.lab.S, Now: w.lab.Now}, change)
+			w.must(err)
+			w.lab.Do(state.KindAuthorities, command)
 		}
+
+		w.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: cluster.MinFeatureLevel})
+		w.replicas = nil
+		w.advance(false) // no node has followed the last step yet
+		w.checkHandshakes()
+		w.finishAll()
+		for _, name := range authorities {
+			if roots := listRoots(w.lab.S.Grants.Authority(name)); len(roots) != 1 || slices.Contains(known, roots[0]) {
+				t.Errorf("after %q: authority %s has %d roots, want only a new one", steps[:taken], name, len(roots))
+			}
+		}
+	}
+}
+
+func TestTooOldNodeConfirmsNoPhase(t *testing.T) {
+	w := newWorld(t, cluster.FeatureLevel, "b.service")
+	w.machines[statetest.ID(3)].isTooOld = true
+	w.demote(statetest.ID(2))
+
+	got := w.settle(0)
+	want := []grants.Awaited{{Node: statetest.Name(3), Grant: "a", Unit: "a.service", Reason: "the node's release is too old", IsCause: true}}
+	if len(got) != 2 || got[0].Phase != grants.PhaseTrust || !slices.Equal(got[0].Awaited, want) || len(got[0].Repairs) == 0 {
+		t.Errorf("got %+v, want the first phase to wait for %+v, with a remedy", got, want)
 	}
 }
 
@@ -121,7 +164,7 @@ func TestPreviewChangesNothing(t *testing.T) {
 
 // TestReplaceWaitsForRaftOnly: a former candidate must not get the new key with the log.
 func TestReplaceWaitsForRaftOnly(t *testing.T) {
-	w := newWorld(t, state.LevelServices, "b.service")
+	w := newWorld(t, cluster.FeatureLevel, "b.service")
 	w.demote(statetest.ID(2))
 	w.replicas = append(w.replicas, statetest.ID(2))
 	if err := w.driver.Replace(t.Context(), "a", w.commit); !errors.Is(err, errFormerReplica) {

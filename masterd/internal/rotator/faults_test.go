@@ -9,7 +9,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/internal/restarts"
-	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
 )
@@ -42,7 +41,7 @@ func TestFaultsOfFilesMustLast(t *testing.T) {
 		"earlier trust": func(r *rpc.GrantsReport) { r.Trust[0]++ },
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t, state.LevelEvidence, "")
+			w := newWorld(t, cluster.FeatureLevel, "")
 			w.noteReport(edit)
 			time.Sleep(faultGracePeriod)
 			w.wantFaults(name + ", in one report")
@@ -58,7 +57,7 @@ func TestFaultsOfFilesMustLast(t *testing.T) {
 
 func TestNodeThatMakesProgressHasNoFault(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, state.LevelEvidence, "")
+		w := newWorld(t, cluster.FeatureLevel, "")
 		for i := range byte(3) {
 			w.noteReport(func(r *rpc.GrantsReport) { r.Trust = cluster.Digest{i} })
 			w.wantFaults("behind by one change")
@@ -69,7 +68,7 @@ func TestNodeThatMakesProgressHasNoFault(t *testing.T) {
 
 func TestSilenceKeepsFaults(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, id := newWorld(t, state.LevelEvidence, ""), statetest.ID(worldSize)
+		w, id := newWorld(t, cluster.FeatureLevel, ""), statetest.ID(worldSize)
 		isReachable := true
 		w.driver.IsReachable = func(cluster.NodeID, error) bool { return isReachable }
 		w.noteReport(func(r *rpc.GrantsReport) { r.Units = []rpc.UnitReport{{Unit: "a.service", Problem: "it has failed"}} })

@@ -12,8 +12,8 @@ import (
 )
 
 // loadTime is an extra delay after the last service has confirmed a rotation phase. It applies if units
-// are reloaded on nodes that run release 0.3.0. Such nodes do not report whether a service has opened
-// its files, and programs such as nginx read their files only after systemctl has returned.
+// are reloaded on a node that does not report whether a service has opened its files. Programs such as
+// nginx read their files only after systemctl has returned.
 const loadTime = time.Second
 
 // loading tracks, by CA name, the rotation phases that the services have confirmed but that are

@@ -22,11 +22,7 @@ func TestRotationsCutNobodyOffAndEnd(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	suite.AvoidRaceDetector(t)
 	rapid.Check(t, func(t *rapid.T) {
-		level := rapid.SampledFrom([]int{state.LevelLeaders, state.LevelServices}).Draw(t, "level")
-		w := newWorld(t, level, rapid.SampledFrom([]string{"b.service", ""}).Draw(t, "unit"))
-		for i := 2; i <= worldSize; i++ {
-			w.machines[statetest.ID(i)].legacy = level < state.LevelServices && rapid.Bool().Draw(t, "legacy")
-		}
+		w := newWorld(t, cluster.FeatureLevel, rapid.SampledFrom([]string{"b.service", ""}).Draw(t, "unit"))
 		var known []cluster.Digest
 		w.loseRole(statetest.ID(5), &known)
 		for range rapid.IntRange(20, 120).Draw(t, "events") {
@@ -55,7 +51,7 @@ func (w *world) loseRole(id cluster.NodeID, known *[]cluster.Digest) {
 func (w *world) drawEvent(t *rapid.T, known *[]cluster.Digest) {
 	id := statetest.ID(rapid.IntRange(1, worldSize).Draw(t, "node"))
 	m, name := w.machines[id], rapid.SampledFrom(authorities).Draw(t, "authority")
-	events := []string{"advance", "others", "advance", "step", "removed", "roots", "certificates", "load", "silence", "time", "demote", "request", "failover", "level"}
+	events := []string{"advance", "others", "advance", "step", "removed", "roots", "certificates", "load", "silence", "time", "demote", "request", "failover"}
 	switch event := rapid.SampledFrom(events).Draw(t, "event"); event {
 	case "advance", "step":
 		before := listRoots(w.lab.S.Grants.Authority("b"))[0]
@@ -87,10 +83,6 @@ func (w *world) drawEvent(t *rapid.T, known *[]cluster.Digest) {
 		w.must(w.driver.Request(context.Background(), name, state.GrantRotation{}, w.commit))
 	case "failover":
 		w.driver = New(w)
-	case "level":
-		if w.lab.S.FeatureLevel < state.LevelServices && id == statetest.ID(worldSize) {
-			w.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelServices})
-		}
 	}
 }
 

@@ -68,10 +68,6 @@ func (d *Driver) takeStep(ctx context.Context, order rotation.Order, commit Comm
 
 // Request records that the given service CA needs a new root certificate. A later step of the CA's
 // rotation creates that certificate.
-//
-// The request is normally committed to the replicated state. A cluster whose feature level is below
-// state.LevelServices cannot store such a request. The master then keeps the request in memory, and
-// loses it if another node takes over before the certificate is created.
 func (d *Driver) Request(ctx context.Context, authority string, order state.GrantRotation, commit Commit) error {
 	return d.withStepLock(ctx, func(in rotation.Input) error {
 		a := in.State.Grants.Authority(authority)
@@ -79,10 +75,6 @@ func (d *Driver) Request(ctx context.Context, authority string, order state.Gran
 			return nil
 		}
 		record := beginRecord(&in, a, order).WithRequest(order)
-		if in.State.FeatureLevel < state.LevelServices {
-			d.putNote(authority, &record)
-			return nil
-		}
 		return d.carryOut(ctx, &in, rotation.Change{Step: state.AuthoritiesRequest, Authorities: []string{authority}}, record, commit)
 	})
 }
@@ -90,9 +82,8 @@ func (d *Driver) Request(ctx context.Context, authority string, order state.Gran
 // Replace replaces all root certificates of the given CA with a new one, without a transition. An empty
 // CA name means all service CAs.
 //
-// In two cases the CAs can only be replaced together, so the name must be empty. One is a cluster whose
-// feature level is below state.LevelServices. The other is a cluster that was recovered from old data,
-// so that the nodes have newer CA data than the master.
+// The name must be empty if the cluster was recovered from old data, so that the nodes have newer CA
+// data than the master. The CAs can then only be replaced together.
 func (d *Driver) Replace(ctx context.Context, authority string, commit Commit) error {
 	return d.withStepLock(ctx, func(in rotation.Input) error {
 		if in.Overheard {
@@ -152,7 +143,7 @@ func (d *Driver) carryOut(ctx context.Context, in *rotation.Input, change rotati
 
 // listLeftBehind returns the records of the services that a step cuts off.
 func listLeftBehind(in *rotation.Input, step *rotation.Change) (list []state.LeftBehind) {
-	if in.State.FeatureLevel < state.LevelEvidence || !needsLoadedFiles(step) {
+	if !needsLoadedFiles(step) {
 		return nil
 	}
 	for _, s := range step.Skipped[:min(len(step.Skipped), state.MaxLeftBehind)] {

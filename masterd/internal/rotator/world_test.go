@@ -33,7 +33,7 @@ type machine struct {
 	trust, list  cluster.Digest
 	disk, loaded map[string]files
 	silent       bool
-	legacy       bool // it reports as 0.2.0 does
+	isTooOld     bool
 	exempt       bool // it has lost its role or is offline, so it may be cut off
 }
 
@@ -91,6 +91,9 @@ func (w *world) Voting(context.Context) roles.View {
 
 func (w *world) GrantsSettle(_ context.Context, id cluster.NodeID, _ rpc.GrantsSettleRequest) (rpc.GrantsReport, error) {
 	m := w.machines[id]
+	if m.isTooOld {
+		return rpc.GrantsReport{}, cluster.Errorf(cluster.CodeTooOld, "its noded is too old")
+	}
 	if m.silent {
 		return rpc.GrantsReport{}, errors.New("no route to host")
 	}
@@ -99,11 +102,9 @@ func (w *world) GrantsSettle(_ context.Context, id cluster.NodeID, _ rpc.GrantsS
 		disk := m.disk[i.Name]
 		r.Grants = append(r.Grants, rpc.GrantReport{Name: i.Name, Outdated: disk.issuer != disk.roots[0]})
 		if i.Reload != "" && !disk.equals(m.loaded[i.Name]) {
-			r.Units = append(r.Units, rpc.UnitReport{Unit: i.Reload, Problem: "it is due", Pending: !m.legacy})
+			r.Units = append(r.Units, rpc.UnitReport{Unit: i.Reload, Problem: "it is due", Pending: true})
 		}
-		if !m.legacy {
-			r.Roots = append(r.Roots, rpc.RootsReport{Grant: i.Name, Trusted: disk.roots, Issuer: disk.issuer})
-		}
+		r.Roots = append(r.Roots, rpc.RootsReport{Grant: i.Name, Trusted: disk.roots, Issuer: disk.issuer})
 	}
 	return r, nil
 }
