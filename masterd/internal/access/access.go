@@ -34,9 +34,8 @@ type Lister interface {
 // Input holds everything from which the list of remaining access is computed.
 //
 // The fields State and Revocations come from the replicated state. The field Nodes is not replicated,
-// so a new master must query the nodes again. The field RootKeys is replicated only at feature level
-// remaining.LevelMachines and above. A node that is missing from Nodes or RootKeys has not sent that
-// information to the master.
+// so a new master must query the nodes again. A node that is missing from Nodes or RootKeys has not sent
+// that information to the master.
 type Input struct {
 	State       *state.State
 	Revocations state.Revocations // must be State.ListRevocations(), which the caller may cache

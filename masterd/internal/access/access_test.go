@@ -83,14 +83,6 @@ func TestRemovalOfPerson(t *testing.T) {
 			w.confirm()
 			w.report(4, reportConnections(anonymous))
 		}, "bob connection node4 unidentified open"},
-		"earlier release, sshd silent": {func(w *world) {
-			w.report(4, rpc.AccessReport{RootKeys: rpc.RootKeysReply{Sessions: "no Include"}})
-			w.heard[statetest.ID(4)].Report.Partial = true
-		}, "bob connection node4 unidentified open"},
-		"earlier release": {func(w *world) {
-			w.report(4, rpc.AccessReport{})
-			w.heard[statetest.ID(4)].Report.Partial = true
-		}, "bob connection node4 unidentified waiting"},
 		"tmux":                   {reports(rpc.AccessReport{Logins: rpc.LoginsReport{Leftovers: []rpc.Leftover{{Session: "7", Key: bob}}}}), "bob process node4 left-running waiting"},
 		"shared file":            {func(w *world) { w.report(3, shared) }, "bob ssh-key node3 shared-file open; bob ssh-key node4 unreachable open ends"},
 		"shared file, confirmed": {func(w *world) { w.report(3, shared); w.hear(4) }, ""},
@@ -98,7 +90,7 @@ func TestRemovalOfPerson(t *testing.T) {
 			w.Do(state.KindNodeRemove, state.NodeRemove{Node: statetest.ID(4)})
 		}, "bob ssh-key node4 removed-machine listed ends; node4 ssh-key node4 removed-machine listed ends"},
 	} {
-		for _, level := range []int{state.LevelLeaders, state.LevelVerbatim} {
+		for _, level := range []int{state.LevelLeaders, cluster.MinFeatureLevel} {
 			w := newWorld(t, level)
 			w.take("bob")
 			w.hear(1, 2, 3)
@@ -264,7 +256,7 @@ func TestRecordBeginsWithEarlierRemovals(t *testing.T) {
 }
 
 func TestPreview(t *testing.T) {
-	w := newWorld(t, state.LevelVerbatim)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	w.report(2, reportConnections(rpc.SSHConnection{Key: makeFingerprint("bob")}))
 	w.report(3, reportLine(rpc.RootKey{Key: makeKey("bob")}))
 	w.silence(4)
@@ -277,7 +269,7 @@ func TestPreview(t *testing.T) {
 
 // TestTextOfNodes: what a node says stays one bounded line, and reaches no command unchecked.
 func TestTextOfNodes(t *testing.T) {
-	w, text := newWorld(t, state.LevelVerbatim), strings.Repeat("\x1b[2J\n; x", 5000)
+	w, text := newWorld(t, cluster.MinFeatureLevel), strings.Repeat("\x1b[2J\n; x", 5000)
 	w.take("bob")
 	w.hear(1, 2, 3)
 	r := rpc.AccessReport{Logins: rpc.LoginsReport{Problems: []string{text}, Leftovers: []rpc.Leftover{{Session: text, Key: makeFingerprint("bob")}}}}
@@ -298,7 +290,7 @@ func TestTextOfNodes(t *testing.T) {
 
 // TestNothingToAsk: a cluster that has completed its revocations makes the master ask nobody.
 func TestNothingToAsk(t *testing.T) {
-	w := newWorld(t, state.LevelVerbatim)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	w.changeMaster()
 	if q := ListQuestions(w.observe()); len(q) > 0 {
 		t.Errorf("without a revocation: %v", q)

@@ -51,7 +51,7 @@ func (a *assessment) markAsPart(f exposure, name string) exposure {
 
 // identifySources returns the ID for dismissing the additional sources of keys that a node's sshd uses,
 // such as an AuthorizedKeysCommand. Nodes get the same ID if they have the same sshd settings, and trust the
-// same certificate authorities. Release 0.3.0 does not send r.SourcesDigest.
+// same certificate authorities.
 //
 // Releases up to 0.9.0 identified TrustedUserCAKeys by the name of its file alone. If such an ID is in
 // the set of dismissed IDs, it stays in use.

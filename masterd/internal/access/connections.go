@@ -42,9 +42,6 @@ func (m *member) checkConnections() {
 	for _, c := range r.Logins.Unfinished {
 		m.addDoubtfulConnection(m.listPossibleKeys(c), c, "may have passed with the key, and sshd waits for a further method")
 	}
-	if r.Partial {
-		m.addUnreportedConnections(r.RootKeys.Sessions)
-	}
 }
 
 // addEarlierConnection records that connection c, which uses the revoked key k, may still be open. The
@@ -134,39 +131,6 @@ func (m *member) addConnection(k *state.RevokedKey, c rpc.SSHConnection, reason 
 	}
 
 	m.add(f)
-}
-
-// addUnreportedConnections handles a node whose Rolekey release is too old to report connections. It
-// records that each person with a pending revocation may still be connected.
-//
-// If the node's sshd does not reveal which key a connection uses, the parameter problem gives the
-// reason. An empty problem means that the node has closed the revoked keys' connections, except
-// perhaps idle shared (multiplexed) connections. In that case the access is recorded with the
-// severity Waiting: it stays listed until the node is upgraded, but does not make "gnt-cluster
-// verify" fail.
-func (m *member) addUnreportedConnections(problem string) {
-	for _, k := range slices.Concat(m.pending, m.listNarrowedKeys()) {
-		mayHaveConnections := isPersonalSSHKey(k) && m.reported.Covers(k)
-		if !mayHaveConnections {
-			continue
-		}
-
-		f := describeKey(k, remaining.Unidentified, remaining.Connection)
-		f.detail = "the node's release can miss an idle shared connection, and does not list connections"
-		f.remedies = []finding.Remedy{
-			m.adviseUpgrade(),
-			finding.RunInCluster("gnt-cluster remaining").WithCondition("then"),
-		}
-
-		if problem == "" {
-			f.severity = remaining.Waiting
-		} else {
-			f.detail = "sshd does not report the keys of connections, and the node's release does not list them: " +
-				quote(problem)
-		}
-
-		m.add(f)
-	}
 }
 
 // isUnidentified reports whether nothing is known about how connection c authenticated: no key, no

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"rolekey/cluster"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -12,7 +13,7 @@ import (
 )
 
 func TestSessionMayOutliveARenewal(t *testing.T) {
-	w := newWorld(t, state.LevelKeyLimits)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	old := w.S.HeadMap().Candidates[1].SSH[0].Fingerprint()
 	w.renewKey(2, 1)
 	listWith := func(from int, holder remaining.Holder) remaining.List {
@@ -39,7 +40,7 @@ func TestSessionMayOutliveARenewal(t *testing.T) {
 
 // A demotion and a promotion also give a candidate a new key, but its old sessions must end.
 func TestG4SecondPromotionIsNoRenewal(t *testing.T) {
-	w := newWorld(t, state.LevelKeyLimits)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	old := w.S.Node(statetest.ID(2)).Keys.SSH[0].Fingerprint()
 	w.setFlags(2, state.FlagPatch{MasterCandidate: new(false)})
 	w.Promote(2)

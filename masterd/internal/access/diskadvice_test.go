@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
@@ -16,7 +17,7 @@ func TestAdviceForDiskFitsWhatIsKnown(t *testing.T) {
 		"journalctl ":                     func(n *Node) { n.Answers = true },
 		"gnt-cluster unlock ":             func(n *Node) { n.Ack.MasterdLocked = true },
 	} {
-		w := newWorld(t, remaining.LevelReplaced)
+		w := newWorld(t, cluster.MinFeatureLevel)
 		w.Do(state.KindLock, state.LockChange{On: new(true)})
 		w.give("bob", func(a *state.Admin) { a.Recipient = "" })
 		w.hear(1, 2, 3, 4)

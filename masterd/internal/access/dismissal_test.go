@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
-	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
 
@@ -58,7 +58,7 @@ func listCovered(list remaining.List, ids []string) []string {
 }
 
 func TestDismissalCoversTheLinesAboveIt(t *testing.T) {
-	w := newWorld(t, state.LevelEvidence)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	w.give("carol")
 	w.take("bob")
 	w.take("carol")
@@ -88,7 +88,7 @@ func TestDismissalCoversTheLinesAboveIt(t *testing.T) {
 
 func TestAdviceForAccountEndsItsSessions(t *testing.T) {
 	for account, wantsCommand := range map[string]bool{"bob": true, "root": false, "-x": false, "0": false, "a;b": false} {
-		w := newWorld(t, state.LevelEvidence)
+		w := newWorld(t, cluster.MinFeatureLevel)
 		w.takeWith("bob", reportSearch(rpc.KeySearch{Accounts: []rpc.AccountKey{{Account: account, Key: makeFingerprint("bob"), File: "/f", Privilege: "sudo"}}}))
 		if e := w.list()[0]; e.Severity != remaining.Waiting || strings.Contains(e.Remedy, "loginctl terminate-user "+account) != wantsCommand {
 			t.Errorf("%s: %+v", account, e)

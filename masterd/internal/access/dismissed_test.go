@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
@@ -28,7 +29,7 @@ func wantVerdict(t *testing.T, when string, list finding.List, want string) {
 
 // surveyWith lets node 4 send r, and the candidates a report that shows nothing. All checks have run.
 func (w *world) surveyWith(r rpc.AccessReport) {
-	search := rpc.KeySearch{NodeKeys: true}
+	search := rpc.KeySearch{}
 	for _, k := range w.S.Revocations.Keys {
 		search.Offers = append(search.Offers, rpc.KeyOffer{Key: k.Fingerprint, Refused: true})
 	}
@@ -66,7 +67,7 @@ func TestG4SummaryNamesDismissedEntries(t *testing.T) {
 		"source- ID":          {source, true, "none"},
 		"unknown session":     {reportUnknown("7"), true, "none"},
 	} {
-		w := newWorld(t, state.LevelEvidence)
+		w := newWorld(t, cluster.MinFeatureLevel)
 		w.take("bob")
 		w.surveyWith(c.report)
 		if c.byCause {
@@ -90,7 +91,7 @@ func TestG4SummaryNamesDismissedEntries(t *testing.T) {
 }
 
 func TestDismissedEntryOfAColleagueIsNotMentioned(t *testing.T) {
-	w := newWorld(t, state.LevelEvidence)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	r := reportSearch(rpc.KeySearch{Accounts: []rpc.AccountKey{{Account: "git", Key: makeFingerprint("bob"), File: "/keys"}}})
 	w.give("carol")
 	w.take("bob")

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"rolekey/cluster"
 	"rolekey/internal/clocks"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
@@ -25,7 +26,7 @@ func (w *world) observeClocks(offsets ...time.Duration) Input {
 }
 
 func TestEndsDependOnClocks(t *testing.T) {
-	w := newWorld(t, clocks.Level)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	w.silence(4)
 	w.take("bob")
 	w.hear(1, 2, 3)
@@ -48,7 +49,7 @@ func TestEndsDependOnClocks(t *testing.T) {
 }
 
 func TestUntilEndsAlthoughTheMasterIsBehind(t *testing.T) {
-	w := newWorld(t, clocks.Level)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	w.give("carol", func(a *state.Admin) { a.Until = w.Now.Add(time.Hour).Truncate(time.Second) })
 	w.silence(4)
 	w.hear(1, 2, 3)

@@ -25,8 +25,7 @@ func newWebWorld(t *testing.T, edit func(*grants.Grant)) *world {
 	web := grants.Grant{Name: "web", To: node2, Trust: "ca", Reload: webUnit}
 	edit(&web)
 
-	w := newWorld(t, state.LevelServices)
-	w.Do(state.KindFeatureLevel, state.FeatureLevel{Level: remaining.LevelReplacedSecrets})
+	w := newWorld(t, cluster.MinFeatureLevel)
 	w.Do(state.KindGrants, state.GrantsChange{
 		Text: "text",
 		Was:  cluster.DigestOf(nil),
@@ -184,7 +183,7 @@ func TestStaleCRLOfOtherGrants(t *testing.T) {
 }
 
 func TestReplacedSecretOfRefutedUnit(t *testing.T) {
-	w := exposeSecret(t, remaining.LevelReplacedSecrets, secretUnit)
+	w := exposeSecret(t, cluster.MinFeatureLevel, secretUnit)
 	w.setSecret("token", "second")
 	w.reportSecret(markReloadDone, "app")
 	w.wantSecretEntry(t, "a handshake showed old files", "failed to take effect")
@@ -215,7 +214,7 @@ func TestListHeldSecrets(t *testing.T) {
 		"known to another node":  {[]func(*world){func(w *world) { w.setFlags(2, state.FlagPatch{MasterCandidate: new(false)}) }}, "token"},
 		"no value":               {[]func(*world){func(w *world) { w.grantSecret("unset", "") }}, ""},
 	} {
-		w := newWorld(t, remaining.LevelReplacedSecrets)
+		w := newWorld(t, cluster.MinFeatureLevel)
 		w.setSecret("token", "first")
 		w.setSecret("unused", "first")
 		w.grantSecret("token", "")

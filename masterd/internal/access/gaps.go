@@ -24,7 +24,7 @@ const (
 	gapCopy         gap = "a copy of a machine"
 	gapRemoved      gap = "other ways into a removed machine"
 	gapNoReport     gap = "a node without a complete report"
-	gapOlderNode    gap = "a node of an older release"
+	gapTooOld       gap = "a node of an older release"
 	gapOtherSource  gap = "another source of keys"
 	gapDirectory    gap = "a directory of accounts"
 	gapHome         gap = "the home of an account"
@@ -42,7 +42,7 @@ const (
 // gapOrder is the order in which gaps appear in the output. It must contain every gap constant, because
 // listFindings omits those that are missing here.
 var gapOrder = []gap{
-	gapNoSetup, gapRecovery, gapCopy, gapRemoved, gapNoReport, gapOlderNode, gapOtherSource,
+	gapNoSetup, gapRecovery, gapCopy, gapRemoved, gapNoReport, gapTooOld, gapOtherSource,
 	gapDirectory, gapHome, gapConnection, gapSSHD, gapNotSearched, gapProcesses, gapOtherCheck,
 	gapSharedKey, gapUnknownOwner, gapForgottenKey, gapRootKeys,
 }
@@ -89,7 +89,7 @@ func (all gaps) noteReport(m *member, r *Report) {
 	place := gapPlace{node: m.node.Name}
 	switch {
 	case m.heard.isTooOld:
-		all.notePlace(gapOlderNode, gapPlace{node: m.node.Name, reason: tooOldText})
+		all.notePlace(gapTooOld, gapPlace{node: m.node.Name, reason: tooOldText})
 		return
 	case r == nil && !m.heard.Answers:
 		place.reason = "the node does not answer"
@@ -106,9 +106,6 @@ func (all gaps) noteReport(m *member, r *Report) {
 // noteSearch records which parts of the search for revoked keys produced no result in node m's report
 // r. isUnasked is true if r does not show whether sshd accepts one of the relevant keys.
 func (all gaps) noteSearch(m *member, r *Report, isUnasked bool) {
-	search := cmp.Or(r.Search, &rpc.KeySearch{})
-	all.noteNode(m, gapOlderNode, !search.NodeKeys)
-
 	for _, c := range r.listChecks() {
 		all.noteCheck(m, c)
 		explainsSilence := c.Kind == unchecked.SSHD && (!c.IsLasting() || !r.awaitsAnswer())
@@ -117,11 +114,7 @@ func (all gaps) noteSearch(m *member, r *Report, isUnasked bool) {
 		}
 	}
 
-	if hasOnlyNotes := len(search.Notes) > 0 && len(search.Unchecked) == 0; hasOnlyNotes {
-		all.notePlace(gapNotSearched, gapPlace{node: m.node.Name, reason: quote(strings.Join(search.Notes, "; "))})
-	} else {
-		all.noteNode(m, gapNotSearched, isUnasked || r.isSearchCut)
-	}
+	all.noteNode(m, gapNotSearched, isUnasked || r.Search == nil || r.isSearchCut)
 }
 
 // noteAccountSearch records the failed checks in node m's report r that matter for machine keys. A
@@ -130,8 +123,7 @@ func (all gaps) noteSearch(m *member, r *Report, isUnasked bool) {
 // Other failed checks are ignored. Machine keys are never tested against sshd, and matter only in
 // accounts that can become root.
 func (all gaps) noteAccountSearch(m *member, r *Report) {
-	all.noteNode(m, gapOlderNode, r.Search == nil || !r.Search.NodeKeys)
-	all.noteNode(m, gapNotSearched, r.isSearchCut)
+	all.noteNode(m, gapNotSearched, r.Search == nil || r.isSearchCut)
 	for _, c := range r.listChecks() {
 		isUnrelated := c.Kind == unchecked.SSHD || c.Kind == unchecked.Processes || c.Lasting == unchecked.CertAuthority
 		if !isUnrelated {

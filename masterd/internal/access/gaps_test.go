@@ -53,9 +53,7 @@ func TestPeopleAndNodesHaveTheSameGaps(t *testing.T) {
 		{"an sshd ([::]:22 on node4)", fail(unchecked.SSHD, "[::]:22")},
 		{"a check of a newer release (node4)", fail("future", "")},
 		{"processes that sessions have left (node4)", func(r *rpc.AccessReport) { r.Logins.Unchecked = []unchecked.Check{{Kind: unchecked.Processes}} }},
-		{"a node of an older release (node4)", func(r *rpc.AccessReport) { r.Search.NodeKeys = false }},
-		{"a node of an older release (node4)", func(r *rpc.AccessReport) { r.Search = nil }},
-		{notSearched, func(r *rpc.AccessReport) { r.Search.Notes = []string{"why"} }},
+		{notSearched, func(r *rpc.AccessReport) { r.Search = nil }},
 		{notSearched, func(r *rpc.AccessReport) { r.Search.Offers[0].Refused, r.Search.Offers[1].Refused = false, false }},
 		{notSearched, func(r *rpc.AccessReport) { r.Search.Accounts = make([]rpc.AccountKey, rpc.MaxAccountKeys+1) }},
 	} {

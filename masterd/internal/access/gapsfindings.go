@@ -8,20 +8,21 @@ import (
 	"rolekey/internal/lists"
 	"rolekey/internal/remaining"
 	"rolekey/internal/unchecked"
+	"rolekey/masterd/internal/health"
 )
 
 // adviceForGap holds, for each kind of failed check, what the administrator can do on the node to make
 // the check work. For failures that are due to the site's permanent setup, see adviceForProperty.
 var adviceForGap = map[gap]string{
 	gapNoReport:    "if this lasts, make sure that the machine and noded run, and correct what noded check reports",
-	gapOlderNode:   "upgrade rolekey",
+	gapDirectory:   "make /etc/nsswitch.conf readable",
 	gapHome:        "make that file or folder readable for root, or remove the cause that is named",
 	gapConnection:  "end that connection, and set ExposeAuthInfo yes for all accounts in sshd_config",
 	gapSSHD:        "restart that sshd if it hangs, or change sshd_config so that root can offer a key from 127.254.0.0/16",
 	gapNotSearched: "if this lasts, correct what noded check reports",
-	gapProcesses:   "if a file in /proc is named, end that process or let noded read it; otherwise upgrade rolekey",
+	gapProcesses:   "if a file in /proc is named, end that process or let noded read it",
 	gapRootKeys: "if a file is named, take its key out of all nodes' key files, and move the file away; " +
-		"otherwise start or upgrade noded",
+		"otherwise start noded",
 }
 
 // adviceForProperty holds the advice for checks that fail because of the site's permanent setup, in the
@@ -115,12 +116,8 @@ func (g gap) listRemedies(p gapPlace) []finding.Remedy {
 	switch {
 	case p.lasting != "":
 		advice = adviceForProperty[p.lasting]
-	case g == gapDirectory && p.subject != "":
-		// The node uses a directory service, but runs an older release that does not mark this as a
-		// permanent condition.
-		advice = "upgrade rolekey"
-	case g == gapDirectory:
-		advice = "make /etc/nsswitch.conf readable"
+	case g == gapTooOld:
+		return []finding.Remedy{health.AdviseUpgrade(string(p.node))}
 	case g == gapOtherCheck:
 		return []finding.Remedy{finding.GiveAdvice("upgrade rolekey on the master")}
 	case g == gapRemoved:

@@ -23,7 +23,7 @@ var lastingChecks = []unchecked.Check{
 func TestOnlyMarkedGapsAreLasting(t *testing.T) {
 	for name, edit := range map[string]func(*rpc.AccessReport){
 		"alone":                func(*rpc.AccessReport) {},
-		"from an older node":   func(r *rpc.AccessReport) { r.Search.Unchecked[0].Lasting = "" },
+		"without a mark":       func(r *rpc.AccessReport) { r.Search.Unchecked[0].Lasting = "" },
 		"with an unknown mark": func(r *rpc.AccessReport) { r.Search.Unchecked[0].Lasting = "future" },
 		"on another kind":      func(r *rpc.AccessReport) { r.Search.Unchecked[0].Kind = unchecked.Connection },
 		"beside a failure":     func(r *rpc.AccessReport) { r.Logins.Unchecked = []unchecked.Check{{Kind: r.Search.Unchecked[0].Kind}} },
@@ -80,13 +80,13 @@ func TestGapsHaveReasonsAndRemedies(t *testing.T) {
 
 // No key is revoked in this cluster, because the node never was a candidate.
 func TestG4MachineKeyHasTheGapsOfAccounts(t *testing.T) {
-	w := newKeyWorld(t, state.LevelEvidence)
+	w := newKeyWorld(t, cluster.MinFeatureLevel)
 	w.prove(4, "own")
 	w.setFlags(4, state.FlagPatch{Drained: new(true)})
 	for i := 1; i <= 3; i++ {
-		w.report(i, rpc.AccessReport{Search: &rpc.KeySearch{NodeKeys: true}})
+		w.report(i, rpc.AccessReport{Search: &rpc.KeySearch{}})
 	}
-	w.report(2, rpc.AccessReport{Search: &rpc.KeySearch{NodeKeys: true, Unchecked: lastingChecks}})
+	w.report(2, rpc.AccessReport{Search: &rpc.KeySearch{Unchecked: lastingChecks}})
 
 	const want = "not checked: a directory of accounts (sss on node2.lab.test)"
 	ofJob := remaining.FormatUnchecked(ProveLoss(w.observe(), Loss{Node: statetest.ID(4), Name: statetest.Name(4)}).Findings)

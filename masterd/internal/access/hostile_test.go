@@ -18,7 +18,7 @@ func TestFileNameAddsNoCommand(t *testing.T) {
 		"/f; on the master: gnt-cluster admin add mal": false,
 		"/f$(id)": false,
 	} {
-		w := newWorld(t, state.LevelVerbatim)
+		w := newWorld(t, cluster.MinFeatureLevel)
 		w.take("bob")
 		w.hear(1, 2, 3)
 		w.report(4, reportLine(rpc.RootKey{Key: makeKey("bob"), File: file, Line: 3, Skipped: "linked"}))
@@ -30,7 +30,7 @@ func TestFileNameAddsNoCommand(t *testing.T) {
 
 // TestLongReportIsCheap: the master's work for a revoked key does not grow with a node's lists.
 func TestLongReportIsCheap(t *testing.T) {
-	w := newWorld(t, state.LevelVerbatim)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	w.take("bob")
 	w.hear(1, 2, 3)
 	connections := make([]rpc.SSHConnection, maxConnections)

@@ -48,7 +48,7 @@ func TestG4NarrowedPlacesAndConnections(t *testing.T) {
 		"a kept place":    {"", "192.0.2.0/24", rpc.SSHConnection{}, ""},
 		"never her place": {"10.0.0.0/8", "10.1.0.0/16", rpc.SSHConnection{}, ""},
 	} {
-		for _, level := range []int{state.LevelVerbatim, state.LevelKeyLimits} {
+		for _, level := range []int{cluster.MinFeatureLevel, cluster.FeatureLevel} {
 			w := newWorld(t, level)
 			if c.was == "" {
 				w.give("dana")
@@ -79,7 +79,7 @@ func TestG4NarrowedPlacesAndConnections(t *testing.T) {
 // TestG4NarrowedPlacesNeedAReport: an acknowledgement says nothing about connections.
 func TestG4NarrowedPlacesNeedAReport(t *testing.T) {
 	const unknown = "bob ssh-key node4 unknown open"
-	w := newWorld(t, state.LevelKeyLimits)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	w.limitBob("10.0.0.0/8")
 	w.hear(1, 2, 3)
 	w.edit(4, func(n *Node) { n.Ack.Version = w.S.Head().Version })
@@ -136,7 +136,7 @@ func TestG4LimitsFollowTheKey(t *testing.T) {
 		}, open("ext")},
 		"moves out of its limit": {func(w *world) { w.give("ext"); w.give("bob", office); w.moveBobsKey("ext") }, ""},
 	} {
-		w := newWorld(t, state.LevelKeyLimits)
+		w := newWorld(t, cluster.MinFeatureLevel)
 		w.silence(4)
 		c.change(w)
 		w.hear(1, 2, 3)
@@ -169,7 +169,7 @@ func TestG4OptionsFollowTheKey(t *testing.T) {
 	hold := func(o cluster.KeyOptions) func(*state.Admin) {
 		return func(a *state.Admin) { a.SSH, a.Options = []cluster.SSHKey{key}, a.Options.With(key, o) }
 	}
-	w := newWorld(t, state.LevelKeyLimits)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	w.give("carol", hold(cluster.KeyOptions{NoTouchRequired: true}))
 	w.hear(1, 2, 3, 4)
 	w.silence(4)

@@ -118,12 +118,28 @@ func (w *world) observe() Input {
 
 // confirm commits what the master would, and checks that nothing is left to commit then.
 func (w *world) confirm() {
-	if c, ok := PlanConfirmation(w.observe()); ok && w.S.FeatureLevel >= state.LevelVerbatim {
+	if c, ok := w.planConfirmation(); ok {
 		w.Do(state.KindRevocationsConfirm, c)
-		if again, ok := PlanConfirmation(w.observe()); ok {
+		if again, ok := w.planConfirmation(); ok {
 			w.TB.Fatalf("after %+v the master confirms %+v", c, again)
 		}
 	}
+}
+
+// planConfirmation leaves out what the state's feature level cannot store. So a world at a low level has
+// the state that an earlier release has left.
+func (w *world) planConfirmation() (state.RevocationsConfirm, bool) {
+	c, ok := PlanConfirmation(w.observe())
+	level := w.S.FeatureLevel
+	if level >= remaining.LevelSightings {
+		return c, ok
+	}
+
+	c.Sightings = nil
+	if level < remaining.LevelMachines {
+		c.RootKeys = nil
+	}
+	return c, level >= state.LevelVerbatim && len(c.RootKeys)+len(c.Cleared)+len(c.Locked)+len(c.Erased) > 0
 }
 
 // changeMaster forgets what the nodes said, and continues from a snapshot.

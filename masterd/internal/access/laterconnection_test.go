@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"rolekey/cluster"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -12,7 +13,7 @@ import (
 // TestG4DismissalCoversNoLaterUnidentifiedConnection: the second connection is still logging in when the
 // first is dismissed, so it may have used the revoked key, too.
 func TestG4DismissalCoversNoLaterUnidentifiedConnection(t *testing.T) {
-	w := newWorld(t, state.LevelEvidence)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	w.take("bob")
 
 	both := reportConnections(rpc.SSHConnection{PID: 7}, rpc.SSHConnection{PID: 8})

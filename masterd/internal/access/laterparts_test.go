@@ -36,7 +36,7 @@ func (w *world) describeSources() string {
 
 // newSourceWorld returns a world in which bob is removed, and the nodes 3 and 4 have the same source of keys.
 func newSourceWorld(t *testing.T) *world {
-	w := newWorld(t, remaining.LevelReplaced)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	w.take("bob")
 	w.hear(1, 2)
 	w.report(3, reportSource("a", "ca"))
@@ -140,7 +140,7 @@ func TestG4DismissalsOfSourcesByEarlierRelease(t *testing.T) {
 }
 
 func TestG4DismissalOfAccountCoversOnlyShownKeys(t *testing.T) {
-	w := newWorld(t, state.LevelEvidence)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	w.give("bob", func(a *state.Admin) { a.SSH = append(a.SSH, makeKey("laptop")) })
 	w.take("bob")
 
@@ -156,7 +156,7 @@ func TestG4DismissalOfAccountCoversOnlyShownKeys(t *testing.T) {
 }
 
 func TestG4DismissalOfStaleListCoversOnlyShownServices(t *testing.T) {
-	w := newWorld(t, state.LevelServices)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	onNode2 := []string{grants.ToNode + string(statetest.Name(2))}
 	client := &grants.Certificate{Authority: "ca", Use: []string{grants.UseClient}, Names: []string{grants.TemplateName}, Seconds: 3600}
 	w.Do(state.KindGrants, state.GrantsChange{

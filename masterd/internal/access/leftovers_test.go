@@ -30,7 +30,7 @@ func (w *world) wantDismissalAt(t *testing.T, place int) {
 }
 
 func TestG4DismissalHidesNoOtherSession(t *testing.T) {
-	w, bob := newWorld(t, state.LevelInventory), makeFingerprint("bob")
+	w, bob := newWorld(t, cluster.MinFeatureLevel), makeFingerprint("bob")
 	w.take("bob")
 	w.leave(bob, "7")
 	w.wantList(t, "after the removal", "bob process node4 left-running waiting")
@@ -52,7 +52,7 @@ func TestG4DismissalHidesNoOtherSession(t *testing.T) {
 }
 
 func TestG4DismissalEndsWithTheAccess(t *testing.T) {
-	w, old := newWorld(t, state.LevelInventory), makeFingerprint("bob")
+	w, old := newWorld(t, cluster.MinFeatureLevel), makeFingerprint("bob")
 	w.give("bob", func(a *state.Admin) { a.SSH = []cluster.SSHKey{makeKey("new")} })
 	w.leave(old, "7")
 	w.wantList(t, "after the replacement of a key", "bob process node4 left-running waiting")
@@ -65,7 +65,7 @@ func TestG4DismissalEndsWithTheAccess(t *testing.T) {
 }
 
 func TestLeftoversOfANode(t *testing.T) {
-	w := newWorld(t, state.LevelInventory)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	old := w.S.Node(statetest.ID(2)).Keys.SSH[0].Fingerprint()
 	w.renewKey(2, 1)
 	w.leave(old, "7", "8")
@@ -87,7 +87,7 @@ func TestLeftoversOfANode(t *testing.T) {
 }
 
 func TestUnscopedLeftoverIsEndedByHand(t *testing.T) {
-	w := newWorld(t, state.LevelInventory)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	w.take("bob")
 	w.hear(1, 2, 3)
 	left := rpc.Leftover{Session: "ssh1", Key: makeFingerprint("bob"), Unscoped: true, Processes: []rpc.LeftoverProcess{{PID: -1, Start: 5}, {PID: 40, Start: 900}}}

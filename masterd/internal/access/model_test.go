@@ -75,7 +75,7 @@ func (m *machine) enforceMap(head *candmap.Map, now time.Time) {
 // makeReport returns the report that noded would send. noded lists all lines and connections of root
 // and of an account with sudo, but offers only the lost keys to sshd.
 func (m *machine) makeReport(now time.Time) rpc.AccessReport {
-	r := rpc.AccessReport{Search: &rpc.KeySearch{NodeKeys: true}}
+	r := rpc.AccessReport{Search: &rpc.KeySearch{}}
 	isAccepted := map[string]bool{}
 
 	for i, p := range m.planted {

@@ -230,8 +230,7 @@ func (p *prover) listKnownSecrets() (known []string) {
 	}
 
 	for _, v := range p.State.Grants.Values {
-		isExposed := !v.Exposed.IsZero() || p.State.FeatureLevel < state.LevelEvidence
-		isKnown := v.Kind == state.ValueSecret && isExposed && !v.Changed.Truncate(time.Second).After(lost.Time)
+		isKnown := v.Kind == state.ValueSecret && !v.Exposed.IsZero() && !v.Changed.Truncate(time.Second).After(lost.Time)
 		if isKnown {
 			known = append(known, "the secret "+v.Name)
 		}

@@ -22,7 +22,7 @@ type demotion struct {
 }
 
 func newDemotion(t *testing.T, reach cluster.SSHReach) *demotion {
-	w := newWorld(t, state.LevelEvidence)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	w.Do(state.KindParamsChange, state.ParamsChange{Params: state.ParamsPatch{SSHReach: &reach}})
 	d := &demotion{world: w, key: w.S.Node(statetest.ID(3)).Keys.SSH[0], rootKeys: map[cluster.NodeID]RootKeys{statetest.ID(3): {Complete: true}}}
 	w.setFlags(3, state.FlagPatch{MasterCandidate: new(false)})
@@ -34,7 +34,7 @@ func newDemotion(t *testing.T, reach cluster.SSHReach) *demotion {
 }
 
 func (d *demotion) answer(i int, edit func(*rpc.AccessReport)) {
-	r := rpc.AccessReport{Search: &rpc.KeySearch{NodeKeys: true, Offers: []rpc.KeyOffer{{Key: d.key.Fingerprint(), Refused: true}}}}
+	r := rpc.AccessReport{Search: &rpc.KeySearch{Offers: []rpc.KeyOffer{{Key: d.key.Fingerprint(), Refused: true}}}}
 	edit(&r)
 	d.report(i, r)
 }
@@ -111,9 +111,6 @@ func TestG4ProofOfDemotion(t *testing.T) {
 		"another source": {
 			onNode4(func(r *rpc.AccessReport, _ cluster.SSHKey) { r.RootKeys.OtherKeys = true }), all, unchecked + "another source of keys (node4)", false,
 		},
-		"an older node": {
-			onNode4(func(r *rpc.AccessReport, _ cluster.SSHKey) { r.Search = &rpc.KeySearch{} }), all, unchecked + "a node of an older release (node4)", false,
-		},
 		"a silent sshd": {
 			onNode4(func(r *rpc.AccessReport, _ cluster.SSHKey) { r.Search.Offers[0].Refused = false }),
 			allButOne + " (not checked on 1)", unchecked + "an sshd or account that was not searched (node4)", false,
@@ -166,7 +163,7 @@ func TestG4ProofWithoutReach(t *testing.T) {
 }
 
 func TestProofOfNodeThatNeverWasCandidate(t *testing.T) {
-	w := newWorld(t, state.LevelEvidence)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	w.setFlags(4, state.FlagPatch{Drained: new(true)})
 	w.hear(1, 2, 3)
 	in := w.observe()

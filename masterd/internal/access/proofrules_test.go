@@ -108,22 +108,20 @@ func TestG4SecretsThatAFormerCandidateKnows(t *testing.T) {
 		edit func(*prover)
 		want []string
 	}{
-		"both are exposed":        {func(*prover) {}, []string{ca, secret}},
-		"never a candidate":       {func(p *prover) { p.former.certificate = nil }, nil},
-		"a routine rotation":      {func(p *prover) { p.Rotations[0].Exposed = false }, []string{secret}},
-		"another cause":           {blameOther, []string{secret}},
-		"a removed node":          {func(p *prover) { blameOther(p); clear(p.State.Nodes) }, []string{ca, secret}},
-		"no recorded cause":       {func(p *prover) { p.State.Grants.Authorities[0].Rotation.Lost = nil }, []string{ca, secret}},
-		"no recorded rotation":    {func(p *prover) { p.State.Grants.Authorities[0].Rotation = nil }, []string{ca, secret}},
-		"no recorded authority":   {func(p *prover) { p.State.Grants.Authorities = nil }, []string{ca, secret}},
-		"a file":                  {func(p *prover) { p.State.Grants.Values[0].Kind = state.ValueFile }, []string{ca}},
-		"an unexposed secret":     {clearExposure, []string{ca}},
-		"a level without records": {func(p *prover) { clearExposure(p); p.State.FeatureLevel-- }, []string{ca, secret}},
-		"changed in that second":  {func(p *prover) { p.State.Grants.Values[0].Changed = lost.Add(time.Millisecond) }, []string{ca, secret}},
-		"changed later":           {func(p *prover) { p.State.Grants.Values[0].Changed = lost.Add(time.Second) }, []string{ca}},
+		"both are exposed":       {func(*prover) {}, []string{ca, secret}},
+		"never a candidate":      {func(p *prover) { p.former.certificate = nil }, nil},
+		"a routine rotation":     {func(p *prover) { p.Rotations[0].Exposed = false }, []string{secret}},
+		"another cause":          {blameOther, []string{secret}},
+		"a removed node":         {func(p *prover) { blameOther(p); clear(p.State.Nodes) }, []string{ca, secret}},
+		"no recorded cause":      {func(p *prover) { p.State.Grants.Authorities[0].Rotation.Lost = nil }, []string{ca, secret}},
+		"no recorded rotation":   {func(p *prover) { p.State.Grants.Authorities[0].Rotation = nil }, []string{ca, secret}},
+		"no recorded authority":  {func(p *prover) { p.State.Grants.Authorities = nil }, []string{ca, secret}},
+		"a file":                 {func(p *prover) { p.State.Grants.Values[0].Kind = state.ValueFile }, []string{ca}},
+		"an unexposed secret":    {clearExposure, []string{ca}},
+		"changed in that second": {func(p *prover) { p.State.Grants.Values[0].Changed = lost.Add(time.Millisecond) }, []string{ca, secret}},
+		"changed later":          {func(p *prover) { p.State.Grants.Values[0].Changed = lost.Add(time.Second) }, []string{ca}},
 	} {
 		s := state.New()
-		s.FeatureLevel = state.LevelEvidence
 		s.Nodes[statetest.ID(3)] = &state.Node{}
 		s.Grants = &state.Grants{
 			Authorities: []state.GrantAuthority{{Name: "db", Rotation: &state.GrantRotation{Lost: []state.LostRole{{Node: statetest.ID(3)}}}}},

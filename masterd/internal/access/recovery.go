@@ -153,7 +153,7 @@ func (a *assessment) addUnheard(out entries) {
 				safetext.JoinItems(unheard, maxNames, ", "),
 			remedies: []finding.Remedy{
 				finding.GiveAdvice("bring them back, or review gnt-cluster admin list, rapi-user list and grants show"),
-				a.adviseOnUnheard(),
+				adviseDismissal("after the review"),
 			},
 		})
 	}
@@ -182,11 +182,4 @@ func (a *assessment) addUnconfirmedRestore(out entries) {
 			},
 		})
 	}
-}
-
-func (a *assessment) adviseOnUnheard() finding.Remedy {
-	if a.State.FeatureLevel < state.LevelVerbatim {
-		return finding.GiveAdvice("remove them, or add them again").WithCondition("after the review")
-	}
-	return adviseDismissal("after the review")
 }

@@ -3,6 +3,7 @@ package access
 import (
 	"testing"
 
+	"rolekey/cluster"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -32,7 +33,7 @@ func TestEntryFollowsMachine(t *testing.T) {
 		"joins again with a connection": {func(w *world) { rejoin(w); w.report(5, reportConnections(rpc.SSHConnection{PID: 70})) }, "bob connection node4 unidentified open"},
 		"joins again and confirms":      {func(w *world) { rejoin(w); w.hear(5); w.confirm(); w.changeMaster() }, ""},
 	} {
-		w := newWorld(t, state.LevelVerbatim)
+		w := newWorld(t, cluster.MinFeatureLevel)
 		w.take("bob")
 		w.hear(1, 2, 3)
 		w.confirm()

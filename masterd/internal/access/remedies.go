@@ -74,7 +74,7 @@ func (m *member) adviseCheck(command string) []finding.Remedy {
 	}
 }
 
-func (m *member) adviseUpgrade() finding.Remedy { return adviseOnNode(m.node.Name, "upgrade rolekey") }
+func (m *member) adviseUpgrade() finding.Remedy { return health.AdviseUpgrade(string(m.node.Name)) }
 
 // adviseDeletion returns the advice to delete the authorized_keys line that contains the revoked key k.
 func (m *member) adviseDeletion(k *state.RevokedKey, line rpc.RootKey) finding.Remedy {
@@ -93,8 +93,7 @@ func (m *member) adviseOption(k *state.RevokedKey, option string) finding.Remedy
 		return command + " " + safetext.QuoteWord(k.Holder.Name) + " " + option
 	}
 
-	hasFullReport := m.heard.Report != nil && !m.heard.Report.Partial
-	isSupported := k.Holder.Kind == remaining.Person && hasFullReport && !m.node.Flags.Offline
+	isSupported := k.Holder.Kind == remaining.Person && m.heard.Report != nil && !m.node.Flags.Offline
 	switch {
 	case !isSupported:
 		return finding.Remedy{}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
@@ -29,7 +30,7 @@ func (w *world) findRemedy(r rpc.AccessReport) string {
 }
 
 func TestRemedyEndsNoDoubtfulConnection(t *testing.T) {
-	w := newWorld(t, state.LevelKeyLimits)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	w.take("bob")
 	possible := []string{makeFingerprint("alice"), makeFingerprint("bob")}
 	remedy := w.findRemedy(reportConnections([]rpc.SSHConnection{{PID: 51}, {PID: 57}, {PID: 63, Possible: possible}, {PID: 69}}...))
@@ -57,7 +58,7 @@ func TestRemedyKillsOnlyTheServerOfTheConnection(t *testing.T) {
 	}
 	defer server.Close()
 	for pid, want := range map[int]string{os.Getpid(): fmt.Sprintln("-KILL", os.Getpid()), os.Getpid() + 1: ""} {
-		w := newWorld(t, state.LevelKeyLimits)
+		w := newWorld(t, cluster.MinFeatureLevel)
 		w.take("bob")
 		c := rpc.SSHConnection{PID: pid, From: server.RemoteAddr().(*net.TCPAddr).AddrPort(), Key: makeFingerprint("bob")}
 		_, command, _ := strings.Cut(w.findRemedy(rpc.AccessReport{Logins: rpc.LoginsReport{Connections: []rpc.SSHConnection{c}}}), ": ")
@@ -69,7 +70,7 @@ func TestRemedyKillsOnlyTheServerOfTheConnection(t *testing.T) {
 
 // TestRemedyOfLineTakesNothingElse: numbers of lines change, and an expired person may be extended.
 func TestRemedyOfLineTakesNothingElse(t *testing.T) {
-	w := newWorld(t, state.LevelKeyLimits)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	w.give("bob", func(a *state.Admin) { a.Until = w.Now.Add(2 * day).Truncate(day) })
 	w.Now = w.Now.Add(3 * day)
 	line := rpc.RootKey{Key: makeKey("bob"), File: "/keys", Line: 3}
@@ -79,7 +80,7 @@ func TestRemedyOfLineTakesNothingElse(t *testing.T) {
 }
 
 func TestRemedyMakesNoMemberLeave(t *testing.T) {
-	w := newWorld(t, state.LevelKeyLimits)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	w.Do(state.KindNodeRemove, state.NodeRemove{Node: statetest.ID(4)})
 	if list := w.list(); len(list) != 1 || !strings.Contains(list[0].Remedy, "noded leave") {
 		t.Fatalf("%+v", list)
@@ -92,7 +93,7 @@ func TestRemedyMakesNoMemberLeave(t *testing.T) {
 }
 
 func TestOneSourceOfKeysIsOneFinding(t *testing.T) {
-	w := newWorld(t, state.LevelKeyLimits)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	people := []string{"bob", "carol", "dana", "erin", "frank"}
 	for _, name := range people[1:] {
 		w.give(name)
@@ -121,7 +122,7 @@ func TestOneSourceOfKeysIsOneFinding(t *testing.T) {
 }
 
 func TestFirstRemedyNeedsNoNoded(t *testing.T) {
-	w := newWorld(t, state.LevelKeyLimits)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	w.silence(4)
 	w.take("bob")
 	w.hear(1, 2, 3)
@@ -131,7 +132,7 @@ func TestFirstRemedyNeedsNoNoded(t *testing.T) {
 }
 
 func TestRemovedMachineNamesItsPeople(t *testing.T) {
-	w := newWorld(t, state.LevelKeyLimits)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	w.Do(state.KindNodeRemove, state.NodeRemove{Node: statetest.ID(4)})
 	shown, hidden := w.list()[0].AsFinding(), w.list().HidePeople()[0].AsFinding()
 	if !slices.Contains(shown.ListPeople(), "bob") || strings.Contains(fmt.Sprint(hidden), "bob") {

@@ -22,7 +22,7 @@ func (w *world) dismissFormerMachine(i int, incarnation uint64) {
 
 func TestG4EachMachineOfANodeIsDismissedSeparately(t *testing.T) {
 	const entry = "node4 ssh-key node4 removed-machine listed ends"
-	w := newWorld(t, remaining.LevelReplaced)
+	w := newWorld(t, cluster.MinFeatureLevel)
 
 	w.readd(4, 8)
 	w.changeMaster()
@@ -54,7 +54,7 @@ func TestReaddWithoutRecord(t *testing.T) {
 
 // TestG4ReplacedMachineKeepsItsKey: the former machine's key opens even its successor, which is a candidate.
 func TestG4ReplacedMachineKeepsItsKey(t *testing.T) {
-	w := newWorld(t, remaining.LevelReplaced)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	w.Do(state.KindRevocationsConfirm, state.RevocationsConfirm{RootKeys: map[cluster.NodeID]remaining.RootKeys{
 		statetest.ID(4): {Files: map[string]string{makeFingerprint("machine"): "/id"}, Complete: true},
 	}})
@@ -72,7 +72,7 @@ func TestG4ReplacedMachineKeepsItsKey(t *testing.T) {
 
 // TestG4ReplacedMachineKeepsItsDisk: that the new machine has no keys says nothing about the former disk.
 func TestG4ReplacedMachineKeepsItsDisk(t *testing.T) {
-	w := newWorld(t, remaining.LevelReplaced)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	w.Do(state.KindLock, state.LockChange{On: new(true)})
 	w.setFlags(3, state.FlagPatch{MasterCandidate: new(false), Offline: new(true)})
 	w.readd(3, 9)
@@ -103,7 +103,7 @@ func TestG4ReplacedMachineLeavesItsScope(t *testing.T) {
 
 // TestG4AdviceClosesAccessOnReplacedMachine: noded leave would keep bob's hand-written line.
 func TestG4AdviceClosesAccessOnReplacedMachine(t *testing.T) {
-	w := newWorld(t, remaining.LevelReplaced)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	w.takeWith("bob", reportLine(rpc.RootKey{Key: makeKey("bob")}))
 	w.confirm()
 	address := w.S.Node(statetest.ID(4)).Addresses[0]
@@ -121,7 +121,7 @@ func TestG4AdviceClosesAccessOnReplacedMachine(t *testing.T) {
 
 // TestRemovedNamesakesHaveAddresses: only the address tells which ID dismisses which machine.
 func TestRemovedNamesakesHaveAddresses(t *testing.T) {
-	w := newWorld(t, remaining.LevelReplaced)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	w.readd(4, 9)
 	w.removeLastNode()
 	if len(w.S.Revocations.Machines) != 2 {

@@ -44,7 +44,6 @@ type Node struct {
 
 	// The following fields hold the results of other calls to the node.
 	Services   Services
-	Features   int             // highest feature level that noded last reported; 0 if unknown
 	Generation uint64          // generation of the disk lock that the node has confirmed
 	Erased     cluster.Version // a map version at which the node confirmed having no candidate keys
 
@@ -73,14 +72,6 @@ func (n Node) MarkTooOld() Node {
 // newest map.
 func (n Node) reportsProblem() bool { return n.Answers && n.Problem != "" }
 
-// lacksScopes reports whether the node is known to run a release that cannot read a map with scopes.
-func (n Node) lacksScopes() bool {
-	if n.Report != nil {
-		return n.Report.Partial
-	}
-	return n.Features > 0 && n.Features < state.LevelScopes
-}
-
 // Report is a node's access report, which lists the node's SSH key files, connections and processes. It
 // also holds what the master knew at the time of the request. Create a Report with [NewReport], and do
 // not modify a Report that is stored in a [Node].
@@ -92,9 +83,6 @@ func (n Node) lacksScopes() bool {
 type Report struct {
 	rpc.AccessReport
 	Time time.Time // when the master requested the report
-
-	// Partial is true if the node runs an older release, which does not report connections.
-	Partial bool
 
 	// Written holds the keys in the authorized_keys lines that Rolekey manages. It is set only for a
 	// node that cannot enforce its map.
@@ -220,10 +208,7 @@ func (r *Report) listChecks() []unchecked.Check {
 
 // IsIncomplete reports whether a check has failed that may succeed later.
 func (r *Report) IsIncomplete() bool {
-	maySucceed := func(c unchecked.Check) bool {
-		namesDirectory := c.Kind == unchecked.Directory && c.Subject != "" // a directory service is permanent, but older releases do not say so
-		return !c.IsLasting() && !namesDirectory
-	}
+	maySucceed := func(c unchecked.Check) bool { return !c.IsLasting() }
 	return r.hasProblems() || r.awaitsAnswer() || slices.ContainsFunc(r.listChecks(), maySucceed)
 }
 
@@ -249,7 +234,7 @@ func (r *Report) DropRefusals(keys []string) {
 // r, and which therefore cannot have opened a later connection. The result covers nothing if r is
 // inconclusive.
 func (r *Report) listRefused() state.Clearance {
-	isInconclusive := r.Partial || r.hasProblems() || len(r.RootKeys.Shared) > 0
+	isInconclusive := r.hasProblems() || len(r.RootKeys.Shared) > 0
 	if isInconclusive {
 		return state.Clearance{}
 	}

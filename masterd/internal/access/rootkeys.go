@@ -34,7 +34,7 @@ func SelectUnstored(s *state.State, all map[cluster.NodeID]RootKeys) (some map[c
 		stored := s.Revocations.RootKeys[id]
 		// Comparing the counts is enough, because keys are only ever added.
 		isStored := len(stored.Files) >= len(keys.Files) && stored.Complete == keys.Complete
-		if isStored || room <= 0 || s.FeatureLevel < remaining.LevelMachines {
+		if isStored || room <= 0 {
 			continue
 		}
 		if _, isRemoved := s.WasRemoved(id); !isRemoved && s.Node(id) == nil {

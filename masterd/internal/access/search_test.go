@@ -63,7 +63,7 @@ func TestG4Inventory(t *testing.T) {
 		"plain account":            {account(rpc.AccountKey{Key: bob, PID: 7}), "bob connection node4 other-account listed", ""},
 		"a colleague's account":    {account(rpc.AccountKey{Key: makeFingerprint("alice"), File: "/f", Privilege: "uid 0"}), "", ""},
 	} {
-		w := newWorld(t, state.LevelInventory)
+		w := newWorld(t, state.LevelInventory) // the state stores no sightings, so a new master lacks them
 		w.takeWith("bob", c.report)
 		w.wantList(t, name, c.want)
 		w.changeMaster()
@@ -83,7 +83,7 @@ func TestCauseIsDismissedOnce(t *testing.T) {
 		"connection": {reportConnections(rpc.SSHConnection{PID: 7}), reportConnections(rpc.SSHConnection{PID: 8})},
 		"source":     {source("a"), source("b")},
 	} {
-		w := newWorld(t, state.LevelInventory)
+		w := newWorld(t, cluster.MinFeatureLevel)
 		w.give("carol")
 		w.give("dana")
 		w.takeWith("bob", c[0])
@@ -98,12 +98,12 @@ func TestCauseIsDismissedOnce(t *testing.T) {
 }
 
 func TestLaterSessionIsNotBlamed(t *testing.T) {
-	w := newWorld(t, state.LevelInventory)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	w.takeWith("bob", reportUnknown("7"))
 	w.report(4, reportUnknown("8"))
 	w.wantList(t, "it began after the refusal", "")
 
-	w = newWorld(t, state.LevelInventory)
+	w = newWorld(t, cluster.MinFeatureLevel)
 	connected := reportUnknown()
 	connected.Logins.Connections = []rpc.SSHConnection{{PID: 7}}
 	w.takeWith("bob", connected)
@@ -112,7 +112,7 @@ func TestLaterSessionIsNotBlamed(t *testing.T) {
 }
 
 func TestMachineIsGoneForGood(t *testing.T) {
-	w := newWorld(t, state.LevelInventory)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	w.Do(state.KindNodeRemove, state.NodeRemove{Node: statetest.ID(4)})
 	w.dismissCause()
 	w.take("bob")
@@ -128,7 +128,7 @@ func TestKeyEndsOnRemovedMachine(t *testing.T) {
 		"ended and confirmed": {2 * time.Hour, 0, ""},
 		"ends afterwards":     {0, 2 * time.Hour, "dana connection node4 removed-machine listed"},
 	} {
-		w := newWorld(t, state.LevelInventory)
+		w := newWorld(t, cluster.MinFeatureLevel)
 		w.give("dana", func(a *state.Admin) { a.Until = w.Now.Add(time.Hour).Truncate(time.Second) })
 		w.Now = w.Now.Add(c.before)
 		w.hear(1, 2, 3, 4)
@@ -146,7 +146,7 @@ func TestReceipt(t *testing.T) {
 	bob := makeFingerprint("bob")
 	done := reportSearch(rpc.KeySearch{Offers: []rpc.KeyOffer{{Key: bob, Refused: true}}})
 	done.Logins.Ended = map[string]int{bob: 1, makeFingerprint("alice"): 5}
-	w := newWorld(t, state.LevelInventory)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	wantReceipt := func(want string) {
 		t.Helper()
 		if got := DescribeSearch(w.observe(), []string{"bob"}).SelectCode(remaining.CodeReceipt); len(got) != 1 || got[0].Text != want || got.LeavesOpen() {
@@ -156,7 +156,7 @@ func TestReceipt(t *testing.T) {
 	w.take("bob")
 	w.report(1, done)
 	w.report(2, done)
-	w.hear(3) // of release 0.3.0
+	w.hear(3) // without a search
 	wantReceipt("3 of 4 nodes: key removed, sshd refuses it on 2, sshd not asked on 1, 2 sessions ended")
 	w.report(3, done)
 	w.report(4, done)
@@ -179,7 +179,7 @@ func TestReceiptCountsOnlyAnswersOfSSHD(t *testing.T) {
 		"no answer":   {rpc.KeyOffer{Key: bob}, 0, 0},
 		"another key": {rpc.KeyOffer{Key: makeFingerprint("alice"), Refused: true}, 0, 0},
 	} {
-		w := newWorld(t, state.LevelInventory)
+		w := newWorld(t, cluster.MinFeatureLevel)
 		w.takeWith("bob", reportSearch(rpc.KeySearch{Offers: []rpc.KeyOffer{c.offer}}))
 		a := newAssessment(w.observe())
 		var got receipt
@@ -201,7 +201,7 @@ func TestG4SearchCoversNodes(t *testing.T) {
 		"renewal":           {[]func(*world){renew}, "listed", "listed", ""},
 		"renewal, demotion": {[]func(*world){renew, demote}, "open", "waiting", "waiting"},
 	} {
-		w := newWorld(t, state.LevelInventory)
+		w := newWorld(t, cluster.MinFeatureLevel)
 		key := w.S.Node(statetest.ID(2)).Keys.SSH[0].Fingerprint()
 		for _, step := range c.steps {
 			step(w)
@@ -231,7 +231,7 @@ func TestG4SearchCoversNodes(t *testing.T) {
 // The first key is replaced for a demotion, the second one only renewed. The third was in use at a
 // demotion without a rotation.
 func TestSharedKeyIsRoutineWithoutADemotion(t *testing.T) {
-	w := newWorld(t, state.LevelInventory)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	in := w.observe()
 	record := func(version uint64, h remaining.Holder) state.RevokedKey {
 		return state.RevokedKey{Holder: h, Version: cluster.Version{Epoch: 1, Version: version}, Renewed: h == remaining.SharedSSHKey}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/cluster"
 	"rolekey/internal/grants"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -13,7 +14,7 @@ import (
 // TestKnownRoots: only an exposed rotation has an entry. It keeps its ID through the phases, and gets
 // another by a further demotion.
 func TestKnownRoots(t *testing.T) {
-	w := newWorld(t, state.LevelServices)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	rotations := []grants.Rotation{{Authority: "aged"}, {Authority: "etcd", Phase: grants.PhaseTrust, Since: w.Now, Exposed: true, Command: "the command"}}
 	for i := range 1000 {
 		rotations[1].Awaited = append(rotations[1].Awaited, grants.Awaited{Node: statetest.Name(i/2 + 1), Unit: "etcd.service", Reason: "a node's text"})

@@ -103,7 +103,7 @@ func TestReplacedSecretFollowsReport(t *testing.T) {
 		"stopped early":           {func(r *report) { r.Services[0].State = rpc.ServiceStopped; r.Grants = nil }, "", true},
 		"started since":           {func(r *report) { r.Services[0].Confirmed = map[string][]grants.Part{"app": {grants.PartValue}} }, "", false},
 	} {
-		w := exposeSecret(t, remaining.LevelReplacedSecrets, secretUnit)
+		w := exposeSecret(t, cluster.MinFeatureLevel, secretUnit)
 		w.setSecret("token", "second")
 		w.reportSecret(c.edit)
 		w.wantSecretEntry(t, name, c.detail)
@@ -116,7 +116,7 @@ func TestReplacedSecretFollowsReport(t *testing.T) {
 }
 
 func TestReplacedSecretOutlastsChanges(t *testing.T) {
-	w := exposeSecret(t, remaining.LevelReplacedSecrets, secretUnit)
+	w := exposeSecret(t, cluster.MinFeatureLevel, secretUnit)
 	w.reportSecret(markReloadDone)
 	w.setSecret("token", "second")
 	w.confirm()
@@ -142,7 +142,7 @@ func TestReplacedSecretOutlastsChanges(t *testing.T) {
 }
 
 func TestRemovedSecretStaysListed(t *testing.T) {
-	w := exposeSecret(t, remaining.LevelReplacedSecrets, secretUnit)
+	w := exposeSecret(t, cluster.MinFeatureLevel, secretUnit)
 	w.setSecret("other", "second")
 	w.grantSecret("other", secretUnit)
 	w.setSecret("token", "")
@@ -154,11 +154,11 @@ func TestRemovedSecretStaysListed(t *testing.T) {
 }
 
 func TestReplacedSecretWithoutEntry(t *testing.T) {
-	dismissed := exposeSecret(t, remaining.LevelReplacedSecrets, secretUnit)
+	dismissed := exposeSecret(t, cluster.MinFeatureLevel, secretUnit)
 	dismissed.dismissAll()
 
 	for name, w := range map[string]*world{
-		"no unit":     exposeSecret(t, remaining.LevelReplacedSecrets, ""),
+		"no unit":     exposeSecret(t, cluster.MinFeatureLevel, ""),
 		"lower level": exposeSecret(t, remaining.LevelReplacedSecrets-1, secretUnit),
 		"dismissed":   dismissed,
 	} {
@@ -170,7 +170,7 @@ func TestReplacedSecretWithoutEntry(t *testing.T) {
 }
 
 func TestPromotionEndsReplacedSecret(t *testing.T) {
-	w := exposeSecret(t, remaining.LevelReplacedSecrets, secretUnit)
+	w := exposeSecret(t, cluster.MinFeatureLevel, secretUnit)
 	w.setSecret("token", "second")
 	w.Promote(2)
 	w.wantSecretEntry(t, "a candidate again", "")

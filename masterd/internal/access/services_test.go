@@ -49,7 +49,7 @@ func TestStaleServices(t *testing.T) {
 			w.edit(2, func(n *Node) { n.Services.List = w.S.GrantsOf(statetest.ID(3)).Digest() })
 		}, unknown},
 	} {
-		w := newWorld(t, state.LevelServices)
+		w := newWorld(t, cluster.MinFeatureLevel)
 		w.Do(state.KindGrants, state.GrantsChange{
 			Text: "text", Was: cluster.DigestOf(nil), New: []state.NewRoot{{Authority: "ca", Cert: []byte("cert"), Key: cluster.NewSecret([]byte("key"))}},
 			Config: grants.Config{Authorities: []string{"ca"}, Grants: []grants.Grant{

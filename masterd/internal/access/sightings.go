@@ -147,10 +147,6 @@ func (m *member) describeSighting(f exposure) remaining.Sighting {
 func (a *assessment) selectUnstoredSightings(
 	members map[cluster.NodeID][]remaining.Sighting,
 ) map[cluster.NodeID][]remaining.Sighting {
-	if a.State.FeatureLevel < remaining.LevelSightings {
-		return nil
-	}
-
 	all := members
 	room := maxAllSightings
 	for id, stored := range a.Revocations.Sightings {

@@ -95,7 +95,7 @@ func (w *world) wantEntry(t *testing.T, when string, want remaining.Entry) {
 
 func TestG4OnlyAnAnswerClosesAnEntry(t *testing.T) {
 	for name, c := range listWays() {
-		for _, level := range []int{remaining.LevelMachines, remaining.LevelSightings} {
+		for _, level := range []int{remaining.LevelMachines, cluster.MinFeatureLevel} {
 			t.Run(fmt.Sprint(name, " at level ", level), func(t *testing.T) {
 				w, entry := plantWay(t, level, c.found)
 				for range 2 {
@@ -129,7 +129,7 @@ func TestG4OnlyAnAnswerClosesAnEntry(t *testing.T) {
 
 func TestUnansweredEntryEnds(t *testing.T) {
 	for name, c := range listWays() {
-		w, entry := plantWay(t, remaining.LevelSightings, c.found)
+		w, entry := plantWay(t, cluster.MinFeatureLevel, c.found)
 		w.changeMaster()
 		w.give("bob")
 		if entry.Holder.Kind == remaining.Person {
@@ -138,7 +138,7 @@ func TestUnansweredEntryEnds(t *testing.T) {
 	}
 
 	c := listWays()["key that is not offered"]
-	w, _ := plantWay(t, remaining.LevelSightings, c.found)
+	w, _ := plantWay(t, cluster.MinFeatureLevel, c.found)
 	w.report(4, c.unanswered)
 	w.dismissAll()
 	w.wantList(t, "dismissed", "")
@@ -156,7 +156,7 @@ func TestUnansweredEntryEnds(t *testing.T) {
 
 func TestG4RemovedMachineGivesNoFalseDate(t *testing.T) {
 	for name, c := range listWays() {
-		w, entry := plantWay(t, remaining.LevelSightings, c.found)
+		w, entry := plantWay(t, cluster.MinFeatureLevel, c.found)
 		check := func(when string) {
 			isSame := func(e remaining.Entry) bool { return e.Credential == entry.Credential && e.IsLasting() }
 			if list := w.list(); !slices.ContainsFunc(list.SelectHolder(entry.Holder), isSame) || list.IsPending() {
@@ -186,7 +186,7 @@ func TestG4RemovedMachineGivesNoFalseDate(t *testing.T) {
 
 // TestPersonLeavesAfterMachine: only bob has a hand-written line on the removed machine.
 func TestPersonLeavesAfterMachine(t *testing.T) {
-	for level, wantBob := range map[int]string{remaining.LevelMachines: " ends", remaining.LevelSightings: ""} {
+	for level, wantBob := range map[int]string{remaining.LevelMachines: " ends", cluster.MinFeatureLevel: ""} {
 		w := newWorld(t, level)
 		w.give("carol")
 		w.report(4, reportLine(rpc.RootKey{Key: makeKey("bob")}))
@@ -211,6 +211,7 @@ func TestPersonLeavesAfterMachine(t *testing.T) {
 
 func TestUnansweredIsAskedAgain(t *testing.T) {
 	command := listWays()["key command"]
+	directory := unchecked.Check{Kind: unchecked.Directory, Subject: "sss", Lasting: unchecked.DirectoryService}
 	for name, c := range map[string]struct {
 		first, second rpc.AccessReport
 		isOffline     bool
@@ -218,11 +219,11 @@ func TestUnansweredIsAskedAgain(t *testing.T) {
 	}{
 		"an entry":          {command.found, command.unanswered, false, "report true, retry false, keys 1"},
 		"a gap":             {second: command.unanswered, want: "report true, retry true, keys 0"},
-		"a directory":       {second: reportGap(unchecked.Directory, "sss")},
+		"a directory":       {second: reportSearch(rpc.KeySearch{Unchecked: []unchecked.Check{directory}})},
 		"an entry, offline": {command.found, command.unanswered, true, ""},
 		"a gap, offline":    {second: command.unanswered, isOffline: true},
 	} {
-		w := newWorld(t, remaining.LevelSightings)
+		w := newWorld(t, cluster.MinFeatureLevel)
 		if c.isOffline {
 			w.setFlags(4, state.FlagPatch{Offline: new(true)})
 		}
@@ -248,7 +249,7 @@ func TestSightingsAreBounded(t *testing.T) {
 		r.Search.Accounts = append(r.Search.Accounts, rpc.AccountKey{Key: makeFingerprint("bob"), Account: fmt.Sprint(i, long), File: long})
 	}
 
-	w := newWorld(t, remaining.LevelSightings)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	w.take("bob")
 	for i := range 4 {
 		w.report(i+1, r)
@@ -261,7 +262,7 @@ func TestSightingsAreBounded(t *testing.T) {
 }
 
 func TestProofNamesItsKeys(t *testing.T) {
-	w := newWorld(t, remaining.LevelSightings)
+	w := newWorld(t, cluster.MinFeatureLevel)
 	w.give("carol")
 	w.take("carol")
 	w.give("bob", func(a *state.Admin) { a.SSH = []cluster.SSHKey{makeKey("new")} })
@@ -287,7 +288,7 @@ func TestSightingFollowsMachine(t *testing.T) {
 		"without it":           {},
 		"dismissed":            {hasSource: true, isDismissed: true},
 	} {
-		w, _ := plantWay(t, remaining.LevelSightings, listWays()["key command"].found)
+		w, _ := plantWay(t, cluster.MinFeatureLevel, listWays()["key command"].found)
 		w.removeLastNode()
 		if c.isDismissed {
 			w.Do(state.KindRemainingDismiss, state.RemainingDismiss{IDs: []string{remaining.IdentifyMachine(statetest.ID(4))}})

@@ -63,7 +63,7 @@ func TestTruncatedReportProvesOnlySoughtKeys(t *testing.T) {
 		w.hear(1, 2, 3)
 		isUnchecked := func(g gap) bool {
 			a := newAssessment(w.observe())
-			return len(a.findGaps(a.keys, false)[g]) > 0
+			return slices.ContainsFunc(a.findGaps(a.keys, false)[g], func(p gapPlace) bool { return p.node == statetest.Name(4) })
 		}
 
 		w.reportSought(c.sought, rpc.AccessReport{RootKeys: rpc.RootKeysReply{Truncated: true, LacksValid: c.lacksValid}})
@@ -75,7 +75,7 @@ func TestTruncatedReportProvesOnlySoughtKeys(t *testing.T) {
 			t.Errorf("%s: got %q, not checked: %t; want %q", name, got, isUnchecked(gapNoReport), want)
 		}
 
-		w.reportSought(c.sought, rpc.AccessReport{Search: &rpc.KeySearch{NodeKeys: true, Truncated: true, LacksValid: c.lacksValid}})
+		w.reportSought(c.sought, rpc.AccessReport{Search: &rpc.KeySearch{Truncated: true, LacksValid: c.lacksValid}})
 		if got := isUnchecked(gapNotSearched); got == c.isProved {
 			t.Errorf("%s: other accounts not checked: got %t, want %t", name, got, !c.isProved)
 		}

@@ -8,6 +8,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
@@ -16,7 +17,7 @@ import (
 func (w *world) markTooOld(i int) { w.edit(i, func(n *Node) { *n = n.MarkTooOld() }) }
 
 func advisesUpgrade(remedies []finding.Remedy, i int) bool {
-	return len(remedies) > 0 && remedies[0].Node == string(statetest.Name(i)) && remedies[0].Advice == "upgrade rolekey"
+	return len(remedies) > 0 && remedies[0] == health.AdviseUpgrade(string(statetest.Name(i)))
 }
 
 // A node that is too old acknowledges the map and reports nothing, but neither counts until its upgrade.
@@ -74,7 +75,7 @@ func TestTooOldNodeIsNotChecked(t *testing.T) {
 	w := newWorld(t, cluster.FeatureLevel)
 	w.take("alice")
 	for i := 1; i <= 4; i++ {
-		w.report(i, rpc.AccessReport{Search: &rpc.KeySearch{NodeKeys: true}})
+		w.report(i, rpc.AccessReport{Search: &rpc.KeySearch{}})
 	}
 	w.confirm()
 	w.markTooOld(4)
@@ -92,7 +93,7 @@ func TestTooOldNodeProvesNoDemotion(t *testing.T) {
 	d := newDemotion(t, cluster.ReachCandidates)
 	d.markTooOld(4)
 	receipt, summary, _ := d.prove(t)
-	if !strings.HasPrefix(receipt, "2 of 3 nodes refuse") || !strings.Contains(summary, string(gapOlderNode)+" (node4)") {
+	if !strings.HasPrefix(receipt, "2 of 3 nodes refuse") || !strings.Contains(summary, string(gapTooOld)+" (node4)") {
 		t.Errorf("got %q and %q, want node 4 left out and named", receipt, summary)
 	}
 }

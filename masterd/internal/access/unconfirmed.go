@@ -106,11 +106,7 @@ func (m *member) isDenialUseful(k *state.RevokedKey, reason remaining.Reason, le
 // explainUnconfirmed returns why the node has not confirmed a revocation, and what the administrator
 // can do about it.
 func (m *member) explainUnconfirmed() (reason remaining.Reason, detail string, remedies []finding.Remedy) {
-	needsUpgrade := m.node.Flags.Offline && m.heard.lacksScopes() && m.State.HeadMap().NeedsFormat4()
 	switch {
-	case needsUpgrade:
-		return remaining.Offline, "the node is set offline and runs release 0.2.0 or older, which cannot read the map",
-			append([]finding.Remedy{m.adviseUpgrade()}, m.adviseContact()...)
 	case m.heard.isTooOld && m.node.Flags.Offline:
 		return remaining.Offline, tooOldText + ", and the node is set offline", m.adviseContact()
 	case m.heard.isTooOld:

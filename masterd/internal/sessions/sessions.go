@@ -70,8 +70,6 @@ func markLost(s *state.State, n *state.Node, list []wire.Session) []wire.Session
 
 func listProblems(n *state.Node, a Answer) (list []string) {
 	switch {
-	case cluster.CodeOf(a.Err) == cluster.CodeNotFound:
-		list = []string{"its release cannot list SSH connections; upgrade it"}
 	case a.Err != nil && n.Flags.Offline:
 		list = []string{"it is set offline, and does not answer"}
 	case a.Err != nil:

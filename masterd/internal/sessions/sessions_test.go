@@ -72,7 +72,7 @@ func TestIncomplete(t *testing.T) {
 	for want, a := range map[string]*Answer{
 		"has not answered": nil,
 		"no route":         {Err: errors.New("no route")},
-		"upgrade it":       {Err: cluster.Errorf(cluster.CodeNotFound, "no such method")},
+		"is too old":       {Err: cluster.Errorf(cluster.CodeTooOld, "its noded is too old")},
 		"only 2048":        {Logins: rpc.LoginsReport{Connections: flood}},
 		`a\nb`:             {Logins: rpc.LoginsReport{Problems: slices.Repeat([]string{strings.Repeat("a\nb", 999)}, 99)}},
 	} {
