@@ -29,10 +29,8 @@ func (s *Server) Certificate(ctx context.Context, call Call, req rpc.Certificate
 
 	st := s.master.State()
 	reply := rpc.CertificateReply{Gossip: st.Gossip.Reveal()}
-	if st.FeatureLevel >= state.LevelRenew {
-		for _, k := range st.GossipKeys() {
-			reply.GossipKeys = append(reply.GossipKeys, k.Reveal())
-		}
+	for _, k := range st.GossipKeys() {
+		reply.GossipKeys = append(reply.GossipKeys, k.Reveal())
 	}
 
 	if req.Kind == "" {

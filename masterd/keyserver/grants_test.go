@@ -313,7 +313,7 @@ func TestRepeatedRequestGetsNoFutureDate(t *testing.T) {
 	right := g.o.lab.Now
 	g.o.lab.Now = right.Add(2 * time.Hour)
 	g.mustIssue(req)
-	g.o.lab.Now = right
+	g.o.lab.Now, g.o.isClockAgreed = right, true
 	ders, _ := g.mustIssue(req)
 	if cert, err := x509.ParseCertificate(ders[0]); err != nil || cert.NotBefore.After(right) {
 		t.Errorf("the certificate is not valid: %v", err)

@@ -47,7 +47,7 @@ func (s *Server) GrantCerts(ctx context.Context, call Call, req rpc.GrantCertsRe
 
 	repeated := o.matchesLastIssue(n) && o.hasUsableDate(n.Issued, s.now())
 	if !repeated {
-		if err := s.checkEarlierDate(st, n); err != nil {
+		if err := s.checkEarlierDate(n); err != nil {
 			return rpc.GrantCertsReply{}, nil, err
 		}
 		if err := s.commitIssue(ctx, call, n, o); err != nil {
@@ -69,11 +69,10 @@ func (s *Server) GrantCerts(ctx context.Context, call Call, req rpc.GrantCertsRe
 
 // checkEarlierDate refuses to replace node n's service certificates if they are dated in the future,
 // unless most nodes agree with the master's clock. If that clock is behind, the new certificates could
-// already be expired for everybody else. The check is skipped below feature level clocks.Level, where
-// nodes may not report their time.
-func (s *Server) checkEarlierDate(st *state.State, n *state.Node) error {
+// already be expired for everybody else.
+func (s *Server) checkEarlierDate(n *state.Node) error {
 	isPostdated := n.Issued != nil && n.Issued.Time.Sub(s.now()) > grants.Backdate
-	if !isPostdated || st.FeatureLevel < clocks.Level || s.master.IsClockAgreed() {
+	if !isPostdated || s.master.IsClockAgreed() {
 		return nil
 	}
 	return cluster.Errorf(cluster.CodeUnavailable, "the last certificates were issued at %s, and the master's clock shows %s, which most nodes do not confirm",

@@ -47,11 +47,6 @@ func (s *Server) HostKeys(ctx context.Context, call Call, req pki.SignedHosts) (
 		return rpc.HostKeysReply{Verdict: string(verdict)}, err
 	}
 
-	if st.FeatureLevel < state.LevelSSH {
-		return rpc.HostKeysReply{}, cluster.Errorf(cluster.CodeConflict,
-			"host keys cannot be changed while the cluster is at feature level %d", st.FeatureLevel).
-			WithHint("upgrade rolekey on all nodes; gnt-cluster info shows the level")
-	}
 	if !s.claims.take(n.UUID, s.now()) {
 		return rpc.HostKeysReply{}, cluster.Errorf(cluster.CodeBusy, "node %s has changed its host keys %d times in %s", n.Name, claimsAtOnce, claimsPeriod).
 			WithHint("the node tells its host keys again automatically")

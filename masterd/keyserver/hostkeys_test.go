@@ -220,13 +220,6 @@ func TestHostKeysAreNotChangedWithoutEnd(t *testing.T) {
 	}
 }
 
-func TestHostKeysBelowTheirLevel(t *testing.T) {
-	c := tellerOf(t, newOffice(t), 2)
-	if v, err := c.tell(); cluster.CodeOf(err) != cluster.CodeConflict || cluster.HintOf(err) == "" {
-		t.Errorf("%s, %v", v, err)
-	}
-}
-
 func TestHostKeysAfterClocksWereAhead(t *testing.T) {
 	c := tellerOf(t, hostOffice(t), 2)
 	c.o.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: cluster.FeatureLevel})

@@ -36,7 +36,7 @@ func (r AdminRequest) changeKeys(s *state.State, a *state.Admin) error {
 		a.SSH = nil
 	}
 
-	if err := r.changeOptions(s, a); err != nil {
+	if err := r.changeOptions(a); err != nil {
 		return err
 	}
 	return checkPersonKeys(a, s.Params.LeastRSABits())
@@ -44,7 +44,7 @@ func (r AdminRequest) changeKeys(s *state.State, a *state.Admin) error {
 
 // changeOptions applies r.Options to the SSH keys that the request sets or adds. The options of the
 // person's other keys are unchanged.
-func (r AdminRequest) changeOptions(s *state.State, a *state.Admin) error {
+func (r AdminRequest) changeOptions(a *state.Admin) error {
 	given := r.AddSSH
 	if r.SSH != nil {
 		given = slices.Concat(*r.SSH, given)
@@ -58,9 +58,6 @@ func (r AdminRequest) changeOptions(s *state.State, a *state.Admin) error {
 		case o == cluster.KeyOptions{}:
 		case !given[i].IsSecurityKey():
 			return refuse(WrongInput, "%s is only for security keys, and the SSH key %s of %s is none", o, fingerprint, r.Name)
-		case s.FeatureLevel < state.LevelScopes:
-			return refuse(WrongState, "%s needs feature level %d, but the cluster has level %d",
-				o, state.LevelScopes, s.FeatureLevel).withHint("%s", s.LevelHint())
 		}
 	}
 
@@ -143,9 +140,8 @@ func checkPersonKeys(a *state.Admin, leastRSABits int) error {
 }
 
 // mergeComments returns the comments of the person's SSH keys, by fingerprint. A comment in the request
-// replaces the stored one. Below feature level state.LevelVerbatim it returns nil, because some nodes
-// could not read the comments.
-func (r AdminRequest) mergeComments(s *state.State, a *state.Admin) map[string]string {
+// replaces the stored one.
+func (r AdminRequest) mergeComments(a *state.Admin) map[string]string {
 	comments := map[string]string{}
 	for _, k := range a.SSH {
 		fingerprint := sshkeys.Fingerprint(k)
@@ -153,7 +149,7 @@ func (r AdminRequest) mergeComments(s *state.State, a *state.Admin) map[string]s
 			comments[fingerprint] = text
 		}
 	}
-	if len(comments) == 0 || s.FeatureLevel < state.LevelVerbatim {
+	if len(comments) == 0 {
 		return nil
 	}
 	return comments

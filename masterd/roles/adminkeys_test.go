@@ -57,7 +57,6 @@ func TestOptionsOfSecurityKeys(t *testing.T) {
 			t.Errorf("the map has %q, want %q", got, want)
 		}
 	}
-	wantText(t, add(token, pin), "refused", "needs feature level 7")
 	l.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelScopes})
 	wantText(t, add(personKey(2), pin), "refused", "only for security keys")
 	wantText(t, changeAlice(l, roles.AdminRequest{NoEnd: true, Options: cluster.OptionsByKey{}.With(token, pin)}), "refused", "but not that key")

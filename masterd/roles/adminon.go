@@ -24,9 +24,6 @@ func (r AdminRequest) changeScope(s *state.State, a *state.Admin) error {
 	case err != nil:
 		return err
 	case scope == nil || scope.Equal(a.Scope):
-	case s.FeatureLevel < state.LevelScopes:
-		return refuse(WrongState, "A scope needs feature level %d, and the cluster is at level %d",
-			state.LevelScopes, s.FeatureLevel).withHint("%s", s.LevelHint())
 	case len(a.SSH) == 0:
 		return refuseLimitWithoutKey(r.Name, "on")
 	}

@@ -92,10 +92,6 @@ func TestScopeIsRefused(t *testing.T) {
 			t.Errorf("%+v: %v", r, err)
 		}
 	}
-	old := people(t)
-	if _, err := roles.PlanAdmin(old.S, roles.AdminRequest{Name: "dana", New: true, SSH: listKey(4), On: on("tag:db")}, false, old.Now); err == nil || !strings.Contains(err.Error(), "feature level 7") {
-		t.Errorf("at level 4: %v", err)
-	}
 }
 
 // TestStateRefusesScopedPowers: the guards hold for commands that no plan has checked.

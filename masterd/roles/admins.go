@@ -235,7 +235,7 @@ func (r AdminRequest) applyTo(s *state.State, a *state.Admin, now time.Time) err
 	if err := r.changeKeys(s, a); err != nil {
 		return err
 	}
-	a.Comments = r.mergeComments(s, a)
+	a.Comments = r.mergeComments(a)
 	if len(a.SSH) > 0 && !s.Params.SSHSetup {
 		return refuse(WrongState, "This cluster does not manage root's SSH keys, so people cannot have any here").
 			withHint("gnt-cluster modify --ssh-setup=yes changes that")

@@ -21,14 +21,6 @@ func (m *modification) checkSync() error {
 	return nil
 }
 
-// recordsMaintenance reports whether the cluster's feature level supports the node flag
-// Ganeti.Maintenance. The flag means that "rolekey ganeti sync" is barred from promoting the node only
-// because the node was drained or set offline.
-func (m *modification) recordsMaintenance() bool {
-	const level = 11
-	return m.s.FeatureLevel >= level
-}
-
 // hasLastingHold reports whether the node is held (barred from promotion by Ganeti sync) and will stay
 // held after it is undrained or set online.
 func (m *modification) hasLastingHold() bool { return m.n.Ganeti.Held && !m.n.Ganeti.Maintenance }
@@ -56,13 +48,12 @@ func (m *modification) planHold(p *Plan) {
 }
 
 // beginHold plans to set the flag Ganeti.Held, which keeps "rolekey ganeti sync" from promoting the
-// node. If the node is only drained or set offline, the flag lasts until that maintenance ends,
-// provided that the feature level supports this. If the node is explicitly demoted before or during the
-// maintenance, the flag stays set afterwards.
+// node. If the node is only drained or set offline, the flag lasts until that maintenance ends. If the node is
+// explicitly demoted before or during the maintenance, the flag stays set afterwards.
 func (m *modification) beginHold(p *Plan) {
 	needsApproval := m.n.AwaitsPromotion() && !m.s.FollowsGanetiAfterRecovery()
 	demotes := m.adminDemotes || is(m.asked.MasterCapable, false) || needsApproval
-	isMaintenance := m.recordsMaintenance() && !demotes && !m.hasLastingHold()
+	isMaintenance := !demotes && !m.hasLastingHold()
 
 	if !m.n.Ganeti.Held || m.n.Ganeti.Maintenance != isMaintenance {
 		p.Held = new(true)

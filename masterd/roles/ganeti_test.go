@@ -45,35 +45,30 @@ func modifyByOptions(t *testing.T, l *statetest.Lab, text string) (warning strin
 
 func TestWhatEndsAHold(t *testing.T) {
 	for history, wantHeld := range map[string]bool{
-		"upgrade; offline=yes":                                             true,
-		"upgrade; offline=yes; offline=no":                                 false,
-		"upgrade; RAPI drained=yes; drained=no":                            false,
-		"upgrade; drained=yes; offline=yes; offline=no":                    false,
-		"upgrade; drained=yes; offline=no":                                 true,
-		"upgrade; offline=yes; RAPI offline=no":                            true,
-		"upgrade; offline=yes; capable=yes":                                true,
-		"upgrade; offline=yes; candidate=no; offline=no":                   true,
-		"upgrade; offline=yes; capable=no; offline=no":                     true,
-		"upgrade; offline=yes; candidate=no offline=no":                    true,
-		"upgrade; candidate=no; RAPI capable=yes; offline=yes; offline=no": true,
-		"upgrade; candidate=no; promote; offline=yes; offline=no":          true,
-		"upgrade; candidate=no capable=yes":                                true,
-		"drained=yes":                                                      true,
-		"offline=yes; offline=no":                                          true,
-		"offline=yes; upgrade; offline=yes; offline=no":                    true,
+		"offline=yes":                                             true,
+		"offline=yes; offline=no":                                 false,
+		"RAPI drained=yes; drained=no":                            false,
+		"drained=yes; offline=yes; offline=no":                    false,
+		"drained=yes; offline=no":                                 true,
+		"offline=yes; RAPI offline=no":                            true,
+		"offline=yes; capable=yes":                                true,
+		"offline=yes; candidate=no; offline=no":                   true,
+		"offline=yes; capable=no; offline=no":                     true,
+		"offline=yes; candidate=no offline=no":                    true,
+		"candidate=no; RAPI capable=yes; offline=yes; offline=no": true,
+		"candidate=no; promote; offline=yes; offline=no":          true,
+		"candidate=no capable=yes":                                true,
 	} {
 		t.Run(history, func(t *testing.T) {
 			l := statetest.New(t)
 			id := l.Add(2)
-			l.Do(state.KindFeatureLevel, state.FeatureLevel{Level: 10})
+			l.Do(state.KindFeatureLevel, state.FeatureLevel{Level: cluster.MinFeatureLevel})
 			l.Do(state.KindParamsChange, statetest.GanetiParams(cluster.GanetiFull))
 			l.Do(state.KindGaneti, state.GanetiChange{Mode: cluster.GanetiFull, UUID: statetest.GanetiUUID})
 
 			var warning string
 			for step := range strings.SplitSeq(history, "; ") {
 				switch step {
-				case "upgrade":
-					l.Do(state.KindFeatureLevel, state.FeatureLevel{Level: 11})
 				case "promote": // leaves the hold, as RAPI does
 					l.Promote(2)
 				default:

@@ -41,7 +41,7 @@ func (m *modification) checkMark() error {
 // people who are limited to some nodes can get access to the node. planIsolation does nothing for
 // requests over the remote API.
 func (m *modification) planIsolation(p *Plan) {
-	if m.req.RAPI || m.s.FeatureLevel < state.LevelScopes {
+	if m.req.RAPI {
 		return
 	}
 	p.Isolate = is(m.req.MasterCapable, false) && m.n.Isolation != state.IsolationComplete

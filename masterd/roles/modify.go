@@ -229,7 +229,7 @@ func (m *modification) promoteIfWanted() {
 
 	after := m.computeFlags()
 	available := after.MasterCapable && !after.Drained && !after.Offline
-	untrusted := m.n.WasScoped || m.n.Isolation == state.IsolationEnding || (m.recordsMaintenance() && m.hasLastingHold())
+	untrusted := m.n.WasScoped || m.n.Isolation == state.IsolationEnding || m.hasLastingHold()
 	if !available || untrusted {
 		return
 	}
@@ -313,7 +313,7 @@ func (m *modification) buildPlan() (Plan, error) {
 // is set when an administrator demotes the node. It is cleared when the node is set master capable,
 // provided that the caller may promote nodes and the same request does not demote the node again.
 func (m *modification) planStaysOut(p *Plan) {
-	if m.s.FeatureLevel < state.LevelAnswers || p.NewFlags.MasterCandidate {
+	if p.NewFlags.MasterCandidate {
 		return
 	}
 
@@ -335,7 +335,7 @@ func (m *modification) planStaysOut(p *Plan) {
 // recovery without promoting it, for example by setting it offline. The end of the maintenance or the
 // filling of the pool would otherwise promote a node that no administrator has checked.
 func (m *modification) planEndOfWait(p *Plan) {
-	if !m.n.AwaitsPromotion() || p.NewFlags.MasterCandidate || m.s.FeatureLevel < state.LevelAnswers {
+	if !m.n.AwaitsPromotion() || p.NewFlags.MasterCandidate {
 		return
 	}
 

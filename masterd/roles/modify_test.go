@@ -24,7 +24,7 @@ func world(t *testing.T, f cluster.Flags, candidates, idle, pool int) *state.Sta
 func worldOf(t *testing.T, f cluster.Flags, was bool, candidates, idle, pool int) *state.State {
 	t.Helper()
 	l := statetest.New(t)
-	l.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelSettings})
+	l.Do(state.KindFeatureLevel, state.FeatureLevel{Level: cluster.MinFeatureLevel})
 	for i := 2; i < 3+candidates+idle; i++ {
 		l.Add(i)
 	}
@@ -223,7 +223,10 @@ func compare(t *testing.T, s *state.State, n *state.Node, r roles.Modify) {
 	}
 	var messages []string
 	for _, m := range p.Messages {
-		messages = append(messages, m.Text)
+		// The oracle follows Ganeti, which keeps no node out of the pool; see modifyrules_test.go.
+		if !strings.Contains(m.Text, "stays out of the candidate pool") {
+			messages = append(messages, m.Text)
+		}
 	}
 	if p.NewFlags != want.flags || !slices.Equal(messages, want.messages) {
 		t.Fatalf("%s on %+v: got %+v %q, want %+v %q", describe(r), n.Flags, p.NewFlags, messages, want.flags, want.messages)
@@ -249,7 +252,7 @@ func checkPlan(t *testing.T, p roles.Plan, r roles.Modify, master bool) {
 	}
 	if p.Promotes() != strings.Contains(order, "keys-create commit keys-install") ||
 		p.Demotes() != strings.Contains(order, "commit keys-destroy") ||
-		(p.NewFlags != p.OldFlags) != strings.Contains(order, "commit") ||
+		(p.NewFlags != p.OldFlags || p.StaysOut != nil || p.Isolate) != strings.Contains(order, "commit") ||
 		(p.OldFlags.Offline && !p.NewFlags.Offline) != strings.HasPrefix(order, "probe") {
 		t.Fatalf("%s from %+v to %+v: order %s", describe(r), p.OldFlags, p.NewFlags, order)
 	}
@@ -307,7 +310,11 @@ func TestPlanModifyAsRecorded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []string{" - INFO: Ignoring request to unset flag drained, already unset", " - INFO: Ignoring request to unset flag offline, already unset"}
+	want := []string{
+		" - INFO: Ignoring request to unset flag drained, already unset",
+		" - INFO: Ignoring request to unset flag offline, already unset",
+		" - INFO: Node node2.lab.test stays out of the candidate pool until an administrator promotes it", // not Ganeti's
+	}
 	for i, m := range p.Messages {
 		if i >= len(want) || m.String() != want[i] {
 			t.Fatalf("messages %v, want %v", p.Messages, want)

@@ -26,7 +26,6 @@ func TestEachRuleOfModify(t *testing.T) {
 	mayPromote := func(s *state.State, _ *state.Node) { s.Params.RAPIMayPromote = true }
 	replaced := func(s *state.State, n *state.Node) { n.WasCandidate = true; s.Params.CandidatePoolSize = 1 }
 	adopted := func(s *state.State, _ *state.Node) { s.Ganeti = &state.Ganeti{Mode: cluster.GanetiFull} }
-	oldLevel := func(s *state.State, _ *state.Node) { s.FeatureLevel = state.LevelAnswers - 1 }
 
 	for name, c := range map[string]struct {
 		setup setup
@@ -41,7 +40,6 @@ func TestEachRuleOfModify(t *testing.T) {
 		"return after a scope":            {setup{drained, scoped}, request{Drained: no}, "regular"},
 		"return with scoped sessions":     {setup{drained, ending}, request{Drained: no}, "regular"},
 		"return with a hold":              {setup{drained, held}, request{Drained: no}, "regular"},
-		"return with a hold, old level":   {setup{drained, held, oldLevel}, request{Drained: no}, "candidate"},
 		"return after a demotion":         {setup{drained, demoted}, request{Drained: no}, "regular"},
 		"promotion with scoped sessions":  {setup{ending}, request{MasterCandidate: yes}, "refused"},
 		"promotion by sync, not adopted":  {nil, request{MasterCandidate: yes, GanetiSync: true}, "refused"},
@@ -60,13 +58,12 @@ func TestEachRuleOfModify(t *testing.T) {
 		"demotion":                        {setup{candidate}, request{MasterCandidate: no}, "kept out"},
 		"demotion beside Ganeti":          {setup{candidate, adopted}, request{MasterCandidate: no}, "kept out"},
 		"demotion by sync":                {setup{candidate, adopted}, request{MasterCandidate: no, GanetiSync: true}, "regular"},
-		"demotion at an old level":        {setup{candidate, oldLevel}, request{MasterCandidate: no}, "regular"},
 	} {
 		l := statetest.New(t)
 		l.Add(2)
 		n := l.S.Node(statetest.ID(2))
 		n.Flags = cluster.Flags{MasterCapable: true}
-		l.S.FeatureLevel = 11
+		l.S.FeatureLevel = cluster.MinFeatureLevel
 		l.S.Params.CandidatePoolSize = 10
 		l.S.Params.RAPIMayPromote = false
 		l.S.Params.MasterCapabilityRAPIModifiable = false

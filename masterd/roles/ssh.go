@@ -63,10 +63,6 @@ func KnownSharedKeys(s *state.State, id cluster.NodeID) []cluster.SSHKey {
 // too many shared keys. Only settings that are visible in the map are checked, so a key's storage
 // location is ignored.
 func SSHBehind(s *state.State) (nodes []cluster.NodeID, any bool) {
-	if s.FeatureLevel < state.LevelSSH {
-		return nil, false
-	}
-
 	seen := map[string]int{}
 	for _, n := range s.Candidates() {
 		for _, k := range n.Keys.SSH {

@@ -100,11 +100,6 @@ func TestAdminKeysByNameAndComment(t *testing.T) {
 	w := newWorld(t, 2, 1)
 	laptop, desk := makeRSAKey(t, 3072, 1), personalKey(t)
 	add := fmt.Sprintf(`"new":true,"ssh":%s,"comments":{%q:"laptop",%q:"desk\n\u001b1"}`, keyJSON(t, laptop, desk), sshkeys.Fingerprint(laptop), sshkeys.Fingerprint(desk))
-	w.lab.S.FeatureLevel = state.LevelLeaders
-	if w.runAdmin(t, "alice", add); w.State().Admin("alice").Comments != nil {
-		t.Error("comments are stored below their feature level")
-	}
-	w.lab.S.FeatureLevel = state.LevelVerbatim
 	w.runAdmin(t, "alice", add)
 	public, err := ssh.ParsePublicKey(laptop.Blob)
 	if err != nil {

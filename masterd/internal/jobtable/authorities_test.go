@@ -198,7 +198,7 @@ func TestSlowNodeDelaysNoOtherJob(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 4, 3)
 		w.grant()
-		w.at(4).services.spoil = func(r *rpc.GrantsReport) { r.Grants = []rpc.GrantReport{{Name: "all", Outdated: true}} }
+		w.at(4).services.spoil = func(r *rpc.GrantsReport) { r.Roots[0].Issuer = cluster.Digest{} }
 		id := w.submit(newAuthorities)
 		w.submit(modify(4, `"vm_capable":false`))
 		began := time.Now()

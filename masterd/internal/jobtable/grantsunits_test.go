@@ -48,15 +48,14 @@ func TestJobsJudgeUnits(t *testing.T) {
 		answer, log string
 		limit       time.Duration
 	}{
-		"slow reload":          {bringRevocation, listFor(8*time.Second, rpc.UnitReport{Unit: "web.service", Pending: true, Problem: "it runs"}), "", "", 10 * time.Second},
-		"slow reload of 0.2.0": {bringRevocation, listFor(8*time.Second, rpc.UnitReport{Unit: "web.service", Problem: "it is due"}), "", "", 10 * time.Second},
-		"endless reload":       {bringRevocation, listFor(time.Hour, rpc.UnitReport{Unit: "web.service", Pending: true}), "the reload of unit web.service has not finished yet", "", grantops.NewCertificatesLimit},
-		"waiting restart":      {bringRevocation, listFor(time.Hour, rpc.UnitReport{Unit: "etcd.service", Pending: true, Restart: true}), "", "etcd.service on node4.lab.test: will restart in turn", 0},
-		"blocked restart":      {bringRevocation, listFor(time.Hour, rpc.UnitReport{Unit: "etcd.service", Pending: true, Restart: true, Blocked: true}), "", "allow-restart etcd.service", 0},
-		"failed restart":       {bringRevocation, listFor(time.Hour, rpc.UnitReport{Unit: "etcd.service", Restart: true, Problem: "masked"}), "former files: masked", "", 2 * grantops.ServicesFailed},
-		"dead":                 {bringRevocation, dieAfter(0), "unit web.service ended at its last reload", dead, 2 * grantops.ServicesFailed},
-		"dies a moment later":  {bringGrants, dieAfter(100 * time.Millisecond), "unit web.service ended at its last reload", dead, 2 * grantops.ServicesFailed},
-		"stale list":           {bringRevocation, stale, "", "service etcd.service on node4.lab.test: a revocation restarts nothing", 0},
+		"slow reload":         {bringRevocation, listFor(8*time.Second, rpc.UnitReport{Unit: "web.service", Pending: true, Problem: "it runs"}), "", "", 10 * time.Second},
+		"endless reload":      {bringRevocation, listFor(time.Hour, rpc.UnitReport{Unit: "web.service", Pending: true}), "the reload of unit web.service has not finished yet", "", grantops.NewCertificatesLimit},
+		"waiting restart":     {bringRevocation, listFor(time.Hour, rpc.UnitReport{Unit: "etcd.service", Pending: true, Restart: true}), "", "etcd.service on node4.lab.test: will restart in turn", 0},
+		"blocked restart":     {bringRevocation, listFor(time.Hour, rpc.UnitReport{Unit: "etcd.service", Pending: true, Restart: true, Blocked: true}), "", "allow-restart etcd.service", 0},
+		"failed restart":      {bringRevocation, listFor(time.Hour, rpc.UnitReport{Unit: "etcd.service", Restart: true, Problem: "masked"}), "former files: masked", "", 2 * grantops.ServicesFailed},
+		"dead":                {bringRevocation, dieAfter(0), "unit web.service ended at its last reload", dead, 2 * grantops.ServicesFailed},
+		"dies a moment later": {bringGrants, dieAfter(100 * time.Millisecond), "unit web.service ended at its last reload", dead, 2 * grantops.ServicesFailed},
+		"stale list":          {bringRevocation, stale, "", "service etcd.service on node4.lab.test: a revocation restarts nothing", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

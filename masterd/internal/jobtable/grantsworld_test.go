@@ -22,8 +22,9 @@ import (
 // asks, which is as late as it may be.
 type serviceSide struct {
 	trust, list cluster.Digest
-	roots       []cluster.Digest // of all authorities
-	issuers     []cluster.Digest // of the certificates in use
+	roots       []cluster.Digest  // of all authorities
+	issuers     []cluster.Digest  // of the certificates in use
+	files       []rpc.RootsReport // the roots and the issuer of each grant
 	asked       int
 	spoil       func(*rpc.GrantsReport) // what is wrong with the answers
 	older       bool                    // it does not follow
@@ -41,6 +42,7 @@ func (w *world) GrantsSettle(ctx context.Context, node cluster.NodeID, r rpc.Gra
 			m.services.follow(w.lab.S, node, r.Full || r.WaitMS == 0) // who does not wait asks again
 		}
 		report = rpc.GrantsReport{Trust: m.services.trust, List: m.services.list, Grants: m.services.report(w.lab.S, node)}
+		report.Roots = slices.Clone(m.services.files)
 		if m.services.spoil != nil {
 			m.services.spoil(&report)
 		}
@@ -59,6 +61,21 @@ func (s *serviceSide) follow(now *state.State, node cluster.NodeID, full bool) {
 	}
 	if full {
 		s.issuers = issuersOf(now, node)
+	}
+
+	before := s.files
+	s.files = nil
+	for _, i := range now.GrantsOf(node).Items {
+		files := rpc.RootsReport{Grant: i.Name, Issuer: i.Issuer}
+		if at := slices.IndexFunc(before, func(r rpc.RootsReport) bool { return r.Grant == i.Name }); at >= 0 && !full {
+			files.Issuer = before[at].Issuer
+		}
+		for _, name := range i.ListAuthorities() {
+			for _, root := range now.Grants.Authority(name).Roots {
+				files.Trusted = append(files.Trusted, cluster.DigestOf(root.Cert))
+			}
+		}
+		s.files = append(s.files, files)
 	}
 }
 

@@ -32,7 +32,7 @@ func (w *world) SSHSettle(ctx context.Context, node cluster.NodeID, r rpc.SSHSet
 		case w.lab.S.Node(node) == nil || r.Version.Newer(w.lab.S.Head().Version):
 			return cluster.Errorf(cluster.CodeConflict, "map %s", w.lab.S.Head().Version)
 		case last < 0:
-			return cluster.Errorf(cluster.CodeNotFound, "no such method")
+			return cluster.Errorf(cluster.CodeTooOld, "its noded is too old")
 		}
 		return nil
 	})

@@ -21,7 +21,6 @@ var Table = &engine.Table{
 	CheckOptions: rotateops.CheckNoRotate,
 	WarnOfCommand: func(r *engine.Run, command func() (kind string, body any)) {
 		grantops.WarnOfLostFiles(r, command)
-		accessops.WarnOfMapFormat(r, command)
 		accessops.WarnOfRecoveryKey(r, command)
 		accessops.WarnOfHoldings(r, command)
 	},

@@ -88,7 +88,7 @@ func TestRefusedKeyTypeChangesNothing(t *testing.T) {
 
 func TestKeyTypeFindings(t *testing.T) {
 	const toECDSA = `"ssh_key_type":"ecdsa"`
-	older := sshdSide{err: cluster.Errorf(cluster.CodeNotFound, "no such method")}
+	tooOld := sshdSide{err: cluster.Errorf(cluster.CodeTooOld, "its noded is too old")}
 	noECDSA, noEd25519 := sshdSide{refuses: "ecdsa"}, sshdSide{refuses: "ed25519"}
 	offline := modify(3, `"offline":true`)
 
@@ -99,15 +99,15 @@ func TestKeyTypeFindings(t *testing.T) {
 		isAsked bool
 		want    string
 	}{
-		"silent":              {nil, setCluster(toECDSA), sshdSide{hangs: true}, true, "key-type-unknown node3 open"},
-		"older":               {nil, setCluster(toECDSA), older, true, "key-type-unknown node3 open"},
-		"older, in a renewal": {nil, renew(`"new_ssh_keys":true,` + toECDSA), older, true, "key-type-unknown node3 open"},
-		"offline":             {[]string{offline}, setCluster(toECDSA), noECDSA, false, "key-type-unknown node3 advisory"},
-		"away from a refusal": {nil, setCluster(toECDSA), noEd25519, true, ""},
-		"same type":           {nil, setCluster(`"ssh_key_type":"ed25519"`), noEd25519, false, ""},
-		"plain renewal":       {nil, renew(`"new_ssh_keys":true,"ssh_key_type":"ed25519"`), noEd25519, false, ""},
-		"no logins":           {nil, setCluster(toECDSA + `,"ssh_reach":"none"`), noECDSA, false, ""},
-		"with a revocation":   {nil, setCluster(toECDSA + `,"rapi_may_promote":false`), noECDSA, true, "key-type-refused node3 open"},
+		"silent":                {nil, setCluster(toECDSA), sshdSide{hangs: true}, true, "key-type-unknown node3 open"},
+		"too old":               {nil, setCluster(toECDSA), tooOld, true, "key-type-unknown node3 open"},
+		"too old, in a renewal": {nil, renew(`"new_ssh_keys":true,` + toECDSA), tooOld, true, "key-type-unknown node3 open"},
+		"offline":               {[]string{offline}, setCluster(toECDSA), noECDSA, false, "key-type-unknown node3 advisory"},
+		"away from a refusal":   {nil, setCluster(toECDSA), noEd25519, true, ""},
+		"same type":             {nil, setCluster(`"ssh_key_type":"ed25519"`), noEd25519, false, ""},
+		"plain renewal":         {nil, renew(`"new_ssh_keys":true,"ssh_key_type":"ed25519"`), noEd25519, false, ""},
+		"no logins":             {nil, setCluster(toECDSA + `,"ssh_reach":"none"`), noECDSA, false, ""},
+		"with a revocation":     {nil, setCluster(toECDSA + `,"rapi_may_promote":false`), noECDSA, true, "key-type-refused node3 open"},
 		"logins begin": {
 			[]string{setCluster(`"ssh_reach":"none"`)}, setCluster(`"ssh_reach":"candidates"`), noEd25519, true, "key-type-refused node3 open",
 		},
@@ -152,7 +152,7 @@ func TestRefusedKeyOfPersonIsWarning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 4, 2)
 		w.at(3).sshd.refuses = "ecdsa"
-		w.at(4).sshd.err = cluster.Errorf(cluster.CodeNotFound, "no such method")
+		w.at(4).sshd.err = cluster.Errorf(cluster.CodeTooOld, "its noded is too old")
 
 		key := personalKey(t)
 		for _, more := range []string{`,"dry_run":true`, ""} {

@@ -162,18 +162,6 @@ func TestRepairDryRun(t *testing.T) {
 	}
 }
 
-// TestRepairNeedsTheLevel: a node of an earlier release is not asked.
-func TestRepairNeedsTheLevel(t *testing.T) {
-	w := newWorld(t, 2, 2)
-	w.lab.S.FeatureLevel = state.LevelRepair - 1
-	w.findings = []*verify.Finding{makeFault(2, "ERROR", verify.RepairNode)}
-	j := w.finish(w.submit(repairOp))
-	wantSuccess(t, j, `false`)
-	if !strings.Contains(logOf(j), "feature level") || slices.ContainsFunc(w.calls, func(s string) bool { return strings.HasPrefix(s, "repair") }) {
-		t.Errorf("log %q, calls %q", logOf(j), w.calls)
-	}
-}
-
 // TestRepairNeedsItsEffect: a fault that stays, or whose node stops answering, is not repaired.
 func TestRepairNeedsItsEffect(t *testing.T) {
 	silent := makeFault(4, "ERROR", verify.RepairNone)

@@ -1,6 +1,7 @@
 package jobtable
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"testing"
 
 	"rolekey/masterd/hooks"
+	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
@@ -90,19 +92,22 @@ func TestCheckpointsKeepTheirStoredForm(t *testing.T) {
 	}
 }
 
-// TestReplacedKeysNeedLevel13 checks that a checkpoint has the form of release 0.8.0 at that release's
-// feature level.
-func TestReplacedKeysNeedLevel13(t *testing.T) {
+// Below feature level 13, the checkpoint of a change of the settings had no list of the replaced keys.
+func TestCheckpointWithoutReplacedKeysResumes(t *testing.T) {
 	w := newWorld(t, 5, 3)
-	w.lab.S.FeatureLevel = 12
 	id := w.submit(setCluster(toShared))
 	w.dieAfterCommit(id)
 
-	if data := string(w.job(id).Data); !strings.Contains(data, `"ssh-roll"`) || strings.Contains(data, `"replaces"`) {
-		t.Errorf("got the checkpoint %s, want one with the step ssh-roll and without replaces", data)
+	data := regexp.MustCompile(`,?"replaces":\[[^]]*]`).ReplaceAll(w.job(id).Data, nil)
+	data = bytes.ReplaceAll(data, []byte("{,"), []byte("{"))
+	if len(data) == len(w.job(id).Data) || !bytes.Contains(data, []byte(`"ssh-roll"`)) {
+		t.Fatalf("got the checkpoint %s, want one with the step ssh-roll and the replaced keys", w.job(id).Data)
 	}
-	if j := w.finish(id); j.Status != state.JobSuccess {
-		t.Errorf("the next master: job is %s: %s", j.Status, j.Error)
+	w.do(state.KindJobUpdate, state.JobUpdate{ID: id, Data: data})
+
+	j := w.finish(id)
+	if _, isBehind := roles.SSHBehind(w.State()); j.Status != state.JobSuccess || isBehind {
+		t.Errorf("the next master: job is %s (%s), keys are left to replace: %t", j.Status, j.Error, isBehind)
 	}
 }
 

@@ -133,10 +133,7 @@ func closeOnNodes(ctx context.Context, r *engine.Run, c closingOption, person st
 // explainMissed returns a one-line explanation of why a node did not complete a cleanup option.
 func explainMissed(a engine.Answer[closingResult]) string {
 	why := strings.Join(a.Reply.problems, "; ")
-	switch {
-	case cluster.CodeOf(a.Err) == cluster.CodeNotFound:
-		why = "its release does not have this option"
-	case a.Err != nil:
+	if a.Err != nil {
 		why = a.Err.Error()
 	}
 	return safetext.Shorten(safetext.Line(why), maxItemText)

@@ -19,7 +19,7 @@ import (
 )
 
 // stepOtherLines is the step that checks the authorized_keys lines added outside Rolekey. It warns if
-// such a line undermines the change of a person's access. Older releases skip this step.
+// such a line undermines the change of a person's access.
 const stepOtherLines roles.StepKind = "other-lines"
 
 // touchesSSH reports whether the request sets or adds SSH keys, or sets their login sources, expiry or

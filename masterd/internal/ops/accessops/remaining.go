@@ -160,13 +160,6 @@ func reportReceipt(r *engine.Run, people []string) {
 	}
 
 	for _, f := range r.Master.DescribeSearch(people) {
-		if f.Code == remaining.CodeSummary && r.State().FeatureLevel < state.LevelFindings {
-			// f is a one-line summary of the access that the people still have. At this feature level,
-			// jobs cannot store findings, so f would become a plain log line. The command-line client
-			// would then find no summary among the findings, and would print its own as well. Skip f,
-			// so that the user sees only one summary.
-			continue
-		}
 		if f.Code == remaining.CodeNotSearched {
 			// This finding may name Unix accounts, and account names are people's names. So mark the
 			// finding as mentioning people.

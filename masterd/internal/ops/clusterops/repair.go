@@ -341,9 +341,6 @@ func (m *repairer) pushMap(ctx context.Context, f *verify.Finding) error {
 }
 
 func (m *repairer) repairNode(ctx context.Context, id cluster.NodeID) error {
-	if m.r.State().FeatureLevel < state.LevelRepair {
-		return fmt.Errorf("it needs feature level %d: upgrade rolekey on all nodes", state.LevelRepair)
-	}
 	reply, err := m.r.Master.Repair(ctx, id)
 	if err == nil && len(reply.Problems) > 0 {
 		err = errors.New(strings.Join(reply.Problems, "; "))

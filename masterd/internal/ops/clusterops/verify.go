@@ -69,9 +69,7 @@ func verifyCluster(ctx context.Context, r *engine.Run, op wire.Verify) (json.Raw
 	}
 
 	r.RecordFindings(found)
-	if r.State().FeatureLevel >= lastverify.Level {
-		r.Update.Coverage = &report.Coverage
-	}
+	r.Update.Coverage = &report.Coverage
 	if err := r.Update.SetRemaining(report.Remaining, r.State().FeatureLevel); err != nil {
 		return nil, err
 	}

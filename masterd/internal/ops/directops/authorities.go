@@ -22,12 +22,10 @@ func keepDroppedAuthorities(s *state.State, c state.GrantsChange, now time.Time)
 
 	keeping := c
 	keeping.Config.Authorities = slices.Sorted(slices.Values(slices.Concat(c.Config.Authorities, dropped)))
-	if s.FeatureLevel >= state.LevelServices {
-		keeping.Config.Renew = map[string]grants.RenewMode{}
-		maps.Copy(keeping.Config.Renew, c.Config.Renew)
-		for _, name := range dropped {
-			keeping.Config.Renew[name] = grants.RenewManual
-		}
+	keeping.Config.Renew = map[string]grants.RenewMode{}
+	maps.Copy(keeping.Config.Renew, c.Config.Renew)
+	for _, name := range dropped {
+		keeping.Config.Renew[name] = grants.RenewManual
 	}
 
 	if _, err := ops.GrantsApply.MakeCommand(keeping).Simulate(s, now); err != nil {

@@ -143,8 +143,8 @@ func (p *heldPlan) planRemoval(name string, item *grants.Item) {
 }
 
 // planChange compares a node's report of an installed grant with the grant's new definition. It records
-// in p whether the files change, and whether a secret or file is overwritten. A node with an older
-// release does not report which secret or file it has, so the content is assumed to differ.
+// in p whether the files change, and whether a secret or file is overwritten. If the node does not
+// know which secret or file it has, the content is assumed to differ.
 func (p *heldPlan) planChange(has *rpc.GrantReport, item *grants.Item) {
 	if item.Authority() == "" && has.Value == item.Value {
 		return

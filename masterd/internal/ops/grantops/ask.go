@@ -186,7 +186,7 @@ func listProblems(want rpc.GrantsSettleRequest, list *grants.List, r rpc.GrantsR
 	for _, u := range r.Units {
 		switch {
 		case u.Manual, isRestartWaiting(u), restarts.HasDied(&r, u.Unit): // reportManual and reportUnits report these units
-		case restarts.IsPending(u):
+		case u.Pending:
 			add(fmt.Sprintf("the reload of unit %s has not finished yet", u.Unit), "")
 		default:
 			add(fmt.Sprintf("unit %s still uses its former files", u.Unit), u.Problem)

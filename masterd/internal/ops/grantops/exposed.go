@@ -114,13 +114,11 @@ func warnOfKnownRoots(r *engine.Run, s *state.State, rotations []grants.Rotation
 	return list
 }
 
-// warnOfKnownSecrets warns about the secrets that a former candidate knows. Below feature level
-// state.LevelEvidence, the state does not track which secrets are exposed, so the warning lists all of
-// them.
+// warnOfKnownSecrets warns about the secrets that a former candidate knows.
 func warnOfKnownSecrets(r *engine.Run, s *state.State) {
 	var names []string
 	for _, v := range s.Grants.Values {
-		if v.Kind == state.ValueSecret && (!v.Exposed.IsZero() || s.FeatureLevel < state.LevelEvidence) {
+		if v.Kind == state.ValueSecret && !v.Exposed.IsZero() {
 			names = append(names, v.Name)
 		}
 	}

@@ -16,7 +16,7 @@ import (
 // installs that certificate.
 func KeyRequest(s *state.State, n *state.Node, cert []byte) rpc.KeyCreateRequest {
 	r := rpc.KeyCreateRequest{Incarnation: n.Incarnation, Certificate: cert, SSHSetup: new(s.Params.SSHSetup)}
-	if s.Params.SSHSetup && s.FeatureLevel >= state.LevelSSH {
+	if s.Params.SSHSetup {
 		var shared *cluster.SSHKey
 		if listed := roles.ListedSharedKeys(s); len(listed) > 0 {
 			shared = &listed[len(listed)-1]
@@ -24,7 +24,7 @@ func KeyRequest(s *state.State, n *state.Node, cert []byte) rpc.KeyCreateRequest
 		r.SSHKey = MakeSSHOrder(s, shared, nil)
 	}
 
-	if n.Keys != nil && s.FeatureLevel >= state.LevelRenew {
+	if n.Keys != nil {
 		r.Signing = &rpc.SigningOrder{Keep: n.Keys.Signing}
 	}
 

@@ -57,7 +57,7 @@ func ListEntryKeys(s *state.State, answered []cluster.SSHKey) []cluster.SSHKey {
 	switch listed := roles.ListedSharedKeys(s); {
 	case !s.Params.SSHSetup:
 		return nil
-	case len(listed) > 0 && s.FeatureLevel >= state.LevelSSH:
+	case len(listed) > 0:
 		return listed
 	}
 	return answered

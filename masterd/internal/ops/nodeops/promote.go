@@ -119,12 +119,12 @@ func createKeys(ctx context.Context, r *engine.Run, id cluster.NodeID) (*state.C
 		return nil, nil, fmt.Errorf("node %s does not make its candidate keys: %w", n.Name, err)
 	}
 
-	if known := max(keys.Features, 1); known < s.FeatureLevel {
+	if keys.Features < s.FeatureLevel {
 		return nil, nil, &roles.PrereqError{
 			Class: roles.Environment,
 			Hint:  "upgrade rolekey on that node first",
 			Msg: fmt.Sprintf("Node %s cannot be a master candidate: its masterd knows feature level %d, "+
-				"and the cluster is at level %d", n.Name, known, s.FeatureLevel),
+				"and the cluster is at level %d", n.Name, keys.Features, s.FeatureLevel),
 		}
 	}
 	if err := pki.CheckPossession(keys.Signing.Public(), s.Cluster.UUID, id, n.Incarnation, keys.Possession); err != nil {

@@ -66,10 +66,6 @@ func checkRotation(op ops.RenewRequest, s *state.State) error {
 		return nil
 	case s.Grants.Authority(op.Authority) == nil:
 		return ops.Prereq(roles.WrongInput, "There is no authority %.80q", op.Authority)
-	case s.FeatureLevel < state.LevelServices:
-		p := ops.Prereq(roles.WrongState, "Renewing one authority needs feature level %d, and the cluster is at level %d", state.LevelServices, s.FeatureLevel)
-		p.Hint = s.LevelHint()
-		return p
 	case !s.Grants.Held.IsZero():
 		return ops.Prereq(roles.WrongState, "The recovered state is older than what the nodes trust, so the authorities can only be replaced together")
 	}
@@ -176,7 +172,6 @@ func requestRoots(ctx context.Context, r *engine.Run, d *rotator.Driver, names [
 			return err
 		}
 	}
-	warnOfUnrecorded(r, names)
 	for _, name := range names {
 		if err := d.Request(ctx, name, state.GrantRotation{Vouched: order.Vouched, Exposed: order.Exposed}, makeRotationCommit(r)); err != nil {
 			return err
@@ -193,7 +188,7 @@ func replaceAuthorities(ctx context.Context, r *engine.Run, d *rotator.Driver, n
 		return err
 	}
 
-	if s := r.State(); s.FeatureLevel < state.LevelServices || (s.Grants != nil && !s.Grants.Held.IsZero()) {
+	if s := r.State(); s.Grants != nil && !s.Grants.Held.IsZero() {
 		names = []string{""}
 	}
 	for _, name := range names {

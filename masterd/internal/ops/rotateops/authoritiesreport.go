@@ -86,20 +86,6 @@ func warnOfVouched(r *engine.Run, in rotation.Input, names []string) bool {
 	return len(list) > 0
 }
 
-// warnOfUnrecorded warns about each CA whose renewal must wait for its current rotation, if the feature
-// level is too low to store the request in the replicated state. Such a request is lost if the master
-// changes.
-func warnOfUnrecorded(r *engine.Run, names []string) {
-	s := r.State()
-	for _, name := range names {
-		if a := s.Grants.Authority(name); a != nil && s.FeatureLevel < state.LevelServices && (a.Next || !a.HasRoom()) {
-			r.ReportWarning("order-not-stored", finding.About(finding.KindAuthority, name),
-				fmt.Sprintf("below feature level %d, it gets a further root only after its present rotation has moved on", state.LevelServices),
-				finding.GiveAdvice("repeat this command").WithCondition("if the master changes before that"))
-		}
-	}
-}
-
 // warnOfUnprovable warns about services that may still trust an old root certificate after the
 // administrator's --step has removed it. These are the services that cannot confirm what they have
 // loaded.

@@ -184,9 +184,6 @@ func listPendingCerts(n *state.Node) (certs []rpc.InstalledCert) {
 // CertsDue reports whether an opcode.ClusterRenewDue job would have anything to do. reachable reports
 // whether a node answers. If deep is set, CertsDue also checks the dates of all certificates.
 func CertsDue(s *state.State, now time.Time, reachable func(cluster.NodeID) bool, deep bool) bool {
-	if s.FeatureLevel < state.LevelRenew {
-		return false
-	}
 	needed := false
 	for _, n := range s.Nodes {
 		if !n.Flags.Offline && reachable(n.UUID) && (len(listPendingCerts(n)) > 0 || !n.RenewBefore.IsZero() ||

@@ -141,21 +141,14 @@ func awaitNode(ctx context.Context, r *engine.Run, node cluster.NodeID, has func
 }
 
 // RotateGossip replaces the gossip key after a node's removal, because the removed node still knows the
-// key. If the feature level allows, it submits a separate job for this, so that the removal does not
-// have to wait.
+// key. It submits a separate job for this, so that the removal does not have to wait.
 func RotateGossip(ctx context.Context, r *engine.Run) error {
-	s := r.State()
-	if s.FeatureLevel < state.LevelRenew {
-		_, err := r.Change(ctx, state.KindGossipChange, state.GossipChange{Key: newGossipKey()})
-		return err
-	}
-
 	op, err := ops.ClusterRenewCrypto.Encode(ops.RenewRequest{Renew: wire.Renew{GossipKey: true}, AfterRemoval: true}, opcode.Options{})
 	if err != nil {
 		return err
 	}
 
-	for j := range s.ActiveJobs() {
+	for j := range r.State().ActiveJobs() {
 		if j.Status == state.JobQueued && slices.Contains(j.Summary, op.Summary) {
 			return nil
 		}

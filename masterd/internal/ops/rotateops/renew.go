@@ -66,13 +66,6 @@ func findPart(kind roles.StepKind) *renewPart {
 
 func renewCrypto(ctx context.Context, r *engine.Run, op ops.RenewRequest) (json.RawMessage, error) {
 	s := r.State()
-	if s.FeatureLevel < state.LevelRenew {
-		return nil, &roles.PrereqError{
-			Class: roles.WrongState,
-			Msg:   fmt.Sprintf("Renewing keys needs feature level %d, and the cluster is at level %d", state.LevelRenew, s.FeatureLevel),
-			Hint:  "Upgrade rolekey on all nodes; gnt-cluster info shows the level",
-		}
-	}
 	if err := checkRotation(op, s); err != nil {
 		return nil, err
 	}

@@ -37,8 +37,8 @@ type rotationNote struct {
 	Now    bool             `json:"now,omitempty"`    // if true, remove old SSH keys without waiting for logins in progress
 	Renew  *renewal         `json:"renew,omitempty"`
 
-	// Replaces holds the digests of the candidates' SSH keys before a change of the settings. It is
-	// recorded from feature level levelReplacedKeys on; see ListReplacedSSHKeys.
+	// Replaces holds the digests of the candidates' SSH keys before a change of the settings. A job
+	// that began below feature level 13 lacks them. See ListReplacedSSHKeys.
 	Replaces []cluster.Digest `json:"replaces,omitempty"`
 }
 

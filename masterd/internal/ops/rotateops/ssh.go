@@ -43,9 +43,6 @@ const (
 
 func rotateSSHKeys(ctx context.Context, r *engine.Run, left *checkpoint) error {
 	s := r.State()
-	if s.FeatureLevel < state.LevelSSH {
-		return nil
-	}
 
 	g := &SSHRotation{
 		Run:    r,

@@ -11,10 +11,6 @@ import (
 	"rolekey/masterd/state"
 )
 
-// levelReplacedKeys is the feature level from which a change of the settings records the SSH keys that
-// it replaces.
-const levelReplacedKeys = 13
-
 // ListReplacedSSHKeys returns the fingerprints of the candidates' SSH keys that the job's operation with
 // index op has replaced: the keys that its checkpoint records and that no candidate has any more. The
 // checkpoint is replicated, so the result is the same after a change of master.

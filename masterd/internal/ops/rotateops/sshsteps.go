@@ -91,7 +91,7 @@ func FollowSettings(left *engine.Checkpoint, s *state.State, after state.Params)
 		return
 	}
 
-	if after.SSHSetup && s.FeatureLevel >= levelReplacedKeys {
+	if after.SSHSetup {
 		note.Replaces = listSSHDigests(s)
 	}
 	prependSSHStep(left, note)
