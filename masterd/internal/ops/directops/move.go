@@ -64,10 +64,9 @@ func (e *Effect) WarnOfMove(ctx context.Context, ask AskUnits, s *state.State) {
 }
 
 // listUnloaded asks the nodes whether their services have loaded the current files of the named grants.
-// It returns the grants that lack a confirmation from at least one node. If the AskUnits function is
-// nil, it returns all the names.
+// It returns the grants that lack a confirmation from at least one node.
 func (e *Effect) listUnloaded(ctx context.Context, ask AskUnits, s *state.State, names []string) []string {
-	if ask == nil || len(names) == 0 {
+	if len(names) == 0 {
 		return names
 	}
 

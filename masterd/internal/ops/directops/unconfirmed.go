@@ -89,10 +89,6 @@ func (c GrantsChange) listItemsWithUnits(s, next *state.State, n *state.Node) (i
 // ignored, so the report may be empty, but it is never nil.
 func fetchUnits(ctx context.Context, ask AskUnits, node cluster.NodeID, items []*grants.Item) *rpc.GrantsReport {
 	all := new(rpc.GrantsReport)
-	if ask == nil {
-		return all
-	}
-
 	for part := range slices.Chunk(items, rpc.MaxAskedUnits) {
 		var units []string
 		for _, i := range part {
