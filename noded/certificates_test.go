@@ -192,8 +192,8 @@ func TestRootsFollowTheRoster(t *testing.T) {
 	}
 	set(w.ca, next)
 	trusts("prepared", w.ca, next)
-	if ack := set(w.ca, other); !slices.ContainsFunc(ack.Problems, func(p string) bool { return bytes.HasPrefix([]byte(p), []byte("apply")) }) {
-		t.Errorf("an authority of another cluster: %v", ack.Problems)
+	if ack := set(w.ca, other); !slices.ContainsFunc(listProblems(ack), func(p string) bool { return bytes.HasPrefix([]byte(p), []byte("apply")) }) {
+		t.Errorf("an authority of another cluster: %v", listProblems(ack))
 	}
 	trusts("of another cluster", w.ca, next)
 	set()

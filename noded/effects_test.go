@@ -84,7 +84,7 @@ func TestG4AckComesLast(t *testing.T) {
 	if strings.Contains(first.authorizedKeys(), id.String()) || !told.Load() {
 		t.Errorf("at the acknowledgement: masterd told %v, keys\n%s", told.Load(), first.authorizedKeys())
 	}
-	if ack.Version != w.at() || !ack.Durable || !ack.Fresh || len(ack.Problems) > 0 || len(ack.Missing) > 0 {
+	if ack.Version != w.at() || !ack.Durable || !ack.Fresh || len(ack.Faults) > 0 || len(ack.Missing) > 0 {
 		t.Errorf("ack %+v", ack)
 	}
 	lease := time.Until(ack.LeaseUntil)
@@ -105,7 +105,7 @@ func TestG4HungMasterdIsTold(t *testing.T) {
 	t.Cleanup(func() { close(hang) })
 	w.next(func(*candmap.Map) {})
 	ack := w.mustPush(first.member().id.Node)
-	if ack.Version != w.at() || !ack.OnlyMasterdLags || !slices.ContainsFunc(ack.Problems, func(p string) bool { return strings.Contains(p, "did not confirm the map") }) {
+	if ack.Version != w.at() || !ack.OnlyMasterdLags || !slices.ContainsFunc(listProblems(ack), func(p string) bool { return strings.Contains(p, "did not confirm the map") }) {
 		t.Errorf("ack %+v", ack)
 	}
 	limited, cancel := first.member().masterd.LimitWait(t.Context())
@@ -129,7 +129,7 @@ func TestG4BlockProblemIsTold(t *testing.T) {
 	})
 	w.next(func(*candmap.Map) {})
 	ack := w.mustPush(first.member().id.Node)
-	if ack.Version != w.at() || !slices.ContainsFunc(ack.Problems, func(p string) bool { return strings.Contains(p, "authorized_keys") }) {
+	if ack.Version != w.at() || !slices.ContainsFunc(listProblems(ack), func(p string) bool { return strings.Contains(p, "authorized_keys") }) {
 		t.Errorf("ack %+v", ack)
 	}
 }

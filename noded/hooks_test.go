@@ -41,7 +41,7 @@ func TestG4NoMapWaitsForAHook(t *testing.T) {
 	if logs.FilterMessage(logCallsOutlive).Len() > 0 {
 		t.Error("the acknowledgement waited for the script as long as it may")
 	}
-	if ack.Version != w.at() || len(ack.Problems) > 0 {
+	if ack.Version != w.at() || len(ack.Faults) > 0 {
 		t.Errorf("ack %+v", ack)
 	}
 	if err := <-ended; err == nil {

@@ -54,7 +54,7 @@ func TestG4SessionsAfterCrash(t *testing.T) {
 		return nil
 	})
 	w.demote(second.member().id.Node)
-	if ack := w.mustPush(id); !ack.Durable || len(ack.Problems) != 1 || !strings.Contains(ack.Problems[0], "crash") {
+	if ack := w.mustPush(id); !ack.Durable || len(ack.Faults) != 1 || !strings.Contains(listProblems(ack)[0], "crash") {
 		t.Fatalf("ack %+v", ack)
 	}
 	if strings.Contains(first.authorizedKeys(), second.member().id.Node.String()) || !open.Alive() {

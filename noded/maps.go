@@ -8,7 +8,6 @@ import (
 	"rolekey/candmap"
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/finding/fault"
-	"rolekey/internal/finding/textform"
 	"rolekey/noded/report"
 	"rolekey/rpc"
 )
@@ -49,7 +48,7 @@ func (m *member) putMap(ctx context.Context, q *rpc.Request) (any, error) {
 	r := m.ack(ack)
 	m.inform(ctx, q, &r, m.keeper.View() == before || len(ack.Faults) > 0)
 	if isRepeated {
-		addFaults(&r, m.rederive(ctx, before))
+		r.Faults = slices.Concat(r.Faults, m.rederive(ctx, before)).LimitSize()
 	}
 	return r, nil
 }
@@ -103,19 +102,12 @@ func (m *member) ack(a candmap.Ack) rpc.MapAck {
 
 	var problems fault.List
 	r.SSHCommand, problems = m.checkKeyCommand()
-	addFaults(&r, slices.Concat(a.Faults, problems, fault.MakeList(fault.SSHDRefuses, m.ssh.Warnings()...)))
+	r.Faults = slices.Concat(a.Faults, problems, fault.MakeList(fault.SSHDRefuses, m.ssh.Warnings()...)).LimitSize()
 
 	if v := m.keeper.View(); v.Map != nil {
 		r.LeaseUntil = m.keeper.Lease().Until(v.Map.Lease())
 	}
 	return r
-}
-
-// addFaults appends faults to r.Faults, and also as text to r.Problems, which masters of older releases
-// read.
-func addFaults(r *rpc.MapAck, faults fault.List) {
-	r.Faults = append(r.Faults, faults...).LimitSize()
-	r.Problems = append(r.Problems, textform.FormatAckProblems(faults)...)
 }
 
 // inform adds details of this node's health to the acknowledgement r. Callers other than master

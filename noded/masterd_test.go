@@ -57,8 +57,8 @@ func TestG4MasterdIsToldInTime(t *testing.T) {
 	silent := func() { h.masterd.setFail(func(string) error { return errLost }) }
 	problems := func(what string, want int) {
 		t.Helper()
-		if ack := w.mustPush(id); len(ack.Problems) != want {
-			t.Errorf("%s: problems %q, want %d", what, ack.Problems, want)
+		if ack := w.mustPush(id); len(ack.Faults) != want {
+			t.Errorf("%s: problems %q, want %d", what, listProblems(ack), want)
 		}
 	}
 	h.poll("masterd knows that it has nothing to do", h.member().masterd.Idle)
@@ -68,7 +68,7 @@ func TestG4MasterdIsToldInTime(t *testing.T) {
 	w.demote(id)
 	problems("demoted, masterd never confirmed", 1)
 	h.masterd.setFail(nil)
-	h.poll("masterd is told at last", func() bool { return len(w.mustPush(id).Problems) == 0 && h.member().masterd.Idle() })
+	h.poll("masterd is told at last", func() bool { return len(w.mustPush(id).Faults) == 0 && h.member().masterd.Idle() })
 
 	// It asked by itself, and may act by what it got.
 	w.promote(h, false)

@@ -173,7 +173,7 @@ func TestAuthInfoDropIn(t *testing.T) {
 	} {
 		w, h, d := administered(t, options, "alice")
 		path, id := h.cfg.Paths.SSHDAuthInfo(), h.member().id.Node
-		text := func(ack rpc.MapAck) string { return strings.Join(ack.Problems, "; ") }
+		text := func(ack rpc.MapAck) string { return strings.Join(listProblems(ack), "; ") }
 		if ack := w.mustPush(id); !exists(path) || strings.Contains(text(ack), "recognised") {
 			t.Errorf("%q, without people: drop-in %v, %s", options, exists(path), text(ack))
 		}

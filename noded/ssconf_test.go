@@ -105,8 +105,8 @@ func TestKnownMapRewritesFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	write(t, path, []byte("wrong"))
-	if ack := w.mustPush(id); h.read(path) != want || len(ack.Problems) > 0 {
-		t.Errorf("%q after the push, %q", h.read(path), ack.Problems)
+	if ack := w.mustPush(id); h.read(path) != want || len(ack.Faults) > 0 {
+		t.Errorf("%q after the push, %q", h.read(path), listProblems(ack))
 	}
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
@@ -116,11 +116,11 @@ func TestKnownMapRewritesFiles(t *testing.T) {
 	}
 	var told rpc.MapAck
 	other := w.caller(identityOf(first))
-	if err := other.Call(t.Context(), nodedOf(id), rpc.MethodMapPut, "", rpc.MapDelivery{Maps: w.chain, Docs: w.docs()}, &told); err != nil || len(told.Problems) > 0 {
-		t.Errorf("a member had the files rewritten: %q, %v", told.Problems, err)
+	if err := other.Call(t.Context(), nodedOf(id), rpc.MethodMapPut, "", rpc.MapDelivery{Maps: w.chain, Docs: w.docs()}, &told); err != nil || len(told.Faults) > 0 {
+		t.Errorf("a member had the files rewritten: %q, %v", listProblems(told), err)
 	}
 	ack := w.mustPush(id)
-	if len(ack.Problems) != 1 || !strings.HasPrefix(ack.Problems[0], "derive: ") || !strings.Contains(ack.Problems[0], "ssconf_node_list") {
-		t.Errorf("problems %q", ack.Problems)
+	if len(ack.Faults) != 1 || !strings.HasPrefix(listProblems(ack)[0], "derive: ") || !strings.Contains(listProblems(ack)[0], "ssconf_node_list") {
+		t.Errorf("problems %q", listProblems(ack))
 	}
 }

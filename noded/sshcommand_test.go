@@ -78,7 +78,7 @@ func TestAuthorizeByCommand(t *testing.T) {
 	id := h.member().id.Node
 	for _, way := range []cluster.SSHAuthorize{cluster.AuthorizeCommand, cluster.AuthorizeFile, cluster.AuthorizeCommand} {
 		ack := f.switchTo(w, way)
-		if len(ack.Problems) > 0 || ack.SSHCommand != (way == cluster.AuthorizeCommand) || ack.SSHUntil.Equal(ack.LeaseUntil) != ack.SSHCommand {
+		if len(ack.Faults) > 0 || ack.SSHCommand != (way == cluster.AuthorizeCommand) || ack.SSHUntil.Equal(ack.LeaseUntil) != ack.SSHCommand {
 			t.Errorf("%s: acknowledged with %+v", way, ack)
 		}
 		if err := f.follows(way); err != nil {
@@ -222,7 +222,7 @@ func TestForeignSettingsStay(t *testing.T) {
 			_, problems := h.member().checkKeyCommand()
 			return strings.Contains(fmt.Sprint(problems), c.says)
 		})
-		if ack.SSHCommand || len(ack.Problems) != 1 || !strings.Contains(ack.Problems[0], c.says) || strings.HasPrefix(ack.Problems[0], "apply") {
+		if ack.SSHCommand || len(ack.Faults) != 1 || !strings.Contains(listProblems(ack)[0], c.says) || strings.HasPrefix(listProblems(ack)[0], "apply") {
 			t.Errorf("%s: acknowledged with %+v", c.file, ack)
 		}
 		if f.asking() || h.dropIn() || !h.inFile() {
@@ -408,7 +408,7 @@ func TestSlowSwitchHoldsNoMap(t *testing.T) {
 	defer silent.Close()
 	w.authorizeBy(cluster.AuthorizeCommand)
 	ack := w.mustPush(h.member().id.Node)
-	if ack.SSHCommand || !strings.Contains(fmt.Sprint(ack.Problems), "until noded has tested") {
+	if ack.SSHCommand || !strings.Contains(fmt.Sprint(listProblems(ack)), "until noded has tested") {
 		t.Errorf("acknowledged with %+v", ack)
 	}
 	awaitAnswer(t, func() error { return f.follows(cluster.AuthorizeCommand) })

@@ -30,7 +30,7 @@ func TestG4KeysWhereTheyAreRead(t *testing.T) {
 	other := joined(t, w)
 	w.promote(other, false)
 	asked := filepath.Join(h.matches(other.addr(), "authorizedkeysfile .ssh/ck\n", "authorizedkeysfile .ssh/a\n"), "asked")
-	p := w.mustPush(h.member().id.Node).Problems
+	p := listProblems(w.mustPush(h.member().id.Node))
 	if len(p) != 0 || !h.hasBlock(h.inHome(".ssh/ck")) || !h.hasBlock(h.inHome(".ssh/a")) {
 		t.Errorf("problems %q", p)
 	}
@@ -93,7 +93,7 @@ func TestG4RevocationWithABrokenConfiguration(t *testing.T) {
 			h.up()
 		}
 		w.demote(other.member().id.Node)
-		p := w.mustPush(h.member().id.Node).Problems
+		p := listProblems(w.mustPush(h.member().id.Node))
 		if strings.Contains(h.read(h.inHome(".ssh/a")), key) {
 			t.Errorf("restart %v: the revoked key stays", restart)
 		}

@@ -39,7 +39,7 @@ func (h *host) inHome(name string) string { return filepath.Join(h.cfg.Paths.Roo
 func (h *host) push(w *world) []string {
 	h.t.Helper()
 	w.next(func(*candmap.Map) {})
-	return w.mustPush(h.member().id.Node).Problems
+	return listProblems(w.mustPush(h.member().id.Node))
 }
 
 // TestG4SeveralFiles: the block is in the first file that is fit, and in no
@@ -173,8 +173,8 @@ func TestG4FullDiskIsTold(t *testing.T) {
 	w.demote(other.member().id.Node)
 	w.next(func(m *candmap.Map) { m.SSHLeaseSeconds *= 2 }) // a later expiry is due as well
 	ack := w.mustPush(h.member().id.Node)
-	if !slices.ContainsFunc(ack.Problems, func(p string) bool { return strings.HasPrefix(p, "apply") && strings.Contains(p, "the disk is full") }) {
-		t.Errorf("problems %q", ack.Problems)
+	if !slices.ContainsFunc(listProblems(ack), func(p string) bool { return strings.HasPrefix(p, "apply") && strings.Contains(p, "the disk is full") }) {
+		t.Errorf("problems %q", listProblems(ack))
 	}
 	var s rpc.NodeState
 	h.member().ssh.State(t.Context(), h.member().keeper.View(), &s)

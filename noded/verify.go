@@ -121,8 +121,7 @@ func (m *member) serveFacts(ctx context.Context, q *rpc.Request) (any, error) {
 		m.deriveClientFiles(ctx, v)
 	}
 
-	f := rpc.NodeFacts{Files: m.facts.Digests(), ModeFaults: report.ListModeFaults(m.cfg.Paths), Gossip: []cluster.NodeID{}, Unsaved: m.keeper.Unsaved()}
-	f.Modes = f.ModeFaults.ListTexts()
+	f := rpc.NodeFacts{Files: m.facts.Digests(), ModeFaults: report.ListModeFaults(m.cfg.Paths), Unsaved: m.keeper.Unsaved()}
 	f.Copies, f.Unsearched = m.keyCopies(req.Keys)
 	f.Derived = m.ssh.Differences(ctx, m.keeper.View())
 	f.Shut = m.shutKeys(ctx)
@@ -131,16 +130,14 @@ func (m *member) serveFacts(ctx context.Context, q *rpc.Request) (any, error) {
 	f.StartFiles = m.checkStartFiles(ctx)
 	f.NoHooks = !m.hooks.Has(rpc.HookClusterVerify, rpc.HooksPost)
 
+	var alive []cluster.NodeID
 	for _, o := range m.feed.Members() {
 		if o.State == gossip.StateAlive {
-			f.Gossip = append(f.Gossip, o.Node)
+			alive = append(alive, o.Node)
 		}
 	}
-	f.Plain = m.reach.Problems(ctx, f.Gossip)
-	if req.Unreached {
-		f.Unreached = without(m.keeper.View().Roster, f.Gossip)
-		f.Gossip = []cluster.NodeID{}
-	}
+	f.Plain = m.reach.Problems(ctx, alive)
+	f.Unreached = without(m.keeper.View().Roster, alive)
 
 	return f, nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/finding/textform"
 	"rolekey/pki"
 	"rolekey/rpc"
 )
@@ -275,3 +276,6 @@ func (w *world) demote(id cluster.NodeID) {
 		m.Candidates = slices.DeleteFunc(m.Candidates, func(c candmap.Candidate) bool { return c.UUID == id })
 	})
 }
+
+// listProblems returns the faults of ack in the form in which the master shows them.
+func listProblems(ack rpc.MapAck) []string { return textform.FormatAckProblems(ack.Faults) }

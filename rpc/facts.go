@@ -15,9 +15,8 @@ type FactsRequest struct {
 	// root usually keeps key files.
 	Keys []cluster.SSHKey `json:"keys"`
 
-	// Unreached asks the node to report NodeFacts.Unreached instead of NodeFacts.Gossip. If thousands
-	// of nodes each listed all live nodes, they would send hundreds of megabytes. It needs feature
-	// level 6.
+	// Unreached must be true, because a node of release 0.9.0 reports NodeFacts.Unreached only then.
+	// Later releases ignore it.
 	Unreached bool `json:"unreached,omitempty"`
 }
 
@@ -25,7 +24,6 @@ type FactsRequest struct {
 // and its gossip peers.
 type NodeFacts struct {
 	Files map[string]cluster.Digest `json:"files"` // SHA-256 of each existing ssconf_* file, by name
-	Modes []string                  `json:"modes"` // human-readable list of files with a wrong mode or owner
 
 	// Copies lists the private keys that match FactsRequest.Keys and were found in places where Rolekey
 	// did not put them.
@@ -36,8 +34,6 @@ type NodeFacts struct {
 	// Unsearched lists the directories that have too many files to be searched completely for private
 	// keys.
 	Unsearched []string `json:"unsearched,omitempty"`
-
-	Gossip []cluster.NodeID `json:"gossip"` // nodes that gossip considers alive, including this one
 
 	Unreached []cluster.NodeID `json:"unreached,omitempty"` // nodes of the roster that gossip does not consider alive
 
@@ -58,8 +54,7 @@ type NodeFacts struct {
 	// does not know. It is empty if there are none.
 	StrayHosts string `json:"stray_hosts,omitempty"`
 
-	// ModeFaults repeats Modes with machine-readable codes. Read it with ListModeFaults, which also
-	// handles older releases.
+	// ModeFaults lists the files with a wrong mode or owner. Read it with ListModeFaults.
 	ModeFaults fault.List `json:"mode_faults,omitempty"`
 
 	// NoHooks is true if the node has no scripts for HookClusterVerify.

@@ -9,18 +9,14 @@ import (
 	"rolekey/internal/finding/fault"
 )
 
-func TestOnlyAnOldAnswerIsJudgedByItsText(t *testing.T) {
+func TestAnswerIsNeverJudgedByItsText(t *testing.T) {
 	many := strings.Repeat(`{"code":"sshd-refuses","text":"`+strings.Repeat("x", 2000)+`"},`, 100)
 	for _, c := range []struct {
 		members string
 		want    bool
 	}{
 		{``, false},
-		{`"problems":null`, true},
-		{`"problems":["current: full","sshd: x","anything"]`, true},
-		{`"problems":["apply: full"]`, false},
-		{`"problems":["apply: not finished yet"]`, false},
-		{`"problems":null,"faults":null`, false},
+		{`"problems":null`, false},
 		{`"problems":null,"enforced":null`, false},
 		{`"problems":null,"enforced":false`, false},
 		{`"problems":["apply: x"],"enforced":true,"faults":[{"code":"map-unsaved","text":"apply: x"}]`, true},
@@ -46,7 +42,7 @@ func TestForgottenMemberMeansNotEnforced(t *testing.T) {
 }
 
 func TestCodesWinAgainstTexts(t *testing.T) {
-	for code, want := range map[fault.Code]fault.Code{"": fault.UnknownHostKey, fault.Blocked: fault.Blocked, "other": fault.Unreachable} {
+	for code, want := range map[fault.Code]fault.Code{"": fault.Unreachable, fault.Blocked: fault.Blocked, "other": fault.Unreachable} {
 		if got := (SSHProbeResult{Error: "its host key", Fault: code}).ClassifyError(); got != want {
 			t.Errorf("code %q gives %q, want %q", code, got, want)
 		}

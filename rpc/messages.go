@@ -93,9 +93,6 @@ type MapAck struct {
 	SSHUntil   time.Time        `json:"ssh_until"`   // expiry-time written to authorized_keys; zero if there is none
 	Missing    []cluster.Digest `json:"missing"`     // hashes of the roster documents that the node lacks
 
-	// Problems repeats Faults as text, for masters of releases up to 0.3.0.
-	Problems []string `json:"problems"`
-
 	// Enforced is true if the map has been applied to the key files, the SSH sessions and masterd. Read
 	// it with EnforcesMap, which also considers Faults.
 	Enforced bool       `json:"enforced"`
@@ -237,8 +234,7 @@ type SSHProbeResult struct {
 	// AgeSeconds is like ProbedLogin.AgeSeconds, for Forbidden. Releases up to 0.9.0 omit it.
 	AgeSeconds int `json:"age_seconds,omitempty"`
 
-	// Fault is the machine-readable code for Error. Read it with ClassifyError, which also handles
-	// older releases.
+	// Fault is the machine-readable code for Error. Read it with ClassifyError.
 	Fault fault.Code `json:"fault,omitempty"`
 }
 

@@ -52,7 +52,7 @@ type NodeState struct {
 
 	Authorized    []cluster.SSHKey `json:"authorized"`     // nodes' keys in Rolekey's block of authorized_keys
 	Foreign       []string         `json:"foreign"`        // fingerprints of current or former cluster keys in lines that Rolekey did not write
-	BlockProblems []string         `json:"block_problems"` // why sshd would not honour Rolekey's block of authorized_keys
+	BlockProblems []string         `json:"block_problems"` // BlockFaults as text, for a master of release 0.9.0
 	SSHUntil      time.Time        `json:"ssh_until"`
 	SSHSetup      bool             `json:"ssh_setup"`
 	SSHCommand    bool             `json:"ssh_command,omitempty"` // whether sshd queries noded for keys at each login
@@ -65,8 +65,8 @@ type NodeState struct {
 	// Refusals counts the refused calls since noded started, by reason.
 	Refusals map[string]int64 `json:"refusals"`
 
-	// BlockFaults repeats BlockProblems with machine-readable codes. Read it with ListBlockFaults,
-	// which also handles older releases.
+	// BlockFaults says why sshd would not honour Rolekey's block of authorized_keys. Read it with
+	// ListBlockFaults.
 	BlockFaults fault.List `json:"block_faults,omitempty"`
 
 	// MasterdNeedsUpgrade describes data from a newer release that masterd has found. It is copied from
@@ -133,7 +133,7 @@ type NodeState struct {
 }
 
 // SSHVerdict predicts, from sshd's configuration, what happens when the candidate Node logs in with the
-// keys that the map lists. The reasons for a refusal also appear in NodeState.BlockProblems.
+// keys that the map lists. The reasons for a refusal also appear in NodeState.BlockFaults.
 type SSHVerdict struct {
 	Node cluster.NodeID `json:"node"`
 	// Refused explains why sshd refuses the login, with setting, file and line. It is empty if sshd allows it.

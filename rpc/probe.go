@@ -94,7 +94,6 @@ type ProbedLogin struct {
 	// repeat a failing login within 15 seconds, and reports the previous result instead.
 	AgeSeconds int `json:"age_seconds,omitempty"`
 
-	// Fault is the machine-readable code for Error. Read it with ClassifyError, which also handles
-	// older releases.
+	// Fault is the machine-readable code for Error. Read it with ClassifyError.
 	Fault fault.Code `json:"fault,omitempty"`
 }

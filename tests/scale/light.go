@@ -225,7 +225,7 @@ func (n *light) putBeacon(_ context.Context, q *rpc.Request) (any, error) {
 
 func (n *light) ack(a candmap.Ack) rpc.MapAck {
 	return rpc.MapAck{
-		Node: n.id, Version: a.Version, Hash: a.Hash, Durable: a.Durable, Fresh: a.Fresh, Missing: a.Missing, Problems: a.Problems,
+		Node: n.id, Version: a.Version, Hash: a.Hash, Durable: a.Durable, Fresh: a.Fresh, Missing: a.Missing,
 		Enforced: a.Enforced, Faults: a.Faults, LeaseUntil: n.keeper.Lease().Until(n.keeper.View().Map.Lease()),
 	}
 }
@@ -242,5 +242,5 @@ func (n *light) serveState(context.Context, *rpc.Request) (any, error) {
 
 // serveFacts tells what a light node has: no files, and nobody whom it does not reach.
 func (n *light) serveFacts(context.Context, *rpc.Request) (any, error) {
-	return rpc.NodeFacts{Files: map[string]cluster.Digest{}, Gossip: []cluster.NodeID{}, NoHooks: true}, nil
+	return rpc.NodeFacts{Files: map[string]cluster.Digest{}, NoHooks: true}, nil
 }
