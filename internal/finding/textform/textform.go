@@ -1,5 +1,5 @@
 // Package textform writes and parses the fixed text formats that are used in RPC, in the remote API and
-// in job logs. Releases up to 0.3.0 exchange findings only in these formats. The current release also
+// in job logs. Some stored jobs have their findings only in these formats. The current release also
 // parses some of its own output, such as the rows of verify and the line "effective on ...". The
 // formats are therefore part of the protocol and must not be reworded, or a master or command could
 // falsely report success.
@@ -41,7 +41,7 @@ func FormatRemedies(remedies []finding.Remedy) string {
 
 // The following formats are used in the nodes' RPC replies.
 
-// Fixed phrases in the nodes' replies, which the receiver recognizes by their exact wording.
+// Fixed phrases in the nodes' replies. Release 0.9.0 recognizes some of them by their exact wording.
 const (
 	NodeUnfinished   = "apply: not finished yet"
 	NodeSSHDPrefix   = "sshd: "
@@ -82,26 +82,6 @@ func FormatAckProblems(faults fault.List) (problems []string) {
 	return problems
 }
 
-// ParseAckProblem converts one string from the "problems" field of a map acknowledgement back into a
-// fault.
-func ParseAckProblem(text string) fault.Fault {
-	for code, prefix := range ackPrefixes {
-		if rest, ok := strings.CutPrefix(text, prefix); ok {
-			return fault.Fault{Code: code, Text: rest}
-		}
-	}
-
-	switch {
-	case text == NodeUnfinished:
-		return fault.Fault{Code: fault.Unfinished, Text: text}
-	case strings.HasPrefix(text, "apply"):
-		return fault.Fault{Code: fault.NotApplied, Text: strings.TrimPrefix(text, "apply: ")}
-	case text == NodeSSHDTrial:
-		return fault.Fault{Code: fault.SSHDTrial, Text: text}
-	}
-	return fault.Fault{Code: fault.SSHDSetup, Text: text}
-}
-
 // FormatBlockProblems converts faults into the strings of the "block_problems" field of a node's state,
 // which says why sshd may not accept the cluster's keys.
 func FormatBlockProblems(faults fault.List) (problems []string) {
@@ -112,56 +92,6 @@ func FormatBlockProblems(faults fault.List) (problems []string) {
 		problems = append(problems, f.Text)
 	}
 	return problems
-}
-
-// ParseBlockProblem converts one string from the "block_problems" field of a node's state back into a
-// fault. A suggested change of the SSH key type is parsed into KeyType and KeyBits; any other remedy
-// remains part of the text.
-func ParseBlockProblem(problem string) fault.Fault {
-	text, remedy, _ := strings.Cut(problem, NodeRemedyPrefix)
-	keyType, bits, _ := strings.Cut(strings.TrimPrefix(remedy, "gnt-cluster modify --ssh-key-type="), " --ssh-key-bits=")
-	f := fault.Fault{Code: fault.LoginRefused, Text: text, KeyType: keyType}
-	f.KeyBits, _ = strconv.Atoi(bits)
-	if remedy == "" || f.FormatKeyChange() != remedy {
-		f = fault.Fault{Code: fault.LoginRefused, Text: problem}
-	}
-	if strings.Contains(text, "MaxSessions") {
-		f.Code = fault.NoCommand
-	}
-	return f
-}
-
-// ParseModeProblem converts one string from the "modes" field of a node's facts, which lists files with
-// wrong permissions, into a fault.
-func ParseModeProblem(text string) fault.Fault {
-	if strings.HasSuffix(text, NodeSymbolicLink) {
-		return fault.Fault{Code: fault.SymbolicLink, Text: text}
-	}
-	return fault.Fault{Code: fault.WrongMode, Text: text}
-}
-
-// ParseLoginError classifies the error message of a failed SSH login. It tests for NoCommand first,
-// because that message quotes shell output, which could contain the other phrases.
-func ParseLoginError(text string) fault.Code {
-	for _, f := range (fault.List{
-		{Code: fault.NoCommand, Text: LoginNoCommand},
-		{Code: fault.TooSlow, Text: LoginTooSlow},
-		{Code: fault.Blocked, Text: LoginBlocked},
-		{Code: fault.UnknownHostKey, Text: LoginHostKey},
-		{Code: fault.LoginRefused, Text: "unable to authenticate"},
-		{Code: fault.LoginRefused, Text: "handshake failed: EOF"},
-	}) {
-		if strings.Contains(text, f.Text) {
-			return f.Code
-		}
-	}
-	return fault.Unreachable
-}
-
-// IsUnknownLocalCall reports whether err means that the daemon is too old to support a call made on its
-// unix socket.
-func IsUnknownLocalCall(err error) bool {
-	return strings.Contains(err.Error(), fmt.Sprintf(UnexpectedStatus, 404))
 }
 
 // unlockersPrefix begins the line that "gnt-cluster unlock --sealed '*'" prints to standard error.
@@ -177,10 +107,6 @@ func ParseUnlockers(text string) string {
 	names, _, _ := strings.Cut(rest, "\n")
 	return strings.TrimSpace(names)
 }
-
-// IsUnitDue reports whether problem, which a node reported for a systemd unit, means that the unit's
-// reload is merely pending and has not failed.
-func IsUnitDue(problem string) bool { return problem == UnitDue }
 
 // The following formats are used in the logs and results of jobs.
 
