@@ -200,6 +200,7 @@ func TestParkedMasterRefusesChanges(t *testing.T) {
 			{http.MethodPost, "/2/verify", struct{}{}},
 			{http.MethodPut, "/2/queue", wire.Queue{Drained: true}},
 			{http.MethodDelete, "/2/users/carol", nil},
+			{http.MethodDelete, "/2/users/carol?dry-run=1", nil},
 			{http.MethodPost, "/2/admissions", wire.Admit{Name: "node9"}},
 		} {
 			c.wantParked(r.path, c.Master().requestRefusal(r.verb, r.path, r.body), holder)

@@ -5,7 +5,6 @@ import (
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/roles"
-	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
 
@@ -27,7 +26,7 @@ var errLoginsForbidden = forbid("users, administrators and the certificate of th
 var ClusterAdmin = declare(Job[AdminRequest]{
 	Info: Info{
 		ID:        opcode.ClusterAdmin,
-		Needs:     Needs{state.LevelPeople, cluster.PermissionAdmin},
+		Needs:     Needs{Permission: cluster.PermissionAdmin},
 		Forbidden: errLoginsForbidden,
 		Revokes:   opcode.Request.IsRevocation,
 		Traits:    InForce | OnlyReportsAfterCommit,
@@ -85,7 +84,7 @@ var RepeatLock = LockRequest{On: new(true), repeated: true}
 var ClusterLock = declare(Job[LockRequest]{
 	Info: Info{
 		ID:        opcode.ClusterLock,
-		Needs:     Needs{state.LevelPeople, cluster.PermissionAdmin},
+		Needs:     Needs{Permission: cluster.PermissionAdmin},
 		Forbidden: forbid("the locks of master candidates are not changed over the remote API", "gnt-cluster modify --autolock, gnt-cluster unlock-key new"),
 	},
 	About: func(r LockRequest) string {

@@ -12,7 +12,7 @@ import (
 // AdmissionCreate is the operation that creates a join token. If a node is being re-added, package
 // state checks that the node's role has already been revoked.
 var AdmissionCreate = declareCall(Call[wire.Admit]{
-	Info: admissionRecord.attachTo(Info{ID: "ADMISSION_CREATE", Needs: Needs{1, cluster.PermissionAdmin}, OverRAPI: true}),
+	Info: admissionRecord.attachTo(Info{ID: "ADMISSION_CREATE", Needs: Needs{Permission: cluster.PermissionAdmin}, OverRAPI: true}),
 	Validate: func(r wire.Admit) error {
 		if r.TTLSeconds < 0 || r.TTLSeconds > int64(pki.MaxTTL/time.Second) {
 			return RefuseInput("A join token is valid for at most %d days", pki.MaxTTL/(24*time.Hour))
@@ -31,20 +31,11 @@ var AdmissionCreate = declareCall(Call[wire.Admit]{
 		return nil
 	},
 	CheckRemote: checkRemoteAdmission,
-	Level: func(r wire.Admit) int {
-		if len(r.Tags) > 0 {
-			return state.LevelScopes
-		}
-		if r.Readd || ReadWishes(r).Any() {
-			return state.LevelSettings
-		}
-		return 0
-	},
 })
 
 // AdmissionRevoke is the operation that revokes the join token with the given ID.
 var AdmissionRevoke = declareCall(Call[cluster.UUID]{
-	Info: revokedAdmissionRecord.attachTo(Info{ID: "ADMISSION_REVOKE", Needs: Needs{1, cluster.PermissionAdmin}, OverRAPI: true}),
+	Info: revokedAdmissionRecord.attachTo(Info{ID: "ADMISSION_REVOKE", Needs: Needs{Permission: cluster.PermissionAdmin}, OverRAPI: true}),
 })
 
 // ReadWishes extracts the options for the new node from a request for a join token.

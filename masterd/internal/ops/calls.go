@@ -22,8 +22,6 @@ type Call[R any] struct {
 	// CheckSync is an additional check for requests from "rolekey ganeti sync", which must also pass
 	// CheckRemote.
 	CheckSync func(*state.State, R) error
-	// Level returns the feature level that a request needs beyond Info.Needs.
-	Level func(R) int
 }
 
 func declareCall[R any](c Call[R]) *Call[R] {
@@ -48,15 +46,12 @@ func (c *Call[R]) CheckState(s *state.State, req R, remote bool) (err error) {
 	if err == nil && remote && c.CheckRemote != nil {
 		err = c.CheckRemote(s, req)
 	}
-	if err == nil && c.Level != nil {
-		err = CheckLevel(s, c.Level(req))
-	}
 	return err
 }
 
 // QueueDrain is the operation that sets whether the queue refuses new jobs.
 var QueueDrain = declareCall(Call[wire.Queue]{
-	Info: drainRecord.attachTo(Info{ID: "QUEUE_DRAIN", Needs: Needs{1, cluster.PermissionWrite}, OverRAPI: true}),
+	Info: drainRecord.attachTo(Info{ID: "QUEUE_DRAIN", Needs: Needs{Permission: cluster.PermissionWrite}, OverRAPI: true}),
 })
 
 // JobCancel is the operation that requests the cancellation of the job with the given ID. Its audit log
@@ -64,7 +59,7 @@ var QueueDrain = declareCall(Call[wire.Queue]{
 var JobCancel = declareCall(Call[int64]{
 	Info: Info{
 		ID:            "JOB_CANCEL",
-		Needs:         Needs{1, cluster.PermissionWrite},
+		Needs:         Needs{Permission: cluster.PermissionWrite},
 		OverRAPI:      true,
 		ForGanetiSync: true,
 		Kind:          state.KindJobUpdate,
@@ -94,7 +89,7 @@ const maxAge = 100 * 365 * 24 * time.Hour
 
 // JobArchive is the operation that removes finished jobs from the state.
 var JobArchive = declareCall(Call[wire.Archive]{
-	Info: archiveRecord.attachTo(Info{ID: "JOB_ARCHIVE", Needs: Needs{1, cluster.PermissionWrite}, OverRAPI: true}),
+	Info: archiveRecord.attachTo(Info{ID: "JOB_ARCHIVE", Needs: Needs{Permission: cluster.PermissionWrite}, OverRAPI: true}),
 	Validate: func(r wire.Archive) error {
 		if (r.AgeSeconds == nil) == (len(r.IDs) == 0) {
 			return RefuseInput("Either ids or age_seconds must be given")
@@ -125,7 +120,7 @@ func checkUnprotected(s *state.State, verb string, ids ...int64) error {
 // explains why it is not a job.
 var MasterFailover = declareCall(Call[wire.Failover]{
 	Info: Info{
-		ID: "MASTER_FAILOVER", Needs: Needs{1, cluster.PermissionAdmin}, OverRAPI: true, ForGanetiSync: true, Act: audit.Failover, Traits: WorksWhileParked,
+		ID: "MASTER_FAILOVER", Needs: Needs{Permission: cluster.PermissionAdmin}, OverRAPI: true, ForGanetiSync: true, Act: audit.Failover, Traits: WorksWhileParked,
 	},
 	CheckSync: checkSyncFailover,
 	Validate: func(r wire.Failover) error {

@@ -23,7 +23,7 @@ func describeMasterHook[R any](hook string) func(*state.State, R, *state.Node) h
 var ClusterSetParams = declare(Job[wire.ClusterModify]{
 	Info: Info{
 		ID:       opcode.ClusterSetParams,
-		Needs:    Needs{state.LevelSettings, cluster.PermissionWrite},
+		Needs:    Needs{Permission: cluster.PermissionWrite},
 		OverRAPI: true,
 		Revokes:  opcode.Request.IsRevocation,
 		Traits:   InForce,
@@ -34,7 +34,7 @@ var ClusterSetParams = declare(Job[wire.ClusterModify]{
 
 // ClusterRename is the job that renames the cluster.
 var ClusterRename = declare(Job[wire.ClusterRename]{
-	Info:  Info{ID: opcode.ClusterRename, Needs: Needs{state.LevelSettings, cluster.PermissionAdmin}, OverRAPI: true, Traits: InForce},
+	Info:  Info{ID: opcode.ClusterRename, Needs: Needs{Permission: cluster.PermissionAdmin}, OverRAPI: true, Traits: InForce},
 	About: func(r wire.ClusterRename) string { return string(r.Name) },
 	Hook: func(s *state.State, r wire.ClusterRename, _ *state.Node) hooks.Op {
 		return addNewName(hooks.OnMaster(s, rpc.HookClusterRename), string(r.Name))
@@ -44,19 +44,16 @@ var ClusterRename = declare(Job[wire.ClusterRename]{
 
 // ClusterRedistConf is the job that delivers the map and the roster to all nodes again.
 var ClusterRedistConf = declare(Job[wire.Redistribute]{
-	Info: Info{ID: opcode.ClusterRedistConf, Needs: Needs{state.LevelSettings, cluster.PermissionWrite}, OverRAPI: true},
+	Info: Info{ID: opcode.ClusterRedistConf, Needs: Needs{Permission: cluster.PermissionWrite}, OverRAPI: true},
 })
 
 // ClusterVerify is the job that checks the cluster and, on request, repairs it. It declares no Hook,
 // because its hook runs as one of the checks.
 var ClusterVerify = declare(Job[wire.Verify]{
-	Info: Info{ID: opcode.ClusterVerify, Needs: Needs{1, cluster.PermissionWrite}, OverRAPI: true, Traits: Yields | CompletesLater},
+	Info: Info{ID: opcode.ClusterVerify, Needs: Needs{Permission: cluster.PermissionWrite}, OverRAPI: true, Traits: Yields | CompletesLater},
 	Raise: func(v wire.Verify) (n Needs) {
 		if v.Repair {
 			n.Permission = cluster.PermissionAdmin
-		}
-		if v.DryRun {
-			n.Level = state.LevelSettings
 		}
 		return n
 	},
@@ -65,5 +62,5 @@ var ClusterVerify = declare(Job[wire.Verify]{
 // ClusterGrants is the job that waits until the nodes have applied a change of the grants. The change
 // itself is committed before the job is submitted.
 var ClusterGrants = declare(Job[opcode.Grants]{
-	Info: Info{ID: opcode.ClusterGrants, Needs: Needs{state.LevelGrants, cluster.PermissionAdmin}, OverRAPI: true, ForGanetiSync: true},
+	Info: Info{ID: opcode.ClusterGrants, Needs: Needs{Permission: cluster.PermissionAdmin}, OverRAPI: true, ForGanetiSync: true},
 })

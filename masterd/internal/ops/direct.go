@@ -71,7 +71,7 @@ func SimulateCommand(s *state.State, kind string, body any, now time.Time) (*sta
 // operations are forbidden to remote callers, who could otherwise use them to keep access after a
 // revocation.
 func describeLoginChange(id string) Info {
-	return Info{ID: id, Needs: Needs{state.LevelRAPI, cluster.PermissionAdmin}, Forbidden: errLoginsForbidden}
+	return Info{ID: id, Needs: Needs{Permission: cluster.PermissionAdmin}, Forbidden: errLoginsForbidden}
 }
 
 // Operations that change who may use the remote API.
@@ -80,9 +80,6 @@ var (
 	UserRemove = declareCommand(userRecord, describeLoginChange("USER_REMOVE"))
 
 	AdminCertIssue = declareCommand(adminCertRecord, describeLoginChange("ADMIN_CERT_ISSUE"))
-	// AdminCertRemove removes a person in a cluster below feature level state.LevelPeople, where the
-	// ClusterAdmin job is not available.
-	AdminCertRemove = declareCommand(adminCertRecord, describeLoginChange("ADMIN_CERT_REMOVE"))
 
 	RAPICertSet      = declareCommand(rapiCertRecord, describeLoginChange("RAPI_CERT_SET"))
 	SuspendedConfirm = declareCommand(suspendedRecord, describeLoginChange("SUSPENDED_CONFIRM"))
@@ -91,17 +88,17 @@ var (
 // RemainingDismiss is the operation that dismisses entries from the list of remaining access.
 var RemainingDismiss = declareCommand(dismissalRecord, Info{
 	ID:        "REMAINING_DISMISS",
-	Needs:     Needs{state.LevelRAPI, cluster.PermissionAdmin},
+	Needs:     Needs{Permission: cluster.PermissionAdmin},
 	Forbidden: forbid("remaining access is not dismissed over the remote API", "gnt-cluster remaining dismiss ID"),
 })
 
 // describeGrantsChange returns the Info for an operation that changes grants, secrets or files. Such
 // operations are forbidden to remote callers, who could otherwise obtain secrets and certificates for
 // any node.
-func describeGrantsChange(id string, level int) Info {
+func describeGrantsChange(id string) Info {
 	return Info{
 		ID:        id,
-		Needs:     Needs{level, cluster.PermissionAdmin},
+		Needs:     Needs{Permission: cluster.PermissionAdmin},
 		Forbidden: forbid("grants, secrets and files are not changed over the remote API", "gnt-cluster grants, gnt-cluster secret, gnt-cluster file"),
 	}
 }
@@ -109,18 +106,18 @@ func describeGrantsChange(id string, level int) Info {
 // Operations that change the grants, secrets and files of services. Except for RestartAllow, their
 // commit is followed by a ClusterGrants job, which waits for the nodes.
 var (
-	GrantsApply      = declareCommand(grantsRecord, describeGrantsChange("GRANTS_APPLY", state.LevelGrants))
-	GrantsConfirm    = declareCommand(confirmationRecord, describeGrantsChange("GRANTS_CONFIRM", state.LevelGrants))
-	GrantValueSet    = declareCommand(valueRecord, describeGrantsChange("GRANT_VALUE_SET", state.LevelGrants))
-	GrantValueRemove = declareCommand(valueRecord, describeGrantsChange("GRANT_VALUE_REMOVE", state.LevelGrants))
-	GrantRenew       = declareCommand(renewalRecord, describeGrantsChange("GRANT_RENEW", state.LevelEvidence))
-	RestartAllow     = declareCommand(restartRecord, describeGrantsChange("RESTART_ALLOW", state.LevelServices))
+	GrantsApply      = declareCommand(grantsRecord, describeGrantsChange("GRANTS_APPLY"))
+	GrantsConfirm    = declareCommand(confirmationRecord, describeGrantsChange("GRANTS_CONFIRM"))
+	GrantValueSet    = declareCommand(valueRecord, describeGrantsChange("GRANT_VALUE_SET"))
+	GrantValueRemove = declareCommand(valueRecord, describeGrantsChange("GRANT_VALUE_REMOVE"))
+	GrantRenew       = declareCommand(renewalRecord, describeGrantsChange("GRANT_RENEW"))
+	RestartAllow     = declareCommand(restartRecord, describeGrantsChange("RESTART_ALLOW"))
 )
 
 // PersonCertIssue is the operation that records a certificate issued to a person under a grant. The
 // grant determines who may fetch a certificate, so read permission is enough.
 var PersonCertIssue = declareCommand(personCertRecord, Info{
 	ID:       "PERSON_CERT_ISSUE",
-	Needs:    Needs{state.LevelServices, cluster.PermissionRead},
+	Needs:    Needs{Permission: cluster.PermissionRead},
 	OverRAPI: true,
 })

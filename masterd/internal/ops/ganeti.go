@@ -16,7 +16,7 @@ import (
 func describeGanetiChange(id string, forSync bool) Info {
 	return Info{
 		ID:            id,
-		Needs:         Needs{state.LevelGaneti, cluster.PermissionAdmin},
+		Needs:         Needs{Permission: cluster.PermissionAdmin},
 		ForGanetiSync: forSync,
 		Forbidden:     forbid("the record of Ganeti is not changed over the remote API", "rolekey ganeti"),
 	}

@@ -37,7 +37,7 @@ type NodeModifyRequest struct {
 var NodeSetParams = declare(Job[NodeModifyRequest]{
 	Info: Info{
 		ID:            opcode.NodeSetParams,
-		Needs:         Needs{1, cluster.PermissionWrite},
+		Needs:         Needs{Permission: cluster.PermissionWrite},
 		OverRAPI:      true,
 		ForGanetiSync: true,
 		Revokes:       opcode.Request.IsRevocation,
@@ -47,7 +47,7 @@ var NodeSetParams = declare(Job[NodeModifyRequest]{
 	Raise: func(r NodeModifyRequest) Needs {
 		// A new address or port redirects root's ssh on every node, so it needs a higher permission.
 		if r.Moves() {
-			return Needs{state.LevelSettings, cluster.PermissionAdmin}
+			return Needs{Permission: cluster.PermissionAdmin}
 		}
 		return Needs{}
 	},
@@ -100,7 +100,7 @@ type NodeRenameRequest struct {
 var NodeRename = declare(Job[NodeRenameRequest]{
 	Info: Info{
 		ID:       opcode.NodeRename,
-		Needs:    Needs{state.LevelSettings, cluster.PermissionAdmin},
+		Needs:    Needs{Permission: cluster.PermissionAdmin},
 		OverRAPI: true,
 		Traits:   InForce,
 	},
@@ -120,7 +120,7 @@ func addNewName(op hooks.Op, text string) hooks.Op {
 // NodeAdd is the job that completes the addition of a node. The master submits it after its first
 // contact with the newly admitted node.
 var NodeAdd = declare(Job[NodeRequest]{
-	Info:  Info{ID: opcode.NodeAdd, Needs: Needs{1, cluster.PermissionAdmin}, Traits: FollowsChange | CompletesLater},
+	Info:  Info{ID: opcode.NodeAdd, Needs: Needs{Permission: cluster.PermissionAdmin}, Traits: FollowsChange | CompletesLater},
 	About: NodeRequest.nameNode,
 	Hook:  describeAddHook,
 })
@@ -129,7 +129,7 @@ var NodeAdd = declare(Job[NodeRequest]{
 var NodeReadd = declare(Job[NodeRequest]{
 	Info: Info{
 		ID:       opcode.NodeReadd,
-		Needs:    Needs{state.LevelSettings, cluster.PermissionAdmin},
+		Needs:    Needs{Permission: cluster.PermissionAdmin},
 		OverRAPI: true,
 		Revokes:  opcode.Request.TakesRole,
 		Traits:   InForce | CompletesLater,
@@ -154,7 +154,7 @@ type NodeRemoveRequest struct {
 var NodeRemove = declare(Job[NodeRemoveRequest]{
 	Info: Info{
 		ID:       opcode.NodeRemove,
-		Needs:    Needs{1, cluster.PermissionAdmin},
+		Needs:    Needs{Permission: cluster.PermissionAdmin},
 		OverRAPI: true,
 		Revokes:  opcode.Request.TakesRole,
 		Traits:   InForce,
@@ -169,7 +169,7 @@ var NodeRemove = declare(Job[NodeRemoveRequest]{
 // NodeRekey is the job that gives a candidate new keys when its keys are missing. The master submits
 // it.
 var NodeRekey = declare(Job[NodeRequest]{
-	Info:  Info{ID: opcode.NodeRekey, Needs: Needs{1, cluster.PermissionAdmin}, Traits: CompletesLater},
+	Info:  Info{ID: opcode.NodeRekey, Needs: Needs{Permission: cluster.PermissionAdmin}, Traits: CompletesLater},
 	About: NodeRequest.nameNode,
 })
 
@@ -183,7 +183,7 @@ type HostKeysRequest struct {
 // over the remote API, because whoever may accept a host key can substitute another machine for the
 // candidate.
 var NodeAcceptHostKeys = declare(Job[HostKeysRequest]{
-	Info:  Info{ID: opcode.NodeAcceptHostKeys, Needs: Needs{state.LevelSSH, cluster.PermissionAdmin}, Traits: InForce},
+	Info:  Info{ID: opcode.NodeAcceptHostKeys, Needs: Needs{Permission: cluster.PermissionAdmin}, Traits: InForce},
 	About: HostKeysRequest.nameNode,
 	Refuse: func(r HostKeysRequest) *roles.PrereqError {
 		p := Prereq(roles.WrongState, "Host keys of master candidates cannot be accepted or rejected over RAPI")
@@ -202,7 +202,7 @@ const (
 var TagsSet = declare(Job[wire.Tags]{
 	Info: Info{
 		ID:       opcode.TagsSet,
-		Needs:    Needs{state.LevelSettings, cluster.PermissionWrite},
+		Needs:    Needs{Permission: cluster.PermissionWrite},
 		OverRAPI: true,
 		Traits:   ServicesFollow,
 	},
@@ -214,7 +214,7 @@ var TagsSet = declare(Job[wire.Tags]{
 var TagsDel = declare(Job[wire.Tags]{
 	Info: Info{
 		ID:       opcode.TagsDel,
-		Needs:    Needs{state.LevelSettings, cluster.PermissionWrite},
+		Needs:    Needs{Permission: cluster.PermissionWrite},
 		OverRAPI: true,
 		Revokes:  opcode.Request.IsRevocation,
 		Traits:   ServicesFollow,

@@ -25,7 +25,7 @@ import (
 
 // Needs holds the feature level and the permission that a request requires.
 type Needs struct {
-	Level      int                // minimum feature level; an older master would not understand the request
+	Level      int                // minimum feature level; zero if cluster.MinFeatureLevel is enough
 	Permission cluster.Permission // minimum permission of a remote API caller
 }
 
@@ -166,8 +166,8 @@ type Job[R any] struct {
 var Table = map[string]Info{}
 
 func addToTable(i Info) {
-	if _, twice := Table[i.ID]; twice || i.Level == 0 || i.Permission == "" {
-		panic("ops: " + i.ID + " is declared twice, or without feature level or permission")
+	if _, twice := Table[i.ID]; twice || i.Permission == "" {
+		panic("ops: " + i.ID + " is declared twice, or without a permission")
 	}
 	if i.Act == "" && !i.Has(ChangesNothing) {
 		panic("ops: " + i.ID + " has no line in the audit log")
@@ -191,19 +191,12 @@ func HasTrait(j *state.Job, t Trait) bool {
 	return slices.ContainsFunc(j.Ops, func(body json.RawMessage) bool { return Lookup(body).Has(t) })
 }
 
-// NeedsOf returns the feature level and permission that req requires with the options o.
-func (j *Job[R]) NeedsOf(req R, o opcode.Options) Needs {
-	n := j.Needs
-	if j.Raise != nil {
-		n = n.raise(j.Raise(req))
+// NeedsOf returns the feature level and permission that req requires.
+func (j *Job[R]) NeedsOf(req R, _ opcode.Options) Needs {
+	if j.Raise == nil {
+		return j.Needs
 	}
-	switch {
-	case o.NoRotate:
-		return n.raise(Needs{Level: state.LevelSSH})
-	case o.DryRun:
-		return n.raise(Needs{Level: state.LevelSettings})
-	}
-	return n
+	return j.raise(j.Raise(req))
 }
 
 // Encode encodes req and the options o in the form in which a job stores an operation.

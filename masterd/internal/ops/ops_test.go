@@ -46,15 +46,12 @@ func TestRequestsKeepTheirStoredForm(t *testing.T) {
 	checkEncoding(t, ClusterSSHKeys, NoRequest{}, none, "CLUSTER_SSH_KEYS", `{"OP_ID":"OP_CLUSTER_SSH_KEYS"}`)
 }
 
-func TestNeedsRiseWithRequestAndOptions(t *testing.T) {
+func TestNeedsRiseWithRequest(t *testing.T) {
 	moves := NodeModifyRequest{NodeModify: wire.NodeModify{Addresses: []string{"192.0.2.1"}}}
 	for i, c := range [][2]Needs{
-		{NodeSetParams.NeedsOf(NodeModifyRequest{}, opcode.Options{}), {1, cluster.PermissionWrite}},
-		{NodeSetParams.NeedsOf(moves, opcode.Options{}), {state.LevelSettings, cluster.PermissionAdmin}},
-		{NodeRemove.NeedsOf(NodeRemoveRequest{}, opcode.Options{DryRun: true}), {state.LevelSettings, cluster.PermissionAdmin}},
-		{NodeRemove.NeedsOf(NodeRemoveRequest{}, opcode.Options{DryRun: true, NoRotate: true}), {state.LevelSSH, cluster.PermissionAdmin}},
-		{ClusterAdmin.NeedsOf(AdminRequest{}, opcode.Options{DryRun: true}), {state.LevelPeople, cluster.PermissionAdmin}},
-		{ClusterVerify.NeedsOf(wire.Verify{Repair: true}, opcode.Options{}), {1, cluster.PermissionAdmin}},
+		{NodeSetParams.NeedsOf(NodeModifyRequest{}, opcode.Options{}), {Permission: cluster.PermissionWrite}},
+		{NodeSetParams.NeedsOf(moves, opcode.Options{}), {Permission: cluster.PermissionAdmin}},
+		{ClusterVerify.NeedsOf(wire.Verify{Repair: true}, opcode.Options{}), {Permission: cluster.PermissionAdmin}},
 	} {
 		if c[0] != c[1] {
 			t.Errorf("case %d needs %+v, want %+v", i, c[0], c[1])

@@ -4,7 +4,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
 
@@ -25,7 +24,7 @@ const maxAbout = 200
 var ClusterRenewCrypto = declare(Job[RenewRequest]{
 	Info: Info{
 		ID:       opcode.ClusterRenewCrypto,
-		Needs:    Needs{state.LevelSSH, cluster.PermissionAdmin},
+		Needs:    Needs{Permission: cluster.PermissionAdmin},
 		OverRAPI: true,
 		Traits:   InForce | RollsBack,
 	},
@@ -44,11 +43,11 @@ var ClusterRenewCrypto = declare(Job[RenewRequest]{
 // ClusterRenewDue is the job that renews certificates that are due, or that an earlier renewal missed.
 // The master submits it.
 var ClusterRenewDue = declare(Job[NoRequest]{
-	Info: Info{ID: opcode.ClusterRenewDue, Needs: Needs{state.LevelRenew, cluster.PermissionAdmin}, Traits: CompletesLater},
+	Info: Info{ID: opcode.ClusterRenewDue, Needs: Needs{Permission: cluster.PermissionAdmin}, Traits: CompletesLater},
 })
 
 // ClusterSSHKeys is the job that replaces the candidates' SSH keys if they do not match the cluster's
 // settings. The master submits it.
 var ClusterSSHKeys = declare(Job[NoRequest]{
-	Info: Info{ID: opcode.ClusterSSHKeys, Needs: Needs{state.LevelSSH, cluster.PermissionAdmin}, Traits: CompletesLater},
+	Info: Info{ID: opcode.ClusterSSHKeys, Needs: Needs{Permission: cluster.PermissionAdmin}, Traits: CompletesLater},
 })

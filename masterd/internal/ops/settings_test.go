@@ -8,7 +8,6 @@ import (
 	"rolekey/internal/settings/settingstest"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )
 
@@ -25,11 +24,8 @@ func TestRequestBecomesPatch(t *testing.T) {
 			t.Fatalf("patch %+v: %v", patch, err)
 		}
 		settingstest.Want(t, s, &patch, v)
-		if got := ClusterSetParams.NeedsOf(m, opcode.Options{}).Level; got != max(s.Level, state.LevelSettings) {
+		if got := ClusterSetParams.NeedsOf(m, opcode.Options{}).Level; got != max(s.Level, 1) {
 			t.Errorf("the request needs level %d", got)
 		}
 	})
-	if ClusterLock.Level != settings.Autolock.Level {
-		t.Errorf("the job for autolock needs level %d, and the setting %d", ClusterLock.Level, settings.Autolock.Level)
-	}
 }

@@ -31,7 +31,7 @@ type TeamRequest struct {
 var ClusterAdminApply = declare(Job[TeamRequest]{
 	Info: Info{
 		ID:        opcode.ClusterAdminApply,
-		Needs:     Needs{state.LevelScopes, cluster.PermissionAdmin},
+		Needs:     Needs{Permission: cluster.PermissionAdmin},
 		Forbidden: errLoginsForbidden,
 		Revokes:   opcode.Request.IsRevocation,
 		Traits:    InForce | OnlyReportsAfterCommit,
