@@ -12,7 +12,6 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/internal/wake"
 	"rolekey/masterd/internal/access"
-	"rolekey/masterd/internal/health"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 )
@@ -48,7 +47,7 @@ func (l *Leader) holdVoters(ctx context.Context, p *state.Premise) (release func
 func (l *Leader) collectDemotionHints(st *state.State) map[cluster.NodeID]string {
 	hints := map[cluster.NodeID]string{}
 	for _, n := range access.ListUncopiedDemotions(st) {
-		err := health.CheckLoss(st, l.viewVoters(), n.UUID, st.NameOf)
+		err := roles.CheckLoss(st, l.viewVoters(), n.UUID, st.NameOf)
 		if refusal, ok := errors.AsType[*roles.PrereqError](err); ok && len(st.Voters()) > 1 {
 			hints[n.UUID] = refusal.Hint
 		}

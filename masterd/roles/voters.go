@@ -8,7 +8,6 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/masterd/internal/majority"
 	"rolekey/masterd/state"
 )
 
@@ -98,8 +97,16 @@ func (v View) sorted() View {
 	return v
 }
 
-// reachable reports whether a node is able to vote.
-func (v View) reachable(id cluster.NodeID) bool { return majority.View(v).CanVote(id) }
+// answers reports whether a node is up. The leader always is.
+func (v View) answers(id cluster.NodeID) bool {
+	return id == v.Leader || v.Reachable == nil || v.Reachable(id)
+}
+
+// reachable reports whether a node is able to vote, which requires that it responds and is a master
+// candidate. The other nodes reject a node that is not a candidate, even if it responds.
+func (v View) reachable(id cluster.NodeID) bool {
+	return slices.Contains(v.Candidates, id) && v.answers(id)
+}
 
 // rank returns a candidate's priority for being chosen as a voter; lower is better. ok is false if the
 // node cannot become a voter yet, because it is unreachable or must catch up with the log.
@@ -271,7 +278,7 @@ func (v View) findRemovableVoter(ids []cluster.NodeID) (cluster.NodeID, bool) {
 
 func (v View) deadFirst(ids []cluster.NodeID) []cluster.NodeID {
 	return slices.SortedStableFunc(slices.Values(ids), func(a, b cluster.NodeID) int {
-		return boolRank(majority.View(v).Answers(a)) - boolRank(majority.View(v).Answers(b))
+		return boolRank(v.answers(a)) - boolRank(v.answers(b))
 	})
 }
 

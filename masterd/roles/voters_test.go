@@ -1,8 +1,10 @@
 package roles_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -155,7 +157,7 @@ func (m *voting) demote(id cluster.NodeID) {
 	if !slices.Contains(m.v.Candidates, id) {
 		return
 	}
-	if roles.CheckLoss(m.v, id, func(cluster.NodeID) cluster.Name { return "n" }) != nil {
+	if roles.CheckLoss(&state.State{}, m.v, id, func(cluster.NodeID) cluster.Name { return "n" }) != nil {
 		return
 	}
 	if after := roles.VotersAfterLoss(m.v.MapVoters, id, m.v.Leader, m.v.Reachable); after != nil {
@@ -295,13 +297,29 @@ func TestCheckLossKeepsTheQuorum(t *testing.T) {
 		{ids1(2, 3), 3, true}, {ids1(2), 3, true}, {ids1(2), 2, false}, {nil, 2, false}, {nil, 9, true},
 	} {
 		v.Reachable = in(ids(c.up...))
-		if err := roles.CheckLoss(v, statetest.ID(c.leaver), name); (err == nil) != c.ok {
+		if err := roles.CheckLoss(&state.State{}, v, statetest.ID(c.leaver), name); (err == nil) != c.ok {
 			t.Errorf("with %v up, losing %d: %v", c.up, c.leaver, err)
 		}
 	}
 	v.Reachable = in(ids(2))
-	e, _ := roles.CheckLoss(v, statetest.ID(2), name).(*roles.PrereqError)
+	e, _ := roles.CheckLoss(&state.State{}, v, statetest.ID(2), name).(*roles.PrereqError)
 	if e == nil || e.Class != roles.WrongState || e.Hint == "" {
 		t.Fatalf("refusal %+v lacks class or remedy", e)
+	}
+}
+
+func TestRefusedLossAdvisesTheProgramThatDecidesRoles(t *testing.T) {
+	voters := []cluster.NodeID{statetest.ID(1), statetest.ID(2), statetest.ID(3)}
+	v := roles.View{Leader: voters[0], MapVoters: voters, RaftVoters: voters, Reachable: func(id cluster.NodeID) bool { return id != voters[2] }}
+	s := statetest.New(t).S
+	for want, ganeti := range map[string]*state.Ganeti{
+		": gnt-node modify --offline=yes --auto-promote NODE":           nil,
+		": /usr/sbin/gnt-node modify --offline=yes --auto-promote NODE": {Mode: cluster.GanetiFull},
+	} {
+		s.Ganeti = ganeti
+		refusal, ok := errors.AsType[*roles.PrereqError](roles.CheckLoss(s, v, voters[1], s.NameOf))
+		if !ok || !strings.HasSuffix(refusal.Hint, want) {
+			t.Errorf("got %#v, want a hint that ends with %q", refusal, want)
+		}
 	}
 }

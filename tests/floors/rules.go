@@ -216,7 +216,6 @@ var pure = map[string]string{
 	"masterd/internal/health":   "every surface shows the same assessment",
 	"masterd/internal/losses":   "what people lose follows from two states and the time",
 	"masterd/internal/machines": "a machine's ID follows from the state",
-	"masterd/internal/majority": "the planner uses it",
 	"masterd/internal/rotation": "any master must continue a rotation in the same way",
 	"masterd/internal/restarts": "a turn follows from state, reports and time",
 	"masterd/internal/votes":    "the reasons for refusing a vote are values",

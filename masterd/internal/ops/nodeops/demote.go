@@ -12,7 +12,6 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/engine"
-	"rolekey/masterd/internal/health"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/ops/grantops"
 	"rolekey/masterd/internal/ops/nodekeys"
@@ -81,7 +80,7 @@ func checkLoss(ctx context.Context, r *engine.Run, id cluster.NodeID) (v roles.V
 	err = task.Retry(ctx, task.Backoff{First: lossPause, Max: lossPause}, func() (bool, error) {
 		v = r.Master.Voting(ctx)
 		tries++
-		err := health.CheckLoss(r.State(), v, id, r.NameNode)
+		err := roles.CheckLoss(r.State(), v, id, r.NameNode)
 		if err == nil || tries == lossTries {
 			return true, err
 		}
