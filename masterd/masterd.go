@@ -73,7 +73,7 @@ func New(cfg Config) *Daemon {
 	locks := cfg.lock()
 	d.tpm = lock.NewEnrollment(locks, d.noteUnsealed)
 	locks.Enrollment = d.tpm
-	d.vault = vault.NewWith(locks)
+	d.vault = vault.New(locks)
 
 	d.recovery = recovery.New(recovery.Config{
 		Paths:     cfg.Paths,

@@ -17,8 +17,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/startfiles"
-	"rolekey/masterd/internal/purpose"
 	"rolekey/masterd/lock"
+	"rolekey/masterd/vault"
 	"rolekey/pki"
 	"rolekey/seal"
 )
@@ -228,7 +228,7 @@ func (m *candidate) checkLockCopies() error {
 // different one.
 func (m *candidate) describeSigningKey(path, sibling string) startfiles.File {
 	findKey := func(keys []ed25519.PrivateKey, file string) (int, error) {
-		seed, err := m.ring.OpenFile(file, purpose.SigningKey)
+		seed, err := m.ring.OpenFile(file, vault.PurposeSigningKey)
 		return slices.IndexFunc(keys, func(k ed25519.PrivateKey) bool { return bytes.Equal(k.Seed(), seed.Reveal()) }), err
 	}
 
@@ -250,7 +250,7 @@ func (m *candidate) describeSigningKey(path, sibling string) startfiles.File {
 		if i, _ := findKey(keys, sibling); i == 0 {
 			key = keys[len(keys)-1]
 		}
-		return m.ring.SealFile(path, purpose.SigningKey, cluster.NewSecret(key.Seed()))
+		return m.ring.SealFile(path, vault.PurposeSigningKey, cluster.NewSecret(key.Seed()))
 	}
 	return startfiles.File{Path: path, Kind: startfiles.CandidateKey, Compare: compare, Rewrite: rewrite}
 }
@@ -268,7 +268,7 @@ func (m *candidate) encodeClientPair() (cert []byte, key cluster.Secret, err err
 
 func (m *candidate) compareClientKey() error {
 	_, used, usedErr := m.encodeClientPair()
-	stored, err := m.ring.OpenFile(m.d.cfg.Paths.CandidateKey(), purpose.ClientKey)
+	stored, err := m.ring.OpenFile(m.d.cfg.Paths.CandidateKey(), vault.PurposeClientKey)
 	return startfiles.RequireEqual(bytes.Equal(stored.Reveal(), used.Reveal()), errors.Join(usedErr, err))
 }
 
@@ -283,7 +283,7 @@ func (m *candidate) rewriteClientPair() error {
 	if err != nil {
 		return err
 	}
-	if err := m.ring.SealFile(m.d.cfg.Paths.CandidateKey(), purpose.ClientKey, key); err != nil {
+	if err := m.ring.SealFile(m.d.cfg.Paths.CandidateKey(), vault.PurposeClientKey, key); err != nil {
 		return err
 	}
 	return atomicfile.Write(m.d.cfg.Paths.CandidateCert(), cert, atomicfile.Durable(0o644))

@@ -13,6 +13,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/paths"
 	"rolekey/masterd/bootstrap/bootstraptest"
+	"rolekey/masterd/lock"
 	"rolekey/masterd/vault"
 	"rolekey/rpc"
 )
@@ -45,7 +46,7 @@ func newLone(t *testing.T) *lone {
 func (l *lone) start(t *testing.T) *Recovery {
 	t.Helper()
 	r := New(Config{
-		Paths: l.at, Vault: vault.New(l.at), Log: zap.NewNop(),
+		Paths: l.at, Vault: vault.New(lock.Config{Paths: l.at}), Log: zap.NewNop(),
 		Now: func() time.Time { l.now = l.now.Add(time.Second); return l.now },
 		Crash: func(step string) error {
 			if l.crash != "" && strings.HasPrefix(step, l.crash) {

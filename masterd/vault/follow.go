@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"os"
 
-	"rolekey/masterd/internal/purpose"
 	"rolekey/rpc"
 	"rolekey/seal"
 )
@@ -84,10 +83,10 @@ func (v *Vault) with(ring *seal.Keyring, f func() error) error {
 // reseal encrypts this candidate's private key files again with the active data key of ring.
 func (v *Vault) reseal(ring *seal.Keyring) error {
 	for _, f := range [][2]string{
-		{v.at.SigningKey(), purpose.SigningKey},
-		{v.at.NextSigningKey(), purpose.SigningKey},
-		{v.at.CandidateKey(), purpose.ClientKey},
-		{v.at.NextCandidateKey(), purpose.ClientKey},
+		{v.at.SigningKey(), PurposeSigningKey},
+		{v.at.NextSigningKey(), PurposeSigningKey},
+		{v.at.CandidateKey(), PurposeClientKey},
+		{v.at.NextCandidateKey(), PurposeClientKey},
 	} {
 		secret, err := ring.OpenFile(f[0], f[1])
 		if errors.Is(err, fs.ErrNotExist) {

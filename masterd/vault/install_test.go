@@ -43,20 +43,20 @@ func TestVaultTellsThatKeysAreLost(t *testing.T) {
 		// An older program may find files of a newer release.
 		"the signing key, by an update": {func(at paths.Layout) error { return future(at.SigningKey()) }, cluster.CodeInternal},
 		"the keys, for those of others": {func(at paths.Layout) error {
-			v := New(at)
+			v := newVault(at)
 			v.Destroy()
 			_, err := v.Ensure(keysOf(1, 1), nil)
 			return err
 		}, cluster.CodeKeysLost},
 		"the keys, for those of a former life": {func(at paths.Layout) error {
-			v := New(at)
+			v := newVault(at)
 			v.Destroy()
 			_, err := v.Ensure(keysOf(1, 7), nil)
 			return err
 		}, cluster.CodeKeysLost},
 	} {
 		at := layout(t)
-		v, r := New(at), keysOf(1, 1)
+		v, r := newVault(at), keysOf(1, 1)
 		keys := mustEnsure(t, v, r)
 		r.Certificate = issue(t, newTestCA(t), pki.KindCandidate, 1, keys.CSR)
 		mustEnsure(t, v, r)
@@ -64,7 +64,7 @@ func TestVaultTellsThatKeysAreLost(t *testing.T) {
 			t.Fatal(err)
 		}
 		before := contents(t, at.MasterdDir())
-		got, err := New(at).Ensure(r, nil)
+		got, err := newVault(at).Ensure(r, nil)
 		if cluster.CodeOf(err) != c.code {
 			t.Errorf("%s: %v, want code %q", name, err, c.code)
 		}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"rolekey/internal/atomicfile"
-	"rolekey/masterd/internal/purpose"
 	"rolekey/pki"
 	"rolekey/rpc"
 	"rolekey/seal"
@@ -23,7 +22,7 @@ import (
 
 // readKey reads the client key at path, and decrypts it with ring.
 func readKey(ring *seal.Keyring, path string) (crypto.Signer, error) {
-	secret, err := ring.OpenFile(path, purpose.ClientKey)
+	secret, err := ring.OpenFile(path, PurposeClientKey)
 	if err != nil {
 		return nil, fmt.Errorf("read candidate key: %w", err)
 	}

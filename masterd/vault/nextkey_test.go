@@ -20,9 +20,9 @@ func TestVaultReplacesTheClientKey(t *testing.T) {
 	at := layout(t)
 	was, r := complete(t, at)
 	old := readSealed(t, at.CandidateKey())
-	v := New(at)
+	v := newVault(at)
 	r.Certificate, r.Next = nil, true
-	first, again := mustEnsure(t, v, r), mustEnsure(t, New(at), r)
+	first, again := mustEnsure(t, v, r), mustEnsure(t, newVault(at), r)
 	one, err := pki.ParseCSR(first.CSR)
 	if err != nil {
 		t.Fatal(err)
@@ -53,7 +53,7 @@ func TestG7VaultReplacementInterrupted(t *testing.T) {
 	at := layout(t)
 	_, r := complete(t, at)
 	r.Certificate, r.Next = nil, true
-	csr := mustEnsure(t, New(at), r).CSR
+	csr := mustEnsure(t, newVault(at), r).CSR
 	cert := issue(t, newTestCA(t), pki.KindCandidate, 1, csr)
 	if err := os.WriteFile(at.CandidateCert(), pki.EncodeCert(cert), 0o600); err != nil {
 		t.Fatal(err)
@@ -63,7 +63,7 @@ func TestG7VaultReplacementInterrupted(t *testing.T) {
 		func(v *Vault) error { return v.Open(contextOf(r)) },
 		func(v *Vault) error { r.Next, r.Certificate = false, cert; _, err := v.Ensure(r, nil); return err },
 	} {
-		v := New(at)
+		v := newVault(at)
 		if err := use(v); err != nil || v.Certificate() == nil || !bytes.Equal(v.Certificate().Certificate[0], cert) {
 			t.Fatalf("after a crash: %v", err)
 		}
@@ -78,7 +78,7 @@ func TestVaultInstallForNoKey(t *testing.T) {
 	at := layout(t)
 	was, r := complete(t, at)
 	r.Certificate, r.Next = nil, true
-	v := New(at)
+	v := newVault(at)
 	mustEnsure(t, v, r)
 	key, err := pki.GenerateKey()
 	if err != nil {
@@ -100,7 +100,7 @@ func TestVaultInstallForNoKey(t *testing.T) {
 	}
 }
 
-func anything(at paths.Layout) bool { return New(at).Present() }
+func anything(at paths.Layout) bool { return newVault(at).Present() }
 
 func readSealed(t *testing.T, path string) []byte {
 	t.Helper()
@@ -118,7 +118,7 @@ func TestPreparedKeysAge(t *testing.T) {
 	_, r := complete(t, at)
 	r.Certificate = nil
 	ask := func() (cluster.Digest, cluster.Digest) {
-		v, r := New(at), r
+		v, r := newVault(at), r
 		r.Signing = &rpc.SigningOrder{Avoid: []candmap.SigningKey{candmap.PublicHalf(mustSigner(t, at, r))}}
 		keys, err := v.Ensure(r, r.Signing.Avoid[0])
 		if err != nil {
@@ -152,7 +152,7 @@ func TestPreparedKeysAge(t *testing.T) {
 // mustSigner returns the signing key in use.
 func mustSigner(t *testing.T, at paths.Layout, r rpc.LocalKeysRequest) ed25519.PrivateKey {
 	t.Helper()
-	v := New(at)
+	v := newVault(at)
 	if err := v.Open(contextOf(r)); err != nil {
 		t.Fatal(err)
 	}

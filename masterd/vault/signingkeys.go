@@ -13,7 +13,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/paths"
-	"rolekey/masterd/internal/purpose"
 	"rolekey/pki"
 	"rolekey/rpc"
 	"rolekey/seal"
@@ -146,7 +145,7 @@ func (v *Vault) retireLocked() error {
 
 	// A crash between the next two steps leaves the new key under both file names. openLocked cleans
 	// that up.
-	if err := v.ring.SealFile(v.at.SigningKey(), purpose.SigningKey, secretOf(next)); err != nil {
+	if err := v.ring.SealFile(v.at.SigningKey(), PurposeSigningKey, secretOf(next)); err != nil {
 		return fmt.Errorf("retire signing key: %w", err)
 	}
 	if err := atomicfile.Remove(v.at.NextSigningKey()); err != nil {

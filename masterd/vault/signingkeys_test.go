@@ -23,7 +23,7 @@ type signingKit struct {
 func (k *signingKit) order(o rpc.SigningOrder, listed candmap.SigningKey) (candmap.SigningKey, error) {
 	r := keysOf(1, 1)
 	r.Signing = &o
-	keys, err := New(k.at).Ensure(r, listed)
+	keys, err := newVault(k.at).Ensure(r, listed)
 	return keys.Signing, err
 }
 
@@ -39,7 +39,7 @@ func (k *signingKit) must(o rpc.SigningOrder, listed candmap.SigningKey) candmap
 // held opens a vault, tells it which key the map lists, and returns its keys.
 func (k *signingKit) held(listed candmap.SigningKey) (keys []candmap.SigningKey) {
 	k.t.Helper()
-	v := New(k.at)
+	v := newVault(k.at)
 	if err := v.Open(contextOf(keysOf(1, 1))); err != nil {
 		k.t.Fatal(err)
 	}

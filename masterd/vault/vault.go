@@ -23,7 +23,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/paths"
-	"rolekey/masterd/internal/purpose"
 	"rolekey/masterd/lock"
 	"rolekey/pki"
 	"rolekey/rpc"
@@ -50,12 +49,16 @@ type Vault struct {
 	client  *tls.Certificate   // nil if no certificate is installed
 }
 
-// New returns a vault for the key files in the given layout. It reads no files; call Open to load the
-// keys.
-func New(at paths.Layout) *Vault { return NewWith(lock.Config{Paths: at}) }
+// The purpose labels under which a candidate's key files are encrypted at rest. A file that was encrypted
+// for one purpose cannot be decrypted for another. The labels are part of the on-disk format.
+const (
+	PurposeClientKey  = "candidate-key"
+	PurposeSigningKey = "signing-key"
+)
 
-// NewWith is like New, but also takes the configuration for locking the keyring.
-func NewWith(cfg lock.Config) *Vault {
+// New returns a vault for the key files in cfg.Paths, whose keyring is locked as cfg says. It reads no
+// files; call Open to load the keys.
+func New(cfg lock.Config) *Vault {
 	if cfg.Step == nil {
 		cfg.Step = func(string) error { return nil }
 	}
@@ -200,7 +203,7 @@ func createSigning(ring *seal.Keyring, path string) error {
 	if err != nil {
 		return fmt.Errorf("create signing key: %w", err)
 	}
-	return ring.SealFile(path, purpose.SigningKey, cluster.NewSecret(key.Seed()))
+	return ring.SealFile(path, PurposeSigningKey, cluster.NewSecret(key.Seed()))
 }
 
 func createClient(ring *seal.Keyring, path string) error {
@@ -212,11 +215,11 @@ func createClient(ring *seal.Keyring, path string) error {
 	if err != nil {
 		return err
 	}
-	return ring.SealFile(path, purpose.ClientKey, text)
+	return ring.SealFile(path, PurposeClientKey, text)
 }
 
 func readSigning(ring *seal.Keyring, path string) (ed25519.PrivateKey, error) {
-	seed, err := ring.OpenFile(path, purpose.SigningKey)
+	seed, err := ring.OpenFile(path, PurposeSigningKey)
 	if err != nil {
 		return nil, fmt.Errorf("read signing key: %w", err)
 	}

@@ -17,7 +17,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/paths"
 	"rolekey/internal/testing/suite"
-	"rolekey/masterd/internal/purpose"
+	"rolekey/masterd/lock"
 	"rolekey/masterd/state/statetest"
 	"rolekey/pki"
 	"rolekey/rpc"
@@ -82,7 +82,7 @@ func mustEnsure(t *testing.T, v *Vault, r rpc.LocalKeysRequest) rpc.CandidateKey
 // complete creates all files of a candidate in a folder.
 func complete(t *testing.T, at paths.Layout) (rpc.CandidateKeys, rpc.LocalKeysRequest) {
 	t.Helper()
-	v, r := New(at), keysOf(1, 1)
+	v, r := newVault(at), keysOf(1, 1)
 	r.Certificate = issue(t, newTestCA(t), pki.KindCandidate, 1, mustEnsure(t, v, r).CSR)
 	keys := mustEnsure(t, v, r)
 	if err := os.WriteFile(at.RaftDB(), []byte("sealed"), 0o600); err != nil {
@@ -105,7 +105,7 @@ func sameKeys(a, b rpc.CandidateKeys) bool {
 
 func TestVaultEnsureIsIdempotent(t *testing.T) {
 	at := layout(t)
-	v, r := New(at), keysOf(1, 1)
+	v, r := newVault(at), keysOf(1, 1)
 	if v.Present() || v.Certificate() != nil || v.Signer() != nil || v.Keyring() != nil {
 		t.Error("a new vault holds something")
 	}
@@ -113,18 +113,18 @@ func TestVaultEnsureIsIdempotent(t *testing.T) {
 	if !first.Installed.IsZero() {
 		t.Error("a certificate is installed that nobody issued")
 	}
-	if !sameKeys(first, mustEnsure(t, v, r)) || !sameKeys(first, mustEnsure(t, New(at), r)) {
+	if !sameKeys(first, mustEnsure(t, v, r)) || !sameKeys(first, mustEnsure(t, newVault(at), r)) {
 		t.Error("asked again, the keys are others")
 	}
 	with := r
 	with.Certificate = issue(t, newTestCA(t), pki.KindCandidate, 1, first.CSR)
-	for _, vault := range []*Vault{v, New(at)} {
+	for _, vault := range []*Vault{v, newVault(at)} {
 		got := mustEnsure(t, vault, with)
 		if !sameKeys(first, got) || got.Installed != cluster.DigestOf(with.Certificate) {
 			t.Error("the certificate is not installed, or the keys changed")
 		}
 	}
-	again := New(at)
+	again := newVault(at)
 	if err := again.Open(contextOf(r)); err != nil || again.Certificate() == nil {
 		t.Fatalf("after a restart: %v", err)
 	}
@@ -176,7 +176,7 @@ func TestG7VaultAfterACrash(t *testing.T) {
 		}
 		name := fmt.Sprintf("%06b", mask)
 		r.Certificate = nil
-		v := New(at)
+		v := newVault(at)
 		keyring, sealed := mask&1 != 0, mask&0b110110 != 0
 		keys, err := v.Ensure(r, nil)
 		switch {
@@ -190,14 +190,14 @@ func TestG7VaultAfterACrash(t *testing.T) {
 			if mask&0b1111 == 0b1111 && !sameKeys(old, keys) {
 				t.Errorf("%s: complete keys were replaced", name)
 			}
-			if got := mustEnsure(t, New(at), r); !sameKeys(keys, got) || got.Installed != keys.Installed {
+			if got := mustEnsure(t, newVault(at), r); !sameKeys(keys, got) || got.Installed != keys.Installed {
 				t.Errorf("%s: after a restart the keys are others", name)
 			}
 			if !keys.Installed.IsZero() && v.Certificate() == nil {
 				t.Errorf("%s: a certificate counts as installed and is not", name)
 			}
 		}
-		v = New(at) // a restart in any of these states must not fail either
+		v = newVault(at) // a restart in any of these states must not fail either
 		if err := v.Open(contextOf(r)); err != nil && keyring {
 			t.Errorf("%s: open after ensure: %v", name, err)
 		}
@@ -224,7 +224,7 @@ func TestG7OpenAfterACrash(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		v := New(at)
+		v := newVault(at)
 		if err := v.Open(contextOf(r)); err != nil {
 			t.Errorf("%d files made: %v", made, err)
 		}
@@ -239,7 +239,7 @@ func TestG7OpenAfterACrash(t *testing.T) {
 func TestVaultDestroy(t *testing.T) {
 	at := layout(t)
 	_, r := complete(t, at)
-	v := New(at)
+	v := newVault(at)
 	if err := v.Open(contextOf(r)); err != nil {
 		t.Fatal(err)
 	}
@@ -292,7 +292,7 @@ func TestG8DestroyFollowsNoLinks(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if reply := New(at).Destroy(); len(reply.Problems) > 0 {
+	if reply := newVault(at).Destroy(); len(reply.Problems) > 0 {
 		t.Error(reply.Problems)
 	}
 	if _, err := os.Stat(precious); err != nil {
@@ -313,21 +313,21 @@ func TestVaultDestroyTellsProblems(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.Chmod(at.MasterdDir(), 0o700) })
-	if reply := New(at).Destroy(); len(reply.Problems) == 0 || len(reply.Removed) > 0 {
+	if reply := newVault(at).Destroy(); len(reply.Problems) == 0 || len(reply.Removed) > 0 {
 		t.Errorf("removed %v, problems %v", reply.Removed, reply.Problems)
 	}
 }
 
 func TestVaultRefusesAnotherLife(t *testing.T) {
 	at := layout(t)
-	v := New(at)
+	v := newVault(at)
 	keys := mustEnsure(t, v, keysOf(1, 1))
 	for name, r := range map[string]rpc.LocalKeysRequest{
 		"later incarnation": keysOf(1, 2), "another node": keysOf(2, 1),
 		"another cluster": {Cluster: statetest.ID(0xc2), Node: statetest.ID(1), Incarnation: 1},
 		"no node":         {Cluster: statetest.ID(0xc1), Incarnation: 1},
 	} {
-		for _, v := range []*Vault{v, New(at)} {
+		for _, v := range []*Vault{v, newVault(at)} {
 			if _, err := v.Ensure(r, nil); err == nil {
 				t.Errorf("%s: keys were given", name)
 			}
@@ -347,9 +347,9 @@ func TestVaultRefusesAnotherLife(t *testing.T) {
 
 func TestVaultRefusesForeignCertificates(t *testing.T) {
 	at, ca := layout(t), newTestCA(t)
-	v, r := New(at), keysOf(1, 1)
+	v, r := newVault(at), keysOf(1, 1)
 	own := mustEnsure(t, v, r).CSR
-	other := mustEnsure(t, New(layout(t)), keysOf(2, 1)).CSR
+	other := mustEnsure(t, newVault(layout(t)), keysOf(2, 1)).CSR
 	for name, der := range map[string][]byte{
 		"of another node":             issue(t, ca, pki.KindCandidate, 2, own),
 		"for another use":             issue(t, ca, pki.KindIdentity, 1, own),
@@ -409,13 +409,13 @@ func TestG9SealedFilesAreBound(t *testing.T) {
 		at := layout(t)
 		_, r := complete(t, at)
 		secrets := [][]byte{read(at.Keyring())[len("rolekey keyring"):]}
-		v := New(at)
+		v := newVault(at)
 		if err := v.Open(contextOf(r)); err != nil {
 			t.Fatal(err)
 		}
 		secrets = append(secrets, bytes.Clone(v.Signer().Seed()))
 		spoil(at)
-		err := New(at).Open(contextOf(r))
+		err := newVault(at).Open(contextOf(r))
 		if err == nil {
 			t.Errorf("%s: opened", name)
 			continue
@@ -439,11 +439,11 @@ func TestG9SealedFilesAreBound(t *testing.T) {
 func TestG9NothingInTheClear(t *testing.T) {
 	at := layout(t)
 	_, r := complete(t, at)
-	v := New(at)
+	v := newVault(at)
 	if err := v.Open(contextOf(r)); err != nil {
 		t.Fatal(err)
 	}
-	client, err := v.Keyring().OpenFile(at.CandidateKey(), purpose.ClientKey)
+	client, err := v.Keyring().OpenFile(at.CandidateKey(), PurposeClientKey)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -467,3 +467,5 @@ func TestG9NothingInTheClear(t *testing.T) {
 		}
 	}
 }
+
+func newVault(at paths.Layout) *Vault { return New(lock.Config{Paths: at}) }

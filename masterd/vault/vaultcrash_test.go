@@ -31,17 +31,17 @@ func TestG7RoleLostAndCrashed(t *testing.T) {
 		if atomicfile.Missing(at.CandidateCert()) && !(atomicfile.Missing(at.SigningKey()) && atomicfile.Missing(at.CandidateKey())) {
 			t.Errorf("after %s: keys of the lost role are left, and nothing tells that it was lost", last)
 		}
-		v := New(at)
+		v := newVault(at)
 		if err := v.Open(contextOf(r)); n > 0 && err == nil && v.Certificate() != nil {
 			t.Errorf("after %s: the rest is taken for a candidate's keys", last)
 		}
 		if !atomicfile.Missing(at.CandidateCert()) { // as noded does before it asks for new keys
-			if reply := New(at).Destroy(); len(reply.Problems) > 0 {
+			if reply := newVault(at).Destroy(); len(reply.Problems) > 0 {
 				t.Errorf("after %s: %v", last, reply.Problems)
 			}
 		}
 		r.Certificate = nil
-		keys, err := New(at).Ensure(r, nil)
+		keys, err := newVault(at).Ensure(r, nil)
 		if err != nil {
 			t.Errorf("after %s: the next promotion fails: %v", last, err)
 			continue

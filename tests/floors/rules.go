@@ -99,7 +99,7 @@ var layers = map[string][]layer{
 		},
 		{
 			name:     "formats",
-			packages: []string{"masterd/opcode", "masterd/query", "masterd/rapi/wire", "masterd/internal/purpose", "masterd/internal/votes"},
+			packages: []string{"masterd/opcode", "masterd/query", "masterd/rapi/wire", "masterd/internal/votes"},
 			why:      "clients use the formats without the server",
 		},
 	},

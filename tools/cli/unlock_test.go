@@ -196,13 +196,13 @@ func (m *machine) lockedNode(people ...rpc.LockRecipient) *vault.Vault {
 	cfg := lock.Config{Paths: m.at, InMemory: func(string) bool { return true }}
 	r := rpc.LocalKeysRequest{Cluster: cluster.UUID{1}, Node: cluster.NodeID{2}, Incarnation: 1, Name: "node1.lab.test"}
 	r.Lock = &rpc.LockOrder{On: true, Generation: 1, Recipients: people}
-	if _, err := vault.NewWith(cfg).Ensure(r, nil); err != nil {
+	if _, err := vault.New(cfg).Ensure(r, nil); err != nil {
 		m.t.Fatal(err)
 	}
 	if err := os.Remove(m.at.LockKey()); err != nil { // as a reboot does
 		m.t.Fatal(err)
 	}
-	v, ctx := vault.NewWith(cfg), seal.Context{Cluster: r.Cluster, Node: r.Node, Incarnation: 1}
+	v, ctx := vault.New(cfg), seal.Context{Cluster: r.Cluster, Node: r.Node, Incarnation: 1}
 	mux := http.NewServeMux()
 	rpc.HandleLocal(mux, http.MethodGet, rpc.LocalUnlock, func(ctx context.Context, _ *struct{}) (any, error) {
 		copies, err := v.SealedLockKeys(rpc.LocalQuery(ctx, "name"))

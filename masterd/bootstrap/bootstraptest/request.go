@@ -10,6 +10,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/paths"
 	"rolekey/masterd/bootstrap"
+	"rolekey/masterd/lock"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/masterd/vault"
@@ -69,7 +70,7 @@ func View(t *testing.T, at paths.Layout) *rpc.LocalViewReply {
 // report to masterd.
 func Found(t *testing.T, at paths.Layout, r *rpc.BootstrapRequest) *rpc.LocalViewReply {
 	t.Helper()
-	reply, err := bootstrap.Found(at, vault.New(at), r)
+	reply, err := bootstrap.Found(at, vault.New(lock.Config{Paths: at}), r)
 	if err != nil {
 		t.Fatal(err)
 	}
