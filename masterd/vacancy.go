@@ -18,7 +18,6 @@ import (
 	"rolekey/internal/wake"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/internal/redact"
-	"rolekey/masterd/internal/votes"
 	"rolekey/rpc"
 )
 
@@ -100,7 +99,7 @@ type voterReport struct {
 	isMaster bool // this node's map lists the voter as master
 	isSilent bool
 	canVote  bool
-	refusal  votes.Refusal
+	refusal  consensus.VoteRefusal
 
 	cannotStore bool // the voter responds, but cannot write its raft log
 }
@@ -140,10 +139,10 @@ func nameVoters(voters []voterReport, holds func(voterReport) bool) (names []str
 // maxVoterText is the maximum length, in bytes, of one voter's description in a message.
 const maxVoterText = 300
 
-var refusalTexts = map[votes.Refusal]string{
-	votes.Paused:           "to a voter that has asked too often, until a pause ends",
-	votes.MasterStays:      "to all but the last master, which still answers (failover-by=master)",
-	votes.ContradictingLog: "to a voter whose log contradicts its own",
+var refusalTexts = map[consensus.VoteRefusal]string{
+	consensus.RefusedPaused:           "to a voter that has asked too often, until a pause ends",
+	consensus.RefusedMasterStays:      "to all but the last master, which still answers (failover-by=master)",
+	consensus.RefusedContradictingLog: "to a voter whose log contradicts its own",
 }
 
 func (m *candidate) askVoter(ctx context.Context, id cluster.NodeID) voterReport {
@@ -186,7 +185,7 @@ func (m *candidate) askVoter(ctx context.Context, id cluster.NodeID) voterReport
 	default:
 		v.text = fmt.Sprintf("runs, in term %d with %d log entries", seen.Now, seen.Last)
 		v.canVote = true
-		v.refusal = votes.Refusal(seen.VoteRefusal)
+		v.refusal = consensus.VoteRefusal(seen.VoteRefusal)
 	}
 
 	if v.refusal != "" {
@@ -218,7 +217,7 @@ func (m *candidate) adviseRepair(ctx context.Context, voters []voterReport) stri
 	// outdated or false. So act on the report only if the setting failover-by=master is in force and
 	// the last master answers.
 	master := slices.IndexFunc(voters, func(v voterReport) bool { return v.isMaster && v.canVote })
-	isAwaited := slices.ContainsFunc(voters, func(v voterReport) bool { return v.refusal == votes.MasterStays })
+	isAwaited := slices.ContainsFunc(voters, func(v voterReport) bool { return v.refusal == consensus.RefusedMasterStays })
 	if master >= 0 && isAwaited && m.keeper.View().Map.FailoverBy == cluster.FailoverByMaster {
 		steps = append(steps, "repair "+voters[master].name+" and its connections, because the voters wait ten minutes for it",
 			"if that fails and a majority runs without it, systemctl stop rolekey-masterd there lets any voter win, even a hostile one")

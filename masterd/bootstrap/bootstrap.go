@@ -130,7 +130,7 @@ func commit(at paths.Layout, ring *seal.Keyring, first *state.State, id raft.Ser
 		err = signer.Mark(store, first.Head())
 	}
 	if err == nil {
-		err = consensus.Found(id, store, snaps, first)
+		err = consensus.Found(id, store, snaps, first, 1, 1)
 	}
 	return errors.Join(err, store.Close())
 }

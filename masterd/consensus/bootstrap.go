@@ -11,14 +11,10 @@ import (
 
 // Found bootstraps a cluster by writing its initial state as a raft snapshot, with server id as the
 // only voter. Raft starts from this snapshot like from any other, so bootstrapping needs no election.
-func Found(id raft.ServerID, stable raft.StableStore, snaps raft.SnapshotStore, first *state.State) error {
-	return FoundAt(id, stable, snaps, first, 1, 1)
-}
-
-// FoundAt bootstraps a cluster like Found, but writes the initial snapshot at the given index and term.
-// It is meant for a state that comes from an earlier raft log. The index and the term must come after
-// the end of that log, so that nodes which have seen the earlier log accept the new one.
-func FoundAt(id raft.ServerID, stable raft.StableStore, snaps raft.SnapshotStore, first *state.State, index, term uint64) error {
+//
+// For a new cluster, index and term are 1. For a state that comes from an earlier raft log, they must
+// come after the end of that log, so that nodes which have seen the earlier log accept the new one.
+func Found(id raft.ServerID, stable raft.StableStore, snaps raft.SnapshotStore, first *state.State, index, term uint64) error {
 	old, err := snaps.List()
 	if err != nil {
 		return fmt.Errorf("bootstrap cluster: %w", err)

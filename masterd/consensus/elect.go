@@ -7,7 +7,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/votes"
 )
 
 // This file limits how often a voter may force an election. Raft lets every voter request votes at any
@@ -110,7 +109,7 @@ func (n *Node) checkVoteRequest(ctx context.Context, b ballot) error {
 		// Raft itself refuses an ordinary vote request while there is a leader.
 		return nil
 	case rules.Master && n.masterStays(ctx, b):
-		n.noteRefusal(b.from, votes.MasterStays)
+		n.noteRefusal(b.from, RefusedMasterStays)
 		return cluster.Errorf(cluster.CodeConflict, "the master is there, and does not hand over to this server (failover-by=master)")
 	case !b.real && !n.isVotePaused(b.from):
 		// Allow a pre-vote if the rate limit would also allow the sender's real vote request. A
@@ -123,7 +122,7 @@ func (n *Node) checkVoteRequest(ctx context.Context, b ballot) error {
 		return nil
 	}
 
-	n.noteRefusal(b.from, votes.Paused)
+	n.noteRefusal(b.from, RefusedPaused)
 
 	// The code "busy" tells a voter that has asked this leader for a handover to ask again later.
 	code := cluster.CodeConflict

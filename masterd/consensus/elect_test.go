@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"rolekey/masterd/internal/votes"
 )
 
 // pauseLongest gives a server the longest pause, as after many elections that failed.
@@ -32,7 +30,7 @@ func (b *box) requestPreVote(from raft.ServerID) error {
 	return b.tells(from, MessageRequestPreVote, &raft.RequestPreVoteRequest{RPCHeader: head(from), Term: b.node.Term() + 1}, nil)
 }
 
-func (b *box) wantRefusal(when string, want votes.Refusal) {
+func (b *box) wantRefusal(when string, want VoteRefusal) {
 	b.t.Helper()
 	if got := b.node.VoteRefusal(); got != want {
 		b.t.Errorf("%s: the refusal is %q, want %q", when, got, want)
@@ -107,7 +105,7 @@ func TestG3PauseOutlastsOutage(t *testing.T) {
 			if voter.requestVote(hostile) == nil || voter.requestPreVote(hostile) == nil {
 				t.Fatal("the next request is admitted, want a pause")
 			}
-			voter.wantRefusal("during the pause", votes.Paused)
+			voter.wantRefusal("during the pause", RefusedPaused)
 		}
 		passTime(15 * time.Second)
 		b.wantRefusal("after the shortened pause", "")
@@ -135,7 +133,7 @@ func TestG3DistrustOutlastsOutage(t *testing.T) {
 		if b.requestVote(hostile) == nil {
 			t.Error("the request is admitted, want a pause")
 		}
-		b.wantRefusal("during the pause", votes.ContradictingLog)
+		b.wantRefusal("during the pause", RefusedContradictingLog)
 		passTime(time.Second)
 		b.wantRefusal("after the pause", "")
 	})
@@ -152,7 +150,7 @@ func TestG11WaitForMasterEnds(t *testing.T) {
 		if b.requestPreVote(third) == nil {
 			t.Error("the request is admitted, want a wait for the master")
 		}
-		b.wantRefusal("during the wait", votes.MasterStays)
+		b.wantRefusal("during the wait", RefusedMasterStays)
 
 		passTime(31 * time.Second)
 		b.wantRefusal("after the wait", "")

@@ -6,7 +6,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/votes"
 )
 
 // Handle checks a message from another server, passes it to raft if it is acceptable, and returns the
@@ -52,7 +51,7 @@ func (n *Node) admitMessage(ctx context.Context, m *Message) error {
 
 	if err := n.checkTrusted(m); err != nil {
 		if m.name == MessageRequestVote || m.name == MessageRequestPreVote {
-			n.noteRefusal(m.from, votes.ContradictingLog)
+			n.noteRefusal(m.from, RefusedContradictingLog)
 		}
 		return err
 	}

@@ -254,7 +254,7 @@ func until(t *testing.T, limit time.Duration, what string, ok func() bool) {
 func founded(t *testing.T, l *lan) *box {
 	t.Helper()
 	b := newBox(t, l, 1)
-	if err := Found(b.id, b.disk, b.snaps, statetest.New(t).S); err != nil {
+	if err := Found(b.id, b.disk, b.snaps, statetest.New(t).S, 1, 1); err != nil {
 		t.Fatal(err)
 	}
 	b.start()

@@ -120,10 +120,7 @@ type Node struct {
 	stop      context.CancelFunc
 }
 
-// New starts raft on the stores in cfg. If the disk is full, New blocks until there is free space.
-func New(cfg Config) (*Node, error) { return Open(context.Background(), cfg) }
-
-// Open is like New, but stops waiting for free disk space when ctx is done.
+// Open starts raft on the stores in cfg. If the disk is full, it waits for free space until ctx is done.
 func Open(ctx context.Context, cfg Config) (*Node, error) {
 	if cfg.Timing == (Timing{}) {
 		cfg.Timing = DefaultTiming

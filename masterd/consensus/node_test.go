@@ -27,7 +27,7 @@ func TestFoundThenNewLeadsWithThatState(t *testing.T) {
 		if got := b.node.State().CA.Key.Reveal(); !bytes.Equal(got, statetest.CAKey) {
 			t.Error("the CA key did not survive the founding")
 		}
-		if err := Found(b.id, b.disk, b.snaps, first); err == nil {
+		if err := Found(b.id, b.disk, b.snaps, first, 1, 1); err == nil {
 			t.Error("a cluster was founded over another one")
 		}
 		b.kill()

@@ -197,10 +197,10 @@ func TestVerifyTellsTags(t *testing.T) {
 	}
 	tags = nil
 	for i := range state.MaxTags - 2 {
-		tags = append(tags, fmt.Sprintf("%0*d", state.MaxTag, i))
+		tags = append(tags, fmt.Sprintf("%0*d", cluster.MaxTag, i))
 	}
 	l.Do(state.KindNodeChange, state.NodeChange{Node: statetest.ID(2), AddTags: tags})
-	if n := len(Verify(l.S).Vars[rpc.HookNodeTags+"node2.lab.test"]); n > maxTags || n < maxTags-2*state.MaxTag {
+	if n := len(Verify(l.S).Vars[rpc.HookNodeTags+"node2.lab.test"]); n > maxTags || n < maxTags-2*cluster.MaxTag {
 		t.Errorf("%d bytes of tags", n)
 	}
 }

@@ -148,10 +148,10 @@ func newReignAtAnyLevel(t *testing.T, lab *statetest.Lab) *reign {
 	t.Helper()
 	r := &reign{t: t, world: newNodeds(), keys: &keyTwin{}, began: time.Now()}
 	id, disk, snaps := consensus.ServerID(statetest.ID(1), 1), raft.NewInmemStore(), raft.NewInmemSnapshotStore()
-	if err := consensus.Found(id, disk, snaps, lab.S); err != nil {
+	if err := consensus.Found(id, disk, snaps, lab.S, 1, 1); err != nil {
 		t.Fatal(err)
 	}
-	node, err := consensus.New(consensus.Config{
+	node, err := consensus.Open(t.Context(), consensus.Config{
 		ID: id, Logs: disk, Stable: disk, Snapshots: snaps, Sender: nowhere{}, Logger: hclog.NewNullLogger(),
 		Fatal: func(err error) { t.Errorf("fatal: %v", err) },
 	})

@@ -78,7 +78,7 @@ func (r *Recovery) writeState(dir string, s *state.State, id raft.ServerID, inde
 		err = signer.Mark(store, s.Head())
 	}
 	if err == nil {
-		err = consensus.FoundAt(id, store, snaps, s, index, term)
+		err = consensus.Found(id, store, snaps, s, index, term)
 	}
 
 	return errors.Join(err, store.Close())

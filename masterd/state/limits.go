@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"rolekey/candmap"
-	"rolekey/cluster"
 	"rolekey/internal/input/rapiusers"
 	"rolekey/internal/settings"
 )
@@ -19,8 +18,7 @@ const (
 	MaxNodes       = 4096
 	MaxTags        = 4096 // tags on one object, as in Ganeti
 	MaxTagsLevel1  = 64   // tags on a node while the cluster is at feature level 1
-	MaxTag         = cluster.MaxTag
-	MaxRemoved     = 256 // tombstones of removed nodes
+	MaxRemoved     = 256  // tombstones of removed nodes
 	MaxCertificate = 8 << 10
 	MaxSSHPrivate  = 16 << 10 // bytes of a shared SSH private key
 	maxHostKeyBlob = candmap.MaxSSHBlob

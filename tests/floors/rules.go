@@ -99,7 +99,7 @@ var layers = map[string][]layer{
 		},
 		{
 			name:     "formats",
-			packages: []string{"masterd/opcode", "masterd/query", "masterd/rapi/wire", "masterd/internal/votes"},
+			packages: []string{"masterd/opcode", "masterd/query", "masterd/rapi/wire"},
 			why:      "clients use the formats without the server",
 		},
 	},
@@ -218,7 +218,6 @@ var pure = map[string]string{
 	"masterd/internal/machines": "a machine's ID follows from the state",
 	"masterd/internal/rotation": "any master must continue a rotation in the same way",
 	"masterd/internal/restarts": "a turn follows from state, reports and time",
-	"masterd/internal/votes":    "the reasons for refusing a vote are values",
 	"masterd/opcode":            "the state reads operations",
 }
 

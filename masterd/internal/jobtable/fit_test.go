@@ -69,7 +69,7 @@ func (w *world) burden(r *rapid.T, i int) cluster.Name {
 	w.do(state.KindNodeAddress, move)
 	var tags []string
 	for t := range rapid.SampledFrom([]int{0, 0, 10, 300, 300, state.MaxTags}).Draw(r, "tags") {
-		tags = append(tags, fmt.Sprintf("%0*d", state.MaxTag, t))
+		tags = append(tags, fmt.Sprintf("%0*d", cluster.MaxTag, t))
 	}
 	for some := range slices.Chunk(tags, 1000) {
 		w.do(state.KindNodeChange, state.NodeChange{Node: id, AddTags: some})
