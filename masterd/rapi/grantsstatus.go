@@ -93,7 +93,7 @@ func askGrants(ctx context.Context, from Backend, s *state.State, n *state.Node,
 			Since:   u.Since,
 			Problem: u.Problem,
 			Manual:  u.Manual,
-			Pending: restarts.IsPending(u),
+			Pending: u.Pending,
 			Restart: u.Restart,
 			Blocked: u.Blocked,
 		})

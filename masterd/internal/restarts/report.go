@@ -70,9 +70,6 @@ func (s Status) isUsing(t state.RestartTurn) bool {
 	return s.State == rpc.ServiceStarting || s.Pending
 }
 
-// IsPending reports whether a unit's reload or restart is in progress and has not failed.
-func IsPending(u rpc.UnitReport) bool { return u.Pending }
-
 // HasDied reports whether a unit exited during its last reload or restart, and has not run since.
 func HasDied(r *rpc.GrantsReport, unit string) bool {
 	return unit != "" && slices.ContainsFunc(r.Services, func(s rpc.ServiceReport) bool { return s.Died && s.Unit == unit })
