@@ -32,6 +32,15 @@ func (w twins) GrantsSettle(_ context.Context, node cluster.NodeID, _ rpc.Grants
 	report.List = w.r.l.cfg.Raft.State().Roster().Node(node).Grants
 	report.Trust = w.r.l.cfg.Raft.State().Roster().Settings().Grants
 	report.Grants = []rpc.GrantReport{{Name: "tls", Outdated: slices.Contains(w.r.outdated, node)}}
+
+	roots := rpc.RootsReport{Grant: "tls"}
+	for _, root := range w.r.l.cfg.Raft.State().Grants.Authority("services").Roots {
+		roots.Trusted = append(roots.Trusted, cluster.DigestOf(root.Cert))
+	}
+	if !report.Grants[0].Outdated {
+		roots.Issuer = roots.Trusted[0]
+	}
+	report.Roots = []rpc.RootsReport{roots}
 	return report, nil
 }
 

@@ -96,6 +96,7 @@ func TestWhatConfirmsAPhase(t *testing.T) {
 		"new certificate":      {2, withRoots("new", "new", "old"), state.AuthoritiesRetire},
 		"former root":          {3, withRoots("new", "new", "old"), "pending"},
 		"no former root":       {3, withRoots("new", "new"), state.AuthoritiesFinish},
+		"no roots on disk":     {1, func(r *rpc.GrantsReport) { r.Roots = nil }, "pending"},
 		"reload runs":          {1, withUnit(rpc.UnitReport{Pending: true}), "pending"},
 		"reload failed":        {3, withUnit(rpc.UnitReport{Problem: "exit status 1"}), "failed"},
 		"restart is blocked":   {1, withUnit(rpc.UnitReport{Pending: true, Restart: true, Blocked: true}), "failed"},

@@ -167,8 +167,7 @@ func (c *caRotation) hasFiles(s service, r *rpc.GrantsReport) bool {
 
 	at := slices.IndexFunc(r.Roots, func(roots rpc.RootsReport) bool { return roots.Grant == s.Grant })
 	if at < 0 {
-		files := findGrant(r, s.Grant)
-		return r.Trust == c.in.State.Roster().Settings().Grants && !files.Missing && (c.phase == grants.PhaseTrust || !c.issuesFor(s) || !files.Outdated)
+		return false
 	}
 
 	certified := c.phase != grants.PhaseTrust && c.issuesFor(s)
