@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"rolekey/cluster"
 	"rolekey/internal/remaining"
 	_ "rolekey/internal/testing/seeded"
 	"rolekey/masterd/state"
@@ -54,12 +55,15 @@ func (m *model) listActions() map[string]func(*rapid.T) {
 }
 
 // checkList checks that every revoked key that works is listed as a key, with an end that is not
-// too early, and that nobody with access is listed.
+// too early, and that nobody with unlimited access is listed. A person who has got an expiry is
+// listed for the nodes that have not confirmed it.
 func (m *model) checkList(t *rapid.T) {
 	list := m.list()
 	for _, name := range modelPeople {
 		own := list.SelectHolder(remaining.Holder{Kind: remaining.Person, Name: name})
-		if !m.isRevoked(name) && len(own) > 0 {
+		a := m.S.Admin(name)
+		hasExpiry := a != nil && !a.Until.IsZero()
+		if !m.isRevoked(name) && !hasExpiry && len(own) > 0 {
 			t.Fatalf("%s has access, and is listed: %v", name, own)
 		}
 		for i, machine := range m.machines {
@@ -80,7 +84,7 @@ func (m *model) checkList(t *rapid.T) {
 
 func TestRevokedKeyThatWorksIsListed(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		level := rapid.SampledFrom([]int{state.LevelLeaders, state.LevelVerbatim}).Draw(t, "level")
+		level := rapid.SampledFrom([]int{state.LevelLeaders, state.LevelVerbatim, cluster.MinFeatureLevel, cluster.FeatureLevel}).Draw(t, "level")
 		m := newModel(newWorld(t, level))
 		for i := 1; i <= 4; i++ {
 			m.ask(i)
