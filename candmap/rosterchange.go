@@ -14,8 +14,7 @@ import (
 // that must result.
 const RosterChangeType = "application/vnd.rolekey.roster-change.v1+json"
 
-// rosterChangeType2 is the type of a roster delta that uses wireChange.Pins. Earlier releases ignore
-// such a document, and request the full buckets instead.
+// rosterChangeType2 is the type of a roster delta that uses wireChange.Pins.
 const rosterChangeType2 = "application/vnd.rolekey.roster-change.v2+json"
 
 // wireChange is the JSON form of a delta between two rosters. Usually only one node has changed.

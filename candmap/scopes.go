@@ -101,8 +101,8 @@ func (m *Map) NeedsFormat4() bool {
 }
 
 // ChooseFormat selects format 4 if the map's content needs it, and format 3 otherwise, by setting or
-// clearing MinRSABits. m must already have one of these formats. Format 3 is preferred so that a node
-// that was offline and still runs release 0.2.0 can read the map.
+// clearing MinRSABits. m must already have one of these formats. The choice must not change, because
+// the replicated state derives each map again when it replays its log.
 func (m *Map) ChooseFormat() {
 	if !m.NeedsFormat4() {
 		m.MinRSABits = 0

@@ -8,8 +8,7 @@ import "net/url"
 const MaxKeys = 40
 
 // Query specifies which parts of an access report a node must check anew instead of using cached
-// results. The zero value requests a routine report. Releases up to 0.6.0 support only Again, and
-// ignore the other parameters.
+// results. The zero value requests a routine report.
 type Query struct {
 	// Again makes the node repeat its search of other user accounts for revoked keys, and retest
 	// whether its sshd accepts the most recently revoked keys.

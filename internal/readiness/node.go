@@ -24,7 +24,7 @@ const NotePath = "/local/v1/backup-note"
 const MaxNote = 16 << 10
 
 // Node holds the facts that a node reports to master candidates about its readiness for an emergency. A
-// field is zero if the node does not know the value, or runs a release before 0.5.0.
+// field is zero if the node does not know the value.
 type Node struct {
 	HasEmergencyKey *bool       `json:"has_emergency_key,omitempty"`
 	Backup          *BackupNote `json:"backup,omitempty"` // last backup; an empty note if none is recorded
@@ -34,8 +34,7 @@ type Node struct {
 	Account string `json:"account,omitempty"`
 
 	// EmergencyKeys lists the fingerprints of the node's emergency SSH keys, the keys that make
-	// HasEmergencyKey true. Keys that belong to administrators come last. Releases before 0.7.0 do not
-	// send this field.
+	// HasEmergencyKey true. Keys that belong to administrators come last.
 	EmergencyKeys *[]string `json:"emergency_keys,omitempty"`
 
 	// UnsureKeys lists the fingerprints of the keys for which the node cannot tell whether they open it.

@@ -46,7 +46,7 @@ type Fault struct {
 	Text string `json:"text"` // human-readable description of the fault
 }
 
-// Report is the result of checking one node's startup files. Releases up to 0.6.0 do not send it.
+// Report is the result of checking one node's startup files.
 type Report struct {
 	Faults    []Fault `json:"faults,omitempty"`
 	Intact    bool    `json:"intact,omitempty"`    // true if masterd has the current state and could reload it from disk

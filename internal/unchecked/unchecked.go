@@ -64,7 +64,7 @@ type Check struct {
 	// unprintable characters.
 	Reason string `json:"reason,omitempty"`
 	// Lasting is set if a permanent feature of the site's setup is the only reason why the check was
-	// inconclusive. Releases up to 0.7.0 never set it.
+	// inconclusive.
 	Lasting Property `json:"lasting,omitempty"`
 }
 

@@ -10,7 +10,7 @@ type Options struct {
 	IgnoreHooks bool `json:"ignore_hooks,omitempty"`
 	// Revokes marks an operation as a revocation although its other fields do not show that. The master
 	// sets it if, in the state at the time of submission, the operation would remove some of a person's
-	// access. Releases up to 0.3.0 ignore it.
+	// access.
 	Revokes bool `json:"revokes,omitempty"`
 }
 

@@ -26,8 +26,7 @@ const (
 	// ResultRotationWaits describes a rotation of a service CA that a renewal has left unfinished. It
 	// makes commands exit with status 3.
 	ResultRotationWaits = "rotation_waits"
-	// ResultOption has as its value an option that the master has carried out. Clients need this
-	// confirmation because a master of an earlier release ignores the options in Closing.
+	// ResultOption has as its value an option in Closing that the master has carried out.
 	ResultOption = "option"
 
 	// ResultJobCanceled has as its value the ID of a job that the operation canceled, or in a dry run

@@ -120,8 +120,7 @@ func nodeName(n node) Cell {
 
 func nodeRole(n node) Cell { return Cell{Value: n.RoleName, Also: []string{n.Role}} }
 
-// nodeHealth returns the cell with a node's health. The cell has no data if n comes from a server of an
-// earlier release, which does not report health.
+// nodeHealth returns the cell with a node's health. The cell has no data if the server has not reported it.
 func nodeHealth(n node) Cell {
 	if n.Health == "" {
 		return Cell{Status: StatusNoData}

@@ -31,7 +31,6 @@ var Topics = []Topic{
 		"hook-refused":      "A node refused to run a hook script.",
 		"hooks-not-run":     "The master could not ask a node to run the hook scripts for this change, for example because the node did not answer.",
 		"risky-setting":     "The new value of a setting weakens security or can lock you out.",
-		"map-format":        "The change needs a newer format of the candidate map, which an offline node may be unable to read.",
 	}},
 	{"Administrators", map[finding.Code]string{
 		"receipt": "A summary of what the nodes did to enforce the removal of a person's SSH keys, or a node's loss of its role.",
@@ -42,7 +41,6 @@ var Topics = []Topic{
 			"A person who loses access may have it, and it keeps working.",
 		"access-expired":  "The person's expiry time has passed, so their keys do not work.",
 		"access-kept":     "The team file was applied only in part (--revoke-only), and a person still has access that the file does not allow.",
-		"access-unlisted": "The master runs an older release that cannot list remaining access.",
 		"admission-ended": "The change ends a person's access, and so revokes the unused join tokens that the person or the person's API user has made.",
 		"admission-claimed": "A machine had begun to join with a token that the change revokes. " +
 			"The machine cannot finish, but its node stays in the cluster until you remove it.",
@@ -150,11 +148,8 @@ var Topics = []Topic{
 		"root-needs-step":     "Services may trust the CA's old key until you complete the rotation manually.",
 		"root-replaced":       "The CA's key is replaced at once instead of in phases, so services refuse each other until they have loaded their new files.",
 		"former-root-trusted": "These services trust the old CA until you restart them.",
-		"order-not-stored": "You requested a new key for a CA that is already being rotated, " +
-			"so the request must wait. The cluster cannot store waiting requests until its Rolekey upgrade is complete. " +
-			"If another node becomes master while the request waits, repeat the command.",
-		"outside-clients": "The rotation does not wait until clients outside the cluster trust the new CA.",
-		"service-cut-off": "A rotation has entered its next phase without waiting for this service, which must load its new files to work again.",
+		"outside-clients":     "The rotation does not wait until clients outside the cluster trust the new CA.",
+		"service-cut-off":     "A rotation has entered its next phase without waiting for this service, which must load its new files to work again.",
 		"services-cut-off": "The command replaces a CA at once, or starts the next phase of its rotation, " +
 			"without waiting for these services. They must load their new files to work again.",
 		"services-unconfirmed": "Rolekey cannot tell whether these services load their new files, " +

@@ -11,8 +11,8 @@ import (
 // finding's text is a whole sentence, which commands print even if their output goes to a pipe.
 const CodePromotion finding.Code = "promotion"
 
-// The words with which a job's announcement of a promotion begins. Below feature level 8, commands rely
-// on these prefixes to find the announcement in the job's log.
+// The words with which a job's announcement of a promotion begins. For a job without stored findings,
+// commands rely on these prefixes to find the announcement in the job's log.
 const (
 	Promoted     = "Promoted "
 	WouldPromote = "Would promote "

@@ -24,9 +24,7 @@ const (
 	pgpPrefix = "openpgp:" // begins Recipient.Text for an OpenPGP key; the packets follow in base64
 
 	// seipd2Suffix is appended to Recipient.Text if the key advertises version 2 of the encrypted data
-	// packet (SEIPD). Release 0.2.0 panics when it encrypts to such a key, and may be running on
-	// another candidate or after a rollback. The suffix makes the key unreadable for that release,
-	// which then just skips this recipient.
+	// packet (SEIPD). Stored keys have this suffix, and keys are compared by their text, so it must stay.
 	seipd2Suffix = ":seipd2"
 )
 

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
@@ -191,14 +190,6 @@ func summarizeAccess(e *jobend.Ending, removed []string, s jobrun.Submission) {
 
 	switch summaries := list.SelectCode(remaining.CodeSummary); {
 	case len(removed)+len(list.SelectCode(remaining.CodeNotChecked)) == 0:
-	case e.Job.Remaining == nil:
-		e.Findings = append(e.Findings, finding.Finding{
-			Code:     "access-unlisted",
-			Severity: finding.Warning,
-			Advisory: true,
-			Text:     "the master runs a release that does not list remaining access",
-			Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster verify")},
-		})
 	case e.Findings.LeavesOpen() || list.LeavesOpen():
 	case len(summaries) > 0:
 		for _, f := range summaries {
