@@ -134,7 +134,7 @@ func (s *split) away(t *testing.T) (*candmap.Keeper, *ct.Clock) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := k.Create(t.Context(), s.held.Envelope, nil); err != nil {
+	if _, err := ct.Install(t.Context(), k, s.held.Envelope, nil); err != nil {
 		t.Fatal(err)
 	}
 	clock.Advance(time.Hour)

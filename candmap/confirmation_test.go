@@ -28,7 +28,7 @@ func newDatedNode(t *testing.T) *datedNode {
 	n := &datedNode{t: t, dir: dir, store: store, clock: ct.NewClock()}
 	n.check(err)
 	n.startKeeper()
-	_, err = n.Create(t.Context(), ct.Seal(ct.Map(1), 1), nil)
+	_, err = ct.Install(t.Context(), n.Keeper, ct.Seal(ct.Map(1), 1), nil)
 	n.check(err)
 	return n
 }

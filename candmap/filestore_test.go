@@ -122,7 +122,7 @@ func TestKeeperOnFiles(t *testing.T) {
 	r := ct.Roster(1, 2)
 	m := ct.Map(1)
 	m.Roster = r.Hash()
-	if ack, err := k.Create(t.Context(), ct.Seal(m, 1), ct.Docs(r)); err != nil || !ack.Durable || len(ack.Problems) > 0 {
+	if ack, err := ct.Install(t.Context(), k, ct.Seal(m, 1), ct.Docs(r)); err != nil || !ack.Durable || len(ack.Problems) > 0 {
 		t.Fatalf("Create = %+v, %v", ack, err)
 	}
 	next := ct.Next(m)

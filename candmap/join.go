@@ -33,11 +33,6 @@ func (k *Keeper) Join(ctx context.Context, pinned Envelope, pin cluster.Digest, 
 	})
 }
 
-// Create accepts the first map of a new cluster, which this node has made.
-func (k *Keeper) Create(ctx context.Context, first Envelope, docs [][]byte) (Ack, error) {
-	return k.Join(ctx, first, first.Hash(), nil, docs)
-}
-
 // Trust installs a map whose hash, pin, the local administrator has confirmed. This is needed after the
 // TrustPeriod has expired, after damage to the disk, or when the intermediate maps are lost. The map
 // must still belong to this cluster, be signed by its own voters, and not be older than any map that

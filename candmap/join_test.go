@@ -72,7 +72,7 @@ func TestJoin(t *testing.T) {
 func TestG7NodeThatSlept(t *testing.T) {
 	maps, envs := links(1, 1, 2, 3)
 	n := emptyNode(t)
-	if _, err := n.k.Create(t.Context(), envs[0], nil); err != nil {
+	if _, err := ct.Install(t.Context(), n.k, envs[0], nil); err != nil {
 		t.Fatal(err)
 	}
 	n.clock.Advance(candmap.TrustPeriod + time.Hour)
@@ -100,7 +100,7 @@ func TestG7NodeThatSlept(t *testing.T) {
 		if _, err := n.k.DeliverCommitted(t.Context(), envs[0], nil); cluster.CodeOf(err) != cluster.CodeNoMap {
 			t.Errorf("without a map: %v", err)
 		}
-		if _, err := n.k.Create(t.Context(), envs[0], nil); err != nil {
+		if _, err := ct.Install(t.Context(), n.k, envs[0], nil); err != nil {
 			t.Fatal(err)
 		}
 		n.clock.Advance(candmap.TrustPeriod + time.Hour)
@@ -115,7 +115,7 @@ func TestG7NodeThatSlept(t *testing.T) {
 	})
 	t.Run("local root decides", func(t *testing.T) {
 		n := emptyNode(t)
-		if _, err := n.k.Create(t.Context(), envs[0], nil); err != nil {
+		if _, err := ct.Install(t.Context(), n.k, envs[0], nil); err != nil {
 			t.Fatal(err)
 		}
 		n.clock.Advance(candmap.TrustPeriod + time.Hour)

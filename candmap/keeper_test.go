@@ -37,7 +37,7 @@ func newNode(t *testing.T, voters ...int) *node {
 	r := ct.Roster(1, 2, 3)
 	m := ct.Map(voters...)
 	m.Roster = r.Hash()
-	if _, err := n.k.Create(t.Context(), ct.Seal(m, voters...), ct.Docs(r)); err != nil {
+	if _, err := ct.Install(t.Context(), n.k, ct.Seal(m, voters...), ct.Docs(r)); err != nil {
 		t.Fatal(err)
 	}
 	n.take()

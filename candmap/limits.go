@@ -59,7 +59,4 @@ const (
 	// below feature level 9. The replicated state machine depends on this value, so it must never
 	// change.
 	MaxSkew = 2 * time.Second
-
-	// LeastLease is the shortest map lease that a cluster may be given.
-	LeastLease = MaxSkew
 )

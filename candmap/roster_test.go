@@ -51,7 +51,7 @@ func TestNextRosterSharesBuckets(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	whole, err := candmap.NewRoster(changed, nil)
+	whole, err := ct.BuildRoster(changed, nil)
 	if err != nil || whole.Hash() != next.Hash() || len(whole.Docs()) != len(next.Docs()) {
 		t.Errorf("the roster differs from a new one; %v", err)
 	}
@@ -75,7 +75,7 @@ func TestOneNodeMovesOneBucket(t *testing.T) {
 	nodes := make([]candmap.RosterNode, 300)
 	copy(nodes, old.Nodes())
 	nodes[17].Flags.Drained = true
-	next, err := candmap.NewRoster(nodes, nil)
+	next, err := ct.BuildRoster(nodes, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -113,7 +113,7 @@ func TestRosterFollows(t *testing.T) {
 		nodes := slices.Clone(before.Nodes())
 		nodes[13*round].Flags.Drained = true
 		nodes = slices.Delete(nodes, 7*round+1, 7*round+2)
-		want, err := candmap.NewRoster(nodes, nil)
+		want, err := ct.BuildRoster(nodes, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -154,7 +154,7 @@ func BenchmarkRosterFollows(b *testing.B) {
 	first := ct.Roster(ints(1000)...)
 	nodes := slices.Clone(first.Nodes())
 	nodes[17].Flags.Drained = true
-	next, err := candmap.NewRoster(nodes, nil)
+	next, err := ct.BuildRoster(nodes, nil)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -220,11 +220,11 @@ func TestBadRosters(t *testing.T) {
 	} {
 		nodes := []candmap.RosterNode{ct.RosterNode(1), ct.RosterNode(2)}
 		change(&nodes[0], &nodes[1])
-		if _, err := candmap.NewRoster(nodes, nil); cluster.CodeOf(err) != cluster.CodeBadFormat {
+		if _, err := ct.BuildRoster(nodes, nil); cluster.CodeOf(err) != cluster.CodeBadFormat {
 			t.Errorf("%s: %v, want bad_format", name, err)
 		}
 	}
-	if _, err := candmap.NewRoster(nil, nil); err == nil {
+	if _, err := ct.BuildRoster(nil, nil); err == nil {
 		t.Error("a roster of no nodes was made")
 	}
 }
@@ -232,7 +232,7 @@ func TestBadRosters(t *testing.T) {
 func TestSharedHostKeysAreAllowed(t *testing.T) {
 	a, b := ct.RosterNode(1), ct.RosterNode(2)
 	a.HostKeys = b.HostKeys
-	if _, err := candmap.NewRoster([]candmap.RosterNode{a, b}, nil); err != nil {
+	if _, err := ct.BuildRoster([]candmap.RosterNode{a, b}, nil); err != nil {
 		t.Errorf("machines of one image: %v", err)
 	}
 }

@@ -7,15 +7,12 @@ import (
 	"rolekey/cluster"
 )
 
-// NewRoster validates nodes and builds a roster with its encoded documents. If settings is nil, the
-// index has format 1. The nodes may be in any order. The slice is copied, but the data that its
-// elements point to is shared.
-func NewRoster(nodes []RosterNode, settings *Settings) (*Roster, error) {
-	return (*Roster)(nil).Next(nodes, settings)
-}
-
-// Next is like NewRoster, but reuses parts of the previous roster r, which may be nil. A roster is
-// encoded in groups of nodes, called buckets. Only the buckets with a changed node are encoded again.
+// Next validates nodes and builds a roster with its encoded documents. If settings is nil, the index has
+// format 1. The nodes may be in any order. The slice is copied, but the data that its elements point to
+// is shared.
+//
+// Next reuses parts of the previous roster r, which may be nil. A roster is encoded in groups of nodes,
+// called buckets. Only the buckets with a changed node are encoded again.
 func (r *Roster) Next(nodes []RosterNode, settings *Settings) (*Roster, error) {
 	nodes = sortedNodes(nodes)
 	var buckets [RosterBuckets][]RosterNode

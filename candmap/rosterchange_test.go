@@ -13,7 +13,7 @@ import (
 // newRoster makes a roster of format 2, as all clusters have.
 func newRoster(t *testing.T, name cluster.Name, nodes []candmap.RosterNode) *candmap.Roster {
 	t.Helper()
-	r, err := candmap.NewRoster(nodes, &candmap.Settings{Name: name})
+	r, err := ct.BuildRoster(nodes, &candmap.Settings{Name: name})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,7 +81,7 @@ func TestRosterChangeOfPins(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := k.Create(t.Context(), ct.Seal(m, 1, 2), ct.Docs(old)); err != nil {
+	if _, err := ct.Install(t.Context(), k, ct.Seal(m, 1, 2), ct.Docs(old)); err != nil {
 		t.Fatal(err)
 	}
 	m = ct.Next(m)
@@ -120,7 +120,7 @@ func TestDeliverRosterChange(t *testing.T) {
 		if !has {
 			docs = nil
 		}
-		if _, err := k.Create(t.Context(), ct.Seal(m, 1, 2), docs); err != nil {
+		if _, err := ct.Install(t.Context(), k, ct.Seal(m, 1, 2), docs); err != nil {
 			t.Fatal(err)
 		}
 		next := ct.Next(m)

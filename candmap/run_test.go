@@ -35,7 +35,7 @@ func virtual(t *testing.T, store *ct.Store, f func(v *virtualNode)) {
 		}
 		v.k = k
 		if k.View().Map == nil {
-			if _, err := k.Create(t.Context(), ct.Seal(ct.Map(1), 1), nil); err != nil {
+			if _, err := ct.Install(t.Context(), k, ct.Seal(ct.Map(1), 1), nil); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -15,7 +15,7 @@ var someAddress = cluster.MasterAddress{Address: netip.MustParsePrefix("192.0.2.
 
 // settled returns a roster of format 2, which has settings.
 func settled(t *testing.T, nodes ...int) *candmap.Roster {
-	r, err := candmap.NewRoster(ct.Roster(nodes...).Nodes(), &candmap.Settings{Name: "lab.test", Address: &someAddress})
+	r, err := ct.BuildRoster(ct.Roster(nodes...).Nodes(), &candmap.Settings{Name: "lab.test", Address: &someAddress})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,7 +29,7 @@ func TestSettingsRoundTrip(t *testing.T) {
 		Access: make([]byte, 2*candmap.MarkSize), Lock: &candmap.Lock{On: true, Generation: 1},
 	}
 	for _, s := range []*candmap.Settings{nil, full, {Name: "lab.test"}, {Name: "lab.test", Address: &someAddress}, {Name: "lab.test", Access: make([]byte, 2*candmap.MarkSize), Lock: &candmap.Lock{On: true, Generation: 1}}} {
-		r, err := candmap.NewRoster(ct.Roster(1, 2).Nodes(), s)
+		r, err := ct.BuildRoster(ct.Roster(1, 2).Nodes(), s)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -59,7 +59,7 @@ func TestSettingsAreValid(t *testing.T) {
 		"no address":         {Name: "lab.test", Address: &cluster.MasterAddress{Netdev: "eth0"}},
 		"address that is no": {Name: "lab.test", Address: &cluster.MasterAddress{Address: netip.MustParsePrefix("0.0.0.0/8"), Netdev: "eth0"}},
 	} {
-		if _, err := candmap.NewRoster(ct.Roster(1, 2).Nodes(), &s); cluster.CodeOf(err) != cluster.CodeBadFormat {
+		if _, err := ct.BuildRoster(ct.Roster(1, 2).Nodes(), &s); cluster.CodeOf(err) != cluster.CodeBadFormat {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

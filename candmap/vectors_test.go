@@ -94,7 +94,7 @@ func makeVectors(t *testing.T) vectors {
 func makeFullRoster(t *testing.T) *candmap.Roster {
 	nodes := slices.Clone(ct.Roster(1, 2, 3).Nodes())
 	nodes[0].Grants = cluster.Digest{3}
-	r, err := candmap.NewRoster(nodes, &candmap.Settings{
+	r, err := ct.BuildRoster(nodes, &candmap.Settings{
 		Name: "lab.test", Address: &someAddress, SSH: new(cluster.DefaultSSHSettings), CA: [][]byte{{1}}, Gossip: []cluster.Digest{{1}},
 		Access: make([]byte, candmap.MarkSize), Lock: &candmap.Lock{On: true, Generation: 1}, Grants: cluster.Digest{2},
 	})

@@ -85,7 +85,7 @@ func storeAndReplay(t *testing.T, history string, hasGrown bool) statecopy.End {
 	}
 
 	dir := t.TempDir()
-	ring, err := seal.Create(filepath.Join(dir, "keyring"), seal.Context{Cluster: cluster.NewUUID(), Node: cluster.NewUUID(), Incarnation: 1})
+	ring, err := seal.Ensure(filepath.Join(dir, "keyring"), seal.Context{Cluster: cluster.NewUUID(), Node: cluster.NewUUID(), Incarnation: 1})
 	must(err)
 	store, err := consensus.OpenStore(consensus.StoreConfig{Path: filepath.Join(dir, "raft.db"), Sealer: ring})
 	must(err)

@@ -35,7 +35,7 @@ func (m *candidate) followLock(ctx context.Context) error {
 		credential := m.d.tpm.State().Status
 		done := m.lockFollowed.Load()
 		if s, err := m.known(); err == nil && (done == nil || credential != doneTPM || !reflect.DeepEqual(nodekeys.LockOrder(s), *done)) {
-			_ = task.Pause(ctx, lockDelay) // if ctx is done, m.lock returns the error
+			_ = wake.Pause(ctx, lockDelay, nil) // if ctx is done, m.lock returns the error
 			if o, err := m.lock(ctx); err == nil {
 				m.lockFollowed.Store(&o)
 				doneTPM = credential

@@ -160,7 +160,7 @@ func (d *Daemon) follow(ctx context.Context) error {
 			if d.describeDamage() == "" {
 				// Retry after a delay. Damaged files do not heal by themselves, so for them wait for a
 				// change instead.
-				_ = task.Pause(ctx, retryStart)
+				_ = wake.Pause(ctx, retryStart, nil)
 				continue
 			}
 		}

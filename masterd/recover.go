@@ -9,7 +9,6 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/statecopy"
-	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/masterd/bootstrap"
 	"rolekey/masterd/consensus"
@@ -198,7 +197,7 @@ func (d *Daemon) stateReader(ctx context.Context) (read recovery.StateReader, en
 		default:
 		}
 
-		if err := task.Pause(ctx, candidatePoll); err != nil {
+		if err := wake.Pause(ctx, candidatePoll, nil); err != nil {
 			return nil, nil, err
 		}
 	}

@@ -80,7 +80,7 @@ func (m *candidate) findStall() *stall.Report {
 func (m *candidate) watchStall(ctx context.Context) error {
 	var last obstacle
 	var since, asked time.Time
-	for task.Pause(ctx, wake.Align(time.Second)) == nil {
+	for wake.Pause(ctx, wake.Align(time.Second), nil) == nil {
 		switch now := m.readObstacle(); {
 		case now != last:
 			last = now
@@ -218,7 +218,7 @@ func runUnlessStalled[T any](ctx context.Context, m *candidate, request func(con
 	defer cancel(nil)
 
 	watcher.Go(func() {
-		for pause := stallLimit; task.Pause(ctx, pause) == nil; pause = time.Second {
+		for pause := stallLimit; wake.Pause(ctx, pause, nil) == nil; pause = time.Second {
 			if report := m.findStall(); report != nil {
 				cancel(report.Refuse(outcome))
 				return

@@ -41,7 +41,7 @@ func (m *candidate) watchVacancy(ctx context.Context) error {
 		if m.hasMaster() {
 			m.masterSeen.Store(new(time.Now()))
 		}
-		if err := task.Pause(ctx, wake.Align(time.Second)); err != nil {
+		if err := wake.Pause(ctx, wake.Align(time.Second), nil); err != nil {
 			return err
 		}
 	}

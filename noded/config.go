@@ -37,7 +37,7 @@ type Config struct {
 	Addresses []netip.Addr
 	Ports     cluster.Ports // fields that are zero default to cluster.DefaultPorts
 	LogLevel  zapcore.Level
-	SSH       SSHConfig
+	SSH       sshd.Overrides
 	// MetricsAddress is the address that serves /metrics, /healthz and /readyz. The zero value disables
 	// them.
 	MetricsAddress netip.AddrPort
@@ -71,29 +71,6 @@ type Config struct {
 	listMachineAddresses func() ([]netip.Addr, error) // lists this machine's IP addresses
 }
 
-// SSHConfig overrides the SSH account and file locations that noded would otherwise determine itself,
-// mostly by querying sshd.
-type SSHConfig struct {
-	// The file in which noded maintains root's authorized keys. By default noded asks sshd which file it
-	// reads.
-	AuthorizedKeys string `toml:"authorized_keys"`
-	// The file in which noded maintains the host keys of the nodes. The default is ".ssh/known_hosts" in the
-	// home directory of "ssh.user".
-	KnownHosts string `toml:"known_hosts"`
-	// The account whose SSH files noded maintains. The default is root, or the daemon's own user if it does
-	// not run as root, as in a test cluster. If the setting is deleted or names no existing account, a node
-	// keeps the account that last worked; to return to root, set "root".
-	User string `toml:"user"`
-	// The home directory of the account in "ssh.user", if it differs from the one in the user database.
-	Home string `toml:"home"`
-	// The files that hold sshd's public host keys. By default noded asks sshd.
-	HostKeys []string `toml:"host_keys"`
-	// The path of the sshd program. The default is /usr/sbin/sshd.
-	SSHD string `toml:"sshd"`
-	// The configuration file of sshd, if it is not sshd's default.
-	SSHDConfig string `toml:"sshd_config"`
-}
-
 // file is the structure into which noded.toml is decoded.
 type file struct {
 	// The IP addresses on which the daemon listens and from which it connects. By default it listens on all
@@ -111,7 +88,7 @@ type file struct {
 	// else to all addresses.
 	MetricsClients strictoml.Networks `toml:"metrics_clients"`
 	Ports          filePorts          `toml:"ports"`
-	SSH            SSHConfig          `toml:"ssh"`
+	SSH            sshd.Overrides     `toml:"ssh"`
 }
 
 type filePorts struct {
@@ -196,11 +173,11 @@ func (c *Config) complete() error {
 	if !c.Ports.Valid() {
 		return errors.New("ports: one port is used twice")
 	}
-	return sshd.Overrides(c.SSH).Check()
+	return c.SSH.Check()
 }
 
 func (c *Config) sshd() sshd.Config {
-	return sshd.Config{Paths: c.Paths, Overrides: sshd.Overrides(c.SSH), Addresses: c.Addresses, Port: c.Ports.SSH, FixedPort: !c.askSSHPort, Log: c.Log}
+	return sshd.Config{Paths: c.Paths, Overrides: c.SSH, Addresses: c.Addresses, Port: c.Ports.SSH, FixedPort: !c.askSSHPort, Log: c.Log}
 }
 
 // setDefaultDependencies sets unset dependencies, such as Listen and ReloadSSHD, to their real implementations.

@@ -24,7 +24,7 @@ import (
 func (w *world) order(h *host, o rpc.SSHKeyOrder) (rpc.CandidateKeys, error) {
 	w.t.Helper()
 	var keys rpc.CandidateKeys
-	err := w.call(h.member().id.Node, rpc.MethodKeyCreate, "", rpc.KeyCreateRequest{Incarnation: 1, SSHKey: &o}, &keys)
+	err := w.call(h.member().id.Node, rpc.MethodKeyCreate, "", rpc.KeyCreateRequest{Incarnation: 1, SSHSetup: true, SSHKey: &o}, &keys)
 	return keys, err
 }
 
@@ -293,22 +293,16 @@ func (l *sharedLog) String() string {
 }
 
 // The master says whether there is to be an SSH key: right after that was
-// changed, the map still tells the opposite. A master that does not say leaves
-// it to the map.
+// changed, the map still tells the opposite.
 func TestKeyCreateSSHSetup(t *testing.T) {
 	t.Parallel()
-	yes, no := true, false
 	for name, c := range map[string]struct {
-		order  *bool
-		inMap  bool
-		expect bool
+		order, inMap bool
 	}{
-		"on":              {&yes, true, true},
-		"off":             {&no, false, false},
-		"switched on":     {&yes, false, true},
-		"switched off":    {&no, true, false},
-		"not told, as on": {nil, true, true},
-		"not told, off":   {nil, false, false},
+		"on":           {true, true},
+		"off":          {false, false},
+		"switched on":  {true, false},
+		"switched off": {false, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -323,8 +317,8 @@ func TestKeyCreateSSHSetup(t *testing.T) {
 			if err := w.call(id, rpc.MethodKeyCreate, "", rpc.KeyCreateRequest{Incarnation: 1, SSHSetup: c.order}, &keys); err != nil {
 				t.Fatal(err)
 			}
-			if _, present := h.d.keys.Newest(nil); present != c.expect || (len(keys.SSH) == 1) != c.expect {
-				t.Errorf("a key is there: %v, and told: %v; want %v", present, keys.SSH, c.expect)
+			if _, present := h.d.keys.Newest(nil); present != c.order || (len(keys.SSH) == 1) != c.order {
+				t.Errorf("a key is there: %v, and told: %v; want %v", present, keys.SSH, c.order)
 			}
 		})
 	}

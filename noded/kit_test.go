@@ -27,6 +27,7 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/internal/testing/memnet"
 	"rolekey/internal/testing/waittest"
+	"rolekey/noded/sshd"
 	"rolekey/noded/sshdtest"
 	"rolekey/rpc"
 )
@@ -71,7 +72,7 @@ func newHost(t *testing.T) *host {
 	root := t.TempDir()
 	h.cfg = Config{
 		Paths: paths.Layout{Root: root}, Addresses: []netip.Addr{addr}, Log: zaptest.NewLogger(t, zaptest.Level(zap.WarnLevel)),
-		SSH: SSHConfig{
+		SSH: sshd.Overrides{
 			AuthorizedKeys: filepath.Join(root, "root/.ssh/authorized_keys"), KnownHosts: filepath.Join(root, "root/.ssh/known_hosts"),
 			HostKeys: []string{filepath.Join(root, "host.pub")}, SSHD: filepath.Join(root, "sshd"),
 		},

@@ -28,15 +28,15 @@ import (
 // Query parameters can also request the pending background work, and checks of the clock and the
 // address.
 func (d *Daemon) serveStatus(ctx context.Context, _ *struct{}) (any, error) {
-	var r rpc.StatusReply
+	var work []pending.Work
 	var wg task.Fanout
 	if rpc.LocalQuery(ctx, pending.Query) != "" {
 		// Run concurrently with readCheckedStatus, since both have to wait for masterd.
-		wg.Go(func() { r.Pending = d.listPending(ctx) })
+		wg.Go(func() { work = d.listPending(ctx) })
 	}
-	var err error
-	r.LocalStatusReply, r.Findings, err = d.readCheckedStatus(ctx)
+	r, err := d.readCheckedStatus(ctx)
 	wg.Wait()
+	r.Pending = work
 
 	if m := d.runningMember(); m != nil {
 		r.ClusterName = readClusterName(m.view())
@@ -58,26 +58,26 @@ func (d *Daemon) serveStatus(ctx context.Context, _ *struct{}) (any, error) {
 }
 
 // readCheckedStatus is like readStatus, but also reports an unwritable authorized keys file or a faulty
-// SSH account as a problem. The second result lists the problems as findings.
-func (d *Daemon) readCheckedStatus(ctx context.Context) (s rpc.LocalStatusReply, found finding.List, err error) {
-	s, err = d.readStatus(ctx)
+// SSH account as a problem. It also lists the problems as findings.
+func (d *Daemon) readCheckedStatus(ctx context.Context) (rpc.LocalStatusReply, error) {
+	s, err := d.readStatus(ctx)
 	if s.Problem != "" {
-		found = describeErrors("node-problem", s.Problem)
+		s.Findings = describeErrors("node-problem", s.Problem)
 	}
 
 	m := d.runningMember()
 	if err != nil || m == nil || s.State != "member" {
-		return s, found, err
+		return s, err
 	}
 
 	if err := m.checkKeyFiles(ctx); err != nil {
-		found = append(found, describeError("cannot-write", err.Error(), finding.RunOnNode("", "noded check").WithCondition("for the remedy")))
-		s.Problem = strings.Join(formatProblems(found), "; also, ")
+		s.Findings = append(s.Findings, describeError("cannot-write", err.Error(), finding.RunOnNode("", "noded check").WithCondition("for the remedy")))
+		s.Problem = strings.Join(formatProblems(s.Findings), "; also, ")
 	} else if faults := m.sshd.ListAccountFaults(); len(faults) > 0 && sshd.Managed(m.view()) {
-		found = append(found, describeErrors("node-problem", faults.JoinTexts())...)
-		s.Problem = strings.Join(formatProblems(found), "; also, ")
+		s.Findings = append(s.Findings, describeErrors("node-problem", faults.JoinTexts())...)
+		s.Problem = strings.Join(formatProblems(s.Findings), "; also, ")
 	}
-	return s, found, nil
+	return s, nil
 }
 
 // readStatus returns the membership of this node, and its problems.
@@ -228,7 +228,7 @@ func (d *Daemon) showStatus(ctx context.Context) error {
 			news = m.news.Wait()
 		}
 
-		if reply, _, err := d.readCheckedStatus(ctx); err != nil {
+		if reply, err := d.readCheckedStatus(ctx); err != nil {
 			d.log.Warn("cannot find out where this node stands", zap.Error(err))
 		} else if line := statusLine(reply); line != shown {
 			shown = line

@@ -18,7 +18,7 @@ func TestStatusNamesTheCluster(t *testing.T) {
 	for _, name := range []cluster.Name{"dev.example", "renamed.example"} {
 		w.settle(candmap.Settings{Name: name}, func(*candmap.Map) {})
 		w.mustPush(h.member().id.Node)
-		var s rpc.StatusReply
+		var s rpc.LocalStatusReply
 		if err := h.local.Do(t.Context(), http.MethodGet, rpc.LocalStatus, nil, &s); err != nil {
 			t.Fatal(err)
 		}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"rolekey/candmap"
+	"rolekey/candmap/candmaptest"
 	"rolekey/cluster"
 	"rolekey/internal/finding/textform"
 	"rolekey/pki"
@@ -124,7 +125,7 @@ func (w *world) issueCSR(kind pki.Kind, n candmap.RosterNode, csr []byte) ([]byt
 // of the one before.
 func (w *world) publish(m *candmap.Map) candmap.Envelope {
 	w.t.Helper()
-	roster, err := candmap.NewRoster(w.nodes, w.settings)
+	roster, err := candmaptest.BuildRoster(w.nodes, w.settings)
 	w.check(err)
 	m.Roster, m.Issued = roster.Hash(), candmap.Stamp(time.Now().Add(w.ahead))
 	slices.SortFunc(m.Candidates, func(a, b candmap.Candidate) int { return slices.Compare(a.UUID[:], b.UUID[:]) })
@@ -245,7 +246,7 @@ func (w *world) promote(h *host, voter bool) {
 	w.t.Helper()
 	id := h.member().id.Node
 	var keys rpc.CandidateKeys
-	req := rpc.KeyCreateRequest{Incarnation: 1}
+	req := rpc.KeyCreateRequest{Incarnation: 1, SSHSetup: true}
 	if err := w.call(id, rpc.MethodKeyCreate, "", req, &keys); err != nil {
 		w.t.Fatal(err)
 	}

@@ -8,13 +8,6 @@ import (
 	"rolekey/cluster"
 )
 
-// GenerateSigningKey returns a new Ed25519 key for signing maps.
-//
-// Deprecated: Use [ed25519.GenerateKey].
-func GenerateSigningKey() (ed25519.PublicKey, ed25519.PrivateKey, error) {
-	return ed25519.GenerateKey(nil)
-}
-
 // ProvePossession returns a signature by which a node proves that it holds the private signing key. The
 // signature covers the public key, the cluster's id, the node and its incarnation.
 func ProvePossession(key ed25519.PrivateKey, id cluster.UUID, node cluster.NodeID, incarnation uint64) ([]byte, error) {

@@ -14,8 +14,7 @@ type KeyCreateRequest struct {
 	Certificate []byte `json:"certificate"` // client certificate in DER; empty if not issued yet
 
 	// SSHSetup specifies whether the cluster manages SSH, in which case the node needs an SSH key.
-	// Older masters leave it nil; the node then assumes true if the map contains SSH keys.
-	SSHSetup *bool `json:"ssh_setup,omitempty"`
+	SSHSetup bool `json:"ssh_setup"`
 
 	// SSHKey specifies which SSH key the node must have. It is nil below feature level 3, which means a
 	// key of the default type that belongs to this node alone.

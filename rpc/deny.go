@@ -4,9 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/cluster"
 	"rolekey/internal/finding"
-	"rolekey/internal/pending"
 )
 
 // LocalDeny is the path on noded's socket for locking a person out of this node. POST takes a
@@ -45,21 +43,5 @@ type DenyReply struct {
 	Problems []string `json:"problems"`
 
 	// Findings repeats Problems in structured form.
-	Findings finding.List `json:"findings,omitempty"`
-}
-
-// StatusReply is the reply to LocalStatus. It extends LocalStatusReply with further fields. A separate
-// type is needed because LocalStatusReply must remain comparable with ==, and so cannot hold slices.
-type StatusReply struct {
-	LocalStatusReply
-	ClusterName cluster.Name `json:"cluster_name,omitempty"` // absent while the node has no roster
-	SSHAccount  string       `json:"ssh_account,omitempty"`  // account to which people log in; empty if unknown
-	Denied      []Denial     `json:"denied,omitempty"`
-
-	// Pending is the work that this machine's daemons have yet to do. It is absent unless the request
-	// has the parameter pending=1.
-	Pending []pending.Work `json:"pending,omitzero"`
-
-	// Findings repeats LocalStatusReply.Problem in structured form.
 	Findings finding.List `json:"findings,omitempty"`
 }

@@ -7,6 +7,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/pending"
 	"rolekey/internal/remaining"
 	"rolekey/internal/startfiles"
@@ -188,6 +189,17 @@ type LocalStatusReply struct {
 	// MasterAddress is the primary address of the node that is the master. It is not the cluster
 	// address, which moves with the master role.
 	MasterAddress netip.Addr `json:"master_address,omitzero"`
+
+	ClusterName cluster.Name `json:"cluster_name,omitempty"` // absent while the node has no roster
+	SSHAccount  string       `json:"ssh_account,omitempty"`  // account to which people log in; empty if unknown
+	Denied      []Denial     `json:"denied,omitempty"`
+
+	// Pending is the work that this machine's daemons have yet to do. It is absent unless the request
+	// has the parameter pending=1.
+	Pending []pending.Work `json:"pending,omitzero"`
+
+	// Findings repeats Problem in structured form.
+	Findings finding.List `json:"findings,omitempty"`
 }
 
 // LocalViewReply is what masterd needs to know about the cluster. noded, which runs

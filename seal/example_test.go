@@ -16,7 +16,7 @@ func ExampleKeyring() {
 		panic(err)
 	}
 	defer os.RemoveAll(dir)
-	keys, err := seal.Create(filepath.Join(dir, "keyring"), seal.Context{
+	keys, err := seal.Ensure(filepath.Join(dir, "keyring"), seal.Context{
 		Cluster: cluster.UUID{0: 0xc1, 6: 0x40, 8: 0x80}, Node: cluster.NodeID{0: 0xa1, 6: 0x40, 8: 0x80}, Incarnation: 1,
 	})
 	if err != nil {

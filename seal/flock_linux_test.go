@@ -36,14 +36,9 @@ func breakFlock(t *testing.T) {
 // Without the lock, two processes could each create a keyring, and one would lose its key.
 func TestNoKeyringWithoutFolderLock(t *testing.T) {
 	breakFlock(t)
-	for name, makeKeyring := range map[string]func(string, Context) (*Keyring, error){
-		"Create": Create,
-		"Ensure": func(path string, ctx Context) (*Keyring, error) { return Ensure(path, ctx) },
-	} {
-		path := filepath.Join(t.TempDir(), "keyring")
-		_, err := makeKeyring(path, ours)
-		if exists := atomicfile.Exists(path); exists || !errors.Is(err, unix.ENOLCK) {
-			t.Errorf("%s: got %v and a file: %t, want %v and none", name, err, exists, unix.ENOLCK)
-		}
+	path := filepath.Join(t.TempDir(), "keyring")
+	_, err := Ensure(path, ours)
+	if exists := atomicfile.Exists(path); exists || !errors.Is(err, unix.ENOLCK) {
+		t.Errorf("got %v and a file: %t, want %v and none", err, exists, unix.ENOLCK)
 	}
 }

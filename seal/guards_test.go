@@ -41,7 +41,7 @@ func TestG9RecordsRepeatNoNonce(t *testing.T) {
 
 func TestCreateNeedsClusterAndNode(t *testing.T) {
 	for _, ctx := range []Context{{Cluster: uuidA}, {Node: uuidB}} {
-		if _, err := Create(filepath.Join(t.TempDir(), "keyring"), ctx); err == nil {
+		if _, err := Ensure(filepath.Join(t.TempDir(), "keyring"), ctx); err == nil {
 			t.Errorf("%v: got a keyring, want an error", ctx)
 		}
 	}
@@ -85,11 +85,11 @@ func TestTemporaryFileCannotBeRemoved(t *testing.T) {
 		}
 	}
 
-	if _, err := Open(path, ours); err == nil {
+	if _, err := OpenLocked(path, ours, LockKey{}); err == nil {
 		t.Error("Open: got a keyring, want an error")
 	}
-	if _, err := Create(other, ours); err == nil {
-		t.Error("Create: got a keyring, want an error")
+	if _, err := Ensure(other, ours); err == nil {
+		t.Error("Ensure: got a keyring, want an error")
 	}
 	if err := k.SealFile(other, "p", cluster.NewSecret([]byte("x"))); err == nil {
 		t.Error("SealFile: got success, want an error")

@@ -24,21 +24,6 @@ type Keyring struct {
 	fs   atomicfile.FS // file system override for tests; nil otherwise
 }
 
-// Create makes a keyring with one new key, and returns once it is on disk. It fails
-// if anything exists at path.
-func Create(path string, ctx Context) (*Keyring, error) {
-	unlock, err := lockDir(path)
-	if err != nil {
-		return nil, fmt.Errorf("create keyring: %w", err)
-	}
-	defer unlock()
-	k, err := create(path, ctx)
-	if err != nil {
-		return nil, fmt.Errorf("create keyring %s: %w", path, err)
-	}
-	return k, nil
-}
-
 func create(path string, ctx Context) (*Keyring, error) {
 	if err := ctx.check(); err != nil {
 		return nil, err
@@ -64,12 +49,11 @@ func create(path string, ctx Context) (*Keyring, error) {
 	return k, nil
 }
 
-// Open reads the keyring at path, which must have been created for ctx. If the file is missing, Open
-// returns ErrKeyringMissing and creates nothing. If the file is encrypted with a LockKey, Open returns
+// OpenLocked reads the keyring at path, which must have been created for ctx. If the file is missing, it
+// returns ErrKeyringMissing and creates nothing. If the file is encrypted and key is zero, it returns
 // ErrLocked.
-func Open(path string, ctx Context) (*Keyring, error) { return OpenLocked(path, ctx, LockKey{}) }
-
-// OpenLocked is like Open, but decrypts a locked keyring with key. It returns ErrWrongLockKey if the
+//
+// Otherwise OpenLocked decrypts a locked keyring with key. It returns ErrWrongLockKey if the
 // keyring was locked with a different key. If the keyring is not locked, key is ignored and the keyring
 // stays unlocked.
 func OpenLocked(path string, ctx Context, key LockKey) (*Keyring, error) {

@@ -47,7 +47,7 @@ func encodeRing(k *Keyring) []byte { return encodeKeyring(k.ctx, k.keys.Load(), 
 func newRing(t *testing.T) (*Keyring, string) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "keyring")
-	k, err := Create(path, ours)
+	k, err := Ensure(path, ours)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +63,7 @@ func TestCreateThenOpen(t *testing.T) {
 	}
 	before := readFile(t, path)
 	for name, reopen := range map[string]func() (*Keyring, error){
-		"Open":   func() (*Keyring, error) { return Open(path, ours) },
+		"Open":   func() (*Keyring, error) { return OpenLocked(path, ours, LockKey{}) },
 		"Ensure": func() (*Keyring, error) { return Ensure(path, ours, path) },
 	} {
 		again, err := reopen()
@@ -83,7 +83,7 @@ func TestOpenRemovesLeftover(t *testing.T) {
 	_, path := newRing(t)
 	temp := atomicfile.TempName(path)
 	writeFile(t, temp, readFile(t, path))
-	if _, err := Open(path, ours); err != nil {
+	if _, err := OpenLocked(path, ours, LockKey{}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Lstat(temp); !errors.Is(err, fs.ErrNotExist) {
@@ -102,9 +102,6 @@ func TestCreateNeverReplaces(t *testing.T) {
 		path := filepath.Join(dir, name)
 		if err := prepare(path); err != nil {
 			t.Fatal(err)
-		}
-		if _, err := Create(path, ours); !errors.Is(err, fs.ErrExist) {
-			t.Errorf("%s: Create: got %v", name, err)
 		}
 		if _, err := Ensure(path, ours); err == nil {
 			t.Errorf("%s: Ensure made a keyring", name)
@@ -160,7 +157,7 @@ func TestEnsureRefusesToOrphan(t *testing.T) {
 
 func TestOpenMissing(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "keyring")
-	if _, err := Open(path, ours); !errors.Is(err, ErrKeyringMissing) {
+	if _, err := OpenLocked(path, ours, LockKey{}); !errors.Is(err, ErrKeyringMissing) {
 		t.Fatalf("got %v", err)
 	}
 }
@@ -191,7 +188,7 @@ func TestOpenDamaged(t *testing.T) {
 	}
 	check("one more byte", append(bytes.Clone(good), '\n'))
 	writeFile(t, path, good[:len(good)-1])
-	if _, err := Open(path, ours); !errors.Is(err, ErrKeyringDamaged) {
+	if _, err := OpenLocked(path, ours, LockKey{}); !errors.Is(err, ErrKeyringDamaged) {
 		t.Fatalf("Open: got %v", err)
 	}
 	if _, err := Ensure(path, ours); !errors.Is(err, ErrKeyringDamaged) {
@@ -248,11 +245,11 @@ func manyKeys(n byte) string {
 func TestOpenForeign(t *testing.T) {
 	_, path := newRing(t)
 	for _, ctx := range []Context{{uuidC, uuidB, 1}, {uuidA, uuidC, 1}, {uuidA, uuidB, 2}} {
-		if _, err := Open(path, ctx); !errors.Is(err, ErrKeyringForeign) {
+		if _, err := OpenLocked(path, ctx, LockKey{}); !errors.Is(err, ErrKeyringForeign) {
 			t.Errorf("%v: got %v", ctx, err)
 		}
 	}
-	if _, err := Open(path, Context{}); err == nil {
+	if _, err := OpenLocked(path, Context{}, LockKey{}); err == nil {
 		t.Error("no context: want an error")
 	}
 }
@@ -263,18 +260,18 @@ func TestOpenUnsafeFile(t *testing.T) {
 	if err := os.Symlink(path, link); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Open(link, ours); err == nil {
+	if _, err := OpenLocked(link, ours, LockKey{}); err == nil {
 		t.Error("symbolic link: want an error")
 	}
 	if err := os.Chmod(path, 0o640); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Open(path, ours); err == nil || !strings.Contains(err.Error(), "chmod 0600") {
+	if _, err := OpenLocked(path, ours, LockKey{}); err == nil || !strings.Contains(err.Error(), "chmod 0600") {
 		t.Errorf("readable by the group: got %v", err)
 	}
 	big := path + "-big"
 	writeFile(t, big, make([]byte, maxKeyringFile+1))
-	if _, err := Open(big, ours); !errors.Is(err, ErrTooLarge) || !errors.Is(err, ErrKeyringDamaged) {
+	if _, err := OpenLocked(big, ours, LockKey{}); !errors.Is(err, ErrTooLarge) || !errors.Is(err, ErrKeyringDamaged) {
 		t.Errorf("too large: got %v", err)
 	}
 }
@@ -287,7 +284,7 @@ func TestRotate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	again, err := Open(path, ours)
+	again, err := OpenLocked(path, ours, LockKey{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -328,7 +325,7 @@ func TestRotateIsBounded(t *testing.T) {
 	if _, err := k.Rotate(); err == nil {
 		t.Fatal("a keyring that would not open again was written")
 	}
-	if again, err := Open(path, ours); err != nil || len(again.Keys()) != maxKeys {
+	if again, err := OpenLocked(path, ours, LockKey{}); err != nil || len(again.Keys()) != maxKeys {
 		t.Fatalf("got %v", err)
 	}
 }

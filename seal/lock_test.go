@@ -113,7 +113,7 @@ func TestOpenLockedKeyring(t *testing.T) {
 	temp := atomicfile.TempName(path)
 	writeFile(t, temp, []byte("keys in clear"))
 	for name, open := range map[string]func() (*Keyring, error){
-		"Open":   func() (*Keyring, error) { return Open(path, ours) },
+		"Open":   func() (*Keyring, error) { return OpenLocked(path, ours, LockKey{}) },
 		"Ensure": func() (*Keyring, error) { return Ensure(path, ours, path) },
 	} {
 		if _, err := open(); !errors.Is(err, ErrLocked) || !strings.Contains(err.Error(), lock.ID().String()) {

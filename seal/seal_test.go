@@ -187,7 +187,7 @@ func TestKeyOf(t *testing.T) {
 // TestG6NothingPrintsKeys prints everything that holds a key, alone and inside
 // another value, with every verb.
 func TestG6NothingPrintsKeys(t *testing.T) {
-	k, err := Create(filepath.Join(t.TempDir(), "keyring"), ours)
+	k, err := Ensure(filepath.Join(t.TempDir(), "keyring"), ours)
 	if err != nil {
 		t.Fatal(err)
 	}

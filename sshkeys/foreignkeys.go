@@ -22,7 +22,8 @@ type ForeignKey struct {
 	Expires    time.Time // time after which sshd refuses the line; zero if never or unknown
 
 	// Unrestricted is true if the key is certain to allow a login without limits on origin, time or
-	// command; see UnrestrictedKeys.
+	// command, even after the machine has left all clusters. It is false for Rolekey's own keys, weak keys
+	// and unusually encoded keys.
 	Unrestricted bool
 
 	// From lists the addresses in the line's from= option. It is nil if the option is absent or

@@ -25,16 +25,9 @@ type PersonLine struct {
 	text string
 }
 
-// PersonLines returns the administrators' lines in the authorized_keys block of cluster id. zone is
-// sshd's time zone, used for expiry times without a Z suffix. Lines whose expiry time cannot be parsed
-// are skipped.
-func PersonLines(content []byte, id cluster.UUID, zone *time.Location) []PersonLine {
-	return Owner{Cluster: id}.ListPersonLines(content, zone)
-}
-
 // ListPersonLines returns the administrators' lines that cluster o manages in an authorized_keys file.
-// It is like PersonLines, but if o.Listed is set, it also finds lines that were moved out of the
-// cluster's block.
+// If o.Listed is set, it also finds lines that were moved out of the cluster's block. zone is sshd's time
+// zone, used for expiry times without a Z suffix. Lines whose expiry time cannot be parsed are skipped.
 func (o Owner) ListPersonLines(content []byte, zone *time.Location) (found []PersonLine) {
 	for _, e := range o.readOwnEntries(content) {
 		p := PersonLine{Name: PersonOf(e.comment), Key: e.key, From: e.findValue("from"), text: e.text}
@@ -99,20 +92,6 @@ func KeptClusters(content []byte) []cluster.UUID {
 
 // commonRSABits is the size of many older RSA keys, which every sshd accepts by default.
 const commonRSABits = 2048
-
-// UnrestrictedKeys returns the keys in an authorized_keys file that are certain to still allow a login
-// after the machine has left all clusters. It omits Rolekey's own keys. It also omits keys that might
-// not work when needed: weak keys, unusually encoded keys, and keys with options that restrict their
-// origin, lifetime or command.
-func UnrestrictedKeys(content []byte) []cluster.SSHKey {
-	var found []cluster.SSHKey
-	for raw := range bytes.Lines(content) {
-		if e, ok := readEntry(raw); ok && e.isUnrestricted() {
-			found = append(found, e.key)
-		}
-	}
-	return found
-}
 
 func (e keyEntry) isUnrestricted() bool {
 	limited := slices.ContainsFunc(e.options, func(o string) bool { return !plainOptions[strings.ToLower(o)] })

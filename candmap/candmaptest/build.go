@@ -10,6 +10,7 @@ package candmaptest
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"crypto/ed25519"
 	"encoding/binary"
 	"fmt"
@@ -200,7 +201,7 @@ func Roster(nodes ...int) *candmap.Roster {
 	for _, n := range nodes {
 		list = append(list, RosterNode(n))
 	}
-	r, err := candmap.NewRoster(list, nil)
+	r, err := BuildRoster(list, nil)
 	must(err)
 	return r
 }
@@ -217,4 +218,14 @@ func must(err error) {
 	if err != nil {
 		panic(err)
 	}
+}
+
+// BuildRoster returns a roster that has no predecessor.
+func BuildRoster(nodes []candmap.RosterNode, settings *candmap.Settings) (*candmap.Roster, error) {
+	return (*candmap.Roster)(nil).Next(nodes, settings)
+}
+
+// Install gives k its first map, as if a join token had named that map.
+func Install(ctx context.Context, k *candmap.Keeper, first candmap.Envelope, docs [][]byte) (candmap.Ack, error) {
+	return k.Join(ctx, first, first.Hash(), nil, docs)
 }

@@ -100,7 +100,7 @@ func (fl *fleet) keeper() *candmap.Keeper {
 	if err != nil {
 		fl.t.Fatal(err)
 	}
-	if _, err := k.Create(fl.t.Context(), fl.env, ct.Docs(fl.roster)); err != nil {
+	if _, err := ct.Install(fl.t.Context(), k, fl.env, ct.Docs(fl.roster)); err != nil {
 		fl.t.Fatal(err)
 	}
 	return k

@@ -292,7 +292,7 @@ func TestSeveralAddresses(t *testing.T) {
 			node.Addresses = []netip.Addr{ct.Addr(n), at(n)}
 			list = append(list, node)
 		}
-		r, err := candmap.NewRoster(list, nil)
+		r, err := ct.BuildRoster(list, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -42,7 +42,7 @@ func realNode(t *testing.T, env candmap.Envelope, r *candmap.Roster, n int, news
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := k.Create(t.Context(), env, ct.Docs(r)); err != nil {
+	if _, err := ct.Install(t.Context(), k, env, ct.Docs(r)); err != nil {
 		t.Fatal(err)
 	}
 	self := r.Node(ct.NodeID(n))
@@ -75,7 +75,7 @@ func TestRealSockets(t *testing.T) {
 		node.Ports.Gossip = freePort(t, node.Addresses[0])
 		nodes = append(nodes, node)
 	}
-	r, err := candmap.NewRoster(nodes, nil)
+	r, err := ct.BuildRoster(nodes, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

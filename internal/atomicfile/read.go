@@ -39,10 +39,10 @@ func ReadSmall(path string) ([]byte, error) {
 // plain holds the flags for opening a file that another user may have created.
 const plain = syscall.O_NOFOLLOW | syscall.O_NONBLOCK
 
-// ReadPlain is like [ReadFileStart], for a file that another user may have created. It refuses a symbolic
+// ReadPlain is like [ReadFile], for a file that another user may have created. It refuses a symbolic
 // link, and does not block on a named pipe.
 func ReadPlain(path string, limit int64) ([]byte, error) {
-	return ReadPlainStart(path, limit)
+	return readPath(path, plain, func(f *os.File) ([]byte, error) { return bounded.ReadAll(f, path, limit) })
 }
 
 // ReadPlainStart is like [ReadPlain], but returns the first limit bytes of a longer file.

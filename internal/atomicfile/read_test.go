@@ -29,7 +29,7 @@ func createFile(t *testing.T, text string) string {
 
 func TestLongFileIsRefused(t *testing.T) {
 	path := createFile(t, "12345")
-	for name, read := range map[string]reader{"ReadFile": ReadFile} {
+	for name, read := range map[string]reader{"ReadFile": ReadFile, "ReadPlain": ReadPlain} {
 		if text, err := read(path, 5); string(text) != "12345" || err != nil {
 			t.Errorf("%s at the limit: %q, %v", name, text, err)
 		}

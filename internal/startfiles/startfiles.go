@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"rolekey/internal/finding"
-	"rolekey/internal/task"
+	"rolekey/internal/wake"
 )
 
 // The requests on masterd's Unix socket that check and repair its startup files.
@@ -117,7 +117,7 @@ func findFailures(ctx context.Context, files []File) []failure {
 		if len(failures) == 0 || try == tries {
 			return failures
 		}
-		if err := task.Pause(ctx, pause); err != nil {
+		if err := wake.Pause(ctx, pause, nil); err != nil {
 			return failures
 		}
 		files = again

@@ -4,6 +4,8 @@ import (
 	"context"
 	"math/rand/v2"
 	"time"
+
+	"rolekey/internal/wake"
 )
 
 // Backoff describes exponential backoff: the delay starts at First and doubles up to Max. It holds no
@@ -31,7 +33,7 @@ func Retry(ctx context.Context, b Backoff, try func() (done bool, err error)) er
 		if done, err := try(); done || err != nil {
 			return err
 		}
-		if err := Pause(ctx, pause); err != nil {
+		if err := wake.Pause(ctx, pause, nil); err != nil {
 			return err
 		}
 	}

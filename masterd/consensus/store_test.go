@@ -37,7 +37,7 @@ func newDisk(t testing.TB) *disk {
 func diskAt(t testing.TB, dir string) *disk {
 	t.Helper()
 	d := &disk{dir: dir, context: seal.Context{Cluster: testCluster, Node: cluster.NewUUID(), Incarnation: 1}}
-	k, err := seal.Create(filepath.Join(dir, "keyring"), d.context)
+	k, err := seal.Ensure(filepath.Join(dir, "keyring"), d.context)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,6 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/clocks"
-	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/masterd/signer"
 	"rolekey/rpc"
@@ -150,7 +149,7 @@ func (l *Leader) makeFirstBeacon(ctx context.Context) (candmap.Envelope, error) 
 		if retries == 0 {
 			l.cfg.Raft.Kick()
 		}
-		if err := task.Pause(ctx, firstBeaconPause); err != nil {
+		if err := wake.Pause(ctx, firstBeaconPause, nil); err != nil {
 			return candmap.Envelope{}, err
 		}
 	}

@@ -8,7 +8,6 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/signer"
@@ -41,7 +40,7 @@ func (l *Leader) watchClocks(ctx context.Context) error {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
-		if err := task.Pause(ctx, refusalPause); err != nil {
+		if err := wake.Pause(ctx, refusalPause, nil); err != nil {
 			return err
 		}
 

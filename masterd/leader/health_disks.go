@@ -44,7 +44,7 @@ func (l *Leader) watchDisks(ctx context.Context) error {
 		if l.askAboutDisks(ctx) {
 			round = faultyDiskRound
 		}
-		if err := task.Pause(ctx, wake.Align(round)); err != nil {
+		if err := wake.Pause(ctx, wake.Align(round), nil); err != nil {
 			return err
 		}
 	}
@@ -76,7 +76,7 @@ func (l *Leader) askAboutDisk(ctx context.Context, n *state.Node) (string, error
 		return fault, err
 	}
 
-	if err := task.Pause(ctx, diskPatience); err != nil {
+	if err := wake.Pause(ctx, diskPatience, nil); err != nil {
 		return "", err
 	}
 	return l.cfg.Nodes.FindDiskFault(ctx, n.UUID)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
@@ -76,7 +75,7 @@ func (l *Leader) watchNodes(ctx context.Context) error {
 			env := l.getPublishedMap().Envelope
 			l.push.startBackground(func() { l.push.redeliverMap(ctx, id, env) })
 		}
-		if err := task.Pause(ctx, l.watch.choosePause()); err != nil {
+		if err := wake.Pause(ctx, l.watch.choosePause(), nil); err != nil {
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
+	"rolekey/internal/wake"
 	"rolekey/masterd/internal/voterclocks"
 )
 
@@ -48,7 +49,7 @@ func (l *Leader) runJobs(ctx context.Context) error {
 // adding more, so the log does not keep growing.
 func (l *Leader) awaitCommits(ctx context.Context) error {
 	for {
-		if err := task.Pause(ctx, resumePause); err != nil {
+		if err := wake.Pause(ctx, resumePause, nil); err != nil {
 			return err
 		}
 		if err := l.cfg.Raft.Barrier(ctx); cluster.CodeOf(err) != cluster.CodeNoQuorum {

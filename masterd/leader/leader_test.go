@@ -17,6 +17,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/candmap"
+	"rolekey/candmap/candmaptest"
 	"rolekey/cluster"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/signer"
@@ -106,7 +107,7 @@ type keyTwin struct {
 func (k *keyTwin) KeyCreate(_ context.Context, node cluster.NodeID, r rpc.KeyCreateRequest) (rpc.CandidateKeys, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.asked, k.ssh = append(k.asked, node), r.SSHSetup != nil && *r.SSHSetup
+	k.asked, k.ssh = append(k.asked, node), r.SSHSetup
 	if k.reply != nil {
 		keys := k.reply(node, r)
 		keys.Installed = cluster.DigestOf(r.Certificate)
@@ -192,7 +193,7 @@ func keeperAt(t *testing.T, e state.ChainEntry, key ed25519.PrivateKey, now func
 		t.Fatal(err)
 	}
 	env := candmap.Merge(candmap.MapEnvelope(e.Payload), sig)
-	if _, err := k.Create(t.Context(), env, nil); err != nil {
+	if _, err := candmaptest.Install(t.Context(), k, env, nil); err != nil {
 		t.Fatal(err)
 	}
 	return k

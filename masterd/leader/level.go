@@ -58,7 +58,7 @@ func (l *Leader) followLevel(ctx context.Context) error {
 			told = holder
 		}
 
-		if err := task.Pause(ctx, wake.Align(pause)); err != nil {
+		if err := wake.Pause(ctx, wake.Align(pause), nil); err != nil {
 			return err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
+	"rolekey/internal/wake"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
@@ -39,7 +40,7 @@ func (l *Leader) promoteFormerCandidates(ctx context.Context) error {
 	p := &promoter{Leader: l, queued: map[cluster.NodeID]time.Time{}}
 	for len(l.cfg.Raft.State().Again()) > 0 {
 		l.runEach(ctx, p.promoteNext)
-		if err := task.Pause(ctx, reconcilePause); err != nil {
+		if err := wake.Pause(ctx, reconcilePause, nil); err != nil {
 			return err
 		}
 	}

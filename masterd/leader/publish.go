@@ -12,7 +12,6 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/task"
 	"rolekey/internal/times"
 	"rolekey/internal/wake"
 	"rolekey/masterd/internal/voterclocks"
@@ -265,7 +264,7 @@ func (l *Leader) signMap(ctx context.Context, e state.ChainEntry, replaced []sta
 		if voterclocks.IsRefusal(err) {
 			l.replaceIfAhead(ctx, minCorrection)
 		}
-		if err := task.Pause(ctx, publishPause); err != nil {
+		if err := wake.Pause(ctx, publishPause, nil); err != nil {
 			return fmt.Errorf("publish map %s: %w", e.Version, err)
 		}
 	}

@@ -339,7 +339,7 @@ func TestDamagedMapIsNotSigned(t *testing.T) {
 
 func TestNodesThatHaveMoved(t *testing.T) {
 	makeRoster := func(n candmap.RosterNode) *candmap.Roster {
-		roster, err := candmap.NewRoster([]candmap.RosterNode{n}, nil)
+		roster, err := candmaptest.BuildRoster([]candmap.RosterNode{n}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -18,13 +18,13 @@ import (
 func TestMovedNodeIsAwaited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ids, world := nodeIDs(2), newNodeds()
-		before, err := candmap.NewRoster([]candmap.RosterNode{candmaptest.RosterNode(1), candmaptest.RosterNode(2)}, nil)
+		before, err := candmaptest.BuildRoster([]candmap.RosterNode{candmaptest.RosterNode(1), candmaptest.RosterNode(2)}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		moved := candmaptest.RosterNode(1)
 		moved.Addresses = []netip.Addr{netip.MustParseAddr("198.51.100.44")}
-		after, err := candmap.NewRoster([]candmap.RosterNode{moved, candmaptest.RosterNode(2)}, nil)
+		after, err := candmaptest.BuildRoster([]candmap.RosterNode{moved, candmaptest.RosterNode(2)}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

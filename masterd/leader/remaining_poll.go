@@ -101,7 +101,7 @@ func (l *Leader) followAccess(ctx context.Context) error {
 		if settled != nil {
 			pause = wake.Align(pause)
 		}
-		if err := task.Pause(ctx, pause); err != nil {
+		if err := wake.Pause(ctx, pause, nil); err != nil {
 			return err
 		}
 

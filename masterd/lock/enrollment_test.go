@@ -59,7 +59,7 @@ func newEnrolled(t *testing.T) *machine {
 	m := &machine{t: t, at: paths.Layout{Root: t.TempDir()}}
 	m.chip = tpmtest.Start(t, m.at)
 	must(t, errors.Join(os.MkdirAll(m.at.MasterdDir(), 0o700), os.MkdirAll(m.at.RunDir(), 0o700)))
-	_, err := seal.Create(m.at.Keyring(), thisNode)
+	_, err := seal.Ensure(m.at.Keyring(), thisNode)
 	must(t, errors.Join(err, m.restart(), m.follow(newOrder(t, 1))))
 	if s := m.enrollment.State(); s != (rpc.TPMState{}) || atomicfile.Exists(tpm.CredentialPath(m.at)) {
 		t.Fatalf("it has enrolled itself: %+v", s)

@@ -37,7 +37,7 @@ func TestUnusableKeysLockNobodyOut(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	ring, err := seal.Create(at.Keyring(), seal.Context{Cluster: cluster.UUID{1}, Node: cluster.NodeID{2}, Incarnation: 1})
+	ring, err := seal.Ensure(at.Keyring(), seal.Context{Cluster: cluster.UUID{1}, Node: cluster.NodeID{2}, Incarnation: 1})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,7 +28,7 @@ func newPeersOfThree(t *testing.T, evicted ...cluster.NodeID) *Peers {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := keeper.Create(t.Context(), ct.Seal(ct.Map(1, 2, 3), 1, 2, 3), nil); err != nil {
+	if _, err := ct.Install(t.Context(), keeper, ct.Seal(ct.Map(1, 2, 3), 1, 2, 3), nil); err != nil {
 		t.Fatal(err)
 	}
 	return New(Config{Self: ct.NodeID(1), Keeper: keeper, Evicted: func() []cluster.NodeID { return evicted }, Log: zap.NewNop()})

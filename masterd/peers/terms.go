@@ -11,7 +11,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/audit"
-	"rolekey/internal/task"
+	"rolekey/internal/wake"
 	"rolekey/masterd/consensus"
 	"rolekey/rpc"
 )
@@ -51,7 +51,7 @@ func (p *Peers) judgeTerms(ctx context.Context) error {
 			p.raft.Load().VouchTerm(p.majorityTerm(p.askAll(ctx)))
 		}
 
-		if err := task.Pause(ctx, termPause); err != nil {
+		if err := wake.Pause(ctx, termPause, nil); err != nil {
 			return err
 		}
 	}

@@ -43,7 +43,7 @@ func newWeb(t *testing.T, b *bench) *web {
 	r.serveRemote()
 	for _, u := range []string{"admin:" + rapiusers.Realm + ":secretpw", "reader:" + rapiusers.Realm + ":readpw"} {
 		sum := md5.Sum([]byte(u))
-		hash, err := rapiusers.HashHA1(hex.EncodeToString(sum[:]))
+		hash, err := hashHA1(hex.EncodeToString(sum[:]))
 		if err != nil {
 			t.Fatal(err)
 		}

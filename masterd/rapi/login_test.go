@@ -8,6 +8,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/hex"
+	"errors"
 	"math/big"
 	"net/http"
 	"net/http/httptest"
@@ -209,7 +210,7 @@ func TestRAPIHA1(t *testing.T) {
 	rapi.FastHashes(t)
 	r := newRemote(t, 2)
 	sum := md5.Sum([]byte("zoe:" + rapiusers.Realm + ":secretpw"))
-	hash, err := rapiusers.HashHA1(strings.ToUpper(hex.EncodeToString(sum[:])))
+	hash, err := hashHA1(strings.ToUpper(hex.EncodeToString(sum[:])))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -217,7 +218,7 @@ func TestRAPIHA1(t *testing.T) {
 	if a, b := r.call("GET", "/2/info", "", "zoe", "secretpw").Code, r.call("GET", "/2/info", "", "zoe", "secretpx").Code; a != 200 || b != 401 {
 		t.Errorf("%d, %d", a, b)
 	}
-	if _, err := rapiusers.HashHA1("00"); err == nil {
+	if _, err := hashHA1("00"); err == nil {
 		t.Error("a short hash")
 	}
 }
@@ -412,4 +413,13 @@ func TestRequestRaisesPermission(t *testing.T) {
 			t.Errorf("%s %s: got status %d, want %d", c.path, c.body, got, c.want)
 		}
 	}
+}
+
+// hashHA1 returns the stored hash of a user whom Ganeti's users file lists with an HA1 hash.
+func hashHA1(ha1 string) (cluster.Secret, error) {
+	users, _, problems := rapiusers.ReadLines([]byte("user {HA1}" + ha1 + "\n"))
+	if len(problems) > 0 {
+		return cluster.Secret{}, errors.New(problems[0])
+	}
+	return users[0].HashPassword()
 }

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/sha256"
 	"net/netip"
@@ -71,7 +72,7 @@ func makeTemporaryKeys(req *rpc.RefoundRequest) (keys rpc.CandidateKeys, err err
 		req.SSH = []cluster.SSHKey{key}
 	}
 
-	signing, _, err := pki.GenerateSigningKey()
+	signing, _, err := ed25519.GenerateKey(nil)
 	keys.Signing = candmap.SigningKey(signing)
 	return keys, err
 }

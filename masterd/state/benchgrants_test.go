@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"rolekey/candmap"
+	"rolekey/candmap/candmaptest"
 	"rolekey/cluster"
 	"rolekey/internal/grants"
 	"rolekey/masterd/state"
@@ -91,7 +92,7 @@ func clusterOf(b *testing.B, nodes int) *statetest.Lab {
 			Flags: cluster.Flags{MasterCapable: true, VMCapable: true}, Server: []cluster.Digest{n.Server}, Identity: []cluster.Digest{n.Identity},
 		})
 	}
-	roster, err := candmap.NewRoster(all, l.S.Roster().Settings())
+	roster, err := candmaptest.BuildRoster(all, l.S.Roster().Settings())
 	if err != nil {
 		b.Fatal(err)
 	}

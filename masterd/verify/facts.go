@@ -15,6 +15,7 @@ import (
 	"rolekey/internal/finding/fault"
 	"rolekey/internal/lastverify"
 	"rolekey/internal/task"
+	"rolekey/internal/wake"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -123,7 +124,7 @@ func (c *check) awaitFacts(ctx context.Context) map[cluster.NodeID]rpc.NodeFacts
 			c.reportFactsErrors(failed)
 			return found
 		}
-		if task.Pause(ctx, factsPause) != nil {
+		if wake.Pause(ctx, factsPause, nil) != nil {
 			return found
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/clocks"
 	"rolekey/internal/task"
+	"rolekey/internal/wake"
 	"rolekey/masterd/internal/callerror"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
@@ -34,7 +35,7 @@ func (c *check) gatherStates(ctx context.Context) {
 			break
 		}
 
-		if task.Pause(ctx, settlePause) != nil {
+		if wake.Pause(ctx, settlePause, nil) != nil {
 			return
 		}
 	}

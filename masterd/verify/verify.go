@@ -24,7 +24,7 @@ import (
 	"rolekey/internal/lastverify"
 	"rolekey/internal/readiness"
 	"rolekey/internal/remaining"
-	"rolekey/internal/task"
+	"rolekey/internal/wake"
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/health"
@@ -290,7 +290,7 @@ func (c *check) checkConfig(ctx context.Context) {
 // awaitPublished waits briefly for the newest committed map to be published.
 func (c *check) awaitPublished(ctx context.Context) {
 	for try := 0; c.s.Head().Hash != c.held.Hash && try < settleTries; try++ {
-		if task.Pause(ctx, settlePause) != nil {
+		if wake.Pause(ctx, settlePause, nil) != nil {
 			return
 		}
 		c.refreshState()

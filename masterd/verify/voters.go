@@ -7,7 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/lastverify"
-	"rolekey/internal/task"
+	"rolekey/internal/wake"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -114,7 +114,7 @@ func (c *check) awaitVoters(ctx context.Context) roles.View {
 			return v
 		}
 
-		if task.Pause(ctx, votingPause) != nil {
+		if wake.Pause(ctx, votingPause, nil) != nil {
 			return v
 		}
 	}

@@ -45,7 +45,7 @@ func (f *Feed) pullWithoutGossip(ctx context.Context) error {
 			last = f.pullFromNext(ctx, last)
 			f.log.Debug("pulled for lack of a gossip key", zap.Stringer("from", last))
 
-			if err := task.Pause(ctx, task.Jitter(max(keylessPause, f.computeFetchPause(0)))); err != nil {
+			if err := wake.Pause(ctx, task.Jitter(max(keylessPause, f.computeFetchPause(0))), nil); err != nil {
 				return err
 			}
 		}
@@ -59,7 +59,7 @@ func (f *Feed) awaitKeyFault(ctx context.Context) bool {
 	for {
 		news := f.cfg.Changes.Wait()
 		if f.lacksGossipKey() {
-			if task.Pause(ctx, keyWait+f.computeRekeySpread()) != nil || f.lacksGossipKey() {
+			if wake.Pause(ctx, keyWait+f.computeRekeySpread(), nil) != nil || f.lacksGossipKey() {
 				return ctx.Err() == nil
 			}
 			select {

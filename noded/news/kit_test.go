@@ -58,7 +58,7 @@ func (f *fleet) add(n int) *Feed {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	if _, err := keeper.Create(f.t.Context(), ct.Seal(f.first, 1, 2), ct.Docs(f.roster)); err != nil {
+	if _, err := ct.Install(f.t.Context(), keeper, ct.Seal(f.first, 1, 2), ct.Docs(f.roster)); err != nil {
 		f.t.Fatal(err)
 	}
 	dir := f.t.TempDir()

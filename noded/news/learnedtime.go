@@ -12,6 +12,7 @@ import (
 	"rolekey/internal/clocks"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
+	"rolekey/internal/wake"
 	"rolekey/rpc"
 )
 
@@ -30,7 +31,7 @@ func (f *Feed) correctLearnedTime(ctx context.Context) error {
 		if last := f.cfg.Keeper.Lease().Last(); !last.Equal(askedFor) && f.seemsLate() {
 			askedFor = last
 			f.askVotersForTime(ctx)
-			if err := task.Pause(ctx, pollPause); err != nil {
+			if err := wake.Pause(ctx, pollPause, nil); err != nil {
 				return err
 			}
 		}

@@ -189,7 +189,7 @@ func (k *Keys) create(ctx context.Context, r rpc.KeyCreateRequest, d *rootkey.Dr
 	}
 
 	keys, err = k.cfg.Masterd.CreateKeys(ctx, k.request(rpc.LocalKeysRequest{Certificate: r.Certificate, Signing: r.Signing, Lock: r.Lock}))
-	if err != nil || !k.wantsSSH(r) {
+	if err != nil || !r.SSHSetup {
 		return keys, err
 	}
 
@@ -205,17 +205,6 @@ func (k *Keys) request(r rpc.LocalKeysRequest) rpc.LocalKeysRequest {
 	r.Incarnation = id.Incarnation
 	r.Name = id.NameIn(k.cfg.View())
 	return r
-}
-
-// wantsSSH reports whether this node needs an SSH key. The answer depends on the next map, so the
-// master includes the answer in the request r. Older masters omit it. The node then needs a key if any
-// candidate in the current map has one.
-func (k *Keys) wantsSSH(r rpc.KeyCreateRequest) bool {
-	if r.SSHSetup != nil {
-		return *r.SSHSetup
-	}
-	v := k.cfg.View()
-	return v.Map != nil && slices.ContainsFunc(v.Map.Candidates, func(c candmap.Candidate) bool { return len(c.SSH) > 0 })
 }
 
 // createSSH provides the SSH key that o requests, and adds the public key to the reply (the

@@ -181,7 +181,7 @@ func TestSweepCompletesKeyFiles(t *testing.T) {
 // TestScopeNodeMakesNoKeys: a scoped person may be logged in, and would read them.
 func TestScopeNodeMakesNoKeys(t *testing.T) {
 	w := newWorld(t, 1)
-	order := rpc.KeyCreateRequest{Incarnation: 1, SSHSetup: new(true)}
+	order := rpc.KeyCreateRequest{Incarnation: 1, SSHSetup: true}
 	w.view.Map.ScopeNodes = []cluster.NodeID{ct.NodeID(2)}
 	if _, err := w.create(t.Context(), order, nil); cluster.CodeOf(err) != cluster.CodeConflict || len(w.Files()) > 0 {
 		t.Errorf("with the mark: %v, files %q", err, w.Files())

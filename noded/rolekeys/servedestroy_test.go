@@ -44,7 +44,7 @@ func (w *world) connectMaster(t *testing.T) *rpc.Client {
 
 	node := ct.RosterNode(2)
 	node.Server = []cluster.Digest{pki.PinOf(ofNode.Leaf)}
-	roster, err := candmap.NewRoster([]candmap.RosterNode{ct.RosterNode(1), node}, nil)
+	roster, err := ct.BuildRoster([]candmap.RosterNode{ct.RosterNode(1), node}, nil)
 	must(t, err)
 	m := ct.Map(1)
 	m.Roster = roster.Hash()

@@ -29,7 +29,7 @@ func scene(t *testing.T, settings *candmap.Settings) *candmap.View {
 	nodes[1].Flags.VMCapable = false
 	nodes[1].Ports.SSH = 2222
 	nodes[2].Addresses = append(nodes[2].Addresses, netip.MustParseAddr("2001:db8::2"))
-	r, err := candmap.NewRoster(nodes, settings)
+	r, err := ct.BuildRoster(nodes, settings)
 	if err != nil {
 		t.Fatal(err)
 	}

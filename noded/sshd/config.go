@@ -23,17 +23,27 @@ type Config struct {
 
 // Overrides holds the settings from noded.toml that take precedence over the defaults and over what
 // sshd reports.
+//
+// The comments of the fields are the text of docs/reference/configuration.rst.
 type Overrides struct {
-	// AuthorizedKeys is the file for the cluster's keys. It may contain the % tokens of sshd's
-	// AuthorizedKeysFile. If it is empty, the file is taken from sshd's configuration.
-	AuthorizedKeys string
-
-	KnownHosts string   // path of known_hosts; defaults to .ssh/known_hosts in Home
-	User       string   // account to manage; defaults to noded's own user, normally root
-	Home       string   // home directory; defaults to that of User
-	HostKeys   []string // public host key files; if empty, sshd's configuration decides
-	SSHD       string   // path of the sshd program; defaults to /usr/sbin/sshd
-	SSHDConfig string   // path of sshd_config; if empty, sshd uses its default
+	// The file in which noded maintains root's authorized keys. By default noded asks sshd which file it
+	// reads.
+	AuthorizedKeys string `toml:"authorized_keys"`
+	// The file in which noded maintains the host keys of the nodes. The default is ".ssh/known_hosts" in the
+	// home directory of "ssh.user".
+	KnownHosts string `toml:"known_hosts"`
+	// The account whose SSH files noded maintains. The default is root, or the daemon's own user if it does
+	// not run as root, as in a test cluster. If the setting is deleted or names no existing account, a node
+	// keeps the account that last worked; to return to root, set "root".
+	User string `toml:"user"`
+	// The home directory of the account in "ssh.user", if it differs from the one in the user database.
+	Home string `toml:"home"`
+	// The files that hold sshd's public host keys. By default noded asks sshd.
+	HostKeys []string `toml:"host_keys"`
+	// The path of the sshd program. The default is /usr/sbin/sshd.
+	SSHD string `toml:"sshd"`
+	// The configuration file of sshd, if it is not sshd's default.
+	SSHDConfig string `toml:"sshd_config"`
 }
 
 // Check returns an error if any path in o is not absolute.

@@ -154,7 +154,7 @@ func (m *machine) installKeyCommand() *candmap.View {
 	settings.Authorize = cluster.AuthorizeCommand
 	nodes := []candmap.RosterNode{ct.RosterNode(1), ct.RosterNode(2)}
 	v := view(time.Hour)
-	v.Roster, err = candmap.NewRoster(nodes, &candmap.Settings{Name: "cluster.example", SSH: &settings})
+	v.Roster, err = ct.BuildRoster(nodes, &candmap.Settings{Name: "cluster.example", SSH: &settings})
 	m.must(err)
 	return v
 }

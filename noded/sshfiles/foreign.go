@@ -55,7 +55,7 @@ func (f *Files) listForeignKeys(path string, owner sshkeys.Owner, text []byte) [
 	return next.keys
 }
 
-// selectUnrestricted is like [sshkeys.UnrestrictedKeys], but uses the cache of parsed key files.
+// selectUnrestricted returns the keys for which sshkeys.ForeignKey.Unrestricted is true.
 func (f *Files) selectUnrestricted(path string, text []byte) (keys []cluster.SSHKey) {
 	foreign := f.listForeignKeys(path, f.owner(), text)
 	keys = slices.Grow(keys, len(foreign))

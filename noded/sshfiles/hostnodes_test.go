@@ -24,7 +24,7 @@ func (m *machine) derive(nodes ...candmap.RosterNode) *candmap.View {
 	m.t.Helper()
 	v := view(time.Hour)
 	var err error
-	if v.Roster, err = candmap.NewRoster(nodes, nil); err == nil {
+	if v.Roster, err = ct.BuildRoster(nodes, nil); err == nil {
 		err = m.Derive(m.t.Context(), v, true)
 	}
 	if err != nil {

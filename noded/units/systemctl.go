@@ -21,26 +21,6 @@ import (
 // ErrNoSystemd says that this machine does not run systemd, such as in a container.
 var ErrNoSystemd = unitctl.ErrNoSystemd
 
-// Systemctl reloads a unit by running systemctl. It skips a unit that is not running, which reads its
-// files when it starts anyway.
-//
-// Deprecated: Rolekey does not use it.
-func Systemctl(ctx context.Context, unit string) error { return In(paths.Layout{})(ctx, unit) }
-
-// In returns a function like Systemctl for a machine whose files are below the given layout's root
-// directory, such as a node of a development cluster. The function runs only a systemctl program that
-// is below that directory.
-func In(at paths.Layout) func(ctx context.Context, unit string) error {
-	m := NewManager(at)
-	return func(ctx context.Context, unit string) error {
-		show := func() unitctl.Status {
-			list, _ := showUnits(ctx, m, unit) // if systemd does not answer, the reload reports why
-			return list[0]
-		}
-		return reloadIfRunning(ctx, unit, show, func() error { return m.ReloadUnit(ctx, unit) })
-	}
-}
-
 // NewManager returns a unitctl.Manager that runs the systemctl program below the given layout's root
 // directory.
 func NewManager(at paths.Layout) unitctl.Manager { return systemctl{at} }

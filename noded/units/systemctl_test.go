@@ -72,7 +72,7 @@ func TestSystemctl(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			at := machine(t, c.script)
-			err := In(at)(t.Context(), "a@1.service")
+			err := newReload(at)(t.Context(), "a@1.service")
 			if (err != nil) != (c.err != "") || err != nil && (!strings.Contains(err.Error(), c.err) || len(err.Error()) > 1200) {
 				t.Errorf("error: %v, want %q", err, c.err)
 			}
@@ -87,7 +87,7 @@ func TestSystemctl(t *testing.T) {
 func TestEnvironment(t *testing.T) {
 	t.Setenv("SYSTEMD_HOST", "elsewhere")
 	at := machine(t, `env >$here/env; pwd >>$here/env; cat >>$here/env`)
-	if err := In(at)(t.Context(), "a@1.service"); err != nil {
+	if err := newReload(at)(t.Context(), "a@1.service"); err != nil {
 		t.Fatal(err)
 	}
 	text, err := os.ReadFile(at.In("/usr/bin/env"))
@@ -108,7 +108,7 @@ func TestHangingReload(t *testing.T) {
 		defer cancel()
 		_, _ = os.ReadFile(pipe) // until it runs
 	}()
-	if err := In(at)(ctx, "a@1.service"); !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "did not finish") {
+	if err := newReload(at)(ctx, "a@1.service"); !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "did not finish") {
 		t.Errorf("error: %v", err)
 	}
 }
@@ -123,7 +123,7 @@ func TestWithoutSystemd(t *testing.T) {
 	if err := os.Remove(at.In("/run/systemd/system")); err != nil {
 		t.Fatal(err)
 	}
-	if err := In(at)(t.Context(), "a.service"); !errors.Is(err, ErrNoSystemd) || cluster.HintOf(err) == "" {
+	if err := newReload(at)(t.Context(), "a.service"); !errors.Is(err, ErrNoSystemd) || cluster.HintOf(err) == "" {
 		t.Errorf("error: %v", err)
 	}
 	if exists(filepath.Join(at.Root, "usr/bin/calls")) {
@@ -133,12 +133,12 @@ func TestWithoutSystemd(t *testing.T) {
 
 func TestBadUnits(t *testing.T) {
 	at := machine(t, "")
-	r, err := Open(Config{File: filepath.Join(t.TempDir(), "units.json"), Reload: In(at)})
+	r, err := Open(Config{File: filepath.Join(t.TempDir(), "units.json"), Reload: newReload(at)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, unit := range []string{"", "--version", "-H x.service", "a.service;id", "a b.service", "../a.service", "a\n.service", "a.target", "a"} {
-		if In(at)(t.Context(), unit) == nil || r.Need(unit) == nil || len(r.State()) > 0 {
+		if newReload(at)(t.Context(), unit) == nil || r.Need(unit) == nil || len(r.State()) > 0 {
 			t.Errorf("%q is accepted", unit)
 		}
 	}
@@ -207,5 +207,17 @@ func TestShowSeveralUnits(t *testing.T) {
 	}
 	if _, err := NewManager(machine(t, "echo ActiveState=failed")).ShowUnits(ctx, "a.service", "b.service"); err == nil {
 		t.Error("one answer is taken for two units")
+	}
+}
+
+// newReload returns a function that reloads a running unit with the systemctl below the root of at.
+func newReload(at paths.Layout) func(ctx context.Context, unit string) error {
+	m := NewManager(at)
+	return func(ctx context.Context, unit string) error {
+		show := func() unitctl.Status {
+			list, _ := showUnits(ctx, m, unit) // if systemd does not answer, the reload reports why
+			return list[0]
+		}
+		return reloadIfRunning(ctx, unit, show, func() error { return m.ReloadUnit(ctx, unit) })
 	}
 }

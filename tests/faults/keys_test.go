@@ -46,7 +46,7 @@ func (w *world) candidateCert(node string, from *kit.Loot) error {
 		return err
 	}
 	at := w.layout(node)
-	ring, err := seal.Open(at.Keyring(), seal.Context{Cluster: own.Cluster, Node: own.ID, Incarnation: own.Incarnation})
+	ring, err := seal.OpenLocked(at.Keyring(), seal.Context{Cluster: own.Cluster, Node: own.ID, Incarnation: own.Incarnation}, seal.LockKey{})
 	if err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ import (
 // EditState changes the replicated state on the disk of a masterd that is not running and
 // is the only voter. The result becomes its newest snapshot.
 func EditState(at paths.Layout, of seal.Context, edit func(*state.State) (*state.State, error)) error {
-	ring, err := seal.Open(at.Keyring(), of)
+	ring, err := seal.OpenLocked(at.Keyring(), of, seal.LockKey{})
 	if err != nil {
 		return err
 	}

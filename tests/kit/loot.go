@@ -120,7 +120,7 @@ func (l *Loot) readIdentity(at paths.Layout) error {
 
 // openVault takes the sealed keys, if there are any.
 func (l *Loot) openVault(at paths.Layout) error {
-	ring, err := seal.Open(at.Keyring(), seal.Context{Cluster: l.Cluster, Node: l.ID, Incarnation: l.Incarnation})
+	ring, err := seal.OpenLocked(at.Keyring(), seal.Context{Cluster: l.Cluster, Node: l.ID, Incarnation: l.Incarnation}, seal.LockKey{})
 	if errors.Is(err, seal.ErrKeyringMissing) {
 		return nil
 	}

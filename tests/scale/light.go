@@ -68,7 +68,7 @@ func newLight(ctx context.Context, e *env, m *member) (*light, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := n.keeper.Create(ctx, e.first, e.docs); err != nil {
+	if _, err := n.keeper.Join(ctx, e.first, e.first.Hash(), nil, e.docs); err != nil {
 		return nil, err
 	}
 	l, err := n.host.Listen("tcp", netip.AddrPortFrom(m.addr, cluster.DefaultPorts.Noded))

@@ -129,7 +129,7 @@ func TestReleasedDefaults(t *testing.T) {
 func TestRangesAreThoseOfTheMap(t *testing.T) {
 	got := fmt.Sprint(settings.MapLease.MinStored.Duration(), settings.MapLease.Min.Duration(), settings.MapLease.Max.Duration(),
 		settings.SSHLease.Min.Duration(), settings.SSHLease.Max.Duration(), settings.PeopleLease.Min.Duration(), settings.PeopleLease.Max.Duration())
-	want := fmt.Sprint(candmap.MinLease, candmap.LeastLease, candmap.MaxLease,
+	want := fmt.Sprint(candmap.MinLease, candmap.MaxSkew, candmap.MaxLease,
 		candmap.MinSSHLease, candmap.MaxSSHLease, candmap.MinPeopleLease, candmap.MaxPeopleLease)
 	if got != want {
 		t.Errorf("declared: %s\npackage candmap: %s", got, want)

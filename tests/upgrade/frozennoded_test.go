@@ -26,6 +26,7 @@ import (
 	"rolekey/noded"
 	"rolekey/noded/identity"
 	"rolekey/noded/processes"
+	"rolekey/noded/sshd"
 	"rolekey/rpc"
 )
 
@@ -68,7 +69,7 @@ func (f *frozen) checkNoded(node string) {
 	client := rpc.NewLocalClient(func(ctx context.Context) (net.Conn, error) { return paths.DialUnix(ctx, at.NodedSock()) }, uint32(os.Geteuid()))
 	defer client.Close()
 	waittest.Wait{Limit: limit}.Until(f.t, "the map and the keys of the "+node+" node", func() error {
-		var status rpc.StatusReply
+		var status rpc.LocalStatusReply
 		if err := client.Do(f.t.Context(), http.MethodGet, rpc.LocalStatus, nil, &status); err != nil {
 			return err
 		}
@@ -145,7 +146,7 @@ func (f *frozen) startNoded(at paths.Layout, log *bytes.Buffer) (stop func()) {
 		Processes:  processes.Dir(f.t.TempDir()),
 		ReloadUnit: func(context.Context, string) error { return nil },
 		Unwatched:  true,
-		SSH:        noded.SSHConfig{AuthorizedKeys: at.In(authorizedKeys), KnownHosts: at.In("root/.ssh/known_hosts"), Home: at.RootHome(), SSHD: at.In("sshd")},
+		SSH:        sshd.Overrides{AuthorizedKeys: at.In(authorizedKeys), KnownHosts: at.In("root/.ssh/known_hosts"), Home: at.RootHome(), SSHD: at.In("sshd")},
 	})
 	f.check(err)
 

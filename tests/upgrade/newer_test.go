@@ -215,7 +215,7 @@ func (c *lab) openKeyring() (paths.Layout, *seal.Keyring) {
 	at := paths.Layout{Root: c.root("node3")}
 	var id identity.Identity
 	c.check(json.Unmarshal([]byte(c.read("node3", "var/lib/rolekey/node/identity.json")), &id))
-	ring, err := seal.Open(at.Keyring(), seal.Context{Cluster: id.Cluster, Node: id.Node, Incarnation: id.Incarnation})
+	ring, err := seal.OpenLocked(at.Keyring(), seal.Context{Cluster: id.Cluster, Node: id.Node, Incarnation: id.Incarnation}, seal.LockKey{})
 	c.check(err)
 	return at, ring
 }

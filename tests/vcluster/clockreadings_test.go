@@ -18,7 +18,7 @@ import (
 )
 
 // readComparedStatus returns what noded status prints.
-func (n *Node) readComparedStatus() (s rpc.StatusReply) {
+func (n *Node) readComparedStatus() (s rpc.LocalStatusReply) {
 	n.c.must(n.local.Do(n.c.t.Context(), http.MethodGet, rpc.LocalStatus+"?compare=1", nil, &s))
 	return s
 }

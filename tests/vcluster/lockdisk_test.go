@@ -218,7 +218,7 @@ func (n *Node) oldRing() *seal.Keyring {
 	n.c.must(err)
 	path := filepath.Join(n.c.dir, "found-"+n.Short())
 	n.c.must(os.WriteFile(path, text, 0o600))
-	ring, err := seal.Open(path, n.sealContext())
+	ring, err := seal.OpenLocked(path, n.sealContext(), seal.LockKey{})
 	n.c.must(err)
 	return ring
 }

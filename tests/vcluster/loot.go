@@ -40,7 +40,7 @@ func (n *Node) Steal() *Loot {
 	n.c.t.Helper()
 	v, err := n.View()
 	n.c.must(err)
-	ring, err := seal.Open(n.at.Keyring(), seal.Context{Cluster: v.Cluster, Node: v.Node, Incarnation: v.Incarnation})
+	ring, err := seal.OpenLocked(n.at.Keyring(), seal.Context{Cluster: v.Cluster, Node: v.Node, Incarnation: v.Incarnation}, seal.LockKey{})
 	n.c.must(err)
 	text, err := os.ReadFile(n.at.CandidateCert())
 	n.c.must(err)

@@ -26,6 +26,7 @@ import (
 	"rolekey/internal/testing/unitctltest"
 	"rolekey/masterd"
 	"rolekey/noded"
+	"rolekey/noded/sshd"
 	"rolekey/rpc"
 )
 
@@ -207,7 +208,7 @@ func (n *Node) nodedConfig() noded.Config {
 		Unwatched:     true, // the kernel does not use virtual time
 		Processes:     n.c.processes,
 		Units:         &n.Systemd,
-		SSH: noded.SSHConfig{
+		SSH: sshd.Overrides{
 			AuthorizedKeys: n.AuthorizedKeys(), KnownHosts: n.at.In("/root/.ssh/known_hosts"), Home: n.at.RootHome(),
 			HostKeys: []string{n.hostKeyFile()}, SSHD: n.c.sshd,
 		},

@@ -69,7 +69,7 @@ func TestPendingWorkSaysWhy(t *testing.T) {
 		dead := c.Node(4)
 		dead.Crash()
 		c.Await(3*time.Minute, func() error {
-			var status rpc.StatusReply
+			var status rpc.LocalStatusReply
 			c.must(c.Master().local.Do(t.Context(), http.MethodGet, rpc.LocalStatus+"?"+pending.Query+"=1", nil, &status))
 			for _, w := range status.Pending {
 				if w.Kind == pending.Delivery && w.Node == dead.Name && w.Problem != "" {

@@ -97,7 +97,7 @@ func TestClocksArePrintedWithoutAMaster(t *testing.T) {
 	m.b.Fail(nil, cluster.Errorf(cluster.CodeNoQuorum, "refused"))
 	mux := http.NewServeMux()
 	rpc.HandleLocal(mux, http.MethodGet, rpc.LocalStatus, func(ctx context.Context, _ *struct{}) (any, error) {
-		s := rpc.StatusReply{LocalStatusReply: rpc.LocalStatusReply{State: "member", Role: cluster.RoleCandidate.String()}}
+		s := rpc.LocalStatusReply{State: "member", Role: cluster.RoleCandidate.String()}
 		if rpc.LocalQuery(ctx, "clocks") != "" {
 			s.Findings = clocks.ListFindings([]clocks.Reading{{Node: "node1"}, {Node: "node2", Offset: time.Hour}}, time.Minute, time.Now())
 		}

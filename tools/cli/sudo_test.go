@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"rolekey/candmap"
+	"rolekey/candmap/candmaptest"
 	"rolekey/rpc"
 )
 
@@ -24,7 +25,7 @@ shift; exec "$@"`)
 func (s *site) serveView(w http.ResponseWriter, _ *http.Request) {
 	st, err := s.b.State()
 	s.check(err)
-	roster, err := candmap.NewRoster(st.Roster().Nodes(), &candmap.Settings{Name: st.Cluster.Name})
+	roster, err := candmaptest.BuildRoster(st.Roster().Nodes(), &candmap.Settings{Name: st.Cluster.Name})
 	s.check(err)
 	head := *st.HeadMap()
 	head.Roster = roster.Hash()

@@ -58,8 +58,10 @@ func leave(t *testing.T, keys string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	kept := slices.DeleteFunc(sshkeys.PersonLines([]byte(keys), id, time.Local), func(l sshkeys.PersonLine) bool {
-		return !l.Until.After(time.Now()) || len(sshkeys.UnrestrictedKeys([]byte(keys))) > 0
+	owner := sshkeys.Owner{Cluster: id}
+	hasOwnKey := slices.ContainsFunc(owner.ListForeignKeys([]byte(keys), nil), func(k sshkeys.ForeignKey) bool { return k.Unrestricted })
+	kept := slices.DeleteFunc(owner.ListPersonLines([]byte(keys), time.Local), func(l sshkeys.PersonLine) bool {
+		return !l.Until.After(time.Now()) || hasOwnKey
 	})
 	left, _, err := sshkeys.Splice([]byte(keys), sshkeys.KeptBlock(id, kept))
 	if err != nil {

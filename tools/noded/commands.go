@@ -128,7 +128,7 @@ func joinCommand(root *string, std streams) *cobra.Command {
 // printJoined prints which cluster the node has joined. It shows the cluster's name on a terminal, and
 // its UUID otherwise.
 func printJoined(ctx context.Context, root string, r rpc.JoinReply, asJSON bool, std streams) error {
-	var s rpc.StatusReply
+	var s rpc.LocalStatusReply
 	switch {
 	case asJSON:
 		return printJSON(std.out, r)
@@ -314,7 +314,7 @@ func statusCommand(root *string, std streams) *cobra.Command {
 		Short: "Show this node's cluster, role and candidate map",
 		Args:  arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var s rpc.StatusReply
+			var s rpc.LocalStatusReply
 			path := rpc.LocalStatus + "?compare=1"
 			if asJSON {
 				path += "&" + pending.Query + "=1"
@@ -343,7 +343,7 @@ func statusCommand(root *string, std streams) *cobra.Command {
 	return cmd
 }
 
-func printStatus(w io.Writer, s rpc.StatusReply) {
+func printStatus(w io.Writer, s rpc.LocalStatusReply) {
 	fmt.Fprintf(w, "state:    %s\n", s.State)
 	if s.State == "member" || s.State == "removed" {
 		freshness := "stale"

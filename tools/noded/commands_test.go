@@ -27,7 +27,7 @@ func serveMember(t *testing.T, isCandidate bool) (root string) {
 		return rpc.JoinReply{Name: "node2.test"}, nil
 	})
 	rpc.HandleLocal(mux, http.MethodGet, rpc.LocalStatus, func(context.Context, *struct{}) (any, error) {
-		return rpc.StatusReply{ClusterName: "lab.test", LocalStatusReply: rpc.LocalStatusReply{Master: "node1.test"}}, nil
+		return rpc.LocalStatusReply{ClusterName: "lab.test", Master: "node1.test"}, nil
 	})
 	rpc.HandleLocal(mux, http.MethodGet, rpc.LocalDeny, func(context.Context, *struct{}) (any, error) {
 		return rpc.DenyReply{Denied: []rpc.Denial{{Name: "bob"}}}, nil

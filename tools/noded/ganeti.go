@@ -24,7 +24,7 @@ func checkGanetiLeave(ctx context.Context, root string) error {
 		return nil
 	}
 
-	var status rpc.StatusReply
+	var status rpc.LocalStatusReply
 	if call(ctx, root, http.MethodGet, rpc.LocalStatus, nil, &status) == nil && status.State != "member" {
 		return nil // not a member, so the cluster's keys are already gone
 	}

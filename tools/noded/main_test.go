@@ -140,7 +140,7 @@ func TestHelpAndVersion(t *testing.T) {
 
 func TestPrintStatus(t *testing.T) {
 	var b bytes.Buffer
-	printStatus(&b, rpc.StatusReply{LocalStatusReply: rpc.LocalStatusReply{State: "member", Name: "a.example", Role: "regular", Master: "m.example", Version: cluster.Version{Epoch: 1, Version: 7}, Problem: "p"}})
+	printStatus(&b, rpc.LocalStatusReply{State: "member", Name: "a.example", Role: "regular", Master: "m.example", Version: cluster.Version{Epoch: 1, Version: 7}, Problem: "p"})
 	for _, want := range []string{"member", "a.example", "regular", "m.example", "1.7, stale", "ERROR: p"} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("%q is missing in\n%s", want, b.String())

@@ -80,8 +80,8 @@ func (s source) listConstants(dir, typeName string) (all []entry) {
 }
 
 // listFields returns the name and doc comment of each tagged field of the struct typeName in dir. The
-// name is taken from the struct tag tagKey. Fields of a nested struct from the same package are named
-// OUTER.INNER.
+// name is taken from the struct tag tagKey. Fields of a nested struct from the same package, or from a
+// direct subpackage, are named OUTER.INNER.
 func (s source) listFields(dir, typeName, tagKey string) (all []entry) {
 	for _, t := range listNodes[*ast.TypeSpec](s[dir]) {
 		declared, ok := t.Type.(*ast.StructType)
@@ -95,7 +95,8 @@ func (s source) listFields(dir, typeName, tagKey string) (all []entry) {
 			}
 
 			name, _, _ := strings.Cut(reflect.StructTag(readString(f.Tag)).Get(tagKey), ",")
-			nested := s.listFields(dir, types.ExprString(f.Type), tagKey)
+			subdir, inner := path.Split(strings.Replace(types.ExprString(f.Type), ".", "/", 1))
+			nested := s.listFields(path.Join(dir, subdir), inner, tagKey)
 			for _, e := range nested {
 				all = append(all, entry{name + "." + e.name, e.text})
 			}

@@ -52,16 +52,6 @@ func checkPassword(least int, password []byte) error {
 	return nil
 }
 
-// HashHA1 returns the hash that the cluster stores for a user imported from Ganeti, when only the HA1
-// hash (RFC 7616) of the password is known.
-func HashHA1(ha1 string) (cluster.Secret, error) {
-	digits, err := parseHA1(ha1)
-	if err != nil {
-		return cluster.Secret{}, err
-	}
-	return computeHash(ha1Scheme, digits)
-}
-
 // parseHA1 validates a hex-encoded HA1 hash, and returns it in lower case.
 func parseHA1(ha1 string) ([]byte, error) {
 	if b, err := hex.DecodeString(ha1); err != nil || len(b) != md5.Size {

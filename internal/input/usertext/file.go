@@ -1,23 +1,14 @@
 package usertext
 
 import (
-	"fmt"
 	"io"
 	"os"
+
+	"rolekey/internal/bounded"
 )
 
-// TooLargeError is the error for a file that exceeds the size limit given by the caller.
-type TooLargeError struct {
-	Path  string // path of the file; "-" means standard input
-	Limit int64  // maximum size in bytes
-}
-
-func (e *TooLargeError) Error() string {
-	return fmt.Sprintf("%s is larger than %d bytes", NameFile(e.Path), e.Limit)
-}
-
 // ReadBytes returns the unmodified content of the file at path; the path "-" means stdin. If the file
-// is larger than limit bytes, it returns a TooLargeError, never truncated content.
+// is larger than limit bytes, it returns a *bounded.TooLargeError, never truncated content.
 func ReadBytes(path string, stdin io.Reader, limit int64) ([]byte, error) {
 	if path != "-" || stdin == nil {
 		f, err := os.Open(path)
@@ -28,14 +19,7 @@ func ReadBytes(path string, stdin io.Reader, limit int64) ([]byte, error) {
 		stdin = f
 	}
 
-	b, err := io.ReadAll(io.LimitReader(stdin, limit+1))
-	if err != nil {
-		return nil, err
-	}
-	if int64(len(b)) > limit {
-		return nil, &TooLargeError{Path: path, Limit: limit}
-	}
-	return b, nil
+	return bounded.ReadAll(stdin, NameFile(path), limit)
 }
 
 // NameFile returns the name to use for path in messages: "standard input" for "-", and otherwise path

@@ -55,7 +55,7 @@ func (d *Driver) Run(ctx context.Context, watch func() <-chan struct{}, commit C
 		if b.trouble != "" {
 			least = shortPause
 		}
-		if err := task.Pause(ctx, least); err != nil {
+		if err := wake.Pause(ctx, least, nil); err != nil {
 			return err
 		}
 		if err := wake.Pause(ctx, pause-least, changed); err != nil {

@@ -228,7 +228,7 @@ func (o observation) isWatchedClosely() bool { return len(o.services)+len(o.faul
 // return a channel that is closed on the next change of the cluster state.
 func (d *Driver) FollowServices(ctx context.Context, watch func() <-chan struct{}) error {
 	for {
-		if err := task.Pause(ctx, shortestInterval); err != nil {
+		if err := wake.Pause(ctx, shortestInterval, nil); err != nil {
 			return err
 		}
 

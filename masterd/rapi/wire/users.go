@@ -24,7 +24,7 @@ type User struct {
 }
 
 // UserSet is the body of a request to add or change a user of the remote API. Hash is the password
-// hash, as computed by rapiusers.HashPassword or rapiusers.HashHA1.
+// hash, as computed by rapiusers.HashPassword or rapiusers.Line.HashPassword.
 type UserSet struct {
 	Permission cluster.Permission `json:"permission"`
 	Hash       []byte             `json:"hash,omitempty"` // if empty, the password is unchanged

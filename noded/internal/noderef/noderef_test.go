@@ -12,7 +12,7 @@ import (
 func TestFind(t *testing.T) {
 	twin := ct.RosterNode(3)
 	twin.Name = "node1.example.org"
-	roster, err := candmap.NewRoster([]candmap.RosterNode{ct.RosterNode(1), ct.RosterNode(2), twin}, nil)
+	roster, err := ct.BuildRoster([]candmap.RosterNode{ct.RosterNode(1), ct.RosterNode(2), twin}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

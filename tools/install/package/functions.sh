@@ -146,7 +146,7 @@ has_strict_mode() {
 }
 
 # own_keys FILE: whether authorized_keys has a key that lets its owner in without Rolekey, as far as the
-# file shows. The rule is that of sshkeys.UnrestrictedKeys, without revoked keys, machines' keys and
+# file shows. The rule is that of ForeignKey.Unrestricted, without revoked keys, machines' keys and
 # forced commands.
 own_keys() {
 	has_strict_mode "$1" || return 1

@@ -72,7 +72,7 @@ func (c *Client) CompareClocks(ctx context.Context) finding.List {
 	defer cancel()
 	node := c.NewNodedClient()
 	defer node.Close()
-	var s rpc.StatusReply
+	var s rpc.LocalStatusReply
 	if node.Do(ctx, http.MethodGet, rpc.LocalStatus+"?clocks=1", nil, &s) != nil {
 		return nil
 	}

@@ -8,6 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
+	"rolekey/internal/wake"
 	"rolekey/rpc"
 )
 
@@ -67,7 +68,7 @@ func Retry(ctx context.Context, try func(repeated bool) error) error {
 		if time.Since(start) >= retryable.within {
 			return retryable.error
 		}
-		if task.Pause(ctx, pause) != nil {
+		if wake.Pause(ctx, pause, nil) != nil {
 			return ctx.Err()
 		}
 	}

@@ -93,7 +93,7 @@ func listRosterHosts(view *rpc.LocalViewReply) (*wire.SSHHosts, error) {
 func AddOwnAccount(ctx context.Context, here *apiclient.Client, hosts *wire.SSHHosts) {
 	noded := here.NewNodedClient()
 	defer noded.Close()
-	var own rpc.StatusReply
+	var own rpc.LocalStatusReply
 	_ = noded.Do(ctx, http.MethodGet, rpc.LocalStatus, nil, &own) // on error, the SSH account is left empty
 	for i, h := range hosts.Hosts {
 		if h.Name == own.Name && h.User == "" {

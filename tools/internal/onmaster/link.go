@@ -12,6 +12,7 @@ import (
 	"rolekey/internal/finding"
 	"rolekey/internal/safetext"
 	"rolekey/internal/task"
+	"rolekey/internal/wake"
 	"rolekey/tools/internal/apiclient"
 )
 
@@ -81,7 +82,7 @@ func (l *Link) Dial(context.Context) (net.Conn, error) {
 			return conn, err
 		case time.Now().After(end), l.CountsVacancy.Load() && waiting.isOverdue():
 			return nil, waiting.explain()
-		case task.Pause(l.sessionCtx, pause) != nil:
+		case wake.Pause(l.sessionCtx, pause, nil) != nil:
 			return nil, l.sessionCtx.Err()
 		}
 	}

@@ -6,7 +6,6 @@ package sessionkey
 
 import (
 	"bytes"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,6 +15,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"rolekey/internal/bounded"
 	"rolekey/internal/sshparse"
 )
 
@@ -174,6 +174,6 @@ func readFile(name string) []byte {
 	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
-	text, _ := io.ReadAll(io.LimitReader(f, maxFile)) // on error, return the bytes read so far
+	text, _ := bounded.ReadStart(f, maxFile) // on error, return the bytes read so far
 	return text
 }

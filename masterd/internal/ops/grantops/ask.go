@@ -11,6 +11,7 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
+	"rolekey/internal/wake"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/internal/restarts"
@@ -128,7 +129,7 @@ func (g *servicesWait) awaitNode(ctx context.Context, n *state.Node) (report *rp
 			why = []string{"it does not have the newest map yet"}
 		}
 
-		if ((failed || (g.full && g.AreOthersWaiting())) && time.Since(began) >= ServicesFailed) || task.Pause(ctx, pause) != nil {
+		if ((failed || (g.full && g.AreOthersWaiting())) && time.Since(began) >= ServicesFailed) || wake.Pause(ctx, pause, nil) != nil {
 			return report, why, false
 		}
 	}

@@ -15,7 +15,7 @@ import (
 // settings in s, including the shared SSH key if the map lists one. If cert is not empty, the node also
 // installs that certificate.
 func KeyRequest(s *state.State, n *state.Node, cert []byte) rpc.KeyCreateRequest {
-	r := rpc.KeyCreateRequest{Incarnation: n.Incarnation, Certificate: cert, SSHSetup: new(s.Params.SSHSetup)}
+	r := rpc.KeyCreateRequest{Incarnation: n.Incarnation, Certificate: cert, SSHSetup: s.Params.SSHSetup}
 	if s.Params.SSHSetup {
 		var shared *cluster.SSHKey
 		if listed := roles.ListedSharedKeys(s); len(listed) > 0 {

@@ -12,6 +12,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
+	"rolekey/internal/wake"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/roles"
@@ -131,7 +132,7 @@ func limitJudgment(ctx context.Context, r *engine.Run) (limit context.Context, s
 	var watcher task.Fanout
 	watcher.Go(func() {
 		defer cancel()
-		if task.Pause(limit, keyTypeGrace) != nil {
+		if wake.Pause(limit, keyTypeGrace, nil) != nil {
 			return
 		}
 

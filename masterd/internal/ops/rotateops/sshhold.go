@@ -7,6 +7,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
+	"rolekey/internal/wake"
 	"rolekey/masterd/internal/engine"
 	"rolekey/rpc"
 )
@@ -62,7 +63,7 @@ func (g *SSHRotation) holdOldKeys(ctx context.Context, spread engine.Spread) (er
 			}
 		}
 
-		if task.Pause(limit, OverlapPause) != nil {
+		if wake.Pause(limit, OverlapPause, nil) != nil {
 			// This returns nil if OverlapHold has expired or the renewal was canceled, since neither
 			// ends ctx.
 			return context.Cause(ctx)

@@ -8,6 +8,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"rolekey/internal/bounded"
 	"rolekey/internal/grants"
 	"rolekey/internal/input/usertext"
 	"rolekey/tools/internal/cli/core"
@@ -34,7 +35,7 @@ func readValue(a *core.App, k valueKind, args []string, exact bool) ([]byte, err
 	}
 
 	value, err := usertext.ReadBytes(path, in, maxValueInput)
-	if _, large := errors.AsType[*usertext.TooLargeError](err); large {
+	if _, large := errors.AsType[*bounded.TooLargeError](err); large {
 		return nil, k.refuseSize()
 	}
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 )
 
 func (w *world) setStatus(i int, state string) {
-	w.status[nameNode(i)] = rpc.StatusReply{LocalStatusReply: rpc.LocalStatusReply{State: state, Name: nameNode(i), Cluster: cluster.NewUUID()}}
+	w.status[nameNode(i)] = rpc.LocalStatusReply{State: state, Name: nameNode(i), Cluster: cluster.NewUUID()}
 }
 
 func (w *world) replacePersonKey(i int, line string) {

@@ -47,7 +47,7 @@ type node struct {
 	ganeti.Node
 	machine    ganeti.Machine
 	facts      ganeti.Facts
-	status     rpc.StatusReply
+	status     rpc.LocalStatusReply
 	err        error // error from inspecting the machine; if set, facts is not usable
 	statusErr  error // error from "noded status"; if set, status is not usable
 	versionErr error

@@ -33,7 +33,7 @@ type world struct {
 
 	mu       sync.Mutex // never held while the cluster's lock is taken
 	state    State
-	status   map[cluster.Name]rpc.StatusReply
+	status   map[cluster.Name]rpc.LocalStatusReply
 	tokens   map[cluster.Name]string
 	commands []string // those that change something
 	verify   verifyReport
@@ -46,7 +46,7 @@ type world struct {
 func newWorld(t *testing.T, nodes int) *world {
 	w := &world{
 		Cluster: ganetitest.NewCluster(nodes, 3), t: t, verify: verifyReport{OK: true},
-		status: map[cluster.Name]rpc.StatusReply{}, tokens: map[cluster.Name]string{},
+		status: map[cluster.Name]rpc.LocalStatusReply{}, tokens: map[cluster.Name]string{},
 	}
 	for _, n := range w.Config.Nodes {
 		w.Machine(n.Name).Authorized = append(w.Machine(n.Name).Authorized, personKey)
@@ -187,7 +187,7 @@ func (w *world) found(m *ganetitest.Machine, args []string) error {
 func (w *world) admit(name cluster.Name) {
 	w.state.Nodes = slices.DeleteFunc(w.state.Nodes, func(n wire.Node) bool { return n.Name == name })
 	w.state.Nodes = append(w.state.Nodes, wire.Node{Name: name, Joined: true, MasterCapable: true, MasterCandidate: len(w.state.Nodes) < w.state.Info.PoolSize})
-	w.status[name] = rpc.StatusReply{LocalStatusReply: rpc.LocalStatusReply{State: stateMember, Cluster: ownUUID, Name: name}}
+	w.status[name] = rpc.LocalStatusReply{State: stateMember, Cluster: ownUUID, Name: name}
 }
 
 func (w *world) modify(options []string) error {

@@ -11,24 +11,25 @@ import (
 	"syscall"
 
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/bounded"
 	"rolekey/internal/selinux"
 	"rolekey/sshkeys"
 )
 
 // readOptional reads the file at path. If the file does not exist, it returns nil and no error.
 func readOptional(path string) ([]byte, error) {
-	data, err := atomicfile.ReadPlain(path, sshkeys.MaxFile+1)
+	data, err := atomicfile.ReadPlain(path, sshkeys.MaxFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
-	if len(data) > sshkeys.MaxFile {
+	if errors.As(err, new(*bounded.TooLargeError)) {
 		return nil, fmt.Errorf("%s has more than %d MiB", path, sshkeys.MaxFile>>20)
 	}
 	return data, err
 }
 
 func hasContent(path string, want []byte) bool {
-	have, err := atomicfile.ReadPlain(path, int64(len(want))+1)
+	have, err := atomicfile.ReadPlain(path, int64(len(want)))
 	return err == nil && bytes.Equal(have, want)
 }
 

@@ -132,7 +132,7 @@ func (l *Local) AskSSHD(ctx context.Context, keys []cluster.SSHKey) (map[string]
 // inspectNoded asks the local noded which Rolekey cluster the machine belongs to, and sets f.Member and
 // f.Obstacles. It runs "noded check" only on a machine that has not joined a cluster yet.
 func (l *Local) inspectNoded(ctx context.Context, f *ganeti.Facts) error {
-	var status rpc.StatusReply
+	var status rpc.LocalStatusReply
 	if err := l.callNoded(ctx, http.MethodGet, rpc.LocalStatus, nil, &status); err != nil {
 		f.Obstacles = []string{textform.FormatObstacle(fmt.Sprintf("noded does not answer (%v)", err), "systemctl enable --now rolekey-noded rolekey-masterd")}
 		owner, err := l.findOwner()

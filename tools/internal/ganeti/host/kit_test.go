@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"rolekey/candmap"
+	"rolekey/candmap/candmaptest"
 	"rolekey/internal/paths"
 	"rolekey/internal/testing/suite"
 )
@@ -109,7 +110,7 @@ func (m testMachine) makeKey(path, keyType string) string {
 
 func (m testMachine) saveRoster(nodes ...candmap.RosterNode) {
 	m.t.Helper()
-	roster, err := candmap.NewRoster(nodes, nil)
+	roster, err := candmaptest.BuildRoster(nodes, nil)
 	must(m.t, err)
 	store, err := candmap.NewFileStore(m.layout.MapDir())
 	must(m.t, err)

@@ -5,18 +5,6 @@ import (
 	"time"
 )
 
-// Pause sleeps for d. If ctx is done first, it returns context.Cause(ctx).
-func Pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}
-
 // Until calls the given function repeatedly, until the function returns true or an error, or ctx is
 // canceled. The first call is immediate, and the argument pause is the interval between calls.
 func Until(ctx context.Context, pause time.Duration, done func() (bool, error)) error {
