@@ -188,9 +188,9 @@ func TestG5MasterdHearsFirst(t *testing.T) {
 	if err := w.call(id, rpc.MethodKeyDestroy, "", struct{}{}, &reply); err != nil || len(reply.Problems) != 1 {
 		t.Errorf("destroying keys that masterd uses: %+v, %v", reply, err)
 	}
-	wantCode(t, "making others meanwhile", w.call(id, rpc.MethodKeyCreate, "", rpc.KeyCreateRequest{Incarnation: 1, SSHSetup: true}, nil), cluster.CodeBusy)
+	wantCode(t, "making others meanwhile", w.call(id, rpc.MethodKeyCreate, "", makeKeyRequest(), nil), cluster.CodeBusy)
 	second.masterd.setFail(nil)
-	if err := w.call(id, rpc.MethodKeyCreate, "", rpc.KeyCreateRequest{Incarnation: 1, SSHSetup: true}, nil); err != nil {
+	if err := w.call(id, rpc.MethodKeyCreate, "", makeKeyRequest(), nil); err != nil {
 		t.Errorf("making the keys of a new role: %v", err)
 	}
 }

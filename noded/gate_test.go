@@ -78,7 +78,7 @@ func TestG10OnlyTheMapAuthorizes(t *testing.T) {
 	evil := sshkeys.KeyOf(newSSHKey(t).PublicKey())
 	body := map[string]any{"incarnation": 1, "ssh": []cluster.SSHKey{evil}, "keys": []cluster.SSHKey{evil}}
 	wantCode(t, "key-create with a key", w.call(id, rpc.MethodKeyCreate, "", body, nil), cluster.CodeBadFormat)
-	if err := w.call(id, rpc.MethodKeyCreate, "", rpc.KeyCreateRequest{Incarnation: 1, SSHSetup: true}, nil); err != nil {
+	if err := w.call(id, rpc.MethodKeyCreate, "", makeKeyRequest(), nil); err != nil {
 		t.Fatal(err)
 	}
 	if after := h.authorizedKeys(); after != before {

@@ -314,7 +314,9 @@ func TestKeyCreateSSHSetup(t *testing.T) {
 			id := h.member().id.Node
 			w.mustPush(id)
 			var keys rpc.CandidateKeys
-			if err := w.call(id, rpc.MethodKeyCreate, "", rpc.KeyCreateRequest{Incarnation: 1, SSHSetup: c.order}, &keys); err != nil {
+			req := makeKeyRequest()
+			req.SSHSetup = c.order
+			if err := w.call(id, rpc.MethodKeyCreate, "", req, &keys); err != nil {
 				t.Fatal(err)
 			}
 			if _, present := h.d.keys.Newest(nil); present != c.order || (len(keys.SSH) == 1) != c.order {

@@ -240,13 +240,19 @@ func (w *world) call(to cluster.NodeID, m rpc.Method, arg string, req, resp any)
 	return w.client.Call(ctx, nodedOf(to), m, arg, req, resp)
 }
 
+// makeKeyRequest returns the master's request for a candidate's keys in a cluster with default settings.
+func makeKeyRequest() rpc.KeyCreateRequest {
+	order := rpc.SSHKeyOrder{SSHKeySpec: cluster.DefaultSSHKey, Storage: cluster.StorageFile}
+	return rpc.KeyCreateRequest{Incarnation: 1, SSHSetup: true, SSHKey: &order}
+}
+
 // promote makes a node a candidate, as the master does, without delivering the
 // map. Voter says that it signs from then on.
 func (w *world) promote(h *host, voter bool) {
 	w.t.Helper()
 	id := h.member().id.Node
 	var keys rpc.CandidateKeys
-	req := rpc.KeyCreateRequest{Incarnation: 1, SSHSetup: true}
+	req := makeKeyRequest()
 	if err := w.call(id, rpc.MethodKeyCreate, "", req, &keys); err != nil {
 		w.t.Fatal(err)
 	}

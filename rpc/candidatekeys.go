@@ -14,14 +14,14 @@ type KeyCreateRequest struct {
 	Certificate []byte `json:"certificate"` // client certificate in DER; empty if not issued yet
 
 	// SSHSetup specifies whether the cluster manages SSH, in which case the node needs an SSH key.
+	// It is sent even if it is false, because a node of release 0.9.0 would otherwise go by its map.
 	SSHSetup bool `json:"ssh_setup"`
 
-	// SSHKey specifies which SSH key the node must have. It is nil below feature level 3, which means a
-	// key of the default type that belongs to this node alone.
+	// SSHKey specifies which SSH key the node must have. It is nil if the node needs none.
 	SSHKey *SSHKeyOrder `json:"ssh_key,omitempty"`
 
-	// Signing specifies which key the node uses to sign maps. It is nil below feature level 3, which
-	// means that the node keeps its existing key.
+	// Signing specifies which key the node uses to sign maps. If it is nil, the node keeps its
+	// existing key, or creates its first one.
 	Signing *SigningOrder `json:"signing,omitempty"`
 
 	// Lock specifies how to lock the keyring if the node has to create one. It is nil if autolock is

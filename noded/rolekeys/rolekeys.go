@@ -189,11 +189,11 @@ func (k *Keys) create(ctx context.Context, r rpc.KeyCreateRequest, d *rootkey.Dr
 	}
 
 	keys, err = k.cfg.Masterd.CreateKeys(ctx, k.request(rpc.LocalKeysRequest{Certificate: r.Certificate, Signing: r.Signing, Lock: r.Lock}))
-	if err != nil || !r.SSHSetup {
+	if err != nil || !r.SSHSetup || r.SSHKey == nil {
 		return keys, err
 	}
 
-	err = k.createSSH(&keys, r.SSHKey, d)
+	err = k.createSSH(&keys, *r.SSHKey, d)
 	return keys, err
 }
 
@@ -210,18 +210,10 @@ func (k *Keys) request(r rpc.LocalKeysRequest) rpc.LocalKeysRequest {
 // createSSH provides the SSH key that o requests, and adds the public key to the reply (the
 // parameter keys). If o requests the cluster's shared key and this node lacks that key, createSSH
 // instead adds a recipient key, to which the master must encrypt the shared key.
-func (k *Keys) createSSH(keys *rpc.CandidateKeys, o *rpc.SSHKeyOrder, d *rootkey.Draft) error {
+func (k *Keys) createSSH(keys *rpc.CandidateKeys, o rpc.SSHKeyOrder, d *rootkey.Draft) error {
 	id := k.cfg.Identity
-	if o == nil {
-		key, err := k.cfg.SSH.Ensure(id.Node)
-		if err == nil {
-			keys.SSH = []cluster.SSHKey{key}
-		}
-		return err
-	}
-
 	c := sshkeys.SealContext{Cluster: id.Cluster, Node: id.Node, Incarnation: id.Incarnation}
-	key, recipient, err := k.cfg.SSH.Order(*o, c, k.Listed(), d)
+	key, recipient, err := k.cfg.SSH.Order(o, c, k.Listed(), d)
 	if err != nil {
 		k.Look() // let Run clean up any partly written files
 		return err

@@ -181,7 +181,8 @@ func TestSweepCompletesKeyFiles(t *testing.T) {
 // TestScopeNodeMakesNoKeys: a scoped person may be logged in, and would read them.
 func TestScopeNodeMakesNoKeys(t *testing.T) {
 	w := newWorld(t, 1)
-	order := rpc.KeyCreateRequest{Incarnation: 1, SSHSetup: true}
+	key := rpc.SSHKeyOrder{SSHKeySpec: cluster.DefaultSSHKey, Storage: cluster.StorageFile}
+	order := rpc.KeyCreateRequest{Incarnation: 1, SSHSetup: true, SSHKey: &key}
 	w.view.Map.ScopeNodes = []cluster.NodeID{ct.NodeID(2)}
 	if _, err := w.create(t.Context(), order, nil); cluster.CodeOf(err) != cluster.CodeConflict || len(w.Files()) > 0 {
 		t.Errorf("with the mark: %v, files %q", err, w.Files())
