@@ -75,7 +75,7 @@ func (a *api) checkMaster(r *http.Request, op ops.Info) (*state.State, error) {
 func submitJob[R any](a *api, r *http.Request, job *ops.Job[R], req R) (int64, error) {
 	options := readOptions(r)
 	op := job.Info
-	op.Needs = job.NeedsOf(req, options)
+	op.Needs = job.NeedsOf(req)
 	if err := checkCaller(r, op); err != nil {
 		return 0, err
 	}

@@ -156,8 +156,7 @@ func (s *Set) Create(ctx context.Context, o rpc.SSHKeyOrder, node cluster.NodeID
 }
 
 // Ensure returns the public key of the key on disk, and first generates one of the default type if
-// there is none. It is used where no kind of key is specified: in a restore from a backup, and for
-// requests below feature level 3.
+// there is none. It is used where no kind of key is specified: in a restore from a backup.
 func (s *Set) Ensure(node cluster.NodeID) (cluster.SSHKey, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

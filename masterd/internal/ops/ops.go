@@ -192,7 +192,7 @@ func HasTrait(j *state.Job, t Trait) bool {
 }
 
 // NeedsOf returns the feature level and permission that req requires.
-func (j *Job[R]) NeedsOf(req R, _ opcode.Options) Needs {
+func (j *Job[R]) NeedsOf(req R) Needs {
 	if j.Raise == nil {
 		return j.Needs
 	}

@@ -49,9 +49,9 @@ func TestRequestsKeepTheirStoredForm(t *testing.T) {
 func TestNeedsRiseWithRequest(t *testing.T) {
 	moves := NodeModifyRequest{NodeModify: wire.NodeModify{Addresses: []string{"192.0.2.1"}}}
 	for i, c := range [][2]Needs{
-		{NodeSetParams.NeedsOf(NodeModifyRequest{}, opcode.Options{}), {Permission: cluster.PermissionWrite}},
-		{NodeSetParams.NeedsOf(moves, opcode.Options{}), {Permission: cluster.PermissionAdmin}},
-		{ClusterVerify.NeedsOf(wire.Verify{Repair: true}, opcode.Options{}), {Permission: cluster.PermissionAdmin}},
+		{NodeSetParams.NeedsOf(NodeModifyRequest{}), {Permission: cluster.PermissionWrite}},
+		{NodeSetParams.NeedsOf(moves), {Permission: cluster.PermissionAdmin}},
+		{ClusterVerify.NeedsOf(wire.Verify{Repair: true}), {Permission: cluster.PermissionAdmin}},
 	} {
 		if c[0] != c[1] {
 			t.Errorf("case %d needs %+v, want %+v", i, c[0], c[1])

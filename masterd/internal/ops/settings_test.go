@@ -6,7 +6,6 @@ import (
 
 	"rolekey/internal/settings"
 	"rolekey/internal/settings/settingstest"
-	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state/statetest"
 )
@@ -24,7 +23,7 @@ func TestRequestBecomesPatch(t *testing.T) {
 			t.Fatalf("patch %+v: %v", patch, err)
 		}
 		settingstest.Want(t, s, &patch, v)
-		if got := ClusterSetParams.NeedsOf(m, opcode.Options{}).Level; got != max(s.Level, 1) {
+		if got := ClusterSetParams.NeedsOf(m).Level; got != max(s.Level, 1) {
 			t.Errorf("the request needs level %d", got)
 		}
 	})
