@@ -3150,7 +3150,7 @@ components:
         set_by: {type: string, description: "the person who last set the password; absent: not known"}
         exposed: {type: boolean, description: "the access of set_by has ended, has expired or is suspended"}
     UserSet:
-      description: "UserSet is the body of a request to add or change a user. The member hash is the bcrypt hash of the password, as gnt-cluster rapi-user sends it."
+      description: "UserSet is the body of a request to add or change a user. Hash is the bcrypt hash of the password, or, with the prefix {HA1}, of its HA1 hash in lower-case hex."
       type: object
       additionalProperties: false
       required: [permission]

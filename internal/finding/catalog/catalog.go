@@ -185,7 +185,8 @@ var Topics = []Topic{
 			"The cluster has no record of the recovery, because its Rolekey upgrade was not complete at the time.",
 	}},
 	{"Status and verify", map[finding.Code]string{
-		"changes-stopped": "No majority of the voters stores and signs changes, usually because of their disks.",
+		"changes-stopped": "No majority of the voters stores and signs changes, usually because of their disks. " +
+			"Or the feature level is too low for this release; see upgrade.rst.",
 		"clocks-differ": "Clocks differ by more than 2 seconds. " +
 			"This is an error if they differ by more than the cluster allows and no majority shows which is wrong.",
 		"wrong-clock":      "The node's clock differs from most others by more than the cluster allows.",
