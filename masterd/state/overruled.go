@@ -126,9 +126,12 @@ func (s *State) FindReturned(o *Overruled) (found []Returned) {
 // unchanged since the recovery.
 func (s *State) listComparable(o *Overruled) (restored []Returned, exemption string) {
 	first := s.FindRecovery(o.Map.Epoch)
-	isLater := func(r Returned) bool { return s.findChanged(&r).After(first.Issued) }
 	switch {
 	case !s.HasRecoveryRecord():
+		onNewMachine := s.isRestoredOnNewMachine(first)
+		isLater := func(r Returned) bool {
+			return s.findChanged(&r).After(first.Issued) || (onNewMachine && r.Node == first.Master)
+		}
 		return slices.DeleteFunc(s.listRestored(s.indexRecoveredNodes()), isLater), exemptNoRecord
 	case first.Epoch != s.Recovered.Epoch:
 		return slices.Clone(s.Recovered.Carried), exemptEarlier
@@ -143,6 +146,24 @@ func (s *State) listComparable(o *Overruled) (restored []Returned, exemption str
 		}
 	}
 	return restored, ""
+}
+
+// isRestoredOnNewMachine reports whether the recovery that created the map first is known to have
+// installed its master anew, as a restore does. No earlier map can have revoked that installation. Any
+// other recovery runs on a candidate of the map from which it continues.
+func (s *State) isRestoredOnNewMachine(first *candmap.Map) bool {
+	basis, exact := s.findBasis(first)
+	before, err := candmap.DecodeMap(basis.Payload)
+	n := s.Node(first.Master)
+	if err != nil || n == nil {
+		return false
+	}
+	for _, c := range before.Candidates {
+		if c.UUID == n.UUID {
+			return c.Incarnation < n.Incarnation
+		}
+	}
+	return exact || n.CTime.Equal(first.Issued) // a substitute may lack candidates that did not vote
 }
 
 // comparison holds a map that was unknown when the cluster was recovered, and data derived from that

@@ -154,6 +154,38 @@ func TestG4ReturnedAccessIsOnlyListed(t *testing.T) {
 	}
 }
 
+// TestG4UnrecordedRestoreSparesNewMachine: a map from before a restore cannot have revoked the machine
+// that the restore installs. It can have revoked the candidate on which a recovery runs.
+func TestG4UnrecordedRestoreSparesNewMachine(t *testing.T) {
+	for name, tc := range map[string]struct {
+		as        int
+		isRestore bool
+	}{"in place of a voter": {2, true}, "in place of a regular node": {4, true}, "beside": {7, true}, "recovery": {2, false}} {
+		t.Run(name, func(t *testing.T) {
+			l, self := staffed(t, state.LevelLeaders), statetest.ID(tc.as)
+			before, r := l.S, revival(l, tc.as)
+			if tc.isRestore {
+				a, keys := statetest.Node(7), statetest.Keys(7, 0)
+				r.Old = true
+				r.Replace = &state.Node{
+					UUID: self, Incarnation: l.S.NextIncarnation(self), Name: statetest.Name(tc.as), Addresses: a.Addresses,
+					Ports: a.Ports, HostKeys: a.HostKeys, Server: []cluster.Digest{a.Server}, Identity: []cluster.Digest{a.Identity}, Keys: &keys,
+				}
+			}
+			dropPerson(l, "bob")
+			l.Do(state.KindSetVoters, state.SetVoters{Voters: []cluster.NodeID{statetest.ID(1)}})
+			l.Do(state.KindNodeRemove, state.NodeRemove{Node: statetest.ID(2)})
+			o := &state.Overruled{Map: &candmap.Verified{Map: l.S.HeadMap()}, Roster: l.S.Roster()}
+
+			found := mustRecover(t, before, r).FindReturned(o)
+			namesSelf := slices.ContainsFunc(found, func(r state.Returned) bool { return r.Node == self })
+			if namesSelf == tc.isRestore || !strings.Contains(summarize(found), "bob ssh-key") {
+				t.Errorf("found %s", summarize(found))
+			}
+		})
+	}
+}
+
 func TestG4OverruledMapNeedsSignatures(t *testing.T) {
 	former := candmaptest.Map(1, 2, 3)
 	basis := candmaptest.Next(former)
