@@ -28,6 +28,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
+	"rolekey/pki"
 	"rolekey/rpc"
 )
 
@@ -361,6 +362,9 @@ func TestG4ParkedMasterUndoesNoRevocation(t *testing.T) {
 				if level < state.LevelVerbatim {
 					// This level has no record of a recovery, so the master can only name bob.
 					awaitBob(1)
+					for _, e := range c.readRemaining().SelectHolder(remaining.Holder{Kind: remaining.Node, Name: string(fresh.Name)}) {
+						t.Errorf("the new master is listed: %+v", e)
+					}
 					c.must(os.Remove(fresh.at.HoldFeatureLevel()))
 					c.awaitLevel(cluster.MinFeatureLevel)
 					fresh.Restart()
@@ -375,6 +379,52 @@ func TestG4ParkedMasterUndoesNoRevocation(t *testing.T) {
 				if p.accepts(fresh, "bob") || p.accepts(left, "bob") || !p.accepts(fresh, "alice") {
 					t.Error("the nodes do not admit exactly alice")
 				}
+			})
+		})
+	}
+}
+
+// TestParkedMasterWithExpiredCertificates: a hold was forgotten for so long that the certificates are
+// about to expire, or have expired. Its removal leads to their renewal.
+func TestParkedMasterWithExpiredCertificates(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	for name, tc := range map[string]struct {
+		pool          int
+		off           time.Duration
+		needsRecovery bool // the voters do not accept each other
+	}{
+		"last day":              {3, pki.LifetimeNode - day, false},
+		"expired, one voter":    {1, pki.LifetimeNode + day, false},
+		"expired, three voters": {3, pki.LifetimeNode + day, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			recoverable(t, 4, Options{Pool: tc.pool}, func(t *testing.T, c *Cluster, id age.Identity) {
+				first := c.Node(1)
+				for _, n := range c.Nodes[:tc.pool] { // a node that starts after the master may have no say
+					n.holdLevel()
+				}
+				c.restartAtOldLevel()
+				c.Pass(Limit)
+				c.off(tc.off)
+				c.Pass(time.Minute)
+
+				if tc.needsRecovery {
+					c.goOn(first, id)
+					c.Await(Limit, first.ready)
+					for _, n := range c.Nodes[1:] {
+						c.Await(Limit, func() error {
+							return n.local.Do(t.Context(), http.MethodPost, rpc.LocalTrust, rpc.TrustRequest{Hash: mustView(c, first).Map.Hash()}, nil)
+						})
+					}
+				}
+				c.Pass(Limit)
+				c.wantParked("verify", c.Master().requestRefusal(http.MethodPost, "/2/verify", struct{}{}), first)
+
+				for _, n := range c.Nodes[:tc.pool] {
+					c.must(os.Remove(n.at.HoldFeatureLevel()))
+				}
+				c.Await(10*time.Minute, c.young)
+				c.awaitLevel(cluster.FeatureLevel)
 			})
 		})
 	}
