@@ -127,7 +127,8 @@ func (w worker) Dismiss(ctx context.Context, gone *state.Node) error {
 	}
 	if cluster.CodeOf(err) == cluster.CodeTooOld {
 		return cluster.Errorf(cluster.CodeTooOld,
-			"node %s runs a release that is too old to confirm its removal; the other nodes refuse it", gone.Name)
+			"node %s runs a release that is too old to confirm its removal; the other nodes refuse it. "+
+				"Upgrade rolekey there before you run noded leave", gone.Name)
 	}
 	if err != nil {
 		return cluster.Errorf(cluster.CodeUnavailable,
