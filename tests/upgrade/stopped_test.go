@@ -3,6 +3,9 @@ package upgrade
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -129,13 +132,36 @@ func forTooOld(t *testing.T, test func(c *lab, erin string)) {
 	})
 }
 
+// holdVoters holds the feature level on all voters of a cluster of forTooOld. A single hold would not do:
+// the master ignores it if it takes office before that node has started.
+func (c *lab) holdVoters() {
+	c.t.Helper()
+	for _, node := range c.names()[:3] {
+		c.write(node, holdFile, "")
+	}
+}
+
+// releaseVoters undoes holdVoters, and waits for the newest feature level.
+func (c *lab) releaseVoters() {
+	c.t.Helper()
+	c.remove("node1", holdFile)
+	c.remove("node2", holdFile)
+	c.endHold("node3")
+}
+
+// listClients returns the gnt-cluster of the node's own build, and that of the last release.
+func (c *lab) listClients() []string {
+	all := Releases()
+	return []string{"gnt-cluster", filepath.Join(Programs(c.t, top(c.t), all[len(all)-1].Version), "gnt-cluster")}
+}
+
 // TestForgottenHold: a hold keeps the cluster below the level for changes. It locks nobody out, and a
 // refused removal names the file and noded deny. The removal of the file is enough to continue.
 func TestForgottenHold(t *testing.T) {
 	forTooOld(t, func(c *lab, erin string) {
-		c.write("node4", holdFile, "")
+		c.holdVoters()
 		if c.hasScopes() { // older nodes do not report the file
-			c.shows("gnt-cluster info", "feature level held by:\n    - node4.example")
+			c.shows("gnt-cluster info", "feature level held by:\n    - node1.example")
 		}
 		c.upgradeStopped(c.names()...)
 
@@ -144,9 +170,12 @@ func TestForgottenHold(t *testing.T) {
 			if committed(err) == nil {
 				c.t.Fatalf("the removal is not refused:\n%s", out)
 			}
-			return lacks(out, holdFile, "node4.example", "noded deny")
+			return lacks(out, holdFile, "node1.example", "noded deny")
 		})
-		c.check(lacks(c.runOnMaster(cli.ExitFailed, "gnt-cluster", "status"), holdFile, "node4.example"))
+		for _, client := range c.listClients() {
+			c.check(lacks(c.runOnMaster(cli.ExitFailed, client, "status"), "Changes have stopped", holdFile))
+			c.check(lacks(c.runOnMaster(cli.ExitFailed, client, "admin", "remove", "erin"), holdFile, "noded deny"))
+		}
 		c.levelIs(levels[c.from.Version])
 		for _, node := range c.names() {
 			c.check(c.admits(node, erin, true))
@@ -154,7 +183,7 @@ func TestForgottenHold(t *testing.T) {
 		c.runOn("node4", cli.ExitOK, "noded", "deny", "erin")
 		c.check(c.admits("node4", erin, false))
 
-		c.endHold("node4")
+		c.releaseVoters()
 		c.wants("gnt-cluster", "admin", "remove", "erin")
 		c.check(c.admits("node1", erin, false))
 	})
@@ -163,11 +192,37 @@ func TestForgottenHold(t *testing.T) {
 // TestNodeMissesUpgrade: a node that stays down does not keep the cluster from taking changes. When it
 // returns with its old release, it follows the maps, but is reported as too old and confirms nothing.
 func TestNodeMissesUpgrade(t *testing.T) {
+	forTooOldNode(t, func(c *lab, node string) {
+		c.check(lacks(c.runOnMaster(cli.ExitPending, "gnt-cluster", "admin", "remove", "frank"), node+".example", "too old"))
+		for _, client := range c.listClients() {
+			for command, exit := range map[string]int{"status": cli.ExitFailed, "remaining": cli.ExitPending, "verify": cli.ExitFailed} {
+				if err := lacks(c.runOnMaster(exit, client, command), node+".example", "too old"); err != nil {
+					c.t.Errorf("%s %s: %v", client, command, err)
+				}
+			}
+		}
+		c.levelIs(cluster.MinFeatureLevel)
+
+		c.install(node, c.newBin)
+		c.levelIs(cluster.FeatureLevel)
+		c.shows("gnt-cluster remaining")
+		c.wantCleanVerify()
+	})
+}
+
+// forTooOldNode runs a test after missUpgrade, for a voter and for a regular node.
+func forTooOldNode(t *testing.T, test func(c *lab, node string)) {
 	for role, node := range map[string]string{"voter": "node3", "regular": "node4"} {
-		t.Run(role, func(t *testing.T) { forTooOld(t, func(c *lab, erin string) { c.missUpgrade(node, erin) }) })
+		t.Run(role, func(t *testing.T) {
+			forTooOld(t, func(c *lab, erin string) {
+				c.missUpgrade(node, erin)
+				test(c, node)
+			})
+		})
 	}
 }
 
+// missUpgrade upgrades all other nodes, removes erin, and starts node with its old release.
 func (c *lab) missUpgrade(node, erin string) {
 	c.t.Helper()
 	c.upgradeStopped(slices.DeleteFunc(c.names(), func(n string) bool { return n == node })...)
@@ -180,19 +235,70 @@ func (c *lab) missUpgrade(node, erin string) {
 		out, _ := c.onMaster("gnt-cluster", "status")
 		return lacks(out, node+".example", "too old")
 	})
-	for command, exit := range map[string]int{
-		"gnt-cluster admin remove frank": cli.ExitPending,
-		"gnt-cluster remaining":          cli.ExitPending,
-		"gnt-cluster verify":             cli.ExitFailed,
-	} {
-		if err := lacks(c.runOnMaster(exit, strings.Fields(command)...), node+".example", "too old"); err != nil {
-			c.t.Errorf("%s: %v", command, err)
-		}
-	}
-	c.levelIs(cluster.MinFeatureLevel)
+}
 
-	c.install(node, c.newBin)
-	c.levelIs(cluster.FeatureLevel)
-	c.shows("gnt-cluster remaining")
-	c.wantCleanVerify()
+// TestTooOldNodeIsSetOffline: neither a demotion nor the offline flag makes a removal count as confirmed.
+// The node can return only after its upgrade, which confirms everything.
+func TestTooOldNodeIsSetOffline(t *testing.T) {
+	forTooOldNode(t, func(c *lab, node string) {
+		c.check(lacks(c.runOnMaster(cli.ExitPending, "gnt-node", "modify", "-C", "no", node), "not confirmed", "too old"))
+		c.commit("gnt-node", "modify", "--offline=yes", node)
+		c.check(lacks(c.runOnMaster(cli.ExitPending, "gnt-cluster", "remaining"), node+".example", "erin", "too old"))
+		c.check(lacks(c.runOnMaster(cli.ExitFailed, "gnt-node", "modify", "--offline=no", node), "upgrade rolekey"))
+
+		c.install(node, c.newBin)
+		c.commit("gnt-node", "modify", "--offline=no", node)
+		c.shows("gnt-cluster remaining", "No remaining access")
+		c.wantCleanVerify()
+	})
+}
+
+// TestTooOldNodeIsRemoved: the removed machine stays in the list of remaining access, and the advice for
+// it works.
+func TestTooOldNodeIsRemoved(t *testing.T) {
+	forTooOldNode(t, func(c *lab, node string) {
+		c.check(lacks(c.runOnMaster(cli.ExitOK, "gnt-node", "remove", node), "too old to confirm its removal", "Upgrade rolekey there"))
+		c.levelIs(cluster.FeatureLevel)
+		const leave = "noded leave --yes --delete-admin-keys"
+		c.shows("gnt-cluster remaining", node+".example; person erin", leave)
+
+		c.must("stop", node)
+		c.release(node, c.newBin)
+		c.must("start", node)
+		dismiss := regexp.MustCompile(`gnt-cluster remaining dismiss \S+`).FindString(c.runOn(node, cli.ExitOK, strings.Fields(leave)...))
+		if keys := c.read(node, authorizedKeys); dismiss == "" || strings.Contains(keys, "rolekey:") {
+			c.t.Fatalf("noded leave advises %q, and root has these keys:\n%s", dismiss, keys)
+		}
+		c.wants(strings.Fields(dismiss)...)
+		c.shows("gnt-cluster remaining", "No remaining access")
+	})
+}
+
+// TestRunningJobIsResumed: all daemons of the old release are killed while a demotion that is
+// committed waits for a hook. The job waits while the master is parked, and succeeds after the raise.
+func TestRunningJobIsResumed(t *testing.T) {
+	forTooOld(t, func(c *lab, _ string) {
+		c.holdVoters()
+		c.wants("gnt-node", "modify", "-C", "yes", "node4")
+		const hooks = "etc/rolekey/hooks/node-modify-post.d"
+		began := filepath.Join(c.root("node4"), "hook-began")
+		c.check(os.MkdirAll(filepath.Join(c.root("node4"), hooks), 0o755))
+		c.write("node4", hooks+"/wait", "#!/bin/sh\necho began >"+began+"\nexec sleep 1000\n")
+		c.check(os.Chmod(filepath.Join(c.root("node4"), hooks, "wait"), 0o755))
+
+		job := regexp.MustCompile(`\d+`).FindString(c.runOnMaster(cli.ExitOK, "gnt-node", "modify", "--submit", "-C", "no", "node4"))
+		c.await("the hook", func() error { return lacks(c.read("node4", "hook-began"), "began") })
+		for _, node := range c.names() { // node4 is the last, because the end of its hook would end the job
+			_, err := c.run("kill", "--dir", c.dir, node, "all")
+			c.check(err)
+		}
+		c.remove("node4", hooks)
+		c.upgradeStopped(c.names()...)
+		c.shows("gnt-job info "+job, "Status: running")
+
+		c.releaseVoters()
+		c.shows("gnt-job info "+job, "Status: success")
+		c.shows("gnt-cluster remaining", "No remaining access")
+		c.wantCleanVerify()
+	})
 }
