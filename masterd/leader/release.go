@@ -31,6 +31,9 @@ const maxReleaseText = 60
 
 // askRelease asks a noded for its version, and returns an error if it is too old or does not answer.
 func (p *pusher) askRelease(ctx context.Context, to rpc.Target) error {
+	ctx, cancel := slack.WithTimeout(ctx, p.scaleTimeout(pushTimeout))
+	defer cancel()
+
 	v, err := p.call.VersionAt(ctx, to)
 	if err != nil || !isTooOld(readLevel(v)) {
 		return err
@@ -48,7 +51,7 @@ func (p *pusher) checkAnswer(ctx context.Context, node cluster.NodeID, ack rpc.M
 	switch cluster.CodeOf(err) {
 	case "":
 		c := p.contacts.getContact(node)
-		isUnchanged := !c.At.IsZero() && c.Failures == 0 && ack.Software == c.Ack.Software
+		isUnchanged := !c.At.IsZero() && !c.isTooOld() && ack.Software == c.Ack.Software
 		if isUnchanged || ack.Software == buildinfo.Version() {
 			return nil
 		}
@@ -57,8 +60,6 @@ func (p *pusher) checkAnswer(ctx context.Context, node cluster.NodeID, ack rpc.M
 		return err
 	}
 
-	ctx, cancel := slack.WithTimeout(ctx, p.scaleTimeout(pushTimeout))
-	defer cancel()
 	if found := p.askRelease(ctx, rpc.Target{Node: node, Daemon: rpc.Noded}); err == nil || cluster.CodeOf(found) == cluster.CodeTooOld {
 		return found
 	}

@@ -103,3 +103,19 @@ func TestOnlyAnOldLevelIsTooOld(t *testing.T) {
 		})
 	}
 }
+
+// TestKnownReleaseIsNotAskedAgain: a failed delivery must not make the next acknowledgement depend on a
+// second call, which a slow node may miss.
+func TestKnownReleaseIsNotAskedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, node := newReign(t, labOf(t, 1, 120)), statetest.ID(2)
+		r.versions = (&daemons{replies: map[string]rpc.VersionReply{"2 noded": silentDaemon}}).answer
+		ack := rpc.MapAck{Enforced: true, Software: "0.9.0"}
+		r.l.push.contacts.noteAnswer(node, ack, r.l.now(), 0)
+		r.l.push.contacts.noteFailure(node, errUnanswered, r.l.now())
+
+		if err := r.l.push.checkAnswer(t.Context(), node, ack, nil); err != nil {
+			t.Errorf("got %v, want the acknowledgement to count", err)
+		}
+	})
+}

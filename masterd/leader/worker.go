@@ -123,7 +123,7 @@ func (w worker) Dismiss(ctx context.Context, gone *state.Node) error {
 	to := makeTarget(gone, gone.Addresses[0])
 	ack, err := w.PutMapAt(bounded, to, d)
 	if err == nil && ack.Software != buildinfo.Version() {
-		err = w.l.push.askRelease(bounded, to)
+		err = w.l.push.askRelease(ctx, to)
 	}
 	if cluster.CodeOf(err) == cluster.CodeTooOld {
 		return cluster.Errorf(cluster.CodeTooOld,
