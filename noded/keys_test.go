@@ -326,6 +326,13 @@ func TestKeyCreateSSHSetup(t *testing.T) {
 	}
 }
 
+func TestKeyCreateWithoutOrder(t *testing.T) {
+	t.Parallel()
+	w, _ := founded(t)
+	err := w.call(joined(t, w).member().id.Node, rpc.MethodKeyCreate, "", rpc.KeyCreateRequest{Incarnation: 1, SSHSetup: true}, nil)
+	wantCode(t, "key-create", err, cluster.CodeBadFormat)
+}
+
 func TestKeyCreateOtherIncarnation(t *testing.T) {
 	t.Parallel()
 	w, _ := founded(t)

@@ -123,6 +123,9 @@ func (k *Keys) ServeCreate(ctx context.Context, q *rpc.Request) (any, error) {
 			r.Incarnation, k.cfg.Identity.Incarnation).
 			WithHint("the node was removed and added again: the request is older than that")
 	}
+	if r.SSHSetup && r.SSHKey == nil {
+		return nil, cluster.Errorf(cluster.CodeBadFormat, "the request does not say which SSH key to create")
+	}
 	if err := checkOrder(r.SSHKey); err != nil {
 		return nil, err
 	}
@@ -189,7 +192,7 @@ func (k *Keys) create(ctx context.Context, r rpc.KeyCreateRequest, d *rootkey.Dr
 	}
 
 	keys, err = k.cfg.Masterd.CreateKeys(ctx, k.request(rpc.LocalKeysRequest{Certificate: r.Certificate, Signing: r.Signing, Lock: r.Lock}))
-	if err != nil || !r.SSHSetup || r.SSHKey == nil {
+	if err != nil || !r.SSHSetup {
 		return keys, err
 	}
 
