@@ -185,7 +185,7 @@ func (m *candidate) listStartFiles() []startfiles.File {
 
 // compareKeyring checks that the keyring file on disk matches the keyring in use. It compares the ID of
 // the lock key or, if the keyring has no lock, of the active data key; seal.LockID also verifies the
-// file's checksum. It avoids seal.Open, which needs the lock key and removes temporary files.
+// file's checksum. It does not open the keyring, which needs the lock key and removes temporary files.
 func (m *candidate) compareKeyring() error {
 	path := m.d.cfg.Paths.Keyring()
 	stored, _, err := seal.LockID(path)

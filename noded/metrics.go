@@ -57,8 +57,8 @@ func (d *Daemon) configureMonitor() monitor.Config {
 	}
 }
 
-// MonitorHandler returns the handler of /metrics, /healthz and /readyz, for a program that runs
-// the daemon without a metrics address.
+// MonitorHandler returns the handler of /metrics, /healthz and /readyz, for tests that run the
+// daemon without a metrics address.
 func (d *Daemon) MonitorHandler() (http.Handler, error) {
 	return monitor.NewHandler(d.configureMonitor())
 }

@@ -45,8 +45,8 @@ func (c Config) listGeneralFaults(a Account) (list fault.List) {
 	return list
 }
 
-// ListFaults is like Judge, but returns each reason for refusing the login as a fault that identifies
-// the responsible sshd setting.
+// ListFaults returns the reasons for which sshd would refuse a login of v to the account a. Each fault
+// identifies the responsible sshd setting.
 func (c Config) ListFaults(a Account, v Visitor) fault.List {
 	return slices.Concat(c.listGeneralFaults(a), c.accountRefusals(a, v), c.methodRefusals(), c.keyRefusals(v.Keys))
 }

@@ -38,8 +38,7 @@ type Node struct {
 	EmergencyKeys *[]string `json:"emergency_keys,omitempty"`
 
 	// UnsureKeys lists the fingerprints of the keys for which the node cannot tell whether they open it.
-	// If the node has only such keys, HasEmergencyKey and EmergencyKeys are nil. Releases before 0.9.0 send
-	// neither this field nor Obstacle.
+	// If the node has only such keys, HasEmergencyKey and EmergencyKeys are nil.
 	UnsureKeys *[]string `json:"unsure_keys,omitempty"`
 
 	// Obstacle is one reason why a key does not count as an emergency key, or nil.

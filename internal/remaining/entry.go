@@ -221,7 +221,7 @@ const (
 	// Open entries make the command that removes a person exit with status 3. "gnt-cluster verify"
 	// reports them as errors.
 	Open Severity = "open"
-	// Waiting entries concern cluster nodes that are set offline, run an earlier release, or have
+	// Waiting entries concern cluster nodes that are set offline, or have
 	// something that only the administrator can assess, such as another source of SSH keys. They make
 	// the command that removes a person exit with status 3. "gnt-cluster verify" reports them as
 	// warnings, and they can be dismissed.

@@ -121,15 +121,9 @@ func seedKeys(t *testing.T) {
 
 // New creates a cluster of n nodes in a bubble, and waits until it has settled. The first node
 // creates it, and the others join one after the other. The cluster ends with the test.
-func New(t *testing.T, n int, o Options) *Cluster {
+func New(t testing.TB, n int, o Options) *Cluster {
 	t.Helper()
-	return createCluster(t, n, o)
-}
-
-// createCluster is New, also for fuzz targets.
-func createCluster(t testing.TB, n int, o Options) *Cluster {
-	t.Helper()
-	c := createMachines(t, n, o)
+	c := Machines(t, n, o)
 	c.Init(c.Nodes[0])
 	for _, node := range c.Nodes[1:] {
 		c.Join(node)
@@ -139,12 +133,7 @@ func createCluster(t testing.TB, n int, o Options) *Cluster {
 }
 
 // Machines creates n nodes that run both daemons and are in no cluster.
-func Machines(t *testing.T, n int, o Options) *Cluster {
-	t.Helper()
-	return createMachines(t, n, o)
-}
-
-func createMachines(t testing.TB, n int, o Options) *Cluster {
+func Machines(t testing.TB, n int, o Options) *Cluster {
 	t.Helper()
 	c := &Cluster{t: t, opts: o.withDefaults(), rand: NewRand(t), Net: memnet.New(), inner: memnet.New(), start: time.Now(), logs: newLogs(), waiting: make(chan struct{}, 1)}
 	if c.opts.Latency > 0 {

@@ -75,7 +75,7 @@ func fuzzRoutes(f *testing.F, port uint16, all []rpc.Method, seeds []routeSeed) 
 }
 
 func newRouteFuzzer(f *testing.F, port uint16) *routeFuzzer {
-	c := createCluster(f, 2, Options{realTime: true, Pool: 1, Latency: -1, Lease: time.Minute})
+	c := New(f, 2, Options{realTime: true, Pool: 1, Latency: -1, Lease: time.Minute})
 	master, regular := c.Node(1), c.Node(2)
 	c.offer(regular)
 	text := strings.Replace(offered, "[grant.db]\n", "[grant.db]\nrestart = \"db.service\"\n", 1)
