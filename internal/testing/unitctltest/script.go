@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"time"
@@ -101,20 +100,6 @@ func (s Script) writeProgram() error {
 	}
 	suspended := time.Duration(boot.Nano() - monotonic.Nano())
 	return os.WriteFile(s.locateProgram(), fmt.Appendf(nil, program, suspended.Microseconds()), 0o755)
-}
-
-// Start starts or restarts a unit, as an administrator would by hand, and waits until the unit is
-// active. The recorded start time may be up to 10 ms too early.
-func (s Script) Start(name string) error { return s.runCommand("start", name) }
-
-// Stop stops a unit, as an administrator would by hand.
-func (s Script) Stop(name string) error { return s.runCommand("stop", name) }
-
-func (s Script) runCommand(verb, unit string) error {
-	if out, err := exec.Command(s.locateProgram(), verb, unit).CombinedOutput(); err != nil {
-		return fmt.Errorf("systemctl %s %s: %w: %s", verb, unit, err, out)
-	}
-	return nil
 }
 
 // CountRestarts returns how often try-restart has restarted a unit.
