@@ -168,11 +168,12 @@ const holdFile = "/etc/rolekey/hold-feature-level"
 
 // adviseOnHolds returns the remedies that remove holdFile from the given nodes.
 func adviseOnHolds(nodes []cluster.Name) (list []finding.Remedy) {
+	const condition = "if you will not roll back"
 	if len(nodes) > finding.MaxNamed {
-		return []finding.Remedy{finding.GiveAdvice("run rm -f " + holdFile + " on every node")}
+		return []finding.Remedy{finding.GiveAdvice("run rm -f " + holdFile + " on every node").WithCondition(condition)}
 	}
 	for _, name := range nodes {
-		list = append(list, finding.RunOnNode(name, "rm "+holdFile))
+		list = append(list, finding.RunOnNode(name, "rm "+holdFile).WithCondition(condition))
 	}
 	return list
 }
