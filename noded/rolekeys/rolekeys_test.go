@@ -183,12 +183,17 @@ func TestScopeNodeMakesNoKeys(t *testing.T) {
 	w := newWorld(t, 1)
 	key := rpc.SSHKeyOrder{SSHKeySpec: cluster.DefaultSSHKey, Storage: cluster.StorageFile}
 	order := rpc.KeyCreateRequest{Incarnation: 1, SSHSetup: true, SSHKey: &key}
+	draft, err := w.cfg.SSH.Prepare(t.Context(), &key, w.cfg.Identity.Node)
+	if err != nil {
+		t.Fatal(err)
+	}
+
 	w.view.Map.ScopeNodes = []cluster.NodeID{ct.NodeID(2)}
-	if _, err := w.create(t.Context(), order, nil); cluster.CodeOf(err) != cluster.CodeConflict || len(w.Files()) > 0 {
+	if _, err := w.create(t.Context(), order, draft); cluster.CodeOf(err) != cluster.CodeConflict || len(w.Files()) > 0 {
 		t.Errorf("with the mark: %v, files %q", err, w.Files())
 	}
 	w.view.Map.ScopeNodes = []cluster.NodeID{ct.NodeID(3)}
-	if keys, err := w.create(t.Context(), order, nil); err != nil || len(keys.SSH) != 1 {
+	if keys, err := w.create(t.Context(), order, draft); err != nil || len(keys.SSH) != 1 {
 		t.Errorf("without the mark: %v, %v", keys, err)
 	}
 }
