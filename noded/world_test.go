@@ -253,9 +253,12 @@ func (w *world) promote(h *host, voter bool) {
 	id := h.member().id.Node
 	var keys rpc.CandidateKeys
 	req := makeKeyRequest()
-	if err := w.call(id, rpc.MethodKeyCreate, "", req, &keys); err != nil {
-		w.t.Fatal(err)
+	err := w.call(id, rpc.MethodKeyCreate, "", req, &keys)
+	if cluster.CodeOf(err) == cluster.CodeBusy {
+		// The node has only just destroyed the keys of its last role, and tells the master to ask again.
+		err = w.call(id, rpc.MethodKeyCreate, "", req, &keys)
 	}
+	w.check(err)
 	node := w.view.Load().Roster.Node(id)
 	csr, err := pki.ParseCSR(keys.CSR)
 	w.check(err)
