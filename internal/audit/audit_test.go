@@ -68,17 +68,17 @@ func (d *disk) set(err error) {
 	d.err = err
 }
 
-func (d *disk) lines(t *testing.T) []line {
+func (d *disk) lines(t *testing.T) []Line {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return decode(t, d.text.String())
 }
 
-func decode(t *testing.T, text string) []line {
+func decode(t *testing.T, text string) []Line {
 	t.Helper()
-	var list []line
+	var list []Line
 	for l := range strings.Lines(text) {
-		var got line
+		var got Line
 		d := json.NewDecoder(strings.NewReader(l))
 		d.DisallowUnknownFields()
 		if err := d.Decode(&got); err != nil {

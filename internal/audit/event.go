@@ -78,8 +78,8 @@ func (e Event) Of(err error) Event {
 	return e
 }
 
-// line is the written form of an event. Its comments appear in docs/reference/audit-events.rst.
-type line struct {
+// Line is the written form of an event. Its comments appear in docs/reference/audit-events.rst.
+type Line struct {
 	// The time by this machine's clock, as RFC 3339 in UTC.
 	Time time.Time `json:"time"`
 	// The name of this node, or the host name if the machine is in no cluster.
@@ -142,7 +142,7 @@ func (e *Event) outcome() Outcome {
 
 // encode returns l as JSON with a trailing newline. It drops Before and After if the line would exceed
 // MaxLine.
-func (l *line) encode() []byte {
+func (l *Line) encode() []byte {
 	b, err := json.Marshal(l)
 	if err == nil && len(b) >= MaxLine {
 		l.Before = nil
@@ -163,7 +163,7 @@ func (l *line) encode() []byte {
 }
 
 // fillFrom copies the fields of e into l, truncating texts that are too long.
-func (l *line) fillFrom(e Event) {
+func (l *Line) fillFrom(e Event) {
 	l.Act = e.Act
 	l.Outcome = e.outcome()
 	l.Code = e.Code
@@ -190,7 +190,7 @@ func (l *line) fillFrom(e Event) {
 }
 
 // clip truncates s to at most maxText bytes, at a character boundary. It sets l.Cut if s was too long.
-func (l *line) clip(s string) string {
+func (l *Line) clip(s string) string {
 	if len(s) <= maxText {
 		return s
 	}
@@ -198,7 +198,7 @@ func (l *line) clip(s string) string {
 	return strings.Clone(safetext.CutText(s, maxText, ""))
 }
 
-func (l *line) clipAll(v Values) Values {
+func (l *Line) clipAll(v Values) Values {
 	if len(v) == 0 {
 		return nil
 	}

@@ -115,7 +115,7 @@ func (q *queue) admit(e *Event) bool {
 }
 
 func (q *queue) encode(node string, e Event) []byte {
-	w := line{Time: e.Time, Daemon: q.cfg.Daemon}
+	w := Line{Time: e.Time, Daemon: q.cfg.Daemon}
 	if w.Time.IsZero() {
 		w.Time = q.cfg.Now()
 	}

@@ -6,7 +6,7 @@ records one event. For the location of the logs and for examples, see docs/audit
 
 	p.addHeading("Fields", "=")
 	p.addText(`Every line has "time", "node", "daemon", "act" and "outcome". Other fields appear when they have a value.`)
-	p.addDefinitions(src.listFields("internal/audit", "line", "json"))
+	p.addDefinitions(src.listFields("internal/audit", "Line", "json"))
 
 	group := ""
 	for _, v := range src.listValues("internal/audit") {

@@ -1,0 +1,91 @@
+package auditsearch
+
+import (
+	"encoding/json"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/audit"
+)
+
+// Limits of a search. They bound the memory of a node and of the master, whatever the size of the logs.
+const (
+	DefaultLimit = 1000    // the number of events that a search returns unless the caller asks for another
+	MaxLimit     = 10000   // the largest number of events that a caller may ask for
+	MaxBytes     = 4 << 20 // the largest total size of the events of one result
+)
+
+// Query selects events. An event must match every field that is set.
+type Query struct {
+	Since     time.Time   `json:"since"` // the start of the period, inclusive
+	Until     time.Time   `json:"until"` // the end of the period, exclusive
+	Person    string      `json:"person,omitempty"`
+	Acts      []audit.Act `json:"acts,omitempty"`
+	RequestID string      `json:"request_id,omitempty"`
+	Limit     int         `json:"limit"` // if more events match, the result has the newest ones
+}
+
+// Result is the answer to a Query.
+type Result struct {
+	// Events holds the log's own JSON objects, sorted by time, with the oldest first.
+	Events []json.RawMessage `json:"events"`
+
+	// Cut is true if older events match, too, but did not fit Query.Limit or MaxBytes.
+	Cut bool `json:"cut,omitempty"`
+
+	Gaps []Gap `json:"gaps,omitempty"`
+}
+
+// GapKind is a reason why a log does not show everything that happened in a period.
+type GapKind string
+
+// The kinds of gaps.
+const (
+	StartsLate   GapKind = "starts-late"   // the log's oldest line, at Gap.Time, is later than the start of the period
+	LinesLost    GapKind = "lines-lost"    // the daemon could not write Gap.Count lines
+	LinesDamaged GapKind = "lines-damaged" // Gap.Count lines are not valid events, and were skipped
+	Unreadable   GapKind = "unreadable"    // Gap.Count files of the log could not be read to their end
+
+	// The remaining kinds occur only in an Access.
+	NoList         GapKind = "no-list"         // for a part of the day, the log has no complete list of keys
+	OutsideCluster GapKind = "outside-cluster" // for a part of the day, the machine was in no cluster
+	OtherSources   GapKind = "other-sources"   // sshd had sources of keys that noded cannot read
+	TooMany        GapKind = "too-many"        // the log names more holders than an Access can have
+)
+
+// Gap describes what one log does not show. It has no free text, because it may come from a node that
+// is not trusted.
+type Gap struct {
+	Kind   GapKind   `json:"kind"`
+	Daemon string    `json:"daemon"` // the log's daemon: "noded" or "masterd"
+	Time   time.Time `json:"time,omitzero"`
+	Count  int64     `json:"count,omitempty"`
+}
+
+// HolderKind says who or what could log in.
+type HolderKind string
+
+// The kinds of holders.
+const (
+	Person       HolderKind = "person"
+	Node         HolderKind = "node"
+	UnmanagedKey HolderKind = "key" // a key that Rolekey did not install
+)
+
+// Holder is a person, a node or an unmanaged key that could log in as root on one node.
+type Holder struct {
+	Kind HolderKind `json:"kind"`
+	Name string     `json:"name"` // for an unmanaged key, its file and line
+	Keys []string   `json:"keys"` // SHA256 fingerprints
+
+	// Details has the other values that the log records for the holder, such as "from", "until" or
+	// "comment".
+	Details audit.Values `json:"details,omitempty"`
+}
+
+// Access lists who could log in as root on one node at any time of one day.
+type Access struct {
+	Node    cluster.Name `json:"node"`
+	Holders []Holder     `json:"holders"` // a holder appears once for each set of keys and details
+	Gaps    []Gap        `json:"gaps,omitempty"`
+}
