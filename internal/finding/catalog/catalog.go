@@ -202,6 +202,15 @@ var Topics = []Topic{
 		"verify-repaired":  "Verify repaired a problem.",
 		"verify-summary":   "The result of verify in one line.",
 	}},
+	{"Search of the audit logs", map[finding.Code]string{
+		"audit-not-asked": "The answer lacks the logs of these nodes, because they did not answer or run a release that cannot search its logs. " +
+			"The detail of a node gives the reason.",
+		"audit-unreadable": "A file of a node's audit log could not be read to its end, so the answer may lack events.",
+		"audit-gap": "A node's audit log does not show everything in the period, " +
+			"for example because it starts later, or because lines were lost or damaged.",
+		"audit-limit": "More events match than the limit allows. The answer has the newest ones.",
+		"audit-local": "No master can be reached, so the answer has only the logs of this machine.",
+	}},
 	{"Readiness for an emergency", map[finding.Code]string{
 		"backup-missing": "No master candidate has a record of a backup.",
 		"backup-unknown": "No backup is known, " +
