@@ -2,8 +2,11 @@ package auditsearch
 
 import (
 	"encoding/json"
+	"slices"
+	"strings"
 	"time"
 
+	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/audit"
 )
@@ -15,6 +18,9 @@ const (
 	MaxBytes     = 4 << 20 // the largest total size of the events of one result
 )
 
+// maxActs is the largest number of acts in a Query.
+const maxActs = 100
+
 // Query selects events. An event must match every field that is set.
 type Query struct {
 	Since     time.Time   `json:"since"` // the start of the period, inclusive
@@ -24,6 +30,43 @@ type Query struct {
 	RequestID string      `json:"request_id,omitempty"`
 	Limit     int         `json:"limit"` // if more events match, the result has the newest ones
 }
+
+// Check returns an error with the code bad_format if q is not a valid query. It accepts an act that this
+// release does not know, because another release may have written it.
+func (q Query) Check() error {
+	refuse := func(format string, args ...any) error { return cluster.Errorf(cluster.CodeBadFormat, format, args...) }
+
+	switch {
+	case !isPlausible(q.Since) || !isPlausible(q.Until):
+		return refuse("the period needs a start and an end between the years 1970 and 9999")
+	case !q.Since.Before(q.Until):
+		return refuse("the period is empty: its start, %s, is not before its end, %s", formatTime(q.Since), formatTime(q.Until))
+	case q.Limit < 1 || q.Limit > MaxLimit:
+		return refuse("limit %d: want 1 to %d", q.Limit, MaxLimit)
+	case len(q.Acts) > maxActs:
+		return refuse("%d kinds of events: want at most %d", len(q.Acts), maxActs)
+	case q.RequestID != "" && !isWord(q.RequestID):
+		return refuse("request %.80q: want the request_id of an event", q.RequestID)
+	}
+
+	if i := slices.IndexFunc(q.Acts, func(a audit.Act) bool { return !isWord(string(a)) }); i >= 0 {
+		return refuse("event %.80q: want a name such as %s", q.Acts[i], audit.SSHLogin)
+	}
+	if err := candmap.CheckPersonName(q.Person); q.Person != "" && err != nil {
+		return refuse("person: %v", err)
+	}
+	return nil
+}
+
+// isWord reports whether s can be an act or a request ID. JSON encodes such a word without escapes.
+func isWord(s string) bool {
+	const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
+	return s != "" && len(s) <= 128 && strings.Trim(s, letters) == ""
+}
+
+func isPlausible(t time.Time) bool { return t.Unix() >= 0 && t.UTC().Year() <= 9999 }
+
+func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
 // Result is the answer to a Query.
 type Result struct {
@@ -41,15 +84,18 @@ type GapKind string
 
 // The kinds of gaps.
 const (
-	StartsLate   GapKind = "starts-late"   // the log's oldest line, at Gap.Time, is later than the start of the period
-	LinesLost    GapKind = "lines-lost"    // the daemon could not write Gap.Count lines
-	LinesDamaged GapKind = "lines-damaged" // Gap.Count lines are not valid events, and were skipped
-	Unreadable   GapKind = "unreadable"    // Gap.Count files of the log could not be read to their end
+	StartsLate   GapKind = "starts-late"    // the log's oldest line, at Gap.Time, is later than the start of the period
+	LinesLost    GapKind = "lines-lost"     // the daemon could not write Gap.Count lines
+	LinesLeftOut GapKind = "lines-left-out" // the rate limit kept Gap.Count refused calls out of the log
+	FilesMissing GapKind = "files-missing"  // the numbers of the rotated files skip Gap.Count files
+	LinesDamaged GapKind = "lines-damaged"  // Gap.Count lines are not valid events, and were skipped
+	Unreadable   GapKind = "unreadable"     // Gap.Count files of the log could not be read to their end
 
 	// The remaining kinds occur only in an Access.
 	NoList         GapKind = "no-list"         // for a part of the day, the log has no complete list of keys
 	OutsideCluster GapKind = "outside-cluster" // for a part of the day, the machine was in no cluster
 	OtherSources   GapKind = "other-sources"   // sshd had sources of keys that noded cannot read
+	ClockSetBack   GapKind = "clock-set-back"  // the machine's clock was set back, so the dates of changes are uncertain
 	TooMany        GapKind = "too-many"        // the log names more holders than an Access can have
 )
 

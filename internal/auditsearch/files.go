@@ -1,0 +1,267 @@
+package auditsearch
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+)
+
+const (
+	maxFiles     = 4000 // the largest number of files of one log; enough for ten years of daily rotation
+	openAttempts = 100  // how often openFiles starts again because a rotation has renamed files
+
+	// maxDelay is the longest time between an event and the writing of its line. When noded starts, it logs
+	// the logins of up to one day.
+	maxDelay = 25 * time.Hour
+)
+
+// endOfTime is later than every event. The zero time serves as its counterpart.
+var endOfTime = time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// rotatedSuffix matches what logrotate appends to the name of a log: a number or a date, and optionally the
+// extension of a compressor.
+var rotatedSuffix = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^([._-][0-9](?:[0-9._-]*[0-9])?)(\.[A-Za-z][A-Za-z0-9]*)?$`)
+})
+
+// Log identifies the audit log of one daemon.
+type Log struct {
+	Daemon string // "noded" or "masterd"
+	Path   string // the current file; the rotated files are in the same directory
+}
+
+// file is the current file of a log, or a rotated one.
+type file struct {
+	stamp     string // the number or date in the name, such as ".2" or "-20270301"; empty for the current file
+	extension string // the compressor's extension, such as ".gz"
+
+	handle *os.File // nil if the file cannot be read
+	size   int64    // the size when the file was opened; later lines are not read
+
+	first        time.Time // the time of the first event; zero if unknown
+	span         period    // the times that the file's events can have
+	missingAfter int64     // how many files the numbering skips between this file and the next newer one
+}
+
+// period is a range of time that includes its start, but not its end.
+type period struct{ since, until time.Time }
+
+func (p period) contains(t time.Time) bool { return !t.Before(p.since) && t.Before(p.until) }
+
+// touches reports whether p contains any time from a to b, both inclusive.
+func (p period) touches(a, b time.Time) bool { return a.Before(p.until) && !b.Before(p.since) }
+
+// openLog opens all files of the log, and returns them with the oldest first. It omits empty files. The
+// caller must call closeFiles.
+func openLog(ctx context.Context, log Log, r *reader) ([]*file, error) {
+	opened, err := openFiles(ctx, log.Path)
+	if err != nil {
+		return nil, err
+	}
+
+	var files []*file
+	for _, f := range opened {
+		f.first = r.readFirstTime(ctx, f)
+		if len(files) > 0 && f.isCopyOf(files[len(files)-1]) {
+			closeFiles(f)
+		} else {
+			files = append(files, f)
+		}
+	}
+
+	countMissing(files)
+	files = slices.DeleteFunc(files, func(f *file) bool {
+		isEmpty := f.handle != nil && f.size == 0 && f.missingAfter == 0
+		if isEmpty {
+			closeFiles(f)
+		}
+		return isEmpty
+	})
+
+	orderNamings(files)
+	estimateSpans(files)
+	return files, nil
+}
+
+// openFiles opens the files of the log at path, sorted by compareNames. A rotation cannot affect files that
+// are open. To detect a rotation while it opens them, it lists the directory before and afterwards.
+func openFiles(ctx context.Context, path string) ([]*file, error) {
+	for range openAttempts {
+		before, err := listFiles(path)
+		if err = cmp.Or(context.Cause(ctx), err); err != nil {
+			return nil, err
+		}
+
+		var files []*file
+		isStable := true
+		for suffix, listed := range before {
+			f, opened := openFile(path, suffix, listed)
+			files = append(files, f)
+			isStable = isStable && os.SameFile(listed, opened)
+		}
+
+		after, err := listFiles(path)
+		if err == nil && isStable && maps.EqualFunc(before, after, os.SameFile) {
+			slices.SortFunc(files, compareNames)
+			return files, nil
+		}
+		closeFiles(files...)
+	}
+	return nil, errors.New("the files of the log keep changing")
+}
+
+// listFiles returns the files of the log at path, keyed by what their names append to path. The value is nil
+// for a file that has just been renamed.
+func listFiles(path string) (map[string]fs.FileInfo, error) {
+	entries, err := os.ReadDir(filepath.Dir(path))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+
+	found := map[string]fs.FileInfo{}
+	for _, e := range entries {
+		suffix, ok := strings.CutPrefix(e.Name(), filepath.Base(path))
+		if ok && (suffix == "" || rotatedSuffix().MatchString(suffix)) {
+			found[suffix], _ = e.Info()
+		}
+	}
+
+	if len(found) > maxFiles {
+		return nil, errors.New("the log has too many files")
+	}
+	return found, nil
+}
+
+// openFile opens one file that listFiles has found. It opens only regular files, and never follows a link or
+// waits for a FIFO. The second result describes the file that had the name at that moment, and is nil if
+// there was none.
+func openFile(path, suffix string, listed fs.FileInfo) (*file, fs.FileInfo) {
+	f := &file{}
+	if parts := rotatedSuffix().FindStringSubmatch(suffix); parts != nil {
+		f.stamp, f.extension = parts[1], parts[2]
+	}
+	if listed == nil || !listed.Mode().IsRegular() || (f.extension != "" && f.extension != ".gz") {
+		return f, listed
+	}
+
+	handle, err := os.OpenFile(path+suffix, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK|syscall.O_NOCTTY, 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		return f, nil
+	}
+	if err != nil {
+		return f, listed
+	}
+
+	f.handle = handle
+	opened, err := handle.Stat()
+	if err != nil || !opened.Mode().IsRegular() {
+		return f, nil
+	}
+	f.size = opened.Size()
+	return f, opened
+}
+
+func closeFiles(files ...*file) {
+	for _, f := range files {
+		if f.handle != nil {
+			_ = f.handle.Close() // the file was only read
+		}
+	}
+}
+
+// number returns N for a file whose name ends in ".N", and 0 for the current file and for a name with a date.
+func (f *file) number() int64 {
+	digits, ok := strings.CutPrefix(f.stamp, ".")
+	n, err := strconv.ParseInt(digits, 10, 64)
+	if !ok || err != nil || n > maxFiles {
+		return 0
+	}
+	return n
+}
+
+// compareNames sorts numbered files first, then files with a date, then the current file. In each group the
+// oldest file is first, and a plain file precedes its compressed copy.
+func compareNames(a, b *file) int {
+	const current = "~" // sorts after every stamp
+	return cmp.Or(
+		cmp.Compare(b.number(), a.number()),
+		cmp.Compare(cmp.Or(a.stamp, current), cmp.Or(b.stamp, current)),
+		cmp.Compare(a.extension, b.extension),
+	)
+}
+
+// isCopyOf reports whether f is the file into which logrotate is compressing plain. Both exist until it has
+// finished.
+func (f *file) isCopyOf(plain *file) bool {
+	return f.stamp == plain.stamp && plain.extension == "" && (f.first.IsZero() || f.first.Equal(plain.first))
+}
+
+// countMissing sets missingAfter in files, which must be sorted by compareNames.
+func countMissing(files []*file) {
+	for i, f := range files {
+		var next int64
+		if i+1 < len(files) {
+			next = files[i+1].number()
+		}
+		f.missingAfter = max(0, f.number()-next-1)
+	}
+}
+
+// orderNamings moves the files with a date before the numbered files if they are older. A log has both after
+// somebody has changed logrotate's option dateext.
+func orderNamings(files []*file) {
+	dated := slices.IndexFunc(files, func(f *file) bool { return f.number() == 0 })
+	end := slices.IndexFunc(files, func(f *file) bool { return f.stamp == "" })
+	if end < 0 {
+		end = len(files)
+	}
+
+	if dated > 0 && dated < end && files[end-1].first.Before(files[dated-1].first) {
+		copy(files, slices.Concat(files[dated:end], files[:dated]))
+	}
+}
+
+// estimateSpans sets the span of each file from the first events of the files around it. Modification times
+// are not used, because copying changes them.
+//
+// With a correct clock, a file ends where the next one starts. To allow for a clock that was set, the span
+// includes a whole further file on each side. If the first events of these files are not in order, the span
+// is unlimited. An event can thus be outside its file's span only if the clock was wrong by more than the
+// time between two rotations, and was set again before the next rotation.
+func estimateSpans(files []*file) {
+	starts := []time.Time{{}}
+	for _, f := range files {
+		if !f.first.IsZero() {
+			starts = append(starts, f.first)
+		}
+	}
+	starts = append(starts, endOfTime, endOfTime)
+
+	older := 0 // the index in starts of the nearest older file
+	for _, f := range files {
+		around := starts[older : older+3]
+		if !f.first.IsZero() {
+			around = starts[older : older+4]
+			older++
+		}
+
+		f.span = period{until: endOfTime}
+		if slices.IsSortedFunc(around, time.Time.Compare) {
+			f.span = period{around[0].Add(-maxDelay), around[len(around)-1].Add(maxDelay)}
+		}
+	}
+}
+
+// mayCover reports whether f can have events of the period p.
+func (f *file) mayCover(p period) bool { return p.touches(f.span.since, f.span.until) }

@@ -1,0 +1,125 @@
+package auditsearch
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/internal/audit"
+)
+
+// MaxAccessBytes is the largest total size of the holders of one Access, as JSON.
+const MaxAccessBytes = 512 << 10
+
+// holderOrder lists the kinds of holders in the order of an Access.
+var holderOrder = []HolderKind{Person, Node, UnmanagedKey}
+
+// readHolder returns the holder that l describes. canLogIn is false if the holder was removed, or if "noded
+// deny" has locked out all of the holder's keys.
+func readHolder(l *audit.Line) (h Holder, canLogIn bool) {
+	h = Holder{Kind: holderKinds[l.Act], Name: l.Target, Keys: []string{}, Details: maps.Clone(l.After)}
+	take := func(name string) string {
+		defer delete(h.Details, name)
+		return h.Details[name]
+	}
+
+	// An unmanaged key has "key", and a node has "keys".
+	if keys := cmp.Or(take("key"), take("keys")); keys != "" {
+		h.Keys = strings.Split(keys, ",")
+	}
+
+	// A person has numbered keys. Omit the denied keys, and number the options like the remaining keys.
+	denied := strings.Split(take("denied"), ",")
+	for i := 1; i <= candmap.MaxPersonKeys; i++ {
+		name := fmt.Sprintf("key%d", i)
+		if key, options := take(name), take(name+"_options"); key != "" && !slices.Contains(denied, name) {
+			h.Keys = append(h.Keys, key)
+			if options != "" {
+				h.Details[fmt.Sprintf("key%d_options", len(h.Keys))] = options
+			}
+		}
+	}
+
+	isRemoved := l.Op == "removed" || (l.After == nil && !l.Cut) // a line that was cut may have lost its values
+	return h, !isRemoved && denied[0] != "all"
+}
+
+// hasExpired reports whether the holder's access had ended at the time t.
+func (h Holder) hasExpired(t time.Time) bool {
+	until, err := time.Parse(time.RFC3339, h.Details["until"])
+	return err == nil && !until.After(t)
+}
+
+func (h Holder) encode() string {
+	text, _ := json.Marshal(h) // a Holder has only strings
+	return string(text)
+}
+
+// holderSet is a map of holders that is limited to MaxAccessBytes. The zero value is an empty set.
+type holderSet struct {
+	byKey map[string]Holder
+	size  int
+}
+
+// put adds h, unless the set has that key already. It returns false if h does not fit.
+func (s *holderSet) put(key string, h Holder) bool {
+	if _, ok := s.byKey[key]; ok {
+		return true
+	}
+	size := len(h.encode())
+	if s.size+size > MaxAccessBytes {
+		return false
+	}
+
+	if s.byKey == nil {
+		s.byKey = map[string]Holder{}
+	}
+	s.byKey[key] = h
+	s.size += size
+	return true
+}
+
+func (s *holderSet) remove(key string) {
+	if h, ok := s.byKey[key]; ok {
+		s.size -= len(h.encode())
+		delete(s.byKey, key)
+	}
+}
+
+// list returns the holders, sorted by kind and name.
+func (s *holderSet) list() []Holder {
+	holders := []Holder{}
+	for _, key := range slices.Sorted(maps.Keys(s.byKey)) {
+		holders = append(holders, s.byKey[key])
+	}
+	slices.SortStableFunc(holders, func(a, b Holder) int {
+		return cmp.Or(cmp.Compare(slices.Index(holderOrder, a.Kind), slices.Index(holderOrder, b.Kind)), cmp.Compare(a.Name, b.Name))
+	})
+	return holders
+}
+
+// CleanAccess returns a bounded and valid form of the Access that a node has sent, with that node's name.
+// Holders that it drops are reported as gaps. The texts of a holder may still contain any character.
+func CleanAccess(node cluster.Name, a Access) Access {
+	gaps := cleanGaps(a.Gaps)
+	var holders holderSet
+	for _, h := range a.Holders {
+		if h.Keys == nil {
+			h.Keys = []string{}
+		}
+
+		if key := h.encode(); !slices.Contains(holderOrder, h.Kind) || len(key) > audit.MaxLine {
+			gaps.add(Gap{Kind: LinesDamaged, Daemon: noded, Count: 1})
+		} else if !holders.put(key, h) {
+			gaps.add(Gap{Kind: TooMany, Daemon: noded})
+			break
+		}
+	}
+	return Access{Node: node, Holders: holders.list(), Gaps: gaps}
+}
