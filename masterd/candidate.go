@@ -71,10 +71,10 @@ func newCandidate(ctx context.Context, d *Daemon, self *standing.Node) (*candida
 	return m, nil
 }
 
-// connect creates the RPC clients for calls to other nodes.
-func (m *candidate) connect() (err error) {
+// configureClient returns the configuration of an RPC client that calls other nodes as this candidate.
+func (m *candidate) configureClient() rpc.ClientConfig {
 	d := m.d
-	cfg := rpc.ClientConfig{
+	return rpc.ClientConfig{
 		Certificate: d.certificate,
 		Roots:       m.self.Roots.Load,
 		View:        m.view,
@@ -85,6 +85,12 @@ func (m *candidate) connect() (err error) {
 		Now:         d.cfg.Now,
 		OnBehind:    calls{m}.deliverHeldMap,
 	}
+}
+
+// connect creates the RPC clients for calls to other nodes.
+func (m *candidate) connect() (err error) {
+	d := m.d
+	cfg := m.configureClient()
 
 	if m.client, err = rpc.NewClient(cfg); err != nil {
 		return err

@@ -21,6 +21,7 @@ import (
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/masterd/consensus"
+	"rolekey/masterd/internal/logsearch"
 	"rolekey/masterd/lock"
 	"rolekey/masterd/peers"
 	"rolekey/masterd/recovery"
@@ -50,6 +51,8 @@ type Daemon struct {
 
 	submits requests // detects repeated job submissions
 
+	searcher *logsearch.Searcher
+
 	changed   chan struct{} // wakes the follow loop, which starts and stops the candidate
 	using     chan struct{} // semaphore held while the candidate's files are used or destroyed
 	suspended atomic.Bool   // keeps the candidate stopped while a recovery replaces the state
@@ -68,6 +71,7 @@ func New(cfg Config) *Daemon {
 		changed:  make(chan struct{}, 1),
 		using:    make(chan struct{}, 1),
 		fatalErr: make(chan error, 1),
+		searcher: logsearch.New(),
 	}
 
 	locks := cfg.lock()

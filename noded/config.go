@@ -46,6 +46,10 @@ type Config struct {
 	Now            func() time.Time      // defaults to time.Now
 	Clocks         func() candmap.Clocks // defaults to candmap.SystemClocks
 
+	// AddProcessor, if not nil, is called before a search of the audit logs, and the function that it returns
+	// is called afterwards. It lets Go use one more processor, so that other work need not wait for the search.
+	AddProcessor func() (remove func())
+
 	// The following fields let tests replace the network and the operating system. If a field is nil,
 	// the real implementation is used.
 	Listen      func(ctx context.Context, addrs []netip.AddrPort) ([]net.Listener, error)

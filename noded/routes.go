@@ -37,6 +37,8 @@ func (m *member) routes() {
 	m.server.Handle(rpc.MethodGrantsSettle, m.settleGrants)
 	m.server.Handle(rpc.MethodOverruled, m.overruled.ServeClaim)
 	m.server.Handle(rpc.MethodOverruledProof, m.overruled.ServeProof)
+	m.server.Handle(rpc.MethodAuditSearch, m.serveAuditSearch)
+	m.server.Handle(rpc.MethodAuditAccess, m.serveAuditAccess)
 	m.server.Handle(rpc.MethodProbe, m.reach.ServeForbidden)
 }
 

@@ -90,6 +90,10 @@ type ClientConfig struct {
 	// Instance is the random ID of the calling noded process. It is sent with each call unless it is
 	// zero.
 	Instance cluster.UUID
+
+	// ReplyBuffer is the number of bytes of a reply that the client receives before the caller reads them.
+	// Zero means the default of net/http, which is several megabytes.
+	ReplyBuffer int
 }
 
 const defaultDialTimeout = 5 * time.Second
@@ -142,6 +146,8 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	}
 
 	c := &Client{cfg: cfg, transport: newTransport(), peers: map[peerKey]*peer{}}
+	c.transport.HTTP2.MaxReceiveBufferPerStream = cfg.ReplyBuffer
+	c.transport.HTTP2.MaxReadFrameSize = cfg.ReplyBuffer
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c, nil
 }
@@ -192,8 +198,8 @@ func (c *Client) findPeer(key peerKey) *peer {
 
 // Call calls the method m on the given server, and decodes the reply into resp. arg is the value of the
 // variable in the method's path, or of the method's query parameter. req may be nil, a []byte or
-// io.Reader for a raw body, or any other value to send as JSON. resp may be nil, a *[]byte or io.Writer
-// for a raw reply, or a pointer to decode JSON into.
+// io.Reader for a raw body, or any other value to send as JSON. resp may be nil, a *[]byte, io.Writer
+// or ReplyReader for a raw reply, or a pointer to decode JSON into.
 //
 // An error from the node carries an error code and the node's name. If the node cannot be reached, the
 // code is CodeUnavailable. If the connection turns out to be dead, Call retries once; all methods are

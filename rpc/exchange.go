@@ -159,10 +159,21 @@ func (o *outgoing) exchange(ctx context.Context, via http.RoundTripper, host, no
 	return true, err
 }
 
+// ReplyReader reads the body of a reply for Client.Call. A read from body fails beyond the method's
+// MaxReply. If the function returns an error without a code, the call may be repeated once.
+type ReplyReader func(body io.Reader) error
+
 func (o *outgoing) decode(body io.Reader) error {
 	limit := o.method.maxReply()
 	bounded := &io.LimitedReader{R: body, N: limit + 1}
 
+	if read, ok := o.resp.(ReplyReader); ok {
+		err := read(http.MaxBytesReader(nil, io.NopCloser(body), limit))
+		if _, isTooLong := errors.AsType[*http.MaxBytesError](err); isTooLong {
+			return errLongAnswer(limit)
+		}
+		return err
+	}
 	if w, ok := o.resp.(io.Writer); ok {
 		_, err := io.Copy(w, bounded)
 		return tooLong(bounded, limit, err)
@@ -195,7 +206,11 @@ func (o *outgoing) decode(body io.Reader) error {
 
 func tooLong(r *io.LimitedReader, limit int64, err error) error {
 	if err == nil && r.N <= 0 {
-		return cluster.Errorf(cluster.CodeTooLarge, "the answer is larger than %d bytes", limit)
+		return errLongAnswer(limit)
 	}
 	return err
+}
+
+func errLongAnswer(limit int64) error {
+	return cluster.Errorf(cluster.CodeTooLarge, "the answer is larger than %d bytes", limit)
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/http"
 	"strconv"
+	"time"
 
 	"rolekey/cluster"
 	"rolekey/internal/audit"
@@ -50,6 +51,9 @@ func (g *gate) protectHandler(needed cluster.Permission, h handler) http.Handler
 		if err == nil {
 			err = task.Contain(func() (err error) {
 				out, err = h(r)
+				if work, isSlow := out.(slowWork); isSlow {
+					out, err = g.runSlowWork(w, r, needed, work)
+				}
 				return err
 			})
 			details = redact.RevealDetails(r.Context(), err)
@@ -76,6 +80,27 @@ func (g *gate) protectHandler(needed cluster.Permission, h handler) http.Handler
 		}
 		p.writeAnswer(w, r)
 	})
+}
+
+// slowWork is what a handler returns in place of an answer that may take minutes to produce.
+type slowWork func() (any, error)
+
+// slowAnswerTime is how long a client may take to read the answer of a slowWork.
+const slowAnswerTime = 90 * time.Second
+
+// runSlowWork runs work without the server's time limit for a request. It then checks again that the
+// caller has the needed permission, which may have been revoked meanwhile.
+func (g *gate) runSlowWork(w http.ResponseWriter, r *http.Request, needed cluster.Permission, work slowWork) (any, error) {
+	// Setting a deadline fails only if the connection is closed or has no deadlines.
+	control := http.NewResponseController(w)
+	_ = control.SetWriteDeadline(time.Time{})
+	defer func() { _ = control.SetWriteDeadline(time.Now().Add(slowAnswerTime)) }()
+
+	out, err := work()
+	if err == nil {
+		_, err = authorizeRequest(r, g.identify, needed)
+	}
+	return out, err
 }
 
 // writeRefusal writes err as the error response to r. The response says whether r may have taken effect

@@ -758,6 +758,43 @@ paths:
               schema: {$ref: "#/components/schemas/Audit"}
         "304": {$ref: "#/components/responses/Same"}
         default: {$ref: "#/components/responses/Refusal"}
+  /2/audit/events:
+    get:
+      summary: "Search the audit logs of both daemons on all nodes"
+      description: "Only the master answers. The answer may take minutes; closing the connection ends the search. An event must match every parameter. Unknown parameters are refused."
+      x-permission: admin
+      parameters:
+        - {name: since, in: query, description: "The start of the period: an RFC 3339 time, or a duration before now such as 7d. The default is 24 hours before the end.", schema: {type: string}}
+        - {name: until, in: query, description: "The end of the period, which is not part of it, in the same form. The default is now.", schema: {type: string}}
+        - {name: person, in: query, description: "Only what this person did, and what was done to them.", schema: {type: string}}
+        - {name: node, in: query, description: "Read only the logs of these nodes, given by name or UUID.", schema: {type: array, items: {type: string}}}
+        - {name: event, in: query, description: "Only events of these kinds.", schema: {type: array, items: {type: string}}}
+        - {name: request, in: query, description: "Only events with this request ID.", schema: {type: string}}
+        - {name: limit, in: query, description: "The largest number of events. If more match, the answer has the newest.", schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
+      responses:
+        "200":
+          description: "The answer."
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/AuditEvents"}
+        "304": {$ref: "#/components/responses/Same"}
+        default: {$ref: "#/components/responses/Refusal"}
+  /2/audit/access:
+    get:
+      summary: "Who could log in as root on one day, according to the nodes' audit logs"
+      description: "Only the master answers. The answer may take minutes; closing the connection ends the search. Unknown parameters are refused."
+      x-permission: admin
+      parameters:
+        - {name: "on", in: query, required: true, description: "The day, in UTC.", schema: {type: string, format: date}}
+        - {name: node, in: query, description: "Read only the logs of these nodes, given by name or UUID.", schema: {type: array, items: {type: string}}}
+      responses:
+        "200":
+          description: "The answer."
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/AuditAccess"}
+        "304": {$ref: "#/components/responses/Same"}
+        default: {$ref: "#/components/responses/Refusal"}
   /2/admissions:
     get:
       summary: "Join tokens that can still be used, without their secrets"
@@ -1593,6 +1630,50 @@ components:
         node: {$ref: "#/components/schemas/Name"}
         lines: {type: array, items: {type: object}}
         more: {type: boolean, description: "there are older ones"}
+    AuditEvents:
+      description: "AuditEvents has the events of all nodes that answered, merged by time."
+      type: object
+      additionalProperties: false
+      required: [events, findings]
+      properties:
+        events: {type: array, items: {type: object}, description: "the logs' own objects, the oldest first"}
+        findings: {type: array, nullable: true, items: {$ref: "#/components/schemas/Finding"}, description: "nodes that could not be asked, gaps in the logs, and a reached limit"}
+    AuditAccess:
+      description: "AuditAccess lists who could log in as root at any time of one day."
+      type: object
+      additionalProperties: false
+      required: [nodes, findings]
+      properties:
+        nodes: {type: array, items: {$ref: "#/components/schemas/AuditNodeAccess"}, description: "the nodes that answered, sorted by name"}
+        findings: {type: array, nullable: true, items: {$ref: "#/components/schemas/Finding"}, description: "nodes that could not be asked, and gaps in the logs"}
+    AuditNodeAccess:
+      type: object
+      additionalProperties: false
+      required: [node, holders]
+      properties:
+        node: {$ref: "#/components/schemas/Name"}
+        holders: {type: array, nullable: true, items: {$ref: "#/components/schemas/AuditHolder"}, description: "a holder appears once for each set of keys and details"}
+        gaps: {type: array, items: {$ref: "#/components/schemas/AuditGap"}}
+    AuditHolder:
+      description: "AuditHolder is a person, a node or an unmanaged key that could log in as root."
+      type: object
+      additionalProperties: false
+      required: [kind, name, keys]
+      properties:
+        kind: {type: string, description: "person, node or key"}
+        name: {type: string, description: "for an unmanaged key, its file and line"}
+        keys: {type: array, nullable: true, items: {type: string}, description: "SHA256 fingerprints"}
+        details: {type: object, additionalProperties: {type: string}, description: "the other values that the log records, such as from, until or comment"}
+    AuditGap:
+      description: "AuditGap describes what one log does not show. The findings say the same in words."
+      type: object
+      additionalProperties: false
+      required: [kind, daemon]
+      properties:
+        kind: {type: string, description: "such as starts-late, lines-lost, unreadable or no-list"}
+        daemon: {type: string, description: "noded or masterd"}
+        time: {type: string, format: date-time}
+        count: {type: integer, format: int64}
     ClusterModify:
       description: "ClusterModify is the body of a request to change the cluster's parameters: the part of Ganeti's OpClusterSetParams that there is here, and Rolekey's own. What is null stays."
       type: object

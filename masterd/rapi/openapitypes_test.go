@@ -33,6 +33,8 @@ var bodyTypes = map[string]reflect.Type{
 	"Archive":                  reflect.TypeFor[wire.Archive](),
 	"Archived":                 reflect.TypeFor[wire.Archived](),
 	"Audit":                    reflect.TypeFor[wire.Audit](),
+	"AuditAccess":              reflect.TypeFor[wire.AuditAccess](),
+	"AuditEvents":              reflect.TypeFor[wire.AuditEvents](),
 	"AuthorizedKeys":           reflect.TypeFor[wire.AuthorizedKeys](),
 	"CanceledJobs":             reflect.TypeFor[wire.CanceledJobs](),
 	"ClusterModify":            reflect.TypeFor[wire.ClusterModify](),

@@ -74,7 +74,7 @@ var features = []string{
 	"node-migrate-reqv1", "instance-create-reqv1", "instance-reinstall-reqv1", "node-evac-res1",
 	"rolekey-admissions", "rolekey-node-remove", "rolekey-node-rename", "rolekey-node-state", "rolekey-map", "rolekey-verify",
 	"rolekey-failover", "rolekey-job-archive", "rolekey-queue", "rolekey-audit", "rolekey-renew",
-	"rolekey-openapi", "rolekey-ssh-hosts", "rolekey-root-keys", "rolekey-grants",
+	"rolekey-openapi", "rolekey-ssh-hosts", "rolekey-root-keys", "rolekey-grants", "rolekey-audit-search",
 }
 
 func answerNull(*http.Request) (any, error) { return nil, nil }

@@ -81,6 +81,8 @@ func (a *api) listClusterRoutes() []route {
 		{"POST", "/2/verify", a.verifyCluster, ops.ClusterVerify.Info, withBody().asJob()},
 		{"POST", "/2/failover", a.failOverMaster, ops.MasterFailover.Info, withBody()},
 		{"GET", "/2/audit", a.readAuditLog, forAdmins, anyInput},
+		{"GET", "/2/audit/events", a.searchAuditLogs, forAdmins, auditEventsInput},
+		{"GET", "/2/audit/access", a.listAuditAccess, forAdmins, auditAccessInput},
 		{"GET", "/2/renew-crypto", a.listRenewals, forReaders, anyInput},
 		{"PUT", "/2/renew-crypto", a.renewCrypto, ops.ClusterRenewCrypto.Info, withBody().asJob()},
 		{"PUT", "/2/rapi-certificate", a.setRAPICertificate, ops.RAPICertSet.Info, withBody(flagDryRun)},

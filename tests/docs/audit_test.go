@@ -18,7 +18,9 @@ func TestActsAreConstants(t *testing.T) {
 		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 			return err
 		}
-		if literal.MatchString(read(t, path)) {
+		// A search converts the names in queries and in logs to acts, but writes no log.
+		isSearch := strings.Contains(filepath.Base(filepath.Dir(path))+"/"+d.Name(), "auditsearch")
+		if !isSearch && literal.MatchString(read(t, path)) {
 			t.Errorf("%s makes an act up: add it to internal/audit/acts.go", path)
 		}
 		return nil

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"rolekey/internal/paths"
 	"rolekey/internal/testing/suite"
@@ -48,6 +49,7 @@ func TestOpenAPIOfACluster(t *testing.T) {
 		"/", "/2", "/version", "/2/features", "/2/openapi.yaml", "/2/info", "/2/queue", "/2/nodes", "/2/nodes?bulk=1", "/2/tags", "/2/map", "/2/jobs",
 		"/2/jobs?bulk=1", "/2/jobs/1", "/2/jobs/999999", "/2/audit?lines=1000", "/2/admissions", "/2/users", "/2/administrators",
 		"/2/query/node?fields=name,role,master_capable,pip,tags,map_version", "/2/query/node/fields", "/2/query/job/fields", "/2/grants", "/2/grants/status",
+		"/2/audit/events", "/2/audit/access?on=" + time.Now().UTC().Format(time.DateOnly),
 	} {
 		ask("GET", path, "", 200)
 	}

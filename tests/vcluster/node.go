@@ -67,6 +67,8 @@ type Node struct {
 	killed atomic.Pointer[chan struct{}] // closed by a crash of the running daemons
 	small  *smallDisk                    // nil: its files are with those of the others
 	run    *life                         // nil while the node is down
+
+	onSearch atomic.Pointer[func()] // runs at the start of a search of the audit logs; nil: nothing
 }
 
 // life is one run of a node's daemons.
@@ -208,11 +210,20 @@ func (n *Node) nodedConfig() noded.Config {
 		Unwatched:     true, // the kernel does not use virtual time
 		Processes:     n.c.processes,
 		Units:         &n.Systemd,
+		AddProcessor:  n.beginSearch,
 		SSH: sshd.Overrides{
 			AuthorizedKeys: n.AuthorizedKeys(), KnownHosts: n.at.In("/root/.ssh/known_hosts"), Home: n.at.RootHome(),
 			HostKeys: []string{n.hostKeyFile()}, SSHD: n.c.sshd,
 		},
 	}
+}
+
+// beginSearch runs in the goroutine that searches the node's audit logs, where a test can block it.
+func (n *Node) beginSearch() (end func()) {
+	if block := n.onSearch.Load(); block != nil {
+		(*block)()
+	}
+	return func() {}
 }
 
 func (n *Node) masterdConfig() masterd.Config {

@@ -194,9 +194,13 @@ func serve(ctx context.Context, cfg noded.Config, log io.Writer) error {
 	}
 
 	if os.Getenv("GOMAXPROCS") == "" {
-		// noded only ever does short pieces of work, and the machine has other tasks.
-		// More processors would cost more than they gain.
+		// Except for a search of the audit logs, noded does only short pieces of work, and the machine has
+		// other tasks. More processors would cost more than they gain.
 		runtime.GOMAXPROCS(1)
+		cfg.AddProcessor = func() (remove func()) {
+			runtime.GOMAXPROCS(2)
+			return func() { runtime.GOMAXPROCS(1) }
+		}
 	}
 	if os.Getenv("GOGC") == "" {
 		adaptGCPercent(defaultGCPercent)

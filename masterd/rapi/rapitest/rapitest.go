@@ -20,11 +20,13 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/audit"
+	"rolekey/internal/auditsearch"
 	"rolekey/internal/grants"
 	"rolekey/internal/paths"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/rapi"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/pki"
@@ -59,6 +61,9 @@ type Backend struct {
 
 	// AuditLog is the file that Audit reads.
 	AuditLog string
+
+	// OnSearch, if not nil, is called for each search of the audit logs.
+	OnSearch func(nodes []*state.Node, q auditsearch.Query)
 
 	requests sync.Map // maps [actor, request ID] to the ID of the submitted job
 
@@ -278,6 +283,21 @@ func (b *Backend) Failover(_ context.Context, to string, by audit.Caller) (rpc.F
 // Audit implements rapi.Backend.
 func (b *Backend) Audit(lines int, since time.Time) ([]json.RawMessage, bool, error) {
 	return audit.Tail(b.AuditLog, lines, since)
+}
+
+// SearchAudit implements rapi.Backend. It calls OnSearch, and finds nothing.
+func (b *Backend) SearchAudit(_ context.Context, nodes []*state.Node, q auditsearch.Query) (wire.AuditEvents, error) {
+	if b.OnSearch != nil {
+		b.OnSearch(nodes, q)
+	}
+	return wire.AuditEvents{Events: []wire.AuditLine{}}, nil
+}
+
+// ListAuditAccess implements rapi.Backend. It calls OnSearch with a query that starts at day, and finds
+// nothing.
+func (b *Backend) ListAuditAccess(ctx context.Context, nodes []*state.Node, day time.Time) (wire.AuditAccess, error) {
+	_, err := b.SearchAudit(ctx, nodes, auditsearch.Query{Since: day})
+	return wire.AuditAccess{Nodes: []auditsearch.Access{}}, err
 }
 
 // Nodes implements rapi.Backend.

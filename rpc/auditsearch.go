@@ -1,0 +1,123 @@
+package rpc
+
+import (
+	"bytes"
+	"encoding/json"
+	"net/http"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/auditsearch"
+)
+
+// searchCall is the timeout for a search of a node's audit logs, which may hold several gigabytes.
+const searchCall = 10 * time.Minute
+
+// The methods of noded that search the node's audit logs. The request of MethodAuditSearch is an
+// auditsearch.Query. Neither request can name a file.
+//
+// A reply has one JSON object on each line: first the result without its list, and then the items of the
+// list. So the master can count the items before it decodes them, and need not copy the events.
+var (
+	MethodAuditSearch = Method{
+		Name:     "audit-search",
+		Verb:     http.MethodPost,
+		Path:     "/v1/audit/search",
+		Tier:     TierMaster,
+		MaxBody:  smallBody,
+		MaxReply: smallBody + auditsearch.MaxBytes + auditsearch.MaxLimit + 1, // the first line, the events and all newlines
+		Timeout:  searchCall,
+	}
+	MethodAuditAccess = Method{
+		Name:     "audit-access",
+		Verb:     http.MethodPost,
+		Path:     "/v1/audit/access",
+		Tier:     TierMaster,
+		MaxBody:  smallBody,
+		MaxReply: 1 << 20,
+		Timeout:  searchCall,
+	}
+)
+
+// AuditAccessRequest asks a node who could log in there as root on one day.
+type AuditAccessRequest struct {
+	Day time.Time `json:"day"` // the first instant of a day in UTC
+}
+
+// EncodeAuditResult returns the reply to MethodAuditSearch.
+func EncodeAuditResult(r auditsearch.Result) ([]byte, error) {
+	events := r.Events
+	r.Events = nil
+	return joinReplyLines(r, events)
+}
+
+// DecodeAuditResult decodes an untrusted reply to MethodAuditSearch. The events are slices of text, and
+// are not checked.
+func DecodeAuditResult(text []byte) (auditsearch.Result, error) {
+	r, events, err := splitReplyLines[auditsearch.Result](text)
+	r.Events = events
+	return r, err
+}
+
+// EncodeAuditAccess returns the reply to MethodAuditAccess.
+func EncodeAuditAccess(a auditsearch.Access) ([]byte, error) {
+	holders := make([]json.RawMessage, len(a.Holders))
+	for i, h := range a.Holders {
+		var err error
+		if holders[i], err = json.Marshal(h); err != nil {
+			return nil, err
+		}
+	}
+
+	a.Holders = nil
+	return joinReplyLines(a, holders)
+}
+
+// DecodeAuditAccess decodes an untrusted reply to MethodAuditAccess. It does not check the values.
+func DecodeAuditAccess(text []byte) (auditsearch.Access, error) {
+	a, holders, err := splitReplyLines[auditsearch.Access](text)
+	if err != nil {
+		return a, err
+	}
+
+	a.Holders = make([]auditsearch.Holder, len(holders))
+	for i, line := range holders {
+		if len(line) > smallBody || json.Unmarshal(line, &a.Holders[i]) != nil {
+			return auditsearch.Access{}, errAuditReply()
+		}
+	}
+	return a, nil
+}
+
+func errAuditReply() error {
+	return cluster.Errorf(cluster.CodeBadFormat, "the answer is malformed or has too many items")
+}
+
+// joinReplyLines returns head as JSON and then the items, each followed by a newline.
+func joinReplyLines[T auditsearch.Result | auditsearch.Access](head T, items []json.RawMessage) ([]byte, error) {
+	first, err := json.Marshal(head)
+	if err != nil {
+		return nil, err
+	}
+
+	lines := [][]byte{first}
+	for _, item := range items {
+		lines = append(lines, item)
+	}
+	return bytes.Join(append(lines, nil), []byte("\n")), nil
+}
+
+// splitReplyLines is the inverse of joinReplyLines. It limits the size of the first line and the number
+// of items, because a short JSON value can take many times its size in memory.
+func splitReplyLines[T auditsearch.Result | auditsearch.Access](text []byte) (head T, items []json.RawMessage, err error) {
+	first, rest, _ := bytes.Cut(text, []byte("\n"))
+	fits := len(first) <= smallBody && bytes.Count(rest, []byte("\n")) <= auditsearch.MaxLimit
+	if !fits || !bytes.HasSuffix(text, []byte("\n")) || json.Unmarshal(first, &head) != nil {
+		return head, nil, errAuditReply()
+	}
+
+	for line := range bytes.Lines(rest) {
+		items = append(items, line[:len(line)-1])
+	}
+	return head, items, nil
+}
