@@ -29,7 +29,7 @@ func TestMisuse(t *testing.T) {
 		{Cluster, "admin apply -f team.toml", "without an option: gnt-cluster admin apply FILE"},
 		{Cluster, "user add frank", "did you mean admin or rapi-user?"},
 		{Cluster, "check", "did you mean verify or admin check?"},
-		{Cluster, "audit", "/var/log/rolekey"},
+		{Cluster, "history", "gnt-cluster audit"},
 		{Cluster, "stauts", "did you mean status?"},
 		{Node, "join", "did you mean noded join -?"},
 		{Cluster, "cert", "did you mean grants?"},

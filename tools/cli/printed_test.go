@@ -185,6 +185,7 @@ var sampleArguments = map[string]string{
 	"gnt-cluster admin modify":         "amy --until 2090-01-01",
 	"gnt-cluster admin remove":         "amy -y",
 	"gnt-cluster admin show":           "amy",
+	"gnt-cluster audit access":         "--on 2020-01-01",
 	"gnt-cluster backup":               "$NEW",
 	"gnt-cluster file remove":          "a -y",
 	"gnt-cluster file set":             "a $TEXT",

@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/masterd/query"
+	"rolekey/tools/internal/cli/auditlog"
 	"rolekey/tools/internal/cli/clusterwide"
 	"rolekey/tools/internal/cli/inspect"
 	"rolekey/tools/internal/cli/jobs"
@@ -29,6 +30,7 @@ func Cluster(a *app) *cobra.Command {
 	}
 
 	cmd.AddCommand(
+		auditlog.NewCommand(&a.run),
 		clusterwide.NewInitCommand(&a.run),
 		clusterwide.NewMapCommand(&a.run),
 		clusterwide.NewInfoCommand(&a.run),

@@ -20,7 +20,7 @@ var groups = []struct{ parent, title, commands string }{
 	{"rolekey", "Managing the cluster", "cluster node job ganeti"},
 	{"rolekey", "On this machine", "noded masterd"},
 
-	{"gnt-cluster", "People", "admin sessions remaining ssh-config rapi-user"},
+	{"gnt-cluster", "People", "admin sessions audit remaining ssh-config rapi-user"},
 	{"gnt-cluster", "Services", "grants secret file"},
 	{"gnt-cluster", "Health", "status verify info map getmaster version"},
 	{"gnt-cluster", "Setup", "init modify rename destroy"},

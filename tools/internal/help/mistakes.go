@@ -81,7 +81,7 @@ func pickFirst(lists ...[]string) []string {
 func RefuseCommand(parent *cobra.Command, words []string) error {
 	advice := suggest.FormatQuestion(SuggestCommands(parent, words[0]))
 	if slices.Contains([]string{"audit", "log", "logs", "history"}, words[0]) {
-		advice = "; gnt-job list shows recent changes, and each node has its audit logs in /var/log/rolekey"
+		advice = "; gnt-cluster audit shows who logged in and who changed what, and gnt-job list shows recent jobs"
 	}
 	return fmt.Errorf("unknown command %q%s\nSee '%s --help'", words[0], advice, parent.CommandPath())
 }

@@ -45,6 +45,15 @@ var rules = []rule{
 	{option: "via", checks: once | filled, onceHint: ", with commas between the hosts"},
 	{option: "token-file", checks: once | input},
 
+	// Options that select events of the audit log. An empty value, as from an unset shell variable, would
+	// select all events.
+	{option: "since", checks: once | filled},
+	{option: "person", command: "audit", checks: once | filled},
+	{option: "request", checks: once | filled},
+	{option: "event", checks: filled},
+	{option: "node", command: "audit", checks: filled},
+	{option: "on", command: "audit", checks: once},
+
 	// Options that specify keys for encrypting or decrypting secrets.
 	{option: "recipient", checks: once | filled | input, onceHint: ". A person has one recipient key"},
 	{option: "recovery-recipient", checks: filled | input},
