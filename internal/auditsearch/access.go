@@ -34,28 +34,24 @@ func ListAccess(ctx context.Context, log Log, day time.Time) (Access, error) {
 	defer closeFiles(files...)
 
 	p := period{day, day.Add(24 * time.Hour)}
-	start, end := len(files), 0
-	for i, f := range files {
-		if f.mayCover(p) {
-			start, end = min(start, i), i+1
-		}
-	}
+	first := slices.IndexFunc(files, func(f *file) bool { return f.mayCover(p) })
 
 	// A file normally starts with a complete list. If the day has no list before it, include older files.
-	for step := 1; ; step *= 2 {
+	for older := 0; ; older = 2*older + 1 {
 		h := &history{day: p, daemon: log.Daemon}
-		h.restart(NoList)
-		for i := start; i < end; i++ {
-			if err := r.readEvents(ctx, files, i, h); err != nil {
+		h.notePending(NoList, 0)
+		for i := max(0, first-older); i < len(files); i++ {
+			if i > first && !files[i].mayCover(p) {
+				h.addGap(NoList, 0, files[i].span.since, files[i].span.until)
+			} else if err := r.readEvents(ctx, files, i, h); err != nil {
 				return Access{}, err
 			}
 		}
 		h.advance(endOfTime)
 
-		if h.hasEarlierList || start == 0 {
+		if h.hasEarlierList || older >= first {
 			return Access{Holders: h.holders.list(), Gaps: h.gaps}, context.Cause(ctx)
 		}
-		start = max(0, start-step)
 	}
 }
 
@@ -96,15 +92,12 @@ func (h *history) advance(t time.Time) {
 	for _, g := range h.pendingGaps {
 		h.gaps.add(g)
 	}
-	h.pending, h.pendingGaps = holderSet{}, nil
+	h.clearPending()
 }
 
-// restart ends all access and all gaps that are in force, and starts the given gaps.
-func (h *history) restart(gaps ...GapKind) {
-	h.pending, h.pendingGaps = holderSet{}, nil
-	for _, kind := range gaps {
-		h.notePending(kind, 0)
-	}
+func (h *history) clearPending() {
+	h.pending = holderSet{}
+	h.pendingGaps = nil
 }
 
 // notePending starts a gap that lasts until the next complete list.
@@ -115,7 +108,7 @@ func (h *history) notePending(kind GapKind, count int64) {
 func (h *history) wants(_ time.Time, act, _ []byte) bool { return affectsAccess(audit.Act(act)) }
 
 func affectsAccess(act audit.Act) bool {
-	return holderKinds[act] != "" || slices.Contains([]audit.Act{audit.AccessListed, audit.ClusterLeave, audit.LinesLost}, act)
+	return holderKinds[act] != "" || act == audit.AccessListed || act == audit.ClusterLeave || act == audit.LinesLost
 }
 
 func (h *history) addEvent(l *audit.Line, previous time.Time) {
@@ -135,14 +128,16 @@ func (h *history) addEvent(l *audit.Line, previous time.Time) {
 	case !isOK:
 		h.notePending(NoList, 0)
 	case l.Act == audit.AccessListed:
-		h.restart()
+		h.clearPending()
 		h.hasEarlierList = h.hasEarlierList || l.Time.Before(h.day.since)
 	case l.Act == audit.ClusterLeave:
-		h.restart(OutsideCluster)
+		h.clearPending()
+		h.notePending(OutsideCluster, 0)
 	default:
 		holder, canLogIn := readHolder(l)
 		key := string(holder.Kind) + " " + holder.Name
-		if h.pending.remove(key); canLogIn && !h.pending.put(key, holder) {
+		h.pending.remove(key)
+		if canLogIn && !h.pending.put(key, holder) {
 			h.notePending(TooMany, 0)
 		}
 	}

@@ -51,7 +51,7 @@ type file struct {
 
 	first        time.Time // the time of the first event; zero if unknown
 	span         period    // the times that the file's events can have
-	missingAfter int64     // how many files the numbering skips between this file and the next newer one
+	missingAfter int64     // how many files are missing between this file and the next newer one
 }
 
 // period is a range of time that includes its start, but not its end.
@@ -82,7 +82,7 @@ func openLog(ctx context.Context, log Log, r *reader) ([]*file, error) {
 
 	countMissing(files)
 	files = slices.DeleteFunc(files, func(f *file) bool {
-		isEmpty := f.handle != nil && f.size == 0 && f.missingAfter == 0
+		isEmpty := f.handle != nil && f.size == 0 && f.extension == "" && f.missingAfter == 0
 		if isEmpty {
 			closeFiles(f)
 		}
@@ -149,7 +149,8 @@ func listFiles(path string) (map[string]fs.FileInfo, error) {
 func openFile(path, suffix string, listed fs.FileInfo) (*file, fs.FileInfo) {
 	f := &file{}
 	if parts := rotatedSuffix().FindStringSubmatch(suffix); parts != nil {
-		f.stamp, f.extension = parts[1], parts[2]
+		f.stamp = parts[1]
+		f.extension = parts[2]
 	}
 	if listed == nil || !listed.Mode().IsRegular() || (f.extension != "" && f.extension != ".gz") {
 		return f, listed
@@ -170,6 +171,12 @@ func openFile(path, suffix string, listed fs.FileInfo) (*file, fs.FileInfo) {
 	}
 	f.size = opened.Size()
 	return f, opened
+}
+
+// hasShrunk reports whether f was truncated after it was opened, as logrotate's option copytruncate does.
+func (f *file) hasShrunk() bool {
+	info, err := f.handle.Stat()
+	return err != nil || info.Size() < f.size
 }
 
 func closeFiles(files ...*file) {
@@ -210,11 +217,11 @@ func (f *file) isCopyOf(plain *file) bool {
 // countMissing sets missingAfter in files, which must be sorted by compareNames.
 func countMissing(files []*file) {
 	for i, f := range files {
-		var next int64
 		if i+1 < len(files) {
-			next = files[i+1].number()
+			f.missingAfter = max(0, f.number()-files[i+1].number()-1)
+		} else if f.stamp != "" {
+			f.missingAfter = max(1, f.number()) // the current file is missing, too
 		}
-		f.missingAfter = max(0, f.number()-next-1)
 	}
 }
 
@@ -237,8 +244,11 @@ func orderNamings(files []*file) {
 //
 // With a correct clock, a file ends where the next one starts. To allow for a clock that was set, the span
 // includes a whole further file on each side. If the first events of these files are not in order, the span
-// is unlimited. An event can thus be outside its file's span only if the clock was wrong by more than the
-// time between two rotations, and was set again before the next rotation.
+// is unlimited. So is the span of the newest file, because no later file can reveal that the clock was set.
+//
+// An event can be outside its file's span only if the clock was set by more than the time between two
+// rotations, and the files' first events are still in order. Typically the clock was wrong for a short time,
+// so that the event did not happen at the time that it states.
 func estimateSpans(files []*file) {
 	starts := []time.Time{{}}
 	for _, f := range files {
@@ -257,7 +267,8 @@ func estimateSpans(files []*file) {
 		}
 
 		f.span = period{until: endOfTime}
-		if slices.IsSortedFunc(around, time.Time.Compare) {
+		isNewest := starts[older+1].Equal(endOfTime)
+		if !isNewest && slices.IsSortedFunc(around, time.Time.Compare) {
 			f.span = period{around[0].Add(-maxDelay), around[len(around)-1].Add(maxDelay)}
 		}
 	}

@@ -24,7 +24,7 @@ var gapTexts = map[GapKind]string{
 	LinesLost:      "lines were lost because the log could not be written",
 	LinesLeftOut:   "the rate limit kept refused calls out of the log",
 	LinesDamaged:   "damaged lines were skipped",
-	FilesMissing:   "rotated files of the log are missing",
+	FilesMissing:   "files of the log are missing",
 	Unreadable:     "files of the log could not be read",
 	NoList:         "for a part of the day, the log has no complete list of keys",
 	OutsideCluster: "for a part of the day, the machine was in no cluster",
@@ -90,7 +90,8 @@ func DescribeGaps(node cluster.Name, gaps []Gap) (findings finding.List) {
 		case StartsLate, LinesLeftOut: // both occur in a healthy cluster
 			f.Severity = finding.OK
 		case Unreadable:
-			f.Code, f.Advisory = finding.AuditUnreadable, false
+			f.Code = finding.AuditUnreadable
+			f.Advisory = false
 			f.Remedies = []finding.Remedy{finding.GiveAdvice(
 				"look in /var/log/rolekey for files that are damaged, are not regular files, or are not compressed with gzip")}
 		}

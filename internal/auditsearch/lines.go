@@ -3,6 +3,7 @@ package auditsearch
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"encoding/json"
@@ -149,9 +150,10 @@ func (r *reader) readEvents(ctx context.Context, files []*file, i int, v visitor
 		t, act, ok := peekLine(text)
 		if !ok || v.wants(t, act, text) {
 			if l, ok = decodeLine(text); !ok {
-				if damaged++; damaged == 1 {
+				if damaged == 0 {
 					damagedAfter = previous
 				}
+				damaged++
 				return true
 			}
 			t = l.Time
@@ -171,22 +173,25 @@ func (r *reader) readEvents(ctx context.Context, files []*file, i int, v visitor
 		return context.Cause(ctx)
 	}
 
-	end := endOfTime
-	for _, next := range files[i+1:] {
-		if !next.first.IsZero() && !next.first.Before(previous) {
-			end = next.first
-			break
-		}
-	}
-
+	end := findNextStart(files[i+1:], previous)
 	if damaged > 0 {
 		v.addGap(LinesDamaged, damaged, damagedAfter, end)
 	}
-	if err != nil {
-		v.addGap(Unreadable, 1, previous.Add(-maxDelay), end)
+	if err != nil || f.hasShrunk() { // gzip finds damage only at the end, so all of the file is in doubt
+		v.addGap(Unreadable, 1, cmp.Or(f.first, f.span.since).Add(-maxDelay), end)
 	}
 	if f.missingAfter > 0 {
 		v.addGap(FilesMissing, f.missingAfter, previous, end)
 	}
 	return nil
+}
+
+// findNextStart returns the first start of one of the files that is not before t, or endOfTime.
+func findNextStart(files []*file, t time.Time) time.Time {
+	for _, f := range files {
+		if !f.first.IsZero() && !f.first.Before(t) {
+			return f.first
+		}
+	}
+	return endOfTime
 }

@@ -26,7 +26,8 @@ func NewMerger(q Query) *Merger {
 	return &Merger{query: q, found: newest{limit: q.Limit}, gaps: map[cluster.Name][]Gap{}}
 }
 
-// Add merges the result of one node. Each event gets that node's name, whatever name it had. An event that
+// Add merges the result of one node, and keeps no reference to it.
+// Each event gets that node's name, whatever name it had. An event that
 // is invalid or exceeds the limit is counted as damaged. An event that does not match the query is dropped.
 func (m *Merger) Add(node cluster.Name, r Result) {
 	m.mu.Lock()
@@ -36,11 +37,13 @@ func (m *Merger) Add(node cluster.Name, r Result) {
 	damaged := int64(len(r.Events) - len(events))
 	for i, text := range events {
 		l, ok := decodeLine(text)
-		if ok = ok && isDaemon(l.Daemon); ok && m.query.matches(l) {
-			l.Node = string(node)
-			ok = m.found.add(l, l.Node, int64(i))
+		if !ok || !isDaemon(l.Daemon) {
+			damaged++
+			continue
 		}
-		if !ok {
+
+		l.Node = string(node)
+		if m.query.mayMatch(l) && !m.found.add(l, l.Node, int64(i)) {
 			damaged++
 		}
 	}

@@ -87,7 +87,7 @@ const (
 	StartsLate   GapKind = "starts-late"    // the log's oldest line, at Gap.Time, is later than the start of the period
 	LinesLost    GapKind = "lines-lost"     // the daemon could not write Gap.Count lines
 	LinesLeftOut GapKind = "lines-left-out" // the rate limit kept Gap.Count refused calls out of the log
-	FilesMissing GapKind = "files-missing"  // the numbers of the rotated files skip Gap.Count files
+	FilesMissing GapKind = "files-missing"  // Gap.Count files are missing from the sequence of rotated files
 	LinesDamaged GapKind = "lines-damaged"  // Gap.Count lines are not valid events, and were skipped
 	Unreadable   GapKind = "unreadable"     // Gap.Count files of the log could not be read to their end
 

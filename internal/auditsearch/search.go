@@ -36,14 +36,17 @@ type search struct {
 	found           newest
 	gaps            gapList
 
-	daemon string // the daemon whose log is being read
-	number int64  // increases with the position of an event in that log
+	daemon   string // the daemon whose log is being read
+	number   int64  // increases with the position of an event in that log
+	requests requestWindow
 }
 
 // readLog searches one log. It starts with the newest file, so that it can skip the older files once the
 // result is full.
 func (s *search) readLog(ctx context.Context, log Log, r *reader) error {
 	s.daemon = log.Daemon
+	s.requests = requestWindow{}
+
 	files, err := openLog(ctx, log, r)
 	if err != nil {
 		s.gaps.add(Gap{Kind: Unreadable, Daemon: log.Daemon, Count: 1})
@@ -80,30 +83,45 @@ func (s *search) findOpenPeriod() period {
 }
 
 // wants implements visitor. Query.Check accepts only names and IDs that JSON does not escape, so a line that
-// matches contains them literally.
+// has one contains it literally.
 func (s *search) wants(t time.Time, act, text []byte) bool {
-	if string(act) == string(audit.LinesLost) || string(act) == string(audit.LinesLeftOut) {
+	switch {
+	case isAmong(act, audit.LinesLost, audit.LinesLeftOut):
 		return true
+	case !s.findOpenPeriod().contains(t) || !bytes.Contains(text, s.request):
+		return false
+	case s.query.Person == "":
+		return len(s.query.Acts) == 0 || isAmong(act, s.query.Acts...)
 	}
 
-	isAct := func(a audit.Act) bool { return string(a) == string(act) }
-	return s.findOpenPeriod().contains(t) && (len(s.query.Acts) == 0 || slices.ContainsFunc(s.query.Acts, isAct)) &&
-		bytes.Contains(text, s.request) && bytes.Contains(text, s.person)
+	// Lines with other acts than those of the query can show whose request caused a side effect.
+	isJob := isAmong(act, audit.JobSubmitted, audit.JobEnded, audit.JobCanceled)
+	return bytes.Contains(text, s.person) || isAmong(act, sideEffectActs...) || (isJob && bytes.Contains(text, []byte(teamJob)))
+}
+
+func isAmong(act []byte, acts ...audit.Act) bool {
+	return slices.ContainsFunc(acts, func(a audit.Act) bool { return string(a) == string(act) })
 }
 
 func (s *search) addEvent(l *audit.Line, previous time.Time) {
-	// These two events follow the lines that they count.
-	switch from := times.PickEarlier(previous, l.Time); l.Act {
-	case audit.LinesLost:
-		s.addGap(LinesLost, l.Count, from, l.Time)
+	switch l.Act {
+	case audit.LinesLost: // the loss may have begun long before this line could be written
+		s.addGap(LinesLost, l.Count, times.PickEarlier(previous, l.Time), l.Time)
 	case audit.LinesLeftOut:
 		s.addGap(LinesLeftOut, l.Count, l.Time, l.Time)
 	}
 
 	s.number++
 	l.Daemon = s.daemon // masterd's user must not be able to write events in the name of noded
-	if s.query.matches(l) && !s.found.add(l, s.daemon, s.number) {
-		s.addGap(LinesDamaged, 1, l.Time, l.Time)
+	events := []numbered{{l, s.number}}
+	if s.query.Person != "" {
+		events = s.requests.selectEvents(events[0], s.query.Person)
+	}
+
+	for _, e := range events {
+		if s.query.matchesButForPerson(e.Line) && !s.found.add(e.Line, s.daemon, e.number) {
+			s.addGap(LinesDamaged, 1, e.Time, e.Time)
+		}
 	}
 }
 
