@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/audit"
 )
@@ -36,8 +35,8 @@ func readHolder(l *audit.Line) (h Holder, canLogIn bool) {
 
 	// A person has numbered keys. Omit the denied keys, and number the options like the remaining keys.
 	denied := strings.Split(take("denied"), ",")
-	for i := 1; i <= candmap.MaxPersonKeys; i++ {
-		name := fmt.Sprintf("key%d", i)
+	for i := range len(l.After) {
+		name := fmt.Sprintf("key%d", i+1)
 		if key, options := take(name), take(name+"_options"); key != "" && !slices.Contains(denied, name) {
 			h.Keys = append(h.Keys, key)
 			if options != "" {

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/audit"
 )
@@ -45,6 +44,8 @@ func (q Query) Check() error {
 		return refuse("limit %d: want 1 to %d", q.Limit, MaxLimit)
 	case len(q.Acts) > maxActs:
 		return refuse("%d kinds of events: want at most %d", len(q.Acts), maxActs)
+	case q.Person != "" && !isWord(q.Person):
+		return refuse("person %.80q: want a name of letters, digits and . _ @ + -", q.Person)
 	case q.RequestID != "" && !isWord(q.RequestID):
 		return refuse("request %.80q: want the request_id of an event", q.RequestID)
 	}
@@ -52,15 +53,12 @@ func (q Query) Check() error {
 	if i := slices.IndexFunc(q.Acts, func(a audit.Act) bool { return !isWord(string(a)) }); i >= 0 {
 		return refuse("event %.80q: want a name such as %s", q.Acts[i], audit.SSHLogin)
 	}
-	if err := candmap.CheckPersonName(q.Person); q.Person != "" && err != nil {
-		return refuse("person: %v", err)
-	}
 	return nil
 }
 
-// isWord reports whether s can be an act or a request ID. JSON encodes such a word without escapes.
+// isWord reports whether s can be an act, a request ID or the name of a person. JSON encodes such a word without escapes.
 func isWord(s string) bool {
-	const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
+	const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._@+-"
 	return s != "" && len(s) <= 128 && strings.Trim(s, letters) == ""
 }
 
