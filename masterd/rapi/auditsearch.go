@@ -2,6 +2,7 @@ package rapi
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -13,6 +14,7 @@ import (
 	"rolekey/internal/audit"
 	"rolekey/internal/auditsearch"
 	"rolekey/internal/input/usertext"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )
 
@@ -35,7 +37,37 @@ func (a *api) searchAuditLogs(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return a.planSearch(r, func(nodes []*state.Node) (any, error) { return a.b.SearchAudit(r.Context(), nodes, q) })
+	return a.planSearch(r, func(nodes []*state.Node) (any, error) {
+		found, err := a.b.SearchAudit(r.Context(), nodes, q)
+		if err != nil {
+			return nil, err
+		}
+		return prepareEvents(found)
+	})
+}
+
+// prepareEvents is like prepareAnswer, but allocates the answer only once. Package json would allocate
+// several times its size, and keep a buffer of that size for later calls.
+func prepareEvents(found wire.AuditEvents) (prepared, error) {
+	findings, err := json.Marshal(found.Findings)
+	if err != nil {
+		return prepared{}, err
+	}
+
+	const start, middle, end = `{"events":[`, `],"findings":`, "}\n"
+	size := len(start+middle+end) + len(findings)
+	for _, event := range found.Events {
+		size += len(event) + len(",")
+	}
+
+	text := append(make([]byte, 0, size), start...)
+	for i, event := range found.Events {
+		if i > 0 {
+			text = append(text, ',')
+		}
+		text = append(text, event...)
+	}
+	return prepareText(fmt.Appendf(text, "%s%s%s", middle, findings, end)), nil
 }
 
 // listAuditAccess returns who could log in as root on one day, according to the audit logs of the nodes.
