@@ -37,12 +37,15 @@ func (s *Searcher) SearchEvents(ctx context.Context, via Nodes, nodes []*state.N
 	return wire.AuditEvents{Events: events, Findings: append(missing, findings...)}, nil
 }
 
+// maxAccess limits the size of the holders of all nodes in one answer; see estimateSize.
+const maxAccess = 4 << 20
+
 // ListAccess is like SearchEvents, but returns who could log in as root on the day that begins at the given
-// time. A node whose holders do not fit auditsearch.MaxBytes any more is named in a finding.
+// time. A node whose holders do not fit maxAccess any more is named in a finding.
 func (s *Searcher) ListAccess(ctx context.Context, via Nodes, nodes []*state.Node, day time.Time) (wire.AuditAccess, error) {
 	list := []auditsearch.Access{}
 	var omitted []*state.Node
-	room := auditsearch.MaxBytes
+	room := maxAccess
 	accept := func(n *state.Node, reply []byte) error {
 		access, err := rpc.DecodeAuditAccess(reply)
 		if err != nil {

@@ -226,8 +226,8 @@ func TestAccessOfAllNodesIsLimited(t *testing.T) {
 	l := newLab(20, func(context.Context, int) (io.Reader, error) { return strings.NewReader(reply), nil })
 
 	got, err := New().ListAccess(t.Context(), l, l.nodes, day)
-	if err != nil || len(got.Nodes) == 0 || len(got.Nodes)*len(reply) > auditsearch.MaxBytes {
-		t.Fatalf("got %v and %d nodes of %d bytes, want up to %d bytes", err, len(got.Nodes), len(reply), auditsearch.MaxBytes)
+	if err != nil || len(got.Nodes) == 0 || len(got.Nodes)*len(reply) > maxAccess {
+		t.Fatalf("got %v and %d nodes of %d bytes, want up to %d bytes", err, len(got.Nodes), len(reply), maxAccess)
 	}
 
 	names := listMissing(got.Findings)
