@@ -91,3 +91,9 @@ func (f *Files) omitAdmitted(keys []cluster.SSHKey, v *candmap.View, t Trust) []
 
 // IsPersonKey reports whether any map that this node has held lists k as a person's key.
 func (f *Files) IsPersonKey(k cluster.SSHKey) bool { return f.history().HasPersonKey(k) }
+
+// FindLastOwner returns the person or the node that had the key with the given fingerprint in the last
+// map that listed it. A map's owners are known before the next map replaces it, and after a restart.
+func (f *Files) FindLastOwner(fingerprint string) (person string, node cluster.Name) {
+	return f.history().FindOwner(fingerprint)
+}

@@ -17,6 +17,8 @@ const (
 	fileName   = "key_history.json" // name of the history file in the node directory
 	fileFormat = 1
 	maxFile    = 2 << 20
+	// ownersBudget limits the space that the names of owners take in the file, in bytes.
+	ownersBudget = 128 << 10
 	// storedMaps is how many of the stored maps Open reads.
 	storedMaps = 2 * candmap.MaxRecent
 )
@@ -89,7 +91,20 @@ func (h *History) takeUnsaved() (d document, due bool) {
 	due = h.unsaved
 	h.unsaved = false
 	if due {
-		d = document{Format: fileFormat, Cluster: h.cluster, Keys: limitPublicKeys(h.sortRecords())}
+		d = document{Format: fileFormat, Cluster: h.cluster, Keys: limitOwners(limitPublicKeys(h.sortRecords()))}
 	}
 	return d, due
+}
+
+// limitOwners keeps the owners of the first records, until ownersBudget is used up. The slice is modified
+// in place.
+func limitOwners(list []record) []record {
+	used := 0
+	for i, r := range list {
+		used += len(`"owner":"",`) + len(r.Owner)
+		if used > ownersBudget {
+			list[i].Owner = ""
+		}
+	}
+	return list
 }

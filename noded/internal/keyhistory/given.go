@@ -109,7 +109,7 @@ func limitPublicKeys(list []record) []record {
 		u = budget{u.bytes + len(r.Public.Blob) + holderBytes*len(r.Holders), u.keys + 1}
 		used[r.Origin] = u
 		if u.bytes > limit.bytes || u.keys > limit.keys {
-			list[i] = record{Key: r.Key, Origin: r.Origin, Listed: r.Listed}
+			list[i] = record{Key: r.Key, Origin: r.Origin, Listed: r.Listed, Owner: r.Owner}
 		}
 	}
 

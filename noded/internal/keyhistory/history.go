@@ -1,15 +1,17 @@
 // Package keyhistory keeps a record of the SSH keys that this node's verified maps have listed.
 //
 // noded needs the record to recognise its own lines in authorized_keys after another program has moved
-// them outside the BEGIN and END markers, and to know which keys a map has revoked. The history grants
-// no access.
+// them outside the BEGIN and END markers, to know which keys a map has revoked, and to name the
+// owner of such a key in the audit log. The history grants no access.
 package keyhistory
 
 import (
 	"bytes"
 	"cmp"
+	"encoding/base64"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"rolekey/candmap"
@@ -34,6 +36,9 @@ type record struct {
 	Key    cluster.Digest  `json:"key"` // digest of the public key's blob
 	Origin origin          `json:"origin"`
 	Listed cluster.Version `json:"listed"` // newest map known to list the key
+	// Owner is the name of the person or of the first candidate that has the key in that map. The history
+	// file stores it only for the most recent keys.
+	Owner string `json:"owner,omitempty"`
 	// Given is the newest map known to authorize the key on this node, for a candidate or a person.
 	// Public is the full public key, which noded needs to test after a revocation whether sshd still
 	// accepts it. The history file stores Public only for the most recent keys.
@@ -66,11 +71,11 @@ func (h *History) RecordMap(m *candmap.Map) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
-	for _, c := range m.Candidates {
-		h.addKeys(c.SSH, ofNode, m.At())
+	for _, c := range slices.Backward(m.Candidates) {
+		h.addKeys(c.SSH, ofNode, string(c.Name), m.At())
 	}
 	for _, p := range m.ListAllPeople() {
-		h.addKeys(p.SSH, ofPerson, m.At())
+		h.addKeys(p.SSH, ofPerson, p.Name, m.At())
 	}
 
 	for _, p := range m.ListPeopleOn(h.node) {
@@ -89,20 +94,21 @@ func (h *History) RecordMap(m *candmap.Map) {
 func (h *History) RecordBlock(keys []cluster.SSHKey, at cluster.Version) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.addKeys(keys, ofBlock, at)
+	h.addKeys(keys, ofBlock, "", at)
 	h.dropSurplus()
 }
 
-func (h *History) addKeys(keys []cluster.SSHKey, from origin, at cluster.Version) {
+func (h *History) addKeys(keys []cluster.SSHKey, from origin, owner string, at cluster.Version) {
 	for _, k := range keys {
 		digest := cluster.DigestOf(k.Blob)
 		old, known := h.records[digest]
 		if known && old.Origin != ofBlock && (from == ofBlock || old.Listed.Newer(at)) {
 			continue
 		}
-		h.unsaved = h.unsaved || old.Origin != from
+		h.unsaved = h.unsaved || old.Origin != from || old.Owner != owner
 		old.Key = digest
 		old.Origin = from
+		old.Owner = owner
 		old.Listed = at
 		h.records[digest] = old
 	}
@@ -139,4 +145,22 @@ func (h *History) findOrigin(k cluster.SSHKey) origin {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.records[cluster.DigestOf(k.Blob)].Origin
+}
+
+// FindOwner returns the person or the node that last had the key with the given SHA256 fingerprint. Both
+// results are empty if the owner is unknown.
+func (h *History) FindOwner(fingerprint string) (person string, node cluster.Name) {
+	hash, err := base64.RawStdEncoding.DecodeString(strings.TrimPrefix(fingerprint, "SHA256:"))
+	if err != nil || len(hash) != len(cluster.Digest{}) {
+		return "", ""
+	}
+
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	r := h.records[cluster.Digest(hash)]
+	if r.Origin == ofNode {
+		return "", cluster.Name(r.Owner)
+	}
+	return r.Owner, ""
 }
