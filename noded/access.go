@@ -128,6 +128,7 @@ func (m *member) reportAccess(ctx context.Context, q accessquery.Query, sought *
 	}
 
 	m.accounts.AddSources(&out.RootKeys)
+	out.HasKeyLogins = m.logins.HasKeyLogins()
 	return out
 }
 

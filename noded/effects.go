@@ -86,6 +86,9 @@ func (m *member) Apply(ctx context.Context, next *candmap.View) error {
 		// were ended.
 		keysErr = task.Contain(func() error { return m.upkeep.Authorize(ctx) })
 		sessionsErr = m.logins.Settle(ctx)
+		if keysErr == nil && sessionsErr == nil {
+			m.logins.NoteEnforced(next.At())
+		}
 	})
 
 	masterdMayAct := m.candidate(next) || !m.masterd.Idle()

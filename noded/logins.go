@@ -14,8 +14,11 @@ import (
 	"rolekey/sshkeys"
 )
 
-// loginsFile is the file in the node directory in which noded records the open SSH connections.
-const loginsFile = "logins.json"
+// The files in the node directory in which noded records SSH logins.
+const (
+	loginsFile    = "logins.json"     // the open connections
+	keyLoginsFile = "key-logins.json" // the logins that the master has not examined yet
+)
 
 func (m *member) newSessions() *logins.Sessions {
 	cfg := logins.Config{
@@ -26,7 +29,9 @@ func (m *member) newSessions() *logins.Sessions {
 		Log:         m.log,
 		Audit:       m.audit,
 		Record:      m.file(loginsFile),
-		FindOwner:   func(key string) logins.Owner { return findKeyOwner(m.view(), key) },
+		FindOwner:   m.findOwner,
+		KeyLogins:   m.file(keyLoginsFile),
+		Origin:      func() time.Time { return m.keeper.Lease().Origin() },
 		Admits: func(ctx context.Context) logins.Access {
 			v := m.keeper.View()
 			ours, foreign := m.ssh.Admitted(ctx, v)
@@ -134,6 +139,26 @@ func portsOfSSH(r *candmap.Roster) []uint16 {
 	}
 	slices.Sort(ports)
 	return slices.Compact(ports)
+}
+
+// serveKeyLogins gives the master the logins that it has not examined yet.
+func (m *member) serveKeyLogins(ctx context.Context, q *rpc.Request) (any, error) {
+	var req rpc.KeyLoginsRequest
+	if err := q.Decode(&req); err != nil {
+		return nil, err
+	}
+	return m.logins.ListKeyLogins(ctx, req.After), nil
+}
+
+// findOwner returns the owner of the SSH key with the given fingerprint in the map in force, or else in the
+// last map that listed the key.
+func (m *member) findOwner(fingerprint string) logins.Owner {
+	if owner := findKeyOwner(m.view(), fingerprint); owner != (logins.Owner{}) {
+		return owner
+	}
+
+	person, node := m.ssh.FindLastOwner(fingerprint)
+	return logins.Owner{Person: person, Node: node, IsFormer: person != "" || node != ""}
 }
 
 // findKeyOwner returns the person or candidate that owns the SSH key with the given fingerprint,

@@ -31,6 +31,7 @@ func (m *member) routes() {
 	m.server.Handle(rpc.MethodDisableLines, m.serveDisableLines)
 	m.server.Handle(rpc.MethodAccess, m.serveAccess)
 	m.server.Handle(rpc.MethodAccessSought, m.serveAccessSought)
+	m.server.Handle(rpc.MethodKeyLogins, m.serveKeyLogins)
 	m.server.Handle(rpc.MethodRootKeysSought, m.serveRootKeysSought)
 	m.server.Handle(rpc.MethodMachineKeys, m.newMachineKeysHandler())
 	m.server.Handle(rpc.MethodKillLeftovers, m.serveKillLeftovers)

@@ -21,6 +21,10 @@ type AccessReport struct {
 
 	// Search is the result of looking for keys outside root's key files.
 	Search *KeySearch `json:"search,omitempty"`
+
+	// HasKeyLogins is true if MethodKeyLogins has something to report. Releases up to 0.9.0, and nodes
+	// without a journal, never set it.
+	HasKeyLogins bool `json:"has_key_logins,omitempty"`
 }
 
 // ListUnexplainedOffers returns the keys that sshd accepted in a test, but that appear in none of the

@@ -305,6 +305,7 @@ func NodedMethods() []Method {
 		MethodRepair, MethodHooks, MethodSSHProbe, MethodSSHSettle, MethodSSHJudge, MethodRootKeys, MethodProbe, MethodGrantsSettle,
 		MethodOverruled, MethodOverruledProof,
 		MethodAccess, MethodAccessSought, MethodRootKeysSought, MethodMachineKeys, MethodDisableLines, MethodKillLeftovers,
+		MethodKeyLogins,
 		MethodAuditSearch, MethodAuditAccess,
 	}
 }

@@ -216,6 +216,11 @@ const (
 	// "unmanaged-too"), or stop that person's processes ("kill-processes"). "after" has the number of disabled
 	// key lines or stopped sessions, and the nodes where the work is incomplete.
 	AccessClosed Act = "access_closed"
+	// The master has learned that revoked SSH keys have opened root's account on the node "target".
+	// "before.holder" names the person or node that had them. "count" is the number of new logins. "after" has
+	// the times of the "first" and the "last" of them, the fingerprints ("keys") and the clients' addresses
+	// ("from"). If a login could not be dated, the outcome is "failed", and only the holder is given.
+	RevokedKeyUsed Act = "revoked_key_used"
 	// Somebody asked to move the master role, as with "gnt-cluster master-failover".
 	Failover Act = "failover"
 	// Root ran "gnt-cluster backup" on this node.

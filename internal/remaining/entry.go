@@ -42,6 +42,9 @@ var (
 	RAPIKey      = Holder{Cluster, "rapi"}           // the site's own certificate for the remote API
 	Forgotten    = Holder{Cluster, "history"}        // revocation records dropped from the state for lack of space
 	Recovery     = Holder{Cluster, "recovery"}       // revocations that a recovery may have undone
+	// FurtherKeys stands for the holders that a node's record of uses has no room to name.
+	FurtherKeys = Holder{Cluster, "further-keys"}
+
 	// Restore stands for revocations that a restore from a backup may have undone. It is used if no
 	// node confirmed that the restore started from the newest map.
 	Restore = Holder{Cluster, "restore"}
@@ -210,6 +213,10 @@ const (
 	// would have no majority without this node, or Ganeti's master has an older configuration than
 	// Rolekey has seen. For the latter, see docs/ganeti.rst#an-older-configuration.
 	DemotionIgnored Reason = "demotion-ignored"
+	// A revoked SSH key has opened root's account on the node after its revocation. The key may not work any
+	// more, but whoever used it was root there. Follow docs/runbooks.rst#runbook-somebody-left-with-a-key,
+	// and dismiss the entry. Nothing else ends it. See docs/audit.rst#a-revoked-key-that-was-used.
+	UsedAfterRevocation Reason = "used-after-revocation"
 )
 
 // Severity determines how an entry of remaining access affects exit codes and the result of
@@ -260,6 +267,9 @@ type Entry struct {
 	// IsNotice marks an entry of severity Listed that only informs. It affects no color, "gnt-cluster verify"
 	// does not warn of it, and the metric rolekey_remaining_access does not count it.
 	IsNotice bool `json:"notice,omitempty"`
+
+	// Logins is set if the reason is UsedAfterRevocation.
+	Logins *Logins `json:"logins,omitempty"`
 
 	// The master sets the following fields when it computes the entry, and uses them to build the
 	// entry's finding (see AsFinding). They are neither stored nor sent.
@@ -314,6 +324,10 @@ func (e Entry) Describe(formatTime func(time.Time) string) string {
 	if e.isAboutMachine() {
 		what = "the cluster's SSH keys" // the keys that the machine accepts, not the machine's own key
 	}
+	if e.Reason == UsedAfterRevocation {
+		return what + " was used after its revocation" + where + ": " + e.Detail + ". To close the entry: " + e.Remedy
+	}
+
 	claim := what + " may still work" + where
 	if e.Holder == Restore {
 		claim = restoreText

@@ -99,6 +99,9 @@ func (e Entry) AsFinding() finding.Finding {
 	if e.Reason == StillRecipient {
 		f.Text = "a revoked SSH key is still a recipient key"
 	}
+	if e.Reason == UsedAfterRevocation {
+		f.Text = "a revoked SSH key has opened root's account after its revocation"
+	}
 	if e.Reason == LeftRunning {
 		f.Text = "processes that were started with a revoked key are still running"
 	}

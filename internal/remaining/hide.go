@@ -23,6 +23,7 @@ func (l List) HidePeople() List {
 		}
 
 		e.Keys = nil
+		e.Logins = nil
 		e.Brief = nil
 		e.Detail = string(e.Reason)
 		e.Remedy = "on the master: gnt-cluster remaining"

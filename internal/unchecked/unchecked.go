@@ -26,6 +26,8 @@ const (
 	// no record of how the client authenticated. If Check.Subject is empty, the connections to such
 	// accounts could not be listed at all.
 	Connection Kind = "connection"
+	// Logins means that the master could not examine all past logins for uses of revoked keys.
+	Logins Kind = "logins"
 )
 
 // Property is a permanent feature of a site's setup that makes a check inconclusive. It is not a fault,

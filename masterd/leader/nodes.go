@@ -46,6 +46,8 @@ type Nodes interface {
 	// SearchAccess is like FetchAccess. q specifies the checks that the node must run again instead of
 	// using cached results.
 	SearchAccess(ctx context.Context, node cluster.NodeID, q accessquery.Query) (rpc.AccessReport, error)
+	// FetchKeyLogins fetches the logins to a node's root account that the master has not examined yet.
+	FetchKeyLogins(ctx context.Context, node cluster.NodeID, r rpc.KeyLoginsRequest) (rpc.KeyLoginsReply, error)
 	FetchMachineKeys(ctx context.Context, to rpc.Target) (rpc.MachineKeysReply, error)
 	DisableLines(ctx context.Context, node cluster.NodeID, r rpc.DisableLinesRequest) (rpc.DisableLinesReply, error)
 	KillLeftovers(ctx context.Context, node cluster.NodeID, r rpc.KillLeftoversRequest) (rpc.KillLeftoversReply, error)

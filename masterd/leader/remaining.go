@@ -54,6 +54,9 @@ type accessAnswers struct {
 	erased      cluster.Version // map version at which the node confirmed that it has no candidate keys
 	services    access.Services
 
+	logins       access.Judged
+	loginsNumber int // number of the request that returned these logins
+
 	missedServices bool // true if the last request for a report on the node's services has failed
 
 	// keyFiles holds the lines in root's authorized keys files that Rolekey did not write. A node's
@@ -164,7 +167,7 @@ func (l *Leader) observeAccess() access.Input {
 	}
 	for _, m := range in.Revocations.Machines {
 		if a, ok := l.access.nodes[m.Node]; ok && st.Node(m.Node) == nil {
-			in.Nodes[m.Node] = access.Node{Erased: a.erased, Report: a.report, KeyFiles: a.keyFiles}
+			in.Nodes[m.Node] = access.Node{Erased: a.erased, Report: a.report, KeyFiles: a.keyFiles, Logins: a.logins}
 		}
 	}
 
@@ -188,6 +191,7 @@ func (l *Leader) observeNode(n *state.Node, head cluster.Version) access.Node {
 		Generation:   a.generation,
 		Erased:       a.erased,
 		Services:     a.services,
+		Logins:       a.logins,
 		MissedReport: a.ended > a.stored,
 	}
 

@@ -189,6 +189,10 @@ func (l *Leader) askReport(ctx context.Context, n *state.Node, number int, searc
 		return
 	}
 
+	if reply.HasKeyLogins {
+		reply.Logins.Unchecked = append(l.askKeyLogins(ctx, n, number), reply.Logins.Unchecked...)
+	}
+
 	report := access.NewReport(before, reply.AccessReport, asked)
 	report.Sought = reply.sought
 	report.Named = search.Keys
@@ -292,7 +296,9 @@ func (l *Leader) storeConfirmations(ctx context.Context) {
 
 	meta := state.Meta{Time: candmap.Stamp(l.now()), Actor: selfActor, RequestID: rpc.NewRequestID()}
 	_, err := l.proposeCommand(ctx, state.KindRevocationsConfirm, confirm, meta)
-	if err != nil && ctx.Err() == nil {
+	if err == nil {
+		l.auditUses(confirm.Uses)
+	} else if ctx.Err() == nil {
 		l.cfg.Log.Warn("what the nodes confirmed of revocations is not stored yet", zap.Error(err))
 	}
 }

@@ -2023,6 +2023,16 @@ components:
         reason: {type: string, description: "see docs/remaining-access.rst"}
         severity: {type: string, enum: [open, waiting, listed]}
         notice: {type: boolean, description: "true if a listed entry only informs, and causes no warning"}
+        logins:
+          type: object
+          description: "the logins after the revocation, if the reason is used-after-revocation; absent if the person is hidden"
+          additionalProperties: false
+          required: [first, last, count]
+          properties:
+            first: {type: string, format: date-time}
+            last: {type: string, format: date-time}
+            count: {type: integer}
+            from: {type: array, items: {type: string}, description: "up to four addresses of the clients"}
         detail: {type: string}
         until: {type: string, format: date-time, nullable: true, description: "when it expires"}
         end_unknown: {type: string, description: "why until is not known, if a clock is wrong"}

@@ -13,7 +13,8 @@ import (
 // MaxRemaining is the largest encoded size of a job's list of remaining access, in bytes.
 const MaxRemaining = 128 << 10
 
-// levelNotices is the lowest feature level at which a job can store remaining.Entry.IsNotice.
+// levelNotices is the lowest feature level at which a job can store the fields IsNotice and Logins
+// of a remaining.Entry.
 const levelNotices = 14
 
 // stepRemaining is a value of Job.Step for a job that has ended. It means that Job.Data lists the
@@ -37,6 +38,7 @@ func (u *JobUpdate) SetRemaining(list remaining.List, level int) error {
 	if level < levelNotices {
 		for i := range list {
 			list[i].IsNotice = false
+			list[i].Logins = nil
 		}
 	}
 	if level < clocks.Level {
@@ -72,7 +74,7 @@ func (u *JobUpdate) hasUnknownEnd() bool {
 }
 
 func (u *JobUpdate) level() int {
-	if slices.ContainsFunc(u.Remaining, func(e remaining.Entry) bool { return e.IsNotice }) {
+	if slices.ContainsFunc(u.Remaining, func(e remaining.Entry) bool { return e.IsNotice || e.Logins != nil }) {
 		return levelNotices
 	}
 	if u.Coverage != nil {

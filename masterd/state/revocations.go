@@ -21,6 +21,7 @@ const (
 	maxLostGrants    = 2 * MaxNodes
 	maxDismissals    = 4 * MaxNodes
 	maxEarlierLeases = 16
+	maxEnded         = 1024
 )
 
 // Revocations records which credentials the cluster has revoked, and which revocations the nodes have
@@ -53,6 +54,12 @@ type Revocations struct {
 	// Last is the version of the newest map that took any access away; read it with HasRevokedSince. It
 	// is recorded from feature level 14 on.
 	Last cluster.Version `json:"last,omitzero"`
+
+	// Ended holds the newest revocations of SSH keys that a later map has ended or replaced. Uses holds, for
+	// each current or removed node, the logins with revoked keys that nobody has dismissed. Both are
+	// recorded from feature level remaining.LevelUses on.
+	Ended []EndedRevocation                     `json:"ended,omitempty"`
+	Uses  map[cluster.NodeID]remaining.NodeUses `json:"uses,omitempty"`
 }
 
 // RevokedKey records an SSH key or a candidate's client certificate that a map has revoked, or an SSH

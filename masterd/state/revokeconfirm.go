@@ -82,9 +82,15 @@ type RevocationsConfirm struct {
 
 	// Secrets lists the nodes on which a systemd unit has stopped using the old value of a secret.
 	Secrets []remaining.SecretUse `json:"secrets,omitempty"`
+
+	// Uses adds to the record of logins with revoked keys.
+	Uses []NewUses `json:"uses,omitempty"`
 }
 
 func (c *RevocationsConfirm) level() int {
+	if len(c.Uses) > 0 {
+		return remaining.LevelUses
+	}
 	if len(c.Secrets) > 0 {
 		return remaining.LevelReplacedSecrets
 	}
@@ -117,6 +123,7 @@ func (c *RevocationsConfirm) apply(d *draft) error {
 	}
 
 	r.replaceSightings(c.Sightings)
+	d.addUses(c.Uses)
 	d.endSecretUses(c.Secrets)
 	return d.storeRootKeys(c.RootKeys)
 }
@@ -174,5 +181,6 @@ func (c *RemainingDismiss) apply(d *draft) error {
 	})
 	d.Revocations.Dismissed = append(earlier, ids...)
 	keepNewest(&d.Revocations.Dismissed, maxDismissals) // an entry whose ID is dropped here reappears in the list
+	d.dropDismissedUses(ids)
 	return nil
 }

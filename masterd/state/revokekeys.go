@@ -86,9 +86,14 @@ func (r *Revocations) followMap(prev, next *candmap.Map, was, is cluster.SSHAuth
 	} else {
 		r.followLimits(step)
 	}
+
+	keys, partial := r.Keys, r.Partial
 	r.followScopes(step)
 	r.followKeys(step, level)
 	r.followSchedules(step)
+	if level >= remaining.LevelUses {
+		r.recordEnded(step, keys, partial)
+	}
 }
 
 // followKeys updates r.Keys for a new map. That list covers the keys that are revoked, or scheduled to

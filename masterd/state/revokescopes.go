@@ -74,6 +74,7 @@ func (r *Revocations) listMachines() (list []cluster.NodeID) {
 func (r *Revocations) keepNodes(used Reach) {
 	r.Keys = limitReach(r.Keys, used, func(k *RevokedKey) *Reach { return &k.Reach })
 	r.Narrowed = limitReach(r.Narrowed, used, func(p *NarrowedPerson) *Reach { return &p.Reach })
+	r.Ended = limitReach(r.Ended, used, func(k *EndedRevocation) *Reach { return &k.Reach })
 	r.Partial = limitReach(r.Partial, used, func(k *RevokedKey) *Reach { return &k.Reach })
 	r.Partial = dropRecords(r.Partial, func(k RevokedKey) bool { return k.isEmpty() })
 }

@@ -25,6 +25,7 @@ var actSentences = map[audit.Act]string{
 	audit.MapOverruled:     "{target} had a newer map than the recovered cluster",
 	audit.AccessSuspended:  "The master automatically suspended access of {target} after a recovery",
 	audit.AccessReturned:   "A recovery gave revoked access back to {target}",
+	audit.RevokedKeyUsed:   "The master examined a login to {target} with a revoked key",
 	audit.AdmissionRefused: "{self} did not allow a machine to join",
 	audit.TermRefused:      "{self} refused an implausible election by {target}",
 	audit.LogRefused:       "{self} refused to let {target} change committed data",

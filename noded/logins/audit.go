@@ -13,11 +13,13 @@ import (
 	"rolekey/noded/internal/systemd"
 )
 
-// Owner is the person or node that an SSH key belongs to, according to the map. At most one field is
+// Owner is the person or node that an SSH key belongs to, or last belonged to. At most one of the two is
 // set.
 type Owner struct {
 	Person string
 	Node   cluster.Name
+
+	IsFormer bool // true if the map in force does not list the key
 }
 
 // Rate limits for audit log lines about logins. Each key is limited separately, so that a flood of
@@ -46,7 +48,8 @@ type loginQuotas map[string]*loginQuota
 // admitLine reports whether the rate limit allows an audit log line for the login e. If so, omitted is
 // the number of lines that this limit has suppressed since it last allowed one.
 func (q loginQuotas) admitLine(e systemd.Login, owner Owner, now time.Time) (omitted int64, ok bool) {
-	quota := q.findQuota(e.Method+" "+e.Key, owner, now)
+	// A key gets a new quota when the map drops it, so that its earlier logins cannot hide a later one.
+	quota := q.findQuota(fmt.Sprint(e.Method, " ", e.Key, " ", owner.IsFormer), owner, now)
 	if !quota.limiter.AllowN(now, 1) {
 		quota.omitted++
 		return 0, false
@@ -65,7 +68,7 @@ func (q loginQuotas) findQuota(name string, owner Owner, now time.Time) *loginQu
 
 	if q[name] == nil {
 		q[name] = &loginQuota{limiter: rate.NewLimiter(rate.Every(personInterval), personBurst)}
-		if owner.Node != "" {
+		if owner.Node != "" && !owner.IsFormer {
 			q[name].limiter = rate.NewLimiter(rate.Every(nodeInterval), nodeBurst)
 		}
 	}
@@ -110,18 +113,12 @@ func (s *Sessions) auditLogin(e systemd.Login) {
 	s.record.markAudited(e.Monotonic)
 }
 
-// findOwner returns the owner of the key with the given fingerprint. For a key that was revoked since
-// noded started, it returns the person who had it. It returns the zero Owner if the owner is unknown.
-func (s *Sessions) findOwner(key string) (owner Owner) {
-	if s.cfg.FindOwner != nil {
-		owner = s.cfg.FindOwner(key)
+// findOwner returns the present or last owner of the key with the given fingerprint, or the zero Owner.
+func (s *Sessions) findOwner(key string) Owner {
+	if s.cfg.FindOwner == nil {
+		return Owner{}
 	}
-	if owner == (Owner{}) {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		owner.Person = s.revokedOwners[key]
-	}
-	return owner
+	return s.cfg.FindOwner(key)
 }
 
 // auditEnd writes an audit log line for each sshd process of a login that is being ended. If the login

@@ -48,6 +48,8 @@ func (s *Sessions) endRevoked(ctx context.Context, revoked revocation, v survey)
 		return v.dying
 	}
 
+	s.noteOpenLogins(revoked, v.logins)
+
 	now := s.cfg.Admits(ctx)
 	verdicts := map[*login]verdict{}
 	for _, l := range v.logins {

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/internal/task"
+	"rolekey/internal/times"
 	"rolekey/internal/wake"
 	"rolekey/noded/internal/proctable"
 	"rolekey/noded/internal/systemd"
@@ -21,6 +22,7 @@ import (
 type Journal interface {
 	FollowLogins(ctx context.Context, since time.Time, found func(systemd.Login)) error
 	FindLogins(ctx context.Context, pids []int) ([]systemd.Login, error)
+	FindLastLogin(ctx context.Context, since time.Time) (time.Duration, error)
 
 	// SyncJournal waits until everything that was logged before the call has been processed.
 	SyncJournal(ctx context.Context) error
@@ -36,8 +38,7 @@ const (
 	// the entry was sent.
 	entrySlack = time.Second
 
-	// maxReplay limits how far back the journal is read after a downtime of noded. Older logins are not
-	// written to the audit log.
+	// maxReplay is the age above which a login from a downtime of noded is not written to the audit log.
 	maxReplay = 24 * time.Hour
 
 	// minRetry and maxRetry bound the backoff before a failed journalctl is started again.
@@ -134,13 +135,11 @@ func isBefore(e systemd.Login, began time.Duration) bool {
 // followJournal processes sshd's login entries from the journal until ctx is done. It restarts
 // journalctl with a backoff if that fails.
 func (s *Sessions) followJournal(ctx context.Context) error {
-	s.record.beginAudit(systemd.ReadMonotonic())
-
 	backoff := task.Backoff{First: minRetry, Max: maxRetry}
 	for pause := minRetry; ; pause = backoff.Next(pause) {
 		began := time.Now()
 		s.loadBacklog(ctx)
-		err := s.cfg.Journal.FollowLogins(ctx, s.findReplayStart(), func(e systemd.Login) { s.noteLogin(ctx, e) })
+		err := s.followLogins(ctx)
 		if time.Since(began) > maxRetry {
 			pause = minRetry
 		}
@@ -154,10 +153,38 @@ func (s *Sessions) followJournal(ctx context.Context) error {
 	}
 }
 
-// findReplayStart returns the time from which to read the journal: shortly before the last login that
-// was audited, but no further back than about maxReplay.
+// followLogins processes the logins that noded has missed, and then new ones, until journalctl exits.
+// journalctl does not mark the end of the old entries, so a second query looks for the last of them.
+func (s *Sessions) followLogins(ctx context.Context) error {
+	since := times.PickEarlier(s.findReplayStart(), s.keyLogins.FindStart(time.Now()))
+	defer s.keyLogins.NoteInterruption()
+
+	ctx, cancel := context.WithCancel(ctx)
+	var query task.Fanout
+	defer query.Wait()
+	defer cancel()
+
+	query.Go(func() {
+		_ = task.Retry(ctx, task.Backoff{First: minRetry, Max: maxRetry}, func() (bool, error) { // fails only if ctx is done
+			end, err := s.cfg.Journal.FindLastLogin(ctx, since)
+			if err == nil {
+				s.keyLogins.ExpectEnd(end)
+			}
+			return err == nil, nil
+		})
+	})
+	return s.cfg.Journal.FollowLogins(ctx, since, func(e systemd.Login) { s.noteLogin(ctx, e) })
+}
+
+// findReplayStart returns the time from which the audit log needs the journal: shortly before the last
+// login that was audited, but no further back than about maxReplay.
 func (s *Sessions) findReplayStart() time.Time {
-	return time.Now().Add(-min(systemd.ReadMonotonic()-s.record.lastAudited(), maxReplay) - time.Second)
+	return time.Now().Add(s.findAuditStart() - systemd.ReadMonotonic() - time.Second)
+}
+
+// findAuditStart returns the time, on CLOCK_MONOTONIC, after which logins are written to the audit log.
+func (s *Sessions) findAuditStart() time.Duration {
+	return max(s.record.lastAudited(), systemd.ReadMonotonic()-maxReplay)
 }
 
 // loadBacklog loads the journal entries of the SSH connections that are already open. It looks them up
@@ -214,14 +241,23 @@ func (s *Sessions) noteLogin(ctx context.Context, e systemd.Login) {
 	s.loginCount.Add(1)
 	s.logged.addEntry(e)
 	s.logged.noteProgress(e.Monotonic)
-	if d, err := s.cfg.SSHD(ctx); err == nil && !d.isNamed(e.Account) {
+
+	// If sshd's settings are unknown, audit every login, but raise no alarm for another account.
+	d, err := s.cfg.SSHD(ctx)
+	if err != nil {
+		d.Account = "root"
+	}
+	isManaged := d.isNamed(e.Account)
+	s.keyLogins.Add(e, isManaged)
+	if err == nil && !isManaged {
 		return
 	}
+
 	wake.Poke(s.loggedIn)
 	if s.record.hasDoubts() {
 		s.Wake()
 	}
-	if e.Monotonic > s.record.lastAudited() {
+	if e.Monotonic > s.findAuditStart() {
 		s.auditLogin(e)
 	}
 }

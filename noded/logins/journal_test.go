@@ -26,6 +26,8 @@ func (j *fakeJournal) FindLogins(_ context.Context, pids []int) ([]systemd.Login
 	return slices.DeleteFunc(slices.Clone(j.old), func(l systemd.Login) bool { return !slices.Contains(pids, l.PID) }), nil
 }
 
+func (j *fakeJournal) FindLastLogin(context.Context, time.Time) (time.Duration, error) { return 0, nil }
+
 func (j *fakeJournal) SyncJournal(ctx context.Context) error {
 	select {
 	case <-j.resumed:

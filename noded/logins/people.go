@@ -22,28 +22,7 @@ func (s *Sessions) RevokePeople(old, next []sshkeys.Person) bool {
 		s.reinstateKeys(p.Keys)
 		s.reinstateAddresses(p)
 	}
-	lost := listLossesOfPeople(old, next)
-	s.rememberOwners(old, lost.Keys)
-	return s.add(lost)
-}
-
-// maxRevokedOwners limits the number of revoked keys whose owners are cached. Above it, the cache is cleared.
-const maxRevokedOwners = 4096
-
-// rememberOwners records the owners of revoked keys, because the new map does not list them.
-func (s *Sessions) rememberOwners(people []sshkeys.Person, revoked []string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.revokedOwners) > maxRevokedOwners {
-		clear(s.revokedOwners)
-	}
-	for _, p := range people {
-		for _, k := range p.Keys {
-			if p.Name != "" && slices.Contains(revoked, keyText(k)) {
-				s.revokedOwners[sshkeys.Fingerprint(k)] = p.Name
-			}
-		}
-	}
+	return s.add(listLossesOfPeople(old, next))
 }
 
 // reinstateAddresses handles a person p who may log in from more addresses again. It relaxes the

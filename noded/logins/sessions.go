@@ -17,6 +17,7 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
+	"rolekey/noded/internal/keylogins"
 	"rolekey/noded/internal/proctable"
 	"rolekey/noded/internal/systemd"
 	"rolekey/noded/processes"
@@ -54,10 +55,15 @@ type Config struct {
 	Audit  *audit.Log
 
 	// The following fields are optional.
-	FindOwner func(fingerprint string) Owner // looks up a key's owner in the map in force
+	FindOwner func(fingerprint string) Owner // looks up a key's present or last owner
 	Record    string                         // path of the file that stores what is known about open logins
 	Journal   Journal
 	Logind    Logind
+
+	// KeyLogins is the path of the file that stores the logins for the master, and Origin is as in
+	// keylogins.Config. They are used only if there is a Journal.
+	KeyLogins string
+	Origin    func() time.Time
 
 	// NoSystemd is true if the machine does not run systemd. The processes that sessions have left
 	// running then cannot be listed. It is set only if the node has the machine to itself.
@@ -105,6 +111,7 @@ type Sessions struct {
 	hangups  hangups               // recently ended logins; guarded by sweeping
 
 	record      record
+	keyLogins   *keylogins.Queue // nil if there is no journal
 	logged      loginTable
 	lookups     chan lookup // requests for serveLookups; a send succeeds only while it is idle
 	quotas      loginQuotas
@@ -120,12 +127,11 @@ type Sessions struct {
 	savedRevocation revocation // current content of cfg.File; guarded by saveMu
 	fileUnreadable  bool       // true if cfg.File was unreadable and must be replaced; guarded by saveMu
 
-	mu            sync.Mutex
-	pending       revocation    // keys and addresses whose logins must be ended
-	clean         int           // number of consecutive sweeps that found no revoked login
-	last          time.Time     // time of the latest sweep counted in clean
-	oldest        time.Duration // earliest start (since boot) of a connection that may use a revoked key
-	revokedOwners owners        // owners of the keys that were revoked since noded started
+	mu      sync.Mutex
+	pending revocation    // keys and addresses whose logins must be ended
+	clean   int           // number of consecutive sweeps that found no revoked login
+	last    time.Time     // time of the latest sweep counted in clean
+	oldest  time.Duration // earliest start (since boot) of a connection that may use a revoked key
 
 	// formerNodes holds the nodes that have lost their SSH authorization since noded started, keyed by
 	// address. It is guarded by mu.
@@ -141,26 +147,29 @@ type Sessions struct {
 func New(cfg Config) *Sessions {
 	s := newSessions(cfg)
 	s.load()
+	if cfg.Journal != nil {
+		s.record.beginAudit(systemd.ReadMonotonic())
+		s.openKeyLogins()
+	}
 	return s
 }
 
 func newSessions(cfg Config) *Sessions {
 	s := &Sessions{
-		cfg:           cfg,
-		proc:          processes.System,
-		root:          "/",
-		awaitLock:     make(chan struct{}, 1),
-		wake:          make(chan struct{}, 1),
-		loggedIn:      make(chan struct{}, 1),
-		endedByKey:    map[string]int{},
-		ended:         map[string]bool{},
-		revokedOwners: owners{},
-		quotas:        loginQuotas{},
-		record:        record{path: cfg.Record, log: cfg.Log},
-		logged:        loginTable{proc: processes.System, entries: map[int][]systemd.Login{}},
-		backlog:       make(chan struct{}),
-		lookups:       make(chan lookup),
-		formerNodes:   map[netip.Prefix]cluster.NodeID{},
+		cfg:         cfg,
+		proc:        processes.System,
+		root:        "/",
+		awaitLock:   make(chan struct{}, 1),
+		wake:        make(chan struct{}, 1),
+		loggedIn:    make(chan struct{}, 1),
+		endedByKey:  map[string]int{},
+		ended:       map[string]bool{},
+		quotas:      loginQuotas{},
+		record:      record{path: cfg.Record, log: cfg.Log},
+		logged:      loginTable{proc: processes.System, entries: map[int][]systemd.Login{}},
+		backlog:     make(chan struct{}),
+		lookups:     make(chan lookup),
+		formerNodes: map[netip.Prefix]cluster.NodeID{},
 	}
 
 	s.backlogRead = sync.OnceFunc(func() { close(s.backlog) })
@@ -209,6 +218,7 @@ func (s *Sessions) Run(ctx context.Context) error {
 	g := task.New(ctx)
 	g.Go("sweeps", s.repeatSweeps)
 	g.Go("journal", s.followJournal)
+	g.Go("key logins", s.keyLogins.Run)
 	g.Go("records", s.recordLogins)
 	g.Go("lookups", s.serveLookups)
 	return g.Wait()

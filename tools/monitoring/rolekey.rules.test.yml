@@ -78,6 +78,16 @@ tests:
   - {expr: 'count_over_time(ALERTS{alertstate="firing"}[1d])', eval_time: 23h59m}
   - {expr: 'ALERTS{alertstate="firing"}', eval_time: 24h, exp_samples: [{labels: 'ALERTS{alertname="RolekeyRotationOverdue",alertstate="firing",authority="etcd",severity="critical"}', value: 1}]}
   - {expr: 'ALERTS{alertstate="firing"}', eval_time: 24h40m}
+- name: the use of a revoked key raises one alert at once, until it is dismissed
+  interval: 1m
+  input_series:
+  - {series: 'rolekey_health{instance="m",level="ok"}', values: "0x40"}
+  - {series: 'rolekey_remaining_access{instance="m",severity="waiting",reason="used-after-revocation"}', values: "_x5 1x24 stale"}
+  promql_expr_test:
+  - {expr: 'ALERTS{alertstate="firing"}', eval_time: 4m}
+  - {expr: 'ALERTS{alertstate="firing"}', eval_time: 5m, exp_samples: [{labels: 'ALERTS{alertname="RolekeyRevokedKeyUsed",alertstate="firing",severity="critical"}', value: 1}]}
+  - {expr: 'ALERTS{alertstate="firing"}', eval_time: 25m, exp_samples: [{labels: 'ALERTS{alertname="RolekeyRevokedKeyUsed",alertstate="firing",severity="critical"}', value: 1}]}
+  - {expr: 'ALERTS{alertstate="firing"}', eval_time: 32m}
 - name: the level of the status raises an alert, also across a change of the master
   interval: 1m
   input_series:

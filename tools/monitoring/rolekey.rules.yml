@@ -88,12 +88,18 @@ groups:
       summary: "{{ $value }} revoked credential(s) may still work: {{ $labels.reason }}"
       action: "On the master: rolekey cluster remaining names each, with the command that closes it."
   - alert: RolekeyRemainingAccessListed
-    expr: max by (reason) (rolekey_remaining_access{severity!="open",reason!="known-root",reason!="removed-machine"}) > 0
+    expr: max by (reason) (rolekey_remaining_access{severity!="open",reason!="known-root",reason!="removed-machine",reason!="used-after-revocation"}) > 0
     for: 15m
     labels: {severity: warning}
     annotations:
       summary: "{{ $value }} revoked credential(s) may still work on machines that get no maps, or until they expire: {{ $labels.reason }}"
       action: "On the master: rolekey cluster remaining names each, and says how to close or dismiss it."
+  - alert: RolekeyRevokedKeyUsed
+    expr: max(rolekey_remaining_access{reason="used-after-revocation"}) > 0
+    labels: {severity: critical}
+    annotations:
+      summary: "A revoked SSH key has opened root's account after its revocation"
+      action: "On the master: rolekey cluster remaining names the holder and the node. Follow the runbook for somebody who left with a key."
   - alert: RolekeyReturnedAccess
     expr: max(rolekey_returned_access) > 0
     for: 15m

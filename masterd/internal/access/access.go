@@ -3,6 +3,7 @@ package access
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"rolekey/cluster"
@@ -94,7 +95,13 @@ func (a *assessment) listEntries() (listed, dismissed remaining.List) {
 	a.addForgotten(out)
 	a.addReturned(out)
 	a.addIgnoredDemotions(out)
-	return out.split(a.dismissed, a.identifyEntry)
+
+	listed, dismissed = out.split(a.dismissed, a.identifyEntry)
+	if uses := a.listUseEntries(); len(uses) > 0 {
+		listed = append(listed, uses...)
+		slices.SortFunc(listed, compareEntries)
+	}
+	return listed, dismissed
 }
 
 // addForgotten adds an entry which warns that the list may be incomplete, if the state has dropped old

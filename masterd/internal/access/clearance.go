@@ -13,6 +13,10 @@ import (
 	"rolekey/masterd/state"
 )
 
+// maxUsesAtOnce limits the size of a command: it is the number of nodes whose new uses of revoked keys one
+// command stores. The next command stores those of further nodes.
+const maxUsesAtOnce = 64
+
 // PlanConfirmation returns the command that saves the results of the nodes' replies, such as completed
 // revocations, in the replicated state. ok is false if the state is already up to date.
 func PlanConfirmation(in Input) (c state.RevocationsConfirm, ok bool) {
@@ -43,7 +47,11 @@ func PlanConfirmation(in Input) (c state.RevocationsConfirm, ok bool) {
 
 	c.RootKeys = SelectUnstored(in.State, in.RootKeys)
 	c.Secrets = in.listEndedSecretUses()
-	return c, len(c.Secrets)+len(c.Sightings)+len(c.RootKeys)+len(c.Cleared)+len(c.Locked)+len(c.Erased) > 0
+	if in.State.FeatureLevel >= remaining.LevelUses {
+		uses := in.listNewUses()
+		c.Uses = uses[:min(len(uses), maxUsesAtOnce)]
+	}
+	return c, len(c.Uses)+len(c.Secrets)+len(c.Sightings)+len(c.RootKeys)+len(c.Cleared)+len(c.Locked)+len(c.Erased) > 0
 }
 
 // groupClearances groups the nodes that have completed the same revocations. The parameter all

@@ -93,4 +93,5 @@
 //     dismissals.
 //  5. gaps.go, summary.go and proof.go: the summary.
 //  6. questions.go and clearance.go: what the master does next.
+//  7. useperiods.go, usedating.go, usejudging.go and uses.go: logins with keys that were revoked.
 package access

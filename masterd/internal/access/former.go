@@ -43,32 +43,38 @@ func (in Input) listRevokedCertificates() (list []*state.RevokedKey) {
 // describeFormerCandidate looks up the SSH keys of the node that held the revoked certificate, in the
 // last map before the revocation. If that map is not available, isKnown is false in the result.
 func (in Input) describeFormerCandidate(certificate *state.RevokedKey) formerCandidate {
-	f := formerCandidate{certificate: certificate}
+	keys, _ := in.findKeysBefore(certificate.Version, certificate.Node)
+	return formerCandidate{certificate: certificate, keys: keys, isKnown: keys != nil}
+}
+
+// findKeysBefore returns the fingerprints of the SSH keys that a node has in the last map before the given
+// version. They are nil only if that map is not available, or does not list the node as a candidate. isKnown
+// is true if the map is available.
+func (in Input) findKeysBefore(version cluster.Version, node cluster.NodeID) (keys []string, isKnown bool) {
 	chain := in.State.Chain
-	i, _ := slices.BinarySearchFunc(chain, certificate.Version, func(e state.ChainEntry, v cluster.Version) int {
+	i, _ := slices.BinarySearchFunc(chain, version, func(e state.ChainEntry, v cluster.Version) int {
 		return e.Version.Compare(v)
 	})
 	if i == 0 {
-		return f
+		return nil, false
 	}
 
 	last := chain[i-1].Version
-	isMapMissing := last.Epoch == certificate.Version.Epoch && last.Version+1 != certificate.Version.Version
+	isMapMissing := last.Epoch == version.Epoch && last.Version+1 != version.Version
 	if isMapMissing {
-		return f
+		return nil, false
 	}
 
 	m, err := candmap.DecodeMap(chain[i-1].Payload)
 	if err != nil {
-		return f
+		return nil, false
 	}
 	for _, c := range m.Candidates {
-		if c.UUID == certificate.Node {
-			f.keys = listFingerprints(c.SSH)
-			f.isKnown = true
+		if c.UUID == node {
+			keys = append([]string{}, listFingerprints(c.SSH)...)
 		}
 	}
-	return f
+	return keys, true
 }
 
 func listFingerprints(keys []cluster.SSHKey) (list []string) {

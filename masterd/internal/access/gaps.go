@@ -32,6 +32,8 @@ const (
 	gapSSHD         gap = "an sshd"
 	gapNotSearched  gap = "an sshd or account that was not searched"
 	gapProcesses    gap = "processes that sessions have left"
+	gapLogins       gap = "past logins"
+	gapUndated      gap = "a login that cannot be dated"
 	gapOtherCheck   gap = "a check of a newer release"
 	gapSharedKey    gap = "leftovers of the shared key"
 	gapUnknownOwner gap = "leftovers of unidentified sessions"
@@ -43,7 +45,7 @@ const (
 // listFindings omits those that are missing here.
 var gapOrder = []gap{
 	gapNoSetup, gapRecovery, gapCopy, gapRemoved, gapNoReport, gapTooOld, gapOtherSource,
-	gapDirectory, gapHome, gapConnection, gapSSHD, gapNotSearched, gapProcesses, gapOtherCheck,
+	gapDirectory, gapHome, gapConnection, gapSSHD, gapNotSearched, gapProcesses, gapLogins, gapUndated, gapOtherCheck,
 	gapSharedKey, gapUnknownOwner, gapForgottenKey, gapRootKeys,
 }
 
@@ -53,6 +55,7 @@ var gapOfCheck = map[unchecked.Kind]gap{
 	unchecked.Connection: gapConnection,
 	unchecked.SSHD:       gapSSHD,
 	unchecked.Processes:  gapProcesses,
+	unchecked.Logins:     gapLogins,
 }
 
 // gapPlace describes one place that could not be checked for remaining access.
@@ -125,7 +128,8 @@ func (all gaps) noteSearch(m *member, r *Report, isUnasked bool) {
 func (all gaps) noteAccountSearch(m *member, r *Report) {
 	all.noteNode(m, gapNotSearched, r.Search == nil || r.isSearchCut)
 	for _, c := range r.listChecks() {
-		isUnrelated := c.Kind == unchecked.SSHD || c.Kind == unchecked.Processes || c.Lasting == unchecked.CertAuthority
+		isUnrelated := c.Kind == unchecked.SSHD || c.Kind == unchecked.Processes || c.Kind == unchecked.Logins ||
+			c.Lasting == unchecked.CertAuthority
 		if !isUnrelated {
 			all.noteCheck(m, c)
 		}
@@ -201,6 +205,7 @@ func (a *assessment) findGaps(keys []*state.RevokedKey, needsOffers bool) gaps {
 	}
 
 	a.noteMachineGaps(all, keys)
+	a.noteUndecided(all, keys)
 	return all
 }
 

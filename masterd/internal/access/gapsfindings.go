@@ -21,6 +21,7 @@ var adviceForGap = map[gap]string{
 	gapSSHD:        "restart that sshd if it hangs, or change sshd_config so that root can offer a key from 127.254.0.0/16",
 	gapNotSearched: "if this lasts, correct what noded check reports",
 	gapProcesses:   "if a file in /proc is named, end that process or let noded read it",
+	gapLogins:      "if this lasts, make sure that journalctl works; the log of noded has its error",
 	gapRootKeys: "if a file is named, take its key out of all nodes' key files, and move the file away; " +
 		"otherwise start noded",
 }
@@ -120,6 +121,9 @@ func (g gap) listRemedies(p gapPlace) []finding.Remedy {
 		return []finding.Remedy{health.AdviseUpgrade(string(p.node))}
 	case g == gapOtherCheck:
 		return []finding.Remedy{finding.GiveAdvice("upgrade rolekey on the master")}
+	case g == gapUndated:
+		command := "gnt-cluster audit --event ssh_login --since 30d --node " + string(p.node)
+		return []finding.Remedy{finding.RunInCluster(command).WithCondition("to see the logins by the node's own clock")}
 	case g == gapRemoved:
 		return []finding.Remedy{finding.GiveAdvice("check or erase that machine, and dismiss it as gnt-cluster remaining shows")}
 	}

@@ -40,7 +40,7 @@ func ListScopedAccess(in Input, n *state.Node) remaining.List {
 			appliesToNode := hadNode && slices.Contains(e.Nodes, n.Name)
 			return !appliesToNode
 		}
-		mayBeRoot := isScoped && e.Node == n.Name && !isUnprivilegedAccount(e)
+		mayBeRoot := isScoped && e.Node == n.Name && !isUnprivilegedAccount(e) && e.Reason != remaining.UsedAfterRevocation
 		return !mayBeRoot
 	})
 }

@@ -83,8 +83,12 @@ func (p Proof) isAboutLastKey(e remaining.Entry) bool {
 func (p Proof) hasKey(key string) bool { return slices.Contains(p.keys, key) }
 
 // OpensRoot reports whether entry e shows that a revoked SSH key of the demoted or removed node is
-// known to give root access to an online node.
+// known to give root access to an online node, or has given it after the revocation.
 func (p Proof) OpensRoot(e remaining.Entry) bool {
+	if e.Reason == remaining.UsedAfterRevocation {
+		return p.IsHeld(e)
+	}
+
 	isSeen := e.Reason == remaining.UnmanagedLine ||
 		e.Reason == remaining.SSHDAccepts ||
 		e.Reason == remaining.NotEnforced
@@ -136,6 +140,7 @@ func ProveLoss(in Input, loss Loss) Proof {
 		}
 	}
 	p.noteOwnGaps()
+	p.noteUndecided(p.unchecked, p.revoked)
 
 	hasReceipt := p.wasCandidate() && p.others > 0
 	if hasReceipt {

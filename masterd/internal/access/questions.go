@@ -39,8 +39,10 @@ func (in Input) HasRevokedSSHKeys() bool {
 }
 
 // NeedsReports reports whether the nodes' access reports are needed to compute the list of remaining
-// access.
-func (in Input) NeedsReports() bool { return in.HasRevokedSSHKeys() || len(in.indexLostKeys()) > 0 }
+// access. That includes a cluster whose revocations have all ended, because a node may report a use late.
+func (in Input) NeedsReports() bool {
+	return in.HasRevokedSSHKeys() || len(in.Revocations.Ended) > 0 || len(in.indexLostKeys()) > 0
+}
 
 // ListQuestions returns what the master must request from each node. It omits nodes that have nothing
 // left to confirm.

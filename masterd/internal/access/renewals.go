@@ -47,8 +47,8 @@ func (a *assessment) indexRoutineKeys() map[*state.RevokedKey]bool {
 // mayBeShared reports whether the renewed key k may have been shared by several candidates. k.Holder
 // alone does not show that, because a shared key is recorded under a node's name if that node was the
 // only candidate left.
-func (a *assessment) mayBeShared(k *state.RevokedKey) bool {
-	return k.Holder == remaining.SharedSSHKey || a.State.Params.SSHKeyMode == cluster.KeyShared
+func (in Input) mayBeShared(k *state.RevokedKey) bool {
+	return k.Holder == remaining.SharedSSHKey || in.State.Params.SSHKeyMode == cluster.KeyShared
 }
 
 // outlivesRenewal reports whether connection c may stay open although its key k was replaced by a

@@ -47,6 +47,9 @@ type Node struct {
 	Generation uint64          // generation of the disk lock that the node has confirmed
 	Erased     cluster.Version // a map version at which the node confirmed having no candidate keys
 
+	// Logins is the verdict on the logins that the master last fetched from the node.
+	Logins Judged
+
 	isTooOld bool // see MarkTooOld
 }
 
@@ -64,6 +67,7 @@ func (n Node) MarkTooOld() Node {
 		Silence:  n.Silence,
 		FreshAt:  n.FreshAt,
 		Services: Services{IsSilent: true},
+		Logins:   n.Logins,
 		isTooOld: true,
 	}
 }

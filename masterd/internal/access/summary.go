@@ -201,13 +201,18 @@ func makeNotice(code finding.Code, about []finding.Subject, text string) finding
 	return finding.Finding{Code: code, Severity: finding.OK, Advisory: true, Subjects: about, Text: text}
 }
 
-// describePlaces returns a single phrase for the summary line, such as "possible on node1, node2", that
-// states where the entries in list apply. It returns nil if list is empty.
-func describePlaces(list remaining.List) []string {
-	if len(list) == 0 {
-		return nil
+// describePlaces returns the phrases for the summary line, such as "possible on node1, node2", that state
+// where the entries in list apply. It returns nil if list is empty.
+func describePlaces(list remaining.List) (phrases []string) {
+	if open := list.OmitReason(remaining.UsedAfterRevocation); len(open) > 0 {
+		phrases = append(phrases, "possible "+formatPlaces(open))
 	}
-	return []string{"possible " + formatPlaces(list)}
+
+	isOpen := func(e remaining.Entry) bool { return e.Reason != remaining.UsedAfterRevocation }
+	if used := slices.DeleteFunc(slices.Clone(list), isOpen); len(used) > 0 {
+		phrases = append(phrases, "used after the revocation "+formatPlaces(used))
+	}
+	return phrases
 }
 
 // formatPlaces returns a phrase such as "on node1, node2" that states where the entries in list apply.

@@ -38,12 +38,21 @@ func MeasureSuspension() time.Duration {
 // given time, and includes future logins. It blocks until ctx is done or journalctl exits, and always
 // returns an error. journalctl sleeps while nothing is logged.
 func (h *Host) FollowLogins(ctx context.Context, since time.Time, found func(Login)) error {
-	err := h.readLogins(ctx, found, "--follow", "--lines=all", fmt.Sprintf("--since=@%d", max(since.Unix(), 1)))
+	err := h.readLogins(ctx, found, "--follow", "--lines=all", formatSince(since))
 	if err == nil {
 		err = errors.New("journalctl has ended")
 	}
 	return err
 }
+
+// FindLastLogin returns the time, on CLOCK_MONOTONIC, of the last SSH login that the journal has from the
+// given time on. It returns zero if there is none.
+func (h *Host) FindLastLogin(ctx context.Context, since time.Time) (last time.Duration, err error) {
+	err = h.readLogins(ctx, func(l Login) { last = max(last, l.Monotonic) }, formatSince(since))
+	return last, err
+}
+
+func formatSince(t time.Time) string { return fmt.Sprintf("--since=@%d", max(t.Unix(), 1)) }
 
 // FindLogins searches the journal for the SSH logins that processes with the given PIDs logged during
 // this boot. Logins with the same PID are sorted by time, and may come from different processes, since

@@ -74,7 +74,7 @@ func isRoleChangeDone(r *engine.Run, request opcode.Request) bool {
 //   - Any entries for n in the list are merely informational.
 func isProvedOn(r *engine.Run, n *state.Node, list remaining.List) bool {
 	isOpen := func(e remaining.Entry) bool { return e.Node == n.Name && e.Severity.IsPending() }
-	return NeedsOnlyMap(r, n) && !slices.ContainsFunc(list, isOpen)
+	return NeedsOnlyMap(r, n) && !slices.ContainsFunc(list.OmitReason(remaining.UsedAfterRevocation), isOpen)
 }
 
 // isInEffect reports whether the operation with index op has taken effect: it is not a dry run, and it

@@ -40,5 +40,5 @@ func makeReturnSelection(s *state.State, raw json.RawMessage) *selection {
 	covers := func(e remaining.Entry) bool {
 		return e.Holder.Kind == remaining.Person && slices.ContainsFunc(e.Keys, func(key string) bool { return slices.Contains(keys, key) })
 	}
-	return &selection{covers: covers, awaits: covers, fresh: true}
+	return &selection{covers: covers, awaits: omitUses(covers), fresh: true}
 }

@@ -46,7 +46,7 @@ func makeSelection(s *state.State, raw json.RawMessage) *selection {
 	case id == opcode.ClusterRenewCrypto && err == nil && !renew.AfterRemoval && !renew.AuthoritiesDue:
 		return makeRenewalSelection(s, renew)
 	case request.EndsReach():
-		return &selection{covers: isByNodeKey, awaits: isByNodeKey, fresh: true}
+		return &selection{covers: isByNodeKey, awaits: omitUses(isByNodeKey), fresh: true}
 	case id == opcode.ClusterLock:
 		return &selection{covers: decryptsDisk, fresh: s.Lock.On}
 	case id == opcode.NodeRemove, request.SetsAddresses():
@@ -162,7 +162,13 @@ func makeScopeSelection(s *state.State, ref string) *selection {
 	if covers == nil {
 		return nil
 	}
-	return &selection{covers: covers, awaits: covers, fresh: true}
+	return &selection{covers: covers, awaits: omitUses(covers), fresh: true}
+}
+
+// omitUses returns a filter that selects what the given filter selects, except past uses of revoked keys.
+// These make only the operation incomplete that revokes their holder.
+func omitUses(filter func(remaining.Entry) bool) func(remaining.Entry) bool {
+	return func(e remaining.Entry) bool { return e.Reason != remaining.UsedAfterRevocation && filter(e) }
 }
 
 // MakePersonHolder returns the Holder that identifies the named person in the list of remaining access.

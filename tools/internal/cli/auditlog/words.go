@@ -84,6 +84,7 @@ var actTemplates = map[audit.Act]string{
 	audit.AccessSuspended:  "suspended the access of {target} that a recovery brought back[: {after.finding}]",
 	audit.AccessReturned:   "a recovery gave revoked access back to {target}[: {after.finding}]",
 	audit.AccessClosed:     "completed/complete --{op} for {target}[: {after.closed} closed][; incomplete on {after.incomplete}]",
+	audit.RevokedKeyUsed:   "found {count} login(s) to {target} with a revoked key of {before.holder}[ from {after.from}]",
 	audit.Failover:         "moved/move the master role[ from {before.master}][ to {target}]",
 	audit.Backup:           "made/make a backup[ for {count} recipient(s)]",
 	audit.Unlock:           "supplied/supply a key to unlock {target}",
@@ -149,6 +150,7 @@ type variant struct {
 
 // variants takes precedence over the other tables. The first variant that applies is used.
 var variants = []variant{
+	{string(audit.RevokedKeyUsed), "outcome", "failed", "dated/date a login to {target} that may have used a revoked key of {before.holder}"},
 	{string(audit.RPCRefused), "op", "handshake", "opened/open a TLS connection to {daemon}[ from {remote}]"},
 	{string(audit.SessionsEnded), "op", "address", "closed/close an SSH connection[ of {person}] from {remote}, a node that lost its access"},
 	{string(audit.SessionsEnded), "op", "doubtful", "closed/close an SSH connection[ from {remote}] that may have used a revoked key[ of {before.possible_person}]"},

@@ -70,9 +70,11 @@ func listRemaining(ctx context.Context, a *core.App, showEntries bool) error {
 
 func summarizeRemaining(r wire.Remaining) string {
 	text := "No remaining access"
-	switch {
-	case r.Remaining.IsPending():
+	switch open := r.Remaining.OmitReason(remaining.UsedAfterRevocation); {
+	case open.IsPending():
 		text = "Revoked access may still work on nodes of the cluster"
+	case len(open) < len(r.Remaining):
+		text = "A revoked key was used after its revocation"
 	case len(r.Remaining) > 0:
 		text = "No removal waits for a node, but revoked access may still work in other ways"
 	case len(r.Findings) > 0:
@@ -93,6 +95,8 @@ func printEntries(a *core.App, list remaining.List) {
 			until = output.FormatTime(*e.Until)
 		} else if e.EndUnknown != "" {
 			until = "not known, because " + e.EndUnknown
+		} else if e.Reason == remaining.UsedAfterRevocation {
+			until = "you dismiss the entry"
 		}
 
 		severity := string(e.Severity)

@@ -133,7 +133,7 @@ func (r *run) concernsTarget(e remaining.Entry, jobs []endedJob) bool {
 // the latter by the given list of remaining access, ignoring informational entries.
 func (r *run) hasCaughtUp(node cluster.Name, list remaining.List) bool {
 	isOpen := func(e remaining.Entry) bool { return e.Node == node && e.Severity.IsPending() }
-	return r.view.FindMember(node).Reachable && !slices.ContainsFunc(list, isOpen)
+	return r.view.FindMember(node).Reachable && !slices.ContainsFunc(list.OmitReason(remaining.UsedAfterRevocation), isOpen)
 }
 
 // listAccessTasks takes a list of revoked access that may still work. It converts the entries that need

@@ -1,0 +1,126 @@
+package access
+
+import (
+	"net/netip"
+	"slices"
+
+	"rolekey/cluster"
+	"rolekey/internal/remaining"
+	"rolekey/internal/times"
+	"rolekey/masterd/state"
+)
+
+// This file derives from the record of revocations when a key was not allowed on a node.
+
+// listRevocationsOn returns, by fingerprint, the present and the ended revocations that apply to the node.
+// It considers only the keys in the given set. For a present revocation, EndedBy and EndedAt are zero.
+func listRevocationsOn(r *state.Revocations, node cluster.NodeID, keys map[string]bool) map[string][]state.EndedRevocation {
+	found := map[string][]state.EndedRevocation{}
+	place := slices.Index(r.Nodes, node)
+	add := func(k state.EndedRevocation) {
+		// A node's own key is exempt, because whoever has it is root on that node anyway.
+		if k.Credential == remaining.SSHKey && k.Node != node && (!k.IsPartial || k.Has(place)) {
+			found[k.Fingerprint] = append(found[k.Fingerprint], k)
+		}
+	}
+
+	for i := range r.Keys {
+		if keys[r.Keys[i].Fingerprint] {
+			add(state.EndedRevocation{RevokedKey: r.Keys[i]})
+		}
+	}
+	for i := range r.Partial {
+		if keys[r.Partial[i].Fingerprint] {
+			add(state.EndedRevocation{RevokedKey: r.Partial[i], IsPartial: true})
+		}
+	}
+	for _, k := range r.Ended {
+		if keys[k.Fingerprint] {
+			add(k)
+		}
+	}
+	return found
+}
+
+// findPeriod returns the period in which the revocation k forbids logins from the given address. ok is false
+// if there is no such period.
+func (in Input) findPeriod(k *state.EndedRevocation, from netip.Addr) (p period, ok bool) {
+	p = period{start: k.Time, version: k.Version, end: k.EndedAt, endVersion: k.EndedBy}
+	if !k.Ends.IsZero() {
+		p.start = times.PickLater(k.Time, k.Ends)
+		p.isExpiry = true
+	}
+	if !k.Renewed {
+		return p, true
+	}
+
+	// A key that was merely replaced is no revoked key, as long as all who had it are candidates.
+	losses := in.listLossesOfHolders(&k.RevokedKey)
+	if len(losses) == 0 || in.isCandidateAddress(from) {
+		return period{}, false
+	}
+
+	// A holder may use the key until it loses its own role. From any other address, the key counts once it
+	// is replaced and one of its holders has lost the role.
+	loss := losses[0]
+	i := slices.IndexFunc(losses, func(l *state.RevokedKey) bool { return slices.Contains(in.listAddresses(l.Node), from) })
+	if i >= 0 {
+		loss = losses[i]
+	}
+	if i >= 0 || loss.Version.Newer(k.Version) {
+		p.start = loss.Time
+		p.version = loss.Version
+	}
+	return p, true
+}
+
+// listLossesOfHolders returns the revoked certificates of the nodes that had the renewed key k and have lost
+// the candidate role, the oldest first.
+func (in Input) listLossesOfHolders(k *state.RevokedKey) (losses []*state.RevokedKey) {
+	for i := range in.Revocations.Keys {
+		loss := &in.Revocations.Keys[i]
+		if loss.Credential == remaining.Certificate && !loss.Renewed && in.hadRenewedKey(loss, k) {
+			losses = append(losses, loss)
+		}
+	}
+	return losses
+}
+
+// hadRenewedKey reports whether the node whose certificate was revoked by the record loss had the renewed key
+// k at some time before that loss.
+func (in Input) hadRenewedKey(loss, k *state.RevokedKey) bool {
+	if !in.mayBeShared(k) {
+		return loss.Node == k.Node && loss.Version.Newer(k.Version)
+	}
+
+	// The last map that has both the node and the key shows whether they belonged together.
+	if keys, isKnown := in.findKeysBefore(chooseOlder(loss.Version, k.Version), loss.Node); isKnown {
+		return slices.Contains(keys, k.Fingerprint)
+	}
+
+	// The state has dropped that map. Assume that the node had the key, unless the node had lost its role
+	// by the time when the key's predecessor was dropped.
+	isRenewedBetween := func(o state.RevokedKey) bool {
+		return o.Renewed && k.Version.Newer(o.Version) && !loss.Version.Newer(o.Version)
+	}
+	return !slices.ContainsFunc(in.Revocations.Keys, isRenewedBetween)
+}
+
+// isCandidateAddress reports whether a present master candidate has the address, or may log in from it.
+func (in Input) isCandidateAddress(a netip.Addr) bool {
+	for _, c := range in.State.HeadMap().Candidates {
+		if slices.Contains(in.listAddresses(c.UUID), a) || slices.ContainsFunc(c.From, func(p netip.Prefix) bool { return p.Contains(a) }) {
+			return true
+		}
+	}
+	return false
+}
+
+// listAddresses returns the addresses of a current or removed node.
+func (in Input) listAddresses(node cluster.NodeID) []netip.Addr {
+	if n := in.State.Node(node); n != nil {
+		return n.Addresses
+	}
+	removed, _ := in.State.WasRemoved(node)
+	return removed.Addresses
+}

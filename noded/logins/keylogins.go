@@ -1,0 +1,81 @@
+package logins
+
+import (
+	"context"
+	"net/netip"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/remaining"
+	"rolekey/internal/slack"
+	"rolekey/noded/internal/keylogins"
+	"rolekey/noded/internal/systemd"
+	"rolekey/rpc"
+)
+
+// This file connects Sessions with the queue of logins that the master examines for uses of revoked keys.
+// Without a journal there is no such queue.
+
+// journalWait is how long ListKeyLogins waits for the logins from before noded's start.
+const journalWait = 2 * time.Second
+
+func (s *Sessions) openKeyLogins() {
+	// The configured origin refers to the boot clock, which unlike the journal's clock also counts while
+	// the machine sleeps.
+	findOrigin := func() time.Time {
+		if s.cfg.Origin == nil {
+			return time.Time{}
+		}
+		origin := s.cfg.Origin()
+		if origin.IsZero() {
+			return origin
+		}
+		return origin.Add(systemd.MeasureSuspension())
+	}
+
+	s.keyLogins = keylogins.Open(keylogins.Config{
+		File:   s.cfg.KeyLogins,
+		Boot:   s.record.data.Boot,
+		Log:    s.cfg.Log,
+		Now:    systemd.ReadMonotonic,
+		Origin: findOrigin,
+	}, s.findAuditStart())
+}
+
+// NoteEnforced records that authorized_keys follows the map with the given version, and that Settle has
+// succeeded since.
+func (s *Sessions) NoteEnforced(version cluster.Version) {
+	if s.keyLogins != nil {
+		s.keyLogins.NoteEnforced(version)
+	}
+}
+
+// noteOpenLogins records which of the open logins may have raced with the revocation r.
+func (s *Sessions) noteOpenLogins(r revocation, open []*login) {
+	if s.keyLogins == nil || r.isEmpty() {
+		return
+	}
+
+	var clients []netip.AddrPort
+	for _, l := range open {
+		if r.mayHaveAdmitted(l) {
+			clients = append(clients, l.conn.Remote)
+		}
+	}
+	s.keyLogins.NoteOpen(clients)
+}
+
+// HasKeyLogins reports whether ListKeyLogins has something to report.
+func (s *Sessions) HasKeyLogins() bool { return s.keyLogins != nil && s.keyLogins.HasNews() }
+
+// ListKeyLogins returns the logins with a key that have followed the given one, and forgets the others.
+func (s *Sessions) ListKeyLogins(ctx context.Context, after remaining.Position) rpc.KeyLoginsReply {
+	if s.keyLogins == nil {
+		return rpc.KeyLoginsReply{}
+	}
+
+	ctx, cancel := slack.WithTimeout(ctx, journalWait)
+	defer cancel()
+	s.keyLogins.AwaitJournal(ctx)
+	return s.keyLogins.ListAfter(after)
+}
