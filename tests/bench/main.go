@@ -73,6 +73,7 @@ var alone = []struct {
 	{"sessions", insideEach("sessions", 8, 32)},
 	{"reach", insideEach("reach", 8)},
 	{"rapi", remoteAPI},
+	{"audit", insideEach("audit", 8)},
 	{"idle", insideEach("idle", 8)},
 	{"gate", func(ctx context.Context, _ int) error { return gate(ctx) }},
 }
@@ -81,6 +82,7 @@ var alone = []struct {
 var usualRounds = map[string]int{
 	"adoption":  3,
 	"ansible":   5,
+	"audit":     3,
 	"authorize": 3,
 	"busy":      3,
 	"election":  42,
