@@ -33,17 +33,20 @@ type newest struct {
 // add encodes l and adds it. Encoding the decoded line removes repeated and unknown fields, with which a line
 // could look different to another JSON parser. add returns false if l is too long to be an event.
 func (n *newest) add(l *audit.Line, source string, number int64) bool {
+	e := event{time: l.Time, source: source, number: number}
+	if compareEvents(e, n.dropped) <= 0 {
+		return true
+	}
+
 	const nameRoom = 512 // the names of the node and the daemon may have been replaced by longer ones
-	text, err := json.Marshal(l)
-	if err != nil || len(text) > audit.MaxLine+nameRoom {
+	var err error
+	if e.text, err = json.Marshal(l); err != nil || len(e.text) > audit.MaxLine+nameRoom {
 		return false
 	}
 
-	if e := (event{l.Time, source, number, text}); compareEvents(e, n.dropped) > 0 {
-		n.events = append(n.events, e)
-		n.size += len(text)
-	}
-	if len(n.events) > n.limit+n.limit/4 || n.size > MaxBytes+MaxBytes/4 { // the margin makes sorting rare
+	n.events = append(n.events, e)
+	n.size += len(e.text)
+	if len(n.events) > n.limit+n.limit/8 || n.size > MaxBytes+MaxBytes/8 { // the margin makes sorting rare
 		n.trim()
 	}
 	return true

@@ -14,7 +14,7 @@ import (
 const (
 	DefaultLimit = 1000    // the number of events that a search returns unless the caller asks for another
 	MaxLimit     = 10000   // the largest number of events that a caller may ask for
-	MaxBytes     = 4 << 20 // the largest total size of the events of one result
+	MaxBytes     = 2 << 20 // the largest total size of the events of one result
 )
 
 // maxActs is the largest number of acts in a Query.

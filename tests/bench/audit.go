@@ -58,7 +58,7 @@ func (b *bench) audit(ctx context.Context) error {
 		{"a year, one person's logins", []string{"--since", "365d", "--event", "ssh_login", "--person", rarePerson}},
 		{"a day six months ago", []string{"--since", day.Format(time.RFC3339), "--until", day.AddDate(0, 0, 1).Format(time.RFC3339)}},
 		{"the last 24 hours", nil},
-		{"a year, the newest 10,000 events", []string{"--since", "365d", "--limit", fmt.Sprint(auditsearch.MaxLimit)}},
+		{"a year, the largest answer", []string{"--since", "365d", "--limit", fmt.Sprint(auditsearch.MaxLimit)}},
 		{"access on a day six months ago", []string{"access", "--on", day.Format(time.DateOnly)}},
 	}
 
