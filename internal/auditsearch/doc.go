@@ -2,8 +2,8 @@
 // compressed files, and merges the answers of several machines.
 //
 // [Search] and [ListAccess] run on the machine that has the logs. They run as root, but masterd's log
-// belongs to another user, so they trust neither the type nor the content of a file. They read only the files
-// whose neighbors' first events are near the period; estimateSpans states the rule and its limit.
+// belongs to another user, so they trust neither the type nor the content of a file. They skip files that are
+// far from the period; estimateSpans states the rule and its limit.
 //
 // [Merger] and [CleanAccess] run on the master, and do not trust the nodes' answers.
 //

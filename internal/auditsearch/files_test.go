@@ -214,6 +214,12 @@ func TestADayNeedsFewFiles(t *testing.T) {
 }
 
 func TestClockThatWasAheadUntilRecently(t *testing.T) {
-	log := newLog(t, map[string]string{".2": login(0, "a"), ".1": login(100, "b"), "": login(107, "c") + login(20, "d")})
+	large := strings.Repeat(login(107, "c"), 1000)
+	log := newLog(t, map[string]string{".2": login(0, "a"), ".1": login(100, "b"), "": large + login(20, "d")})
 	checkSearch(t, log, during(20, 21), "d")
+}
+
+func TestWrongDateInASmallFile(t *testing.T) {
+	log := newLog(t, map[string]string{".3": login(0, "a") + login(90, "x") + login(1, "a"), ".2": login(7, "b"), ".1": login(14, "c"), "": login(21, "d")})
+	checkSearch(t, log, during(90, 91), "x")
 }

@@ -10,14 +10,29 @@ import (
 	"rolekey/internal/times"
 )
 
+// smallFile is the size in bytes up to which Search reads a file whatever its span. Skipping such a file would
+// save little, and reading it also finds the events that a wrong clock has dated outside the span.
+const smallFile = 64 << 10
+
 // Search returns the events of the logs that match q. What it cannot read is a gap in the result, so it
 // returns an error only if q is invalid or ctx is done. It runs in the calling goroutine.
 func Search(ctx context.Context, logs []Log, q Query) (Result, error) {
+	return searchLogs(ctx, logs, q, smallFile)
+}
+
+// searchLogs implements Search. It skips only files that have more than alwaysRead bytes.
+func searchLogs(ctx context.Context, logs []Log, q Query, alwaysRead int64) (Result, error) {
 	if err := q.Check(); err != nil {
 		return Result{}, err
 	}
 
-	s := &search{query: q, person: []byte(q.Person), request: []byte(q.RequestID), found: newest{limit: q.Limit}}
+	s := &search{
+		query:      q,
+		person:     []byte(q.Person),
+		request:    []byte(q.RequestID),
+		alwaysRead: alwaysRead,
+		found:      newest{limit: q.Limit},
+	}
 	r := newReader()
 	for _, log := range logs {
 		if err := s.readLog(ctx, log, r); err != nil {
@@ -33,6 +48,7 @@ func Search(ctx context.Context, logs []Log, q Query) (Result, error) {
 type search struct {
 	query           Query
 	person, request []byte // query.Person and query.RequestID
+	alwaysRead      int64
 	found           newest
 	gaps            gapList
 
@@ -56,7 +72,7 @@ func (s *search) readLog(ctx context.Context, log Log, r *reader) error {
 
 	s.noteStart(files)
 	for i, f := range slices.Backward(files) {
-		if f.mayCover(s.findOpenPeriod()) {
+		if f.size <= s.alwaysRead || f.mayCover(s.findOpenPeriod()) {
 			s.number = int64(i) << 40
 			if err := r.readEvents(ctx, files, i, s); err != nil {
 				return err

@@ -70,7 +70,7 @@ func TestSearchEqualsReadingEverything(t *testing.T) {
 			isCut := len(want) > q.Limit
 			want = want[max(0, len(want)-q.Limit):]
 
-			found, err := Search(t.Context(), []Log{log}, q)
+			found, err := searchLogs(t.Context(), []Log{log}, q, 0)
 			must(r, err)
 			if got := listTargets(r, found.Events); got != strings.Join(want, " ") || found.Cut != isCut {
 				r.Fatalf("got %q (cut: %v), want %q (cut: %v)", got, found.Cut, want, isCut)
