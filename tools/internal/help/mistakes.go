@@ -26,6 +26,7 @@ var optionSynonyms = map[string]string{
 	"format": "json", "output": "json", "o": "json", "yaml": "json", "fields": "output", "columns": "output",
 	"yes": YesOption, "force": YesOption, "f": YesOption, "check": "dry-run", "n": "dry-run",
 	"expires": "until", "pubkey": "ssh-key", "scope": "on", "host": "via", "server": "via",
+	"user": "person", "admin": "person",
 }
 
 // SuggestCommands returns the commands that the user may have meant. The parameters parent and

@@ -69,9 +69,12 @@ type holderGroup struct {
 
 // printAccess prints one table for each group of holders.
 func printAccess(a *core.App, answers []auditsearch.Access, date string) error {
-	var all []string
+	var all, withGaps []string
 	for _, answer := range answers {
 		all = append(all, string(answer.Node))
+		if len(answer.Gaps) > 0 {
+			withGaps = append(withGaps, string(answer.Node))
+		}
 	}
 
 	a.PrintData("Who could log in as root at some time of %s (UTC):", date)
@@ -89,6 +92,11 @@ func printAccess(a *core.App, answers []auditsearch.Access, date string) error {
 		if err := output.WriteLines(a.Out, lines, ""); err != nil {
 			return err
 		}
+	}
+
+	// The findings give the reasons, but on standard error. A saved report must not look complete.
+	if len(withGaps) > 0 {
+		a.PrintData("\nNot known: others may have had access, too, on %s.", describeNodes(withGaps, all))
 	}
 	return nil
 }

@@ -26,6 +26,8 @@ func TestAccessOfManyNodesIsGrouped(t *testing.T) {
 		}
 	}
 
+	answers[50].Gaps = []auditsearch.Gap{{Kind: auditsearch.NoList}}
+
 	var out strings.Builder
 	if err := printAccess(&core.App{Out: &out}, answers, "2027-03-01"); err != nil {
 		t.Fatal(err)
@@ -43,6 +45,8 @@ On n07, n08:
 
 On n50:
   The log names nobody.
+
+Not known: others may have had access, too, on n50.
 `
 	if out.String() != want {
 		t.Errorf("got:\n%s\nwant:\n%s", &out, want)

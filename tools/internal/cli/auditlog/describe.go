@@ -143,6 +143,9 @@ func describeChanges(l *audit.Line) string {
 // personIsSubject lists the events whose field "person" says whom the event concerns, not who caused it.
 var personIsSubject = []audit.Act{audit.PersonListed, audit.PersonChanged, audit.SessionsEnded, audit.ProcessesEnded}
 
+// followsFromMap lists the events that a new map causes. Their calling node has only passed the map on.
+var followsFromMap = []audit.Act{audit.MapAccepted, audit.PersonChanged, audit.NodeAccess, audit.HostKeysChanged}
+
 // nameCaller says who caused the event, or returns "-" if a daemon acted on its own. nodeNames maps the
 // UUIDs of nodes to their names.
 func nameCaller(l *audit.Line, nodeNames map[string]string) string {
@@ -151,7 +154,7 @@ func nameCaller(l *audit.Line, nodeNames map[string]string) string {
 		return l.Person
 	case l.Actor != "":
 		return strings.TrimSuffix(l.Actor, " (local socket)")
-	case l.PeerNode != "":
+	case l.PeerNode != "" && !slices.Contains(followsFromMap, l.Act):
 		return "node " + cmp.Or(nodeNames[l.PeerNode], l.PeerNode)
 	case l.Act == audit.SSHLogin, l.Remote != "" && l.Outcome != audit.OK:
 		return "unknown"

@@ -105,7 +105,8 @@ func TestDescribeEvent(t *testing.T) {
 			`"act":"change_committed","op":"node-remove","target":"n1","outcome":"failed","code":"no_quorum"`,
 			"-", "could not remove the node n1 (failed: no_quorum)",
 		},
-		{`"act":"person_changed","person":"bob","target":"bob","op":"removed","peer_node":"u1"`, "node n1", "bob lost access"},
+		{`"act":"person_changed","person":"bob","target":"bob","op":"removed","peer_node":"u1"`, "-", "bob lost access"},
+		{`"act":"rpc_served","daemon":"noded","op":"key-create","peer_node":"u1"`, "node n1", "called noded (key-create)"},
 		{`"act":"sessions_ended","person":"bob","op":"key"`, "-", "closed an SSH connection of bob, because its key was revoked"},
 		{
 			`"act":"rpc_refused","daemon":"noded","op":"state","peer_node":"u2","outcome":"refused","code":"not_in_map","count":3`,

@@ -176,7 +176,7 @@ func (c *eventsCommand) selectColumns() ([]output.Column[event], error) {
 // printEvents prints the table, and says which period it covers.
 func (c *eventsCommand) printEvents(ctx context.Context, columns []output.Column[event], lines []wire.AuditLine, p period) error {
 	if len(lines) == 0 {
-		c.app.PrintNote("No events found %s. To look further back, give --since, such as --since 30d.", p)
+		c.app.PrintNote("No events match %s. --since sets another start, such as 30d.", p)
 		return nil
 	}
 
