@@ -237,6 +237,9 @@ func (t *teller) afterDemotion(ctx context.Context, l *kit.Loot, others []lab.No
 		}
 		return "no root key, client key, signing key or raft state left", nil
 	})
+	t.claim("gnt-cluster audit shows the demotion, and the refused calls", func() (string, error) {
+		return t.findDemotionInAudit(ctx, l.Node, others)
+	})
 }
 
 // oldKeyDenied tries the SSH key that was stolen before the demotion.
