@@ -4,8 +4,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"os"
-	"os/exec"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -15,7 +13,7 @@ import (
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
 	"rolekey/internal/audit"
-	"rolekey/internal/testing/suite"
+	"rolekey/internal/auditsearch"
 	"rolekey/internal/testing/waittest"
 	"rolekey/rpc"
 )
@@ -132,29 +130,25 @@ func TestAuditOfARole(t *testing.T) {
 	}
 }
 
-// runAuditRecipe runs the command below a heading of the manual, on another log and for another day.
-func runAuditRecipe(t *testing.T, heading, path, day string) string {
+// listHolders returns who could log in on a day, according to the log at path.
+func listHolders(t *testing.T, path string, day time.Time) []auditsearch.Holder {
 	t.Helper()
-	if _, err := exec.LookPath("jq"); err != nil {
-		suite.ReportMissing(t, "%v", err)
-	}
-	manual, err := os.ReadFile("../docs/audit.rst")
+	access, err := auditsearch.ListAccess(t.Context(), auditsearch.Log{Daemon: "noded", Path: path}, day)
 	if err != nil {
 		t.Fatal(err)
 	}
-	recipe := regexp.MustCompile(`(?s)\n` + heading + `.*?code-block:: sh\n\n(.*?)\n\n`).FindSubmatch(manual)[1]
-	script := strings.NewReplacer("/var/log/rolekey/noded-audit.log", path, "2027-03-01", day).Replace(string(recipe))
-	out, err := exec.CommandContext(t.Context(), "sh", "-c", script).CombinedOutput()
-	if err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	return string(out)
+	return access.Holders
 }
 
-// listRootsOn returns the recipe's lines of some kinds, without their values.
-func listRootsOn(t *testing.T, path, day, kinds string) string {
+// listRootsOn returns the kinds and names of the people and nodes that could log in on a day.
+func listRootsOn(t *testing.T, path string, day time.Time) string {
 	t.Helper()
-	names := regexp.MustCompile(`(?m)^(`+kinds+`) \S+`).FindAllString(runAuditRecipe(t, "Who was root", path, day), -1)
+	var names []string
+	for _, h := range listHolders(t, path, day) {
+		if h.Kind != auditsearch.UnmanagedKey {
+			names = append(names, string(h.Kind)+" "+h.Name)
+		}
+	}
 	slices.Sort(names)
 	return strings.Join(names, ", ")
 }
@@ -167,11 +161,11 @@ func TestAuditSaysWhoIsRoot(t *testing.T) {
 	w.admins(ct.Person("alice", 1), ct.Person("bob", 2))
 	h := joined(t, w)
 	id, path := h.member().id.Node, h.cfg.Paths.NodedAudit()
-	day := time.Now().AddDate(0, 0, 2).Format(time.DateOnly)
+	day := time.Now().UTC().AddDate(0, 0, 2).Truncate(24 * time.Hour)
 	stopAndCheck := func(when, people string, changes int) {
 		t.Helper()
 		h.stop()
-		if got, want := listRootsOn(t, path, day, "node|person"), "node "+string(first.name)+", "+people; got != want {
+		if got, want := listRootsOn(t, path, day), "node "+string(first.name)+", "+people; got != want {
 			t.Errorf("after %s: %q, want %q", when, got, want)
 		}
 		if got := linesOf(readAudit(t, path), audit.PersonChanged); len(got) != changes {
@@ -202,46 +196,11 @@ func TestAuditSaysWhoIsRoot(t *testing.T) {
 	w.check(os.Remove(path))
 	h.d.Reload()
 	h.poll("the emergency key is logged again", isKeyLogged)
-	if got := runAuditRecipe(t, "Who was root", path, day); !strings.Contains(got, emergency.Fingerprint()) {
-		t.Errorf("the emergency key is missing:\n%s", got)
+	hasKey := func(h auditsearch.Holder) bool { return slices.Contains(h.Keys, emergency.Fingerprint()) }
+	if got := listHolders(t, path, day); !slices.ContainsFunc(got, hasKey) {
+		t.Errorf("the emergency key is missing: %+v", got)
 	}
 	stopAndCheck("a rotation", "person alice, person dana", 0)
-}
-
-func TestAuditRecipesReadHistory(t *testing.T) {
-	t.Parallel()
-	path := t.TempDir() + "/noded-audit.log"
-	line := func(at string, act audit.Act, rest string) string {
-		return `{"time":"2027-01-` + at + `Z","act":"` + string(act) + `","outcome":"ok"` + rest + "}\n"
-	}
-	write(t, path+".2", []byte(line("02T10:00:00", audit.AccessListed, "")+
-		line("02T10:00:00.1", audit.PersonListed, `,"target":"alice","after":{"key1":"a"}`)+
-		line("02T10:00:00.1", audit.PersonListed, `,"target":"bob","after":{"key1":"b"}`)+
-		line("02T10:00:00.12", audit.PersonListed, `,"target":"carol","after":{"until":"2027-01-04T00:00:00Z"}`)+
-		line("03T10:00:00", audit.SSHLogin, `,"remote":"here","after":{"key":"e"}`)+
-		`{"time":"2027-`+"\n"+
-		line("04T10:00:00", audit.PersonChanged, `,"target":"bob"`)))
-	if err := exec.CommandContext(t.Context(), "gzip", path+".2").Run(); err != nil {
-		t.Fatal(err)
-	}
-	write(t, path, []byte(line("05T10:00:00", audit.SSHLogin, `,"person":"alice","remote":"there","after":{"key":"a"}`)+
-		line("05T11:00:00", audit.PersonChanged, `,"target":"dana","after":{"key1":"d"}`)+
-		line("05T12:00:00", audit.PersonChanged, `,"target":"dana"`)+
-		line("06T10:00:00", audit.LinesLost, `,"outcome":"failed"`)+
-		line("07T10:00:00", audit.ClusterLeave, "")+
-		line("09T10:00:00", audit.AccessListed, "")+
-		line("09T10:00:00", audit.PersonChanged, `,"target":"erin","after":{"key1":"e"}`)))
-	for day, want := range map[string]string{
-		"01": "NOT KNOWN", "03": "person alice, person bob, person carol", "04": "person alice, person bob",
-		"05": "person alice, person dana", "06": "NOT KNOWN, person alice", "08": "NOT KNOWN", "10": "person erin",
-	} {
-		if got := listRootsOn(t, path, "2027-01-"+day, "NOT|person"); got != want {
-			t.Errorf("day %s: %q, want %q", day, got, want)
-		}
-	}
-	if got := runAuditRecipe(t, "Who logged in", path, ""); got != "2027-01-03T10:00:00Z\t-\te\there\n2027-01-05T10:00:00Z\talice\ta\tthere\n" {
-		t.Errorf("the logins are:\n%s", got)
-	}
 }
 
 func TestComparePeople(t *testing.T) {

@@ -180,7 +180,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.instance }} refuses calls all the time: {{ $labels.reason }}"
-      action: "The node's audit log names the caller: a node that lost its role, or somebody with its keys."
+      action: "rolekey cluster audit --event rpc_refused names the caller: a node that lost its role, or somebody with its keys."
   - alert: RolekeyCertificate
     expr: rolekey_certificate_expiry_timestamp_seconds - time() < 60 * 86400
     labels: {severity: warning}

@@ -20,6 +20,7 @@ var ExitCodes = []ExitCode{
 	{1, "The command failed, or the command line is wrong. The commands status, verify and check also exit with 1 when they find an error."},
 	{3, "The change is committed, but it is not yet in force on all nodes, or revoked access may still work. Standard error lists the nodes and what to do. " +
 		"The status command also exits with 3 when it has a warning or lacks information. " +
+		"The command audit does so when it could not read the logs of all nodes. " +
 		"The command noded join exits with 3 when the master cannot reach the new node, " +
 		"and noded deny does so when the person is not completely locked out."},
 	{4, "The cluster has no quorum: no majority of the voters can be reached, can store changes, or agrees with the master's clock. " +
