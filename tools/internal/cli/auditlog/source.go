@@ -63,8 +63,8 @@ func explainNotFound(ctx context.Context, a *core.App, nodes []string) error {
 	if err != nil {
 		return err
 	}
-	return cluster.Errorf(cluster.CodeConflict, "The master runs an older release of Rolekey, which cannot search the audit logs").
-		WithHint("upgrade the master; until then, each node has its logs in /var/log/rolekey")
+	return cluster.Errorf(cluster.CodeConflict, "The master daemon that answered runs an older release of Rolekey, which cannot search the audit logs").
+		WithHint("upgrade the master candidates; until then, each node has its logs in /var/log/rolekey")
 }
 
 // namesTimeout is the timeout for fetching the names of the nodes.
