@@ -141,7 +141,7 @@ func describeChanges(l *audit.Line) string {
 }
 
 // personIsSubject lists the events whose field "person" says whom the event concerns, not who caused it.
-var personIsSubject = []audit.Act{audit.PersonListed, audit.PersonChanged, audit.SessionsEnded, audit.ProcessesEnded}
+var personIsSubject = []audit.Act{audit.PersonListed, audit.PersonChanged, audit.SessionsEnded, audit.ProcessesEnded, audit.RevokedKeyUsed}
 
 // followsFromMap lists the events that a new map causes. Their calling node has only passed the map on.
 var followsFromMap = []audit.Act{audit.MapAccepted, audit.PersonChanged, audit.NodeAccess, audit.HostKeysChanged}

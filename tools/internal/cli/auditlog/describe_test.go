@@ -112,6 +112,10 @@ func TestDescribeEvent(t *testing.T) {
 			`"act":"rpc_refused","daemon":"noded","op":"state","peer_node":"u2","outcome":"refused","code":"not_in_map","count":3`,
 			"node u2", "could not call noded (state) (refused: not_in_map); 3 earlier refused calls not logged",
 		},
+		{
+			`"act":"revoked_key_used","actor":"masterd","person":"bob","target":"n4","before":{"holder":"bob"},"after":{"from":"192.0.2.7"},"count":2`,
+			"masterd", "found 2 logins to n4 with a revoked key of bob from 192.0.2.7",
+		},
 		{`"act":"deny","target":"{op}[(s)]","op":"x"`, "-", "locked {op}[(s)] out of this node"},
 
 		// A later release wrote these lines.
