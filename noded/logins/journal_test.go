@@ -220,6 +220,16 @@ func TestLoginQuotas(t *testing.T) {
 	if omitted, ok := q.admitLine(systemd.Login{Key: fmt.Sprint(node, 0)}, node, now.Add(2*nodeInterval)); !ok || omitted != 9999 {
 		t.Errorf("later: %v, %d omitted", ok, omitted)
 	}
+
+	for _, owner := range []Owner{{Person: "alice"}, node} {
+		e := systemd.Login{Key: fmt.Sprint(owner, 0)}
+		owner.IsFormer = true
+		for i := range 2 {
+			if _, ok := q.admitLine(e, owner, now); !ok {
+				t.Errorf("the earlier logins of %v hide login %d after its revocation", owner, i+1)
+			}
+		}
+	}
 }
 
 // TestKnownLoginsCauseNoFrequentSweeps: a colleague's session cannot turn into one of the removed person,

@@ -147,3 +147,26 @@ func TestListEarlierKeys(t *testing.T) {
 		}
 	}
 }
+
+func TestFormerOwnerIsKnownAfterARestart(t *testing.T) {
+	at := newLayout(t)
+	h := open(t, at)
+	for _, m := range listInTurn(2) {
+		h.RecordMap(m)
+	}
+	h.RecordBlock([]cluster.SSHKey{personKey(0), personKey(7)}, ct.Map(1).At())
+	must(t, h.Save())
+
+	h = open(t, at)
+	candidate := ct.Candidate(1, true)
+	for key, want := range map[string]string{
+		personKey(0).Fingerprint():     "p/",
+		candidate.SSH[0].Fingerprint(): "/" + string(candidate.Name),
+		personKey(7).Fingerprint():     "/",
+		"SHA256:short":                 "/",
+	} {
+		if person, node := h.FindOwner(key); person+"/"+string(node) != want {
+			t.Errorf("%s: got %q and %q, want %q", key, person, node, want)
+		}
+	}
+}

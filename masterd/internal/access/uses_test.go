@@ -1,0 +1,523 @@
+package access
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"rolekey/cluster"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/state"
+	"rolekey/masterd/state/statetest"
+	"rolekey/rpc"
+)
+
+var laptop = netip.MustParseAddr("192.0.2.77")
+
+// loginWorld is a world with the logins of node 4, whose monotonic clock started a day before the cluster.
+type loginWorld struct {
+	*world
+	logins   []rpc.KeyLogin
+	boot     string
+	origin   time.Time // when the monotonic clock was zero
+	enforced cluster.Version
+}
+
+func newLoginWorld(tb statetest.TB, level int) *loginWorld {
+	w := newWorld(tb, level)
+	w.Now = w.Now.Add(time.Hour)
+	return &loginWorld{world: w, boot: "first", origin: statetest.Epoch.Add(-day), enforced: w.S.Head().Version}
+}
+
+func (m *loginWorld) wait(d time.Duration) { m.Now = m.Now.Add(d) }
+
+func (m *loginWorld) enforce() { m.enforced = m.S.Head().Version }
+
+// logIn records a login after the given delay.
+func (m *loginWorld) logIn(delay time.Duration, key string, edits ...func(*rpc.KeyLogin)) {
+	m.wait(delay)
+	l := rpc.KeyLogin{
+		Position: remaining.Position{Boot: m.boot, At: m.Now.Sub(m.origin)},
+		Key:      key,
+		From:     laptop,
+		Time:     m.Now,
+		Estimate: m.Now,
+		Enforced: m.enforced,
+	}
+	for _, edit := range edits {
+		edit(&l)
+	}
+	m.logins = append(m.logins, l)
+}
+
+// pause stops the machine's clocks for the given time.
+func (m *loginWorld) pause(d time.Duration) {
+	m.wait(d)
+	m.origin = m.origin.Add(d)
+}
+
+func (m *loginWorld) reboot(down time.Duration) {
+	m.wait(down)
+	m.boot += "+"
+	m.origin = m.Now
+}
+
+// answer lets the master fetch and judge the logins, and reports whether the result is complete.
+func (m *loginWorld) answer() (isComplete bool) {
+	id := statetest.ID(4)
+	f := FetchedLogins{Request: m.heard[id].Logins.PlanRequest(&m.S.Revocations, id), Asked: m.Now, Received: m.Now}
+	isDone := func(l rpc.KeyLogin) bool { return l.Position == f.Request.After }
+	m.logins = m.logins[slices.IndexFunc(m.logins, isDone)+1:]
+
+	f.Logins = m.logins
+	f.Now = remaining.Position{Boot: m.boot, At: m.Now.Sub(m.origin)}
+	f.Enforced = m.enforced
+	m.edit(4, func(n *Node) { n.Logins, isComplete = JudgeLogins(m.S, m.S.Node(id), f) })
+	return isComplete
+}
+
+func (m *loginWorld) catchUp() {
+	m.wait(time.Minute)
+	m.enforce()
+	if !m.answer() {
+		m.TB.Fatalf("the logins of a node with the newest map are incomplete")
+	}
+	m.hear(1, 2, 3, 4)
+}
+
+func (m *loginWorld) listUses() remaining.List {
+	return slices.DeleteFunc(m.list(), func(e remaining.Entry) bool { return e.Reason != remaining.UsedAfterRevocation })
+}
+
+// conclude returns the holder and the count of each use, and "undecided" if a login is not checked.
+func (m *loginWorld) conclude() string {
+	var words []string
+	for _, e := range m.listUses() {
+		words = append(words, fmt.Sprint(strings.TrimSuffix(e.Holder.Name, ".lab.test"), " ", e.Logins.Count))
+	}
+	if list, _ := DescribeGaps(m.observe()); strings.Contains(remaining.FormatUnchecked(list), string(gapUndated)) {
+		words = append(words, "undecided")
+	}
+	return strings.Join(words, ", ")
+}
+
+func (m *loginWorld) findNodeKey(i int) string {
+	return m.S.Node(statetest.ID(i)).Keys.SSH[0].Fingerprint()
+}
+
+func (m *loginWorld) demote(i int) { m.setFlags(i, state.FlagPatch{MasterCandidate: new(false)}) }
+
+// share gives all candidates one new SSH key, and returns its fingerprint.
+func (m *loginWorld) share(name string) string {
+	var change state.SSHKeysChange
+	for _, n := range m.S.Candidates() {
+		change.Lists = append(change.Lists, state.NodeSSHKeys{Node: n.UUID, SSH: []cluster.SSHKey{makeKey(name)}, Lost: true})
+	}
+	if m.S.Params.SSHKeyMode != cluster.KeyShared {
+		m.Do(state.KindParamsChange, state.ParamsChange{Params: state.ParamsPatch{SSHKeyMode: new(cluster.KeyShared)}})
+	}
+	m.Do(state.KindSSHKeys, change)
+	m.enforce()
+	return makeFingerprint(name)
+}
+
+func fromNode(i int) func(*rpc.KeyLogin) { return func(l *rpc.KeyLogin) { l.From = statetest.Addr(i) } }
+
+func withoutEstimate(l *rpc.KeyLogin) { l.Estimate = time.Time{} }
+
+func withClockOff(d time.Duration) func(*rpc.KeyLogin) {
+	return func(l *rpc.KeyLogin) { l.Time = l.Time.Add(d) }
+}
+
+func withOverlap(delay time.Duration, wasOpen bool) func(*rpc.KeyLogin) {
+	return func(l *rpc.KeyLogin) { l.Overlap = &rpc.Overlap{Delay: delay, WasOpen: wasOpen} }
+}
+
+func TestWhichLoginsCountAsUses(t *testing.T) {
+	bob := makeFingerprint("bob")
+	expireBob := func(m *loginWorld) {
+		m.give("bob", func(a *state.Admin) { a.Until = m.Now.Add(time.Hour + time.Second) })
+		m.enforce()
+		m.wait(time.Hour)
+	}
+
+	for _, c := range []struct {
+		name, want string
+		run        func(m *loginWorld)
+	}{
+		{"just before the removal", "", func(m *loginWorld) {
+			m.logIn(0, bob)
+			m.wait(-time.Second + time.Millisecond)
+			m.take("bob")
+		}},
+		{"before the removal, by a clock that is a year ahead", "", func(m *loginWorld) {
+			m.logIn(0, bob, withoutEstimate, withClockOff(365*day))
+			m.take("bob")
+		}},
+		{"with the key of somebody else", "", func(m *loginWorld) {
+			m.take("bob")
+			m.logIn(time.Minute, makeFingerprint("alice"))
+			m.logIn(time.Minute, makeFingerprint("unmanaged"))
+		}},
+		{"on a node that has missed the map", "bob 1", func(m *loginWorld) {
+			m.take("bob")
+			m.logIn(500*time.Millisecond, bob)
+		}},
+		{"on a booting node whose clock is a year behind", "bob 1", func(m *loginWorld) {
+			m.take("bob")
+			m.reboot(day)
+			m.logIn(5*time.Second, bob, withoutEstimate, withClockOff(-365*day))
+		}},
+		{"through a hand-written line, just after the enforcement", "bob 1", func(m *loginWorld) {
+			m.take("bob")
+			m.enforce()
+			m.logIn(time.Millisecond, bob, withOverlap(time.Millisecond, true))
+		}},
+		{"in a race that ended by itself", "", func(m *loginWorld) {
+			m.take("bob")
+			m.logIn(time.Second, bob, withOverlap(time.Second, false))
+		}},
+		{"in a race that a slow node ended", "", func(m *loginWorld) {
+			m.take("bob")
+			m.logIn(4*time.Second, bob, withOverlap(5*time.Second, true))
+		}},
+		{"ended by itself on a slow node", "bob 1", func(m *loginWorld) {
+			m.take("bob")
+			m.logIn(time.Second, bob, withOverlap(5*time.Second, false))
+		}},
+		{"still open when a late map arrived", "bob 1", func(m *loginWorld) {
+			m.take("bob")
+			m.logIn(time.Second, bob, withOverlap(time.Minute, true))
+		}},
+		{"before a pause during which the key was revoked", "undecided", func(m *loginWorld) {
+			m.logIn(0, bob)
+			m.pause(time.Hour)
+			m.take("bob")
+			m.pause(time.Hour)
+		}},
+		{"before the removal and a reboot", "", func(m *loginWorld) {
+			m.logIn(0, bob)
+			m.take("bob")
+			m.reboot(day)
+		}},
+		{"after the removal, before a reboot", "bob 1", func(m *loginWorld) {
+			m.take("bob")
+			m.logIn(time.Minute, bob)
+			m.reboot(day)
+		}},
+		{"in an earlier boot without any map", "undecided", func(m *loginWorld) {
+			m.take("bob")
+			m.logIn(time.Minute, bob, withoutEstimate)
+			m.reboot(day)
+		}},
+		{"in such a boot, which ended before the removal", "", func(m *loginWorld) {
+			m.logIn(0, bob, withoutEstimate)
+			m.reboot(day)
+			m.take("bob")
+		}},
+		{"between the removal and a readmission", "bob 1", func(m *loginWorld) {
+			m.take("bob")
+			m.logIn(time.Minute, bob)
+			m.give("bob")
+			m.logIn(time.Millisecond, bob)
+			m.enforce()
+			m.logIn(time.Millisecond, bob)
+		}},
+		{"between a readmission and a second removal", "", func(m *loginWorld) {
+			m.take("bob")
+			m.enforce()
+			m.give("bob")
+			m.logIn(time.Minute, bob)
+			m.take("bob")
+		}},
+		{"before the expiry", "", func(m *loginWorld) {
+			expireBob(m)
+			m.logIn(-time.Minute, bob, withClockOff(time.Hour))
+		}},
+		{"after the expiry, by a clock that is slightly behind", "", func(m *loginWorld) {
+			expireBob(m)
+			m.logIn(10*time.Second, bob, withClockOff(-15*time.Second))
+		}},
+		{"after the expiry, by a clock that is far behind", "bob 1", func(m *loginWorld) {
+			expireBob(m)
+			m.logIn(time.Minute, bob, withClockOff(-day))
+		}},
+		{"after the expiry, and reported after the removal", "bob 1", func(m *loginWorld) {
+			expireBob(m)
+			m.logIn(10*time.Second, bob)
+			m.take("bob")
+		}},
+		{"after the expiry, and reported after its extension", "bob 1", func(m *loginWorld) {
+			expireBob(m)
+			m.logIn(10*time.Second, bob)
+			expireBob(m)
+			m.logIn(-time.Minute, bob)
+		}},
+		{"a flood, of which the node has omitted most", "bob 1001", func(m *loginWorld) {
+			m.take("bob")
+			m.logIn(time.Minute, bob)
+			m.logIn(time.Minute, bob, func(l *rpc.KeyLogin) { l.Omitted = 999 })
+		}},
+		{"a flood that began before the removal", "bob 1", func(m *loginWorld) {
+			m.logIn(0, bob)
+			m.take("bob")
+			m.logIn(time.Minute, bob, func(l *rpc.KeyLogin) { l.Omitted = 999 })
+		}},
+		{"dropped by the node before the first revocation", "", func(m *loginWorld) {
+			m.logIn(0, "")
+			m.take("bob")
+		}},
+		{"dropped by the node after a revocation", "undecided", func(m *loginWorld) {
+			m.take("bob")
+			m.logIn(time.Minute, "")
+		}},
+		{"with a demoted node's key", "node3 1", func(m *loginWorld) {
+			key := m.findNodeKey(3)
+			m.logIn(0, key, fromNode(3))
+			m.demote(3)
+			m.logIn(time.Minute, key, fromNode(3))
+		}},
+		{"with a renewed key", "", func(m *loginWorld) {
+			key := m.findNodeKey(3)
+			m.renewKey(3, 1)
+			m.demote(2)
+			m.enforce()
+			m.logIn(time.Minute, key, fromNode(3))
+			m.logIn(time.Minute, key)
+		}},
+		{"with a renewed key, before and after its holder's demotion", "node3 1", func(m *loginWorld) {
+			key := m.findNodeKey(3)
+			m.renewKey(3, 1)
+			m.enforce()
+			m.logIn(time.Minute, key, fromNode(3))
+			m.demote(3)
+			m.logIn(time.Minute, key, fromNode(3))
+			m.logIn(time.Minute, key, fromNode(2))
+		}},
+		{"with a shared key that was merely renewed", "", func(m *loginWorld) {
+			m.share("first")
+			m.demote(3)
+			key := m.share("second")
+			m.share("third")
+			m.logIn(time.Minute, key)
+		}},
+		{"with a shared key whose renewal preceded a promotion and demotion", "", func(m *loginWorld) {
+			m.demote(3)
+			key := m.share("first")
+			m.share("second")
+			keys := statetest.Keys(3, 9)
+			keys.SSH = []cluster.SSHKey{makeKey("second")}
+			promotion := &state.FlagPatch{MasterCandidate: new(true)}
+			m.Do(state.KindNodeChange, state.NodeChange{Node: statetest.ID(3), Flags: promotion, Keys: &keys, Candidate: statetest.Cert(3, 9)})
+			m.demote(3)
+			m.logIn(time.Minute, key)
+		}},
+		{"with a shared key after a demotion", "shared-ssh-key 2", func(m *loginWorld) {
+			key := m.share("first")
+			m.logIn(time.Minute, key, fromNode(3))
+			m.demote(3)
+			m.logIn(time.Minute, key, fromNode(3))
+			m.logIn(time.Minute, key)
+			m.share("second")
+			m.logIn(time.Minute, key)
+			m.logIn(time.Minute, key, fromNode(2))
+		}},
+		{"with a shared key by a holder that was demoted later", "", func(m *loginWorld) {
+			key := m.share("first")
+			m.demote(3)
+			m.share("second")
+			m.logIn(time.Minute, key, fromNode(2))
+			m.demote(2)
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			m := newLoginWorld(t, remaining.LevelUses)
+			c.run(m)
+			m.catchUp()
+			if got := m.conclude(); got != c.want {
+				t.Fatalf("got %q, want %q", got, c.want)
+			}
+
+			m.confirm()
+			m.changeMaster()
+			m.catchUp()
+			if got := m.conclude(); got != c.want {
+				t.Errorf("the next master has %q, want %q", got, c.want)
+			}
+		})
+	}
+}
+
+func TestUseCountsOnlyOnNodesThatHaveLeftTheScope(t *testing.T) {
+	for node, want := range map[int]string{4: "dana 1", 5: ""} {
+		m := newLoginWorld(t, remaining.LevelUses)
+		m.Add(5)
+		m.Isolate(4, "a4")
+		m.Isolate(5, "a5")
+		m.scopeDana("a4", "a5")
+		m.scopeDana(fmt.Sprint("a", 9-node))
+		m.logIn(time.Minute, makeFingerprint("dana"))
+		m.scopeDana("a4", "a5")
+		m.logIn(time.Minute, makeFingerprint("dana"))
+
+		m.catchUp()
+		if got := m.conclude(); got != want {
+			t.Errorf("after node %d left the scope: got %q, want %q", node, got, want)
+		}
+	}
+}
+
+func TestMasterWaitsForANodeThatIsEnforcing(t *testing.T) {
+	m := newLoginWorld(t, remaining.LevelUses)
+	m.take("bob")
+	m.logIn(time.Second, makeFingerprint("bob"))
+	if m.answer() || m.conclude() != "" {
+		t.Fatalf("the master has concluded %q during the revocation, want it to ask again", m.conclude())
+	}
+
+	m.wait(raceLimit)
+	if !m.answer() || m.conclude() != "bob 1" {
+		t.Errorf("got %q from a node that stays on the old map, want a use", m.conclude())
+	}
+}
+
+func TestUseEndsOnlyByDismissal(t *testing.T) {
+	m := newLoginWorld(t, remaining.LevelUses)
+	use := func() remaining.Entry {
+		m.logIn(time.Minute, makeFingerprint("bob"))
+		m.catchUp()
+		m.confirm()
+		return m.listUses()[0]
+	}
+
+	m.take("bob")
+	first := use()
+	second := use()
+	if second.ID != first.ID || second.Logins.Count != 2 || second.Logins.First != first.Logins.First || !second.Logins.Last.After(first.Logins.Last) {
+		t.Fatalf("a second login turns %+v into %+v, want the same entry with a later end", first, second)
+	}
+	if got, want := summarize(m.list()), "bob ssh-key node4 used-after-revocation waiting"; got != want || second.Logins.From[0] != laptop {
+		t.Errorf("got %q from %v, want %q from %v", got, second.Logins.From, want, laptop)
+	}
+	if hidden := fmt.Sprint(m.list().HidePeople()[0], m.list().HidePeople()[0].Logins); strings.Contains(hidden, laptop.String()) {
+		t.Errorf("a reader without the permission admin sees %s", hidden)
+	}
+	summary := DescribeSearch(m.observe(), []string{"bob"}).SelectCode(remaining.CodeSummary)[0].Text
+	if !strings.HasPrefix(summary, "Remaining access of bob: used after the revocation on node4.lab.test") {
+		t.Errorf("the summary is %q", summary)
+	}
+
+	m.dismissAll()
+	m.catchUp()
+	if got := m.conclude(); got != "" {
+		t.Fatalf("got %q after the dismissal", got)
+	}
+	third := use()
+	if third.ID == first.ID || third.Logins.Count != 1 {
+		t.Errorf("got %+v after the dismissal of %s, want a new entry", third, first.ID)
+	}
+
+	m.give("bob")
+	m.Do(state.KindNodeRemove, state.NodeRemove{Node: statetest.ID(4)})
+	m.changeMaster()
+	if got := m.listUses(); len(got) != 1 || got[0].ID != third.ID || got[0].Node != statetest.Name(4) {
+		t.Fatalf("got %v after the readmission and the node's removal, want %v", got, third)
+	}
+
+	m.dismissAll()
+	if got := m.S.Revocations.Uses; got != nil {
+		t.Errorf("the state keeps %v for a removed node without a use", got)
+	}
+}
+
+func TestUsesBeyondTheLimitAreCounted(t *testing.T) {
+	m := newLoginWorld(t, remaining.LevelUses)
+	for i := range remaining.MaxUses + 3 {
+		name := fmt.Sprint("p", i)
+		m.give(name)
+		m.take(name)
+		m.logIn(time.Minute, makeFingerprint(name))
+		if i%2 == 0 {
+			m.catchUp()
+			m.confirm()
+		}
+	}
+
+	list := m.listUses()
+	if len(list) != remaining.MaxUses+1 || list[0].Holder != remaining.FurtherKeys || list[0].Logins.Count != 3 {
+		t.Errorf("got %q, want %d holders and 3 further logins", m.conclude(), remaining.MaxUses)
+	}
+}
+
+func TestUndecidedLoginIsReportedForAWeek(t *testing.T) {
+	m := newLoginWorld(t, remaining.LevelUses)
+	m.take("bob")
+	m.logIn(time.Minute, makeFingerprint("bob"), withoutEstimate)
+	m.reboot(day)
+	m.take("alice")
+	m.catchUp()
+	m.confirm()
+
+	for name, want := range map[string]bool{"bob": true, "alice": false} {
+		got := remaining.FormatUnchecked(DescribeSearch(m.observe(), []string{name}))
+		if strings.Contains(got, string(gapUndated)) != want {
+			t.Errorf("the summary of %s has %q", name, got)
+		}
+	}
+
+	m.wait(remaining.UndecidedLifetime)
+	if got := m.conclude(); got != "" {
+		t.Errorf("got %q after a week", got)
+	}
+}
+
+// Whenever the master fetches, stores or fails, it counts each login since the last dismissal once. That
+// also holds at the level below, where the node keeps the logins.
+func TestEachUseIsCountedOnce(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		m := newLoginWorld(t, rapid.IntRange(remaining.LevelUses-1, remaining.LevelUses).Draw(t, "level"))
+		m.take("bob")
+		m.enforce()
+
+		var want int64
+		var delayed state.RevocationsConfirm
+		t.Repeat(map[string]func(*rapid.T){
+			"use":          func(*rapid.T) { m.logIn(time.Second, makeFingerprint("bob")); want++ },
+			"other login":  func(*rapid.T) { m.logIn(time.Second, makeFingerprint("alice")) },
+			"fetch":        func(*rapid.T) { m.answer() },
+			"store":        func(*rapid.T) { m.confirm() },
+			"plan":         func(*rapid.T) { delayed, _ = m.planConfirmation() },
+			"commit later": func(*rapid.T) { m.Do(state.KindRevocationsConfirm, state.RevocationsConfirm{Uses: delayed.Uses}) },
+			"failover":     func(*rapid.T) { m.changeMaster() },
+			"reboot":       func(*rapid.T) { m.reboot(time.Minute) },
+			"raise level": func(*rapid.T) {
+				if m.S.FeatureLevel < remaining.LevelUses {
+					m.Do(state.KindFeatureLevel, state.FeatureLevel{Level: remaining.LevelUses})
+				}
+			},
+			"dismiss": func(*rapid.T) {
+				m.answer()
+				m.confirm()
+				delayed = state.RevocationsConfirm{}
+				for _, e := range m.listUses() {
+					m.Do(state.KindRemainingDismiss, state.RemainingDismiss{IDs: append(e.Parts, e.ID)})
+					want -= e.Logins.Count
+				}
+			},
+		})
+
+		m.answer()
+		var got int64
+		for _, e := range m.listUses() {
+			got += e.Logins.Count
+		}
+		if got != want {
+			t.Fatalf("the list counts %d logins, want %d", got, want)
+		}
+	})
+}

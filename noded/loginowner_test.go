@@ -1,0 +1,46 @@
+package noded
+
+import (
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"rolekey/candmap"
+	ct "rolekey/candmap/candmaptest"
+	"rolekey/noded/logins"
+)
+
+// The journal can deliver a login at any moment: when the view has changed but its revocations have not been
+// processed, and after a restart.
+func TestRevokedKeyHasItsOwnerAtAnyMoment(t *testing.T) {
+	t.Parallel()
+	w, h := founded(t)
+	frank := ct.Person("frank", 1)
+	key := frank.SSH[0].Fingerprint()
+	want := logins.Owner{Person: "frank", IsFormer: true}
+
+	m := h.reopenIdle()
+	w.next(func(next *candmap.Map) { ct.SetPeople(next, frank) })
+	w.deliverTo(m)
+	w.next(func(next *candmap.Map) { ct.SetPeople(next) })
+
+	// The member reads the clock after the change of the view, and before it revokes the people's keys.
+	var first atomic.Pointer[logins.Owner]
+	m.cfg.Now = func() time.Time {
+		if m.view().At() == w.at() {
+			first.CompareAndSwap(nil, new(m.findOwner(key)))
+		}
+		return time.Now()
+	}
+	w.deliverTo(m)
+	if got := first.Load(); got == nil || *got != want {
+		t.Errorf("got %+v during the revocation, want %+v", got, want)
+	}
+
+	restarted := &member{machine: m.machine, standing: standing{id: m.id, keeper: m.keeper}}
+	restarted.denied = m.denied
+	restarted.prepare()
+	if got := restarted.findOwner(key); got != want {
+		t.Errorf("got %+v after a restart, want %+v", got, want)
+	}
+}
