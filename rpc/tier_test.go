@@ -192,6 +192,7 @@ func TestMethodTable(t *testing.T) {
 		looks := m.Name == "ssh-probe" || m.Name == "ssh-settle" || m.Name == "root-keys" || m.Name == "access" || m.Name == "probe" || m.Name == "facts" || m.Name == "lock" || m.Name == "grants-settle" // the master's own, and changes nothing
 		looks = looks || m.Name == "overruled" || m.Name == "overruled-proof" || m.Name == "machine-keys" || m.Name == "ssh-judge"
 		looks = looks || m.Name == "access-sought" || m.Name == "root-keys-sought" || m.Name == "audit-search" || m.Name == "audit-access"
+		looks = looks || m.Name == "key-logins" // it only discards what the master has received
 		if m.Mutating != (m.Tier == TierMaster && !looks) || m.Mutating && m.Stale {
 			t.Errorf("%s: mutating %v, stale %v in tier %s", m.Name, m.Mutating, m.Stale, m.Tier)
 		}

@@ -23,12 +23,14 @@ var onReplacement = map[string]string{
 	"RootKeys":              "the leader's followReplacement moves the keys",
 	"RootKeyProblems":       "followReplacement drops the former machine's text",
 
-	"Revocations.Partial.Node":  "the record stays, because it names the key's holder, and not a machine that accepts the key",
-	"Revocations.Cleared.Nodes": "the record stays with the node, because a removed machine is judged by its own record",
-	"State":                     "it describes the members; its records about machines are those in Revocations",
-	"Unrecorded.Maps":           "signed maps and rosters never change",
-	"Clocks.behind":             "the leader's FindMargins computes it anew, for the members and for Revocations.Machines",
-	"DemotionHints":             "the hints are about the role of a member, and are computed anew each time",
+	"Revocations.Ended.RevokedKey.Node": "the record stays, because it names the key's holder",
+	"Revocations.Uses":                  "the record stays with the node, because no report of either machine ends it",
+	"Revocations.Partial.Node":          "the record stays, because it names the key's holder, and not a machine that accepts the key",
+	"Revocations.Cleared.Nodes":         "the record stays with the node, because a removed machine is judged by its own record",
+	"State":                             "it describes the members; its records about machines are those in Revocations",
+	"Unrecorded.Maps":                   "signed maps and rosters never change",
+	"Clocks.behind":                     "the leader's FindMargins computes it anew, for the members and for Revocations.Machines",
+	"DemotionHints":                     "the hints are about the role of a member, and are computed anew each time",
 }
 
 // TestEveryRecordAboutANodeFollowsItsMachine makes the author of a new record decide what a replacement
