@@ -87,7 +87,7 @@ func DescribeGaps(node cluster.Name, gaps []Gap) (findings finding.List) {
 			Subjects: finding.AboutNode(node, strings.Join(details[kind], ", ")),
 		}
 		switch kind {
-		case StartsLate, LinesLeftOut: // both occur in a healthy cluster
+		case LinesLeftOut: // the log has a line that counts them
 			f.Severity = finding.OK
 		case Unreadable:
 			f.Code = finding.AuditUnreadable

@@ -95,14 +95,14 @@ func TestMergerDistrustsANode(t *testing.T) {
 	}
 }
 
-func TestYoungClusterHasOneNotice(t *testing.T) {
+func TestYoungClusterHasOneFinding(t *testing.T) {
 	m := NewMerger(during(0, 2))
 	for _, node := range []cluster.Name{"a", "b"} {
 		m.Add(node, Result{Gaps: []Gap{{Kind: StartsLate, Daemon: noded, Time: at(1)}, {Kind: StartsLate, Daemon: masterd, Time: at(1)}}})
 	}
 	events, findings := m.Finish()
-	if events == nil || len(findings) != 1 || findings.LeavesOpen() || findings.FindWorst() != finding.OK {
-		t.Errorf("got %v and %v, want an empty list and one notice", events, findings)
+	if events == nil || len(findings) != 1 || findings.LeavesOpen() || findings.FindWorst() != finding.Unknown {
+		t.Errorf("got %v and %v, want an empty list and one advisory finding", events, findings)
 	}
 }
 
