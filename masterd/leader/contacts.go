@@ -2,6 +2,8 @@ package leader
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -55,6 +57,9 @@ type Contact struct {
 	Failures int        // number of consecutive failed deliveries
 	slow     int        // number of slow answers since the last quick one
 	probedAt time.Time  // when the node last answered a health probe; see probeIfLate
+
+	// unreachedAt is when a delivery last failed because the node was down or cut off. An answer keeps it.
+	unreachedAt time.Time
 
 	// applyingSince is the time of the first of the consecutive answers for which isApplying is true. It
 	// is zero if isApplying is false for the last answer.
@@ -164,6 +169,7 @@ func (r *contactTable) noteAnswer(id cluster.NodeID, ack rpc.MapAck, now time.Ti
 
 	last := r.nodes[id]
 	c.probedAt = last.probedAt
+	c.unreachedAt = last.unreachedAt
 	if isApplying(&ack) {
 		c.applyingSince = cmp.Or(last.applyingSince, now)
 	}
@@ -189,6 +195,10 @@ func (r *contactTable) noteFailure(id cluster.NodeID, err error, now time.Time) 
 	c.silence = callerror.ClassifyError(err)
 	c.Err = sanitizeText(err.Error())
 	c.code = cluster.CodeOf(err)
+	isUnanswered := c.code == cluster.CodeUnavailable || errors.Is(err, context.DeadlineExceeded)
+	if isUnanswered && c.silence != health.Slow {
+		c.unreachedAt = now
+	}
 	r.nodes[id] = c
 }
 

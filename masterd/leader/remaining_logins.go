@@ -27,6 +27,7 @@ func (l *Leader) askKeyLogins(ctx context.Context, n *state.Node, number int) []
 		return []unchecked.Check{{Kind: unchecked.Logins, Reason: sanitizeText(err.Error())}}
 	}
 	f.Received = l.now()
+	f.Unreached = l.push.contacts.getContact(n.UUID).unreachedAt
 
 	judged, isComplete := access.JudgeLogins(l.cfg.Raft.State(), n, f)
 	l.access.updateAnswers(n, func(a *accessAnswers) {

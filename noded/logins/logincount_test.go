@@ -10,6 +10,7 @@ import (
 // connections to other accounts.
 func TestLoginsToAllAccountsAreCounted(t *testing.T) {
 	o := newOffice(t, "ExposeAuthInfo yes")
+	o.s.openKeyLogins()
 	for i, account := range []string{o.Account, "other"} {
 		o.s.noteLogin(t.Context(), systemd.Login{Account: account})
 		if got := o.s.CountLogins(); got != uint64(i+1) {

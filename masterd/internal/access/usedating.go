@@ -39,6 +39,9 @@ type datedLogin struct {
 	rpc.KeyLogin
 	earliest time.Time // zero if unknown
 	latest   time.Time
+
+	// byAge is the earliest time that the login's age allows. It is set only if there is a second estimate.
+	byAge time.Time
 }
 
 // date determines when the login l happened. It uses two estimates, which differ if the machine was
@@ -55,6 +58,7 @@ func (f FetchedLogins) date(l rpc.KeyLogin) datedLogin {
 		d.earliest = d.earliest.Add(-age / driftRatio)
 		d.latest = d.latest.Add(age / driftRatio)
 	} else {
+		d.byAge = d.earliest
 		d.earliest = times.PickEarlier(d.earliest, l.Estimate)
 		d.latest = times.PickLater(d.latest, l.Estimate)
 	}
@@ -119,7 +123,8 @@ func (f FetchedLogins) compareWithStart(l datedLogin, p period, allowance time.D
 	}
 
 	if !l.earliest.After(start) {
-		if l.latest.After(start.Add(tolerance)) {
+		isContradicted := l.byAge.After(start) && !f.hasRaced(l, start)
+		if isContradicted || l.latest.After(start.Add(tolerance)) {
 			return undecided
 		}
 		return allowed
@@ -127,7 +132,7 @@ func (f FetchedLogins) compareWithStart(l datedLogin, p period, allowance time.D
 
 	mayBeEnforcing := !p.isExpiry && p.version.Newer(f.Enforced) && f.Received.Before(start.Add(raceLimit))
 	switch {
-	case l.hasRaced(start):
+	case f.hasRaced(l, start):
 		return allowed
 	case mayBeEnforcing:
 		return premature
@@ -137,13 +142,14 @@ func (f FetchedLogins) compareWithStart(l datedLogin, p period, allowance time.D
 
 // hasRaced reports whether the login happened while a working node was enforcing a revocation that began
 // at the given time.
-func (l datedLogin) hasRaced(start time.Time) bool {
+func (f FetchedLogins) hasRaced(l datedLogin, start time.Time) bool {
 	if l.Overlap == nil {
 		return false
 	}
 
 	limit := tolerance
-	if l.Overlap.WasOpen {
+	hasMissedMap := f.Unreached.After(start) && f.Unreached.Before(start.Add(raceLimit))
+	if l.Overlap.WasOpen && !hasMissedMap {
 		limit = raceLimit
 	}
 	return !l.earliest.Add(l.Overlap.Delay).After(start.Add(limit))

@@ -24,6 +24,9 @@ type FetchedLogins struct {
 
 	// Asked and Received are the times of the request and of the reply, by the master's clock.
 	Asked, Received time.Time
+
+	// Unreached is when a delivery to the node last failed because the node was down or cut off.
+	Unreached time.Time
 }
 
 // Judged is the master's verdict on the logins that it last fetched from a node.

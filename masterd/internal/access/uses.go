@@ -105,6 +105,10 @@ func (in Input) adviseOnUse(node cluster.NodeID, name cluster.Name, first time.T
 func (a *assessment) noteUndecided(all gaps, keys []*state.RevokedKey) {
 	uses := a.collectUses()
 	for _, id := range slices.SortedFunc(maps.Keys(uses), state.CompareID) {
+		if a.State.Node(id) == nil {
+			continue // a removed machine has a gap of its own
+		}
+
 		for _, u := range uses[id].Undecided {
 			isOfHolder := func(k *state.RevokedKey) bool { return k.Holder == u.Holder || u.Holder == remaining.FurtherKeys }
 			if a.Now.Sub(u.Judged).Abs() < remaining.UndecidedLifetime && slices.ContainsFunc(keys, isOfHolder) {

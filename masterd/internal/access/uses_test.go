@@ -22,10 +22,11 @@ var laptop = netip.MustParseAddr("192.0.2.77")
 // loginWorld is a world with the logins of node 4, whose monotonic clock started a day before the cluster.
 type loginWorld struct {
 	*world
-	logins   []rpc.KeyLogin
-	boot     string
-	origin   time.Time // when the monotonic clock was zero
-	enforced cluster.Version
+	logins    []rpc.KeyLogin
+	boot      string
+	origin    time.Time // when the monotonic clock was zero
+	enforced  cluster.Version
+	unreached time.Time
 }
 
 func newLoginWorld(tb statetest.TB, level int) *loginWorld {
@@ -77,6 +78,7 @@ func (m *loginWorld) answer() (isComplete bool) {
 	f.Logins = m.logins
 	f.Now = remaining.Position{Boot: m.boot, At: m.Now.Sub(m.origin)}
 	f.Enforced = m.enforced
+	f.Unreached = m.unreached
 	m.edit(4, func(n *Node) { n.Logins, isComplete = JudgeLogins(m.S, m.S.Node(id), f) })
 	return isComplete
 }
@@ -185,6 +187,15 @@ func TestWhichLoginsCountAsUses(t *testing.T) {
 		{"in a race that a slow node ended", "", func(m *loginWorld) {
 			m.take("bob")
 			m.logIn(4*time.Second, bob, withOverlap(5*time.Second, true))
+		}},
+		{"ended soon on a node that was cut off", "bob 1", func(m *loginWorld) {
+			m.take("bob")
+			m.unreached = m.Now.Add(3 * time.Second)
+			m.logIn(4*time.Second, bob, withOverlap(time.Second, true))
+		}},
+		{"just after the removal, on a node that has only heard an old map", "undecided", func(m *loginWorld) {
+			m.take("bob")
+			m.logIn(time.Second, bob, func(l *rpc.KeyLogin) { l.Estimate = l.Estimate.Add(-7 * time.Second) })
 		}},
 		{"ended by itself on a slow node", "bob 1", func(m *loginWorld) {
 			m.take("bob")

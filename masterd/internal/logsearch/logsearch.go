@@ -76,7 +76,8 @@ type round struct {
 func (s *Searcher) askAll(ctx context.Context, r *round, nodes []*state.Node) (finding.List, error) {
 	select {
 	case s.turn <- struct{}{}:
-		defer context.AfterFunc(ctx, func() { <-s.turn })
+		release := func() { <-s.turn }
+		defer func() { context.AfterFunc(ctx, release) }()
 	case <-time.After(patience):
 		return nil, errBusy
 	case <-ctx.Done():

@@ -30,6 +30,10 @@ const (
 	// openLifetime is how long the queue remembers a connection that was open during a revocation. It is
 	// longer than any login that the master treats as having raced with a revocation.
 	openLifetime = time.Minute
+
+	// maxOriginLag is how far Config.Origin may move back because of an old map. If it moves further, the
+	// voters' clocks have been set back.
+	maxOriginLag = 10 * time.Minute
 )
 
 // Config holds the dependencies of a Queue.
@@ -110,9 +114,14 @@ func (q *Queue) Add(e systemd.Login, isRoot bool) {
 	wake.Poke(q.modified)
 }
 
-// updateOrigin stores and returns the newest known result of Config.Origin. The caller must hold q.mu.
+// updateOrigin stores and returns the best known result of Config.Origin. The caller must hold q.mu.
+//
+// The first map that noded receives after its start may be old, which makes Config.Origin too early until
+// the next beacon. So a slightly later origin from before the start is kept.
 func (q *Queue) updateOrigin() time.Time {
-	if origin := q.cfg.Origin(); !origin.IsZero() {
+	origin := q.cfg.Origin()
+	lag := q.data.Origin.Sub(origin)
+	if !origin.IsZero() && (lag <= 0 || lag > maxOriginLag) {
 		q.data.Origin = origin
 	}
 	return q.data.Origin

@@ -15,6 +15,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
+	_ "rolekey/internal/testing/seeded"
 	"rolekey/noded/internal/systemd"
 	"rolekey/rpc"
 )
@@ -135,6 +136,21 @@ func TestLoginWhileNodedWasStopped(t *testing.T) {
 	}
 	if n.NoteInterruption(); !n.HasNews() {
 		t.Error("the queue claims to be complete although journalctl has ended")
+	}
+}
+
+func TestOldMapAfterARestartKeepsTheEstimate(t *testing.T) {
+	for back, want := range map[time.Duration]time.Duration{7 * time.Second: 0, time.Hour: time.Hour} {
+		n := newNode(filepath.Join(t.TempDir(), "key-logins.json"))
+		n.stop()
+		n.origin = booted.Add(-back)
+		n.start()
+
+		e := n.makeEntry("a")
+		n.Add(e, true)
+		if got := e.Time.Sub(n.list()[0].Estimate).Round(time.Second); got != want {
+			t.Errorf("the origin moves back by %v, and the estimate by %v, want %v", back, got, want)
+		}
 	}
 }
 
