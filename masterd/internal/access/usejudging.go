@@ -107,6 +107,8 @@ type loginBatch struct {
 	fetched     FetchedLogins
 	revocations map[string][]state.EndedRevocation // by fingerprint
 
+	losses map[string][]*state.RevokedKey // cache of listLossesOfHolders, by fingerprint
+
 	wasForbidden map[client]bool // whether the client's previous login was a use
 
 	// dismissedUpTo has, for each holder, the index of the newest login that a dismissal names.
@@ -123,6 +125,7 @@ func newLoginBatch(s *state.State, node cluster.NodeID, f FetchedLogins, logins 
 		Input:         Input{State: s, Revocations: s.ListRevocations()},
 		node:          node,
 		fetched:       f,
+		losses:        map[string][]*state.RevokedKey{},
 		wasForbidden:  map[client]bool{},
 		dismissedUpTo: map[remaining.Holder]int{},
 	}

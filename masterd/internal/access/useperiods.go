@@ -44,7 +44,7 @@ func listRevocationsOn(r *state.Revocations, node cluster.NodeID, keys map[strin
 
 // findPeriod returns the period in which the revocation k forbids logins from the given address. ok is false
 // if there is no such period.
-func (in Input) findPeriod(k *state.EndedRevocation, from netip.Addr) (p period, ok bool) {
+func (b *loginBatch) findPeriod(k *state.EndedRevocation, from netip.Addr) (p period, ok bool) {
 	p = period{start: k.Time, version: k.Version, end: k.EndedAt, endVersion: k.EndedBy}
 	if !k.Ends.IsZero() {
 		p.start = times.PickLater(k.Time, k.Ends)
@@ -55,15 +55,22 @@ func (in Input) findPeriod(k *state.EndedRevocation, from netip.Addr) (p period,
 	}
 
 	// A key that was merely replaced is no revoked key, as long as all who had it are candidates.
-	losses := in.listLossesOfHolders(&k.RevokedKey)
-	if len(losses) == 0 || in.isCandidateAddress(from) {
+	if b.isCandidateAddress(from) {
+		return period{}, false
+	}
+	losses, isCached := b.losses[k.Fingerprint]
+	if !isCached {
+		losses = b.listLossesOfHolders(&k.RevokedKey)
+		b.losses[k.Fingerprint] = losses
+	}
+	if len(losses) == 0 {
 		return period{}, false
 	}
 
 	// A holder may use the key until it loses its own role. From any other address, the key counts once it
 	// is replaced and one of its holders has lost the role.
 	loss := losses[0]
-	i := slices.IndexFunc(losses, func(l *state.RevokedKey) bool { return slices.Contains(in.listAddresses(l.Node), from) })
+	i := slices.IndexFunc(losses, func(l *state.RevokedKey) bool { return slices.Contains(b.listAddresses(l.Node), from) })
 	if i >= 0 {
 		loss = losses[i]
 	}
@@ -75,35 +82,48 @@ func (in Input) findPeriod(k *state.EndedRevocation, from netip.Addr) (p period,
 }
 
 // listLossesOfHolders returns the revoked certificates of the nodes that had the renewed key k and have lost
-// the candidate role, the oldest first.
+// the candidate role. It returns each node's first such loss, the oldest first.
 func (in Input) listLossesOfHolders(k *state.RevokedKey) (losses []*state.RevokedKey) {
+	var previous cluster.Version // the map that dropped the predecessor of k
+	for i := range in.Revocations.Keys {
+		if o := &in.Revocations.Keys[i]; o.Renewed && k.Version.Newer(o.Version) {
+			previous = o.Version
+		}
+	}
+
+	// A node that loses its role after the renewal had the key or not, so one such loss decides.
+	isDecided := map[cluster.NodeID]bool{}
 	for i := range in.Revocations.Keys {
 		loss := &in.Revocations.Keys[i]
-		if loss.Credential == remaining.Certificate && !loss.Renewed && in.hadRenewedKey(loss, k) {
+		if loss.Credential != remaining.Certificate || loss.Renewed || isDecided[loss.Node] {
+			continue
+		}
+
+		wasHolder := in.hadRenewedKey(loss, k, previous)
+		if wasHolder {
 			losses = append(losses, loss)
 		}
+		isDecided[loss.Node] = wasHolder || loss.Version.Newer(k.Version)
 	}
 	return losses
 }
 
 // hadRenewedKey reports whether the node whose certificate was revoked by the record loss had the renewed key
-// k at some time before that loss.
-func (in Input) hadRenewedKey(loss, k *state.RevokedKey) bool {
-	if !in.mayBeShared(k) {
+// k at some time before that loss. previous is the version of the renewal before that of k.
+func (in Input) hadRenewedKey(loss, k *state.RevokedKey, previous cluster.Version) bool {
+	switch {
+	case !in.mayBeShared(k):
 		return loss.Node == k.Node && loss.Version.Newer(k.Version)
+	case previous.Newer(loss.Version):
+		return false
 	}
 
-	// The last map that has both the node and the key shows whether they belonged together.
+	// The last map that has both the node and the key shows whether they belonged together. If the state
+	// has dropped that map, assume so for every loss since the previous renewal.
 	if keys, isKnown := in.findKeysBefore(chooseOlder(loss.Version, k.Version), loss.Node); isKnown {
 		return slices.Contains(keys, k.Fingerprint)
 	}
-
-	// The state has dropped that map. Assume that the node had the key, unless the node had lost its role
-	// by the time when the key's predecessor was dropped.
-	isRenewedBetween := func(o state.RevokedKey) bool {
-		return o.Renewed && k.Version.Newer(o.Version) && !loss.Version.Newer(o.Version)
-	}
-	return !slices.ContainsFunc(in.Revocations.Keys, isRenewedBetween)
+	return loss.Version.Newer(previous)
 }
 
 // isCandidateAddress reports whether a present master candidate has the address, or may log in from it.
