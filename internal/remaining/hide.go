@@ -43,9 +43,10 @@ func (l List) HidePeople() List {
 
 // mentionsPeople reports whether the text of an entry whose holder is a machine reveals people. The entry
 // of a removed machine says whose keys the machine accepts. A machine key's entry without a node says
-// which administrator has the key. The field People cannot decide this, because jobs do not store it.
+// which administrator has the key. FurtherKeys may stand for people. The field People cannot decide this,
+// because jobs do not store it.
 func (e Entry) mentionsPeople() bool {
-	return e.Reason == RemovedMachine || (e.Reason == MachineKey && e.Node == "")
+	return e.Reason == RemovedMachine || e.Holder == FurtherKeys || (e.Reason == MachineKey && e.Node == "")
 }
 
 // HideAccounts redacts a finding about the search for revoked keys, keeping only node names as its

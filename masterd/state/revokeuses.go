@@ -21,8 +21,11 @@ type NewUses struct {
 	remaining.NodeUses
 }
 
-// Follows reports whether u can be added to the node's record in r.
-func (u NewUses) Follows(r *Revocations) bool { return u.Base == r.Uses[u.Node].Position }
+// Follows reports whether u can be added to the node's record in r. That requires a new position, so that
+// Follows is false once u has been added, whatever positions the node has reported.
+func (u NewUses) Follows(r *Revocations) bool {
+	return u.Base == r.Uses[u.Node].Position && u.Position != u.Base && u.Position != remaining.Position{}
+}
 
 func (d *draft) addUses(list []NewUses) {
 	if len(list) == 0 {

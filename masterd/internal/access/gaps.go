@@ -205,7 +205,7 @@ func (a *assessment) findGaps(keys []*state.RevokedKey, needsOffers bool) gaps {
 	}
 
 	a.noteMachineGaps(all, keys)
-	a.noteUndecided(all, keys)
+	a.noteUndecidedOf(all, keys)
 	return all
 }
 

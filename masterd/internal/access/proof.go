@@ -86,7 +86,8 @@ func (p Proof) hasKey(key string) bool { return slices.Contains(p.keys, key) }
 // known to give root access to an online node, or has given it after the revocation.
 func (p Proof) OpensRoot(e remaining.Entry) bool {
 	if e.Reason == remaining.UsedAfterRevocation {
-		return p.IsHeld(e)
+		// An earlier shared key does not count, because the node may never have had it.
+		return p.IsHeld(e) && (e.Holder != remaining.SharedSSHKey || p.isAboutLastKey(e))
 	}
 
 	isSeen := e.Reason == remaining.UnmanagedLine ||
@@ -140,7 +141,7 @@ func ProveLoss(in Input, loss Loss) Proof {
 		}
 	}
 	p.noteOwnGaps()
-	p.noteUndecided(p.unchecked, p.revoked)
+	p.noteUndecidedOf(p.unchecked, p.revoked)
 
 	hasReceipt := p.wasCandidate() && p.others > 0
 	if hasReceipt {

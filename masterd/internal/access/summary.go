@@ -51,6 +51,7 @@ func DescribeGaps(in Input) (list finding.List, areLasting bool) {
 	if in.HasRevokedSSHKeys() {
 		all = a.findGaps(a.keys, false)
 	}
+	a.notePastLogins(all)
 	a.noteRootKeyGaps(all)
 	a.noteUnsearchedMachines(all, "")
 

@@ -129,12 +129,12 @@ func newLoginBatch(s *state.State, node cluster.NodeID, f FetchedLogins, logins 
 		wasForbidden:  map[client]bool{},
 		dismissedUpTo: map[remaining.Holder]int{},
 	}
-	b.revocations = listRevocationsOn(&b.Revocations, node, keys)
+	b.revocations = b.listRevocationsOn(node, keys)
 
 	for i, l := range logins {
 		if list := b.revocations[l.Key]; len(list) > 0 && slices.Contains(b.Revocations.Dismissed, b.identifyLogin(l)) {
 			for _, k := range list {
-				b.dismissedUpTo[b.findHolder(&k.RevokedKey)] = i
+				b.dismissedUpTo[b.findUseHolder(&k.RevokedKey)] = i
 			}
 		}
 	}
@@ -157,13 +157,13 @@ func (b *loginBatch) judgeLogin(l datedLogin) (v verdict, holder remaining.Holde
 
 		// A recovery may have lost a map that gave the key back before the login.
 		own := b.fetched.judge(l, p, allowance)
-		if l.hasEnforced(p.version) && l.Enforced.Epoch < b.State.Head().Version.Epoch {
+		if r := b.State.Recovered; r != nil && p.version.Epoch < r.Epoch && l.earliest.Before(r.Time) {
 			own = min(own, undecided)
 		}
 
 		if own > v {
 			v = own
-			holder = b.findHolder(&k.RevokedKey)
+			holder = b.findUseHolder(&k.RevokedKey)
 			start = p.start
 		}
 	}
@@ -183,13 +183,6 @@ func (b *loginBatch) judgeLost(l datedLogin) verdict {
 		return undecided
 	}
 	return allowed
-}
-
-func (b *loginBatch) findHolder(k *state.RevokedKey) remaining.Holder {
-	if k.Renewed && b.mayBeShared(k) {
-		return remaining.SharedSSHKey
-	}
-	return k.Holder
 }
 
 // isDismissed reports whether a dismissal covers the holder's login with the given index. That is possible

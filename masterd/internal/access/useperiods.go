@@ -14,12 +14,14 @@ import (
 
 // listRevocationsOn returns, by fingerprint, the present and the ended revocations that apply to the node.
 // It considers only the keys in the given set. For a present revocation, EndedBy and EndedAt are zero.
-func listRevocationsOn(r *state.Revocations, node cluster.NodeID, keys map[string]bool) map[string][]state.EndedRevocation {
+func (in Input) listRevocationsOn(node cluster.NodeID, keys map[string]bool) map[string][]state.EndedRevocation {
+	r := &in.Revocations
 	found := map[string][]state.EndedRevocation{}
 	place := slices.Index(r.Nodes, node)
 	add := func(k state.EndedRevocation) {
 		// A node's own key is exempt, because whoever has it is root on that node anyway.
-		if k.Credential == remaining.SSHKey && k.Node != node && (!k.IsPartial || k.Has(place)) {
+		isOwn := k.Node == node && in.findUseHolder(&k.RevokedKey) != remaining.SharedSSHKey
+		if k.Credential == remaining.SSHKey && !isOwn && (!k.IsPartial || k.Has(place)) {
 			found[k.Fingerprint] = append(found[k.Fingerprint], k)
 		}
 	}
@@ -40,6 +42,15 @@ func listRevocationsOn(r *state.Revocations, node cluster.NodeID, keys map[strin
 		}
 	}
 	return found
+}
+
+// findUseHolder returns the holder under which the uses of k are listed. The record of a shared key names a
+// node if that was the only candidate left.
+func (in Input) findUseHolder(k *state.RevokedKey) remaining.Holder {
+	if k.Renewed && in.mayBeShared(k) {
+		return remaining.SharedSSHKey
+	}
+	return k.Holder
 }
 
 // findPeriod returns the period in which the revocation k forbids logins from the given address. ok is false
@@ -72,7 +83,9 @@ func (b *loginBatch) findPeriod(k *state.EndedRevocation, from netip.Addr) (p pe
 	loss := losses[0]
 	i := slices.IndexFunc(losses, func(l *state.RevokedKey) bool { return slices.Contains(b.listAddresses(l.Node), from) })
 	if i >= 0 {
-		loss = losses[i]
+		// The holder may have been a candidate again since its first loss.
+		newest := b.listRevokedCertificates()
+		loss = newest[slices.IndexFunc(newest, func(l *state.RevokedKey) bool { return l.Node == losses[i].Node })]
 	}
 	if i >= 0 || loss.Version.Newer(k.Version) {
 		p.start = loss.Time

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,7 +11,9 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
+	"rolekey/internal/lists"
 	"rolekey/internal/remaining"
+	"rolekey/internal/unchecked"
 	"rolekey/masterd/state"
 )
 
@@ -66,6 +69,13 @@ func (in Input) listUseEntries() (list remaining.List) {
 				parts:      []string{u.LastID},
 			}
 
+			// The entry may merge a stored use with newer logins. Its dismissal must cover both.
+			for _, stored := range in.Revocations.Uses[id].Uses {
+				if stored.ID == u.ID {
+					f.parts = lists.AppendNew(f.parts, stored.LastID)
+				}
+			}
+
 			e := mergeExposures(u.ID, []exposure{f})
 			e.Logins = &u.Logins
 			list = append(list, e)
@@ -100,9 +110,33 @@ func (in Input) adviseOnUse(node cluster.NodeID, name cluster.Name, first time.T
 		adviseDismissal("then"))
 }
 
-// noteUndecided records as not checked the nodes with a recent login that could not be dated, and whose key
-// may be one of the given revoked keys.
-func (a *assessment) noteUndecided(all gaps, keys []*state.RevokedKey) {
+// noteUndecidedOf is like noteUndecided, for the logins whose key may be one of the given revoked keys.
+func (a *assessment) noteUndecidedOf(all gaps, keys []*state.RevokedKey) {
+	a.noteUndecided(all, func(h remaining.Holder) bool {
+		return slices.ContainsFunc(keys, func(k *state.RevokedKey) bool { return a.findUseHolder(k) == h || h == remaining.FurtherKeys })
+	})
+}
+
+// notePastLogins records all that is not known about past logins. That may concern revocations that have
+// ended.
+func (a *assessment) notePastLogins(all gaps) {
+	a.noteUndecided(all, func(remaining.Holder) bool { return true })
+	if len(a.Revocations.Ended) == 0 {
+		return
+	}
+
+	for _, n := range a.State.SortedNodes() {
+		for _, c := range cmp.Or(a.Nodes[n.UUID].Report, &Report{}).Logins.Unchecked {
+			if c.Kind == unchecked.Logins {
+				all.notePlace(gapLogins, gapPlace{node: n.Name, reason: c.Reason})
+			}
+		}
+	}
+}
+
+// noteUndecided records as not checked the nodes with a recent login that could not be dated, and for whose
+// holder matters returns true.
+func (a *assessment) noteUndecided(all gaps, matters func(remaining.Holder) bool) {
 	uses := a.collectUses()
 	for _, id := range slices.SortedFunc(maps.Keys(uses), state.CompareID) {
 		if a.State.Node(id) == nil {
@@ -110,8 +144,7 @@ func (a *assessment) noteUndecided(all gaps, keys []*state.RevokedKey) {
 		}
 
 		for _, u := range uses[id].Undecided {
-			isOfHolder := func(k *state.RevokedKey) bool { return k.Holder == u.Holder || u.Holder == remaining.FurtherKeys }
-			if a.Now.Sub(u.Judged).Abs() < remaining.UndecidedLifetime && slices.ContainsFunc(keys, isOfHolder) {
+			if a.Now.Sub(u.Judged).Abs() < remaining.UndecidedLifetime && matters(u.Holder) {
 				reason := "a login that the master examined at " + clocks.FormatTime(u.Judged) + " may have followed a revocation"
 				all.notePlace(gapUndated, gapPlace{node: uses[id].Name, reason: reason})
 			}

@@ -19,9 +19,10 @@ import (
 
 var laptop = netip.MustParseAddr("192.0.2.77")
 
-// loginWorld is a world with the logins of node 4, whose monotonic clock started a day before the cluster.
+// loginWorld is a world with the logins of one node, whose monotonic clock started a day before the cluster.
 type loginWorld struct {
 	*world
+	node      int
 	logins    []rpc.KeyLogin
 	boot      string
 	origin    time.Time // when the monotonic clock was zero
@@ -32,7 +33,7 @@ type loginWorld struct {
 func newLoginWorld(tb statetest.TB, level int) *loginWorld {
 	w := newWorld(tb, level)
 	w.Now = w.Now.Add(time.Hour)
-	return &loginWorld{world: w, boot: "first", origin: statetest.Epoch.Add(-day), enforced: w.S.Head().Version}
+	return &loginWorld{world: w, node: 4, boot: "first", origin: statetest.Epoch.Add(-day), enforced: w.S.Head().Version}
 }
 
 func (m *loginWorld) wait(d time.Duration) { m.Now = m.Now.Add(d) }
@@ -70,7 +71,7 @@ func (m *loginWorld) reboot(down time.Duration) {
 
 // answer lets the master fetch and judge the logins, and reports whether the result is complete.
 func (m *loginWorld) answer() (isComplete bool) {
-	id := statetest.ID(4)
+	id := statetest.ID(m.node)
 	f := FetchedLogins{Request: m.heard[id].Logins.PlanRequest(&m.S.Revocations, id), Asked: m.Now, Received: m.Now}
 	isDone := func(l rpc.KeyLogin) bool { return l.Position == f.Request.After }
 	m.logins = m.logins[slices.IndexFunc(m.logins, isDone)+1:]
@@ -79,7 +80,7 @@ func (m *loginWorld) answer() (isComplete bool) {
 	f.Now = remaining.Position{Boot: m.boot, At: m.Now.Sub(m.origin)}
 	f.Enforced = m.enforced
 	f.Unreached = m.unreached
-	m.edit(4, func(n *Node) { n.Logins, isComplete = JudgeLogins(m.S, m.S.Node(id), f) })
+	m.edit(m.node, func(n *Node) { n.Logins, isComplete = JudgeLogins(m.S, m.S.Node(id), f) })
 	return isComplete
 }
 
@@ -126,6 +127,13 @@ func (m *loginWorld) share(name string) string {
 	m.Do(state.KindSSHKeys, change)
 	m.enforce()
 	return makeFingerprint(name)
+}
+
+func (m *loginWorld) promoteWithKey(i int, name string) {
+	keys := statetest.Keys(i, 9)
+	keys.SSH = []cluster.SSHKey{makeKey(name)}
+	promotion := &state.FlagPatch{MasterCandidate: new(true)}
+	m.Do(state.KindNodeChange, state.NodeChange{Node: statetest.ID(i), Flags: promotion, Keys: &keys, Candidate: statetest.Cert(i, 9)})
 }
 
 func fromNode(i int) func(*rpc.KeyLogin) { return func(l *rpc.KeyLogin) { l.From = statetest.Addr(i) } }
@@ -321,10 +329,7 @@ func TestWhichLoginsCountAsUses(t *testing.T) {
 			m.demote(3)
 			key := m.share("first")
 			m.share("second")
-			keys := statetest.Keys(3, 9)
-			keys.SSH = []cluster.SSHKey{makeKey("second")}
-			promotion := &state.FlagPatch{MasterCandidate: new(true)}
-			m.Do(state.KindNodeChange, state.NodeChange{Node: statetest.ID(3), Flags: promotion, Keys: &keys, Candidate: statetest.Cert(3, 9)})
+			m.promoteWithKey(3, "second")
 			m.demote(3)
 			m.logIn(time.Minute, key)
 		}},
@@ -337,6 +342,39 @@ func TestWhichLoginsCountAsUses(t *testing.T) {
 			m.share("second")
 			m.logIn(time.Minute, key)
 			m.logIn(time.Minute, key, fromNode(2))
+		}},
+		{"with a shared key, on the only candidate that is left", "shared-ssh-key 1", func(m *loginWorld) {
+			m.node = 1
+			m.demote(2)
+			key := m.share("first")
+			m.demote(3)
+			m.share("second")
+			m.logIn(time.Minute, key, fromNode(3))
+		}},
+		{"with a shared key, between a promotion and a second demotion", "", func(m *loginWorld) {
+			key := m.share("first")
+			m.demote(3)
+			m.promoteWithKey(3, "first")
+			m.enforce()
+			m.logIn(time.Minute, key, fromNode(3))
+			m.demote(3)
+			m.share("second")
+		}},
+		{"in an earlier boot, reported after a readmission", "undecided", func(m *loginWorld) {
+			m.take("bob")
+			m.logIn(time.Minute, bob, withoutEstimate)
+			m.reboot(day)
+			m.give("bob")
+		}},
+		{"before a recovery, which may have lost a readmission", "bob 1, undecided", func(m *loginWorld) {
+			m.take("bob")
+			m.enforce()
+			m.logIn(time.Minute, bob)
+			m.S.Recovered = &state.Recovered{Epoch: 2, Time: m.Now.Add(time.Second)}
+			m.logIn(time.Minute, bob)
+			m.catchUp()
+			m.confirm()
+			m.S.Recovered = nil
 		}},
 		{"with a shared key by a holder that was demoted later", "", func(m *loginWorld) {
 			key := m.share("first")
@@ -462,6 +500,62 @@ func TestUsesBeyondTheLimitAreCounted(t *testing.T) {
 	list := m.listUses()
 	if len(list) != remaining.MaxUses+1 || list[0].Holder != remaining.FurtherKeys || list[0].Logins.Count != 3 {
 		t.Errorf("got %q, want %d holders and 3 further logins", m.conclude(), remaining.MaxUses)
+	}
+	for _, e := range list.HidePeople() {
+		if e.Keys != nil || e.Logins != nil {
+			t.Errorf("a reader without the permission admin sees %+v", e)
+		}
+	}
+}
+
+func TestRepeatedPositionIsStoredOnce(t *testing.T) {
+	m := newLoginWorld(t, remaining.LevelUses)
+	m.take("bob")
+	m.logIn(time.Minute, makeFingerprint("bob"))
+	m.catchUp()
+	m.confirm()
+
+	for _, position := range []remaining.Position{m.logins[0].Position, {}} {
+		repeated := m.logins[0]
+		repeated.Position = position
+		repeated.Enforced = m.enforced
+		m.logins = []rpc.KeyLogin{m.logins[0], repeated}
+		m.answer()
+		m.confirm() // fails if the master would commit again
+	}
+}
+
+func TestDismissalCoversStoredAndNewLogins(t *testing.T) {
+	m := newLoginWorld(t, remaining.LevelUses)
+	m.take("bob")
+	for range 3 {
+		m.confirm()
+		m.logIn(time.Minute, makeFingerprint("bob"))
+		m.catchUp()
+	}
+
+	m.dismissAll()
+	m.confirm()
+	if got := m.conclude(); got != "" {
+		t.Errorf("got %q after the dismissal", got)
+	}
+}
+
+func TestOnlyItsOwnKeysMakeADemotionIncomplete(t *testing.T) {
+	m := newLoginWorld(t, remaining.LevelUses)
+	key := m.share("first")
+	m.demote(3)
+	m.share("second")
+	m.logIn(time.Minute, key, fromNode(3))
+	m.demote(2)
+	m.share("third")
+	m.catchUp()
+
+	for node, want := range map[int]bool{3: true, 2: false} {
+		proof := ProveLoss(m.observe(), Loss{Node: statetest.ID(node), Name: statetest.Name(node)})
+		if got := proof.OpensRoot(m.listUses()[0]); got != want {
+			t.Errorf("the use makes the demotion of node %d incomplete: got %t, want %t", node, got, want)
+		}
 	}
 }
 
