@@ -84,7 +84,7 @@ func (j *Job) findDeadline(node string, all finding.List) *time.Time {
 	}
 
 	for _, f := range all {
-		if isRemainingAccess(f) && slices.Contains(f.ListNames(finding.KindNode), node) {
+		if isRemainingAccess(f) && !isPastUse(f) && slices.Contains(f.ListNames(finding.KindNode), node) {
 			ends = append(ends, f.Until)
 		}
 	}

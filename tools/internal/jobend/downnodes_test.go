@@ -134,3 +134,12 @@ func TestRecipientKeyDoesNotHideTheDeadline(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestPastUseDoesNotHideTheDeadline(t *testing.T) {
+	e := demoteWithNodeDown()
+	all := append(e.Job.Findings, makeAccess(remaining.UsedAfterRevocation, remaining.SSHKey, nil))
+	want := "expires by " + output.FormatTime(*atHour(4)) + "; open connections do not end then"
+	if got := e.Job.describeDeadline("n3", all); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -33,6 +33,10 @@ func hasReason(f finding.Finding, reason remaining.Reason) bool {
 	return f.Code == finding.Code(accessCodePrefix+reason)
 }
 
+// isPastUse reports whether f records logins with a revoked key. Unlike other remaining access, such a
+// finding does not say that the key still works, and has no expiry.
+func isPastUse(f finding.Finding) bool { return hasReason(f, remaining.UsedAfterRevocation) }
+
 func isUnconfirmed(f finding.Finding) bool { return f.Code == CodeUnconfirmed }
 
 // ListFindings returns the findings of the job. The result is never nil.

@@ -91,6 +91,27 @@ func TestEndings(t *testing.T) {
 	}
 }
 
+func TestPastUseIsNotShownAsOpenAccess(t *testing.T) {
+	used := makeFinding("remaining-used-after-revocation", "n2", "it was used")
+	line := makeFinding("remaining-unmanaged-line", "n4", "another line has the key")
+	const usedText, lineText = "WARNING: n2: it was used\n", "WARNING: n4: another line has the key\n"
+	for name, c := range map[string]struct {
+		e    Ending
+		want string
+	}{
+		"alone":   {Ending{Job: Job{Findings: finding.List{used}}}, "A revoked key was used on n2.\n" + usedText},
+		"dry run": {Ending{DryRun: true, Job: Job{Findings: finding.List{used}}}, "A revoked key was used on n2.\n" + usedText},
+		"beside open access": {
+			Ending{Job: Job{Findings: finding.List{used, line}}},
+			"Revoked access may still work on n4.\n" + usedText + lineText,
+		},
+	} {
+		if got, code := renderForScript(t, c.e); got != c.want || code != ExitOpen {
+			t.Errorf("%s: exit code %d:\n%s", name, code, got)
+		}
+	}
+}
+
 func TestManyNodes(t *testing.T) {
 	j := Job{ID: 7}
 	for i := range 9 {

@@ -88,7 +88,7 @@ func (e Ending) addResult(b *textBuilder, shown, open finding.List) {
 // many subjects or details to print them all.
 func (e Ending) addFindings(b *textBuilder, paragraphs []paragraph, reader finding.Reader) (isCut bool) {
 	for _, p := range paragraphs {
-		if e.DryRun && isRemainingAccess(p.Finding) {
+		if e.DryRun && isRemainingAccess(p.Finding) && !isPastUse(p.Finding) {
 			p.Text = "after this change, " + p.Text
 		}
 		isNotice := p.Severity.Rank() <= finding.Busy.Rank()
@@ -161,6 +161,12 @@ func (e Ending) formatHeadline(open finding.List) string {
 // formatVerdict summarizes the given unresolved findings as one sentence, which says what is unfinished
 // and on which nodes.
 func (e Ending) formatVerdict(open finding.List) string {
+	unfinished := slices.DeleteFunc(slices.Clone(open), isPastUse)
+	if len(unfinished) == 0 {
+		return "A revoked key was used" + e.formatPlaces(open) + "."
+	}
+
+	open = unfinished
 	access := selectRemainingAccess(open)
 	switch {
 	case e.DryRun:
