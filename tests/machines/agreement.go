@@ -25,15 +25,29 @@ print <$socket>;`
 // Rolekey's master, show a failure. It returns the finding of the status.
 func (m *Machine) WantAgreement(t testing.TB, want agreement.Failure) finding.Finding {
 	t.Helper()
-
-	// Beside Ganeti, the package configures another port.
-	configured := m.Must(t, `grep -s ^metrics_address /etc/rolekey/masterd.toml | cut -d '"' -f 2 || true`)
-	metrics := cmp.Or(strings.TrimSpace(configured), fmt.Sprintf("127.0.0.1:%d", monitor.MasterdPort))
-
+	metrics := m.findMetricsAddress(t)
 	return agreement.Want(t, agreement.Master{
 		ReadAPI:     func(path string) ([]byte, error) { return m.fetchPage(t.Context(), paths.Layout{}.MasterdSock(), path) },
 		ReadMetrics: func() ([]byte, error) { return m.fetchPage(t.Context(), metrics, "/metrics") },
 	}, limit, want)
+}
+
+// ReadMetrics returns the metrics of this machine's masterd.
+func (m *Machine) ReadMetrics(t testing.TB) string {
+	t.Helper()
+	page, err := m.fetchPage(t.Context(), m.findMetricsAddress(t), "/metrics")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(page)
+}
+
+func (m *Machine) findMetricsAddress(t testing.TB) string {
+	t.Helper()
+
+	// Beside Ganeti, the package configures another port.
+	configured := m.Must(t, `grep -s ^metrics_address /etc/rolekey/masterd.toml | cut -d '"' -f 2 || true`)
+	return cmp.Or(strings.TrimSpace(configured), fmt.Sprintf("127.0.0.1:%d", monitor.MasterdPort))
 }
 
 func (m *Machine) fetchPage(ctx context.Context, peer, path string) ([]byte, error) {
