@@ -128,7 +128,7 @@ func (s site) revokeEmergencyKey(site) {
 	s.want(0, "ssh-keygen -qt ed25519 -N '' -C emergency -f $p && cat $p.pub >>.ssh/authorized_keys")
 	s.want(0, "gnt-cluster admin add $p --ssh-key $p.pub", "this is an emergency key")
 	s.want(3, "gnt-cluster admin remove $p", "install another emergency key first", "disabling that emergency key")
-	s.want(0, "accepts 127.0.0.1")
+	s.useRevokedKey("127.0.0.1")
 	s.want(0, s.readRemedy("gnt-cluster remaining", ".*--unmanaged-too"))
 }
 

@@ -132,7 +132,7 @@ printf 'Port 2222\nUsePAM yes\nPidFile none\nAuthorizedKeysFile /etc/ssh/rescue_
 systemd-run -qu second -p Type=notify /usr/sbin/sshd -Df /etc/ssh/rescue`)
 	defer s.want(0, "systemctl stop second")
 	s.want(3, "gnt-cluster admin remove $p", "line 1 of /etc/ssh/rescue_keys")
-	s.want(0, "accepts -p 2222 192.0.2.11")
+	s.useRevokedKey("-p 2222 192.0.2.11")
 	s.want(0, "gnt-cluster admin remove $p --unmanaged-too")
 	s.want(255, "$ssh -p 2222 192.0.2.11 true", "Permission denied")
 }
@@ -143,7 +143,16 @@ func (s site) useEarlierConfiguration() {
 	defer s.want(0, "configure")
 	s.want(3, "gnt-cluster admin remove $p", "sshd accepts it", "sshd at 0.0.0.0:22 accepts")
 	s.want(1, "gnt-cluster verify", "accepts the key")
-	s.want(0, "accepts 127.0.0.1 && ! noded check", "accepts the revoked key")
+	s.useRevokedKey("127.0.0.1")
+	s.want(0, "! noded check", "accepts the revoked key")
+}
+
+// useRevokedKey logs in with these arguments of ssh, and dismisses the entry that the login causes.
+func (s site) useRevokedKey(arguments string) {
+	s.t.Helper()
+	s.want(0, passTolerance+" && accepts "+arguments)
+	s.awaitCount(1)
+	s.want(0, "dismiss", "used-after-revocation")
 }
 
 // useKeyCommand: root's word about a source holds until the setting changes, and never against sshd's.

@@ -29,10 +29,8 @@ const (
 
 	usedVerdict = "A revoked key was used on node3.example.com."
 
-	// A login in the first 2 seconds after a revocation need not count, nor one whose session the node
-	// ends in the first 10. These commands let that time pass.
+	// passTolerance lets the time after a revocation pass in which a login need not count.
 	passTolerance = "sleep 2"
-	passRaceLimit = "sleep 10"
 )
 
 // TestG4UseAfterRevocation: a login with a revoked key is listed until it is dismissed, and no other
@@ -178,6 +176,7 @@ func (s useSite) useWhileNodedIsStopped() {
 func (s useSite) removeBesideOwnLine() {
 	s.want(0, toTarget+"'cat >>.ssh/authorized_keys' <$p.pub")
 	s.want(3, "gnt-cluster admin remove $p", "a line that Rolekey did not write")
+	s.want(0, passTolerance)
 }
 
 // useHandWrittenLine: further logins update the entry, and one after the dismissal makes a new entry.
@@ -245,7 +244,7 @@ func (s useSite) useWhileCutOff() {
 	s.AwaitIdle(s.t)
 	s.target.want(0, "ip link set eth0 down")
 	s.want(3, "gnt-cluster admin remove $p")
-	s.target.want(0, passTolerance+" && $ssh -MS $p.sock -Nf 127.0.0.1 >/dev/null 2>&1 && ssh -S $p.sock x "+passRaceLimit)
+	s.target.want(0, passTolerance+" && $ssh -MS $p.sock -Nf 127.0.0.1 >/dev/null 2>&1 && ssh -S $p.sock x true")
 	s.target.want(0, "ip link set eth0 up")
 
 	s.wantUse(s.person, 1, "127.0.0.1")
