@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"sync"
 	"time"
 
@@ -310,25 +309,6 @@ func (t *Transport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, args *raf
 		t.handing(id)
 	}
 	return t.callPeer(id, MessageTimeoutNow, t.findTimeout(), wire{Message: args}, resp)
-}
-
-// InstallSnapshot implements raft.Transport. It sends the snapshot in one message,
-// because the replicated state is small.
-func (t *Transport) InstallSnapshot(
-	id raft.ServerID, _ raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
-) error {
-	if args.Size > maxSnapshot {
-		return fmt.Errorf("send snapshot: %d bytes, the limit is %d", args.Size, maxSnapshot)
-	}
-	b, err := io.ReadAll(io.LimitReader(data, args.Size))
-	if err != nil {
-		return fmt.Errorf("read snapshot: %w", err)
-	}
-
-	if err := t.callPeer(id, MessageInstallSnapshot, snapshotTimeout, wire{Message: args, Snapshot: b}, resp); err != nil {
-		return err
-	}
-	return t.checkTerm(id, args.Term, resp.Term)
 }
 
 // findTimeout returns the timeout for a message that may require the peer to write to its disk.

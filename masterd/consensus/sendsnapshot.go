@@ -1,0 +1,45 @@
+package consensus
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/hashicorp/raft"
+)
+
+// InstallSnapshot implements raft.Transport. It sends the snapshot in one message.
+//
+// Raft also calls it, again and again, for a server that is down or demoted. So it first sends a
+// heartbeat, and reads data only if the server answers. Raft's own heartbeats would not do, because
+// they may notice a returning server a second late, and raft would then wait before it tries again.
+func (t *Transport) InstallSnapshot(
+	id raft.ServerID, _ raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
+) error {
+	if args.Size > maxSnapshot {
+		return fmt.Errorf("send snapshot: %d bytes, the limit is %d", args.Size, maxSnapshot)
+	}
+	ctx, cancel := context.WithTimeout(t.ctx, snapshotTimeout)
+	defer cancel()
+
+	// The content of the answer does not matter, because the answer to the snapshot is checked.
+	heartbeat := &raft.AppendEntriesRequest{RPCHeader: args.RPCHeader, Term: args.Term}
+	if err := t.callPeerUntil(ctx, id, MessageAppendEntries, wire{Message: heartbeat}, new(raft.AppendEntriesResponse)); err != nil {
+		return err
+	}
+
+	if err := t.sendSnapshot(ctx, id, args, resp, data); err != nil {
+		return err
+	}
+	return t.checkTerm(id, args.Term, resp.Term)
+}
+
+func (t *Transport) sendSnapshot(
+	ctx context.Context, id raft.ServerID, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
+) error {
+	b, err := io.ReadAll(io.LimitReader(data, args.Size))
+	if err != nil {
+		return fmt.Errorf("read snapshot: %w", err)
+	}
+	return t.callPeerUntil(ctx, id, MessageInstallSnapshot, wire{Message: args, Snapshot: b}, resp)
+}
