@@ -249,6 +249,7 @@ func (m *candidate) close() error {
 	}
 	if m.node != nil {
 		errs = append(errs, m.node.Close())
+		defer m.node.ReleaseMemory() // masterd keeps running after a demotion
 	}
 	if m.store != nil {
 		errs = append(errs, m.store.Close())

@@ -131,6 +131,7 @@ type streamReader struct {
 	r     *bufio.Reader
 	aead  cipher.AEAD
 	box   []byte // buffer for one encrypted chunk
+	buf   []byte // buffer for one decrypted chunk
 	plain []byte // verified plaintext that Read has not returned yet
 	n     uint64 // number of the next chunk
 	err   error  // returned once the buffered plaintext is used up; io.EOF after the final chunk
@@ -211,7 +212,7 @@ func (s *streamReader) next() error {
 	}
 	final := err != nil
 
-	plain, err := s.aead.Open(nil, chunkNonce(s.n, final), s.box[:n], nil)
+	plain, err := s.aead.Open(s.buf[:0], chunkNonce(s.n, final), s.box[:n], nil)
 	if err != nil {
 		return s.diagnose(s.box[:n], final)
 	}
@@ -219,6 +220,7 @@ func (s *streamReader) next() error {
 		return fmt.Errorf("empty final chunk: %w", ErrTampered)
 	}
 
+	s.buf = plain
 	s.plain = plain
 	s.n++
 	if final {

@@ -175,13 +175,14 @@ func newContradictionError(index, own, got uint64) error {
 
 // checkSnapshot verifies that a snapshot from the leader can be decoded and agrees with what this node
 // has committed. It runs before raft writes the snapshot to disk, because an unreadable snapshot there
-// would keep this node from starting again.
-func (n *Node) checkSnapshot(r *raft.InstallSnapshotRequest, snapshot []byte) error {
+// would keep this node from starting again. The argument r is the request in m. If the snapshot is
+// accepted, checkSnapshot sets m.decoded.
+func (n *Node) checkSnapshot(r *raft.InstallSnapshotRequest, m *Message) error {
 	if last := n.LastIndex(); r.LastLogIndex > last && r.LastLogIndex-last > maxIndexJump {
 		return cluster.Errorf(cluster.CodeConflict, "a snapshot up to entry %d, and this log ends at %d", r.LastLogIndex, last)
 	}
 
-	next, err := state.DecodeSnapshot(snapshot)
+	next, err := state.DecodeSnapshot(m.snapshot)
 	if err != nil {
 		return err
 	}
@@ -210,6 +211,8 @@ func (n *Node) checkSnapshot(r *raft.InstallSnapshotRequest, snapshot []byte) er
 			return fmt.Errorf("%w: it has another map %s than the voters signed", errContradicts, at)
 		}
 	}
+
+	m.decoded = next
 	return nil
 }
 

@@ -22,6 +22,11 @@ type fsm struct {
 	stopped atomic.Bool   // set once an entry or a snapshot could not be understood
 	fatal   func(error)
 
+	// The field received holds the message whose snapshot raft is installing, or nil.
+	received atomic.Pointer[Message]
+	// The field volume is the number of bytes in all snapshots and entries that have been applied.
+	volume atomic.Int64
+
 	mu      sync.Mutex
 	changed chan struct{} // closed and replaced whenever the state changes
 }
@@ -70,6 +75,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 	next, result := f.current.Load().Apply(cmd, l.Index, l.Term)
 	f.setState(next)
 	f.applied.Store(l.Index)
+	f.volume.Add(int64(len(l.Data)))
 	return result
 }
 
@@ -82,13 +88,15 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	return snapshot{f.current.Load()}, nil
 }
 
-// Restore implements raft.FSM.
+// Restore implements raft.FSM. It always reads the whole snapshot from r. It does not decode a snapshot
+// that equals f.received byte for byte, because checkSnapshot has just decoded these bytes.
 func (f *fsm) Restore(r io.ReadCloser) (err error) {
 	defer func() { err = errors.Join(err, r.Close()) }()
-	b, err := io.ReadAll(io.LimitReader(r, maxSnapshot+1))
+	b, s, err := f.readSnapshot(r)
 	if err != nil {
 		return fmt.Errorf("read snapshot: %w", err)
 	}
+	f.volume.Add(int64(len(b)))
 
 	if f.stopped.Load() {
 		// When a snapshot fails to restore, raft tries an older one. Refuse that, too, so that the node
@@ -96,7 +104,10 @@ func (f *fsm) Restore(r io.ReadCloser) (err error) {
 		return fmt.Errorf("restore snapshot: %w", errStopped)
 	}
 
-	s, err := state.DecodeSnapshot(b)
+	if s == nil {
+		defer releaseMemory(int64(len(b)))
+		s, err = state.DecodeSnapshot(b)
+	}
 	if newer.Is(err) {
 		f.stopped.Store(true)
 		f.fatal(fmt.Errorf("restore snapshot: %w", err))
@@ -109,15 +120,26 @@ func (f *fsm) Restore(r io.ReadCloser) (err error) {
 	return nil
 }
 
+// readSnapshot returns the content of r. If the content equals the snapshot in f.received, it also
+// returns the decoded state of that snapshot, and makes no copy of the content.
+func (f *fsm) readSnapshot(r io.Reader) ([]byte, *state.State, error) {
+	if m := f.received.Load(); m != nil {
+		other, err := compareContent(r, m.snapshot)
+		if err != nil || other == nil {
+			return m.snapshot, m.decoded, err
+		}
+		r = other
+	}
+
+	b, err := readStoredSnapshot(r)
+	return b, nil, err
+}
+
 type snapshot struct{ s *state.State }
 
 // Persist implements raft.FSMSnapshot.
 func (s snapshot) Persist(sink raft.SnapshotSink) error {
-	b, err := state.EncodeSnapshot(s.s)
-	if err == nil {
-		_, err = sink.Write(b)
-	}
-	if err != nil {
+	if err := state.WriteSnapshot(sink, s.s); err != nil {
 		return errors.Join(fmt.Errorf("write snapshot: %w", err), sink.Cancel())
 	}
 	return sink.Close()

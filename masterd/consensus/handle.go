@@ -11,8 +11,14 @@ import (
 // Handle checks a message from another server, passes it to raft if it is acceptable, and returns the
 // encoded response.
 func (n *Node) Handle(ctx context.Context, m *Message) ([]byte, error) {
+	defer releaseMemory(int64(len(m.snapshot)))
 	if err := n.admitMessage(ctx, m); err != nil {
 		return nil, err
+	}
+
+	if m.decoded != nil {
+		n.fsm.received.Store(m)
+		defer n.fsm.received.CompareAndSwap(m, nil)
 	}
 
 	if m.from == n.Leader() {
@@ -76,7 +82,7 @@ func (n *Node) checkMessage(ctx context.Context, m *Message) error {
 		if err := n.checkLeaderSupport(ctx, Office{c.Term, m.from}); err != nil || c.Term < n.Term() {
 			return err
 		}
-		return n.distrustIfContradicting(m.from, n.checkSnapshot(c, m.snapshot))
+		return n.distrustIfContradicting(m.from, n.checkSnapshot(c, m))
 	case *raft.RequestVoteRequest:
 		return n.checkVoteRequest(ctx, ballot{m.from, c.Term, c.LeadershipTransfer, true})
 	case *raft.RequestPreVoteRequest:

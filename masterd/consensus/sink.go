@@ -92,6 +92,7 @@ func (k *sink) Close() error {
 		return fmt.Errorf("write snapshot %s: %w", k.meta.ID, errors.Join(err, k.Cancel()))
 	}
 	k.done = true
+	defer releaseMemory(k.meta.Size)
 
 	if err := atomicfile.SyncDir(k.store.dir); err != nil {
 		return fmt.Errorf("write snapshot %s: %w", k.meta.ID, err)

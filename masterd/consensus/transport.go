@@ -61,6 +61,9 @@ type Hooks struct {
 	// Rules is nil, these restrictions are off. The other checks of raft's messages still apply.
 	Rules func() Rules
 
+	// Level returns the cluster's feature level, which decides the form in which snapshots are sent.
+	Level func() int
+
 	// Voters and Master return the voters and the master that the signed map lists.
 	Voters func() []raft.ServerID
 	Master func() raft.ServerID
@@ -326,13 +329,17 @@ func (t *Transport) callPeer(to raft.ServerID, message string, limit time.Durati
 }
 
 func (t *Transport) callPeerUntil(ctx context.Context, to raft.ServerID, message string, w wire, resp any) error {
-	if t.ctx.Err() != nil {
-		return errClosed
-	}
-
 	body, err := json.Marshal(w)
 	if err != nil {
 		return fmt.Errorf("encode %s: %w", message, err)
+	}
+	return t.sendBody(ctx, to, message, body, resp)
+}
+
+// sendBody sends an encoded message, and decodes the answer into resp.
+func (t *Transport) sendBody(ctx context.Context, to raft.ServerID, message string, body []byte, resp any) error {
+	if t.ctx.Err() != nil {
+		return errClosed
 	}
 
 	answer, err := t.sender.Send(ctx, to, message, body)

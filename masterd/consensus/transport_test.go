@@ -43,6 +43,7 @@ func messages(t testing.TB, from raft.ServerID) map[string][]byte {
 			{Index: 4, Term: 3, Type: raft.LogNoop},
 			{Index: 5, Term: 3, Type: raft.LogBarrier},
 		}}, nil),
+		MessageRawSnapshot:     encodeRaw(t, from, 3, "abc"),
 		MessageRequestVote:     encodeMessage(t, &raft.RequestVoteRequest{RPCHeader: head(from), Term: 3}, nil),
 		MessageRequestPreVote:  encodeMessage(t, &raft.RequestPreVoteRequest{RPCHeader: head(from), Term: 3}, nil),
 		MessageTimeoutNow:      encodeMessage(t, &raft.TimeoutNowRequest{RPCHeader: head(from)}, nil),
@@ -56,6 +57,9 @@ func handle(ctx context.Context, to interface {
 }, from raft.ServerID, name string, body []byte,
 ) ([]byte, error) {
 	m, err := Decode(from, name, body)
+	if name == MessageRawSnapshot {
+		m, err = ReadRawSnapshot(from, bytes.NewReader(body))
+	}
 	if err != nil {
 		return nil, err
 	}

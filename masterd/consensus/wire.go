@@ -9,15 +9,20 @@ import (
 	"github.com/hashicorp/raft"
 
 	"rolekey/cluster"
+	"rolekey/masterd/state"
 )
 
 // Names of the raft messages. The name is the last element of a message's RPC path.
 const (
-	MessageAppendEntries   = "append-entries"
-	MessageRequestVote     = "request-vote"
-	MessageRequestPreVote  = "request-pre-vote"
+	MessageAppendEntries  = "append-entries"
+	MessageRequestVote    = "request-vote"
+	MessageRequestPreVote = "request-pre-vote"
+	MessageRawSnapshot    = "raw-snapshot"
+	MessageTimeoutNow     = "timeout-now"
+
+	// MessageInstallSnapshot carries a snapshot as base64, in the field wire.Snapshot, for release 0.9.0.
+	// Delete the message and the field once cluster.MinFeatureLevel is levelRawSnapshots.
 	MessageInstallSnapshot = "install-snapshot"
-	MessageTimeoutNow      = "timeout-now"
 )
 
 // wire is the JSON body of a raft message. Proof is unused; it is reserved for signed votes with which
@@ -46,9 +51,11 @@ type Message struct {
 	name     string
 	cmd      raft.WithRPCHeader
 	snapshot []byte
+	decoded  *state.State // the state in snapshot; set once checkSnapshot has accepted it
 }
 
-// Decode decodes the body of the named raft message. The parameter from is the authenticated
+// Decode decodes the body of the named raft message, which must not be MessageRawSnapshot.
+// The parameter from is the authenticated
 // sender. Decode returns an error if the message's header claims a different sender, because raft
 // trusts that header.
 func Decode(from raft.ServerID, name string, body []byte) (*Message, error) {
@@ -56,7 +63,11 @@ func Decode(from raft.ServerID, name string, body []byte) (*Message, error) {
 	if err != nil {
 		return nil, err
 	}
+	return newMessage(from, name, cmd, snapshot)
+}
 
+// newMessage returns an error unless the header of cmd names the authenticated sender from.
+func newMessage(from raft.ServerID, name string, cmd raft.WithRPCHeader, snapshot []byte) (*Message, error) {
 	// Raft identifies the sender of a vote request by its address, which in Rolekey equals its ID.
 	header := cmd.GetRPCHeader()
 	for _, id := range [][]byte{header.ID, header.Addr} {
@@ -65,7 +76,7 @@ func Decode(from raft.ServerID, name string, body []byte) (*Message, error) {
 		}
 	}
 
-	return &Message{from, name, cmd, snapshot}, nil
+	return &Message{from: from, name: name, cmd: cmd, snapshot: snapshot}, nil
 }
 
 // Position returns a term and a log index that, according to m, the sender has reached. The index
@@ -82,7 +93,8 @@ func (m *Message) Position() (term, index uint64, ok bool) {
 	return 0, 0, false
 }
 
-// decodeMessage decodes a message. It refuses messages that would make raft panic.
+// decodeMessage decodes a JSON message, or the JSON part of a MessageRawSnapshot.
+// It refuses messages that would make raft panic.
 func decodeMessage(message string, body []byte) (cmd raft.WithRPCHeader, snapshot []byte, err error) {
 	switch message {
 	case MessageAppendEntries:
@@ -91,7 +103,7 @@ func decodeMessage(message string, body []byte) (cmd raft.WithRPCHeader, snapsho
 		cmd = new(raft.RequestVoteRequest)
 	case MessageRequestPreVote:
 		cmd = new(raft.RequestPreVoteRequest)
-	case MessageInstallSnapshot:
+	case MessageInstallSnapshot, MessageRawSnapshot:
 		cmd = new(raft.InstallSnapshotRequest)
 	case MessageTimeoutNow:
 		cmd = new(raft.TimeoutNowRequest)

@@ -30,7 +30,7 @@ func (p *Peers) Send(ctx context.Context, to raft.ServerID, message string, body
 	}
 
 	client := p.Lane
-	if message == consensus.MessageInstallSnapshot {
+	if message == consensus.MessageRawSnapshot || message == consensus.MessageInstallSnapshot {
 		client = p.Client // a snapshot is large, and would delay the heartbeats on p.Lane
 	}
 
@@ -63,6 +63,10 @@ func (p *Peers) ServeRaft(ctx context.Context, q *rpc.Request) (any, error) {
 // readMessage reads and decodes a raft message of the type name. The size limit depends on the type,
 // since only snapshots need to be large.
 func readMessage(from raft.ServerID, name string, body io.Reader) (*consensus.Message, error) {
+	if name == consensus.MessageRawSnapshot {
+		return consensus.ReadRawSnapshot(from, body)
+	}
+
 	limit := consensus.MaxBody(name)
 	b, err := io.ReadAll(io.LimitReader(body, limit+1))
 	if err != nil {
@@ -84,6 +88,7 @@ func (p *Peers) Hooks() consensus.Hooks {
 		Contradicted: p.contradicted,
 		Map:          p.signedHead,
 		Rules:        p.rules,
+		Level:        p.readLevel,
 		Voters:       p.voters,
 		Master:       p.master,
 		Late:         p.explainLate,
@@ -128,6 +133,14 @@ func (p *Peers) confirmed(id raft.ServerID, term, index uint64) {
 func (p *Peers) rules() consensus.Rules {
 	by := p.Keeper.View().Map.FailoverBy
 	return consensus.Rules{Majority: by != "", Master: by == cluster.FailoverByMaster}
+}
+
+// readLevel returns the feature level of the replicated state, or 0 while raft starts.
+func (p *Peers) readLevel() int {
+	if n := p.raft.Load(); n != nil {
+		return n.State().FeatureLevel
+	}
+	return 0
 }
 
 // voters returns the raft server IDs of the voters in the current map.

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -64,9 +65,18 @@ func (s *State) Format(f fmt.State, _ rune) {
 	_, _ = fmt.Fprintf(f, "state of %s at map %s (%d nodes, %d jobs)", s.Cluster.Name, s.Head().Version, len(s.Nodes), len(s.Jobs))
 }
 
-// EncodeSnapshot returns the state with its secrets. The caller must seal the result.
-// Equal states have equal encodings.
+// EncodeSnapshot returns what WriteSnapshot writes.
 func EncodeSnapshot(s *State) ([]byte, error) {
+	var b bytes.Buffer
+	if err := WriteSnapshot(&b, s); err != nil {
+		return nil, err
+	}
+	return b.Bytes(), nil
+}
+
+// WriteSnapshot writes the state with its secrets to out. The caller must seal the result, or discard
+// it after an error. Equal states have equal encodings.
+func WriteSnapshot(out io.Writer, s *State) error {
 	w := snapshotWire{Format: Format}
 	if s.Founded() {
 		w = snapshotWire{
@@ -74,14 +84,25 @@ func EncodeSnapshot(s *State) ([]byte, error) {
 			revealShared(s.Shared), s.RAPI.reveal(), s.revealRenewal(), s.Grants.reveal(), s.revealSalts(),
 		}
 	}
-	b, err := marshal(w)
+
+	size := 0
+	write := func(piece []byte) error {
+		size += len(piece)
+		if size > MaxSnapshot {
+			return cluster.Errorf(cluster.CodeTooLarge, "over the limit of %d bytes", MaxSnapshot)
+		}
+		_, err := out.Write(piece)
+		return err
+	}
+
+	err := write([]byte{s.snapshotFormat()})
+	if err == nil {
+		err = w.encodePieces(write)
+	}
 	if err != nil {
-		return nil, fmt.Errorf("encode snapshot: %w", err)
+		return fmt.Errorf("encode snapshot: %w", err)
 	}
-	if len(b)+1 > MaxSnapshot {
-		return nil, cluster.Errorf(cluster.CodeTooLarge, "encode snapshot: %d bytes, the limit is %d", len(b)+1, MaxSnapshot)
-	}
-	return append([]byte{s.snapshotFormat()}, b...), nil
+	return nil
 }
 
 // decodeSnapshotWire decodes the snapshot b, without checking the state's consistency. It returns an
@@ -91,7 +112,7 @@ func decodeSnapshotWire(b []byte) (w snapshotWire, err error) {
 		return w, newer.Errorf("format %d", b[0])
 	}
 
-	if err := unmarshal(b[1:], &w); err != nil {
+	if err := w.decodeCanonical(b[1:]); err != nil {
 		var head struct {
 			// Read just the feature level, to tell a newer snapshot from a corrupt one: a higher level
 			// may add fields without changing the format byte.
