@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"runtime"
+	"runtime/metrics"
 	"time"
 
 	"rolekey/cluster"
@@ -26,12 +27,14 @@ var (
 		`When a certificate in use expires. The label says which one: "server" or "identity" on noded, "candidate" or "ca" on masterd.`,
 		"kind")
 	goroutines = Gauge("rolekey_goroutines", "Number of goroutines in the daemon, which should stay about constant.")
-	auditLost  = Counter("rolekey_audit_lines_lost_total", "Lines of the audit log that could not be written.")
+	liveHeap   = Gauge("rolekey_live_heap_bytes",
+		"Heap memory that the last garbage collection found in use; 0 before the first one. Unlike resident memory, it excludes garbage and the program's file.")
+	auditLost = Counter("rolekey_audit_lines_lost_total", "Lines of the audit log that could not be written.")
 )
 
 var (
 	publicDescs = []Desc{mapEpoch, mapVersion, mapFresh}
-	commonDescs = []Desc{buildInfo, features, mapAge, mapForks, refusals, certificate, goroutines, auditLost}
+	commonDescs = []Desc{buildInfo, features, mapAge, mapForks, refusals, certificate, goroutines, liveHeap, auditLost}
 )
 
 // Common holds the values of the metrics that both noded and masterd export. Version, Fresh and Age
@@ -58,6 +61,7 @@ func (c *Common) local(add Add) {
 	add(buildInfo, 1, buildinfo.Version())
 	add(features, cluster.FeatureLevel)
 	add(goroutines, float64(runtime.NumGoroutine()))
+	add(liveHeap, float64(readLiveHeap()))
 	add(auditLost, float64(c.AuditLost))
 
 	for reason, n := range c.Refusals {
@@ -71,4 +75,11 @@ func (c *Common) local(add Add) {
 	if !c.Version.IsZero() {
 		add(mapAge, c.Age.Seconds())
 	}
+}
+
+// readLiveHeap returns the bytes that the last garbage collection found in use. It starts no collection.
+func readLiveHeap() uint64 {
+	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	metrics.Read(samples)
+	return samples[0].Value.Uint64()
 }

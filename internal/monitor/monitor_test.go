@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -232,5 +233,19 @@ func TestParseAddr(t *testing.T) {
 		if got, err := ParseAddr(&bad, nil, NodedPort); err == nil {
 			t.Errorf("%q was read as %s", bad, got)
 		}
+	}
+}
+
+// The live heap counts memory that is in use, and stops counting it after the next collection.
+func TestLiveHeap(t *testing.T) {
+	const size = 64 << 20
+	held := make([]byte, size)
+	runtime.GC()
+	with := readLiveHeap()
+	runtime.KeepAlive(held)
+
+	runtime.GC()
+	if without := readLiveHeap(); with < size || without >= size {
+		t.Errorf("%d bytes with a buffer of %d bytes, and %d without it", with, size, without)
 	}
 }

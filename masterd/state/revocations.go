@@ -14,7 +14,7 @@ import (
 // oldest record is dropped instead.
 const (
 	maxPersonKeys    = 50000
-	maxNodeKeys      = 4096
+	MaxNodeKeys      = 4096
 	maxRecipients    = 4096
 	maxMachines      = 1024
 	maxDisks         = MaxNodes

@@ -14,11 +14,11 @@ import (
 func TestRenewalsDisplaceNoPerson(t *testing.T) {
 	r := Revocations{Keys: []RevokedKey{{Holder: describePerson("bob"), Credential: remaining.SSHKey, Fingerprint: "bob"}}}
 	var renewed []RevokedKey
-	for i := range maxNodeKeys + 10 {
+	for i := range MaxNodeKeys + 10 {
 		renewed = append(renewed, RevokedKey{Holder: describeNode("node1"), Credential: remaining.SSHKey, Fingerprint: fmt.Sprint(i), Renewed: true})
 	}
 	r.replaceKeys(nil, renewed)
-	if len(r.Keys) != maxNodeKeys+1 || r.Keys[0].Fingerprint != "bob" || r.Keys[1].Fingerprint != "10" || r.Forgotten != 0 {
+	if len(r.Keys) != MaxNodeKeys+1 || r.Keys[0].Fingerprint != "bob" || r.Keys[1].Fingerprint != "10" || r.Forgotten != 0 {
 		t.Errorf("%d keys, beginning with %+v; %d forgotten", len(r.Keys), r.Keys[:2], r.Forgotten)
 	}
 }

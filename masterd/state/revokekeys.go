@@ -186,7 +186,7 @@ func (r *Revocations) replaceKeys(given map[string]bool, changed []RevokedKey) {
 // separate limits, so that renewals of node keys never displace a person's record.
 func (r *Revocations) limitKeys() {
 	isPerson := func(k RevokedKey) bool { return k.Holder.Kind == remaining.Person }
-	surplus := map[bool]int{true: -maxPersonKeys, false: -maxNodeKeys}
+	surplus := map[bool]int{true: -maxPersonKeys, false: -MaxNodeKeys}
 	for _, k := range r.Keys {
 		surplus[isPerson(k)]++
 	}

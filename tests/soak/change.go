@@ -17,6 +17,13 @@ const patience = 30 * time.Second
 // pace is the time from one role change to the next.
 const pace = time.Second
 
+// keysPerDemotion is the number of revoked keys that a demotion records: an SSH key and a certificate.
+const keysPerDemotion = 2
+
+// warmUpChanges is the number of role changes that fill the history. Each change is a job, and every
+// second change is a demotion.
+const warmUpChanges = max(state.MaxEndedJobs, 2*state.MaxNodeKeys/keysPerDemotion)
+
 // changer promotes and demotes the nodes that are no candidates, one after the other.
 type changer struct {
 	rapi *kit.RAPI
@@ -53,11 +60,10 @@ func newChanger(ctx context.Context, c *kit.Cluster) (*changer, error) {
 	return ch, nil
 }
 
-// fillHistory changes roles without a pause, as often as the cluster remembers jobs. Later jobs replace
-// these, so the history grows no more. Smaller jobs would not do: the history would grow until role
-// changes had replaced them all.
+// fillHistory changes roles without a pause, until the lists of ended jobs and of revoked node keys are
+// full. Later changes replace their oldest records, so the state grows no more.
 func (ch *changer) fillHistory(ctx context.Context) error {
-	for range state.MaxEndedJobs {
+	for range warmUpChanges {
 		if err := ch.changeRole(ctx); err != nil {
 			return err
 		}

@@ -4,23 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 )
 
 // least is the number of samples that a verdict needs.
 const least = 8
 
-// masterd's resident memory rises and falls for minutes at a time, as snapshots are written and loaded.
-// Its median over a few minutes therefore varies by a tenth without any leak. In a run that is shorter
-// than fullRun, it may grow by shortRunShare instead of its usual share.
-const (
-	fullRun       = time.Hour
-	shortRunShare = 0.20
-)
-
 // judge compares the last quarter of the time with the one before it, and returns what grew
 // more than noise does. Medians ignore single peaks.
-func judge(all []sample, duration time.Duration) error {
+func judge(all []sample) error {
 	if len(all) < least {
 		return fmt.Errorf("%d samples are too few for a verdict", len(all))
 	}
@@ -28,17 +19,13 @@ func judge(all []sample, duration time.Duration) error {
 	third, last := all[len(all)-2*quarter:len(all)-quarter], all[len(all)-quarter:]
 	var errs []error
 	for i, f := range figures {
-		if i == masterdMemory && duration < fullRun {
-			f.share = shortRunShare
-		}
-
 		before, after := median(third, i), median(last, i)
 		verdict := "bounded"
 		if after > before*(1+f.share)+f.slack {
 			verdict = "GROWS"
 			errs = append(errs, fmt.Errorf("%s: %.1f, then %.1f", f.name, before, after))
 		}
-		fmt.Printf("%-16s%10.1f%10.1f  %s (allowed: %.0f %% and %.0f)\n", f.name, before, after, verdict, 100*f.share, f.slack)
+		fmt.Printf("%-17s%10.1f%10.1f  %s (allowed: %.0f %% and %.0f)\n", f.name, before, after, verdict, 100*f.share, f.slack)
 	}
 	return errors.Join(errs...)
 }

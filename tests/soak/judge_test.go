@@ -1,9 +1,6 @@
 package main
 
-import (
-	"testing"
-	"time"
-)
+import "testing"
 
 // A figure that stays the same, or that grew only in the first half, is bounded. One that
 // grows steadily is not.
@@ -24,37 +21,30 @@ func TestJudge(t *testing.T) {
 			s[goroutines] = c.at(i)
 			all = append(all, s)
 		}
-		if err := judge(all, fullRun); (err == nil) != c.good {
+		if err := judge(all); (err == nil) != c.good {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if judge(make([]sample, least-1), fullRun) == nil {
+	if judge(make([]sample, least-1)) == nil {
 		t.Error("too few samples are enough")
 	}
 }
 
-// Only masterd's memory gets a wider margin, and only in a short run.
-func TestJudgeShortRun(t *testing.T) {
-	for _, c := range []struct {
-		figure   int
-		growth   float64
-		duration time.Duration
-		good     bool
-	}{
-		{masterdMemory, 1.1, 10 * time.Minute, true},
-		{masterdMemory, 1.3, 10 * time.Minute, false},
-		{masterdMemory, 1.1, fullRun, false},
-		{nodedMemory, 1.1, 10 * time.Minute, false},
-	} {
-		all := make([]sample, 40)
-		for i := range all {
-			all[i][c.figure] = 500
-			if i >= 30 {
-				all[i][c.figure] *= c.growth
+// The live heap of each daemon may grow by 5 % and 4 MiB.
+func TestJudgeHeap(t *testing.T) {
+	for _, figure := range []int{nodedHeap, masterdHeap} {
+		for after, good := range map[float64]bool{108: true, 110: false} {
+			all := make([]sample, 40)
+			for i := range all {
+				all[i][figure] = 100
+				if i >= 30 {
+					all[i][figure] = after
+				}
 			}
-		}
-		if err := judge(all, c.duration); (err == nil) != c.good {
-			t.Errorf("%s grew %v times in %v: got %v", figures[c.figure].name, c.growth, c.duration, err)
+
+			if err := judge(all); (err == nil) != good {
+				t.Errorf("%s grew from 100 to %v: got %v", figures[figure].name, after, err)
+			}
 		}
 	}
 }

@@ -72,7 +72,7 @@ func soak(ctx context.Context, dir string, long time.Duration) error {
 		return err
 	}
 	defer ch.rapi.Close()
-	fmt.Println("Filling the history of jobs first. That takes a few minutes.")
+	fmt.Printf("Filling the history with %d role changes first. That takes ten minutes or more.\n", warmUpChanges)
 	if err := ch.fillHistory(ctx); err != nil {
 		return err
 	}
@@ -97,5 +97,5 @@ func soak(ctx context.Context, dir string, long time.Duration) error {
 			fmt.Println(s.line(now))
 		}
 	}
-	return judge(all, long)
+	return judge(all)
 }

@@ -28,10 +28,11 @@ type figure struct {
 }
 
 // The figures are sums of all nodes, except the numbers of maps and snapshots, which are the largest
-// number on one node.
+// number on one node. Memory is judged by the live heap, because resident memory also counts garbage and
+// the program's file.
 const (
-	nodedMemory = iota
-	masterdMemory
+	nodedHeap = iota
+	masterdHeap
 	goroutines
 	files
 	disk
@@ -43,16 +44,18 @@ const (
 )
 
 var figures = [count]figure{
-	nodedMemory:   {"noded MiB", 0.05, 4},
-	masterdMemory: {"masterd MiB", 0.05, 4},
-	goroutines:    {"goroutines", 0.02, 10},
-	files:         {"open files", 0.02, 10},
-	disk:          {"disk MiB", 0.05, 1},
-	logs:          {"log KiB/change", 0.10, 1},
-	authorities:   {"authorities", 0, 0},
-	recent:        {"recent maps", 0, 1},
-	snapshots:     {"snapshots", 0, 1},
+	nodedHeap:   {"noded heap MiB", 0.05, 4},
+	masterdHeap: {"masterd heap MiB", 0.05, 4},
+	goroutines:  {"goroutines", 0.02, 10},
+	files:       {"open files", 0.02, 10},
+	disk:        {"disk MiB", 0.05, 1},
+	logs:        {"log KiB/change", 0.10, 1},
+	authorities: {"authorities", 0, 0},
+	recent:      {"recent maps", 0, 1},
+	snapshots:   {"snapshots", 0, 1},
 }
+
+const liveHeapMetric = "rolekey_live_heap_bytes"
 
 // sample holds all figures at one moment.
 type sample [count]float64
@@ -69,10 +72,10 @@ func take(ctx context.Context, c *kit.Cluster, changes int) (s sample, err error
 	var written float64
 	for _, n := range nodes {
 		for _, d := range []struct {
-			port   uint16
-			memory int
-		}{{monitor.NodedPort, nodedMemory}, {monitor.MasterdPort, masterdMemory}} {
-			if err := s.daemon(ctx, n, d.port, d.memory); err != nil {
+			port uint16
+			heap int
+		}{{monitor.NodedPort, nodedHeap}, {monitor.MasterdPort, masterdHeap}} {
+			if err := s.daemon(ctx, n, d.port, d.heap); err != nil {
 				return s, fmt.Errorf("%s: %w", n.Name, err)
 			}
 		}
@@ -92,7 +95,7 @@ func take(ctx context.Context, c *kit.Cluster, changes int) (s sample, err error
 }
 
 // daemon adds what a daemon says about itself.
-func (s *sample) daemon(ctx context.Context, n lab.Node, port uint16, memory int) error {
+func (s *sample) daemon(ctx context.Context, n lab.Node, port uint16, heap int) error {
 	addr, err := netip.ParseAddr(n.Address)
 	if err != nil {
 		return err
@@ -101,7 +104,7 @@ func (s *sample) daemon(ctx context.Context, n lab.Node, port uint16, memory int
 	if err != nil {
 		return err
 	}
-	s[memory] += m["process_resident_memory_bytes"] / (1 << 20)
+	s[heap] += m[liveHeapMetric] / (1 << 20)
 	s[goroutines] += m["rolekey_goroutines"]
 	s[files] += m["process_open_fds"]
 	return nil
@@ -129,7 +132,7 @@ func metrics(ctx context.Context, at netip.AddrPort) (map[string]float64, error)
 			}
 		}
 	}
-	if _, ok := out["rolekey_goroutines"]; !ok {
+	if _, ok := out[liveHeapMetric]; !ok {
 		return nil, errors.Join(fmt.Errorf("%s tells no metrics", at), lines.Err())
 	}
 	return out, nil
@@ -179,7 +182,7 @@ func chain(at paths.Layout) (authorities, recent float64) {
 func header() string {
 	line := "minutes"
 	for _, f := range figures {
-		line += fmt.Sprintf("%16s", f.name)
+		line += fmt.Sprintf("%17s", f.name)
 	}
 	return line
 }
@@ -187,7 +190,7 @@ func header() string {
 func (s sample) line(at time.Duration) string {
 	line := fmt.Sprintf("%7.1f", at.Minutes())
 	for _, v := range s {
-		line += fmt.Sprintf("%16.1f", v)
+		line += fmt.Sprintf("%17.1f", v)
 	}
 	return line
 }
