@@ -23,6 +23,28 @@ func TestRenewalsDisplaceNoPerson(t *testing.T) {
 	}
 }
 
+// A change of a full list allocates one copy, and leaves the earlier state's list as it was.
+func TestFullListIsCopiedOnce(t *testing.T) {
+	makeKey := func(i int) RevokedKey { return RevokedKey{Holder: describeNode("node1"), Fingerprint: fmt.Sprint(i)} }
+	var full []RevokedKey
+	for i := range MaxNodeKeys {
+		full = append(full, makeKey(i))
+	}
+	added := []RevokedKey{makeKey(MaxNodeKeys)}
+
+	var r Revocations
+	allocations := testing.AllocsPerRun(10, func() {
+		r = Revocations{Keys: full}
+		r.replaceKeys(nil, added)
+	})
+	if allocations > 2 {
+		t.Errorf("%v allocations, want at most 2", allocations)
+	}
+	if len(r.Keys) != MaxNodeKeys || r.Keys[0].Fingerprint != "1" || full[0].Fingerprint != "0" {
+		t.Errorf("%d keys, beginning with %q; the earlier list begins with %q", len(r.Keys), r.Keys[0].Fingerprint, full[0].Fingerprint)
+	}
+}
+
 func TestForgottenPeopleAreCounted(t *testing.T) {
 	var r Revocations
 	keys := make([]RevokedKey, maxPersonKeys+2)

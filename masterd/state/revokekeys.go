@@ -170,39 +170,42 @@ func (r *Revocations) replaceKeys(given map[string]bool, changed []RevokedKey) {
 	for i := range changed {
 		index[changed[i].Fingerprint] = &changed[i]
 	}
-	kept := selectRecords(r.Keys, func(old RevokedKey) bool {
-		k := index[old.Fingerprint]
-		if k != nil {
-			k.Expires = times.PickLaterExpiry(k.Expires, old.Expires)
-		}
-		return k == nil && !given[old.Fingerprint]
-	})
 
-	r.Keys = append(kept, changed...)
-	r.limitKeys()
+	// A full list takes more than a megabyte, so it is copied only once.
+	keys := make([]RevokedKey, 0, len(r.Keys)+len(changed))
+	for _, old := range r.Keys {
+		if k := index[old.Fingerprint]; k != nil {
+			k.Expires = times.PickLaterExpiry(k.Expires, old.Expires)
+		} else if !given[old.Fingerprint] {
+			keys = append(keys, old)
+		}
+	}
+
+	r.Keys = notEmpty(r.limitKeys(append(keys, changed...)))
 }
 
-// limitKeys drops the oldest records in r.Keys beyond the limits. The keys of nodes and of people have
-// separate limits, so that renewals of node keys never displace a person's record.
-func (r *Revocations) limitKeys() {
+// limitKeys removes the oldest records beyond the limits from keys, in place, and returns the rest. The
+// keys of nodes and of people have separate limits, so that renewals of node keys never displace a
+// person's record. Removed records that could still matter are counted in r.Forgotten.
+func (r *Revocations) limitKeys(keys []RevokedKey) []RevokedKey {
 	isPerson := func(k RevokedKey) bool { return k.Holder.Kind == remaining.Person }
 	surplus := map[bool]int{true: -maxPersonKeys, false: -MaxNodeKeys}
-	for _, k := range r.Keys {
+	for _, k := range keys {
 		surplus[isPerson(k)]++
 	}
 	if surplus[true] <= 0 && surplus[false] <= 0 {
-		return
+		return keys
 	}
 
-	r.Keys = selectRecords(r.Keys, func(k RevokedKey) bool {
+	return slices.DeleteFunc(keys, func(k RevokedKey) bool {
 		surplus[isPerson(k)]--
 		if surplus[isPerson(k)] < 0 {
-			return true
+			return false
 		}
 
 		if isPerson(k) || (!k.Renewed && !r.isClearedEverywhere(&k)) {
 			r.Forgotten++
 		}
-		return false
+		return true
 	})
 }

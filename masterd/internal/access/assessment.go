@@ -61,9 +61,12 @@ type position struct {
 }
 
 func newAssessment(in Input) *assessment {
+	records := len(in.Revocations.Keys) + len(in.Revocations.Partial)
 	a := &assessment{
 		Input:         in,
-		byFingerprint: map[string]*state.RevokedKey{},
+		keys:          make([]*state.RevokedKey, 0, records),
+		versions:      make([]cluster.Version, 0, records),
+		byFingerprint: make(map[string]*state.RevokedKey, len(in.Revocations.Keys)),
 		partial:       map[string][]*state.RevokedKey{},
 		places:        in.Revocations.Nodes.IndexPlaces(),
 		stored:        map[cluster.NodeID]state.Clearance{},

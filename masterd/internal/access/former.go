@@ -104,17 +104,20 @@ func (a *assessment) addUnrecordedKeys() {
 		return
 	}
 
-	isRecorded := map[cluster.Version]bool{}
-	listed := a.listCandidateKeys()
+	isUnrecorded := map[cluster.Version]bool{}
+	for _, certificate := range lost {
+		isUnrecorded[certificate.Version] = true
+	}
 	for _, k := range a.keys {
 		isLostWithRole := k.Credential == remaining.SSHKey && k.Holder.Kind == remaining.Node && !k.Renewed
 		if isLostWithRole {
-			isRecorded[k.Version] = true
+			delete(isUnrecorded, k.Version)
 		}
 	}
 
+	listed := a.listCandidateKeys()
 	for _, certificate := range lost {
-		if isRecorded[certificate.Version] {
+		if !isUnrecorded[certificate.Version] {
 			continue
 		}
 		for _, key := range a.describeFormerCandidate(certificate).keys {
