@@ -72,11 +72,10 @@ func (d *Daemon) GrantsReport(ctx context.Context, node cluster.NodeID) (rpc.Gra
 	}
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	report, err := calls{m}.GrantsSettle(ctx, node, rpc.GrantsSettleRequest{Check: m.node.State().GrantsOf(node).HasCheck()})
-	if l, notMaster := d.findLeader(); err == nil && notMaster == nil {
-		l.NoteServices(node, &report)
+	if l, err := d.findLeader(); err == nil {
+		return l.ReportServices(ctx, node)
 	}
-	return report, err
+	return calls{m}.GrantsSettle(ctx, node, rpc.GrantsSettleRequest{Check: m.node.State().GrantsOf(node).HasCheck()})
 }
 
 // RefreshRotations implements rapi.Backend.

@@ -120,6 +120,7 @@ func New(cfg Config) *Leader {
 	l.rotator = rotator.New(worker{cfg.Nodes, l})
 	l.rotator.IsReachable = l.isReachable
 	l.rotator.OnReport = l.followServices
+	l.rotator.FindInstance = l.findInstance
 	l.work = engine.New(worker{cfg.Nodes, l}, jobtable.Table, cfg.Log.Named("jobs")).Run
 	return l
 }

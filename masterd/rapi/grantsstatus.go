@@ -13,6 +13,7 @@ import (
 	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/task"
+	"rolekey/masterd/internal/callerror"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/internal/ops/directops"
 	"rolekey/masterd/internal/restarts"
@@ -75,6 +76,8 @@ func askGrants(ctx context.Context, from Backend, s *state.State, n *state.Node,
 		out.Error = strings.TrimPrefix(err.Error(), out.Node+": ")
 		var dial *net.OpError
 		switch {
+		case errors.Is(err, callerror.ErrSlow):
+			out.Error = health.SlowText
 		case errors.As(err, &dial):
 			// Report only the cause, without the node's addresses that the full error lists.
 			out.Error = "it does not answer: " + dial.Err.Error()

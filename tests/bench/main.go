@@ -68,6 +68,7 @@ var alone = []struct {
 	{"growth", growth},
 	{"release", compareWithRelease(comparedNodes)},
 	{"hundred", compareWithRelease(100)},
+	{"tags", measureTags},
 	{"busy", measureBusy},
 	{"history", compareFullHistory},
 	{"election", compareFailover},
@@ -98,6 +99,7 @@ var usualRounds = map[string]int{
 	"reach":     6,
 	"release":   9,
 	"sessions":  3,
+	"tags":      5,
 	"thousand":  6,
 }
 

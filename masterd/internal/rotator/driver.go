@@ -42,6 +42,10 @@ type Driver struct {
 	// before the Driver is first used.
 	OnReport func(node cluster.NodeID, r *rpc.GrantsReport)
 
+	// FindInstance returns the ID of the noded process on node, and whether the master is still in
+	// contact with that process. The function may be replaced before the Driver is first used.
+	FindInstance func(node cluster.NodeID) (instance cluster.UUID, isConnected bool)
+
 	c        Cluster
 	stepLock chan struct{} // a lock that is held from planning a step until it is committed
 
@@ -52,6 +56,8 @@ type Driver struct {
 	delays   delays
 	phases   map[string]phaseRecord // the current rotation phase of each CA, keyed by CA name
 	observed map[cluster.NodeID]observation
+
+	confirmations map[cluster.NodeID]confirmedState // also guarded by mu
 }
 
 var _ rotation.Lister = (*Driver)(nil)
@@ -65,6 +71,9 @@ func New(c Cluster) *Driver {
 		stepLock:    make(chan struct{}, 1),
 		answers:     map[cluster.NodeID]rotation.Answer{},
 		observed:    map[cluster.NodeID]observation{},
+
+		FindInstance:  func(cluster.NodeID) (cluster.UUID, bool) { return cluster.UUID{}, true },
+		confirmations: map[cluster.NodeID]confirmedState{},
 	}
 }
 

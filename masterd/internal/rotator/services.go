@@ -132,6 +132,10 @@ func (d *Driver) NoteServices(id cluster.NodeID, r *rpc.GrantsReport) {
 		return
 	}
 
+	if !isSettled(s, n, r) {
+		d.WithdrawConfirmation(id)
+	}
+
 	next := old.judgeServices(s, n, r)
 	next.reported = filesVersion{r.List, r.Trust}
 
@@ -151,6 +155,8 @@ func (d *Driver) NoteServices(id cluster.NodeID, r *rpc.GrantsReport) {
 // otherwise reachable, this is recorded as a fault, and the failures from its last answer are kept. A
 // completely unreachable node gets no fault, because its health status already shows the problem.
 func (d *Driver) noteSilence(id cluster.NodeID, err error) {
+	d.WithdrawConfirmation(id)
+
 	s := d.c.State()
 	old := d.findObservation(id)
 	n := s.Node(id)
@@ -254,11 +260,12 @@ func (d *Driver) FollowServices(ctx context.Context, watch func() <-chan struct{
 }
 
 // listDueNodes returns the nodes that are due to be polled, and how long to wait before checking again.
-// It also discards the observations of removed nodes.
+// It also discards the observations and confirmations of removed nodes.
 func (d *Driver) listDueNodes(s *state.State) (due []cluster.NodeID, pause time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	maps.DeleteFunc(d.observed, func(id cluster.NodeID, _ observation) bool { return s.Node(id) == nil })
+	maps.DeleteFunc(d.confirmations, func(id cluster.NodeID, _ confirmedState) bool { return s.Node(id) == nil })
 
 	pause = longestInterval
 	if s.Grants == nil {

@@ -2,6 +2,7 @@ package grantops
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
+	"rolekey/masterd/internal/callerror"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/internal/restarts"
@@ -50,6 +52,14 @@ func newServicesWait(r *engine.Run, full bool, limit time.Duration) *servicesWai
 	return &servicesWait{Run: r, full: full, limit: limit, missed: map[cluster.NodeID][]string{}, reports: map[cluster.NodeID]*rpc.GrantsReport{}}
 }
 
+// hasConfirmed reports whether an earlier job has proved that n's services are up to date, and nothing
+// has cast doubt on that since.
+func (g *servicesWait) hasConfirmed(n *state.Node) bool {
+	s := g.State()
+	n = s.Node(n.UUID)
+	return n != nil && !g.IsAway(n) && g.Master.Rotator().HasConfirmed(s, n)
+}
+
 // awaitNodes waits for the services of nodes in parallel, and stores the results in g. Nodes that did
 // not respond to the delivery of the map are recorded as missed without being polled.
 func (g *servicesWait) awaitNodes(ctx context.Context, nodes []*state.Node) {
@@ -61,6 +71,7 @@ func (g *servicesWait) awaitNodes(ctx context.Context, nodes []*state.Node) {
 
 	var asked []*state.Node
 	for _, n := range nodes {
+		g.Master.Rotator().WithdrawConfirmation(n.UUID) // if the wait fails, the next job must ask again
 		if g.IsAway(n) {
 			g.missed[n.UUID] = nil
 		} else {
@@ -87,7 +98,7 @@ func (g *servicesWait) awaitNodes(ctx context.Context, nodes []*state.Node) {
 
 // awaitNode polls n until its services are up to date, and returns the node's last report. If awaitNode
 // gives up, ok is false and the second result lists the problems. That list is empty if the node does
-// not respond.
+// not respond. A node that is merely too busy to report is asked again until the time limit.
 func (g *servicesWait) awaitNode(ctx context.Context, n *state.Node) (report *rpc.GrantsReport, why []string, ok bool) {
 	limit := g.limit
 	if n.Flags.Offline || slices.Contains(g.Late, n.UUID) {
@@ -108,25 +119,27 @@ func (g *servicesWait) awaitNode(ctx context.Context, n *state.Node) (report *rp
 		asking, cancel := context.WithTimeout(ctx, servicesRound+servicesAnswer)
 		reply, err := g.Master.GrantsSettle(asking, n.UUID, want)
 		cancel()
-		switch {
-		case err != nil && ctx.Err() != nil: // timed out: return the result of the previous poll
-			return report, why, false
-		case err != nil && !engine.IsNotReady(err):
-			return report, nil, false
-		}
 
 		failed := false
-		if err == nil {
+		switch {
+		case err != nil && ctx.Err() != nil && len(why) > 0: // timed out: return the result of the previous poll
+			return report, why, false
+		case errors.Is(err, callerror.ErrSlow), cluster.CodeOf(err) == cluster.CodeBusy:
+			why = []string{health.SlowText}
+		case engine.IsNotReady(err):
+			why = []string{"it does not have the newest map yet"}
+		case err != nil:
+			return report, nil, false
+		default:
 			report = &reply
 			why, failed = listProblems(want, FindList(s, n.UUID), reply)
 			if len(why) == 0 {
+				g.Master.Rotator().RecordConfirmation(n.UUID, report)
 				return report, nil, true
 			}
 			if names := listWithheld(s, n.UUID); len(names) > 0 && g.full {
 				why = append(why, health.WithheldUntilPromotion+": "+strings.Join(names, ", "))
 			}
-		} else {
-			why = []string{"it does not have the newest map yet"}
 		}
 
 		if ((failed || (g.full && g.AreOthersWaiting())) && time.Since(began) >= ServicesFailed) || wake.Pause(ctx, pause, nil) != nil {

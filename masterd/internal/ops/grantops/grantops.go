@@ -13,6 +13,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/grants"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
@@ -47,7 +48,9 @@ func awaitGrants(ctx context.Context, r *engine.Run, op opcode.Grants) (json.Raw
 		return result, nil
 	}
 
-	g.awaitNodes(ctx, nodes)
+	// Ask a node with units even if it has confirmed its grants. The job reports failed units, and a unit
+	// that is down blocks the restarts on other nodes.
+	g.awaitNodes(ctx, slices.DeleteFunc(slices.Clone(nodes), func(n *state.Node) bool { return !hasUnits(s, n) && g.hasConfirmed(n) }))
 	if !op.Revoked { // a revocation must not be delayed by this extra check
 		g.recheckReloads(ctx, nodes)
 	}
@@ -60,6 +63,10 @@ func awaitGrants(ctx context.Context, r *engine.Run, op opcode.Grants) (json.Raw
 	g.reportUnits(op.Revoked)
 	warnOfMissingValues(r)
 	return result, nil
+}
+
+func hasUnits(s *state.State, n *state.Node) bool {
+	return slices.ContainsFunc(s.GrantsOf(n.UUID).Items, func(i *grants.Item) bool { return i.Unit() != "" })
 }
 
 // warnOfMissingValues warns about the secrets and files that grants need but that have not been set.

@@ -61,7 +61,7 @@ func SettleGrants(ctx context.Context, r *engine.Run, failed error) {
 
 	if before != nil && failed == nil && mustServicesFollow(r) && before.Head().Version == s.Head().Version {
 		// This job produced no new map, but an earlier job may not have reached all nodes, so check all
-		// of them.
+		// that have not confirmed their grants.
 		before = nil
 		changed = false
 	}
@@ -71,7 +71,7 @@ func SettleGrants(ctx context.Context, r *engine.Run, failed error) {
 		return
 	}
 
-	g.awaitNodes(ctx, nodes)
+	g.awaitNodes(ctx, slices.DeleteFunc(slices.Clone(nodes), func(n *state.Node) bool { return !changed && g.hasConfirmed(n) }))
 	if ctx.Err() == nil {
 		g.reportMissed(nodes)
 		g.warnOfAccepting(before)
