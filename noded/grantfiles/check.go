@@ -80,6 +80,9 @@ func (f folder) countLinks(info os.FileInfo, name string) (n int) {
 // problems checks that the grant's directory is still as folder.publish wrote it, and returns a message
 // for each difference.
 func (f folder) problems(who readers) (list []string) {
+	// Several checks need the status of the same file. f is a copy, so no later call sees these results.
+	f.seen = map[string]os.FileInfo{}
+
 	add := func(name, what string) {
 		if name == "." {
 			name = "the directory"

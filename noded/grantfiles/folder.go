@@ -25,7 +25,24 @@ const (
 var generations = [2]string{".a", ".b"}
 
 // folder is the directory that holds the files of one grant.
-type folder struct{ tree }
+type folder struct {
+	tree
+
+	// seen holds the successful results of Lstat during one inspection, by path. It is nil otherwise.
+	seen map[string]os.FileInfo
+}
+
+// Lstat is like tree.Lstat, but looks up each existing path only once during an inspection.
+func (f folder) Lstat(path string) (os.FileInfo, error) {
+	if info, ok := f.seen[path]; ok {
+		return info, nil
+	}
+	info, err := f.tree.Lstat(path)
+	if err == nil && f.seen != nil {
+		f.seen[path] = info
+	}
+	return info, err
+}
 
 var errNoFolder = errors.New("is not a directory")
 
@@ -39,7 +56,7 @@ func (t tree) enter(grant string) (folder, error) {
 		return folder{}, fmt.Errorf("%s %w", grant, errNoFolder)
 	}
 	root, err := t.root.OpenRoot(grant)
-	return folder{tree{root, t.step}}, err
+	return folder{tree: tree{root, t.step}}, err
 }
 
 // made reports whether the grant's directory appears to have been created by this package: it is empty,

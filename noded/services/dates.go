@@ -62,12 +62,11 @@ func (f *Follower) markPostdated(err error, due []*grants.Item) error {
 }
 
 // checkFileDates returns an error if the installed certificate of the grant i is outside its validity
-// period, or if one of the grant's CRLs is not valid yet.
-func (f *Follower) checkFileDates(k *known, i *grants.Item) error {
+// period, or if one of the grant's CRLs is not valid yet. certificate is the content of cert.pem.
+func (f *Follower) checkFileDates(k *known, i *grants.Item, certificate []byte) error {
 	now := f.cfg.Now()
 	if i.Certificate != nil {
-		files, _ := f.cfg.Files.Files(i.Name) // disk errors are reported by updateFiles
-		if certs := parseCertificates(files[grants.CertFile]); len(certs) > 0 {
+		if certs := parseCertificates(certificate); len(certs) > 0 {
 			if err := (&pair{cert: certs[0]}).checkDates(now); err != nil {
 				return err
 			}

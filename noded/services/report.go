@@ -124,20 +124,23 @@ func (f *Follower) buildReport(further []string) rpc.GrantsReport {
 		f.inspect(k, r.Grants)
 	}
 
+	names, _ := f.cfg.Files.Names() // disk errors are reported by updateFiles
+	var certificates map[string][]byte
+	r.Roots, certificates = f.readRoots(k, names)
+
 	for n := range r.Grants {
 		g := &r.Grants[n]
 		if g.Problem == "" && (g.Missing || g.Outdated) {
 			g.Problem = r.Problem
 		}
 		if g.Problem == "" && k != nil && k.List.Item(g.Name) != nil {
-			if err := f.checkFileDates(k, k.List.Item(g.Name)); err != nil {
+			if err := f.checkFileDates(k, k.List.Item(g.Name), certificates[g.Name]); err != nil {
 				g.Problem = err.Error()
 			}
 		}
 	}
 
-	r.Grants = append(r.Grants, f.leftovers(k)...)
-	r.Roots = f.readRoots(k)
+	r.Grants = append(r.Grants, listLeftovers(k, names)...)
 	r.Units, r.Services = f.cfg.Tracker.ReportUnits(further...)
 	return r
 }
@@ -157,9 +160,9 @@ func (f *Follower) inspect(k *known, list []rpc.GrantReport) {
 	})
 }
 
-// leftovers returns a report for each grant that still has files on disk although k does not list it.
-func (f *Follower) leftovers(k *known) (out []rpc.GrantReport) {
-	names, _ := f.cfg.Files.Names() // disk errors are reported by updateFiles
+// listLeftovers returns a report for each grant that still has files on disk although k does not list
+// it. names lists the grants that have files.
+func listLeftovers(k *known, names []string) (out []rpc.GrantReport) {
 	for _, name := range names {
 		if k == nil || k.List.Item(name) == nil {
 			out = append(out, rpc.GrantReport{Name: name, Outdated: true, Problem: "this node does not get it, and its files are still there"})

@@ -11,17 +11,20 @@ import (
 	"rolekey/rpc"
 )
 
-// readRoots reports which root certificates each grant has on disk. A grant whose files cannot be read
-// is omitted, so the report confirms nothing about it.
-func (f *Follower) readRoots(k *known) (list []rpc.RootsReport) {
-	names, _ := f.cfg.Files.Names() // disk errors are reported by updateFiles
+// readRoots reports which root certificates each of the named grants has on disk. A grant whose files
+// cannot be read is omitted, so the report confirms nothing about it. readRoots also returns the
+// content of each grant's cert.pem, by grant name.
+func (f *Follower) readRoots(k *known, names []string) (list []rpc.RootsReport, certificates map[string][]byte) {
+	certificates = map[string][]byte{}
 	for _, name := range names {
 		if k != nil && k.List.Item(name) != nil && k.List.Item(name).Authority() == "" {
 			// Skip grants without a CA: the administrator may have named a plain file ca.pem.
 			continue
 		}
 
-		if files, err := f.cfg.Files.Files(name); err == nil && files[grants.RootFile] != nil {
+		files, err := f.cfg.Files.Files(name)
+		certificates[name] = files[grants.CertFile]
+		if err == nil && files[grants.RootFile] != nil {
 			roots := parseCertificates(files[grants.RootFile])
 			r := rpc.RootsReport{Grant: name, Trusted: []cluster.Digest{}, Issuer: f.signatures.findIssuer(name, files[grants.CertFile], roots)}
 			for _, root := range roots {
@@ -30,7 +33,7 @@ func (f *Follower) readRoots(k *known) (list []rpc.RootsReport) {
 			list = append(list, r)
 		}
 	}
-	return list
+	return list, certificates
 }
 
 func parseCertificates(text []byte) (list []*x509.Certificate) {
