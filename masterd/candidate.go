@@ -249,7 +249,9 @@ func (m *candidate) close() error {
 	}
 	if m.node != nil {
 		errs = append(errs, m.node.Close())
-		defer m.node.ReleaseMemory() // masterd keeps running after a demotion
+		if held := m.keeper.View().Map; held != nil && held.Candidate(m.self.UUID) == nil {
+			m.node.DropState() // masterd keeps running after a demotion
+		}
 	}
 	if m.store != nil {
 		errs = append(errs, m.store.Close())

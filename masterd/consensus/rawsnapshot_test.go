@@ -117,3 +117,19 @@ func TestRestoreReusesOnlyAnEqualSnapshot(t *testing.T) {
 		}
 	}
 }
+
+func TestDemotedNodeDropsLargeState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		first, _, _ := commands(t)
+		n := &Node{fsm: newFSM(func(err error) { t.Error(err) })}
+		n.fsm.setState(first)
+		n.fsm.volume.Store(minRelease)
+
+		changed := n.Watch()
+		n.DropState()
+		<-changed
+		if n.State().Founded() {
+			t.Errorf("the node has %v, want an empty state", n.State())
+		}
+	})
+}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"rolekey/masterd/state"
 )
 
 // This file reads snapshots with as few copies as possible, and returns their memory afterwards.
@@ -35,9 +37,19 @@ func releaseMemory(size int64) {
 	})
 }
 
-// ReleaseMemory schedules the return of the state's memory to the operating system. Call it after
-// Close, just before the last reference to n is dropped.
-func (n *Node) ReleaseMemory() { releaseMemory(n.fsm.volume.Load()) }
+// DropState schedules the return of a large state's memory to the operating system. Call it after Close,
+// and only if this node has been demoted. State then returns an empty state, as on a new candidate, so
+// that a remaining reference to n does not keep the state in memory.
+func (n *Node) DropState() {
+	size := n.fsm.volume.Load()
+	if size < minRelease {
+		return
+	}
+	time.AfterFunc(releaseDelay, func() {
+		n.fsm.setState(state.New())
+		releaseMemory(size)
+	})
+}
 
 // appendExactly returns a new slice with the bytes of start, followed by the content of r. It returns an
 // error unless r has exactly size bytes. The caller must have checked that size is reasonable.
