@@ -71,6 +71,7 @@ var alone = []struct {
 	{"tags", measureTags},
 	{"busy", measureBusy},
 	{"history", compareFullHistory},
+	{"snapshot", measureSnapshots},
 	{"election", compareFailover},
 	{"sessions", insideEach("sessions", 8, 32)},
 	{"reach", insideEach("reach", 8)},
