@@ -374,5 +374,8 @@ func (d *Daemon) certificate() (*tls.Certificate, error) {
 // logger returns an hclog.Logger for a library such as raft. It writes to the daemon's log under the
 // given name.
 func (d *Daemon) logger(name string) hclog.Logger {
-	return hclog.New(&hclog.LoggerOptions{Name: name, Level: hclog.Warn, Output: zap.NewStdLog(d.log.Named(name)).Writer(), DisableTime: true})
+	return hclog.New(&hclog.LoggerOptions{
+		Name: name, Level: hclog.Warn, Output: zap.NewStdLog(d.log.Named(name)).Writer(), DisableTime: true,
+		Exclude: func(_ hclog.Level, _ string, args ...any) bool { return consensus.IsDroppedHeartbeat(args) },
+	})
 }

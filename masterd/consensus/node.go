@@ -86,6 +86,7 @@ type Node struct {
 	history   *history
 	handing   atomic.Int32        // number of running leadership transfers
 	left      chan cluster.NodeID // passes nodes whose connection has closed to watchLeader
+	handled   chan struct{}       // tells watchLeader that raft has handled a message
 	lost      atomic.Value        // raft.ServerID of the leader if it was found to be gone, else ""
 	elections *semaphore.Weighted // held while handling a message that may start a term; see campaignAfter
 	floor     uint64              // the commit index that was known when this node started
@@ -134,6 +135,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		stop:        stop,
 		proposing:   semaphore.NewWeighted(outstanding),
 		left:        make(chan cluster.NodeID, 8),
+		handled:     make(chan struct{}, 1),
 		elections:   semaphore.NewWeighted(allElections),
 		commits:     make(chan struct{}, 1),
 		began:       time.Now(),
@@ -189,7 +191,7 @@ func (n *Node) startRaft(ctx context.Context, logs raft.LogStore) (*raft.Raft, e
 		_ = n.transport.Close() // cannot fail; it only cancels a context
 		n.stop()
 	})
-	r, err := raft.NewRaft(raftConfig(n.cfg), n.fsm, logs, n.votes, n.cfg.Snapshots, n.transport)
+	r, err := raft.NewRaft(raftConfig(n.cfg), n.fsm, logs, n.votes, n.cfg.Snapshots, n.newHeartbeatPostponer())
 	if err != nil || started() {
 		return r, err
 	}

@@ -54,8 +54,8 @@ func (n *Node) Timing() Timing {
 func (n *Node) findEnqueueTimeout() time.Duration { return n.cfg.Timing.Hung + n.allowForWrites() }
 
 // leaderHeartbeatFactor is the factor by which a leader reduces its heartbeat rate from raft's default of ten
-// heartbeats per heartbeat timeout. Fewer are enough, because followers also receive several
-// replication messages in that time.
+// heartbeats per heartbeat timeout. At the lower rate, heartbeats are as frequent as the replication
+// requests of an idle leader, which can therefore replace them; see heartbeatPostponer.
 const leaderHeartbeatFactor = 2
 
 // adjustTimeouts reconfigures raft with the timeouts that Timing currently returns. While this node

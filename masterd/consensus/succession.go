@@ -107,12 +107,9 @@ func (n *Node) watchLeader(ctx context.Context) {
 			wait = leaderRecheckInterval
 		}
 
-		var left cluster.NodeID
-		select {
-		case <-ctx.Done():
+		left := n.awaitLeaderCheck(ctx, leader, wait, asks == 0)
+		if ctx.Err() != nil {
 			return
-		case left = <-n.left:
-		case <-time.After(wait):
 		}
 
 		if now := n.Leader(); now != "" && now != leader {
@@ -139,6 +136,32 @@ func (n *Node) watchLeader(ctx context.Context) {
 		n.lost.Store(leader)
 		if n.replaceLeader(ctx, leader) {
 			replaced = leader
+		}
+	}
+}
+
+// awaitLeaderCheck blocks for the time wait, or until ctx is done or a connection closes. In the last case
+// it returns the node at the other end. If isRoutine is true, each message from the trusted leader moves
+// the end of the wait to the time at which that leader would count as silent. An idle follower therefore
+// wakes up only for messages.
+func (n *Node) awaitLeaderCheck(ctx context.Context, leader raft.ServerID, wait time.Duration, isRoutine bool) (left cluster.NodeID) {
+	timer := time.NewTimer(wait)
+	defer timer.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return left
+		case left = <-n.left:
+			return left
+		case <-timer.C:
+			return left
+		case <-n.handled:
+		}
+
+		lost, _ := n.lost.Load().(raft.ServerID)
+		remaining := n.cfg.Timing.Heartbeat/leaderCheckDivisor - n.measureSilence()
+		if isRoutine && lost == "" && leader != "" && leader == n.Leader() && remaining > 0 {
+			timer.Reset(remaining)
 		}
 	}
 }

@@ -121,9 +121,10 @@ func isRoleChange(o *raft.Observation) bool {
 // hasUnsavedCommits reports whether the commit index has changed since it was last saved to disk.
 func (n *Node) hasUnsavedCommits() bool { return n.findCommitIndex() != n.savedCommitIndex.Load() }
 
-// noteCommits wakes watchDisk if there is a new commit index to save. It is called after raft has
-// handled a message.
+// noteCommits wakes watchDisk if there is a new commit index to save, and lets watchLeader extend its
+// sleep. It is called after raft has handled a message.
 func (n *Node) noteCommits() {
+	wake.Poke(n.handled)
 	if n.hasUnsavedCommits() {
 		wake.Poke(n.commits)
 	}
