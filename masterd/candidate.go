@@ -238,6 +238,7 @@ func (m *candidate) run(ctx context.Context) error {
 	g.Go("stall", m.watchStall)
 	g.Go("lock", m.followLock)
 	g.Go("rapi", m.serveRAPI)
+	g.Go("rest", m.saveProcessors)
 	return errors.Join(g.Wait(), m.close())
 }
 

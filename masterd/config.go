@@ -54,6 +54,10 @@ type Config struct {
 	Dial        func(ctx context.Context, from netip.Addr, to netip.AddrPort) (net.Conn, error)
 	ListenLocal func(path string, mode os.FileMode) (net.Listener, error)
 
+	// LimitProcessors, if not nil, is called when a candidate has come to rest. The function that it
+	// returns is called when the rest ends.
+	LimitProcessors func() (restore func())
+
 	Crash func(step string) error // for tests: called before each write to disk, and can make it fail
 
 	Credentials string                // directory of the credentials that systemd has decrypted; empty if none
@@ -71,6 +75,9 @@ func (c *Config) lock() lock.Config {
 
 // withDefaults returns a copy of c in which unset dependencies are replaced by their defaults.
 func (c Config) withDefaults() Config {
+	if c.LimitProcessors == nil {
+		c.LimitProcessors = func() func() { return func() {} }
+	}
 	if c.Clocks == nil {
 		c.Clocks = candmap.SystemClocks
 	}

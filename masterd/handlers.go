@@ -20,7 +20,7 @@ func (m *candidate) routes() {
 	m.server.Handle(rpc.MethodCertificate, m.serveCertificate)
 	m.server.Handle(rpc.MethodHostKeys, m.serveHostKeys)
 	m.server.Handle(rpc.MethodGrants, m.serveGrants)
-	m.server.Handle(rpc.MethodGrantCerts, m.serveGrantCerts)
+	m.server.Handle(rpc.MethodGrantCerts, m.d.activity.trackCalls(m.serveGrantCerts))
 	m.server.Handle(rpc.MethodRestartTurn, m.serveRestartTurn)
 	m.server.Handle(rpc.MethodSign, m.serveSign)
 	m.server.Handle(rpc.MethodRaft, m.peers.ServeRaft)

@@ -44,7 +44,7 @@ func (d *Daemon) localRoutes() http.Handler {
 	rpc.HandleLocal(top, http.MethodGet, rpc.LocalEnrollTPM, d.checkEnrollable)
 	rpc.HandleLocal(top, http.MethodPost, rpc.LocalEnrollTPM, d.enrollTPM)
 
-	top.Handle("/", d.rootAPI())
+	top.Handle("/", d.activity.trackRequests(d.rootAPI()))
 	return top
 }
 

@@ -49,7 +49,8 @@ type Daemon struct {
 	candidate *candidate // nil if this node is not a candidate, or has not started as one
 	problem   error      // why the candidate is not running
 
-	submits requests // detects repeated job submissions
+	submits  requests // detects repeated job submissions
+	activity activity // tells whether the candidate is at rest
 
 	searcher *logsearch.Searcher
 

@@ -15,7 +15,7 @@ func (m *candidate) serveRAPI(ctx context.Context) error {
 	cfg := &m.d.cfg
 	logins := rapi.NewLogins(m.forLogins, cfg.Now)
 	return rapiserver.Run(ctx, rapiserver.Config{
-		Handler:       rapi.NewRemote(m.d, cfg.Now, logins.Identify, m.d.audit.Write),
+		Handler:       m.d.activity.trackRequests(rapi.NewRemote(m.d, cfg.Now, logins.Identify, m.d.audit.Write)),
 		Self:          m.self,
 		Raft:          m.node,
 		Known:         m.forCertificate(),

@@ -14,6 +14,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"runtime"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -129,6 +130,12 @@ func configure(at paths.Layout) (masterd.Config, error) {
 func serve(ctx context.Context, cfg masterd.Config, stderr io.Writer) error {
 	if err := harden(); err != nil {
 		return err
+	}
+	if os.Getenv("GOMAXPROCS") == "" {
+		cfg.LimitProcessors = func() (restore func()) {
+			runtime.GOMAXPROCS(1)
+			return runtime.SetDefaultGOMAXPROCS
+		}
 	}
 	wake.StartTicks()
 
