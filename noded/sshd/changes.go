@@ -47,7 +47,9 @@ const optionsSeparator = "\x00"
 // drop-ins that noded itself writes.
 func (s *Server) newStamp() string {
 	files := []string{s.programPath()}
-	for _, p := range s.configFiles(s.found) {
+	patterns := s.configFiles(s.found)
+	slices.Sort(patterns)
+	for _, p := range slices.Compact(patterns) {
 		some, _ := filepath.Glob(p)
 		files = append(files, some...)
 	}
