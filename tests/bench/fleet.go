@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,6 +56,7 @@ func listSteps(p person) []step {
 type fleet struct {
 	*bench
 	name    string
+	lease   time.Duration // of the map; zero selects beaconless
 	members []lab.Node
 	samples map[string][]sample // by the name of the step
 	late    float64             // commands that have not exited with 0
@@ -76,7 +78,8 @@ type work struct {
 // keepUp runs the fleet during a measurement. An empty bin stands for this code.
 func (f *fleet) keepUp(ctx context.Context, nodes int, bin string, measure func() error) (err error) {
 	began := time.Now()
-	up, err := lab.Up(ctx, lab.Config{Nodes: nodes, CandidatePoolSize: changedNode, Isolation: lab.IsolationNetns, Bin: bin, MapLease: beaconless})
+	lease := cmp.Or(f.lease, beaconless)
+	up, err := lab.Up(ctx, lab.Config{Nodes: nodes, CandidatePoolSize: changedNode, Isolation: lab.IsolationNetns, Bin: bin, MapLease: lease})
 	if err != nil {
 		return err
 	}

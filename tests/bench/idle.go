@@ -25,25 +25,32 @@ type nodeUsage struct {
 // idle measures the processor time and the wake-ups of a cluster without any requests, and
 // then their floors.
 func (b *bench) idle(ctx context.Context) error {
-	nodes, err := b.c.Nodes(ctx)
+	pids, roles, err := b.listDaemons(ctx)
 	if err != nil {
 		return err
-	}
-	roleOf, err := b.readIdleRoles(ctx)
-	if err != nil {
-		return err
-	}
-	var pids [][]int
-	var roles []string
-	for _, n := range nodes {
-		pids, roles = append(pids, []int{n.PIDs.Noded, n.PIDs.Masterd}), append(roles, roleOf[n.UUID])
 	}
 	rates, err := measureRates(ctx, pids, idleStart, idleWindow)
 	if err != nil {
 		return err
 	}
-	mean := showRates(fmt.Sprintf("idle, %d nodes: ", len(nodes)), roles, rates)
-	return showIdleFloors(ctx, len(nodes), mean)
+	mean := showRates(fmt.Sprintf("idle, %d nodes: ", len(pids)), roles, rates)
+	return showIdleFloors(ctx, len(pids), mean)
+}
+
+// listDaemons returns the process IDs of each node's daemons, and each node's role.
+func (b *bench) listDaemons(ctx context.Context) (pids [][]int, roles []string, err error) {
+	nodes, err := b.c.Nodes(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	roleOf, err := b.readIdleRoles(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, n := range nodes {
+		pids, roles = append(pids, []int{n.PIDs.Noded, n.PIDs.Masterd}), append(roles, roleOf[n.UUID])
+	}
+	return pids, roles, nil
 }
 
 // showRates prints what the nodes of each role use. It returns the mean share of a core.

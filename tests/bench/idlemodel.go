@@ -17,7 +17,6 @@ import (
 const (
 	gossipTick    = time.Second / 2 // as in candmap/gossip
 	ticksPerProbe = 6
-	raftStreams   = 2 // from the leader to each follower: heartbeats, and the commit index
 	modelVoters   = 3
 	modelBytes    = 200 // of a message, and of its answer
 )
@@ -90,7 +89,7 @@ func repeatStep(step func() error) {
 	}()
 }
 
-// startLeader sends raft's messages. Each stream pauses for one to two times Timing.Commit.
+// startLeader sends raft's messages to each follower, with pauses of one to two times Timing.Commit.
 func (m model) startLeader() error {
 	connect, least := connectHTTP, consensus.DefaultTiming.Commit
 	if m.Bare {
@@ -101,12 +100,10 @@ func (m model) startLeader() error {
 		if err != nil {
 			return err
 		}
-		for range raftStreams {
-			repeatStep(func() error {
-				time.Sleep(least + rand.N(least)) // why-sleep: the pause is part of the model
-				return exchange()
-			})
-		}
+		repeatStep(func() error {
+			time.Sleep(least + rand.N(least)) // why-sleep: the pause is part of the model
+			return exchange()
+		})
 	}
 	return m.startDiskTest()
 }

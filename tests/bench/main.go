@@ -78,6 +78,7 @@ var alone = []struct {
 	{"rapi", remoteAPI},
 	{"audit", insideEach("audit", 8)},
 	{"idle", insideEach("idle", 8)},
+	{"rest", compareAtRest},
 	{"gate", func(ctx context.Context, _ int) error { return gate(ctx) }},
 }
 
