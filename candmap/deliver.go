@@ -100,7 +100,7 @@ func (k *Keeper) enforceNewer(
 	k.completeRoster(next, d.docs)
 	k.enforce(ctx, old, next, taken)
 
-	if newer.Is(err) {
+	if newer.IsNewerData(err) {
 		k.recordNewerFormatMaps(next.Map, d.maps)
 	}
 	return old.Map, err

@@ -120,7 +120,7 @@ func (e Envelope) decodeMap() (*Map, error) {
 // is assumed to come from a later release, and gets a separate error code.
 func wrongType(got, want string) error {
 	if strings.HasPrefix(got, typePrefix) && !IsMapType(got) && got != BeaconType {
-		return newer.Errorf("the format %.64q", got)
+		return newer.NewerDataErrorf("the format %.64q", got)
 	}
 	return newFormatError("document of type %.64q, want %s", got, want)
 }

@@ -132,7 +132,7 @@ func (k *Keeper) load() error {
 
 	m, err := k.reverify(saved.Current)
 	if err != nil && isFromNewerRelease(saved.Current) {
-		k.recordNewerFormat(nil, newer.Errorf("the map on disk"))
+		k.recordNewerFormat(nil, newer.NewerDataErrorf("the map on disk"))
 		return nil
 	}
 	if err != nil {

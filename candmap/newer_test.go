@@ -15,7 +15,7 @@ const laterMapType = "application/vnd.rolekey.map.v9+json"
 
 func wantUpgrade(t *testing.T, what string, err error) {
 	t.Helper()
-	if !newer.Is(err) || !strings.HasSuffix(err.Error(), newer.Advice) || cluster.HintOf(err) != newer.Hint {
+	if !newer.IsNewerData(err) || !strings.HasSuffix(err.Error(), newer.NewerDataAdvice) || cluster.HintOf(err) != newer.NewerDataHint {
 		t.Errorf("%s: %v, hint %q; want the advice to upgrade", what, err, cluster.HintOf(err))
 	}
 }

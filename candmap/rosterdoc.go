@@ -318,7 +318,7 @@ func checkDocType(b []byte, docType string) error {
 	}
 	stem := docType[:strings.LastIndex(docType, ".v")+2]
 	if bytes.HasPrefix(b, []byte(`{"type":"`+stem)) {
-		return newer.Errorf("it")
+		return newer.NewerDataErrorf("it")
 	}
 	return newFormatError("not a document of type %s", docType)
 }

@@ -65,8 +65,8 @@ type Config struct {
 }
 
 // lock returns the configuration for package lock, which implements autolock for the keyring.
-func (c *Config) lock() lock.Config {
-	l := lock.Config{Paths: c.Paths, InMemory: c.InMemory, Step: c.Crash, Log: c.Log.Named("lock")}
+func (c *Config) lock() lock.LockConfig {
+	l := lock.LockConfig{Paths: c.Paths, InMemory: c.InMemory, Step: c.Crash, Log: c.Log.Named("lock")}
 	if c.Credentials != "" {
 		l.Credential = filepath.Join(c.Credentials, tpm.CredentialName)
 	}

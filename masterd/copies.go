@@ -26,7 +26,7 @@ import (
 type logEndCache struct {
 	mu  sync.Mutex
 	at  consensus.Mark
-	end statecopy.End
+	end statecopy.StateCopyEnd
 }
 
 // serveLogEnd tells another candidate where this node's raft log ends. If the cluster were recovered on
@@ -49,11 +49,11 @@ func (m *candidate) serveLogEnd(context.Context, *rpc.Request) (any, error) {
 
 // findLogEnd returns the newest map and the last index of a raft log. The parameters s and at are
 // the state and the position that result from replaying the log.
-func findLogEnd(s *state.State, at consensus.Position) statecopy.End {
+func findLogEnd(s *state.State, at consensus.Position) statecopy.StateCopyEnd {
 	if !s.Founded() {
-		return statecopy.End{}
+		return statecopy.StateCopyEnd{}
 	}
-	return statecopy.End{Map: s.Head().Version, Hash: s.Head().Hash, Index: max(at.LastIndex, at.SnapshotIndex)}
+	return statecopy.StateCopyEnd{Map: s.Head().Version, Hash: s.Head().Hash, Index: max(at.LastIndex, at.SnapshotIndex)}
 }
 
 // findLastChange returns the time of the last change that a user requested. It takes that time from the
@@ -87,10 +87,10 @@ func findLastChange(s *state.State, at consensus.Position) time.Time {
 // describeOwnCopy returns a report on this node's copy of the state and its last backup, with Peers
 // left empty. If the state cannot be read, it returns the error and a report that describes only the
 // backup.
-func (d *Daemon) describeOwnCopy(ctx context.Context) (statecopy.Report, error) {
-	var r statecopy.Report
+func (d *Daemon) describeOwnCopy(ctx context.Context) (statecopy.StateCopyReport, error) {
+	var r statecopy.StateCopyReport
 	if note := readiness.ReadNote(d.cfg.Paths.BackupNote()); note != nil {
-		r.Backup = statecopy.Backup{Time: note.Time, Map: note.Version, Index: note.Index}
+		r.Backup = statecopy.StateCopyBackup{Time: note.Time, Map: note.Version, Index: note.Index}
 	}
 
 	// Do not reopen a log that is known to be damaged: bbolt leaks a memory mapping at each attempt.
@@ -120,7 +120,7 @@ func (d *Daemon) describeOwnCopy(ctx context.Context) (statecopy.Report, error) 
 
 // askForCopies asks the other candidates how recent their copies of the state are. If one of these
 // candidates works as master, or did so within the last lease, the second result is its name.
-func (d *Daemon) askForCopies(ctx context.Context) (copies []statecopy.Peer, master cluster.Name, err error) {
+func (d *Daemon) askForCopies(ctx context.Context) (copies []statecopy.StateCopyPeer, master cluster.Name, err error) {
 	self := d.noded.Node()
 	if self == nil {
 		return nil, "", nil
@@ -135,7 +135,7 @@ func (d *Daemon) askForCopies(ctx context.Context) (copies []statecopy.Peer, mas
 	}
 
 	for _, a := range task.Map(d.listOtherCandidates(self), task.Unlimited, func(c candmap.Candidate) copyAnswer { return m.askForCopy(ctx, c) }) {
-		copies = append(copies, a.Peer)
+		copies = append(copies, a.StateCopyPeer)
 		if a.leads {
 			master = a.Name
 		}
@@ -145,12 +145,12 @@ func (d *Daemon) askForCopies(ctx context.Context) (copies []statecopy.Peer, mas
 
 // copyAnswer is what askForCopy has learned about one candidate.
 type copyAnswer struct {
-	statecopy.Peer
+	statecopy.StateCopyPeer
 	leads bool
 }
 
 func (m *candidate) askForCopy(ctx context.Context, c candmap.Candidate) copyAnswer {
-	a := copyAnswer{Peer: statecopy.Peer{Name: c.Name}}
+	a := copyAnswer{StateCopyPeer: statecopy.StateCopyPeer{Name: c.Name}}
 	seen, err := m.peers.Ask(ctx, c.UUID)
 	if err != nil {
 		a.leads = c.UUID == m.keeper.View().Map.Master && m.keeper.Fresh() && !errors.Is(err, syscall.ECONNREFUSED)
@@ -161,7 +161,7 @@ func (m *candidate) askForCopy(ctx context.Context, c candmap.Candidate) copyAns
 	a.CannotStore = seen.Disk != ""
 
 	// After an error, a.End stays nil, which means that the age of the candidate's copy is unknown.
-	var end statecopy.End
+	var end statecopy.StateCopyEnd
 	if err := m.client.Call(ctx, rpc.Target{Node: c.UUID, Daemon: rpc.Masterd}, rpc.MethodLogEnd, "", nil, &end); err == nil {
 		a.End = &end
 	}

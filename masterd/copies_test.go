@@ -30,7 +30,7 @@ type testCopy struct {
 	mayStop   bool // it may notice that it is outdated
 	isStopped bool // it has noticed that, so it answers nobody, and may refuse a recovery
 	isUnsaid  bool // it has failed to say where its log ends
-	end       statecopy.End
+	end       statecopy.StateCopyEnd
 }
 
 // TestWhereToRecover follows the advice from each of two and three candidates, with all kinds of disks.
@@ -76,7 +76,7 @@ func TestWhereToRecover(t *testing.T) {
 }
 
 // storeAndReplay writes a history to raft's files, after the snapshot of a new cluster, and reads its end.
-func storeAndReplay(t *testing.T, history string, hasGrown bool) statecopy.End {
+func storeAndReplay(t *testing.T, history string, hasGrown bool) statecopy.StateCopyEnd {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -128,10 +128,10 @@ func storeAndReplay(t *testing.T, history string, hasGrown bool) statecopy.End {
 }
 
 // makeReport returns what one candidate of a row learns.
-func makeReport(row []testCopy, self int) statecopy.Report {
-	r := statecopy.Report{Own: row[self].end, IsOutdated: row[self].mayStop}
+func makeReport(row []testCopy, self int) statecopy.StateCopyReport {
+	r := statecopy.StateCopyReport{Own: row[self].end, IsOutdated: row[self].mayStop}
 	for i, c := range row {
-		p := statecopy.Peer{Name: cluster.Name(fmt.Sprint("node", i)), HasLog: !c.isStopped}
+		p := statecopy.StateCopyPeer{Name: cluster.Name(fmt.Sprint("node", i)), HasLog: !c.isStopped}
 		if !c.isStopped && !c.isUnsaid {
 			p.End = &c.end
 		}
@@ -179,7 +179,7 @@ func checkAdvice(row []testCopy) error {
 func (c testCopy) canPassFor(other testCopy) bool { return c.hasGrown && c.maps == other.maps }
 
 // checkLoss returns an error if a recovery erases a better copy that the advice should have found or named.
-func checkLoss(row []testCopy, at int, r statecopy.Report) error {
+func checkLoss(row []testCopy, at int, r statecopy.StateCopyReport) error {
 	for i, c := range row {
 		switch {
 		case c.isUnsaid:

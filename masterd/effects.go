@@ -10,7 +10,7 @@ import (
 	"rolekey/masterd/standing"
 )
 
-var _ standing.Daemon = (*Daemon)(nil)
+var _ standing.MembershipObserver = (*Daemon)(nil)
 
 // Revoke implements candmap.Effects. It applies a new map to masterd's own RPC server and clients, so
 // that revoked peers lose access before noded acknowledges the map.
@@ -31,7 +31,7 @@ func (d *Daemon) Revoke(_ context.Context, old, next *candmap.View) {
 // map.
 func (d *Daemon) Apply(context.Context, *candmap.View) error { return nil }
 
-// EvictionsChanged implements standing.Daemon. It closes the connections of the voters that root on
+// EvictionsChanged implements standing.MembershipObserver. It closes the connections of the voters that root on
 // this node has evicted.
 //
 // It also lets a stopped candidate try to start again. The candidate may have stopped only because one
@@ -48,15 +48,15 @@ func (d *Daemon) EvictionsChanged() {
 	}
 }
 
-// AuthoritiesChanged implements standing.Daemon.
+// AuthoritiesChanged implements standing.MembershipObserver.
 func (d *Daemon) AuthoritiesChanged() {
 	if m := d.current(); m != nil {
 		m.server.Reintroduce()
 	}
 }
 
-// ViewTaken implements standing.Daemon.
-func (d *Daemon) ViewTaken(self *standing.Node) {
+// ViewTaken implements standing.MembershipObserver.
+func (d *Daemon) ViewTaken(self *standing.Membership) {
 	if self != nil {
 		d.vault.Settle(self.SigningKey())
 		d.recovery.Settle(self.Keeper.View().Map)

@@ -39,18 +39,18 @@ func (d *Daemon) RecallSessions(st *state.State) (list wire.Sessions, oldest tim
 		return list, oldest, false
 	}
 
-	answers := map[cluster.NodeID]sessions.Answer{}
+	answers := map[cluster.NodeID]sessions.ConnectionsAnswer{}
 	for id, r := range l.ListAccessReports() {
 		if r.Time.IsZero() || r.Error != "" || l.Contact(id).Failures > 0 {
 			continue
 		}
-		answers[id] = sessions.Answer{Logins: r.Logins}
+		answers[id] = sessions.ConnectionsAnswer{Logins: r.Logins}
 		if oldest.IsZero() || r.Time.Before(oldest) {
 			oldest = r.Time
 		}
 	}
 
-	return sessions.List(st, answers), oldest, true
+	return sessions.ListConnections(st, answers), oldest, true
 }
 
 func (d *Daemon) assess(st *state.State, asMaster func(*leader.Leader, *state.State) *health.Assessment) *health.Assessment {

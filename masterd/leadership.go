@@ -160,7 +160,7 @@ func (m *candidate) handOn(ctx context.Context, cause error) {
 				err = m.node.Transfer(giving, id)
 			}
 		}
-	case voterclocks.IsRefusal(cause) && m.office.refusals < maxRefusals:
+	case voterclocks.IsClockRefusal(cause) && m.office.refusals < maxRefusals:
 		m.office.refusals++
 	default:
 		m.office.refusals = 0

@@ -38,7 +38,7 @@ func (d *Daemon) localRoutes() http.Handler {
 	rpc.HandleLocal(top, http.MethodPost, startfiles.RewritePath, d.rewriteStartFiles)
 	rpc.HandleLocal(top, http.MethodPost, rpc.LocalFailover, d.failover)
 	rpc.HandleLocal(top, http.MethodGet, rpc.LocalEvictions, d.evictions)
-	rpc.HandleLocal(top, http.MethodPost, probe.Path, d.serveProbe)
+	rpc.HandleLocal(top, http.MethodPost, probe.ProbePath, d.serveProbe)
 	rpc.HandleLocal(top, http.MethodGet, rpc.LocalUnlock, d.sealedKeys)
 	rpc.HandleLocal(top, http.MethodPost, rpc.LocalUnlock, d.unlock)
 	rpc.HandleLocal(top, http.MethodGet, rpc.LocalEnrollTPM, d.checkEnrollable)
@@ -152,7 +152,7 @@ func (d *Daemon) keysState(ctx context.Context, _ *struct{}) (any, error) {
 	if rpc.LocalQuery(ctx, pending.Query) != "" {
 		reply.Pending = d.listPending()
 	}
-	if rpc.LocalQuery(ctx, startfiles.Query) != "" {
+	if rpc.LocalQuery(ctx, startfiles.StartFilesQuery) != "" {
 		reply.StartFiles = d.checkStartFiles(ctx)
 	}
 	return reply, nil

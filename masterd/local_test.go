@@ -89,7 +89,7 @@ func TestNoLockWithoutKeys(t *testing.T) {
 	if err := d.noded.Take(t.Context(), v); err != nil {
 		t.Fatal(err)
 	}
-	d.setProblem(lock.Locked("node9.lab.test"))
+	d.setProblem(lock.MakeLockedError("node9.lab.test"))
 	if _, err := d.destroyKeys(t.Context(), nil); err != nil {
 		t.Fatal(err)
 	}

@@ -39,7 +39,7 @@ func isCutOff(dir string) bool {
 
 // findLostFolder returns the fault of a masterd that has lost its directory, or nil. A node that is no
 // candidate needs the directory only for a promotion, so it has no fault if masterd can create it.
-func (d *Daemon) findLostFolder() *startfiles.Fault {
+func (d *Daemon) findLostFolder() *startfiles.FileFault {
 	dir := d.cfg.Paths.MasterdDir()
 	self := d.noded.Node()
 	isMissing := atomicfile.Missing(dir)
@@ -47,9 +47,9 @@ func (d *Daemon) findLostFolder() *startfiles.Fault {
 
 	switch {
 	case isMissing && (isNeeded || isCutOff(dir)):
-		return &startfiles.Fault{Kind: startfiles.Folder, Text: dir + " is missing"}
+		return &startfiles.FileFault{Kind: startfiles.KindFolder, Text: dir + " is missing"}
 	case isCutOff(dir):
-		return &startfiles.Fault{Kind: startfiles.Folder, Text: dir + " was deleted, and the running masterd cannot write in the new one"}
+		return &startfiles.FileFault{Kind: startfiles.KindFolder, Text: dir + " was deleted, and the running masterd cannot write in the new one"}
 	}
 	return nil
 }

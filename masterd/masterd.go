@@ -43,7 +43,7 @@ type Daemon struct {
 	vault    *vault.Vault
 	tpm      *lock.Enrollment
 	recovery *recovery.Recovery
-	noded    *standing.Follower // this node's identity and map, as reported by noded
+	noded    *standing.MembershipFollower // this node's identity and map, as reported by noded
 
 	mu        sync.Mutex
 	candidate *candidate // nil if this node is not a candidate, or has not started as one
@@ -90,7 +90,7 @@ func New(cfg Config) *Daemon {
 		Dial:      cfg.Dial,
 	})
 
-	d.noded = standing.NewFollower(standing.Config{Daemon: d, Clocks: cfg.Clocks, Log: d.log})
+	d.noded = standing.NewMembershipFollower(standing.MembershipConfig{Daemon: d, Clocks: cfg.Clocks, Log: d.log})
 	d.audit = audit.New(audit.Config{Path: cfg.Paths.MasterdAudit(), Daemon: "masterd", Now: cfg.Now, Log: d.log.Named("audit")}).
 		With(d.nodeName, d.heldVersion)
 	return d
@@ -140,7 +140,7 @@ func showRole(m *candidate) {
 	if m != nil {
 		line = "serving as a master candidate"
 	}
-	_ = sdnotify.Status("%s", line) // the status line is only informational
+	_ = sdnotify.NotifyStatus("%s", line) // the status line is only informational
 }
 
 // fatal makes Run return err, which ends the daemon. The service manager then restarts it.
@@ -224,7 +224,7 @@ func (d *Daemon) superviseCandidate(ctx context.Context) error {
 
 // runCandidate creates the candidate and runs it until ctx is done or it fails. Creating it blocks while the
 // disk is full.
-func (d *Daemon) runCandidate(ctx context.Context, self *standing.Node) error {
+func (d *Daemon) runCandidate(ctx context.Context, self *standing.Membership) error {
 	m, err := newCandidate(ctx, d, self)
 	if err != nil {
 		return err
@@ -337,7 +337,7 @@ func (d *Daemon) running() (*candidate, error) {
 	self := d.noded.Node()
 	switch outdated := d.needsUpgrade(); {
 	case outdated != "":
-		return nil, cluster.Errorf(cluster.CodeUnsupportedFormat, "%s", outdated).WithHint(newer.Hint)
+		return nil, cluster.Errorf(cluster.CodeUnsupportedFormat, "%s", outdated).WithHint(newer.NewerDataHint)
 	case m != nil:
 		return m, nil
 	case cluster.CodeOf(problem) == cluster.CodeLocked:

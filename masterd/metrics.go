@@ -216,7 +216,7 @@ func noteExpiry(ends map[string]time.Time, kind string, der []byte) {
 // collectHealth adds the metrics derived from the master's health assessment h. None of them identifies
 // a person.
 func collectHealth(add monitor.Add, h *health.Assessment) {
-	v, _ := verdict.Judge(h)
+	v, _ := verdict.JudgeCluster(h)
 	for _, level := range finding.ListSeverities() {
 		add(metricHealth, monitor.Bool(level == v.Level), string(level))
 	}

@@ -152,7 +152,7 @@ func (m *candidate) commitJob(ctx context.Context, job state.JobSubmit, actor, r
 
 	id, unknown := m.submitted(ctx, actor, request)
 	if id != 0 || unknown != nil {
-		unsure.Mark(ctx)
+		unsure.MarkUnsure(ctx)
 	}
 	if errors.As(unknown, new(stall.Error)) {
 		return 0, unknown
@@ -164,7 +164,7 @@ func (m *candidate) commitJob(ctx context.Context, job state.JobSubmit, actor, r
 		return id, nil
 	}
 
-	unsure.Clear(ctx)
+	unsure.ClearUnsure(ctx)
 	if err := cmp.Or(m.checkClocks(ctx), m.Ready()); err != nil {
 		return 0, err
 	}

@@ -14,7 +14,7 @@ import (
 func (m *candidate) serveRAPI(ctx context.Context) error {
 	cfg := &m.d.cfg
 	logins := rapi.NewLogins(m.forLogins, cfg.Now)
-	return rapiserver.Run(ctx, rapiserver.Config{
+	return rapiserver.RunRAPIServer(ctx, rapiserver.RAPIServerConfig{
 		Handler:       m.d.activity.trackRequests(rapi.NewRemote(m.d, cfg.Now, logins.Identify, m.d.audit.Write)),
 		Self:          m.self,
 		Raft:          m.node,

@@ -69,7 +69,7 @@ func (d *Daemon) adviseStopped(ctx context.Context, withMaster string) string {
 }
 
 // listOtherCandidates returns the other candidates of the newest map, except evicted ones.
-func (d *Daemon) listOtherCandidates(self *standing.Node) []candmap.Candidate {
+func (d *Daemon) listOtherCandidates(self *standing.Membership) []candmap.Candidate {
 	if self == nil {
 		return nil
 	}

@@ -228,11 +228,11 @@ func runUnlessStalled[T any](ctx context.Context, m *candidate, request func(con
 
 	result, err := request(ctx)
 	if cause := context.Cause(ctx); err != nil && errors.As(cause, new(stall.Error)) {
-		unsure.Mark(ctx)
+		unsure.MarkUnsure(ctx)
 		return result, cause
 	}
 	if report := m.findStall(); report != nil && cluster.CodeOf(err) == cluster.CodeNoQuorum {
-		unsure.Mark(ctx)
+		unsure.MarkUnsure(ctx)
 		return result, report.Refuse(outcome)
 	}
 	return result, err

@@ -25,23 +25,23 @@ import (
 
 // checkStartFiles checks that masterd could start again: it compares the files that a start needs with
 // the keys and state that the running daemon uses.
-func (d *Daemon) checkStartFiles(ctx context.Context) *startfiles.Report {
-	report := &startfiles.Report{HasState: d.current() != nil}
+func (d *Daemon) checkStartFiles(ctx context.Context) *startfiles.StartFiles {
+	report := &startfiles.StartFiles{HasState: d.current() != nil}
 	if lost := d.findLostFolder(); lost != nil {
 		// Report only the lost directory, since none of the files in it can be rewritten.
-		report.Faults = []startfiles.Fault{*lost}
+		report.Faults = []startfiles.FileFault{*lost}
 	} else {
 		d.compareStartFiles(ctx, report)
 	}
 
 	if _, err := LoadConfig(d.cfg.Paths); err != nil {
-		report.Faults = append(report.Faults, startfiles.Fault{Kind: startfiles.Config, Text: err.Error()})
+		report.Faults = append(report.Faults, startfiles.FileFault{Kind: startfiles.KindConfig, Text: err.Error()})
 	}
 	return report
 }
 
 // compareStartFiles checks the files in masterd's directory, and stores the result in report.
-func (d *Daemon) compareStartFiles(ctx context.Context, report *startfiles.Report) {
+func (d *Daemon) compareStartFiles(ctx context.Context, report *startfiles.StartFiles) {
 	m := d.current()
 	all := d.listUnopenedFiles()
 	if m != nil {
@@ -49,7 +49,7 @@ func (d *Daemon) compareStartFiles(ctx context.Context, report *startfiles.Repor
 	}
 
 	files := slices.DeleteFunc(slices.Clone(all), d.hasRefusedMode)
-	faults := startfiles.FindFaults(ctx, files)
+	faults := startfiles.FindFileFaults(ctx, files)
 	if self := d.noded.Node(); d.current() != m || self == nil || !self.Listed() {
 		// The node is not a candidate, or its role changed during the check, so the faults mean
 		// nothing.
@@ -59,7 +59,7 @@ func (d *Daemon) compareStartFiles(ctx context.Context, report *startfiles.Repor
 	report.Faults = faults
 	switch {
 	case m == nil:
-	case report.HasFault(startfiles.State):
+	case report.HasFault(startfiles.KindState):
 		report.NoSnapshot = m.lacksSnapshot()
 	case len(faults) == 0 && len(files) == len(all):
 		_, err := m.known()
@@ -69,7 +69,7 @@ func (d *Daemon) compareStartFiles(ctx context.Context, report *startfiles.Repor
 
 // hasRefusedMode reports whether f is a key file that package seal refuses to read because it has group
 // or world permissions. noded, not masterd, reports and repairs such modes.
-func (d *Daemon) hasRefusedMode(f startfiles.File) bool {
+func (d *Daemon) hasRefusedMode(f startfiles.StartFile) bool {
 	at := d.cfg.Paths
 	info, err := os.Lstat(f.Path)
 	return err == nil && info.Mode().Perm()&0o077 != 0 && slices.Contains([]string{at.Keyring(), at.SigningKey(), at.CandidateKey()}, f.Path)
@@ -99,7 +99,7 @@ func (d *Daemon) rewriteStartFiles(ctx context.Context, _ *struct{}) (any, error
 
 // listUnopenedFiles returns the file checks that are possible while the candidate is not running,
 // because it is locked or cannot open its keys or its raft log.
-func (d *Daemon) listUnopenedFiles() (files []startfiles.File) {
+func (d *Daemon) listUnopenedFiles() (files []startfiles.StartFile) {
 	at := d.cfg.Paths
 	self := d.noded.Node()
 	problem := d.getProblem()
@@ -107,7 +107,7 @@ func (d *Daemon) listUnopenedFiles() (files []startfiles.File) {
 		return nil
 	}
 
-	files = []startfiles.File{{Path: at.RaftDB(), Kind: startfiles.Forbidden, Compare: d.checkLogAccess}}
+	files = []startfiles.StartFile{{Path: at.RaftDB(), Kind: startfiles.KindForbidden, Compare: d.checkLogAccess}}
 	if d.vault.Keyring() != nil {
 		return files
 	}
@@ -115,18 +115,18 @@ func (d *Daemon) listUnopenedFiles() (files []startfiles.File) {
 		return nil
 	}
 	if problem != nil && cluster.CodeOf(problem) != cluster.CodeLocked {
-		return []startfiles.File{{Path: at.MasterdDir(), Kind: startfiles.Unopened, Compare: d.getProblem}}
+		return []startfiles.StartFile{{Path: at.MasterdDir(), Kind: startfiles.KindUnopened, Compare: d.getProblem}}
 	}
 
 	for _, path := range []string{at.Keyring(), at.SigningKey(), at.CandidateKey()} {
-		files = append(files, startfiles.File{Path: path, Kind: startfiles.Unopened, Compare: func() error {
+		files = append(files, startfiles.StartFile{Path: path, Kind: startfiles.KindUnopened, Compare: func() error {
 			_, err := atomicfile.ReadPlainStart(path, 1)
 			return err
 		}})
 	}
 
 	if cluster.CodeOf(problem) == cluster.CodeLocked {
-		files = append(files, startfiles.File{Path: at.UnlockDir(), Kind: startfiles.Unopened, Compare: d.checkUnlockable})
+		files = append(files, startfiles.StartFile{Path: at.UnlockDir(), Kind: startfiles.KindUnopened, Compare: d.checkUnlockable})
 	}
 	return files
 }
@@ -168,18 +168,18 @@ func (d *Daemon) checkUnlockable() error {
 	return nil
 }
 
-func (m *candidate) listStartFiles() []startfiles.File {
+func (m *candidate) listStartFiles() []startfiles.StartFile {
 	at := m.d.cfg.Paths
-	return []startfiles.File{
-		{Path: at.MasterdDir(), Kind: startfiles.Forbidden, Compare: m.d.checkFolders},
-		{Path: at.Keyring(), Kind: startfiles.Keyring, Compare: m.compareKeyring, Rewrite: m.rewriteKeyring},
-		{Path: at.UnlockDir(), Kind: startfiles.Keyring, Compare: m.checkLockCopies},
+	return []startfiles.StartFile{
+		{Path: at.MasterdDir(), Kind: startfiles.KindForbidden, Compare: m.d.checkFolders},
+		{Path: at.Keyring(), Kind: startfiles.KindKeyring, Compare: m.compareKeyring, Rewrite: m.rewriteKeyring},
+		{Path: at.UnlockDir(), Kind: startfiles.KindKeyring, Compare: m.checkLockCopies},
 		m.describeSigningKey(at.SigningKey(), at.NextSigningKey()),
 		m.describeSigningKey(at.NextSigningKey(), at.SigningKey()),
-		{Path: at.CandidateKey(), Kind: startfiles.CandidateKey, Compare: m.compareClientKey, Rewrite: m.rewriteClientPair},
-		{Path: at.CandidateCert(), Kind: startfiles.CandidateKey, Compare: m.compareClientCert, Rewrite: m.rewriteClientPair},
-		{Path: at.RaftDB(), Kind: startfiles.State, Compare: m.compareLog},
-		{Path: at.SnapshotDir(), Kind: startfiles.State, Compare: m.checkSnapshots},
+		{Path: at.CandidateKey(), Kind: startfiles.KindCandidateKey, Compare: m.compareClientKey, Rewrite: m.rewriteClientPair},
+		{Path: at.CandidateCert(), Kind: startfiles.KindCandidateKey, Compare: m.compareClientCert, Rewrite: m.rewriteClientPair},
+		{Path: at.RaftDB(), Kind: startfiles.KindState, Compare: m.compareLog},
+		{Path: at.SnapshotDir(), Kind: startfiles.KindState, Compare: m.checkSnapshots},
 	}
 }
 
@@ -226,7 +226,7 @@ func (m *candidate) checkLockCopies() error {
 // describeSigningKey returns the check and the repair for path, one of the two signing key files;
 // sibling is the other one. During a key renewal there are two keys, and each file must hold a
 // different one.
-func (m *candidate) describeSigningKey(path, sibling string) startfiles.File {
+func (m *candidate) describeSigningKey(path, sibling string) startfiles.StartFile {
 	findKey := func(keys []ed25519.PrivateKey, file string) (int, error) {
 		seed, err := m.ring.OpenFile(file, vault.PurposeSigningKey)
 		return slices.IndexFunc(keys, func(k ed25519.PrivateKey) bool { return bytes.Equal(k.Seed(), seed.Reveal()) }), err
@@ -252,7 +252,7 @@ func (m *candidate) describeSigningKey(path, sibling string) startfiles.File {
 		}
 		return m.ring.SealFile(path, vault.PurposeSigningKey, cluster.NewSecret(key.Seed()))
 	}
-	return startfiles.File{Path: path, Kind: startfiles.CandidateKey, Compare: compare, Rewrite: rewrite}
+	return startfiles.StartFile{Path: path, Kind: startfiles.KindCandidateKey, Compare: compare, Rewrite: rewrite}
 }
 
 // encodeClientPair returns the candidate certificate and private key in use, encoded as they are stored

@@ -22,10 +22,10 @@ import (
 
 // recordOpenError records err as the reason why the candidate's keys cannot be opened. It does not log the
 // same reason twice in a row, because mayStart tries again at every beacon.
-func (d *Daemon) recordOpenError(self *standing.Node, err error) {
+func (d *Daemon) recordOpenError(self *standing.Membership, err error) {
 	locked := cluster.CodeOf(err) == cluster.CodeLocked
 	if locked {
-		err = lock.Locked(self.Name())
+		err = lock.MakeLockedError(self.Name())
 	}
 
 	d.mu.Lock()
@@ -116,7 +116,7 @@ func (d *Daemon) checkEnrollable(context.Context, *struct{}) (any, error) {
 
 	err := d.vault.Open(seal.Context{Cluster: self.Cluster, Node: self.UUID, Incarnation: self.Incarnation})
 	if cluster.CodeOf(err) == cluster.CodeLocked {
-		return nil, lock.Locked(self.Name())
+		return nil, lock.MakeLockedError(self.Name())
 	}
 	if err != nil {
 		return nil, err

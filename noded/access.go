@@ -38,9 +38,9 @@ const (
 // accessChecks holds the three checks that make up an access report: root's key files, the open SSH
 // sessions, and the search for revoked keys.
 type accessChecks struct {
-	rootKeys late.Check[enforced, rpc.RootKeysReply]
-	logins   late.Check[enforced, rpc.LoginsReport]
-	search   late.Check[enforced, rpc.KeySearch]
+	rootKeys late.SlowCheck[enforced, rpc.RootKeysReply]
+	logins   late.SlowCheck[enforced, rpc.LoginsReport]
+	search   late.SlowCheck[enforced, rpc.KeySearch]
 	found    atomic.Pointer[rpc.KeySearch] // result of the last completed search
 }
 
@@ -59,7 +59,7 @@ func (m *member) serveAccess(ctx context.Context, q *rpc.Request) (any, error) {
 	// Probe the keys as this report has seen them. Otherwise a line that was deleted just before the report,
 	// and put back before the next beacon, would not count as a change.
 	defer wake.Poke(m.keyHealth.wanted)
-	return m.reportAccess(ctx, accessquery.Parse(q.HTTP.URL.Query()), nil), nil
+	return m.reportAccess(ctx, accessquery.ParseAccessQuery(q.HTTP.URL.Query()), nil), nil
 }
 
 // serveAccessSought is like serveAccess, but lists the keys that the request names first.
@@ -71,7 +71,7 @@ func (m *member) serveAccessSought(ctx context.Context, q *rpc.Request) (any, er
 	req.Sort()
 
 	defer wake.Poke(m.keyHealth.wanted) // as in serveAccess
-	query := accessquery.Query{Again: req.Again, Keys: req.Offer[:min(len(req.Offer), accessquery.MaxKeys)], IsProof: req.IsProof}
+	query := accessquery.AccessQuery{Again: req.Again, Keys: req.Offer[:min(len(req.Offer), accessquery.MaxAccessQueryKeys)], IsProof: req.IsProof}
 	return m.reportAccess(ctx, query, &req.SoughtKeys), nil
 }
 
@@ -82,7 +82,7 @@ func (m *member) serveAccessSought(ctx context.Context, q *rpc.Request) (any, er
 //
 // The report contains only facts, which the master, "noded deny" and "noded check" each evaluate. A
 // failed check must appear in the report, so that it is not mistaken for a check that found nothing.
-func (m *member) reportAccess(ctx context.Context, q accessquery.Query, sought *rpc.SoughtKeys) rpc.AccessReport {
+func (m *member) reportAccess(ctx context.Context, q accessquery.AccessQuery, sought *rpc.SoughtKeys) rpc.AccessReport {
 	deadline := time.Now().Add(slack.Add(accessReportTime))
 	v := m.view()
 	c := &m.checks
@@ -132,14 +132,14 @@ func (m *member) reportAccess(ctx context.Context, q accessquery.Query, sought *
 	return out
 }
 
-func (m *member) listLostKeys(v *candmap.View) keysearch.Lost {
-	return keysearch.Lost{People: m.ssh.ListLostKeys(v, m.trust()), Nodes: m.ssh.ListLostNodeKeys(v, m.trust())}
+func (m *member) listLostKeys(v *candmap.View) keysearch.RevokedKeys {
+	return keysearch.RevokedKeys{People: m.ssh.ListLostKeys(v, m.trust()), Nodes: m.ssh.ListLostNodeKeys(v, m.trust())}
 }
 
 // searchKeys looks for places where revoked keys still work. It tests whether sshd accepts them, and
 // concurrently searches the key files of other accounts. hasOtherSource is true if sshd may also get
 // keys from somewhere other than root's key files.
-func (m *member) searchKeys(ctx context.Context, q accessquery.Query, sought *rpc.SoughtKeys, hasOtherSource bool) *rpc.KeySearch {
+func (m *member) searchKeys(ctx context.Context, q accessquery.AccessQuery, sought *rpc.SoughtKeys, hasOtherSource bool) *rpc.KeySearch {
 	v := m.view()
 	out := &rpc.KeySearch{NodeKeys: true}
 	set, err := m.sshd.Settings(ctx)
@@ -156,7 +156,7 @@ func (m *member) searchKeys(ctx context.Context, q accessquery.Query, sought *rp
 	var offers task.Fanout
 	offers.Go(func() { out.Offers, out.Unchecked = m.offers.Ask(ctx, m.sshd, lost, q) })
 
-	found := m.accounts.Search(ctx, keysearch.Query{
+	found := m.accounts.Search(ctx, keysearch.AccountsQuery{
 		Paths:       m.cfg.Paths,
 		Root:        set.Account,
 		Lost:        lost,

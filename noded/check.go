@@ -54,7 +54,7 @@ func (d *Daemon) serveCheck(ctx context.Context, r *rpc.CheckRequest) (any, erro
 	}
 
 	id, idErr := identity.Read(d.cfg.Paths.NodeDir())
-	if newer.Is(idErr) {
+	if newer.IsNewerData(idErr) {
 		return nil, idErr
 	}
 	subject := d.describeMachine()
@@ -97,10 +97,10 @@ func (d *Daemon) addFailedStart(reply *rpc.CheckReply, id *identity.Identity, id
 	case idErr != nil:
 		// "noded leave" fails without a readable identity, so advise moving the directory away instead.
 		machinecheck.AddFailedStart(reply, idErr, adviseRejoin("mv "+safetext.QuoteWord(dir)+" "+safetext.QuoteWord(dir+".lost"), "NAME")...)
-	case newer.Is(problem):
-		machinecheck.AddFailedStart(reply, problem, finding.GiveAdvice(newer.Hint))
+	case newer.IsNewerData(problem):
+		machinecheck.AddFailedStart(reply, problem, finding.GiveAdvice(newer.NewerDataHint))
 	case m != nil && m.keeper.NeedsUpgrade() != nil:
-		machinecheck.AddFailedStart(reply, m.keeper.NeedsUpgrade(), finding.GiveAdvice(newer.Hint))
+		machinecheck.AddFailedStart(reply, m.keeper.NeedsUpgrade(), finding.GiveAdvice(newer.NewerDataHint))
 	case m != nil && m.view().Map == nil:
 		machinecheck.AddFailedStart(reply, cmp.Or(m.keeper.Damage(), errors.New("it has no candidate map")), finding.GiveAdvice(howToTrust))
 	case id != nil && problem != nil && !hasPortFault:

@@ -22,7 +22,7 @@ import (
 )
 
 func (m *member) openDenials() (err error) {
-	m.denied, err = deny.Open(m.cfg.Paths.NodeDir(), m.id.Cluster)
+	m.denied, err = deny.OpenDenials(m.cfg.Paths.NodeDir(), m.id.Cluster)
 	return err
 }
 

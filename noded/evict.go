@@ -8,7 +8,7 @@ import (
 )
 
 func (m *member) openEvictions() (err error) {
-	m.evicted, err = evict.Open(evict.Config{
+	m.evicted, err = evict.OpenEvictions(evict.EvictionsConfig{
 		Dir:     m.cfg.Paths.NodeDir(),
 		Self:    m.id,
 		View:    m.view,

@@ -22,7 +22,7 @@ func (h *host) evict(r rpc.EvictRequest) (rpc.EvictReply, error) {
 	return reply, err
 }
 
-func (h *host) evictedFile() string { return filepath.Join(h.cfg.Paths.NodeDir(), evict.File) }
+func (h *host) evictedFile() string { return filepath.Join(h.cfg.Paths.NodeDir(), evict.EvictionsFile) }
 
 // evicting makes a candidate that can evict the master, which is first.
 func evicting(t *testing.T) (w *world, first, h *host) {

@@ -196,7 +196,7 @@ func (f *fakeMasterd) destroy(context.Context, *struct{}) (any, error) {
 func (f *fakeMasterd) state(context.Context, *struct{}) (any, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	r := rpc.LocalKeysReply{Present: f.cert != nil, StartFiles: &startfiles.Report{}}
+	r := rpc.LocalKeysReply{Present: f.cert != nil, StartFiles: &startfiles.StartFiles{}}
 	if f.cert != nil {
 		r.Client = append(r.Client, cluster.DigestOf(f.cert))
 	}

@@ -30,7 +30,7 @@ const grantsTime = 15 * time.Second
 const settleTime = 50 * time.Second
 
 func (m *machine) grantFiles() (*grantfiles.Store, error) {
-	return grantfiles.Open(grantfiles.Config{Dir: m.cfg.Paths.GrantsDir(), Step: m.step})
+	return grantfiles.OpenStore(grantfiles.StoreConfig{Dir: m.cfg.Paths.GrantsDir(), Step: m.step})
 }
 
 // prepareGrants creates the components that write the files granted to this node's services and reload

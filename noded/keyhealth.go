@@ -88,7 +88,7 @@ func (m *member) probeEmergencyKey(ctx context.Context) {
 }
 
 // describeEmergencyKeys converts found to the form in which the node reports it to the master.
-func describeEmergencyKeys(found emergency.Result) readiness.Node {
+func describeEmergencyKeys(found emergency.EmergencyKeys) readiness.Node {
 	listFirst := func(keys []cluster.SSHKey) *[]string {
 		return new(emergency.ListFingerprints(keys[:min(len(keys), readiness.MaxEmergencyKeys)]))
 	}

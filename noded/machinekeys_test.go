@@ -87,7 +87,7 @@ func TestOnlyKeysThatCanSignAreProved(t *testing.T) {
 			t.Errorf("%s: %+v", name, reply)
 		}
 		for _, k := range reply.Keys {
-			if !machinekey.Verify(k.Key, machinekey.FormatClaim(id, node), k.Signature) {
+			if !machinekey.VerifyMachineKeyClaim(k.Key, machinekey.FormatMachineKeyClaim(id, node), k.Signature) {
 				t.Errorf("%s: the signature is not valid", name)
 			}
 		}

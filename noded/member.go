@@ -57,11 +57,11 @@ type member struct {
 	facts     *ssconf.Files
 	address   *masterip.Holder
 	logins    *logins.Sessions
-	upkeep    *upkeep.Upkeep
+	upkeep    *upkeep.Reconciler
 	feed      *news.Feed
 	role      *rolekeys.Keys
 	hooks     *hooks.Runner
-	overruled *overruled.Record
+	overruled *overruled.OverruledRecord
 	hosts     *hostkeys.Watch
 	reach     *reach.Reach
 	grants    *services.Follower
@@ -126,7 +126,7 @@ func (m *member) prepare() {
 	m.prepareGrants()
 	m.logins = m.newSessions()
 
-	m.upkeep = upkeep.New(upkeep.Config{
+	m.upkeep = upkeep.NewReconciler(upkeep.ReconcilerConfig{
 		Files:     m.ssh,
 		Sessions:  m.logins,
 		View:      m.view,
@@ -166,7 +166,7 @@ func (m *member) openKeeper() error {
 	}
 
 	m.announced.Store(m.view()) // the initial view needs no notification: each loop reads it at startup
-	m.overruled = overruled.New(overruled.Config{
+	m.overruled = overruled.NewOverruledRecord(overruled.OverruledConfig{
 		File:   m.file(overruledFile),
 		Keeper: m.keeper,
 		Store:  store,

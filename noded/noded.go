@@ -312,7 +312,7 @@ func (d *Daemon) serving() (*member, error) {
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.member == nil && newer.Is(d.problem) {
+	if d.member == nil && newer.IsNewerData(d.problem) {
 		return nil, d.problem
 	}
 	if d.member == nil {

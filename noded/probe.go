@@ -16,7 +16,7 @@ import (
 // serveProbe makes a test call to the node r.Node, using the certificate of this node's role, and
 // reports the outcome. A candidate never falls back to its ordinary node certificate. The peer would
 // refuse such a call, and the candidate would seem to have been demoted.
-func (d *Daemon) serveProbe(ctx context.Context, r *probe.Request) (any, error) {
+func (d *Daemon) serveProbe(ctx context.Context, r *probe.LocalProbeRequest) (any, error) {
 	m, err := d.serving()
 	if err != nil {
 		return nil, err
@@ -26,45 +26,45 @@ func (d *Daemon) serveProbe(ctx context.Context, r *probe.Request) (any, error) 
 	if v.Map == nil || v.Roster == nil {
 		return nil, cluster.Errorf(cluster.CodeUnavailable, "this node holds no candidate map with its roster")
 	}
-	n, err := noderef.Find(v.Roster, r.Node)
+	n, err := noderef.ResolveNode(v.Roster, r.Node)
 	if err != nil {
 		return nil, err
 	}
 
-	to := probe.Target{Node: n.UUID, Name: n.Name}
+	to := probe.ProbeTarget{Node: n.UUID, Name: n.Name}
 	if m.candidate(v) {
 		return m.probeAsCandidate(ctx, to)
 	}
 	return m.probeAsMember(ctx, to)
 }
 
-func (m *member) probeAsCandidate(ctx context.Context, to probe.Target) (result probe.Result, err error) {
-	ctx, cancel := slack.WithTimeout(ctx, 2*probe.CallLimit)
+func (m *member) probeAsCandidate(ctx context.Context, to probe.ProbeTarget) (result probe.ProbeResult, err error) {
+	ctx, cancel := slack.WithTimeout(ctx, 2*probe.ProbeCallLimit)
 	defer cancel()
 
 	if err := m.masterd.Running(ctx); err != nil {
 		return result, cluster.Errorf(cluster.CodeUnavailable, "a master candidate needs masterd for the call: %v", err).WithHint("%s", cluster.HintOf(err))
 	}
 
-	err = m.callMasterd(ctx, http.MethodPost, probe.Path, to, &result)
+	err = m.callMasterd(ctx, http.MethodPost, probe.ProbePath, to, &result)
 	return result, err
 }
 
 // probeAsMember makes the test call with this node's identity certificate. It uses a separate client
 // with a fixed certificate, so that the result shows the certificate that was really used, even during
 // a renewal.
-func (m *member) probeAsMember(ctx context.Context, to probe.Target) (probe.Result, error) {
+func (m *member) probeAsMember(ctx context.Context, to probe.ProbeTarget) (probe.ProbeResult, error) {
 	cert, _ := m.certs.Caller.TLS() // TLS never returns an error
 	cfg := m.makeClientConfig(m.view, m.feed.Hints())
 	cfg.Certificate = func() (*tls.Certificate, error) { return cert, nil }
 	client, err := rpc.NewClient(cfg)
 	if err != nil {
-		return probe.Result{}, err
+		return probe.ProbeResult{}, err
 	}
 	defer client.Close()
 
-	ctx, cancel := slack.WithTimeout(ctx, probe.CallLimit)
+	ctx, cancel := slack.WithTimeout(ctx, probe.ProbeCallLimit)
 	defer cancel()
 	err = client.Call(ctx, nodedOf(to.Node), rpc.MethodState, "", nil, io.Discard)
-	return probe.DescribeCall(to, probe.Identity, cert.Certificate[0], err), nil
+	return probe.DescribeProbeCall(to, probe.ProbeAsNode, cert.Certificate[0], err), nil
 }

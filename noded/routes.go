@@ -63,7 +63,7 @@ func (d *Daemon) localRoutes() http.Handler {
 	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalAuthorizedKeys, d.serveAuthorizedKeys)
 	rpc.HandleLocal(mux, http.MethodGet, rpc.LocalStatus, d.serveStatus)
 	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalCheck, d.serveCheck)
-	rpc.HandleLocal(mux, http.MethodPost, probe.Path, d.serveProbe)
+	rpc.HandleLocal(mux, http.MethodPost, probe.ProbePath, d.serveProbe)
 	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalRootKeys, d.serveLocalRootKeys)
 	rpc.HandleLocal(mux, http.MethodGet, rpc.LocalView, d.serveView)
 	return mux

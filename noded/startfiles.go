@@ -29,21 +29,21 @@ const masterdFilesTime = 3 * time.Second
 
 // checkStartFiles reports problems with the files that noded and masterd will need at their next start.
 // Each daemon compares its files on disk with its state in memory.
-func (m *member) checkStartFiles(ctx context.Context) *startfiles.Report {
+func (m *member) checkStartFiles(ctx context.Context) *startfiles.StartFiles {
 	report := m.checkMasterdFiles(ctx)
 	if machinecheck.IsWiped(m.cfg.Paths) {
-		report.Faults = append(report.Faults, startfiles.Fault{Kind: startfiles.Wiped, Text: m.cfg.Paths.StateDir() + " was deleted or moved"})
+		report.Faults = append(report.Faults, startfiles.FileFault{Kind: startfiles.KindWiped, Text: m.cfg.Paths.StateDir() + " was deleted or moved"})
 	} else {
-		report.Faults = append(report.Faults, startfiles.FindFaults(ctx, m.listStartFiles())...)
+		report.Faults = append(report.Faults, startfiles.FindFileFaults(ctx, m.listStartFiles())...)
 	}
 
 	if _, err := LoadConfig(m.cfg.Paths); err != nil {
-		report.Faults = append(report.Faults, startfiles.Fault{Kind: startfiles.Config, Text: err.Error()})
+		report.Faults = append(report.Faults, startfiles.FileFault{Kind: startfiles.KindConfig, Text: err.Error()})
 	}
 	return report
 }
 
-func (m *member) checkMasterdFiles(ctx context.Context) *startfiles.Report {
+func (m *member) checkMasterdFiles(ctx context.Context) *startfiles.StartFiles {
 	reply, err := m.askMasterdFiles(ctx)
 	if err == nil && reply.StartFiles == nil {
 		err = errors.New("its reply has no report")
@@ -53,9 +53,9 @@ func (m *member) checkMasterdFiles(ctx context.Context) *startfiles.Report {
 	case err == nil:
 		return reply.StartFiles
 	case m.candidate(m.view()):
-		return &startfiles.Report{Unchecked: "masterd has not compared its files: " + err.Error()}
+		return &startfiles.StartFiles{Unchecked: "masterd has not compared its files: " + err.Error()}
 	}
-	return &startfiles.Report{} // only a candidate needs masterd
+	return &startfiles.StartFiles{} // only a candidate needs masterd
 }
 
 // askMasterdFiles has masterd compare its files on disk with its state in memory.
@@ -63,7 +63,7 @@ func (m *machine) askMasterdFiles(ctx context.Context) (reply rpc.LocalKeysReply
 	ctx, cancel := context.WithTimeout(ctx, masterdFilesTime)
 	defer cancel()
 
-	err = m.callMasterd(ctx, http.MethodGet, rpc.LocalKeysState+"?"+startfiles.Query+"=1", nil, &reply)
+	err = m.callMasterd(ctx, http.MethodGet, rpc.LocalKeysState+"?"+startfiles.StartFilesQuery+"=1", nil, &reply)
 	return reply, err
 }
 
@@ -79,7 +79,7 @@ func (m *member) rewriteStartFiles(ctx context.Context, note func(done string, e
 	_ = atomicfile.MakeDir(m.cfg.Paths.NodeDir()) // if this fails, the writes below report the error
 	startfiles.RewriteFaulty(ctx, m.listStartFiles(), note)
 
-	if m.checkMasterdFiles(ctx).HasFault(startfiles.Keyring, startfiles.CandidateKey) {
+	if m.checkMasterdFiles(ctx).HasFault(startfiles.KindKeyring, startfiles.KindCandidateKey) {
 		ctx, cancel := slack.WithTimeout(ctx, repairTimeout)
 		defer cancel()
 		note("masterd wrote its keys again", m.callMasterd(ctx, http.MethodPost, startfiles.RewritePath, struct{}{}, &struct{}{}))
@@ -88,27 +88,27 @@ func (m *member) rewriteStartFiles(ctx context.Context, note func(done string, e
 
 // listStartFiles lists the files that newMember must load before this node can reach other nodes, each
 // with functions to check and to rewrite it.
-func (m *member) listStartFiles() []startfiles.File {
-	files := []startfiles.File{
+func (m *member) listStartFiles() []startfiles.StartFile {
+	files := []startfiles.StartFile{
 		describeNodeFile(m.file(identity.File), m.compareIdentity, m.rewriteIdentity),
 		describeNodeFile(m.cfg.Paths.CACert(), m.compareCA, m.rewriteCA),
 		describeNodeFile(m.file(gossipFile), m.compareGossipKeys, func() error { return m.feed.KeepGossipKeys(&rpc.CertificateReply{}) }),
 		describeNodeFile(m.file(termFile), m.checkTerm, m.rewriteTerm),
-		describeNodeFile(m.file(deny.File), m.compareDenials, m.denied.Save),
-		describeNodeFile(m.file(evict.File), m.compareEvictions, m.evicted.Rewrite),
+		describeNodeFile(m.file(deny.DenialsFile), m.compareDenials, m.denied.Save),
+		describeNodeFile(m.file(evict.EvictionsFile), m.compareEvictions, m.evicted.Rewrite),
 		describeNodeFile(m.cfg.Paths.CurrentMap(), m.compareMap, m.rewriteMap),
 		describeNodeFile(m.cfg.Paths.RosterDir(), m.checkRoster, m.rewriteMap),
 	}
 	return slices.Concat(files, m.describePair("server", m.certs.Server), m.describePair("node", m.certs.Caller))
 }
 
-func describeNodeFile(path string, compare, rewrite func() error) startfiles.File {
-	return startfiles.File{Path: path, Kind: startfiles.NodeFile, Compare: compare, Rewrite: rewrite}
+func describeNodeFile(path string, compare, rewrite func() error) startfiles.StartFile {
+	return startfiles.StartFile{Path: path, Kind: startfiles.KindNodeFile, Compare: compare, Rewrite: rewrite}
 }
 
 // describePair returns the entries that check and rewrite pair's key file and certificate file. The
 // checks avoid pki.Files.Load, because it would complete a pending renewal as a side effect.
-func (m *member) describePair(name string, pair *identity.Pair) []startfiles.File {
+func (m *member) describePair(name string, pair *identity.Pair) []startfiles.StartFile {
 	keyPath, certPath := m.file(name+".key"), m.file(name+".pem")
 	getCert := func() *x509.Certificate {
 		used, _ := pair.TLS() // TLS never returns an error
@@ -127,7 +127,7 @@ func (m *member) describePair(name string, pair *identity.Pair) []startfiles.Fil
 		return atomicfile.Write(certPath, pki.EncodeCert(getCert().Raw), atomicfile.Durable(0o644))
 	}
 
-	return []startfiles.File{
+	return []startfiles.StartFile{
 		describeNodeFile(keyPath, compareKey, func() error { return pki.WriteKey(keyPath, pair.Key()) }),
 		describeNodeFile(certPath, func() error { return m.compareCert(certPath, getCert()) }, rewriteCert),
 	}
@@ -200,13 +200,13 @@ func (m *member) rewriteTerm() error {
 }
 
 func (m *member) compareDenials() error {
-	stored, err := deny.Open(m.cfg.Paths.NodeDir(), m.id.Cluster)
+	stored, err := deny.OpenDenials(m.cfg.Paths.NodeDir(), m.id.Cluster)
 	isSame := func(a, b rpc.Denial) bool { return a.Name == b.Name && slices.Equal(a.Keys, b.Keys) }
 	return startfiles.RequireEqual(err == nil && slices.EqualFunc(stored.List(), m.denied.List(), isSame), err)
 }
 
 func (m *member) compareEvictions() error {
-	stored, err := evict.Open(evict.Config{Dir: m.cfg.Paths.NodeDir(), Self: m.id})
+	stored, err := evict.OpenEvictions(evict.EvictionsConfig{Dir: m.cfg.Paths.NodeDir(), Self: m.id})
 	isSame := func(a, b rpc.Eviction) bool { return a.Node == b.Node && a.Incarnation == b.Incarnation }
 	return startfiles.RequireEqual(err == nil && slices.EqualFunc(stored.List(), m.evicted.List(), isSame), err)
 }

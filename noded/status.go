@@ -232,7 +232,7 @@ func (d *Daemon) showStatus(ctx context.Context) error {
 			d.log.Warn("cannot find out where this node stands", zap.Error(err))
 		} else if line := statusLine(reply); line != shown {
 			shown = line
-			_ = sdnotify.Status("%s", line) // the line is only informational, so ignore errors
+			_ = sdnotify.NotifyStatus("%s", line) // the line is only informational, so ignore errors
 		}
 
 		rest := func() time.Duration { return pacer.ChoosePause(m.view(), statusDelay) }

@@ -44,7 +44,7 @@ func (m *member) needsUpgrade(ctx context.Context) error {
 	ctx, cancel := slack.WithTimeout(ctx, masterdQueryTimeout)
 	defer cancel()
 	if keys, err := m.masterd.Keys(ctx); err == nil && keys.NeedsUpgrade != "" {
-		return cluster.Errorf(cluster.CodeUnsupportedFormat, "masterd: %s", keys.NeedsUpgrade).WithHint(newer.Hint)
+		return cluster.Errorf(cluster.CodeUnsupportedFormat, "masterd: %s", keys.NeedsUpgrade).WithHint(newer.NewerDataHint)
 	}
 	return nil
 }
@@ -59,7 +59,7 @@ func (d *Daemon) needsUpgrade(ctx context.Context) error {
 	if m != nil {
 		return m.needsUpgrade(ctx)
 	}
-	if newer.Is(problem) {
+	if newer.IsNewerData(problem) {
 		return problem
 	}
 	return nil

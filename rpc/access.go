@@ -78,7 +78,7 @@ type KeySearch struct {
 	NodeKeys bool `json:"node_keys,omitempty"`
 
 	// Unchecked lists the checks that produced no result.
-	Unchecked []unchecked.Check `json:"unchecked,omitempty"`
+	Unchecked []unchecked.Unchecked `json:"unchecked,omitempty"`
 }
 
 // KeyOffer is the result of testing whether sshd would accept a public key for root's account. The node

@@ -39,7 +39,7 @@ func newOutgoing(ctx context.Context, m *Method, arg string, req, resp any) (*ou
 
 	switch v := req.(type) {
 	case nil:
-	case accessquery.Query:
+	case accessquery.AccessQuery:
 		out.query = v.Encode()
 	case []byte:
 		out.body, out.raw = v, true

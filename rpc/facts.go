@@ -65,7 +65,7 @@ type NodeFacts struct {
 	Machine []CheckFinding `json:"machine,omitempty"`
 
 	// StartFiles reports whether the files that the daemons need for a restart are intact.
-	StartFiles *startfiles.Report `json:"start_files,omitempty"`
+	StartFiles *startfiles.StartFiles `json:"start_files,omitempty"`
 }
 
 // ShutKey is a candidate's key that authorized_keys does not accept from one of the

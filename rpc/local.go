@@ -309,7 +309,7 @@ type LocalKeysReply struct {
 
 	// StartFiles reports on the files that masterd needs for a restart. It is set only if the request
 	// has the query parameter files=1.
-	StartFiles *startfiles.Report `json:"start_files,omitempty"`
+	StartFiles *startfiles.StartFiles `json:"start_files,omitempty"`
 }
 
 // FailoverRequest moves the master role in a working cluster. If the field To is empty, the voter that

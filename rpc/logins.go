@@ -34,7 +34,7 @@ type LoginsReport struct {
 	Boot string `json:"boot,omitempty"`
 
 	// Unchecked lists the checks that produced no result.
-	Unchecked []unchecked.Check `json:"unchecked,omitempty"`
+	Unchecked []unchecked.Unchecked `json:"unchecked,omitempty"`
 }
 
 // SSHConnection is an authenticated connection to root's account, with or without a session.

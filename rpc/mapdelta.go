@@ -18,7 +18,7 @@ type MapDelta struct {
 
 // MakeMapDelta encodes the map next as its difference from the map base.
 func MakeMapDelta(base, next candmap.Envelope) *MapDelta {
-	next.Payload = delta.Make(base.Payload, next.Payload)
+	next.Payload = delta.MakeDelta(base.Payload, next.Payload)
 	return &MapDelta{Base: base.Hash(), Envelope: next}
 }
 
@@ -46,7 +46,7 @@ func (d *MapDelivery) ExpandDelta(caller Tier, findMap func(cluster.Digest) (can
 
 	env := d.Delta.Envelope
 	var err error
-	if env.Payload, err = delta.Apply(base.Payload, env.Payload, candmap.MaxMapPayload); err != nil {
+	if env.Payload, err = delta.ApplyDelta(base.Payload, env.Payload, candmap.MaxMapPayload); err != nil {
 		return cluster.Errorf(cluster.CodeBadFormat, "body: %v", err)
 	}
 

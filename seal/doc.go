@@ -38,7 +38,7 @@ import (
 
 // Errors returned when sealed data cannot be decrypted or a keyring cannot be loaded.
 var (
-	ErrUnknownFormat  = errors.New("unknown format, as of a newer release of Rolekey: " + newer.Advice)
+	ErrUnknownFormat  = errors.New("unknown format, as of a newer release of Rolekey: " + newer.NewerDataAdvice)
 	ErrWrongKey       = errors.New("sealed with a key that is not in this keyring")
 	ErrTruncated      = errors.New("the end is missing")
 	ErrTampered       = errors.New("damaged, tampered with, or copied from another place")

@@ -29,7 +29,7 @@ func readRevoked(path string) (func(cluster.SSHKey) bool, error) {
 		}
 	} else {
 		for l := range strings.Lines(string(text)) {
-			if key, _, _, err := sshparse.ParseLine(l); err == nil {
+			if key, _, _, err := sshparse.ParseAuthorizedKey(l); err == nil {
 				set[string(key.Marshal())] = true
 			}
 		}

@@ -3,13 +3,13 @@ package accessquery
 
 import "net/url"
 
-// MaxKeys is the maximum number of keys in a query. Testing them takes one connection to sshd for every
+// MaxAccessQueryKeys is the maximum number of keys in a query. Testing them takes one connection to sshd for every
 // five keys.
-const MaxKeys = 40
+const MaxAccessQueryKeys = 40
 
-// Query specifies which parts of an access report a node must check anew instead of using cached
+// AccessQuery specifies which parts of an access report a node must check anew instead of using cached
 // results. The zero value requests a routine report.
-type Query struct {
+type AccessQuery struct {
 	// Again makes the node repeat its search of other user accounts for revoked keys, and retest
 	// whether its sshd accepts the most recently revoked keys.
 	Again bool
@@ -22,7 +22,7 @@ type Query struct {
 }
 
 // Encode returns the query string of the request.
-func (q Query) Encode() string {
+func (q AccessQuery) Encode() string {
 	values := url.Values{"key": q.Keys}
 	if q.Again {
 		values.Set("search", "again")
@@ -33,12 +33,12 @@ func (q Query) Encode() string {
 	return values.Encode()
 }
 
-// Parse decodes a Query from a request's URL parameters. It ignores keys beyond MaxKeys.
-func Parse(values url.Values) Query {
+// ParseAccessQuery decodes a Query from a request's URL parameters. It ignores keys beyond MaxAccessQueryKeys.
+func ParseAccessQuery(values url.Values) AccessQuery {
 	keys := values["key"]
-	return Query{
+	return AccessQuery{
 		Again:   values.Get("search") == "again",
-		Keys:    keys[:min(len(keys), MaxKeys)],
+		Keys:    keys[:min(len(keys), MaxAccessQueryKeys)],
 		IsProof: values.Get("proof") == "true",
 	}
 }

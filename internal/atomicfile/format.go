@@ -14,7 +14,7 @@ func ReadFormat(path string, known int, into any) (ok bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if err := newer.CheckFormat(text, known); err != nil {
+	if err := newer.CheckStoredFormat(text, known); err != nil {
 		return false, fmt.Errorf("%s: %w", path, err)
 	}
 	return ReadJSON(path, into)

@@ -16,16 +16,16 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// Source returns the path at which every node stores the CA certificate.
-func Source() string { return filepath.Join(paths.Layout{}.NodeDir(), "ca.pem") }
+// FindCASource returns the path at which every node stores the CA certificate.
+func FindCASource() string { return filepath.Join(paths.Layout{}.NodeDir(), "ca.pem") }
 
-// FormatFetch returns a shell command that logs in to node as account and prints the node's CA file.
-func FormatFetch(account, node string) string {
+// FormatCAFetch returns a shell command that logs in to node as account and prints the node's CA file.
+func FormatCAFetch(account, node string) string {
 	read := " cat "
 	if account != "root" {
 		read = " sudo -n cat "
 	}
-	return "ssh " + quoteWord(account+"@"+node) + read + Source()
+	return "ssh " + quoteWord(account+"@"+node) + read + FindCASource()
 }
 
 // SharedAccountNote is a hint to print beside a fetch command that logs in as root, if it is unknown

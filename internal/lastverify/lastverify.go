@@ -17,14 +17,14 @@ import (
 	"rolekey/internal/finding"
 )
 
-// Level is the feature level from which the state stores a Result, and a job update may have a Coverage.
-const Level = 13
+// LevelLastVerify is the feature level from which the state stores a Result, and a job update may have a Coverage.
+const LevelLastVerify = 13
 
-// MaxLogins limits the failed logins that are stored, so that they fit into one raft entry.
-const MaxLogins = 1000
+// MaxVerifyLogins limits the failed logins that are stored, so that they fit into one raft entry.
+const MaxVerifyLogins = 1000
 
-// Result is the outcome of a verify job that ran to completion.
-type Result struct {
+// VerifyResult is the outcome of a verify job that ran to completion.
+type VerifyResult struct {
 	Job int64     `json:"job"`
 	End time.Time `json:"end"`
 	OK  bool      `json:"ok"` // the job found no error, or repaired every error
@@ -33,18 +33,18 @@ type Result struct {
 	Findings finding.List `json:"findings,omitempty"`
 
 	// Nodes lists the nodes that Findings name or that the job missed, sorted by name.
-	Nodes []Node `json:"nodes,omitempty"`
+	Nodes []VerifyNode `json:"nodes,omitempty"`
 
-	FailedLogins []Login `json:"failed_logins,omitempty"`
+	FailedLogins []VerifyLogin `json:"failed_logins,omitempty"`
 
-	// Open is copied from the Coverage. It is nil if the job ended below LevelOpen. The errors and warnings
+	// Open is copied from the Coverage. It is nil if the job ended below LevelOpenFindings. The errors and warnings
 	// in Findings are then open until the next run.
-	Open OpenList `json:"open,omitzero"`
+	Open OpenFindings `json:"open,omitzero"`
 }
 
-// Node ties a name in a Result to a member of the cluster. The member may be renamed later, and another
+// VerifyNode ties a name in a Result to a member of the cluster. The member may be renamed later, and another
 // member may get the name.
-type Node struct {
+type VerifyNode struct {
 	Name cluster.Name `json:"name"`
 
 	// ID is zero if the node had already left the cluster when the Result was made.
@@ -57,38 +57,38 @@ type Node struct {
 	Missed bool `json:"missed,omitempty"`
 }
 
-// Coverage is what a run of verify leaves for the next run to check.
-type Coverage struct {
+// VerifyCoverage is what a run of verify leaves for the next run to check.
+type VerifyCoverage struct {
 	// Missed lists the nodes that the run could not check, or whose masterd it could not check.
 	Missed []cluster.NodeID `json:"missed,omitempty"`
 
 	// FailedLogins lists the permitted logins whose most recent attempt failed, in this run or an
-	// earlier one. It has at most MaxLogins entries.
-	FailedLogins []Login `json:"failed_logins,omitempty"`
+	// earlier one. It has at most MaxVerifyLogins entries.
+	FailedLogins []VerifyLogin `json:"failed_logins,omitempty"`
 
-	// Open lists the open findings of this run and of earlier ones. It is nil below LevelOpen.
-	Open OpenList `json:"open,omitzero"`
+	// Open lists the open findings of this run and of earlier ones. It is nil below LevelOpenFindings.
+	Open OpenFindings `json:"open,omitzero"`
 }
 
 // FindLevel returns the feature level that c needs.
-func (c *Coverage) FindLevel() int {
+func (c *VerifyCoverage) FindLevel() int {
 	if c.Open != nil {
-		return LevelOpen
+		return LevelOpenFindings
 	}
-	return Level
+	return LevelLastVerify
 }
 
-// Login is an SSH login from a master candidate to one address of a node.
-type Login struct {
+// VerifyLogin is an SSH login from a master candidate to one address of a node.
+type VerifyLogin struct {
 	From    cluster.NodeID `json:"from"`
 	To      cluster.NodeID `json:"to"`
 	Address netip.Addr     `json:"address"`
 }
 
 // AddLogins appends each of the logins to c.FailedLogins, unless that list has it already or is full.
-func (c *Coverage) AddLogins(logins ...Login) {
+func (c *VerifyCoverage) AddLogins(logins ...VerifyLogin) {
 	for _, l := range logins {
-		if len(c.FailedLogins) < MaxLogins && !slices.Contains(c.FailedLogins, l) {
+		if len(c.FailedLogins) < MaxVerifyLogins && !slices.Contains(c.FailedLogins, l) {
 			c.FailedLogins = append(c.FailedLogins, l)
 		}
 	}

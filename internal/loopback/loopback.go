@@ -10,10 +10,10 @@ import (
 	"slices"
 )
 
-// PickAddress returns a loopback source address for a connection to one of this machine's addresses.
+// PickLoopbackAddress returns a loopback source address for a connection to one of this machine's addresses.
 // For IPv4 it picks a random address in 127.254.0.0/16, and for IPv6 it returns ::1, the only choice.
 // It returns the zero address if the destination is not known to belong to this machine.
-func PickAddress(to netip.Addr) netip.Addr {
+func PickLoopbackAddress(to netip.Addr) netip.Addr {
 	to = to.Unmap()
 	switch {
 	case !isLocal(to):
@@ -24,9 +24,9 @@ func PickAddress(to netip.Addr) netip.Addr {
 	return netip.IPv6Loopback()
 }
 
-// NewDialer returns a dialer that connects from the address that PickAddress returns, if there is one.
-func NewDialer(to netip.Addr) *net.Dialer {
-	from := PickAddress(to)
+// NewLoopbackDialer returns a dialer that connects from the address that PickLoopbackAddress returns, if there is one.
+func NewLoopbackDialer(to netip.Addr) *net.Dialer {
+	from := PickLoopbackAddress(to)
 	if !from.IsValid() {
 		return new(net.Dialer)
 	}

@@ -25,9 +25,9 @@ import (
 // key that ssh accepts.
 const maxFile = 64 << 10
 
-// PostQuantumFile is the name of the post-quantum key file in ~/.ssh that OpenSSH 10.6 and later use by
+// PostQuantumKeyFile is the name of the post-quantum key file in ~/.ssh that OpenSSH 10.6 and later use by
 // default.
-const PostQuantumFile = "id_mldsa44_ed25519"
+const PostQuantumKeyFile = "id_mldsa44_ed25519"
 
 // algorithms maps each supported key type to its signature algorithm. It is limited to the types that
 // release 0.9.0 can verify, because its master ignores signatures of other types and would
@@ -44,22 +44,22 @@ var algorithms = map[string]string{
 // parser's errors, which may quote the private key file.
 var errUnproved = errors.New("the key is damaged, or of a type with which Rolekey cannot sign")
 
-// ListDefaultFiles returns the names of the keys in ~/.ssh that ssh uses without a security token.
-func ListDefaultFiles() []string {
-	return []string{"id_rsa", "id_ecdsa", "id_dsa", "id_ed25519", PostQuantumFile}
+// ListMachineKeyFiles returns the names of the keys in ~/.ssh that ssh uses without a security token.
+func ListMachineKeyFiles() []string {
+	return []string{"id_rsa", "id_ecdsa", "id_dsa", "id_ed25519", PostQuantumKeyFile}
 }
 
-// FormatClaim returns the message that a node signs to prove that it holds a key. id is the UUID of the
+// FormatMachineKeyClaim returns the message that a node signs to prove that it holds a key. id is the UUID of the
 // node's cluster. The signature cannot be abused for an SSH login: the data signed for a login begins
 // with the length of a session ID, and the first four bytes of this message would be far too large a
 // length.
-func FormatClaim(id cluster.UUID, node cluster.NodeID) []byte {
+func FormatMachineKeyClaim(id cluster.UUID, node cluster.NodeID) []byte {
 	return fmt.Appendf(nil, "rolekey machine key of a member 1\x00%s\x00%s", id, node)
 }
 
-// ReadFile reads a private key file, following symlinks as ssh does. It returns nil and no error if
+// ReadMachineKeyFile reads a private key file, following symlinks as ssh does. It returns nil and no error if
 // path does not lead to a regular file. The caller must zero the returned bytes after use.
-func ReadFile(path string) ([]byte, error) {
+func ReadMachineKeyFile(path string) ([]byte, error) {
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, syscall.ELOOP) || (err == nil && !info.Mode().IsRegular()) {
 		return nil, nil
@@ -71,10 +71,10 @@ func ReadFile(path string) ([]byte, error) {
 	return atomicfile.ReadPlainStart(target, maxFile) // ssh, too, ignores what follows the key
 }
 
-// ReadPublicKey returns the public half of the private key in the file at path. It returns nil if the
+// ReadMachinePublicKey returns the public half of the private key in the file at path. It returns nil if the
 // machine cannot use that file by itself, because it is missing or damaged, or has a passphrase.
-func ReadPublicKey(path string) ssh.PublicKey {
-	text, _ := ReadFile(path) // an unreadable file has no key
+func ReadMachinePublicKey(path string) ssh.PublicKey {
+	text, _ := ReadMachineKeyFile(path) // an unreadable file has no key
 	defer clear(text)
 
 	public, hasPassphrase := sshparse.InspectPrivateKey(text)
@@ -93,11 +93,11 @@ func ReadPublicKey(path string) ssh.PublicKey {
 	return signer.PublicKey()
 }
 
-// Sign signs a claim with a private key. The argument text is the content of the key file. Sign returns
+// SignMachineKeyClaim signs a claim with a private key. The argument text is the content of the key file. Sign returns
 // the public key, and the signature in SSH wire format. The public key is nil if it cannot be extracted
 // from the file. If the file is empty or the key has a passphrase, Sign returns neither a signature nor
 // an error. An error does not imply that ssh cannot use the key.
-func Sign(text, claim []byte) (public ssh.PublicKey, signature []byte, err error) {
+func SignMachineKeyClaim(text, claim []byte) (public ssh.PublicKey, signature []byte, err error) {
 	public, hasPassphrase := sshparse.InspectPrivateKey(text)
 	if hasPassphrase || len(bytes.TrimSpace(text)) == 0 {
 		return public, nil, nil
@@ -117,9 +117,9 @@ func Sign(text, claim []byte) (public ssh.PublicKey, signature []byte, err error
 	return public, ssh.Marshal(signed), nil
 }
 
-// Verify reports whether the signature is valid for the given claim and key. The signature is in SSH
+// VerifyMachineKeyClaim reports whether the signature is valid for the given claim and key. The signature is in SSH
 // wire format.
-func Verify(key cluster.SSHKey, claim, signature []byte) bool {
+func VerifyMachineKeyClaim(key cluster.SSHKey, claim, signature []byte) bool {
 	var signed ssh.Signature
 	public, err := ssh.ParsePublicKey(key.Blob)
 	return err == nil && ssh.Unmarshal(signature, &signed) == nil && public.Verify(claim, &signed) == nil

@@ -15,15 +15,15 @@ func TestCheckFormat(t *testing.T) {
 		`{"format":2`:                       false,
 		``:                                  false,
 	} {
-		err := CheckFormat([]byte(text), 1)
-		if Is(err) != want || want && !strings.HasSuffix(err.Error(), Advice) {
+		err := CheckStoredFormat([]byte(text), 1)
+		if IsNewerData(err) != want || want && !strings.HasSuffix(err.Error(), NewerDataAdvice) {
 			t.Errorf("%s: %v", text, err)
 		}
 	}
 }
 
 func TestCheckLevel(t *testing.T) {
-	if known, next := CheckLevel(cluster.FeatureLevel), CheckLevel(cluster.FeatureLevel+1); known != nil || !Is(next) {
+	if known, next := CheckStoredLevel(cluster.FeatureLevel), CheckStoredLevel(cluster.FeatureLevel+1); known != nil || !IsNewerData(next) {
 		t.Errorf("the newest level: %v; the one above: %v", known, next)
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 func TestOwnErrorsAreNoRefusals(t *testing.T) {
 	for _, err := range []error{errors.New("closed"), cluster.Errorf(cluster.CodeIdentityMismatch, "the server is another node")} {
-		if got := DescribeCall(Target{}, Identity, nil, err); got.Outcome != NoAnswer || got.Code != "" || got.Reason != err.Error() {
+		if got := DescribeProbeCall(ProbeTarget{}, ProbeAsNode, nil, err); got.Outcome != ProbeNoAnswer || got.Code != "" || got.Reason != err.Error() {
 			t.Errorf("got %+v, want no answer because of %q", got, err)
 		}
 	}
@@ -18,10 +18,10 @@ func TestOwnErrorsAreNoRefusals(t *testing.T) {
 
 func TestRefusalIsBoundedText(t *testing.T) {
 	text := strings.Repeat("a\n\x1b", 1000)
-	got := DescribeCall(Target{}, Identity, nil, &cluster.Error{Code: cluster.Code(text), Message: text, RequestID: "1"})
+	got := DescribeProbeCall(ProbeTarget{}, ProbeAsNode, nil, &cluster.Error{Code: cluster.Code(text), Message: text, RequestID: "1"})
 
 	said := string(got.Code) + got.Reason
-	if got.Outcome != Refused || len(said) > 1000 || strings.ContainsAny(said, "\n\x1b") {
+	if got.Outcome != ProbeRefused || len(said) > 1000 || strings.ContainsAny(said, "\n\x1b") {
 		t.Errorf("got %s with %q, want a refusal with one short line", got.Outcome, said)
 	}
 }

@@ -8,9 +8,9 @@ import (
 	"rolekey/cluster"
 )
 
-// Report holds the information that a restore from a backup returns in addition to the result of an
+// RestoreReport holds the information that a restore from a backup returns in addition to the result of an
 // ordinary recovery.
-type Report struct {
+type RestoreReport struct {
 	Backup time.Time `json:"backup_time"`
 
 	// Confirmed lists the nodes that proved their identity and hold the candidate map from which the
@@ -25,8 +25,8 @@ type Report struct {
 	// confirmed the restored map.
 	Reminds bool `json:"reminds"`
 
-	People []Person `json:"people"`
-	Nodes  []Node   `json:"nodes"`
+	People []RestorePerson `json:"people"`
+	Nodes  []RestoreNode   `json:"nodes"`
 
 	// NotFollowing lists the nodes that responded but do not accept the restored cluster's map, each
 	// with the reason.
@@ -37,61 +37,63 @@ type Report struct {
 	ReplacedKeys []cluster.Digest `json:"replaced_recovery_keys,omitempty"`
 
 	// Refusals is set by a dry run, and lists the reasons why a real restore would be refused.
-	Refusals []Refusal `json:"refusals"`
+	Refusals []RestoreRefusal `json:"refusals"`
 
 	// Interrupted is set by a dry run if an earlier restore on this machine was committed but not
 	// finished. The next restore will complete it. The rest of the report is then empty.
 	Interrupted bool `json:"interrupted,omitempty"`
 }
 
-// Change describes how a person or a node in the restored cluster differs from the backup.
-type Change string
+// RestoreChange describes how a person or a node in the restored cluster differs from the backup.
+type RestoreChange string
 
 // The ways in which a restored person or node can differ from the backup.
 const (
-	Unchanged Change = ""
-	New       Change = "new"
-	Removed   Change = "removed"
-	Changed   Change = "changed"
+	RestoreUnchanged RestoreChange = ""
+	RestoreNew       RestoreChange = "new"
+	RestoreRemoved   RestoreChange = "removed"
+	RestoreChanged   RestoreChange = "changed"
 )
 
-// Person describes the access of an administrator or a remote API user after a restore. An entry with
+// RestorePerson describes the access of an administrator or a remote API user after a restore. An entry with
 // an empty Name represents the cluster's unlock key.
-type Person struct {
-	Name        string   `json:"name"`
-	Change      Change   `json:"change"`
-	Access      []string `json:"access"`
-	Lost        []string `json:"lost,omitempty"`
-	NewKeys     []string `json:"new_keys,omitempty"` // fingerprints of SSH keys
-	RemovedKeys []string `json:"removed_keys,omitempty"`
-	OtherLimits bool     `json:"other_limits,omitempty"` // true if the person's scope or expiry time has changed
+type RestorePerson struct {
+	Name        string        `json:"name"`
+	Change      RestoreChange `json:"change"`
+	Access      []string      `json:"access"`
+	Lost        []string      `json:"lost,omitempty"`
+	NewKeys     []string      `json:"new_keys,omitempty"` // fingerprints of SSH keys
+	RemovedKeys []string      `json:"removed_keys,omitempty"`
+	OtherLimits bool          `json:"other_limits,omitempty"` // true if the person's scope or expiry time has changed
 }
 
-// Node describes a node that is in the restored cluster or in the backup. Its Change is Changed if the
+// RestoreNode describes a node that is in the restored cluster or in the backup. Its Change is Changed if the
 // node is a different machine than in the backup.
-type Node struct {
-	Name   cluster.Name `json:"name"`
-	Change Change       `json:"change"`
-	Role   string       `json:"role"` // the node's role in the restored cluster
+type RestoreNode struct {
+	Name   cluster.Name  `json:"name"`
+	Change RestoreChange `json:"change"`
+	Role   string        `json:"role"` // the node's role in the restored cluster
 }
 
-// Reason identifies why a restore is refused.
-type Reason string
+// RestoreReason identifies why a restore is refused.
+type RestoreReason string
 
 // The reasons for refusing a restore.
 const (
-	Member        Reason = "member" // this machine already belongs to a cluster
-	RunningMaster Reason = "running-master"
-	NewerMap      Reason = "newer-map"
-	RecoveryKey   Reason = "recovery-key"
+	ReasonMember        RestoreReason = "member" // this machine already belongs to a cluster
+	ReasonRunningMaster RestoreReason = "running-master"
+	ReasonNewerMap      RestoreReason = "newer-map"
+	ReasonRecoveryKey   RestoreReason = "recovery-key"
 )
 
 // IsExpectedInRehearsal reports whether r merely means that the cluster is still running, which is
 // normal when a restore is rehearsed with a dry run.
-func (r Reason) IsExpectedInRehearsal() bool { return r == Member || r == RunningMaster }
+func (r RestoreReason) IsExpectedInRehearsal() bool {
+	return r == ReasonMember || r == ReasonRunningMaster
+}
 
-// Refusal is an error that stops a restore, together with its machine-readable reason.
-type Refusal struct {
-	Reason Reason         `json:"reason"`
+// RestoreRefusal is an error that stops a restore, together with its machine-readable reason.
+type RestoreRefusal struct {
+	Reason RestoreReason  `json:"reason"`
 	Error  *cluster.Error `json:"error"`
 }

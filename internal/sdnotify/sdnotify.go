@@ -16,21 +16,21 @@ import (
 	"time"
 )
 
-// Ready reports that the daemon has started.
-func Ready() error { return send("READY=1") }
+// NotifyReady reports that the daemon has started.
+func NotifyReady() error { return send("READY=1") }
 
-// Stopping reports that the daemon is shutting down.
-func Stopping() error { return send("STOPPING=1") }
+// NotifyStopping reports that the daemon is shutting down.
+func NotifyStopping() error { return send("STOPPING=1") }
 
-// Status sets the line that `systemctl status` shows.
-func Status(format string, args ...any) error {
+// NotifyStatus sets the line that `systemctl status` shows.
+func NotifyStatus(format string, args ...any) error {
 	// Collapse white space, because in the sd_notify protocol a line break starts a new variable.
 	text := strings.Join(strings.Fields(fmt.Sprintf(format, args...)), " ")
 	return send("STATUS=" + text)
 }
 
-// Watchdog reports that the daemon is alive.
-func Watchdog() error { return send("WATCHDOG=1") }
+// NotifyWatchdog reports that the daemon is alive.
+func NotifyWatchdog() error { return send("WATCHDOG=1") }
 
 // WatchdogInterval returns how often to call Watchdog, or 0 if the service manager does
 // not expect it. The interval is half of the manager's limit, as sd_watchdog_enabled(3)
@@ -64,7 +64,7 @@ func RunWatchdog(ctx context.Context, alive func() bool) error {
 			if !alive() {
 				continue // skip the notification, so that the service manager restarts the daemon
 			}
-			if err := Watchdog(); err != nil {
+			if err := NotifyWatchdog(); err != nil {
 				return err
 			}
 		}

@@ -45,10 +45,10 @@ func TestMessages(t *testing.T) {
 		send func() error
 		want string
 	}{
-		{Ready, "READY=1"},
-		{Stopping, "STOPPING=1"},
-		{Watchdog, "WATCHDOG=1"},
-		{func() error { return Status("map %d,\nREADY=1  fresh", 7) }, "STATUS=map 7, READY=1 fresh"},
+		{NotifyReady, "READY=1"},
+		{NotifyStopping, "STOPPING=1"},
+		{NotifyWatchdog, "WATCHDOG=1"},
+		{func() error { return NotifyStatus("map %d,\nREADY=1  fresh", 7) }, "STATUS=map 7, READY=1 fresh"},
 	}
 	for kind, name := range sockets {
 		t.Run(kind, func(t *testing.T) {
@@ -67,11 +67,11 @@ func TestMessages(t *testing.T) {
 
 func TestWithoutManager(t *testing.T) {
 	t.Setenv("NOTIFY_SOCKET", "")
-	if err := Ready(); err != nil {
+	if err := NotifyReady(); err != nil {
 		t.Errorf("unset: %v", err)
 	}
 	t.Setenv("NOTIFY_SOCKET", filepath.Join(t.TempDir(), "gone"))
-	if err := Ready(); err == nil {
+	if err := NotifyReady(); err == nil {
 		t.Error("a missing socket went unnoticed")
 	}
 }
@@ -125,7 +125,7 @@ func TestRunWatchdogSpeaksOnlyWhileAlive(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Errorf("RunWatchdog: %v", err)
 	}
-	if err := Stopping(); err != nil {
+	if err := NotifyStopping(); err != nil {
 		t.Fatal(err)
 	}
 	if got := receive(t, conn); got != "STOPPING=1" {

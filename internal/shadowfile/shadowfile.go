@@ -8,9 +8,9 @@ import (
 	"rolekey/internal/paths"
 )
 
-// IsLocked reports whether the account's password is locked, by the rule that sshd uses. It returns
+// IsPasswordLocked reports whether the account's password is locked, by the rule that sshd uses. It returns
 // false if the file cannot be read, or does not list the account.
-func IsLocked(at paths.Layout, account string) bool {
+func IsPasswordLocked(at paths.Layout, account string) bool {
 	text, err := os.ReadFile(at.In("/etc/shadow"))
 	if err != nil {
 		return false

@@ -48,8 +48,8 @@ func (k opaqueKey) Marshal() []byte { return ssh.Marshal(k) }
 
 func (opaqueKey) Verify([]byte, *ssh.Signature) error { return errors.ErrUnsupported }
 
-// ParseKey reads a key or a certificate in wire format.
-func ParseKey(blob []byte) (ssh.PublicKey, error) {
+// ParseWireKey reads a key or a certificate in wire format.
+func ParseWireKey(blob []byte) (ssh.PublicKey, error) {
 	parsed, err := ssh.ParsePublicKey(blob)
 	var key opaqueKey
 	if err == nil || ssh.Unmarshal(blob, &key) != nil {
@@ -111,12 +111,12 @@ func skipStrings(data []byte, n int) (rest []byte, ok bool) {
 	return data, true
 }
 
-// placeholder is a dummy key that ParseLine substitutes for a key of an unsupported type, so that
+// placeholder is a dummy key that ParseAuthorizedKey substitutes for a key of an unsupported type, so that
 // x/crypto/ssh can parse the line's options and comment.
 const placeholder = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"
 
-// ParseLine reads a line of authorized_keys, or a .pub file.
-func ParseLine(line string) (key ssh.PublicKey, comment string, options []string, err error) {
+// ParseAuthorizedKey reads a line of authorized_keys, or a .pub file.
+func ParseAuthorizedKey(line string) (key ssh.PublicKey, comment string, options []string, err error) {
 	key, comment, options, _, err = ssh.ParseAuthorizedKey([]byte(line))
 	if err == nil {
 		return key, comment, options, nil
@@ -124,7 +124,7 @@ func ParseLine(line string) (key ssh.PublicKey, comment string, options []string
 
 	for word := range strings.FieldsSeq(line) {
 		blob, decodeErr := base64.StdEncoding.DecodeString(word)
-		key, parseErr := ParseKey(blob)
+		key, parseErr := ParseWireKey(blob)
 		if decodeErr != nil || parseErr != nil {
 			continue
 		}
@@ -159,6 +159,6 @@ func InspectPrivateKey(text []byte) (public ssh.PublicKey, hasPassphrase bool) {
 	if !isOpenSSH || ssh.Unmarshal(body, &header) != nil {
 		return nil, block.Type == "ENCRYPTED PRIVATE KEY" || strings.Contains(block.Headers["Proc-Type"], "ENCRYPTED")
 	}
-	public, _ = ParseKey([]byte(header.Public)) // public stays nil if the key type is unknown
+	public, _ = ParseWireKey([]byte(header.Public)) // public stays nil if the key type is unknown
 	return public, header.Cipher != "none"
 }

@@ -16,7 +16,7 @@ func readKey(t *testing.T, name string) (ssh.PublicKey, string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	key, _, _, err := ParseLine(string(text))
+	key, _, _, err := ParseAuthorizedKey(string(text))
 	if err != nil {
 		t.Fatalf("%s: %v", name, err)
 	}
@@ -26,7 +26,7 @@ func readKey(t *testing.T, name string) (ssh.PublicKey, string) {
 func TestDSALine(t *testing.T) {
 	const want = "SHA256:BiyArcQO8aZuarVPWXQZvR6R4AB08ldGmjpykRzXvnY" // by ssh-keygen -l
 	_, line := readKey(t, "dsa")
-	key, comment, options, err := ParseLine(`command="a b",no-pty ` + line)
+	key, comment, options, err := ParseAuthorizedKey(`command="a b",no-pty ` + line)
 	if err != nil || comment != "test" || !slices.Equal(options, []string{`command="a b"`, "no-pty"}) {
 		t.Fatalf("got %q, %q, %v; want the comment and two options", comment, options, err)
 	}
@@ -38,7 +38,7 @@ func TestDSALine(t *testing.T) {
 	}
 
 	for _, bad := range []string{"", "# " + line, line[:200], line[len("ssh-dss "):], strings.Replace(line, "ssh-dss", "ssh-rsa", 1)} {
-		if _, _, _, err := ParseLine(bad); err == nil {
+		if _, _, _, err := ParseAuthorizedKey(bad); err == nil {
 			t.Errorf("%.30q is accepted, want an error", bad)
 		}
 	}
@@ -56,7 +56,7 @@ func TestCertificatesWithDSA(t *testing.T) {
 
 		for _, blob := range [][]byte{certificate.Marshal(), wantKey.Marshal()} {
 			for n := range blob {
-				if _, err := ParseKey(blob[:n]); err == nil {
+				if _, err := ParseWireKey(blob[:n]); err == nil {
 					t.Fatalf("%s: %d of %d bytes are accepted, want an error", name, n, len(blob))
 				}
 			}

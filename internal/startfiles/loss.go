@@ -24,10 +24,10 @@ func RestartsDaemon(r finding.Remedy) bool {
 var ErrStillMember = cluster.Errorf(cluster.CodeConflict, "this node is still in a cluster, although its files are lost").
 	WithHint("do not restart the daemons or the machine yet; noded check prints the steps")
 
-// Loss describes a node that has a fault of the kind State, Folder or Wiped, and what is known about the
+// StateLoss describes a node that has a fault of the kind State, Folder or Wiped, and what is known about the
 // other candidates. Both "noded check" and "gnt-cluster verify" derive their steps from it.
-type Loss struct {
-	Kind     Kind
+type StateLoss struct {
+	Kind     FileKind
 	Name     cluster.Name
 	On       string // the Remedy.Node of the steps on the node; empty for the machine being checked
 	BackupOn string // the Remedy.Node of the backup
@@ -38,8 +38,8 @@ type Loss struct {
 }
 
 // DescribeCause returns the summary message under which the fault is reported.
-func (l Loss) DescribeCause() string {
-	if l.Kind == Folder && !l.IsCandidate {
+func (l StateLoss) DescribeCause() string {
+	if l.Kind == KindFolder && !l.IsCandidate {
 		return "masterd has lost its directory, so this node cannot become a master candidate"
 	}
 	return l.Kind.DescribeCause()
@@ -53,8 +53,8 @@ func AdviseBackup(node string) finding.Remedy {
 
 // AdviseRestart returns the step that gives the daemons their directories back. It discards what they
 // hold in memory.
-func (l Loss) AdviseRestart(condition string) finding.Remedy {
-	if l.Kind == Wiped {
+func (l StateLoss) AdviseRestart(condition string) finding.Remedy {
+	if l.Kind == KindWiped {
 		return finding.RunOnNode(l.On, reboot).WithCondition(condition)
 	}
 	return finding.RunOnNode(l.On, RestartMasterd).WithCondition(condition)
@@ -63,14 +63,14 @@ func (l Loss) AdviseRestart(condition string) finding.Remedy {
 // ListRestartSteps returns the steps for a Folder or Wiped fault, provided that the node is no candidate
 // or that the candidate called successor is intact. condition applies to the first step that changes
 // the node or its role. On a candidate, the caller puts a backup before these steps.
-func (l Loss) ListRestartSteps(successor, condition string) (steps []finding.Remedy) {
+func (l StateLoss) ListRestartSteps(successor, condition string) (steps []finding.Remedy) {
 	if l.IsMaster {
 		steps = append(steps, finding.RunInCluster("gnt-cluster master-failover --to "+successor).WithCondition(condition))
 		condition = "then, if the failover has succeeded"
 	}
 
 	steps = append(steps, l.AdviseRestart(condition))
-	if l.Kind != Wiped {
+	if l.Kind != KindWiped {
 		return steps
 	}
 	return append(steps,
@@ -81,7 +81,7 @@ func (l Loss) ListRestartSteps(successor, condition string) (steps []finding.Rem
 
 // ListRestoreSteps returns all steps for the only candidate if it has no snapshot to send to a new
 // candidate. The state in its memory then survives only in a backup.
-func (l Loss) ListRestoreSteps() []finding.Remedy {
+func (l StateLoss) ListRestoreSteps() []finding.Remedy {
 	restore := "gnt-cluster restore FILE --identity IDENTITY --node-name " + safetext.QuoteWord(string(l.Name))
 	if l.HasRecoveryKey {
 		restore += " --recovery-key RECOVERY"
@@ -95,7 +95,7 @@ func (l Loss) ListRestoreSteps() []finding.Remedy {
 		finding.RunOnNode(l.On, "noded leave --yes-do-it").
 			WithCondition("then, if you accept the result of the dry run and can log in without the cluster's keys (this erases the state)"),
 	}
-	if l.Kind != State {
+	if l.Kind != KindState {
 		steps = append(steps, l.AdviseRestart("then"))
 	}
 

@@ -18,74 +18,74 @@ import (
 
 // The requests on masterd's Unix socket that check and repair its startup files.
 const (
-	Query       = "files"                   // query parameter that adds a Report to masterd's key status
-	RewritePath = "/local/v1/rewrite-files" // POST here to rewrite faulty files from memory
+	StartFilesQuery = "files"                   // query parameter that adds a Report to masterd's key status
+	RewritePath     = "/local/v1/rewrite-files" // POST here to rewrite faulty files from memory
 )
 
-// Kind classifies a faulty startup file by how it can be repaired.
-type Kind string
+// FileKind classifies a faulty startup file by how it can be repaired.
+type FileKind string
 
 // The kinds of faulty startup files.
 const (
-	Config       Kind = "config"        // a configuration file, which only the administrator can correct
-	NodeFile     Kind = "node-file"     // a file that noded can rewrite from memory
-	Foreign      Kind = "foreign"       // a NodeFile that contains another node's certificate
-	CandidateKey Kind = "candidate-key" // a key file that masterd can rewrite from memory
-	Keyring      Kind = "keyring"       // the keyring, on which all of masterd's state depends; masterd can rewrite it
-	State        Kind = "state"         // the cluster state, which only another candidate or a backup can replace
-	Forbidden    Kind = "forbidden"     // a State file that masterd has no permission to read or write
-	Folder       Kind = "folder"        // masterd's whole directory; only starting masterd's systemd unit creates it
-	Wiped        Kind = "wiped"         // the whole state directory, which neither daemon may create; it explains all other faults
-	Unopened     Kind = "unopened"      // a key or keyring that masterd cannot rewrite, because it is not in memory
+	KindConfig       FileKind = "config"        // a configuration file, which only the administrator can correct
+	KindNodeFile     FileKind = "node-file"     // a file that noded can rewrite from memory
+	KindForeign      FileKind = "foreign"       // a KindNodeFile that contains another node's certificate
+	KindCandidateKey FileKind = "candidate-key" // a key file that masterd can rewrite from memory
+	KindKeyring      FileKind = "keyring"       // the keyring, on which all of masterd's state depends; masterd can rewrite it
+	KindState        FileKind = "state"         // the cluster state, which only another candidate or a backup can replace
+	KindForbidden    FileKind = "forbidden"     // a State file that masterd has no permission to read or write
+	KindFolder       FileKind = "folder"        // masterd's whole directory; only starting masterd's systemd unit creates it
+	KindWiped        FileKind = "wiped"         // the whole state directory, which neither daemon may create; it explains all other faults
+	KindUnopened     FileKind = "unopened"      // a key or keyring that masterd cannot rewrite, because it is not in memory
 )
 
-// Fault describes a missing or wrong file that would make a daemon fail, or lose data, at its next
+// FileFault describes a missing or wrong file that would make a daemon fail, or lose data, at its next
 // start.
-type Fault struct {
-	Kind Kind   `json:"kind"`
-	Text string `json:"text"` // human-readable description of the fault
+type FileFault struct {
+	Kind FileKind `json:"kind"`
+	Text string   `json:"text"` // human-readable description of the fault
 }
 
-// Report is the result of checking one node's startup files.
-type Report struct {
-	Faults    []Fault `json:"faults,omitempty"`
-	Intact    bool    `json:"intact,omitempty"`    // true if masterd has the current state and could reload it from disk
-	Unchecked string  `json:"unchecked,omitempty"` // human-readable reason why a candidate's masterd did not answer
+// StartFiles is the result of checking one node's startup files.
+type StartFiles struct {
+	Faults    []FileFault `json:"faults,omitempty"`
+	Intact    bool        `json:"intact,omitempty"`    // true if masterd has the current state and could reload it from disk
+	Unchecked string      `json:"unchecked,omitempty"` // human-readable reason why a candidate's masterd did not answer
 
 	HasState   bool `json:"has_state,omitempty"`   // true if masterd holds a copy of the cluster state in memory
 	NoSnapshot bool `json:"no_snapshot,omitempty"` // true if masterd has lost the snapshot that a new candidate would need
 }
 
 // HasFault reports whether r contains a fault of any of the given kinds. r may be nil.
-func (r *Report) HasFault(kinds ...Kind) bool {
-	return r != nil && slices.ContainsFunc(r.Faults, func(f Fault) bool { return slices.Contains(kinds, f.Kind) })
+func (r *StartFiles) HasFault(kinds ...FileKind) bool {
+	return r != nil && slices.ContainsFunc(r.Faults, func(f FileFault) bool { return slices.Contains(kinds, f.Kind) })
 }
 
 // LacksSnapshot reports whether the node, as the master, could not send the cluster state to a new
 // candidate. r may be nil.
-func (r *Report) LacksSnapshot() bool {
-	return r != nil && (r.NoSnapshot || r.HasFault(Folder, Wiped))
+func (r *StartFiles) LacksSnapshot() bool {
+	return r != nil && (r.NoSnapshot || r.HasFault(KindFolder, KindWiped))
 }
 
 // ListCauses returns the faults to report. A Wiped fault replaces the faults of the files that were in
 // the lost directory.
-func (r *Report) ListCauses() []Fault {
-	if !r.HasFault(Wiped) {
+func (r *StartFiles) ListCauses() []FileFault {
+	if !r.HasFault(KindWiped) {
 		return r.Faults
 	}
-	return slices.DeleteFunc(slices.Clone(r.Faults), func(f Fault) bool { return f.Kind != Wiped && f.Kind != Config })
+	return slices.DeleteFunc(slices.Clone(r.Faults), func(f FileFault) bool { return f.Kind != KindWiped && f.Kind != KindConfig })
 }
 
-// Errors of File.Compare.
+// Errors of StartFile.Compare.
 var (
 	ErrDiffers = errors.New("it differs from what the daemon uses")
 	ErrForeign = errors.New("it is the certificate of another node")
 )
 
-// File is a file or directory that a daemon reads at startup.
-type File struct {
+// StartFile is a file or directory that a daemon reads at startup.
+type StartFile struct {
 	Path    string
-	Kind    Kind
+	Kind    FileKind
 	Compare func() error // checks the file against the daemon's memory, without changing it
 	Rewrite func() error // restores the file from memory; nil if the daemon lacks the content
 }
@@ -99,14 +99,14 @@ const (
 
 // failure is a file whose comparison has failed.
 type failure struct {
-	File
+	StartFile
 	err error
 }
 
-func findFailures(ctx context.Context, files []File) []failure {
+func findFailures(ctx context.Context, files []StartFile) []failure {
 	for try := 1; ; try++ {
 		var failures []failure
-		var again []File
+		var again []StartFile
 		for _, f := range files {
 			if err := f.compare(); err != nil {
 				failures = append(failures, failure{f, err})
@@ -124,25 +124,25 @@ func findFailures(ctx context.Context, files []File) []failure {
 	}
 }
 
-func (f File) compare() error {
+func (f StartFile) compare() error {
 	if info, err := os.Stat(f.Path); err == nil && info.Mode()&fs.ModeNamedPipe != 0 {
 		return errors.New("it is a named pipe") // f.Compare would block when reading a pipe
 	}
 	return f.Compare()
 }
 
-// FindFaults returns a Fault for each of the files whose Compare function keeps failing. It does not
+// FindFileFaults returns a Fault for each of the files whose Compare function keeps failing. It does not
 // modify any file.
-func FindFaults(ctx context.Context, files []File) (faults []Fault) {
+func FindFileFaults(ctx context.Context, files []StartFile) (faults []FileFault) {
 	for _, f := range findFailures(ctx, files) {
-		fault := Fault{Kind: f.Kind, Text: f.Path + ": " + f.err.Error()}
+		fault := FileFault{Kind: f.Kind, Text: f.Path + ": " + f.err.Error()}
 		switch _, err := os.Lstat(f.Path); {
 		case errors.Is(err, fs.ErrNotExist):
 			fault.Text = f.Path + " is missing"
 		case errors.Is(f.err, ErrForeign):
-			fault.Kind = Foreign
+			fault.Kind = KindForeign
 		case f.Rewrite == nil && (errors.Is(f.err, fs.ErrPermission) || errors.Is(f.err, syscall.EROFS)):
-			fault.Kind = Forbidden
+			fault.Kind = KindForbidden
 		}
 		faults = append(faults, fault)
 	}
@@ -152,7 +152,7 @@ func FindFaults(ctx context.Context, files []File) (faults []Fault) {
 
 // RewriteFaulty rewrites each file that fails its comparison, provided that the daemon has the content
 // in memory. It passes the result of each rewrite to the given callback.
-func RewriteFaulty(ctx context.Context, files []File, note func(done string, err error)) {
+func RewriteFaulty(ctx context.Context, files []StartFile, note func(done string, err error)) {
 	for _, f := range findFailures(ctx, files) {
 		if f.Rewrite != nil && ctx.Err() == nil {
 			note("wrote "+f.Path+" again", f.Rewrite())
@@ -160,7 +160,7 @@ func RewriteFaulty(ctx context.Context, files []File, note func(done string, err
 	}
 }
 
-// RequireEqual is a helper for File.Compare functions. err is the error from reading the file, and is
+// RequireEqual is a helper for StartFile.Compare functions. err is the error from reading the file, and is
 // returned if it is not nil. Otherwise RequireEqual returns nil if the argument equal is true, and
 // ErrDiffers if it is false.
 func RequireEqual(equal bool, err error) error {
@@ -172,11 +172,11 @@ func RequireEqual(equal bool, err error) error {
 
 // DescribeCause returns the summary message under which faults of kind k are grouped when they are
 // reported.
-func (k Kind) DescribeCause() string {
-	if k == Wiped {
+func (k FileKind) DescribeCause() string {
+	if k == KindWiped {
 		return "this node has lost all its files, and runs only from its daemons' memory"
 	}
-	if k == Keyring || k == State || k == Forbidden || k == Folder {
+	if k == KindKeyring || k == KindState || k == KindForbidden || k == KindFolder {
 		return "masterd cannot load its copy of the cluster state at the next start"
 	}
 	return "a file that the next start needs is missing or wrong"
@@ -184,23 +184,23 @@ func (k Kind) DescribeCause() string {
 
 const noRestart = "do not restart the daemons or the machine yet"
 
-// ListRemedies returns the repair steps for a kind of fault that are safe regardless of what data the
+// ListFileRemedies returns the repair steps for a kind of fault that are safe regardless of what data the
 // other nodes hold. For State, Folder, Wiped and Unopened, the caller adds the steps that replace the
 // lost data. backupOn is the node on which the user is advised to make a backup.
-func ListRemedies(kind Kind, backupOn string) []finding.Remedy {
+func ListFileRemedies(kind FileKind, backupOn string) []finding.Remedy {
 	repair := finding.RunInCluster("gnt-cluster verify --repair")
 	backup := AdviseBackup(backupOn)
 
 	switch kind {
-	case NodeFile, Foreign, CandidateKey:
+	case KindNodeFile, KindForeign, KindCandidateKey:
 		return []finding.Remedy{repair.WithCondition(noRestart + "; to write the file again")}
-	case Keyring:
+	case KindKeyring:
 		return []finding.Remedy{backup, repair.WithCondition("then, to write the file again")}
-	case State, Folder, Wiped:
+	case KindState, KindFolder, KindWiped:
 		return []finding.Remedy{backup}
-	case Unopened:
+	case KindUnopened:
 		return []finding.Remedy{finding.GiveAdvice("if you have a copy of the file, put it back")}
-	case Forbidden:
+	case KindForbidden:
 		return []finding.Remedy{backup, finding.GiveAdvice("then let masterd's user own, read and write the file and its directory, on a writable file system")}
 	}
 	return []finding.Remedy{finding.GiveAdvice(noRestart + "; first correct the file")}

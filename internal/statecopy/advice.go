@@ -9,13 +9,13 @@ import (
 	"rolekey/internal/finding"
 )
 
-// Runbook is the section of the manual with the full procedure for a cluster that has no master left.
-const Runbook = "docs/runbooks.rst#if-no-master-is-left"
+// NoMasterRunbook is the section of the manual with the full procedure for a cluster that has no master left.
+const NoMasterRunbook = "docs/runbooks.rst#if-no-master-is-left"
 
 // Refuse is for a node whose disk was reverted to an older state. It returns an error that refuses a
 // recovery on this node, because another candidate may have a better copy of the cluster state. It
 // returns nil if FindPreferred finds no such candidate.
-func (r Report) Refuse() error {
+func (r StateCopyReport) Refuse() error {
 	p := r.FindPreferred()
 	if p == nil {
 		return nil
@@ -26,7 +26,7 @@ func (r Report) Refuse() error {
 
 // Advise returns recovery instructions for the administrator, for use when the cluster has no master
 // and this candidate's disk is damaged or was reverted to an older state.
-func (r Report) Advise() string {
+func (r StateCopyReport) Advise() string {
 	var steps []string
 	switch p := r.FindPreferred(); {
 	case p != nil:
@@ -46,11 +46,11 @@ func (r Report) Advise() string {
 
 // DescribeOwn returns a sentence that states how recent this node's copy of the cluster state is, so
 // that the administrator can compare it with other candidates' copies.
-func (r Report) DescribeOwn() string {
+func (r StateCopyReport) DescribeOwn() string {
 	return fmt.Sprintf("This node's log ends in %s, and its last known change was at %s.", r.Own, formatTime(r.Changed))
 }
 
-func (r Report) describeClaim(p *Peer) string {
+func (r StateCopyReport) describeClaim(p *StateCopyPeer) string {
 	switch {
 	case r.Own.Map.IsZero():
 		return fmt.Sprintf("%s claims to have a copy", p.Name)
@@ -60,7 +60,7 @@ func (r Report) describeClaim(p *Peer) string {
 	return fmt.Sprintf("%s claims newer state (%s; this disk: %s)", p.Name, p.End, r.Own)
 }
 
-func (r Report) adviseRecoveryOn(p *Peer) string {
+func (r StateCopyReport) adviseRecoveryOn(p *StateCopyPeer) string {
 	text := fmt.Sprintf("take the recovery key to %s only if you trust it, and run gnt-cluster recover there", p.Name)
 	if p.CannotStore {
 		text += " after freeing or repairing its disk, or else make a backup there and restore that"
@@ -79,7 +79,7 @@ func (r Report) adviseRecoveryOn(p *Peer) string {
 
 // listUncompared returns the names of the candidates that have not reported the last position of their
 // raft log.
-func (r Report) listUncompared() (names []string) {
+func (r StateCopyReport) listUncompared() (names []string) {
 	for _, p := range r.Peers {
 		if p.End == nil {
 			names = append(names, string(p.Name))
@@ -92,7 +92,7 @@ func (r Report) listUncompared() (names []string) {
 // node's, although the reported log positions do not show a better copy. Each warning explains how to
 // compare the copies. The warnings do not recommend a node, so that two candidates never refer the
 // administrator to each other.
-func (r Report) ListDoubts() (doubts []string) {
+func (r StateCopyReport) ListDoubts() (doubts []string) {
 	if names := r.listUncompared(); len(names) > 0 {
 		doubts = append(doubts, strings.Join(names, ", ")+" could not be compared: if such a candidate is neither lost nor distrusted, "+
 			"first start it, unlock it "+finding.IfNotStolen+", run gnt-cluster recover --dry-run there, "+
@@ -110,7 +110,7 @@ func (r Report) ListDoubts() (doubts []string) {
 
 // AdviseBackup returns advice to restore a newer backup as an alternative to a recovery. The text
 // includes the times of this disk's last change and last backup, if they are known.
-func (r Report) AdviseBackup() string {
+func (r StateCopyReport) AdviseBackup() string {
 	const advice = "if you have a backup that is newer than every usable copy, restore that instead"
 
 	var facts []string
@@ -130,7 +130,7 @@ func (r Report) AdviseBackup() string {
 		facts = append(facts, recorded+", but a later one may exist")
 	}
 
-	return fmt.Sprintf("%s (%s); the noded leave before a restore erases this copy, so follow %s", advice, strings.Join(facts, "; "), Runbook)
+	return fmt.Sprintf("%s (%s); the noded leave before a restore erases this copy, so follow %s", advice, strings.Join(facts, "; "), NoMasterRunbook)
 }
 
 func formatTime(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }

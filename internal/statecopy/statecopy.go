@@ -14,9 +14,9 @@ import (
 	"rolekey/cluster"
 )
 
-// End describes the last position of a candidate's raft log. It is zero if the candidate has no usable
+// StateCopyEnd describes the last position of a candidate's raft log. It is zero if the candidate has no usable
 // copy of the cluster state.
-type End struct {
+type StateCopyEnd struct {
 	Map   cluster.Version `json:"map,omitzero"`    // version of the newest candidate map in the snapshot and log
 	Hash  cluster.Digest  `json:"hash,omitzero"`   // hash of the newest candidate map
 	Index uint64          `json:"index,omitempty"` // index of the last log entry
@@ -26,7 +26,7 @@ type End struct {
 // index. The index alone proves nothing, because the log keeps growing after a disk is reverted to an
 // old snapshot. If the maps have the same version but different hashes, the logs have forked and
 // neither is newer.
-func (e End) IsNewerThan(other End) bool {
+func (e StateCopyEnd) IsNewerThan(other StateCopyEnd) bool {
 	if e.Map != other.Map {
 		return e.Map.Newer(other.Map)
 	}
@@ -35,15 +35,15 @@ func (e End) IsNewerThan(other End) bool {
 
 // String returns the map version and the log index, by which an administrator can compare copies of the
 // cluster state.
-func (e End) String() string { return fmt.Sprintf("map %s, entry %d", e.Map, e.Index) }
+func (e StateCopyEnd) String() string { return fmt.Sprintf("map %s, entry %d", e.Map, e.Index) }
 
-// Peer holds what another master candidate reports about its copy of the cluster state.
-type Peer struct {
+// StateCopyPeer holds what another master candidate reports about its copy of the cluster state.
+type StateCopyPeer struct {
 	Name cluster.Name `json:"name"`
 
 	// End is the last position of the candidate's raft log. It is nil if the candidate does not answer,
 	// or runs a release that does not report the position.
-	End *End `json:"end,omitempty"`
+	End *StateCopyEnd `json:"end,omitempty"`
 
 	// HasLog is true if the candidate answers, and its log is not empty.
 	HasLog bool `json:"has_log,omitempty"`
@@ -52,17 +52,17 @@ type Peer struct {
 	CannotStore bool `json:"cannot_store,omitempty"`
 }
 
-// Backup describes the last backup that this node has recorded.
-type Backup struct {
+// StateCopyBackup describes the last backup that this node has recorded.
+type StateCopyBackup struct {
 	Time  time.Time       `json:"time"`
 	Map   cluster.Version `json:"map"`
 	Index uint64          `json:"index"`
 }
 
-// Report holds what one master candidate knows about its own copy of the cluster state and about the
+// StateCopyReport holds what one master candidate knows about its own copy of the cluster state and about the
 // other candidates' copies.
-type Report struct {
-	Own End `json:"own"`
+type StateCopyReport struct {
+	Own StateCopyEnd `json:"own"`
 
 	// Changed is the time of the last user-requested change in this node's copy of the state, or zero
 	// if it is unknown.
@@ -73,18 +73,18 @@ type Report struct {
 	IsOutdated bool `json:"outdated,omitempty"`
 
 	// Backup is the last backup that this node has recorded, or zero if there is none.
-	Backup Backup `json:"backup,omitzero"`
+	Backup StateCopyBackup `json:"backup,omitzero"`
 
 	// Peers lists the other candidates, except evicted ones.
-	Peers []Peer `json:"peers,omitempty"`
+	Peers []StateCopyPeer `json:"peers,omitempty"`
 }
 
 // FindPreferred returns the candidate on which a recovery should run instead of this node, or nil if
 // there is none. It picks the candidate with the newest copy of the state, if that is newer than this
 // node's. Otherwise it picks a candidate that could run a recovery but has not reported its log
 // position. The field End of such a Peer is nil.
-func (r Report) FindPreferred() *Peer {
-	var newest, untold *Peer
+func (r StateCopyReport) FindPreferred() *StateCopyPeer {
+	var newest, untold *StateCopyPeer
 	best := r.Own
 	for _, p := range r.Peers {
 		switch {
@@ -103,10 +103,10 @@ func (r Report) FindPreferred() *Peer {
 }
 
 // LosesChanges reports whether a recovery from this disk is known to lose later changes.
-func (r Report) LosesChanges() bool { return r.IsOutdated || r.isBackupNewer() }
+func (r StateCopyReport) LosesChanges() bool { return r.IsOutdated || r.isBackupNewer() }
 
 // isBackupNewer reports whether the last recorded backup is newer than this node's raft log. The map
 // hashes are assumed to match, because the backup was made from this disk's own history.
-func (r Report) isBackupNewer() bool {
-	return End{Map: r.Backup.Map, Hash: r.Own.Hash, Index: r.Backup.Index}.IsNewerThan(r.Own)
+func (r StateCopyReport) isBackupNewer() bool {
+	return StateCopyEnd{Map: r.Backup.Map, Hash: r.Own.Hash, Index: r.Backup.Index}.IsNewerThan(r.Own)
 }

@@ -14,10 +14,10 @@ import (
 var ErrNoSystemd = cluster.Errorf(cluster.CodeUnavailable, "this machine does not run systemd").
 	WithHint("reload or restart the service yourself after each change, or remove the unit from the grant")
 
-// Manager is the service manager of a machine. It has no way to start or stop a unit.
-type Manager interface {
+// UnitManager is the service manager of a machine. It has no way to start or stop a unit.
+type UnitManager interface {
 	// ShowUnits returns the status of each unit, in the order of the arguments.
-	ShowUnits(ctx context.Context, units ...string) ([]Status, error)
+	ShowUnits(ctx context.Context, units ...string) ([]UnitStatus, error)
 	// ReloadUnit reloads a unit and waits until the reload has finished.
 	ReloadUnit(ctx context.Context, unit string) error
 	// ResetUnit resets the counter of starts that systemd compares with the unit's start limit.
@@ -26,25 +26,25 @@ type Manager interface {
 	RestartUnit(ctx context.Context, unit string) error
 	// ReadBootID returns the ID of this boot, or "" if it is not known.
 	ReadBootID() string
-	// ReadMonotonic returns the time since boot, on the same clock as Status.Started.
+	// ReadMonotonic returns the time since boot, on the same clock as UnitStatus.Started.
 	ReadMonotonic() time.Duration
 }
 
-// State says whether a unit runs. The values are those of rpc.ServiceState.
-type State string
+// UnitState says whether a unit runs. The values are those of rpc.ServiceState.
+type UnitState string
 
 // The states of a unit.
 const (
-	Active   State = "active"
-	Starting State = "starting" // also used while the unit is stopping
-	Stopped  State = "stopped"
-	Absent   State = "absent"
-	Unknown  State = "unknown"
+	UnitActive   UnitState = "active"
+	UnitStarting UnitState = "starting" // also used while the unit is stopping
+	UnitStopped  UnitState = "stopped"
+	UnitAbsent   UnitState = "absent"
+	UnitUnknown  UnitState = "unknown"
 )
 
-// Status is the status of a unit as reported by the service manager.
-type Status struct {
-	State        State
+// UnitStatus is the status of a unit as reported by the service manager.
+type UnitStatus struct {
+	State        UnitState
 	Started      time.Duration // time since boot at which the last start began; 0 if unknown
 	Activated    time.Duration // time since boot at which the unit last became active; 0 if unknown
 	CannotReload bool
@@ -61,4 +61,4 @@ type Status struct {
 
 // IsIdle reports whether the unit is stopped or stopping, and will therefore read its files anew before
 // it serves again.
-func (s Status) IsIdle() bool { return s.State == Stopped || s.Stopping }
+func (s UnitStatus) IsIdle() bool { return s.State == UnitStopped || s.Stopping }

@@ -108,7 +108,7 @@ func (f *fsm) Restore(r io.ReadCloser) (err error) {
 		defer releaseMemory(int64(len(b)))
 		s, err = state.DecodeSnapshot(b)
 	}
-	if newer.Is(err) {
+	if newer.IsNewerData(err) {
 		f.stopped.Store(true)
 		f.fatal(fmt.Errorf("restore snapshot: %w", err))
 	}

@@ -330,7 +330,7 @@ func (n *Node) Propose(ctx context.Context, kind string, body any, meta state.Me
 	f := n.raft.Apply(data, n.findEnqueueTimeout())
 	if err := n.awaitFuture(ctx, f); err != nil {
 		if mayBeInLog(err) {
-			unsure.Mark(ctx)
+			unsure.MarkUnsure(ctx)
 		}
 		return state.Result{}, n.mentionDisk(addErrorCode("commit "+kind, err))
 	}
@@ -343,7 +343,7 @@ func (n *Node) Propose(ctx context.Context, kind string, body any, meta state.Me
 		return result, result.Err
 	}
 
-	unsure.Mark(ctx) // the command stays committed, even if a later step of the request fails
+	unsure.MarkUnsure(ctx) // the command stays committed, even if a later step of the request fails
 	return result, nil
 }
 

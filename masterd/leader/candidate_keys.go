@@ -110,7 +110,7 @@ func (l *Leader) ensureKeys(ctx context.Context) {
 			l.queueRekey(ctx, n)
 		case err != nil:
 			l.cfg.Log.Debug("candidate keys are not confirmed", zap.String("node", string(n.Name)), zap.Error(err))
-		case keys.Installed == want && nodekeys.Proved(ctx, l.cfg.Nodes, st, n) != nil:
+		case keys.Installed == want && nodekeys.ProvedKeys(ctx, l.cfg.Nodes, st, n) != nil:
 			// Autolock is on, and the node has not proved that its keys are unlocked. Discard the SSH
 			// keys that it reported, so that they cannot trigger a key replacement job.
 			l.keyConfirmations.set(n.UUID, keyConfirmation{want, l.now(), n.Keys.SSH, nil})

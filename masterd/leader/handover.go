@@ -28,7 +28,7 @@ func (l *Leader) HandOver(ctx context.Context, to *state.Node, did func(format s
 		return err
 	}
 
-	unsure.Mark(ctx) // an election that the transfer starts goes on after an error
+	unsure.MarkUnsure(ctx) // an election that the transfer starts goes on after an error
 	if err := l.cfg.Raft.Transfer(ctx, l.findServerID(to.UUID)); err != nil {
 		return cluster.Errorf(cluster.CodeUnavailable, "node %s did not take leadership over: %v", to.Name, err).
 			WithHint("this node leads on, or another one does: gnt-cluster getmaster; the command may be run again")

@@ -69,5 +69,5 @@ func (l *Leader) destroyState(ctx context.Context, id cluster.NodeID, name clust
 	ctx, cancel := context.WithTimeout(ctx, ensureTimeout)
 	defer cancel()
 	reply, err := l.cfg.Nodes.KeyDestroy(ctx, id)
-	return nodekeys.Remains(name, reply, err)
+	return nodekeys.KeyRemains(name, reply, err)
 }

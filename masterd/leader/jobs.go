@@ -22,7 +22,7 @@ const resumePause = 250 * time.Millisecond
 func (l *Leader) runJobs(ctx context.Context) error {
 	for {
 		err := l.work(ctx)
-		if ctx.Err() != nil || cluster.CodeOf(err) != cluster.CodeNoQuorum || voterclocks.IsRefusal(err) {
+		if ctx.Err() != nil || cluster.CodeOf(err) != cluster.CodeNoQuorum || voterclocks.IsClockRefusal(err) {
 			return err
 		}
 

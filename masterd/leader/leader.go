@@ -157,7 +157,7 @@ func (l *Leader) Run(ctx context.Context) error {
 	defer l.push.drainDeliveries()
 
 	err := l.runTerm(ctx)
-	if cause, ok := errors.AsType[*voterclocks.Error](context.Cause(ctx)); ok {
+	if cause, ok := errors.AsType[*voterclocks.ClockError](context.Cause(ctx)); ok {
 		return cause
 	}
 	if errors.Is(context.Cause(ctx), errStalled) {

@@ -261,7 +261,7 @@ func (l *Leader) signMap(ctx context.Context, e state.ChainEntry, replaced []sta
 		}
 
 		l.cfg.Log.Warn("no majority has signed the map yet", zap.Stringer("version", e.Version), zap.Error(err))
-		if voterclocks.IsRefusal(err) {
+		if voterclocks.IsClockRefusal(err) {
 			l.replaceIfAhead(ctx, minCorrection)
 		}
 		if err := wake.Pause(ctx, publishPause, nil); err != nil {

@@ -117,7 +117,7 @@ func TestG7PublicationOutlastsItsCaller(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newIdleReign(t, labOf(t, 1, 120))
 		r.l.publishing <- struct{}{}
-		ctx, cancel := context.WithTimeoutCause(t.Context(), time.Second, &voterclocks.Error{})
+		ctx, cancel := context.WithTimeoutCause(t.Context(), time.Second, &voterclocks.ClockError{})
 		defer cancel()
 
 		result, _, err := r.l.Change(ctx, state.KindNodeRemove, state.NodeRemove{Node: statetest.ID(2)}, state.Meta{Actor: "test"})

@@ -26,7 +26,7 @@ func (nobody) FetchAccess(context.Context, cluster.NodeID) (rpc.AccessReport, er
 	return rpc.AccessReport{}, errUnanswered
 }
 
-func (n nobody) SearchAccess(ctx context.Context, node cluster.NodeID, _ accessquery.Query) (rpc.AccessReport, error) {
+func (n nobody) SearchAccess(ctx context.Context, node cluster.NodeID, _ accessquery.AccessQuery) (rpc.AccessReport, error) {
 	return n.FetchAccess(ctx, node)
 }
 

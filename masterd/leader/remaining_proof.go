@@ -60,7 +60,7 @@ func (w worker) SurveyNodes(ctx context.Context, except []cluster.NodeID) {
 	in := w.l.observeAccess()
 	defer l.access.beginProof(access.ListKeysOfNodes(in, except))()
 
-	q := access.Questions{Report: true, Search: accessquery.Query{Again: true, IsProof: true}}
+	q := access.Questions{Report: true, Search: accessquery.AccessQuery{Again: true, IsProof: true}}
 	online := map[cluster.NodeID]access.Questions{}
 	offline := map[cluster.NodeID]access.Questions{}
 	for id, n := range in.State.Nodes {

@@ -25,7 +25,7 @@ func (c *countedReports) FetchAccess(context.Context, cluster.NodeID) (rpc.Acces
 	return rpc.AccessReport{Version: c.version, Search: &rpc.KeySearch{}}, nil
 }
 
-func (c *countedReports) SearchAccess(ctx context.Context, node cluster.NodeID, _ accessquery.Query) (rpc.AccessReport, error) {
+func (c *countedReports) SearchAccess(ctx context.Context, node cluster.NodeID, _ accessquery.AccessQuery) (rpc.AccessReport, error) {
 	return c.FetchAccess(ctx, node)
 }
 

@@ -144,7 +144,7 @@ func (w worker) Dismiss(ctx context.Context, gone *state.Node) error {
 		w.l.noteErased(gone, held.At())
 		w.l.storeConfirmations(ctx)
 	}
-	return nodekeys.Remains(gone.Name, reply, err)
+	return nodekeys.KeyRemains(gone.Name, reply, err)
 }
 
 // Answers implements engine.Master. It checks that node is reachable by asking for its version, which a

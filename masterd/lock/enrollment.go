@@ -28,7 +28,7 @@ const sealTimeout = 20 * time.Second
 // the credential first gets both keys, then the keyring is locked with the new key, and finally the old
 // key is removed from the credential.
 type Enrollment struct {
-	cfg         Config
+	cfg         LockConfig
 	unsealed    func(fits bool)
 	sealTimeout time.Duration
 
@@ -99,7 +99,7 @@ func (r credentialState) meets(g goal) bool {
 // NewEnrollment returns the Enrollment for the machine whose files are in cfg.Paths. The caller must
 // start Run. While the node is locked, the callback unsealed is called after each attempt to get the
 // lock key from the TPM. The callback's parameter fits is true if the right key was obtained.
-func NewEnrollment(cfg Config, unsealed func(fits bool)) *Enrollment {
+func NewEnrollment(cfg LockConfig, unsealed func(fits bool)) *Enrollment {
 	return &Enrollment{cfg: cfg.withDefaults(), unsealed: unsealed, sealTimeout: sealTimeout, due: make(chan struct{}, 1)}
 }
 

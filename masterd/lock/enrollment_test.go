@@ -77,7 +77,7 @@ func (m *machine) enroll() error {
 
 // restart does what a new masterd does until its keyring is open.
 func (m *machine) restart() (err error) {
-	cfg := Config{Paths: m.at, InMemory: func(string) bool { return true }, Step: func(s string) error {
+	cfg := LockConfig{Paths: m.at, InMemory: func(string) bool { return true }, Step: func(s string) error {
 		if m.step == nil {
 			return nil
 		}
@@ -85,7 +85,7 @@ func (m *machine) restart() (err error) {
 	}}
 	m.enrollment = NewEnrollment(cfg, func(bool) {})
 	cfg.Enrollment = m.enrollment
-	m.lock = New(cfg)
+	m.lock = NewLock(cfg)
 	if m.ring, err = m.lock.Open(thisNode); errors.Is(err, ErrUnsealing) {
 		m.enrollment.checkCredential(m.t.Context())
 		m.ring, err = m.lock.Open(thisNode)

@@ -24,8 +24,8 @@ import (
 	"rolekey/seal"
 )
 
-// Config configures a Lock or an Enrollment. Only Paths is required.
-type Config struct {
+// LockConfig configures a Lock or an Enrollment. Only Paths is required.
+type LockConfig struct {
 	Paths      paths.Layout
 	Credential string                // path of the file in which the service manager passes the lock key
 	InMemory   func(dir string) bool // reports whether dir is lost at a reboot; if nil, statfs is used
@@ -36,7 +36,7 @@ type Config struct {
 
 // Lock opens and locks one keyring. Its methods must not be called concurrently.
 type Lock struct {
-	cfg                 Config
+	cfg                 LockConfig
 	key                 seal.LockKey // lock key of the opened keyring; zero if the keyring has no lock
 	next                seal.LockKey // lock key to which Follow is switching the keyring
 	warnedNotKept       bool         // whether the warning that the key cannot be kept in memory was logged
@@ -47,10 +47,12 @@ type Lock struct {
 	seen map[string]seenCopy
 }
 
-// New returns a Lock for the keyring in cfg.Paths. It does not read any file.
-func New(cfg Config) *Lock { return &Lock{cfg: cfg.withDefaults(), seen: map[string]seenCopy{}} }
+// NewLock returns a Lock for the keyring in cfg.Paths. It does not read any file.
+func NewLock(cfg LockConfig) *Lock {
+	return &Lock{cfg: cfg.withDefaults(), seen: map[string]seenCopy{}}
+}
 
-func (cfg Config) withDefaults() Config {
+func (cfg LockConfig) withDefaults() LockConfig {
 	if cfg.InMemory == nil {
 		cfg.InMemory = inMemory
 	}
@@ -63,8 +65,8 @@ func (cfg Config) withDefaults() Config {
 	return cfg
 }
 
-// Locked returns the error for a candidate that waits for somebody to unlock it.
-func Locked(node cluster.Name) *cluster.Error {
+// MakeLockedError returns the error for a candidate that waits for somebody to unlock it.
+func MakeLockedError(node cluster.Name) *cluster.Error {
 	name := "NODE"
 	if node != "" {
 		name = string(node)
@@ -101,7 +103,7 @@ func (l *Lock) Open(ctx seal.Context) (*seal.Keyring, error) {
 			return nil, ErrUnsealing
 		}
 		l.warnOfCredential()
-		return nil, Locked("")
+		return nil, MakeLockedError("")
 	}
 	if err != nil {
 		return nil, err

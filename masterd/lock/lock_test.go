@@ -47,7 +47,7 @@ func TestUnusableKeysLockNobodyOut(t *testing.T) {
 	}
 	good := id.Recipient().String()
 	bad := []rpc.LockRecipient{{Name: "mallory", Key: "age1"}, {Name: "../keyring", Key: good}, {Name: indexName, Key: good}, {Name: "", Key: good}}
-	l := New(Config{Paths: at, InMemory: func(string) bool { return true }})
+	l := NewLock(LockConfig{Paths: at, InMemory: func(string) bool { return true }})
 	if err := l.Follow(ring, rpc.LockOrder{On: true, Generation: 1, Recipients: bad}); err == nil {
 		t.Error("it is locked for nobody")
 	}

@@ -54,7 +54,7 @@ func (a *api) awaitRemoval(ctx context.Context, job int64, name string) (*state.
 				WithHint("when the cluster has a master again, see gnt-job info %d there", job)
 		}
 		if done, err := judgeRemoval(s, job, name); done {
-			unsure.Clear(ctx) // an error of judgeRemoval is final
+			unsure.ClearUnsure(ctx) // an error of judgeRemoval is final
 			return s, err
 		}
 

@@ -84,7 +84,7 @@ func errorBody(err error) wire.Error {
 		body.Reason = coded.Code
 		body.Hint, body.Node = coded.Hint, coded.Node
 		body.ChangesStopped = errors.As(err, new(stall.Error))
-		body.ClocksDiffer = errors.As(err, new(*voterclocks.Error))
+		body.ClocksDiffer = errors.As(err, new(*voterclocks.ClockError))
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		body.Code, body.Reason = http.StatusServiceUnavailable, cluster.CodeUnavailable
 		body.Message = "The master daemon is stopping, or did not answer in time"

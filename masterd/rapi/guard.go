@@ -170,7 +170,7 @@ func runCall[R any](a *api, r *http.Request, call *ops.Call[R], req R, do callBo
 
 	out, err := do(r, s, req)
 	if cluster.CodeOf(err) == cluster.CodeNotMaster { // leadership was lost midway, so the call may have had an effect
-		unsure.Mark(r.Context())
+		unsure.MarkUnsure(r.Context())
 	}
 	return out, err
 }
@@ -193,7 +193,7 @@ func (a *api) explainLostLeadership(r *http.Request, err error) error {
 		return err
 	}
 
-	unsure.Mark(r.Context())
+	unsure.MarkUnsure(r.Context())
 	if now := a.b.Ready(); errors.Is(now, &cluster.Error{Code: cluster.CodeNotMaster}) {
 		return now
 	}

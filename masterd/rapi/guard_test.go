@@ -148,7 +148,7 @@ func (b checkedOffice) CheckOffice(context.Context) error { return b.err }
 
 func TestOfficeCheckerDecidesWhoIsMaster(t *testing.T) {
 	refusal := errors.New("refused")
-	wrongClock := &voterclocks.Error{Readings: "an hour ahead", Outcome: "nothing has changed"}
+	wrongClock := &voterclocks.ClockError{Readings: "an hour ahead", Outcome: "nothing has changed"}
 
 	for name, c := range map[string]struct {
 		method       string
@@ -159,7 +159,7 @@ func TestOfficeCheckerDecidesWhoIsMaster(t *testing.T) {
 		"a write to another node":    {http.MethodPost, refusal, refusal},
 		"a read from another node":   {http.MethodGet, refusal, refusal},
 		"a write with a wrong clock": {http.MethodPost, wrongClock, wrongClock},
-		"a read with a wrong clock":  {http.MethodGet, wrongClock, &voterclocks.Error{Readings: wrongClock.Readings}},
+		"a read with a wrong clock":  {http.MethodGet, wrongClock, &voterclocks.ClockError{Readings: wrongClock.Readings}},
 	} {
 		a := &api{b: checkedOffice{newGuardedWrite(state.New()), c.answer}}
 
@@ -181,14 +181,14 @@ func TestOnlyRevocationsIgnoreHooks(t *testing.T) {
 func TestWriteOfDeposedMasterIsUnsure(t *testing.T) {
 	w := newGuardedWrite(state.New())
 	w.writeErr = cluster.Errorf(cluster.CodeNotMaster, "deposed")
-	w.request = w.request.WithContext(unsure.Track(t.Context()))
-	if err := w.send("call"); !unsure.IsMarked(w.request.Context()) {
+	w.request = w.request.WithContext(unsure.TrackUnsure(t.Context()))
+	if err := w.send("call"); !unsure.IsUnsure(w.request.Context()) {
 		t.Errorf("a call: got %v, want it marked as unsure", err)
 	}
 
 	for _, w.readyErr = range []error{nil, w.writeErr} {
-		r := w.request.WithContext(unsure.Track(t.Context()))
-		if err := (&api{b: w}).explainLostLeadership(r, w.writeErr); !unsure.IsMarked(r.Context()) {
+		r := w.request.WithContext(unsure.TrackUnsure(t.Context()))
+		if err := (&api{b: w}).explainLostLeadership(r, w.writeErr); !unsure.IsUnsure(r.Context()) {
 			t.Errorf("a change: got %v, want it marked as unsure", err)
 		}
 	}

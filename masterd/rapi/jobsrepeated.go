@@ -15,10 +15,10 @@ func (a *api) findSubmittedJob(r *http.Request) (int64, error) {
 		return 0, nil
 	}
 
-	unsure.Mark(r.Context()) // until the outcome of the earlier attempt is known
+	unsure.MarkUnsure(r.Context()) // until the outcome of the earlier attempt is known
 	id, err := a.b.Submitted(r.Context(), nameActor(r), requestID(r))
 	if id == 0 && err == nil {
-		unsure.Clear(r.Context())
+		unsure.ClearUnsure(r.Context())
 	}
 	return id, err
 }

@@ -37,7 +37,7 @@ func TestOpenAPIAllowsAnswersAboutFaults(t *testing.T) {
 	stopChanges := func(b *bench) {
 		b.Fail(nil, (&stall.Report{Master: b.Self(), Voters: "the disks are full"}).Refuse(""))
 	}
-	skewClocks := func(b *bench) { b.Fail(nil, &voterclocks.Error{Readings: "an hour ahead"}) }
+	skewClocks := func(b *bench) { b.Fail(nil, &voterclocks.ClockError{Readings: "an hour ahead"}) }
 	leaveGap := func(b *bench) {
 		path := filepath.Join(b.t.TempDir(), "masterd.sock")
 		rapitest.ServeUnix(b.t, path, rapi.New(gapBackend{b.Backend}, b.Now))

@@ -27,10 +27,10 @@ func (a *api) collectSessions(ctx context.Context) (wire.Sessions, error) {
 		return wire.Sessions{}, err
 	}
 
-	answers := map[cluster.NodeID]sessions.Answer{}
+	answers := map[cluster.NodeID]sessions.ConnectionsAnswer{}
 	ask := func(n *state.Node) (rpc.LoginsReport, error) { return a.b.FetchLogins(ctx, n.UUID) }
 	for _, got := range task.Collect(s.SortedNodes(), task.Unlimited, ask) {
-		answers[got.Item.UUID] = sessions.Answer{Logins: got.Value, Err: got.Err}
+		answers[got.Item.UUID] = sessions.ConnectionsAnswer{Logins: got.Value, Err: got.Err}
 	}
-	return sessions.List(s, answers), nil
+	return sessions.ListConnections(s, answers), nil
 }

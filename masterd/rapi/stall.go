@@ -14,7 +14,7 @@ import (
 // for the given job, which may still run later.
 func (a *api) checkJobCanRun(r *http.Request, job int64) error {
 	if report := a.b.FindStall(); report != nil {
-		unsure.Mark(r.Context())
+		unsure.MarkUnsure(r.Context())
 		return report.RefuseWait(job)
 	}
 
@@ -24,7 +24,7 @@ func (a *api) checkJobCanRun(r *http.Request, job int64) error {
 	err := a.checkLeadership(r)
 	isElectionOverdue := cluster.CodeOf(err) == cluster.CodeUnavailable && errors.As(err, new(*redact.DetailedError))
 	if isElectionOverdue || errors.Is(err, &cluster.Error{Code: cluster.CodeNoQuorum}) {
-		unsure.Mark(r.Context())
+		unsure.MarkUnsure(r.Context())
 		return voterclocks.NameWaitingJob(err, job)
 	}
 	return nil

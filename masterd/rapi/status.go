@@ -27,7 +27,7 @@ func (a *api) getStatus(r *http.Request) (any, error) {
 	}
 
 	h := a.b.AssessHealth(s)
-	v, public := verdict.Judge(h)
+	v, public := verdict.JudgeCluster(h)
 	ready := h.AssessReadiness()
 	if !seesPeople(r) {
 		v = public

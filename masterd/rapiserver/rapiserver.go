@@ -23,18 +23,18 @@ import (
 // listenRetry is how long the server waits before it tries again to listen.
 const listenRetry = 5 * time.Second
 
-// Raft gives access to the replicated state, from which the server reads the current master and the
+// RAPIServerRaft gives access to the replicated state, from which the server reads the current master and the
 // cluster address.
-type Raft interface {
+type RAPIServerRaft interface {
 	State() *state.State
 	Watch() <-chan struct{}
 }
 
-// Config configures the server. All fields except Addresses and IsClockAgreed are required.
-type Config struct {
+// RAPIServerConfig configures the server. All fields except Addresses and IsClockAgreed are required.
+type RAPIServerConfig struct {
 	Handler   http.Handler
-	Self      *standing.Node
-	Raft      Raft
+	Self      *standing.Membership
+	Raft      RAPIServerRaft
 	Known     func() (*state.State, error) // returns the state from which the TLS certificate is built
 	Addresses []netip.Addr                 // the addresses that masterd listens on; empty if it listens on all
 	Listen    func(ctx context.Context, port uint16) ([]net.Listener, error)
@@ -49,10 +49,10 @@ type Config struct {
 	IsClockAgreed func() bool
 }
 
-// Run serves the remote API until ctx is canceled. If it cannot listen, for example because the port is
+// RunRAPIServer serves the remote API until ctx is canceled. If it cannot listen, for example because the port is
 // in use, it keeps retrying.
-func Run(ctx context.Context, cfg Config) error {
-	s := &server{Config: cfg, certs: &certificates{state: cfg.Known, self: cfg.Self, now: cfg.Now, isClockAgreed: cfg.IsClockAgreed}}
+func RunRAPIServer(ctx context.Context, cfg RAPIServerConfig) error {
+	s := &server{RAPIServerConfig: cfg, certs: &certificates{state: cfg.Known, self: cfg.Self, now: cfg.Now, isClockAgreed: cfg.IsClockAgreed}}
 
 	g := task.New(ctx)
 	g.Go("own addresses", func(ctx context.Context) error {
@@ -73,7 +73,7 @@ func Run(ctx context.Context, cfg Config) error {
 }
 
 type server struct {
-	Config
+	RAPIServerConfig
 	certs   *certificates
 	address atomic.Pointer[heldAddress] // nil unless this node holds the cluster address, or has just lost it
 }

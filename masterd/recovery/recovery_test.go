@@ -46,7 +46,7 @@ func newLone(t *testing.T) *lone {
 func (l *lone) start(t *testing.T) *Recovery {
 	t.Helper()
 	r := New(Config{
-		Paths: l.at, Vault: vault.New(lock.Config{Paths: l.at}), Log: zap.NewNop(),
+		Paths: l.at, Vault: vault.New(lock.LockConfig{Paths: l.at}), Log: zap.NewNop(),
 		Now: func() time.Time { l.now = l.now.Add(time.Second); return l.now },
 		Crash: func(step string) error {
 			if l.crash != "" && strings.HasPrefix(step, l.crash) {

@@ -15,8 +15,8 @@ import (
 
 // makeReport builds the report of a restore. The report compares the given restored state with the
 // backup, and summarizes what the nodes reported about their current maps.
-func (a *archive) makeReport(next *state.State) *restoreplan.Report {
-	r := &restoreplan.Report{
+func (a *archive) makeReport(next *state.State) *restoreplan.RestoreReport {
+	r := &restoreplan.RestoreReport{
 		Backup:       a.Header.Created,
 		Confirmed:    a.selectNames(answer.confirms),
 		Newer:        a.selectNames(answer.isNewer),
@@ -25,7 +25,7 @@ func (a *archive) makeReport(next *state.State) *restoreplan.Report {
 		ReplacedKeys: a.listReplacedKeys(),
 		NotFollowing: map[cluster.Name]string{},
 		Warnings:     []string{},
-		Refusals:     []restoreplan.Refusal{},
+		Refusals:     []restoreplan.RestoreRefusal{},
 	}
 
 	if a.unusedMaps != nil {
@@ -106,16 +106,16 @@ func (a *archive) listReplacedKeys() (replaced []cluster.Digest) {
 
 // comparePeople returns everyone who has access in either state, sorted by name, and describes how each
 // person's access differs between the two states.
-func comparePeople(old, next *state.State) []restoreplan.Person {
+func comparePeople(old, next *state.State) []restoreplan.RestorePerson {
 	had, has := old.Access(), next.Access()
 	all := maps.Clone(had)
 	lost := had.Without(has)
 	maps.Copy(all, has)
 
-	list := []restoreplan.Person{}
+	list := []restoreplan.RestorePerson{}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		was, is := cmp.Or(old.Admin(name), &state.Admin{}), cmp.Or(next.Admin(name), &state.Admin{})
-		p := restoreplan.Person{
+		p := restoreplan.RestorePerson{
 			Name:        name,
 			Access:      append([]string{}, has[name]...),
 			Lost:        lost[name],
@@ -126,11 +126,11 @@ func comparePeople(old, next *state.State) []restoreplan.Person {
 		sameLimits := is.Scope.Equal(was.Scope) && is.Until.Equal(was.Until)
 		switch {
 		case had[name] == nil:
-			p.Change = restoreplan.New
+			p.Change = restoreplan.RestoreNew
 		case has[name] == nil:
-			p.Change = restoreplan.Removed
+			p.Change = restoreplan.RestoreRemoved
 		case len(p.Lost)+len(p.NewKeys)+len(p.RemovedKeys) > 0 || !sameLimits:
-			p.Change = restoreplan.Changed
+			p.Change = restoreplan.RestoreChanged
 			p.OtherLimits = !sameLimits
 		}
 		list = append(list, p)
@@ -151,23 +151,23 @@ func subtractKeys(keys, others []cluster.SSHKey) (prints []string) {
 
 // compareNodes returns the nodes of both states, sorted by name, and marks those that were added,
 // removed or re-added.
-func compareNodes(old, next *state.State) (list []restoreplan.Node) {
+func compareNodes(old, next *state.State) (list []restoreplan.RestoreNode) {
 	for _, n := range old.Nodes {
 		if next.Node(n.UUID) == nil {
-			list = append(list, restoreplan.Node{Name: n.Name, Change: restoreplan.Removed})
+			list = append(list, restoreplan.RestoreNode{Name: n.Name, Change: restoreplan.RestoreRemoved})
 		}
 	}
 
 	for _, n := range next.Nodes {
-		entry := restoreplan.Node{Name: n.Name, Role: n.Flags.Role(next.Master == n.UUID).String()}
+		entry := restoreplan.RestoreNode{Name: n.Name, Role: n.Flags.Role(next.Master == n.UUID).String()}
 		if was := old.Node(n.UUID); was == nil {
-			entry.Change = restoreplan.New
+			entry.Change = restoreplan.RestoreNew
 		} else if was.Incarnation != n.Incarnation {
-			entry.Change = restoreplan.Changed
+			entry.Change = restoreplan.RestoreChanged
 		}
 		list = append(list, entry)
 	}
 
-	slices.SortStableFunc(list, func(x, y restoreplan.Node) int { return cmp.Compare(x.Name, y.Name) })
+	slices.SortStableFunc(list, func(x, y restoreplan.RestoreNode) int { return cmp.Compare(x.Name, y.Name) })
 	return list
 }

@@ -41,7 +41,7 @@ func TestG5AnswersToRestore(t *testing.T) {
 	} {
 		n := answer{HealthReply: c.says, node: candmap.RosterNode{UUID: c.node}, pinned: c.pinned}
 		a := &archive{newest: m, answers: []answer{n}}
-		var reasons []restoreplan.Reason
+		var reasons []restoreplan.RestoreReason
 		for _, r := range a.listRefusals(&rpc.RestoreRequest{}) {
 			reasons = append(reasons, r.Reason)
 		}

@@ -26,7 +26,7 @@ type TeamPlan struct {
 	People   []MemberPlan // the people whose access changes, sorted by name
 	Messages []Message
 
-	lost losses.Change
+	lost losses.AccessChange
 }
 
 // MemberPlan describes how one person's access changes as part of a TeamPlan.

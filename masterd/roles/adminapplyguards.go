@@ -96,7 +96,7 @@ func (t *teamPlanner) checkResult() error {
 			withHint("Give one to a person in the file, or first make one for a safe: gnt-cluster unlock-key new"))
 	}
 
-	t.plan.lost = losses.Compare(t.s, after, t.now)
+	t.plan.lost = losses.CompareAccess(t.s, after, t.now)
 	if last := t.plan.lost.ListGuardedKeys(after.Lock.On); len(last) > 0 && !t.Force {
 		hasLogin := slices.ContainsFunc(after.Admins, func(a state.Admin) bool { return losses.CanLogIn(after, &a, t.now) })
 		return t.placeLoss(!hasLogin,

@@ -303,7 +303,7 @@ func (r AdminRequest) checkLast(s *state.State, next *state.Admin, now time.Time
 	if r.Force {
 		return nil
 	}
-	kinds := strings.Join(losses.Compare(s, after, now).ListGuardedKeys(s.Lock.On), " and the last ")
+	kinds := strings.Join(losses.CompareAccess(s, after, now).ListGuardedKeys(s.Lock.On), " and the last ")
 	if kinds == "" {
 		return nil
 	}

@@ -101,7 +101,7 @@ func (c *FeatureLevel) apply(d *draft) error {
 		d.markOpenTokensRemote()
 	}
 	d.FeatureLevel = c.Level
-	if c.Level >= lastverify.Level {
+	if c.Level >= lastverify.LevelLastVerify {
 		d.LastVerify = d.FindLastVerify() // keep the result of a job that ended at a lower level
 	}
 	d.mapMayChange = true

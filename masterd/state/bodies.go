@@ -354,8 +354,8 @@ type JobUpdate struct {
 	Remaining   remaining.List    `json:"remaining,omitempty"` // revoked access that may still work; see SetRemaining
 	Findings    finding.List      `json:"findings,omitzero"`   // replaces the job's findings; see SetFindings
 
-	// Coverage may be set in the update that ends a verify job, from feature level lastverify.Level on.
-	Coverage *lastverify.Coverage `json:"coverage,omitempty"`
+	// Coverage may be set in the update that ends a verify job, from feature level lastverify.LevelLastVerify on.
+	Coverage *lastverify.VerifyCoverage `json:"coverage,omitempty"`
 }
 
 // LogLine is a line to append to a job's log.

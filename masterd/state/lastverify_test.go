@@ -17,9 +17,9 @@ const verifyOp = `{"OP_ID":"OP_CLUSTER_VERIFY"}`
 
 var (
 	strayKey = finding.List{{Code: "ENODEKEY", Severity: finding.Error, Subjects: finding.AboutNode(statetest.Name(2), ""), Text: "has a copy"}}
-	leftOver = lastverify.Coverage{
+	leftOver = lastverify.VerifyCoverage{
 		Missed:       []cluster.NodeID{statetest.ID(3)},
-		FailedLogins: []lastverify.Login{{From: statetest.ID(1), To: statetest.ID(2), Address: statetest.Addr(2)}},
+		FailedLogins: []lastverify.VerifyLogin{{From: statetest.ID(1), To: statetest.ID(2), Address: statetest.Addr(2)}},
 	}
 )
 
@@ -57,12 +57,12 @@ func TestLastVerifyOutlivesItsJob(t *testing.T) {
 		"a recovery":           func(l *statetest.Lab) { l.S = mustRecover(l.TB, l.S, revival(l, 1)) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			l := newVerifyLab(t, lastverify.Level)
+			l := newVerifyLab(t, lastverify.LevelLastVerify)
 			id := runJob(l, verifyOp, state.JobUpdate{Status: state.JobSuccess, OpResult: []json.RawMessage{[]byte("false")}, Findings: strayKey, Coverage: &leftOver})
-			want := &lastverify.Result{Job: id, End: l.S.Jobs[id].End, Findings: strayKey, FailedLogins: leftOver.FailedLogins}
+			want := &lastverify.VerifyResult{Job: id, End: l.S.Jobs[id].End, Findings: strayKey, FailedLogins: leftOver.FailedLogins}
 			for i := 2; i <= 3; i++ {
 				n := l.S.Node(statetest.ID(i))
-				want.Nodes = append(want.Nodes, lastverify.Node{Name: n.Name, ID: n.UUID, Added: n.CTime, Missed: i == 3})
+				want.Nodes = append(want.Nodes, lastverify.VerifyNode{Name: n.Name, ID: n.UUID, Added: n.CTime, Missed: i == 3})
 			}
 
 			event(l)
@@ -84,7 +84,7 @@ func TestLastVerifyOutlivesItsJob(t *testing.T) {
 // TestLastVerifyNeedsItsLevel: a lower level stores nothing that the previous release would refuse. When
 // the level rises, the state keeps the verify that has finished before.
 func TestLastVerifyNeedsItsLevel(t *testing.T) {
-	l := newVerifyLab(t, lastverify.Level-1)
+	l := newVerifyLab(t, lastverify.LevelLastVerify-1)
 	found := state.JobUpdate{Status: state.JobSuccess, Findings: strayKey}
 	l.Do(state.KindJobArchive, state.JobArchive{IDs: []int64{runJob(l, verifyOp, found)}})
 	if got := l.S.FindLastVerify(); got != nil {
@@ -99,7 +99,7 @@ func TestLastVerifyNeedsItsLevel(t *testing.T) {
 		t.Errorf("got %v for an update with a coverage, want a conflict", err)
 	}
 
-	l.Do(state.KindFeatureLevel, state.FeatureLevel{Level: lastverify.Level})
+	l.Do(state.KindFeatureLevel, state.FeatureLevel{Level: lastverify.LevelLastVerify})
 	l.Do(state.KindJobArchive, state.JobArchive{IDs: []int64{id}})
 	if got := l.S.FindLastVerify(); got == nil || got.Job != id || !reflect.DeepEqual(got.Findings, strayKey) {
 		t.Errorf("got %+v after the level has risen, want the findings of job %d", got, id)
@@ -107,10 +107,10 @@ func TestLastVerifyNeedsItsLevel(t *testing.T) {
 }
 
 func TestCoverageIsBounded(t *testing.T) {
-	l := newVerifyLab(t, lastverify.Level)
-	for _, c := range []lastverify.Coverage{
+	l := newVerifyLab(t, lastverify.LevelLastVerify)
+	for _, c := range []lastverify.VerifyCoverage{
 		{Missed: make([]cluster.NodeID, state.MaxNodes+1)},
-		{FailedLogins: make([]lastverify.Login, lastverify.MaxLogins+1)},
+		{FailedLogins: make([]lastverify.VerifyLogin, lastverify.MaxVerifyLogins+1)},
 	} {
 		if _, err := l.Try(state.KindJobUpdate, state.JobUpdate{ID: submit(l, 1), Coverage: &c}); code(err) != cluster.CodeTooLarge {
 			t.Errorf("%d nodes and %d logins: got %v, want too_large", len(c.Missed), len(c.FailedLogins), err)

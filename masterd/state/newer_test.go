@@ -16,7 +16,7 @@ func TestSnapshotOfNewerRelease(t *testing.T) {
 		"\x06" + `{"format":99,"colour":"red"}`,
 		"\x06" + fmt.Sprintf(`{"format":%d,"state":{"feature_level":%d,"colour":"red"}}`, state.Format, cluster.FeatureLevel+1),
 	} {
-		if _, err := state.DecodeSnapshot([]byte(text)); !newer.Is(err) || !strings.HasSuffix(err.Error(), newer.Advice) {
+		if _, err := state.DecodeSnapshot([]byte(text)); !newer.IsNewerData(err) || !strings.HasSuffix(err.Error(), newer.NewerDataAdvice) {
 			t.Errorf("%q: %v", text, err)
 		}
 	}

@@ -30,15 +30,15 @@ func (s *State) AdviseCAUpdate(node cluster.Name, now time.Time) (lines []string
 	const file = "NAME.pem"
 	const where = "on the workstation, with the file of --cert as " + file + ": "
 	withLogin, without := s.splitCertHolders(now)
-	advise(withLogin, where+caupdate.FormatCertUpdate(file, caupdate.FormatFetch("root", string(node))))
+	advise(withLogin, where+caupdate.FormatCertUpdate(file, caupdate.FormatCAFetch("root", string(node))))
 	advise(withLogin, caupdate.SharedAccountNote)
-	advise(without, "get "+caupdate.Source()+" of "+string(node)+" from an administrator; then "+where+caupdate.FormatCertUpdate(file, "cat ca.pem"))
+	advise(without, "get "+caupdate.FindCASource()+" of "+string(node)+" from an administrator; then "+where+caupdate.FormatCertUpdate(file, "cat ca.pem"))
 
 	var users []string
 	for _, u := range s.RAPI.Users {
 		users = append(users, "user "+u.Name)
 	}
-	advise(users, "replace the client's CA certificate by the first one in "+caupdate.Source()+" of "+string(node))
+	advise(users, "replace the client's CA certificate by the first one in "+caupdate.FindCASource()+" of "+string(node))
 	return lines
 }
 

@@ -109,7 +109,7 @@ func WriteSnapshot(out io.Writer, s *State) error {
 // error if b needs a newer release.
 func decodeSnapshotWire(b []byte) (w snapshotWire, err error) {
 	if b[0] < snapshotFormat || b[0] > snapshotFormat6 {
-		return w, newer.Errorf("format %d", b[0])
+		return w, newer.NewerDataErrorf("format %d", b[0])
 	}
 
 	if err := w.decodeCanonical(b[1:]); err != nil {
@@ -121,16 +121,16 @@ func decodeSnapshotWire(b []byte) (w snapshotWire, err error) {
 			} `json:"state"`
 		}
 		_ = json.Unmarshal(b[1:], &head) // if the level cannot be read, it stays zero
-		return w, cmp.Or[error](newer.CheckFormat(b[1:], Format), newer.CheckLevel(head.State.FeatureLevel), cluster.Errorf(cluster.CodeBadFormat, "%v", err))
+		return w, cmp.Or[error](newer.CheckStoredFormat(b[1:], Format), newer.CheckStoredLevel(head.State.FeatureLevel), cluster.Errorf(cluster.CodeBadFormat, "%v", err))
 	}
 
 	if w.Format != Format {
-		return w, newer.Errorf("state format %d", w.Format)
+		return w, newer.NewerDataErrorf("state format %d", w.Format)
 	}
 	if w.State == nil {
 		return w, nil
 	}
-	return w, newer.CheckLevel(w.State.FeatureLevel)
+	return w, newer.CheckStoredLevel(w.State.FeatureLevel)
 }
 
 // DecodeSnapshot decodes a snapshot and checks its consistency. The head of its chain
@@ -243,7 +243,7 @@ func (s *State) checkTables() error {
 			return fmt.Errorf("job %d is not well formed", id)
 		}
 	}
-	if v := s.LastVerify; v != nil && (s.FeatureLevel < lastverify.Level || v.Job < 1 || v.Job >= s.NextJob) {
+	if v := s.LastVerify; v != nil && (s.FeatureLevel < lastverify.LevelLastVerify || v.Job < 1 || v.Job >= s.NextJob) {
 		return errors.New("the last verify is not well formed")
 	}
 	return s.Admissions.Validate()

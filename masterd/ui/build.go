@@ -64,7 +64,7 @@ func Build(f *Facts) *Status {
 		}
 	}
 
-	whole, public := verdict.Judge(h)
+	whole, public := verdict.JudgeCluster(h)
 	if h.Leads {
 		ready := h.AssessReadiness()
 		whole.Findings = append(whole.Findings, ready.Notices...)

@@ -119,8 +119,8 @@ func (f *Feed) publish(trouble bool, admin, reader any) {
 
 	// Any text of the page may name a command, so the names are rewritten in the encoded data.
 	if !f.ownsNames {
-		a = []byte(commandline.ExpandNames(string(a)))
-		r = []byte(commandline.ExpandNames(string(r)))
+		a = []byte(commandline.ExpandCommandNames(string(a)))
+		r = []byte(commandline.ExpandCommandNames(string(r)))
 	}
 	f.news = News{Serial: f.news.Serial + 1, Logins: f.news.Logins, Trouble: trouble, admin: a, reader: r}
 }

@@ -26,7 +26,7 @@ func renderUnavailable(why Trouble) string {
 	if why.Hint != "" {
 		problem += `<span class="remedy">What to do: <code>` + html.EscapeString(why.Hint) + `</code></span>`
 	}
-	return strings.Replace(unavailablePage, "<!-- problem -->", commandline.ExpandNames(problem), 1)
+	return strings.Replace(unavailablePage, "<!-- problem -->", commandline.ExpandCommandNames(problem), 1)
 }
 
 // ServeUnavailable responds to a browser while this candidate lacks the cluster's state and therefore

@@ -93,7 +93,7 @@ func listProblems(list finding.List) []Problem {
 	return out
 }
 
-func describeVerify(v *verdict.Verify) *Verify {
+func describeVerify(v *verdict.LastVerify) *Verify {
 	if v == nil {
 		return nil
 	}

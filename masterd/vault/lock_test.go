@@ -57,7 +57,7 @@ func (p people) open(v *Vault, name string) ([]byte, error) {
 
 // start is a masterd that starts on the files that lie there. step may make a write fail.
 func start(at paths.Layout, step func(string) error) *Vault {
-	return New(lock.Config{Paths: at, InMemory: func(string) bool { return true }, Step: step})
+	return New(lock.LockConfig{Paths: at, InMemory: func(string) bool { return true }, Step: step})
 }
 
 // follow has a vault follow an order, without raft's data.

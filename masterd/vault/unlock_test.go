@@ -151,7 +151,7 @@ func TestKeyIsKeptInMemoryOnly(t *testing.T) {
 	at := layout(t)
 	reboot(t, at)
 	_, r := complete(t, at)
-	v := New(lock.Config{Paths: at, InMemory: func(string) bool { return false }})
+	v := New(lock.LockConfig{Paths: at, InMemory: func(string) bool { return false }})
 	if err := errors.Join(v.Open(contextOf(r)), follow(v, p.order(1, "alice"))); err != nil {
 		t.Fatal(err)
 	}
@@ -166,7 +166,7 @@ func TestKeyIsKeptInMemoryOnly(t *testing.T) {
 	if err := os.WriteFile(credential, key, 0o400); err != nil {
 		t.Fatal(err)
 	}
-	if err := New(lock.Config{Paths: at, Credential: credential}).Open(contextOf(r)); err != nil {
+	if err := New(lock.LockConfig{Paths: at, Credential: credential}).Open(contextOf(r)); err != nil {
 		t.Errorf("with the key from the service manager: %v", err)
 	}
 	if reply := v.Destroy(); len(reply.Problems) > 0 || atomicfile.Exists(at.UnlockDir()) {

@@ -58,11 +58,11 @@ const (
 
 // New returns a vault for the key files in cfg.Paths, whose keyring is locked as cfg says. It reads no
 // files; call Open to load the keys.
-func New(cfg lock.Config) *Vault {
+func New(cfg lock.LockConfig) *Vault {
 	if cfg.Step == nil {
 		cfg.Step = func(string) error { return nil }
 	}
-	return &Vault{at: cfg.Paths, step: cfg.Step, lock: lock.New(cfg)}
+	return &Vault{at: cfg.Paths, step: cfg.Step, lock: lock.NewLock(cfg)}
 }
 
 // Present reports whether any of the files that only a master candidate has exists on disk.

@@ -468,4 +468,4 @@ func TestG9NothingInTheClear(t *testing.T) {
 	}
 }
 
-func newVault(at paths.Layout) *Vault { return New(lock.Config{Paths: at}) }
+func newVault(at paths.Layout) *Vault { return New(lock.LockConfig{Paths: at}) }

@@ -53,9 +53,9 @@ type evidence struct {
 	refusal masterProbes
 }
 
-// test identifies an attempt by the members of the lastverify.Open that it would lead to.
+// test identifies an attempt by the members of the lastverify.OpenFinding that it would lead to.
 type test struct {
-	check      lastverify.Check
+	check      lastverify.VerifyCheck
 	node, peer cluster.NodeID
 }
 
@@ -81,7 +81,7 @@ func (c *check) collectEvidence(a *attempts, made []*login, strays *strayKeys, s
 	return v
 }
 
-func (v *evidence) addTest(isDecided bool, name lastverify.Check, node, peer cluster.NodeID) {
+func (v *evidence) addTest(isDecided bool, name lastverify.VerifyCheck, node, peer cluster.NodeID) {
 	if isDecided {
 		v.decided[test{name, node, peer}] = true
 		v.decided[test{check: name, node: node}] = true
@@ -91,7 +91,7 @@ func (v *evidence) addTest(isDecided bool, name lastverify.Check, node, peer clu
 func isDecision(o rpc.LoginOutcome) bool { return o == rpc.LoginRefused || o == rpc.LoginAdmitted }
 
 func (v *evidence) addLogins(made []*login) {
-	isAttempted := map[lastverify.Login]bool{}
+	isAttempted := map[lastverify.VerifyLogin]bool{}
 	for _, l := range made {
 		isAttempted[l.identify()] = l.wasAttempted()
 		v.offered[l.to.UUID] = !v.forbidsReach()
@@ -142,8 +142,8 @@ func (v *evidence) addOffers(offers []*ownOffer) {
 
 // hasRepeated reports whether the run has made the check of e again, or that check does not apply any
 // more.
-func (v *evidence) hasRepeated(e lastverify.Open) bool {
-	if e.Node != (lastverify.Member{}) {
+func (v *evidence) hasRepeated(e lastverify.OpenFinding) bool {
+	if e.Node != (lastverify.VerifyMember{}) {
 		got := v.rateCheck(e)
 		return got == complete || (got == partial && e.Partial)
 	}
@@ -155,7 +155,7 @@ func (v *evidence) hasRepeated(e lastverify.Open) bool {
 }
 
 // rateCheck returns the extent to which the run has made the check of e on the node of e.
-func (v *evidence) rateCheck(e lastverify.Open) extent {
+func (v *evidence) rateCheck(e lastverify.OpenFinding) extent {
 	if !health.IsApplicable(e, v.s) {
 		return complete
 	}
@@ -193,7 +193,7 @@ func (v *evidence) rateCheck(e lastverify.Open) extent {
 
 // hasResult reports whether the check of e gave a result for node n, which has answered. It is false for
 // a check that this release does not know.
-func (v *evidence) hasResult(e lastverify.Open, n *state.Node) bool {
+func (v *evidence) hasResult(e lastverify.OpenFinding, n *state.Node) bool {
 	same := test{e.Check, n.UUID, e.Peer.ID}
 	isDecided := v.decided[same]
 	lock, isAsked := v.locks[n.UUID]

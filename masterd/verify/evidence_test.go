@@ -62,24 +62,24 @@ func (f *equipped) SSHProbe(ctx context.Context, node cluster.NodeID, r rpc.SSHP
 
 // verify stores the result of a run as the verify job does. It reports whether the run has found, and
 // whether it has kept, a finding of the given check.
-func (f *equipped) verify(check lastverify.Check) (isFound, isKept bool) {
+func (f *equipped) verify(check lastverify.VerifyCheck) (isFound, isKept bool) {
 	f.t.Helper()
 	report, err := Run(f.t.Context(), f, f.view, json.RawMessage(f.opts), func() time.Time { return f.lab.Now }, func(string) {})
 	if err != nil {
 		f.t.Fatal(err)
 	}
 
-	var found lastverify.OpenList
+	var found lastverify.OpenFindings
 	for _, one := range report.Findings {
 		found = append(found, one.Open...)
 	}
-	open, err := lastverify.Merge(report.Kept, found)
+	open, err := lastverify.MergeOpenFindings(report.Kept, found)
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	f.lab.S.LastVerify = &lastverify.Result{FailedLogins: report.Coverage.FailedLogins, Open: open}
+	f.lab.S.LastVerify = &lastverify.VerifyResult{FailedLogins: report.Coverage.FailedLogins, Open: open}
 
-	isOfCheck := func(e lastverify.Open) bool { return e.Check == check }
+	isOfCheck := func(e lastverify.OpenFinding) bool { return e.Check == check }
 	return slices.ContainsFunc(found, isOfCheck), slices.ContainsFunc(report.Kept, isOfCheck)
 }
 
@@ -125,7 +125,7 @@ func TestEvidenceOfEachCheck(t *testing.T) {
 	down, timeout := failLock(cluster.Errorf(cluster.CodeUnavailable, "down")), failLock(context.DeadlineExceeded)
 
 	for name, c := range map[string]struct {
-		check     lastverify.Check
+		check     lastverify.VerifyCheck
 		fault     step
 		obstacles []step
 		end       step

@@ -46,14 +46,14 @@ func (c *check) reportTooOld(n *state.Node, err error) {
 func (c *check) reportOutdated(n *state.Node) bool {
 	v, answered := c.versions[n.UUID]
 	var f *Finding
-	remedies := []finding.Remedy{giveAdvice("upgrade %s: %s", n.Name, newer.Hint)}
+	remedies := []finding.Remedy{giveAdvice("upgrade %s: %s", n.Name, newer.NewerDataHint)}
 
 	switch knows, masterd := max(v.Features, v.Knows), c.answers[n.UUID].MasterdNeedsUpgrade; {
 	case answered && knows < c.s.FeatureLevel:
 		f = c.reportNode(n, CodeNodeVersion, "its release, %.60s, knows feature level %d, and the cluster is at level %d: %s",
-			v.Software, knows, c.s.FeatureLevel, newer.Advice)
+			v.Software, knows, c.s.FeatureLevel, newer.NewerDataAdvice)
 	case v.NeedsUpgrade:
-		f = c.reportNode(n, CodeNodeVersion, "its candidate map or roster is from a newer release than its own, %.60s: %s", v.Software, newer.Advice)
+		f = c.reportNode(n, CodeNodeVersion, "its candidate map or roster is from a newer release than its own, %.60s: %s", v.Software, newer.NewerDataAdvice)
 	case masterd != "":
 		f = c.reportNode(n, CodeNodeVersion, "its masterd does not run: %s", masterd).
 			setCause("its masterd does not run", masterd)

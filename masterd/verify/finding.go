@@ -45,9 +45,9 @@ type Finding struct {
 
 	// Open holds the entries under which the state keeps the finding until its check has run again. It is
 	// empty for a problem that the master monitors continuously.
-	Open lastverify.OpenList
+	Open lastverify.OpenFindings
 
-	check  lastverify.Check
+	check  lastverify.VerifyCheck
 	places []place
 }
 
@@ -61,10 +61,10 @@ type Report struct {
 	Notices   finding.List   // informational messages, including the summary
 
 	// Coverage lists the nodes that the run missed, and the logins that the next run must repeat.
-	Coverage lastverify.Coverage
+	Coverage lastverify.VerifyCoverage
 
 	// Kept lists the open findings of earlier runs whose checks this run has not repeated.
-	Kept lastverify.OpenList
+	Kept lastverify.OpenFindings
 }
 
 // OK reports whether there are no errors.

@@ -132,7 +132,7 @@ func (c *check) reportLoneSource(all []*login) bool {
 
 // reportFailedLogins reports failed logins as a fault of their target node, unless earlier findings
 // already explain them. The finding belongs to the given check.
-func (c *check) reportFailedLogins(to *state.Node, failed []*login, name lastverify.Check) {
+func (c *check) reportFailedLogins(to *state.Node, failed []*login, name lastverify.VerifyCheck) {
 	defer c.beginCheck(name)()
 
 	if c.reportKnownCause(failed) {

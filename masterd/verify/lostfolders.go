@@ -11,22 +11,22 @@ import (
 
 // isWiped reports whether n says that it has lost its whole state directory.
 func (c *check) isWiped(n *state.Node) bool {
-	return c.facts[n.UUID].StartFiles.HasFault(startfiles.Wiped)
+	return c.facts[n.UUID].StartFiles.HasFault(startfiles.KindWiped)
 }
 
 // hasLostFolder reports whether n has lost a directory that only a restart gives back.
 func (c *check) hasLostFolder(n *state.Node) bool {
-	return c.facts[n.UUID].StartFiles.HasFault(startfiles.Folder, startfiles.Wiped)
+	return c.facts[n.UUID].StartFiles.HasFault(startfiles.KindFolder, startfiles.KindWiped)
 }
 
 // hasLostState reports whether n is a candidate that has its copy of the cluster state only in memory.
 func (c *check) hasLostState(n *state.Node) bool {
-	return n.Flags.MasterCandidate && (c.hasLostFolder(n) || c.facts[n.UUID].StartFiles.HasFault(startfiles.State))
+	return n.Flags.MasterCandidate && (c.hasLostFolder(n) || c.facts[n.UUID].StartFiles.HasFault(startfiles.KindState))
 }
 
 // describeLoss describes node n, which has a fault of the given kind.
-func (c *check) describeLoss(n *state.Node, kind startfiles.Kind) startfiles.Loss {
-	return startfiles.Loss{
+func (c *check) describeLoss(n *state.Node, kind startfiles.FileKind) startfiles.StateLoss {
+	return startfiles.StateLoss{
 		Kind:           kind,
 		Name:           n.Name,
 		On:             string(n.Name),
@@ -38,14 +38,14 @@ func (c *check) describeLoss(n *state.Node, kind startfiles.Kind) startfiles.Los
 }
 
 // describeWorstLoss describes node n by the largest directory that it has lost.
-func (c *check) describeWorstLoss(n *state.Node) startfiles.Loss {
+func (c *check) describeWorstLoss(n *state.Node) startfiles.StateLoss {
 	switch {
 	case c.isWiped(n):
-		return c.describeLoss(n, startfiles.Wiped)
+		return c.describeLoss(n, startfiles.KindWiped)
 	case c.hasLostFolder(n):
-		return c.describeLoss(n, startfiles.Folder)
+		return c.describeLoss(n, startfiles.KindFolder)
 	}
-	return c.describeLoss(n, startfiles.State)
+	return c.describeLoss(n, startfiles.KindState)
 }
 
 // listLostFolderSteps returns the steps that follow the backup for a candidate n that has lost a
@@ -103,7 +103,7 @@ func (c *check) revisePoolRemedy() {
 
 	var restarts []finding.Remedy
 	for _, n := range c.listAnswering() {
-		if loss := c.describeWorstLoss(n); loss.Kind == startfiles.Folder && !loss.IsCandidate && len(restarts) < finding.MaxNamed {
+		if loss := c.describeWorstLoss(n); loss.Kind == startfiles.KindFolder && !loss.IsCandidate && len(restarts) < finding.MaxNamed {
 			restarts = append(restarts, loss.AdviseRestart(""))
 		}
 	}

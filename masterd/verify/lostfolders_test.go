@@ -14,18 +14,18 @@ import (
 	"rolekey/rpc"
 )
 
-func reportFault(kinds ...startfiles.Kind) *startfiles.Report {
-	r := &startfiles.Report{}
+func reportFault(kinds ...startfiles.FileKind) *startfiles.StartFiles {
+	r := &startfiles.StartFiles{}
 	for _, k := range kinds {
-		r.Faults = append(r.Faults, startfiles.Fault{Kind: k, Text: "it is missing"})
+		r.Faults = append(r.Faults, startfiles.FileFault{Kind: k, Text: "it is missing"})
 	}
 	return r
 }
 
 // loseFiles makes node i send the given report, and the other signs of the loss that it describes.
-func (f *field) loseFiles(i int, report *startfiles.Report) {
-	isWiped := report.HasFault(startfiles.Wiped)
-	if report.HasFault(startfiles.Folder) {
+func (f *field) loseFiles(i int, report *startfiles.StartFiles) {
+	isWiped := report.HasFault(startfiles.KindWiped)
+	if report.HasFault(startfiles.KindFolder) {
 		f.at(i).MasterKeys = false
 	}
 	if isWiped {
@@ -72,15 +72,15 @@ func abbreviateCommands(remedies []finding.Remedy) string {
 }
 
 func TestLostFolderGetsOneFindingWithItsSteps(t *testing.T) {
-	folder := reportFault(startfiles.Folder)
-	wiped := reportFault(startfiles.Folder, startfiles.Wiped)
-	snapshots := reportFault(startfiles.State)
+	folder := reportFault(startfiles.KindFolder)
+	wiped := reportFault(startfiles.KindFolder, startfiles.KindWiped)
+	snapshots := reportFault(startfiles.KindState)
 	snapshots.NoSnapshot = true
 
 	for name, tc := range map[string]struct {
 		node    int
 		isAlone bool
-		report  *startfiles.Report
+		report  *startfiles.StartFiles
 		want    string
 	}{
 		"regular node, masterd":     {4, false, folder, "restart"},
@@ -90,7 +90,7 @@ func TestLostFolderGetsOneFindingWithItsSteps(t *testing.T) {
 		"master, snapshots":         {1, false, snapshots, "backup master-failover verify"},
 		"master, masterd":           {1, false, folder, "backup master-failover restart verify"},
 		"master, all":               {1, false, wiped, "backup master-failover reboot add join"},
-		"only candidate, log":       {1, true, reportFault(startfiles.State), "backup"},
+		"only candidate, log":       {1, true, reportFault(startfiles.KindState), "backup"},
 		"only candidate, snapshots": {1, true, snapshots, "backup restore leave restore"},
 		"only candidate, masterd":   {1, true, folder, "backup restore leave restart restore"},
 		"only candidate, all":       {1, true, wiped, "backup restore leave reboot restore"},
@@ -122,7 +122,7 @@ func TestLostFolderGetsOneFindingWithItsSteps(t *testing.T) {
 func TestMasterWithoutSnapshotPromotesNobody(t *testing.T) {
 	f := newField(t)
 	f.keepOnlyMaster(3)
-	f.loseFiles(1, reportFault(startfiles.Folder))
+	f.loseFiles(1, reportFault(startfiles.KindFolder))
 
 	found := f.listErrors()
 	if len(found) != 2 {
@@ -138,7 +138,7 @@ func TestMasterWithoutSnapshotPromotesNobody(t *testing.T) {
 func TestRestartComesBeforeThePromotion(t *testing.T) {
 	f := newField(t)
 	f.keepOnlyMaster(3)
-	f.loseFiles(2, reportFault(startfiles.Folder))
+	f.loseFiles(2, reportFault(startfiles.KindFolder))
 
 	pool := f.listErrors()[0]
 	if got := abbreviateCommands(pool.Stored.Remedies); pool.Repair != RepairPool || !strings.HasPrefix(got, "restart verify") {
@@ -148,7 +148,7 @@ func TestRestartComesBeforeThePromotion(t *testing.T) {
 
 func TestNoRestartOfTheLastCopyBeforeABackup(t *testing.T) {
 	f := newField(t)
-	f.loseFiles(2, reportFault(startfiles.State))
+	f.loseFiles(2, reportFault(startfiles.KindState))
 	f.voting = func(v *roles.View) { v.Reachable = func(id cluster.NodeID) bool { return id != statetest.ID(2) } }
 
 	f.run()

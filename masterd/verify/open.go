@@ -12,8 +12,8 @@ import (
 
 // place is where a check has found a problem.
 type place struct {
-	node, peer *state.Node // see lastverify.Open; either may be nil
-	key        string      // see lastverify.Open
+	node, peer *state.Node // see lastverify.OpenFinding; either may be nil
+	key        string      // see lastverify.OpenFinding
 
 	// detail replaces the detail of the finding's first subject, unless it is empty.
 	detail string
@@ -24,14 +24,14 @@ type place struct {
 //
 // Outside such a section, a finding about a node belongs to lastverify.CheckState, and any other finding to
 // lastverify.CheckCluster.
-func (c *check) beginCheck(name lastverify.Check) (end func()) {
+func (c *check) beginCheck(name lastverify.VerifyCheck) (end func()) {
 	outer := c.current
 	c.current = name
 	return func() { c.current = outer }
 }
 
 // setCheck attributes f to the given check.
-func (f *Finding) setCheck(name lastverify.Check) *Finding {
+func (f *Finding) setCheck(name lastverify.VerifyCheck) *Finding {
 	f.check = name
 	return f
 }
@@ -44,7 +44,7 @@ func (f *Finding) setPeer(peer *state.Node) *Finding {
 	return f
 }
 
-// setKey records that f is about one object only; see lastverify.Open.Key.
+// setKey records that f is about one object only; see lastverify.OpenFinding.Key.
 func (f *Finding) setKey(key string) {
 	for i := range f.places {
 		f.places[i].key = key
@@ -69,7 +69,7 @@ func (c *check) attributeFindings(ran *evidence) {
 		}
 
 		for _, p := range f.places {
-			e := lastverify.Open{Check: f.check, Node: p.node.AsMember(), Peer: p.peer.AsMember(), Key: p.key, Finding: f.Stored}
+			e := lastverify.OpenFinding{Check: f.check, Node: p.node.AsMember(), Peer: p.peer.AsMember(), Key: p.key, Finding: f.Stored}
 			if p.detail != "" {
 				first := e.Finding.Subjects[0]
 				first.Detail = sanitizeText(p.detail)
@@ -82,7 +82,7 @@ func (c *check) attributeFindings(ran *evidence) {
 }
 
 // listEarlier returns the open findings of earlier runs.
-func (c *check) listEarlier() lastverify.OpenList {
+func (c *check) listEarlier() lastverify.OpenFindings {
 	if c.s.LastVerify == nil {
 		return nil
 	}
@@ -90,7 +90,7 @@ func (c *check) listEarlier() lastverify.OpenList {
 }
 
 // selectKept returns the open findings of earlier runs whose checks this run has not repeated.
-func (c *check) selectKept(ran *evidence) (kept lastverify.OpenList) {
+func (c *check) selectKept(ran *evidence) (kept lastverify.OpenFindings) {
 	for _, e := range c.listEarlier() {
 		if health.IsApplicable(e, c.s) && (c.hasPanicked || !ran.hasRepeated(e)) {
 			kept = append(kept, e)
@@ -100,8 +100,8 @@ func (c *check) selectKept(ran *evidence) (kept lastverify.OpenList) {
 }
 
 // reportKept adds a notice if the status will show findings of earlier runs that this report lacks.
-func (c *check) reportKept(kept lastverify.OpenList) {
-	var found lastverify.OpenList
+func (c *check) reportKept(kept lastverify.OpenFindings) {
+	var found lastverify.OpenFindings
 	for _, f := range c.findings {
 		found = append(found, f.Open...)
 	}
@@ -127,7 +127,7 @@ type link struct{ from, to cluster.NodeID }
 // listOpenLinks returns the tests from a Peer to a Node that led to the open findings of the given check.
 // A run picks its pairs of nodes in turn, and must add these to repeat the check. Tests that need
 // --failing-logins are returned only with that option.
-func (c *check) listOpenLinks(name lastverify.Check) (links []link) {
+func (c *check) listOpenLinks(name lastverify.VerifyCheck) (links []link) {
 	if name.NeedsFailingLogins() && !c.opts.FailingLogins {
 		return nil
 	}

@@ -20,20 +20,20 @@ const failingLogins = `{"failing_logins":true}`
 
 // countOpen verifies, stores the result as the verify job does, and returns the number of open findings of
 // the given check.
-func (f *field) countOpen(check lastverify.Check) int {
+func (f *field) countOpen(check lastverify.VerifyCheck) int {
 	f.t.Helper()
 	f.run()
-	var found lastverify.OpenList
+	var found lastverify.OpenFindings
 	for _, one := range f.report.Findings {
 		found = append(found, one.Open...)
 	}
-	open, err := lastverify.Merge(f.report.Kept, found)
+	open, err := lastverify.MergeOpenFindings(f.report.Kept, found)
 	if err != nil {
 		f.t.Fatal(err)
 	}
 
-	f.lab.S.LastVerify = &lastverify.Result{FailedLogins: f.report.Coverage.FailedLogins, Open: open}
-	return len(slices.DeleteFunc(slices.Clone(open), func(e lastverify.Open) bool { return e.Check != check }))
+	f.lab.S.LastVerify = &lastverify.VerifyResult{FailedLogins: f.report.Coverage.FailedLogins, Open: open}
+	return len(slices.DeleteFunc(slices.Clone(open), func(e lastverify.OpenFinding) bool { return e.Check != check }))
 }
 
 // reset removes all faults and obstacles that the tests in this file cause.
@@ -94,7 +94,7 @@ func TestFindingStaysUntilItsCheckRuns(t *testing.T) {
 	)
 
 	for _, c := range []struct {
-		check     lastverify.Check
+		check     lastverify.VerifyCheck
 		fault     step
 		obstacles []step
 	}{
@@ -106,7 +106,9 @@ func TestFindingStaysUntilItsCheckRuns(t *testing.T) {
 		{lastverify.CheckMasterd, func(f *field) { f.at(2).Client = f.at(3).Client }, []step{lock, func(f *field) { f.at(2).Client = nil }}},
 		{
 			lastverify.CheckCandidate,
-			tellOf(2, func(facts *rpc.NodeFacts) { facts.StartFiles.Faults = []startfiles.Fault{{Kind: startfiles.Keyring}} }),
+			tellOf(2, func(facts *rpc.NodeFacts) {
+				facts.StartFiles.Faults = []startfiles.FileFault{{Kind: startfiles.KindKeyring}}
+			}),
 			[]step{lock, tellOf(2, func(facts *rpc.NodeFacts) { facts.StartFiles.Unchecked = "timed out" })},
 		},
 		{
@@ -162,7 +164,7 @@ func TestFindingStaysUntilItsCheckRuns(t *testing.T) {
 					f.opts = allPairs
 					obstacle(f)
 					f.countOpen(c.check)
-					if !slices.ContainsFunc(f.report.Kept, func(e lastverify.Open) bool { return e.Check == c.check }) || !f.hasLine("Not checked again") {
+					if !slices.ContainsFunc(f.report.Kept, func(e lastverify.OpenFinding) bool { return e.Check == c.check }) || !f.hasLine("Not checked again") {
 						t.Fatalf("obstacle %d: the finding has ended, or the report does not say that it stays: %q", i, f.lines)
 					}
 				}
@@ -188,7 +190,7 @@ func TestWhatEndsAFindingWithoutItsCheck(t *testing.T) {
 	}
 
 	for name, c := range map[string]struct {
-		check         lastverify.Check
+		check         lastverify.VerifyCheck
 		node          int
 		fault, change func(*field)
 		want          int

@@ -22,7 +22,7 @@ func (c *check) reportStartFiles(n *state.Node) {
 	}
 
 	for _, fault := range report.ListCauses() {
-		if fault.Kind == startfiles.Unopened && !c.answers[n.UUID].MasterKeys { // checkKeys has reported the missing keys
+		if fault.Kind == startfiles.KindUnopened && !c.answers[n.UUID].MasterKeys { // checkKeys has reported the missing keys
 			continue
 		}
 
@@ -33,18 +33,18 @@ func (c *check) reportStartFiles(n *state.Node) {
 		remedies := c.listStartRemedies(fault.Kind)
 
 		switch fault.Kind {
-		case startfiles.NodeFile, startfiles.CandidateKey, startfiles.Keyring:
+		case startfiles.KindNodeFile, startfiles.KindCandidateKey, startfiles.KindKeyring:
 			f.setRemedies(RepairNode, remedies...)
-		case startfiles.Foreign:
+		case startfiles.KindForeign:
 			f.setRemedies(RepairNode, remedies...)
 			f.addManualStep(runInCluster("gnt-cluster renew-crypto --new-node-certificates"), "the other node's key may have been copied")
-		case startfiles.Folder, startfiles.Wiped:
+		case startfiles.KindFolder, startfiles.KindWiped:
 			if loss.IsCandidate {
 				c.setRekeyRemedy(f, n)
 			} else {
 				f.setRemedies(RepairNone, loss.ListRestartSteps("", "")...)
 			}
-		case startfiles.State, startfiles.Unopened:
+		case startfiles.KindState, startfiles.KindUnopened:
 			c.setRekeyRemedy(f, n)
 		default:
 			f.setRemedies(RepairNone, remedies...)
@@ -53,24 +53,24 @@ func (c *check) reportStartFiles(n *state.Node) {
 }
 
 // chooseStartCheck returns the check that finds a fault of the given kind on n.
-func chooseStartCheck(n *state.Node, kind startfiles.Kind) lastverify.Check {
+func chooseStartCheck(n *state.Node, kind startfiles.FileKind) lastverify.VerifyCheck {
 	switch {
-	case kind == startfiles.NodeFile, kind == startfiles.Foreign, kind == startfiles.Config:
+	case kind == startfiles.KindNodeFile, kind == startfiles.KindForeign, kind == startfiles.KindConfig:
 		return lastverify.CheckFiles
-	case kind == startfiles.Wiped, kind == startfiles.Folder, !n.Flags.MasterCandidate:
+	case kind == startfiles.KindWiped, kind == startfiles.KindFolder, !n.Flags.MasterCandidate:
 		return lastverify.CheckMasterd
 	}
 	return lastverify.CheckCandidate
 }
 
-func (c *check) listStartRemedies(kind startfiles.Kind) []finding.Remedy {
-	return startfiles.ListRemedies(kind, c.nameNode(c.s.Master))
+func (c *check) listStartRemedies(kind startfiles.FileKind) []finding.Remedy {
+	return startfiles.ListFileRemedies(kind, c.nameNode(c.s.Master))
 }
 
 // hasFaultyMasterdFiles reports whether a node's masterd has reported a fault of its keys or state.
 func (c *check) hasFaultyMasterdFiles(n *state.Node) bool {
-	return c.facts[n.UUID].StartFiles.HasFault(startfiles.CandidateKey, startfiles.Keyring, startfiles.State,
-		startfiles.Folder, startfiles.Wiped, startfiles.Forbidden, startfiles.Unopened)
+	return c.facts[n.UUID].StartFiles.HasFault(startfiles.KindCandidateKey, startfiles.KindKeyring, startfiles.KindState,
+		startfiles.KindFolder, startfiles.KindWiped, startfiles.KindForbidden, startfiles.KindUnopened)
 }
 
 // findIntactCandidate returns a candidate other than n whose files are intact, so that it would still
@@ -113,9 +113,9 @@ func (c *check) setRekeyRemedy(f *Finding, n *state.Node) {
 		f.setRemedies(RepairRekey, repairRemedy)
 	}
 
-	if c.hasLostState(n) || c.facts[n.UUID].StartFiles.HasFault(startfiles.Keyring) {
+	if c.hasLostState(n) || c.facts[n.UUID].StartFiles.HasFault(startfiles.KindKeyring) {
 		steps := f.Stored.Remedies
 		steps[0].Condition = "then, if you know the cause"
-		f.setRemedies(f.Repair, slices.Concat(c.listStartRemedies(startfiles.State), steps)...)
+		f.setRemedies(f.Repair, slices.Concat(c.listStartRemedies(startfiles.KindState), steps)...)
 	}
 }

@@ -11,23 +11,23 @@ import (
 )
 
 func TestStateIsDiscardedOnlyIfAnotherIsIntact(t *testing.T) {
-	lost := &startfiles.Report{Faults: []startfiles.Fault{{Kind: startfiles.State, Text: "raft.db is missing"}}}
+	lost := &startfiles.StartFiles{Faults: []startfiles.FileFault{{Kind: startfiles.KindState, Text: "raft.db is missing"}}}
 	for name, tc := range map[string]struct {
-		other *startfiles.Report
+		other *startfiles.StartFiles
 		want  Repair
 	}{
-		"intact":           {&startfiles.Report{Intact: true}, RepairRekey},
+		"intact":           {&startfiles.StartFiles{Intact: true}, RepairRekey},
 		"no report":        {nil, RepairNone},
-		"locked or behind": {&startfiles.Report{}, RepairNone},
+		"locked or behind": {&startfiles.StartFiles{}, RepairNone},
 		"lost, too":        {lost, RepairNone},
-		"noded is faulty":  {&startfiles.Report{Intact: true, Faults: []startfiles.Fault{{Kind: startfiles.NodeFile}}}, RepairNone},
+		"noded is faulty":  {&startfiles.StartFiles{Intact: true, Faults: []startfiles.FileFault{{Kind: startfiles.KindNodeFile}}}, RepairNone},
 	} {
 		f := newField(t)
 		c := &check{s: f.lab.S, held: f.held, reported: reported{counts: map[string]int{}}, out: func(string) {}}
 		c.facts = map[cluster.NodeID]rpc.NodeFacts{
 			statetest.ID(1): {StartFiles: tc.other},
 			statetest.ID(2): {StartFiles: lost},
-			statetest.ID(4): {StartFiles: &startfiles.Report{Intact: true}}, // no candidate
+			statetest.ID(4): {StartFiles: &startfiles.StartFiles{Intact: true}}, // no candidate
 		}
 
 		c.reportStartFiles(c.s.Node(statetest.ID(2)))

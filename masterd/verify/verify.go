@@ -120,9 +120,9 @@ type check struct {
 // reported holds the findings and notices that a run has produced so far.
 type reported struct {
 	findings  []*Finding
-	current   lastverify.Check // the check to which new findings belong; see beginCheck
-	pending   *Finding         // the most recent finding, if it has not been written yet
-	counts    map[string]int   // number of findings per severity and object
+	current   lastverify.VerifyCheck // the check to which new findings belong; see beginCheck
+	pending   *Finding               // the most recent finding, if it has not been written yet
+	counts    map[string]int         // number of findings per severity and object
 	causes    []cause
 	notices   finding.List
 	repeats   map[string]int // number of lines per cause

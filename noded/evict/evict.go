@@ -23,8 +23,8 @@ import (
 	"rolekey/rpc"
 )
 
-// Config holds the settings and dependencies of Evictions.
-type Config struct {
+// EvictionsConfig holds the settings and dependencies of Evictions.
+type EvictionsConfig struct {
 	Dir     string // the node directory, which contains evicted.json
 	Self    identity.Identity
 	View    func() *candmap.View
@@ -37,7 +37,7 @@ type Config struct {
 // Evictions are the candidates that this node refuses. All methods may be called
 // concurrently.
 type Evictions struct {
-	cfg  Config
+	cfg  EvictionsConfig
 	path string
 
 	mu    sync.Mutex // serializes changes; reading Evictions.held needs no lock

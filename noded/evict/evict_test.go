@@ -19,7 +19,7 @@ import (
 func TestDamagedFile(t *testing.T) {
 	dir, own := t.TempDir(), cluster.NewUUID()
 	open := func(c cluster.UUID) (*Evictions, error) {
-		return Open(Config{Dir: dir, Self: identity.Identity{Cluster: c}})
+		return OpenEvictions(EvictionsConfig{Dir: dir, Self: identity.Identity{Cluster: c}})
 	}
 	e, err := open(own)
 	if err != nil {
@@ -36,7 +36,7 @@ func TestDamagedFile(t *testing.T) {
 		t.Fatalf("the entry counts in another cluster: %v", err)
 	}
 	for _, text := range []string{"", "{", `{"format":2}`, `{"format":1,"more":true}`} {
-		if err := os.WriteFile(filepath.Join(dir, File), []byte(text), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, EvictionsFile), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := open(own); err == nil {
@@ -46,7 +46,7 @@ func TestDamagedFile(t *testing.T) {
 }
 
 func TestEvictionEndsWithTheIncarnation(t *testing.T) {
-	e, err := Open(Config{Dir: t.TempDir(), Self: identity.Identity{Cluster: ct.Cluster}, Log: zap.NewNop()})
+	e, err := OpenEvictions(EvictionsConfig{Dir: t.TempDir(), Self: identity.Identity{Cluster: ct.Cluster}, Log: zap.NewNop()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +65,7 @@ func TestEvictionEndsWithTheIncarnation(t *testing.T) {
 }
 
 func TestUndoWithoutMap(t *testing.T) {
-	e, err := Open(Config{
+	e, err := OpenEvictions(EvictionsConfig{
 		Dir:     t.TempDir(),
 		Self:    identity.Identity{Cluster: ct.Cluster},
 		Log:     zap.NewNop(),

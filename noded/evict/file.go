@@ -13,8 +13,8 @@ import (
 	"rolekey/rpc"
 )
 
-// format is the format version of File.
-const format = 1
+// evictionsFormat is the format version of File.
+const evictionsFormat = 1
 
 // fileContent is the content of File: the candidates that the local administrator has told this node to
 // refuse. An eviction is saved there before it takes effect.
@@ -24,25 +24,25 @@ type fileContent struct {
 	Evicted []rpc.Eviction `json:"evicted"`
 }
 
-// File is the name of the file in the node directory that stores the evictions. Its format is described
+// EvictionsFile is the name of the file in the node directory that stores the evictions. Its format is described
 // in noded/identity/README.rst.
-const File = "evicted.json"
+const EvictionsFile = "evicted.json"
 
-// Open loads the saved evictions, if there are any. An unreadable file is an error, because ignoring it
+// OpenEvictions loads the saved evictions, if there are any. An unreadable file is an error, because ignoring it
 // would silently readmit the evicted nodes.
-func Open(cfg Config) (*Evictions, error) {
-	e := &Evictions{cfg: cfg, path: filepath.Join(cfg.Dir, File), saved: true}
+func OpenEvictions(cfg EvictionsConfig) (*Evictions, error) {
+	e := &Evictions{cfg: cfg, path: filepath.Join(cfg.Dir, EvictionsFile), saved: true}
 	e.held.Store(new([]rpc.Eviction))
 
 	var f fileContent
-	ok, err := atomicfile.ReadFormat(e.path, format, &f)
+	ok, err := atomicfile.ReadFormat(e.path, evictionsFormat, &f)
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("read evictions: %w", err)
 	case !ok:
 		return e, nil
-	case f.Format != format:
-		return nil, fmt.Errorf("read evictions: %s has format %d, want %d", e.path, f.Format, format)
+	case f.Format != evictionsFormat:
+		return nil, fmt.Errorf("read evictions: %s has format %d, want %d", e.path, f.Format, evictionsFormat)
 	case f.Cluster != cfg.Self.Cluster: // ignore a file left over from another cluster
 		return e, nil
 	}
@@ -128,7 +128,7 @@ func (e *Evictions) save(list []rpc.Eviction) error {
 }
 
 func (e *Evictions) write(list []rpc.Eviction) error {
-	err := atomicfile.WriteJSON(e.path, fileContent{Format: format, Cluster: e.cfg.Self.Cluster, Evicted: list})
+	err := atomicfile.WriteJSON(e.path, fileContent{Format: evictionsFormat, Cluster: e.cfg.Self.Cluster, Evicted: list})
 	e.saved = err == nil
 	return err
 }

@@ -6,7 +6,7 @@ import (
 	"rolekey/internal/testing/rollbacktest"
 )
 
-func TestOlderReleasesReadFiles(t *testing.T) {
+func TestOlderReleasesReadEvictions(t *testing.T) {
 	rollbacktest.CheckFile[fileContent, struct {
 		Format  int
 		Cluster string

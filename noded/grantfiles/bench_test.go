@@ -11,7 +11,7 @@ import (
 func BenchmarkRevocation(b *testing.B) {
 	for _, grants := range []int{1, 10, 200} {
 		b.Run(fmt.Sprint(grants), func(b *testing.B) {
-			s, err := Open(Config{Dir: filepath.Join(b.TempDir(), "grants")})
+			s, err := OpenStore(StoreConfig{Dir: filepath.Join(b.TempDir(), "grants")})
 			if err != nil {
 				b.Fatal(err)
 			}

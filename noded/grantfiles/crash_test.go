@@ -16,10 +16,10 @@ import (
 
 var errCrash = errors.New("crash")
 
-// change is one step of a grant's life; nil files remove it.
-type change struct{ from, to map[string][]byte }
+// storeChange is one step of a grant's life; nil files remove it.
+type storeChange struct{ from, to map[string][]byte }
 
-func (c change) run(s *Store) error {
+func (c storeChange) run(s *Store) error {
 	if c.to == nil {
 		return s.Remove("web")
 	}
@@ -27,8 +27,8 @@ func (c change) run(s *Store) error {
 	return err
 }
 
-// changes are all kinds of changes: a new grant, a renewal, other names, and a removal.
-var changes = []change{
+// storeChanges are all kinds of changes: a new grant, a renewal, other names, and a removal.
+var storeChanges = []storeChange{
 	{nil, files("both.pem=1 1", "cert.pem=1", "crl.pem=1")},
 	{files("both.pem=1 1", "cert.pem=1", "crl.pem=1"), files("both.pem=2 2", "cert.pem=2", "crl.pem=1")},
 	{files("both.pem=1 1", "old=1"), files("both.pem=1 1", "new=2")},
@@ -58,10 +58,10 @@ func same(a, b map[string][]byte) bool {
 
 // each calls check once for every disk operation of every change, with a Store whose step n
 // fails with why, and for ever if it is a crash.
-func each(t *testing.T, why error, check func(t *testing.T, c change, s *Store, failed error)) {
-	for i, c := range changes {
+func each(t *testing.T, why error, check func(t *testing.T, c storeChange, s *Store, failed error)) {
+	for i, c := range storeChanges {
 		for n := 1; ; n++ {
-			s := open(t, Config{})
+			s := open(t, StoreConfig{})
 			if c.from != nil {
 				if _, err := s.Put("web", "", c.from); err != nil {
 					t.Fatal(err)
@@ -97,11 +97,11 @@ func each(t *testing.T, why error, check func(t *testing.T, c change, s *Store, 
 // TestCrash: after a crash before any disk operation, a service finds the old files or the new
 // ones, and Open leaves nothing else.
 func TestCrash(t *testing.T) {
-	each(t, errCrash, func(t *testing.T, c change, s *Store, failed error) {
+	each(t, errCrash, func(t *testing.T, c storeChange, s *Store, failed error) {
 		if !errors.Is(failed, errCrash) {
 			t.Errorf("error: %v", failed)
 		}
-		s = open(t, Config{Dir: s.cfg.Dir})
+		s = open(t, StoreConfig{Dir: s.cfg.Dir})
 		checkWhole(t, s, c)
 		if err := c.run(s); err != nil {
 			t.Errorf("again: %v", err)
@@ -112,9 +112,9 @@ func TestCrash(t *testing.T) {
 	})
 }
 
-// TestFullDisk: after an error of any disk operation, the files are whole without a restart.
-func TestFullDisk(t *testing.T) {
-	each(t, syscall.ENOSPC, func(t *testing.T, c change, s *Store, failed error) {
+// TestStoreOnFullDisk: after an error of any disk operation, the files are whole without a restart.
+func TestStoreOnFullDisk(t *testing.T) {
+	each(t, syscall.ENOSPC, func(t *testing.T, c storeChange, s *Store, failed error) {
 		if !errors.Is(failed, syscall.ENOSPC) {
 			t.Errorf("error: %v", failed)
 		}
@@ -129,7 +129,7 @@ func TestFullDisk(t *testing.T) {
 
 // checkWhole checks that the grant is as before the change or as after it, with nothing beside
 // it.
-func checkWhole(t *testing.T, s *Store, c change) {
+func checkWhole(t *testing.T, s *Store, c storeChange) {
 	t.Helper()
 	now, err := seen(s.cfg.Dir)
 	if err != nil || !same(now, c.from) && !same(now, c.to) {
@@ -148,17 +148,17 @@ func checkWhole(t *testing.T, s *Store, c change) {
 
 // TestInterruptedRemoval: what is left may be only a link. Open removes it, too.
 func TestInterruptedRemoval(t *testing.T) {
-	s := open(t, Config{})
+	s := open(t, StoreConfig{})
 	put(t, s, "web", true, "cert.pem=1", "key.pem=1")
 	shell(t, filepath.Join(s.cfg.Dir, "web"), "", "rm -r .current .a .b cert.pem")
-	checkWhole(t, open(t, s.cfg), change{})
+	checkWhole(t, open(t, s.cfg), storeChange{})
 }
 
 // TestOnDiskFirst: after a power loss .current leads to whole files. So all that is new must be
 // on disk before the rename, and the rename before Put returns.
 func TestOnDiskFirst(t *testing.T) {
-	for _, c := range changes[:3] {
-		s := open(t, Config{})
+	for _, c := range storeChanges[:3] {
+		s := open(t, StoreConfig{})
 		if c.from != nil {
 			put(t, s, "web", true, "both.pem=0")
 		}

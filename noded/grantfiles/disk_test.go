@@ -30,7 +30,7 @@ func TestSmallDisk(t *testing.T) {
 }
 
 func smallDisk(t *testing.T, disk string) {
-	s := open(t, Config{Dir: filepath.Join(disk, "grants")})
+	s := open(t, StoreConfig{Dir: filepath.Join(disk, "grants")})
 	put(t, s, "web", true, "cert.pem=1", "key.pem=1")
 	large := files("cert.pem=2", "key.pem=2")
 	large["crl.pem"] = make([]byte, 200<<10)

@@ -22,7 +22,7 @@ func TestHistories(t *testing.T) {
 		var now map[string][]byte
 		for i := range 30 {
 			left, crash := random.IntN(120), random.IntN(2) == 0
-			s, err := Open(Config{Dir: dir})
+			s, err := OpenStore(StoreConfig{Dir: dir})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -32,11 +32,11 @@ func TestHistories(t *testing.T) {
 				}
 				return nil
 			}
-			c := change{now, randomFiles(random)}
+			c := storeChange{now, randomFiles(random)}
 			failed := c.run(s)
 			s.cfg.Step = func(string) error { return nil }
 			if crash && failed != nil {
-				s = open(t, Config{Dir: dir})
+				s = open(t, StoreConfig{Dir: dir})
 			}
 			got, err := s.Files("web")
 			if err != nil || !same(got, c.to) && (failed == nil || !same(got, c.from)) && !(failed != nil && c.to == nil) {
@@ -69,7 +69,7 @@ func randomFiles(random *rand.Rand) map[string][]byte {
 
 // TestReaders: at every moment, a service finds each file, and a certificate with its own key.
 func TestReaders(t *testing.T) {
-	s := open(t, Config{})
+	s := open(t, StoreConfig{})
 	pair := func(n int) []string {
 		return []string{fmt.Sprintf("both.pem=%d %d", n, n), fmt.Sprintf("key.pem=%d", n)}
 	}
@@ -106,7 +106,7 @@ func TestReaders(t *testing.T) {
 // TestParallel: changes of different grants do not disturb each other, and those of one grant
 // follow each other.
 func TestParallel(t *testing.T) {
-	s := open(t, Config{})
+	s := open(t, StoreConfig{})
 	var all sync.WaitGroup
 	for i := range 8 {
 		all.Go(func() {

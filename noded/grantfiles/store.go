@@ -14,8 +14,8 @@ import (
 	"rolekey/internal/selinux"
 )
 
-// Config holds the settings of a Store.
-type Config struct {
+// StoreConfig holds the settings of a Store.
+type StoreConfig struct {
 	Dir   string                                 // directory that contains only the grants' subdirectories
 	Group func(name string) (gid int, err error) // looks up a Unix group; defaults to the system's groups
 	Step  func(name string) error                // called before each change on disk, so that tests can simulate a crash
@@ -23,15 +23,15 @@ type Config struct {
 
 // Store manages the directory that holds the files of all of this node's grants.
 type Store struct {
-	cfg   Config
+	cfg   StoreConfig
 	mu    sync.Mutex
 	locks map[string]*sync.Mutex // one lock per grant, keyed by the grant's name
 }
 
-// Open creates cfg.Dir if needed, and cleans up updates that a crash has interrupted. Whatever it
+// OpenStore creates cfg.Dir if needed, and cleans up updates that a crash has interrupted. Whatever it
 // cannot clean up is reported later by Names and Problems. The returned Store is valid even if there is
 // an error, and works once the disk problem is fixed.
-func Open(cfg Config) (*Store, error) {
+func OpenStore(cfg StoreConfig) (*Store, error) {
 	if cfg.Group == nil {
 		cfg.Group = systemGroup
 	}

@@ -23,12 +23,12 @@ func files(words ...string) map[string][]byte {
 	return m
 }
 
-func open(t *testing.T, cfg Config) *Store {
+func open(t *testing.T, cfg StoreConfig) *Store {
 	t.Helper()
 	if cfg.Dir == "" {
 		cfg.Dir = filepath.Join(memory(t), "grants")
 	}
-	s, err := Open(cfg)
+	s, err := OpenStore(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +86,7 @@ func checkVisible(t *testing.T, s *Store, grant string, words ...string) {
 }
 
 func TestPut(t *testing.T) {
-	s := open(t, Config{})
+	s := open(t, StoreConfig{})
 	put(t, s, "web", true, "cert.pem=1", "key.pem=1")
 	put(t, s, "web", false, "cert.pem=1", "key.pem=1")
 	put(t, s, "web", true, "cert.pem=2", "key.pem=2", "crl.pem=")
@@ -115,7 +115,7 @@ func TestPut(t *testing.T) {
 
 // TestUnchangedFileStays: programs that compare times do not read an unchanged file again.
 func TestUnchangedFileStays(t *testing.T) {
-	s := open(t, Config{})
+	s := open(t, StoreConfig{})
 	put(t, s, "web", true, "cert.pem=1", "crl.pem=1")
 	was := stat(t, s, "web/cert.pem")
 	put(t, s, "web", true, "cert.pem=1", "crl.pem=2")
@@ -136,7 +136,7 @@ func stat(t *testing.T, s *Store, path string) os.FileInfo {
 
 // TestOldKeyIsGone: no name leads to a key that was replaced. An open file remains readable.
 func TestOldKeyIsGone(t *testing.T) {
-	s := open(t, Config{})
+	s := open(t, StoreConfig{})
 	put(t, s, "web", true, "key.pem=old", "ca.pem=1")
 	f, err := os.Open(filepath.Join(s.cfg.Dir, "web/key.pem"))
 	if err != nil {
@@ -156,7 +156,7 @@ func TestOldKeyIsGone(t *testing.T) {
 
 func TestModes(t *testing.T) {
 	defer syscall.Umask(syscall.Umask(0o077))
-	s := open(t, Config{})
+	s := open(t, StoreConfig{})
 	put(t, s, "web", true, "key.pem=1")
 	for path, want := range map[string]os.FileMode{".": 0o711, "web": 0o750, "web/.current": 0o750, "web/key.pem": 0o640} {
 		if got := stat(t, s, path).Mode().Perm(); got != want {
@@ -172,7 +172,7 @@ func TestGroups(t *testing.T) {
 		t.Skip("SKIP: needs root")
 	}
 	gid := 0
-	s := open(t, Config{Group: func(name string) (int, error) {
+	s := open(t, StoreConfig{Group: func(name string) (int, error) {
 		if gid == 0 {
 			return systemGroup("no-such-group")
 		}
@@ -207,7 +207,7 @@ func TestGroupIsDeleted(t *testing.T) {
 		t.Skip("SKIP: needs root")
 	}
 	gone := false
-	s := open(t, Config{Group: func(name string) (int, error) {
+	s := open(t, StoreConfig{Group: func(name string) (int, error) {
 		if gone {
 			return systemGroup("no-such-group")
 		}
@@ -234,7 +234,7 @@ func TestGroupIsDeleted(t *testing.T) {
 }
 
 func TestBadNames(t *testing.T) {
-	s := open(t, Config{})
+	s := open(t, StoreConfig{})
 	for _, name := range []string{"", ".", "..", "../x", "/etc", "a/b", ".current", "a\nb", "a\x00", "-x", strings.Repeat("x", 300)} {
 		_, putGrant := s.Put(name, "", files("a=1"))
 		_, putFile := s.Put("web", "", map[string][]byte{name: nil})
@@ -255,7 +255,7 @@ func TestBadNames(t *testing.T) {
 
 // TestSecretIsPrivate: the mode that release 0.3.0 gave it is corrected without a change of the files.
 func TestSecretIsPrivate(t *testing.T) {
-	s := open(t, Config{Group: func(string) (int, error) { return os.Getegid(), nil }})
+	s := open(t, StoreConfig{Group: func(string) (int, error) { return os.Getegid(), nil }})
 	for _, step := range []struct {
 		group   string
 		changes bool

@@ -51,7 +51,7 @@ func TestOthersChanges(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	for name, command := range others {
 		t.Run(name, func(t *testing.T) {
-			s, outside := open(t, Config{}), filepath.Join(memory(t), "outside")
+			s, outside := open(t, StoreConfig{}), filepath.Join(memory(t), "outside")
 			words := []string{"cert.pem=1", "key.pem=1"}
 			put(t, s, "web", true, words...)
 			put(t, s, "web", true, append(words, "crl.pem=1")...)
@@ -80,7 +80,7 @@ func TestOthersChanges(t *testing.T) {
 
 // TestRemovedFileIsNamed: and what follows from that is not told.
 func TestRemovedFileIsNamed(t *testing.T) {
-	s := open(t, Config{})
+	s := open(t, StoreConfig{})
 	put(t, s, "web", true, "cert.pem=1", "key.pem=1")
 	shell(t, filepath.Join(s.cfg.Dir, "web"), "", "rm .current/key.pem")
 	if list := s.Problems("web", ""); !slices.Equal(list, []string{"key.pem is missing"}) {
@@ -91,7 +91,7 @@ func TestRemovedFileIsNamed(t *testing.T) {
 // TestRemoveFollowsNoLink: a removal, and the cleaning after a crash, end at links.
 func TestRemoveFollowsNoLink(t *testing.T) {
 	for name, command := range others {
-		s, outside := open(t, Config{}), filepath.Join(memory(t), "outside")
+		s, outside := open(t, StoreConfig{}), filepath.Join(memory(t), "outside")
 		put(t, s, "web", true, "key.pem=1")
 		shell(t, s.cfg.Dir, outside, "mkdir $V && echo own >$V/key.pem && echo own >$V/cert.pem")
 		shell(t, filepath.Join(s.cfg.Dir, "web"), outside, command)
@@ -110,7 +110,7 @@ func TestRemoveFollowsNoLink(t *testing.T) {
 
 // TestForeignFolder: Open leaves what Rolekey has not made.
 func TestForeignFolder(t *testing.T) {
-	s := open(t, Config{})
+	s := open(t, StoreConfig{})
 	shell(t, s.cfg.Dir, "", "mkdir mine; echo x >mine/notes; echo x >file")
 	s = open(t, s.cfg)
 	if err := s.RemoveAll(); err != nil {
@@ -126,7 +126,7 @@ func TestForeignFolder(t *testing.T) {
 func TestGrantsFolderIsALink(t *testing.T) {
 	dir := memory(t)
 	shell(t, dir, "", "mkdir elsewhere; ln -s elsewhere grants")
-	s, err := Open(Config{Dir: filepath.Join(dir, "grants")})
+	s, err := OpenStore(StoreConfig{Dir: filepath.Join(dir, "grants")})
 	if _, putErr := s.Put("web", "", files("a=1")); err == nil || putErr == nil || s.RemoveAll() == nil {
 		t.Errorf("it is followed: %v, %v", err, putErr)
 	}

@@ -98,7 +98,7 @@ func (a *authFile) parseText(text string) (valid bool) {
 }
 
 func (a *authFile) parseKey(text string) bool {
-	key, _, _, err := sshparse.ParseLine(text)
+	key, _, _, err := sshparse.ParseAuthorizedKey(text)
 	if err != nil {
 		return false
 	}

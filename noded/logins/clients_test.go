@@ -30,7 +30,7 @@ func copyAsSSH(t *testing.T, program string) string {
 // isConnecting reports whether a process counts. Other tests run ssh on this machine as well.
 func isConnecting(t *testing.T, cmd *exec.Cmd, port uint16) bool {
 	t.Helper()
-	found, err := (&Sessions{proc: processes.System}).Connecting(os.Getuid(), []uint16{port})
+	found, err := (&Sessions{proc: processes.Proc}).Connecting(os.Getuid(), []uint16{port})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -73,7 +73,7 @@ func (s *Sessions) findLogins(serve []processes.Process) (found []*login, err er
 		ours := selectConnections(served, s.isForThisNode)
 		if (len(served) > 0 && len(ours) == 0) || !s.proc.SharesRoot(p) {
 			// The process serves another node or a container, so skip it for the rest of its life.
-			s.others[p.ID] = true
+			s.others[p.ProcessID] = true
 			continue
 		}
 
@@ -162,7 +162,7 @@ func (s *Sessions) listSockets(serve []processes.Process, links map[int][]string
 		return found, nil
 	}
 
-	list, err := s.proc.Connections(processes.Filter{All: true})
+	list, err := s.proc.Connections(processes.ConnectionFilter{All: true})
 	// Include other network namespaces only if no other node shares this machine.
 	if err == nil && len(s.cfg.Local) == 0 {
 		var more []processes.Connection
@@ -204,7 +204,7 @@ func (s *Sessions) lookUpLogged(serve []processes.Process, links map[int][]strin
 		}
 
 		// An error can be ignored: the caller then falls back to listing all sockets.
-		list, _ := s.proc.Connections(processes.Filter{Remote: e.From.Port()})
+		list, _ := s.proc.Connections(processes.ConnectionFilter{Remote: e.From.Port()})
 		for _, c := range list {
 			if c.Remote == e.From {
 				found[c.Link()] = c
@@ -236,7 +236,7 @@ func (s *Sessions) listSocketsOfOtherNamespaces(serve []processes.Process) (list
 		if err != nil || seen[space] {
 			continue // the process has exited, or its namespace is already covered
 		}
-		if there, err := s.proc.ConnectionsOf(p.PID, processes.Filter{All: true}); err == nil {
+		if there, err := s.proc.ConnectionsOf(p.PID, processes.ConnectionFilter{All: true}); err == nil {
 			seen[space] = true
 			list = append(list, there...)
 		}

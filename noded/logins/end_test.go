@@ -30,7 +30,7 @@ func TestG4ProcessStartedAfterSurveyEnds(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	l := &login{serves: []processes.Process{processes.System.Describe(processes.ID{PID: monitor.Process.Pid})}}
+	l := &login{serves: []processes.Process{processes.Proc.Describe(processes.ProcessID{PID: monitor.Process.Pid})}}
 	l.conn.Remote = netip.MustParseAddrPort("192.0.2.2:4000")
 	newSweeper(t, nil).endRevoked(t.Context(), revocation{From: prefixes("192.0.2.2")}, survey{logins: []*login{l}, list: l.serves})
 	if _, err := io.ReadAll(out); err != nil {

@@ -30,7 +30,7 @@ func TestEndSparesGaneti(t *testing.T) {
 	signal.Notify(hangups, syscall.SIGHUP) // children must not inherit an ignored SIGHUP
 	defer signal.Stop(hangups)
 	s := newSweeper(t, nil)
-	s.proc, s.root = processes.Dir(t.TempDir()), t.TempDir()
+	s.proc, s.root = processes.ProcDir(t.TempDir()), t.TempDir()
 	sshd, finishSSHD := startChild(t, 0)
 	shell, finishShell := startChild(t, sshd.PID)
 	daemon, finishDaemon := startChild(t, shell.PID)

@@ -18,7 +18,7 @@ import (
 )
 
 // Journal provides the entries that sshd writes to the systemd journal for successful logins.
-// *systemd.Host implements it.
+// *systemd.Systemd implements it.
 type Journal interface {
 	FollowLogins(ctx context.Context, since time.Time, found func(systemd.Login)) error
 	FindLogins(ctx context.Context, pids []int) ([]systemd.Login, error)
@@ -56,7 +56,7 @@ const (
 
 // loginTable caches the journal's login entries for the sshd processes that are still running.
 type loginTable struct {
-	proc processes.Dir
+	proc processes.ProcDir
 
 	mu        sync.Mutex
 	entries   map[int][]systemd.Login // keyed by the PID that logged them

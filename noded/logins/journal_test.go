@@ -235,7 +235,7 @@ func TestLoginQuotas(t *testing.T) {
 // TestKnownLoginsCauseNoFrequentSweeps: a colleague's session cannot turn into one of the removed person,
 // unless it may have used a second key that the journal does not name.
 func TestKnownLoginsCauseNoFrequentSweeps(t *testing.T) {
-	session := processes.Process{ID: processes.ID{PID: 5000000}, Began: time.Second, Title: "sshd: root@pts/0"}
+	session := processes.Process{ProcessID: processes.ProcessID{PID: 5000000}, Began: time.Second, Title: "sshd: root@pts/0"}
 	known := []*login{{serves: []processes.Process{session}}}
 	for name, c := range map[string]struct {
 		survey

@@ -19,7 +19,7 @@ import (
 	"rolekey/rpc"
 )
 
-// Logind lists and stops the systemd-logind sessions in which SSH logins run. *systemd.Host implements
+// Logind lists and stops the systemd-logind sessions in which SSH logins run. *systemd.Systemd implements
 // it.
 type Logind interface {
 	ListSessions(uid int) ([]systemd.Session, error)
@@ -72,7 +72,7 @@ func (h *hangups) includes(one systemd.Session) bool {
 type leftovers struct {
 	list      []rpc.Leftover
 	problems  []string
-	unchecked []unchecked.Check
+	unchecked []unchecked.Unchecked
 }
 
 // listLeftovers returns the SSH sessions that still have processes although their connection has
@@ -80,7 +80,7 @@ type leftovers struct {
 // an unknown key. If the argument open is true, sessions that are still connected are included.
 func (s *Sessions) listLeftovers(ctx context.Context, v survey, open bool) (out leftovers) {
 	if s.cfg.NoSystemd {
-		out.unchecked = []unchecked.Check{{Kind: unchecked.Processes, Reason: "systemd does not run", Lasting: unchecked.NoSystemd}}
+		out.unchecked = []unchecked.Unchecked{{Kind: unchecked.UncheckedProcesses, Reason: "systemd does not run", Lasting: unchecked.SiteNoSystemd}}
 	}
 	if s.cfg.Logind == nil {
 		return out
@@ -88,7 +88,7 @@ func (s *Sessions) listLeftovers(ctx context.Context, v survey, open bool) (out 
 
 	sessions, err := s.awaitNoSessions(ctx, v.sshd.UID, time.Until(v.hangups.until), v.hangups.includes)
 	if errors.Is(err, systemd.ErrHidden) {
-		out.unchecked = []unchecked.Check{{Kind: unchecked.Processes, Reason: safetext.Line(err.Error())}}
+		out.unchecked = []unchecked.Unchecked{{Kind: unchecked.UncheckedProcesses, Reason: safetext.Line(err.Error())}}
 		err = nil
 	}
 	if err == nil {
@@ -134,7 +134,7 @@ func (s *Sessions) awaitNoSessions(ctx context.Context, uid int, wait time.Durat
 }
 
 func (s *Sessions) listSessions(ctx context.Context, uid int) ([]systemd.Session, error) {
-	if host, ok := s.cfg.Logind.(*systemd.Host); ok {
+	if host, ok := s.cfg.Logind.(*systemd.Systemd); ok {
 		return host.ListSessionsWith(proctable.FindLook(ctx), uid)
 	}
 	return s.cfg.Logind.ListSessions(uid)

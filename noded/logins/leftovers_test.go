@@ -65,7 +65,7 @@ func (f *fakeLogind) KillSessions(_ context.Context, ids []string) error {
 func TestLeftovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, logind := newSweeper(t, nil), &fakeLogind{ids: []string{"colleague", "open", "plain", "stubborn", "stuck", "unknown"}}
-		s.proc, s.cfg.Logind = processes.Dir(t.TempDir()), logind
+		s.proc, s.cfg.Logind = processes.ProcDir(t.TempDir()), logind
 		expect := func(what string, list []rpc.Leftover, want ...string) {
 			if !slices.EqualFunc(list, want, func(l rpc.Leftover, id string) bool { return l.Session == id && len(l.Processes) == 1 }) {
 				t.Errorf("%s: %+v, want %v", what, list, want)
@@ -91,7 +91,7 @@ func TestLeftovers(t *testing.T) {
 func TestG4LeftoversInDoubt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, logind := newSweeper(t, nil), &fakeLogind{ids: []string{"unscoped", "failing"}, err: systemd.ErrHidden}
-		s.proc, s.cfg.Logind = processes.Dir(t.TempDir()), logind
+		s.proc, s.cfg.Logind = processes.ProcDir(t.TempDir()), logind
 		s.KillLeftovers(t.Context(), rpc.KillLeftoversRequest{Keys: []string{"alice"}})
 		if r := s.Report(t.Context()); len(r.Leftovers) != 1 || len(r.Unknown) != 1 || len(r.Problems) != 1 || len(r.Unchecked) != 1 {
 			t.Errorf("%+v", r)
@@ -103,7 +103,7 @@ func TestG4LeftoversInDoubt(t *testing.T) {
 func TestReportAwaitsEndedSession(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, began := newSweeper(t, nil), time.Now()
-		s.proc, s.cfg.Logind = processes.Dir(t.TempDir()), &fakeLogind{ids: []string{"colleague", "rsync"}, exit: began.Add(1500 * time.Millisecond)}
+		s.proc, s.cfg.Logind = processes.ProcDir(t.TempDir()), &fakeLogind{ids: []string{"colleague", "rsync"}, exit: began.Add(1500 * time.Millisecond)}
 		s.hangups.add("rsync", netip.AddrPort{})
 		if left := s.Report(t.Context()).Leftovers; len(left) != 1 || time.Since(began) >= hangupWait {
 			t.Errorf("after %v: %+v", time.Since(began), left)
@@ -115,7 +115,7 @@ func TestReportAwaitsEndedSession(t *testing.T) {
 func TestG4RecordKnowsOfSeveralMethods(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, known := newSweeper(t, nil), SSHD{}
-		s.proc, s.cfg.Logind = processes.Dir(t.TempDir()), &fakeLogind{ids: []string{"colleague"}}
+		s.proc, s.cfg.Logind = processes.ProcDir(t.TempDir()), &fakeLogind{ids: []string{"colleague"}}
 		s.cfg.SSHD = func(context.Context) (SSHD, error) { return known, nil }
 		s.cfg.RefreshSSHD = func(context.Context) { known.SeveralMethods = true }
 		s.recordOpenLogins(t.Context())
@@ -137,7 +137,7 @@ func TestConnectionIsCountedOnce(t *testing.T) {
 
 func TestNewUnknownConnectionIsLookedAtAgain(t *testing.T) {
 	s := newSweeper(t, nil)
-	s.cfg.Journal = &systemd.Host{}
+	s.cfg.Journal = &systemd.Systemd{}
 	known, unknown := rpc.LoginsReport{Connections: []rpc.SSHConnection{{PID: 7, Key: "bob"}}}, rpc.LoginsReport{Connections: []rpc.SSHConnection{{PID: 8}}}
 	if got := []bool{s.noteUnknown(known), s.noteUnknown(unknown), s.noteUnknown(unknown)}; !slices.Equal(got, []bool{false, true, false}) {
 		t.Error(got)

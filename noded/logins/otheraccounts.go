@@ -67,7 +67,7 @@ func (s *Sessions) findLoginsOfOthers(d SSHD, all []processes.Process) map[int][
 		}
 
 		l := &login{serves: []processes.Process{p}}
-		if monitor := s.proc.Describe(processes.ID{PID: p.Parent}); monitor.ServesConnection() {
+		if monitor := s.proc.Describe(processes.ProcessID{PID: p.Parent}); monitor.ServesConnection() {
 			l.serves = []processes.Process{monitor, p}
 		}
 

@@ -13,7 +13,7 @@ import (
 // not. It uses the account name in the process title, which may be an alias. If the title has no name,
 // it uses the owner of the process. Processes of other unprivileged users never match, whatever their
 // titles claim.
-func (d SSHD) servesAccount(p processes.Process, proc processes.Dir) bool {
+func (d SSHD) servesAccount(p processes.Process, proc processes.ProcDir) bool {
 	if name := p.TitledAccount(); name != "" {
 		return d.isNamed(name) && (proc.IsTrusted(p.PID) || d.owns(p, proc))
 	}
@@ -22,7 +22,7 @@ func (d SSHD) servesAccount(p processes.Process, proc processes.Dir) bool {
 
 func (d SSHD) isNamed(name string) bool { return name == d.Account || sameAccount(name, d.Account) }
 
-func (d SSHD) owns(p processes.Process, proc processes.Dir) bool {
+func (d SSHD) owns(p processes.Process, proc processes.ProcDir) bool {
 	uid, ok := proc.User(p.PID)
 	return ok && uid == d.UID
 }
@@ -39,7 +39,7 @@ func sameAccount(a, b string) bool {
 
 // listProcesses returns sshd's processes, their descendants, and all new processes.
 func (s *Sessions) listProcesses(look proctable.Look) ([]processes.Process, error) {
-	return proctable.FindTable(s.proc).ListInvolved(look)
+	return proctable.FindProcessTable(s.proc).ListInvolved(look)
 }
 
 // selectServing returns the sshd processes in v.list that serve the managed account and still need to
@@ -47,12 +47,12 @@ func (s *Sessions) listProcesses(look proctable.Look) ([]processes.Process, erro
 // updates s.others and s.oldest.
 func (s *Sessions) selectServing(v survey) (list []processes.Process) {
 	oldest := v.taken
-	others := map[processes.ID]bool{}
+	others := map[processes.ProcessID]bool{}
 	known := indexByPID(v.logins)
 
 	for _, p := range v.list {
-		if s.others[p.ID] {
-			others[p.ID] = true
+		if s.others[p.ProcessID] {
+			others[p.ProcessID] = true
 			continue
 		}
 
@@ -115,4 +115,4 @@ func (s *Sessions) recallLogins(list []processes.Process) (recalled []*login) {
 
 // UseProcesses makes s read processes from dir instead of /proc, as a simulated node requires. It must
 // be called before any other method.
-func (s *Sessions) UseProcesses(dir processes.Dir) { s.proc, s.logged.proc = dir, dir }
+func (s *Sessions) UseProcesses(dir processes.ProcDir) { s.proc, s.logged.proc = dir, dir }

@@ -92,7 +92,7 @@ type Config struct {
 // but not the other way round.
 type Sessions struct {
 	cfg       Config
-	proc      processes.Dir
+	proc      processes.ProcDir
 	root      string        // root directory under which to look for a Ganeti installation
 	awaitLock chan struct{} // a lock that serializes calls of Await
 	wake      chan struct{} // wakes Run
@@ -105,10 +105,10 @@ type Sessions struct {
 	oneMethodUntil atomic.Int64
 
 	sweeping sync.Mutex
-	others   map[processes.ID]bool // sshd processes of other nodes or containers; guarded by sweeping
-	surveyed []*login              // logins found by the latest takeSurvey; guarded by sweeping
-	ended    map[string]bool       // names of the sshd processes that were killed; guarded by sweeping
-	hangups  hangups               // recently ended logins; guarded by sweeping
+	others   map[processes.ProcessID]bool // sshd processes of other nodes or containers; guarded by sweeping
+	surveyed []*login                     // logins found by the latest takeSurvey; guarded by sweeping
+	ended    map[string]bool              // names of the sshd processes that were killed; guarded by sweeping
+	hangups  hangups                      // recently ended logins; guarded by sweeping
 
 	record      record
 	keyLogins   *keylogins.Queue // nil if there is no journal
@@ -157,7 +157,7 @@ func New(cfg Config) *Sessions {
 func newSessions(cfg Config) *Sessions {
 	s := &Sessions{
 		cfg:         cfg,
-		proc:        processes.System,
+		proc:        processes.Proc,
 		root:        "/",
 		awaitLock:   make(chan struct{}, 1),
 		wake:        make(chan struct{}, 1),
@@ -166,7 +166,7 @@ func newSessions(cfg Config) *Sessions {
 		ended:       map[string]bool{},
 		quotas:      loginQuotas{},
 		record:      record{path: cfg.Record, log: cfg.Log},
-		logged:      loginTable{proc: processes.System, entries: map[int][]systemd.Login{}},
+		logged:      loginTable{proc: processes.Proc, entries: map[int][]systemd.Login{}},
 		backlog:     make(chan struct{}),
 		lookups:     make(chan lookup),
 		formerNodes: map[netip.Prefix]cluster.NodeID{},

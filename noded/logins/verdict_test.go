@@ -25,7 +25,7 @@ import (
 // placeLogin gives a login the address 192.0.2.2, and a process ID that Linux never assigns.
 func placeLogin(l login, began time.Duration) *login {
 	l.conn.Remote = netip.MustParseAddrPort("192.0.2.2:4000")
-	l.serves = []processes.Process{{ID: processes.ID{PID: 1 << 30}, Began: began}}
+	l.serves = []processes.Process{{ProcessID: processes.ProcessID{PID: 1 << 30}, Began: began}}
 	return &l
 }
 
@@ -107,7 +107,7 @@ func TestG4VerdictOfSweep(t *testing.T) {
 		"key given back elsewhere":        {login: has, outlived: true, allowedFrom: "192.0.2.3", want: outcome{1, true, true}},
 	} {
 		s, l := newSweeper(t, nil), placeLogin(c.login, began)
-		s.proc = processes.Dir(t.TempDir())
+		s.proc = processes.ProcDir(t.TempDir())
 		l.auth.own = &authFile{path: filepath.Join(t.TempDir(), "sshauth")}
 		write(t, l.auth.own.path, nil)
 		if c.journal {
@@ -198,7 +198,7 @@ func TestG4VerdictStopsProcessesFirst(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = errors.Join(cat.Process.Kill(), cat.Wait()) })
 
-	l := &login{serves: []processes.Process{processes.System.Describe(processes.ID{PID: cat.Process.Pid})}}
+	l := &login{serves: []processes.Process{processes.Proc.Describe(processes.ProcessID{PID: cat.Process.Pid})}}
 	newSweeper(t, nil).suspendLogins(survey{}, map[*login]verdict{l: {}})
 	_ = in.Close() // cat exits unless it is stopped
 
@@ -236,7 +236,7 @@ func TestVerdictIsAudited(t *testing.T) {
 		`"op":"address"`:          {cause: byAddress},
 	} {
 		s := newSweeper(t, nil)
-		s.proc = processes.Dir(t.TempDir())
+		s.proc = processes.ProcDir(t.TempDir())
 		path := filepath.Join(t.TempDir(), "audit.log")
 		s.cfg.Audit = audit.New(audit.Config{Path: path, Daemon: "noded", Now: time.Now})
 

@@ -24,25 +24,25 @@ import (
 // maxUnlisted is the maximum number of nodes in rpc.Overruled.Unlisted.
 const maxUnlisted = 64
 
-// Config holds the settings and dependencies of a Record.
-type Config struct {
+// OverruledConfig holds the settings and dependencies of a Record.
+type OverruledConfig struct {
 	File   string
-	Keeper Keeper
+	Keeper OverruledMaps
 	Store  candmap.Store // the store that Keeper uses
 	Audit  *audit.Log
 	Log    *zap.Logger
 }
 
-// Keeper provides this node's verified maps. *candmap.Keeper implements it.
-type Keeper interface {
+// OverruledMaps provides this node's verified maps. *candmap.Keeper implements it.
+type OverruledMaps interface {
 	View() *candmap.View
 	Chain() []candmap.Envelope
 }
 
-// Record tracks whether a cluster recovery has overruled this node's map, that is, continued from an
+// OverruledRecord tracks whether a cluster recovery has overruled this node's map, that is, continued from an
 // older one. All methods may be called concurrently.
-type Record struct {
-	cfg    Config
+type OverruledRecord struct {
+	cfg    OverruledConfig
 	before atomic.Pointer[candmap.View] // view held just before a recovery; nil once Get has evaluated it
 
 	mu           sync.Mutex     // never held while a file is written
@@ -53,13 +53,13 @@ type Record struct {
 	proof proofKeeper
 }
 
-// New returns a Record for this node. It reads cfg.File on first use.
-func New(cfg Config) *Record { return &Record{cfg: cfg} }
+// NewOverruledRecord returns a Record for this node. It reads cfg.File on first use.
+func NewOverruledRecord(cfg OverruledConfig) *OverruledRecord { return &OverruledRecord{cfg: cfg} }
 
 // Follow is called with the previous and the new view (map and roster) after each change. If the new
 // map has a higher epoch, it comes from a cluster recovery. Follow then keeps the previous view, to
 // check later whether the recovery continued from an older map than this node had.
-func (l *Record) Follow(old, next *candmap.View) {
+func (l *OverruledRecord) Follow(old, next *candmap.View) {
 	if old.Map != nil && next.Map != nil && next.Map.Epoch > old.Map.Epoch {
 		l.before.Store(old)
 		l.proof.pending.Store(old)
@@ -68,7 +68,7 @@ func (l *Record) Follow(old, next *candmap.View) {
 
 // Get returns a summary of this node's overruled map, or nil if there is none. A map is overruled if a
 // cluster recovery continued from an older map.
-func (l *Record) Get() *rpc.Overruled {
+func (l *OverruledRecord) Get() *rpc.Overruled {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
@@ -98,7 +98,7 @@ func (l *Record) Get() *rpc.Overruled {
 
 // Save stores the proof and the summary of a map that a recovery has overruled since the last call, and
 // reports the event in the audit log.
-func (l *Record) Save() {
+func (l *OverruledRecord) Save() {
 	l.SaveProof()
 	found := l.Get()
 	l.mu.Lock()
@@ -117,7 +117,7 @@ func (l *Record) Save() {
 // which a cluster recovery continued. The first map of the next epoch identifies that starting point by
 // its hash. If the starting point is stored on this node, the two maps must also differ in more than
 // the master and the voters.
-func (l *Record) wasOverruled(held *candmap.Verified, now *candmap.View) bool {
+func (l *OverruledRecord) wasOverruled(held *candmap.Verified, now *candmap.View) bool {
 	var first *candmap.Map
 	for _, env := range append(l.cfg.Keeper.Chain(), now.Map.Envelope) {
 		next, err := candmap.DecodeMap(env.Payload)
@@ -147,7 +147,7 @@ func (l *Record) wasOverruled(held *candmap.Verified, now *candmap.View) bool {
 // first map is read from the store. The master and the voters are ignored because they change without
 // an administrator, for example when the other candidates are switched on again after a recovery and
 // elect a master. hasAdminChanges returns true on any error.
-func (l *Record) hasAdminChanges(since candmap.Link, held *candmap.Verified) bool {
+func (l *OverruledRecord) hasAdminChanges(since candmap.Link, held *candmap.Verified) bool {
 	env, err := l.cfg.Store.Link(since)
 	if err != nil {
 		return true
@@ -196,7 +196,7 @@ func describeOverruled(old, now *candmap.View) *rpc.Overruled {
 
 // Accept clears the report of an overruled map if hash, which the local administrator has confirmed, is
 // the hash of the map in force.
-func (l *Record) Accept(hash cluster.Digest) {
+func (l *OverruledRecord) Accept(hash cluster.Digest) {
 	if v := l.cfg.Keeper.View(); v.Map == nil || v.Map.Hash != hash {
 		return
 	}

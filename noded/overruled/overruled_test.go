@@ -10,11 +10,11 @@ import (
 	ct "rolekey/candmap/candmaptest"
 )
 
-// maps are those that a node holds.
-type maps struct{ view *candmap.View }
+// heldMaps are those that a node holds.
+type heldMaps struct{ view *candmap.View }
 
-func (m *maps) View() *candmap.View     { return m.view }
-func (*maps) Chain() []candmap.Envelope { return nil }
+func (m *heldMaps) View() *candmap.View     { return m.view }
+func (*heldMaps) Chain() []candmap.Envelope { return nil }
 
 // TestNewerMapIsOverruled: a node that held version 2 tells so after a recovery that
 // went on from version 1, also after a restart, until root accepts the recovery.
@@ -27,9 +27,9 @@ func TestNewerMapIsOverruled(t *testing.T) {
 	recovered.Epoch = 2
 	view := func(m *candmap.Map) *candmap.View { return &candmap.View{Map: ct.Verified(m, 1, 2, 3), Roster: roster} }
 
-	held := &maps{view: view(recovered)}
-	cfg := Config{File: filepath.Join(t.TempDir(), "overruled.json"), Keeper: held, Store: new(ct.Store), Log: zap.NewNop()}
-	r := New(cfg)
+	held := &heldMaps{view: view(recovered)}
+	cfg := OverruledConfig{File: filepath.Join(t.TempDir(), "overruled.json"), Keeper: held, Store: new(ct.Store), Log: zap.NewNop()}
+	r := NewOverruledRecord(cfg)
 	r.Follow(view(first), held.view)
 	if got := r.Get(); got != nil {
 		t.Errorf("the recovery went on from the node's own map: %v", got)
@@ -39,7 +39,7 @@ func TestNewerMapIsOverruled(t *testing.T) {
 		t.Fatalf("overruled: %v", got)
 	}
 	r.Save()
-	r = New(cfg)
+	r = NewOverruledRecord(cfg)
 	if got := r.Get(); got == nil || got.Version != second.At() {
 		t.Fatalf("after a restart: %v", got)
 	}
@@ -48,7 +48,7 @@ func TestNewerMapIsOverruled(t *testing.T) {
 		t.Error("another map was accepted")
 	}
 	r.Accept(held.view.Map.Hash)
-	if r.Get() != nil || New(cfg).Get() != nil {
+	if r.Get() != nil || NewOverruledRecord(cfg).Get() != nil {
 		t.Error("it is still told after root accepted the recovery")
 	}
 }
@@ -79,8 +79,8 @@ func TestElectionsAreNoDecisions(t *testing.T) {
 	} {
 		newer := ct.Next(first)
 		c.change(newer)
-		held := &maps{view: view(recovered)}
-		r := New(Config{File: filepath.Join(t.TempDir(), "overruled.json"), Keeper: held, Store: store, Log: zap.NewNop()})
+		held := &heldMaps{view: view(recovered)}
+		r := NewOverruledRecord(OverruledConfig{File: filepath.Join(t.TempDir(), "overruled.json"), Keeper: held, Store: store, Log: zap.NewNop()})
 		r.Follow(view(newer), held.view)
 		if got := r.Get(); (got != nil) != c.told {
 			t.Errorf("%s: overruled: %v", name, got)

@@ -33,12 +33,14 @@ type proofKeeper struct {
 }
 
 // proofFile returns the path of the file that stores the overruled map. It is separate from
-// Config.File, because earlier releases reject unknown fields there.
-func (l *Record) proofFile() string { return strings.TrimSuffix(l.cfg.File, ".json") + "-proof.json" }
+// OverruledConfig.File, because earlier releases reject unknown fields there.
+func (l *OverruledRecord) proofFile() string {
+	return strings.TrimSuffix(l.cfg.File, ".json") + "-proof.json"
+}
 
 // SaveProof writes this node's earlier map to disk if a cluster recovery continued from an older one.
 // It must be called before candmap.Keeper replaces its own copy of the node's earlier map on disk.
-func (l *Record) SaveProof() {
+func (l *OverruledRecord) SaveProof() {
 	p := &l.proof
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -57,7 +59,7 @@ func (l *Record) SaveProof() {
 	p.unsaved = nil
 }
 
-func (l *Record) collectProof(was *candmap.View) *rpc.OverruledProof {
+func (l *OverruledRecord) collectProof(was *candmap.View) *rpc.OverruledProof {
 	chain := slices.DeleteFunc(l.cfg.Keeper.Chain(), func(env candmap.Envelope) bool {
 		m, err := candmap.DecodeMap(env.Payload)
 		return err != nil || m.Epoch != was.Map.Epoch || !was.At().Newer(m.At())
@@ -71,7 +73,7 @@ func (l *Record) collectProof(was *candmap.View) *rpc.OverruledProof {
 
 // loadProof returns the overruled map with its signatures and roster, from memory or from disk. The
 // result is empty if none is stored.
-func (l *Record) loadProof() (proof rpc.OverruledProof, err error) {
+func (l *OverruledRecord) loadProof() (proof rpc.OverruledProof, err error) {
 	l.SaveProof()
 	l.proof.mu.Lock()
 	defer l.proof.mu.Unlock()
@@ -91,13 +93,15 @@ func (l *Record) loadProof() (proof rpc.OverruledProof, err error) {
 
 // ServeProof implements rpc.MethodOverruledProof. It returns the map that a recovery has overruled,
 // with its signatures and roster.
-func (l *Record) ServeProof(context.Context, *rpc.Request) (any, error) { return l.loadProof() }
+func (l *OverruledRecord) ServeProof(context.Context, *rpc.Request) (any, error) {
+	return l.loadProof()
+}
 
 // ServeClaim implements rpc.MethodOverruled. It returns the version and hash of the newest overruled
 // map. A map is overruled if a cluster recovery continued from an older map. ServeClaim checks the
 // summary from Get as well as the stored copy of the map, because earlier releases saved only the
 // summary.
-func (l *Record) ServeClaim(context.Context, *rpc.Request) (any, error) {
+func (l *OverruledRecord) ServeClaim(context.Context, *rpc.Request) (any, error) {
 	claim := rpc.OverruledClaim{Epoch: l.cfg.Keeper.View().At().Epoch}
 	proof, err := l.loadProof()
 	if err != nil {

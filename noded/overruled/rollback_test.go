@@ -7,7 +7,7 @@ import (
 	"rolekey/rpc"
 )
 
-func TestOlderReleasesReadFiles(t *testing.T) {
+func TestOlderReleasesReadOverruled(t *testing.T) {
 	rollbacktest.CheckFile[rpc.Overruled, struct {
 		Version              struct{ Epoch, Version uint64 }
 		Hash                 string

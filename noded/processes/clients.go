@@ -8,7 +8,7 @@ import (
 // ListUnconnected returns the processes in list that have no TCP connection to any of the given remote
 // ports. It checks the network namespace of each process, because a socket is listed only in its own
 // namespace.
-func (d Dir) ListUnconnected(list []Process, ports []uint16) (unconnected []Process, err error) {
+func (d ProcDir) ListUnconnected(list []Process, ports []uint16) (unconnected []Process, err error) {
 	networks := map[string][]Connection{}
 	for _, p := range list {
 		network := d.findOtherNetwork(p.PID)
@@ -30,7 +30,7 @@ func (d Dir) ListUnconnected(list []Process, ports []uint16) (unconnected []Proc
 
 // findOtherNetwork returns the name of a process's network namespace, or "" if it is the caller's own
 // namespace or cannot be read.
-func (d Dir) findOtherNetwork(pid int) string {
+func (d ProcDir) findOtherNetwork(pid int) string {
 	own, _ := os.Readlink(string(d) + "/thread-self/ns/net")
 	theirs, _ := os.Readlink(d.File(pid, "ns/net"))
 	if theirs == own {
@@ -41,17 +41,17 @@ func (d Dir) findOtherNetwork(pid int) string {
 
 // listConnectionsIn lists the TCP connections in the network namespace of the process pid. network is
 // the result of findOtherNetwork for that process.
-func (d Dir) listConnectionsIn(network string, pid int) ([]Connection, error) {
+func (d ProcDir) listConnectionsIn(network string, pid int) ([]Connection, error) {
 	if network == "" {
-		return d.Connections(Filter{})
+		return d.Connections(ConnectionFilter{})
 	}
-	list, _ := d.ConnectionsOf(pid, Filter{}) // empty if the process has exited
+	list, _ := d.ConnectionsOf(pid, ConnectionFilter{}) // empty if the process has exited
 	return list, nil
 }
 
 // HasOtherRoot reports whether a process has a different root directory than the caller. It returns
 // false if that cannot be determined.
-func (d Dir) HasOtherRoot(pid int) bool {
+func (d ProcDir) HasOtherRoot(pid int) bool {
 	own, err := os.Stat("/")
 	if err != nil {
 		return false

@@ -17,8 +17,8 @@ type Connection struct {
 // Link returns the socket's name as it appears in the links in /proc/PID/fd.
 func (c Connection) Link() string { return "socket:[" + c.Inode + "]" }
 
-// Filter says which connections to list.
-type Filter struct {
+// ConnectionFilter says which connections to list.
+type ConnectionFilter struct {
 	Remote uint16 // remote port to match; 0 matches any
 	All    bool   // if true, include listening and half-open (SYN-RECEIVED) sockets
 }
@@ -31,14 +31,14 @@ const (
 )
 
 // states returns the TCP states that w selects, as a bit mask.
-func (w Filter) states() uint32 {
+func (w ConnectionFilter) states() uint32 {
 	if w.All {
 		return 1<<tcpEstablished | 1<<tcpOpening | 1<<tcpListen
 	}
 	return 1 << tcpEstablished
 }
 
-func (w Filter) selectConnections(sockets []socket) (list []Connection) {
+func (w ConnectionFilter) selectConnections(sockets []socket) (list []Connection) {
 	list = slices.Grow(list, len(sockets))
 	for _, s := range sockets {
 		if w.states()&(1<<s.state) != 0 && (w.Remote == 0 || w.Remote == s.Remote.Port()) {
@@ -49,7 +49,7 @@ func (w Filter) selectConnections(sockets []socket) (list []Connection) {
 }
 
 // Connections lists the connections in the network namespace of this program.
-func (d Dir) Connections(w Filter) ([]Connection, error) {
+func (d ProcDir) Connections(w ConnectionFilter) ([]Connection, error) {
 	list, err := diagConnections(w)
 	if err != nil {
 		// The kernel may lack sock_diag, so fall back to the files in /proc/net.
@@ -61,13 +61,13 @@ func (d Dir) Connections(w Filter) ([]Connection, error) {
 }
 
 // ConnectionsOf lists the connections in the network namespace of a process.
-func (d Dir) ConnectionsOf(pid int, w Filter) ([]Connection, error) {
+func (d ProcDir) ConnectionsOf(pid int, w ConnectionFilter) ([]Connection, error) {
 	return readConnections(d.File(pid, "net"), w)
 }
 
 // readConnections reads the TCP connections from dir, which is /proc/net or /proc/PID/net. Unlike
 // sock_diag, this works on every kernel.
-func readConnections(dir string, w Filter) (list []Connection, err error) {
+func readConnections(dir string, w ConnectionFilter) (list []Connection, err error) {
 	for _, name := range []string{"tcp", "tcp6"} {
 		sockets, err := listSocketsInFile(filepath.Join(dir, name))
 		if err != nil {

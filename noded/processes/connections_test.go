@@ -36,16 +36,16 @@ func TestG4ConnectionsBothWays(t *testing.T) {
 			}
 			t.Cleanup(func() { conn.Close(); accepted.Close() })
 		}
-		read, err := readConnections("/proc/net", Filter{All: true})
+		read, err := readConnections("/proc/net", ConnectionFilter{All: true})
 		if err != nil {
 			t.Fatal(err)
 		}
-		asked, err := diagConnections(Filter{All: true})
+		asked, err := diagConnections(ConnectionFilter{All: true})
 		if err != nil {
 			t.Skipf("no sock_diag here: %v", err)
 		}
 		// Other tests may have the same port at another address.
-		own := System.Sockets(os.Getpid())
+		own := Proc.Sockets(os.Getpid())
 		elsewhere := func(c Connection) bool { return c.Local.Port() != port || !slices.Contains(own, c.Link()) }
 		read, asked = slices.DeleteFunc(read, elsewhere), slices.DeleteFunc(asked, elsewhere)
 		for _, list := range [][]Connection{read, asked} {
@@ -60,14 +60,14 @@ func TestG4ConnectionsBothWays(t *testing.T) {
 func BenchmarkConnections(b *testing.B) {
 	b.Run("sock_diag", func(b *testing.B) {
 		for b.Loop() {
-			if _, err := diagConnections(Filter{All: true}); err != nil {
+			if _, err := diagConnections(ConnectionFilter{All: true}); err != nil {
 				b.Skip(err)
 			}
 		}
 	})
 	b.Run("proc", func(b *testing.B) {
 		for b.Loop() {
-			if _, err := readConnections("/proc/net", Filter{All: true}); err != nil {
+			if _, err := readConnections("/proc/net", ConnectionFilter{All: true}); err != nil {
 				b.Fatal(err)
 			}
 		}
@@ -87,7 +87,7 @@ func TestParseSocket(t *testing.T) {
 		"   3: 01:0016 zz:0016 01 0 0 0 0 0 9 1":                                                         {},
 	} {
 		got, ok := parseSocket(line)
-		ok = ok && len(Filter{}.selectConnections([]socket{got})) == 1
+		ok = ok && len(ConnectionFilter{}.selectConnections([]socket{got})) == 1
 		if ok != (want.Inode != "") || ok && got.Connection != want {
 			t.Errorf("%q: %+v, %v", line, got, ok)
 		}

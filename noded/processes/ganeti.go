@@ -59,7 +59,7 @@ var ganetiPrograms = sync.OnceValue(func() []programRule {
 // OmitGaneti returns the list without Ganeti's daemons and instances, and without their descendants. It
 // does so only if Ganeti is installed below the given root directory. That directory is "/" except in
 // tests.
-func (d Dir) OmitGaneti(root string, list []Process) []Process {
+func (d ProcDir) OmitGaneti(root string, list []Process) []Process {
 	root = strings.TrimSuffix(root, "/")
 	if _, err := os.Lstat(root + ganetiNoded); err != nil || len(list) == 0 {
 		return list
@@ -80,7 +80,7 @@ func (d Dir) OmitGaneti(root string, list []Process) []Process {
 
 // readGanetiPIDs returns the set of PIDs in Ganeti's PID files. A PID is included only if its process
 // has the file open, because the PID in a stale file may have been reused.
-func (d Dir) readGanetiPIDs(root string) map[int]bool {
+func (d ProcDir) readGanetiPIDs(root string) map[int]bool {
 	pids := map[int]bool{}
 	for _, pattern := range ganetiPIDFiles {
 		files, _ := filepath.Glob(root + pattern) // Glob fails only for a malformed pattern
@@ -107,7 +107,7 @@ func readPIDFile(file string) (int, os.FileInfo) {
 
 // hasOpen reports whether the process pid has file open. It calls stat(2) only on descriptors with a
 // matching file name, because stat can block on other files, such as the disk of a virtual machine.
-func (d Dir) hasOpen(pid int, file os.FileInfo) bool {
+func (d ProcDir) hasOpen(pid int, file os.FileInfo) bool {
 	entries, _ := os.ReadDir(d.File(pid, "fd")) // empty if the process has exited
 	return slices.ContainsFunc(entries, func(e os.DirEntry) bool {
 		link := d.File(pid, "fd/"+e.Name())
@@ -119,14 +119,14 @@ func (d Dir) hasOpen(pid int, file os.FileInfo) bool {
 	})
 }
 
-func (d Dir) runsGanetiProgram(root string, p Process) bool {
+func (d ProcDir) runsGanetiProgram(root string, p Process) bool {
 	exe, _ := os.Readlink(d.File(p.PID, "exe")) // on an error exe is "", which matches no rule
 	return slices.ContainsFunc(ganetiPrograms(), func(r programRule) bool {
 		return r.file.MatchString(strings.TrimPrefix(exe, root)) && r.title.MatchString(p.Title)
 	})
 }
 
-func (d Dir) isInGanetiChroot(root string, p Process) bool {
+func (d ProcDir) isInGanetiChroot(root string, p Process) bool {
 	theirs, _ := os.Readlink(d.File(p.PID, "root"))
 	return strings.HasPrefix(theirs, root+ganetiChroots)
 }

@@ -49,7 +49,7 @@ func TestOmitGaneti(t *testing.T) {
 		"chroot":             {chroot: ganetiChroots + "web", omitted: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			d, root := Dir(t.TempDir()), t.TempDir()
+			d, root := ProcDir(t.TempDir()), t.TempDir()
 			placeEntry(t, d.File(7, "exe"), root+c.exe, true)
 			placeEntry(t, d.File(7, "root"), root+c.chroot, true)
 			if c.file != "" {
@@ -58,7 +58,7 @@ func TestOmitGaneti(t *testing.T) {
 			if c.open {
 				placeEntry(t, d.File(7, "fd/3"), root+c.file, true)
 			}
-			list := []Process{{ID: ID{PID: 5}}, {ID: ID{PID: 6}, Parent: 8}, {ID: ID{PID: 7}, Parent: 5, Title: c.title}, {ID: ID{PID: 8}, Parent: 7}}
+			list := []Process{{ProcessID: ProcessID{PID: 5}}, {ProcessID: ProcessID{PID: 6}, Parent: 8}, {ProcessID: ProcessID{PID: 7}, Parent: 5, Title: c.title}, {ProcessID: ProcessID{PID: 8}, Parent: 7}}
 			if got := d.OmitGaneti(root, list); len(got) != len(list) {
 				t.Errorf("without Ganeti, only %+v are left", got)
 			}

@@ -14,7 +14,7 @@ type Listener struct {
 }
 
 // Listeners lists the listening TCP sockets and the UDP sockets in the caller's network namespace.
-func (d Dir) Listeners() ([]Listener, error) {
+func (d ProcDir) Listeners() ([]Listener, error) {
 	tcp, err := d.ListTCPListeners()
 	if err != nil {
 		return nil, err
@@ -27,7 +27,7 @@ func (d Dir) Listeners() ([]Listener, error) {
 }
 
 // ListTCPListeners is like Listeners, but omits UDP sockets, which take longer to list.
-func (d Dir) ListTCPListeners() ([]Listener, error) {
+func (d ProcDir) ListTCPListeners() ([]Listener, error) {
 	if list, err := diagListeners(); err == nil {
 		return list, nil
 	}
@@ -36,7 +36,7 @@ func (d Dir) ListTCPListeners() ([]Listener, error) {
 
 // ListeningSockets returns the names (see Connection.Link) of the TCP sockets on which a process
 // listens.
-func (d Dir) ListeningSockets(pid int) (links []string) {
+func (d ProcDir) ListeningSockets(pid int) (links []string) {
 	for _, l := range d.ListListenersOf(pid) {
 		links = append(links, l.Link())
 	}
@@ -44,7 +44,7 @@ func (d Dir) ListeningSockets(pid int) (links []string) {
 }
 
 // ListListenersOf returns the TCP sockets at which a process listens.
-func (d Dir) ListListenersOf(pid int) []Listener {
+func (d ProcDir) ListListenersOf(pid int) []Listener {
 	own := d.Sockets(pid)
 	if len(own) == 0 {
 		return nil
@@ -55,19 +55,19 @@ func (d Dir) ListListenersOf(pid int) []Listener {
 // listTCPListenersInNamespace lists the listening TCP sockets in the network namespace of the process pid.
 // It prefers sock_diag, which is many times faster than the files in /proc, but covers only the
 // caller's own namespace.
-func (d Dir) listTCPListenersInNamespace(pid int) []Listener {
-	if d == System && d.findOtherNetwork(pid) == "" {
+func (d ProcDir) listTCPListenersInNamespace(pid int) []Listener {
+	if d == Proc && d.findOtherNetwork(pid) == "" {
 		if list, err := diagListeners(); err == nil {
 			return list
 		}
 	}
-	list, _ := Dir(d.File(pid, "")).readListenerFiles("tcp", "tcp6") // empty if the process has exited
+	list, _ := ProcDir(d.File(pid, "")).readListenerFiles("tcp", "tcp6") // empty if the process has exited
 	return list
 }
 
 // readListenerFiles returns the listeners in the named socket tables of /proc/net, such as "tcp" and
 // "udp6". It skips the connections that the TCP tables also contain.
-func (d Dir) readListenerFiles(names ...string) (list []Listener, err error) {
+func (d ProcDir) readListenerFiles(names ...string) (list []Listener, err error) {
 	for _, name := range names {
 		sockets, err := listSocketsInFile(filepath.Join(string(d), "net", name))
 		if err != nil {

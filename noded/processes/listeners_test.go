@@ -28,7 +28,7 @@ func TestListenersBothWays(t *testing.T) {
 			}
 			return list[i]
 		}
-		read, asked := find(System.readListenerFiles("tcp", "tcp6")), find(Dir(t.TempDir()).Listeners())
+		read, asked := find(Proc.readListenerFiles("tcp", "tcp6")), find(ProcDir(t.TempDir()).Listeners())
 		if read != asked || !asked.Listens || asked.UID != uint32(os.Geteuid()) {
 			t.Errorf("/proc lists %+v, sock_diag %+v", read, asked)
 		}

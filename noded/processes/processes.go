@@ -18,26 +18,26 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Dir is where proc(5) is mounted.
-type Dir string
+// ProcDir is where proc(5) is mounted.
+type ProcDir string
 
-// System is the proc file system of this machine.
-const System Dir = "/proc"
+// Proc is the proc file system of this machine.
+const Proc ProcDir = "/proc"
 
 // File returns the path of the named file in a process's directory, such as /proc/PID/stat.
-func (d Dir) File(pid int, name string) string {
+func (d ProcDir) File(pid int, name string) string {
 	return filepath.Join(string(d), strconv.Itoa(pid), name)
 }
 
-// ID identifies a process. The inode distinguishes it from a later process with the same PID.
-type ID struct {
+// ProcessID identifies a process. The inode distinguishes it from a later process with the same PID.
+type ProcessID struct {
 	PID   int
 	Inode uint64 // inode of the directory /proc/PID
 }
 
 // Process is a running process.
 type Process struct {
-	ID
+	ProcessID
 	Parent int
 	Began  time.Duration // start time, as time since boot
 	Title  string        // command line, which sshd overwrites with a status text
@@ -51,7 +51,7 @@ type Process struct {
 func (p Process) catches(s syscall.Signal) bool { return p.caught&(1<<(s-1)) != 0 }
 
 // List returns the processes with the given program name (comm), or all processes if that name is "".
-func (d Dir) List(program string) ([]Process, error) {
+func (d ProcDir) List(program string) ([]Process, error) {
 	all, err := d.IDs()
 	if err != nil {
 		return nil, err
@@ -69,18 +69,18 @@ func (d Dir) List(program string) ([]Process, error) {
 }
 
 // Describe reads the details of the process n. If the process has exited, only the ID is set.
-func (d Dir) Describe(n ID) Process { return d.describe(n, d.read(n.PID, "stat")) }
+func (d ProcDir) Describe(n ProcessID) Process { return d.describe(n, d.read(n.PID, "stat")) }
 
-func (d Dir) describe(n ID, stat []byte) Process {
+func (d ProcDir) describe(n ProcessID, stat []byte) Process {
 	p := parseStat(stat)
-	p.ID = n
+	p.ProcessID = n
 	p.Title = d.Title(n.PID)
 	p.script = strings.HasPrefix(p.program, "sshd") && d.isScript(p)
 	return p
 }
 
 // User returns the real user ID of a process; ok is false if it has ended.
-func (d Dir) User(pid int) (uid int, ok bool) {
+func (d ProcDir) User(pid int) (uid int, ok bool) {
 	_, line, _ := bytes.Cut(d.read(pid, "status"), []byte("\nUid:\t"))
 	first, _, _ := bytes.Cut(line, []byte("\t"))
 	uid, err := strconv.Atoi(string(first))
@@ -89,7 +89,7 @@ func (d Dir) User(pid int) (uid int, ok bool) {
 
 // IDs lists all processes. It reads the directory with raw system calls, since package os does not
 // return the inodes of directory entries.
-func (d Dir) IDs() (list []ID, err error) {
+func (d ProcDir) IDs() (list []ProcessID, err error) {
 	fd, err := unix.Open(string(d), unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, fmt.Errorf("list processes: %w", err)
@@ -115,7 +115,7 @@ func (d Dir) IDs() (list []ID, err error) {
 
 // appendIDs parses entries, directory entries of /proc in the kernel's linux_dirent64 format, and
 // appends the IDs of the processes among them to list.
-func appendIDs(list []ID, entries []byte) []ID {
+func appendIDs(list []ProcessID, entries []byte) []ProcessID {
 	const head = 19 // size of the fields before the name: inode, offset, length and type
 	for len(entries) > head {
 		length := min(int(binary.NativeEndian.Uint16(entries[16:])), len(entries))
@@ -127,7 +127,7 @@ func appendIDs(list []ID, entries []byte) []ID {
 		// Skip names that begin with a letter before calling Atoi, whose error costs two allocations.
 		if len(name) > 0 && name[0] <= '9' {
 			if pid, err := strconv.Atoi(string(name)); err == nil {
-				list = append(list, ID{pid, binary.NativeEndian.Uint64(entries)})
+				list = append(list, ProcessID{pid, binary.NativeEndian.Uint64(entries)})
 			}
 		}
 
@@ -138,13 +138,13 @@ func appendIDs(list []ID, entries []byte) []ID {
 
 // Title returns the command line of a process, with spaces between the arguments. sshd overwrites its
 // command line with a status text.
-func (d Dir) Title(pid int) string {
+func (d ProcDir) Title(pid int) string {
 	return string(bytes.TrimRight(bytes.ReplaceAll(d.read(pid, "cmdline"), []byte{0}, []byte{' '}), " "))
 }
 
 // read returns the first 4 KiB of the file /proc/PID/name. The result is empty on an error, as when the
 // process has exited.
-func (d Dir) read(pid int, name string) []byte {
+func (d ProcDir) read(pid int, name string) []byte {
 	fd, err := unix.Open(d.File(pid, name), unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil
@@ -161,7 +161,7 @@ func (d Dir) read(pid int, name string) []byte {
 
 // Stat returns the parent PID of a process and its start time since boot. Both are 0 if the process has
 // exited.
-func (d Dir) Stat(pid int) (parent int, began time.Duration) {
+func (d ProcDir) Stat(pid int) (parent int, began time.Duration) {
 	p := parseStat(d.read(pid, "stat"))
 	return p.Parent, p.Began
 }
@@ -228,7 +228,7 @@ func SinceBoot() time.Duration {
 
 // Sockets lists the open sockets of a process, by the names that Connection.Link
 // returns.
-func (d Dir) Sockets(pid int) []string {
+func (d ProcDir) Sockets(pid int) []string {
 	dir := d.File(pid, "fd")
 	entries, err := os.ReadDir(dir)
 	if err != nil {

@@ -22,12 +22,12 @@ import (
 func awaitRoles(t *testing.T, listener int, what string, wanted func(roles []string) bool) {
 	t.Helper()
 	waittest.Wait{Limit: time.Minute, Every: 5 * time.Millisecond}.Until(t, what, func() error {
-		list, err := System.List("")
+		list, err := Proc.List("")
 		if err != nil {
 			t.Fatal(err)
 		}
 		var roles []string
-		for _, p := range append(Descendants(listener, list), System.Describe(ID{PID: listener})) {
+		for _, p := range append(Descendants(listener, list), Proc.Describe(ProcessID{PID: listener})) {
 			p.Title = "no title"
 			roles = append(roles, describeRole(p))
 		}
@@ -63,8 +63,8 @@ func TestRealSSHDWithoutTitles(t *testing.T) {
 	if _, err := c.Listen("tcp", "127.0.0.1:0"); err != nil {
 		t.Fatal(err)
 	}
-	list, _ := System.List("")
-	found := System.SSHDListeners()
+	list, _ := Proc.List("")
+	found := Proc.SSHDListeners()
 	if !slices.Contains(found, pid) || slices.ContainsFunc(Descendants(pid, list), func(p Process) bool { return slices.Contains(found, p.PID) }) {
 		t.Errorf("listeners %v, want %d and no process that listens for a forwarding", found, pid)
 	}
@@ -76,7 +76,7 @@ func TestUndecidedWithoutListener(t *testing.T) {
 	d.Addr = netip.AddrPortFrom(d.Addr.Addr(), d.Inetd())
 	f := LoginFilter{From: []netip.Prefix{netip.MustParsePrefix("127.66.0.1/32")}, Local: []netip.Addr{d.Addr.Addr()}}
 	count := func() int {
-		found, err := System.UndecidedLogins(f)
+		found, err := Proc.UndecidedLogins(f)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -8,7 +8,7 @@ import (
 
 // SendSignal sends sig to p unless p has exited, and reports whether the signal was sent. It uses a
 // pidfd where available (Linux 5.3), so that the signal cannot reach a later process with the same PID.
-func (d Dir) SendSignal(p Process, sig syscall.Signal) bool {
+func (d ProcDir) SendSignal(p Process, sig syscall.Signal) bool {
 	fd, err := unix.PidfdOpen(p.PID, 0)
 	if err == nil {
 		defer func() { _ = unix.Close(fd) }()

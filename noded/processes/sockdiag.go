@@ -28,7 +28,7 @@ const (
 )
 
 // diagConnections lists the TCP connections that match w, using sock_diag.
-func diagConnections(w Filter) ([]Connection, error) {
+func diagConnections(w ConnectionFilter) ([]Connection, error) {
 	sockets, err := askDiag(w.states(), w.Remote)
 	return w.selectConnections(sockets), err
 }

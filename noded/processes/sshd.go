@@ -55,7 +55,7 @@ func (p Process) BelongsToSSHD() bool {
 // isScript reports whether p, whose kernel name begins with "sshd", is really a script such as
 // /etc/init.d/sshd or sshd-keygen. The kernel names such a process after the script, while its first
 // argument and its executable are the interpreter's.
-func (d Dir) isScript(p Process) bool {
+func (d ProcDir) isScript(p Process) bool {
 	if first, _, _ := strings.Cut(p.Title, " "); strings.Contains(first, "sshd") {
 		return false
 	}
@@ -102,7 +102,7 @@ func (p Process) TitledAccount() string {
 
 // SSHDListeners returns the PIDs of the sshd processes that may be signaled to reload: those from
 // ListOwnSSHDs that have a listening socket, execute a file named sshd, and are not in a container.
-func (d Dir) SSHDListeners() (pids []int) {
+func (d ProcDir) SSHDListeners() (pids []int) {
 	list, err := d.ListOwnSSHDs()
 	if err != nil {
 		return nil
@@ -124,7 +124,7 @@ func (d Dir) SSHDListeners() (pids []int) {
 
 // RunsSSHD reports whether the executable of a process is named sshd, even if an upgrade has deleted
 // that file. It checks the executable because a process can choose its own title and name.
-func (d Dir) RunsSSHD(pid int) bool {
+func (d ProcDir) RunsSSHD(pid int) bool {
 	exe, err := os.Readlink(d.File(pid, "exe"))
 	return err == nil && strings.TrimSuffix(filepath.Base(exe), " (deleted)") == "sshd"
 }

@@ -84,11 +84,11 @@ func TestRolesByTitle(t *testing.T) {
 }
 
 func TestDescribeThisProcess(t *testing.T) {
-	p := System.Describe(ID{PID: os.Getpid()})
+	p := Proc.Describe(ProcessID{PID: os.Getpid()})
 	if p.Parent != os.Getppid() || p.Began == 0 || !p.catches(syscall.SIGSEGV) || p.catches(syscall.SIGKILL) {
 		t.Errorf("%+v", p)
 	}
-	if uid, ok := System.User(p.PID); !ok || uid != os.Getuid() {
+	if uid, ok := Proc.User(p.PID); !ok || uid != os.Getuid() {
 		t.Errorf("user %d, %v", uid, ok)
 	}
 }
@@ -109,16 +109,16 @@ func TestScriptIsNotSSHD(t *testing.T) {
 		if _, err := out.Read(make([]byte, 1)); err != nil {
 			t.Fatal(err)
 		}
-		if p := System.Describe(ID{PID: cmd.Process.Pid}); p.ProgramName() != name || p.BelongsToSSHD() || System.ServesWithoutTCP(p) {
+		if p := Proc.Describe(ProcessID{PID: cmd.Process.Pid}); p.ProgramName() != name || p.BelongsToSSHD() || Proc.ServesWithoutTCP(p) {
 			t.Errorf("%+v is %s", p, describeRole(p))
 		}
 	}
 }
 
 func TestTitleAloneIsNotOwnSSHD(t *testing.T) {
-	p := System.Describe(ID{PID: os.Getpid()})
+	p := Proc.Describe(ProcessID{PID: os.Getpid()})
 	p.Title = "sshd: /usr/sbin/sshd -f /home/plain/conf [listener] 0 of 10-100 startups"
-	if !p.acceptsConnections() || System.IsOwnSSHD(p) {
+	if !p.acceptsConnections() || Proc.IsOwnSSHD(p) {
 		t.Errorf("%+v is taken for this machine's sshd", p)
 	}
 }

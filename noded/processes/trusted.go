@@ -13,7 +13,7 @@ import (
 // IsTrusted reports whether a process belongs to root or to the user that runs this program. The check
 // is needed because any other user can give a process sshd's title, or run an sshd that claims to serve
 // root.
-func (d Dir) IsTrusted(pid int) bool {
+func (d ProcDir) IsTrusted(pid int) bool {
 	uid, ok := d.User(pid)
 	return ok && (uid == 0 || uid == os.Geteuid())
 }
@@ -21,7 +21,7 @@ func (d Dir) IsTrusted(pid int) bool {
 // IsOwnSSHD reports whether p is an sshd process that has a trusted owner (see IsTrusted) and uses this
 // machine's root directory. Since a process can choose its title, the name of its executable must
 // contain "sshd", too. That last check is skipped if access to the executable's path is denied.
-func (d Dir) IsOwnSSHD(p Process) bool {
+func (d ProcDir) IsOwnSSHD(p Process) bool {
 	if !p.BelongsToSSHD() || !d.IsTrusted(p.PID) || d.HasOtherRoot(p.PID) {
 		return false
 	}
@@ -33,7 +33,7 @@ func (d Dir) IsOwnSSHD(p Process) bool {
 }
 
 // ListOwnSSHDs returns the processes of this machine's sshd that accept connections.
-func (d Dir) ListOwnSSHDs() ([]Process, error) {
+func (d ProcDir) ListOwnSSHDs() ([]Process, error) {
 	all, err := d.List("")
 	all = slices.DeleteFunc(all, func(p Process) bool { return !p.acceptsConnections() || !d.IsOwnSSHD(p) })
 	return slices.DeleteFunc(slices.Clone(all), func(p Process) bool {
@@ -43,13 +43,13 @@ func (d Dir) ListOwnSSHDs() ([]Process, error) {
 }
 
 // IsInOtherNetwork reports whether a process is in a different network namespace than the caller.
-func (d Dir) IsInOtherNetwork(pid int) bool { return d.findOtherNetwork(pid) != "" }
+func (d ProcDir) IsInOtherNetwork(pid int) bool { return d.findOtherNetwork(pid) != "" }
 
 // ServesWithoutTCP reports whether p is the topmost sshd process of a connection that did not come over
 // TCP. That happens when systemd starts sshd for a unix socket or vsock; sshd itself listens only on
 // TCP.
-func (d Dir) ServesWithoutTCP(p Process) bool {
-	if d.Describe(ID{PID: p.Parent}).BelongsToSSHD() || strings.HasSuffix(p.Title, "@internal-sftp") {
+func (d ProcDir) ServesWithoutTCP(p Process) bool {
+	if d.Describe(ProcessID{PID: p.Parent}).BelongsToSSHD() || strings.HasSuffix(p.Title, "@internal-sftp") {
 		return false
 	}
 
@@ -66,6 +66,6 @@ func (d Dir) ServesWithoutTCP(p Process) bool {
 
 	// Read the process again, because it or its parent may have exited in the meantime. The process may
 	// also be a script that has replaced itself with "sshd -T".
-	now := d.Describe(p.ID)
+	now := d.Describe(p.ProcessID)
 	return now.ServesConnection() && now.Parent == p.Parent && (IsSSHD(now.Title) || now.ServesChannels())
 }

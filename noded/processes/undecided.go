@@ -25,8 +25,8 @@ func (f LoginFilter) has(c Connection) bool {
 // A connection that no sshd process serves yet is included if it came to a port on which sshd listens,
 // or to f.Port. Logins in other network namespaces of this machine are included whatever their source
 // address.
-func (d Dir) UndecidedLogins(f LoginFilter) (map[string]bool, error) {
-	open, err := d.Connections(Filter{All: true})
+func (d ProcDir) UndecidedLogins(f LoginFilter) (map[string]bool, error) {
+	open, err := d.Connections(ConnectionFilter{All: true})
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +64,7 @@ type sshdSurvey struct {
 	elsewhere     []Process       // processes of unauthenticated logins in other network namespaces
 }
 
-func (d Dir) surveySSHD(list []Process, open []Connection) sshdSurvey {
+func (d ProcDir) surveySSHD(list []Process, open []Connection) sshdSurvey {
 	s := sshdSurvey{authenticated: map[string]bool{}, ports: map[uint16]bool{}}
 	sockets := map[string]Connection{}
 	for _, c := range open {
@@ -110,7 +110,7 @@ func (d Dir) surveySSHD(list []Process, open []Connection) sshdSurvey {
 // SharesRoot reports whether an sshd process belongs to this machine rather than to a container,
 // judging by its root directory. It also checks the parent, because sshd's pre-authentication child
 // runs in a chroot and its parent does not.
-func (d Dir) SharesRoot(p Process) bool {
+func (d ProcDir) SharesRoot(p Process) bool {
 	root, err := os.Stat("/")
 	if err != nil {
 		return true

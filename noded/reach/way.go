@@ -26,7 +26,7 @@ func (r *Reach) Way(ctx context.Context, ref string) (w rpc.SSHWay, err error) {
 		return w, err
 	}
 
-	n, err := noderef.Find(v.Roster, ref)
+	n, err := noderef.ResolveNode(v.Roster, ref)
 	if err != nil {
 		return w, err
 	}

@@ -13,9 +13,9 @@ import (
 	"rolekey/rpc"
 )
 
-// Resources returns the processors, memory and disk space of this machine. It only queries the kernel,
+// MeasureResources returns the processors, memory and disk space of this machine. It only queries the kernel,
 // and reads nothing from disk. dir is a directory on the file system whose space is reported.
-func Resources(dir string) *rpc.Resources {
+func MeasureResources(dir string) *rpc.Resources {
 	r := processors()
 	r.MemTotal, r.MemFree = memory("/proc/meminfo")
 	r.DiskTotal, r.DiskFree = disk(dir)

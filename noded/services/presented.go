@@ -44,7 +44,7 @@ func (f *Follower) addPresented(ctx context.Context, r *rpc.GrantsReport) {
 			return nil
 		}
 
-		var result handshake.Result
+		var result handshake.ProbeResult
 		port, err := locateCheck(&k.List, i)
 		if err == nil {
 			result, err = handshake.ProbeServer(ctx, port)
@@ -74,11 +74,11 @@ func isLoading(r *rpc.GrantsReport, i *grants.Item, part grants.Part) bool {
 
 // locateCheck returns the TLS server specified by the "check" setting of the grant i. The result is
 // zero if the grant has no such setting or no certificate.
-func locateCheck(l *grants.List, i *grants.Item) (handshake.Target, error) {
+func locateCheck(l *grants.List, i *grants.Item) (handshake.ProbeTarget, error) {
 	if i.Check == "" || i.Certificate == nil {
-		return handshake.Target{}, nil
+		return handshake.ProbeTarget{}, nil
 	}
 	at, err := grants.ResolveCheck(i.Check, append(slices.Clip(l.Addresses), netip.Addr{})[0])
 	names, _ := i.Certificate.Resolve(l)
-	return handshake.Target{Address: at, Name: strings.Replace(append(names, at.Addr().String())[0], "*", "rolekey", 1)}, err
+	return handshake.ProbeTarget{Address: at, Name: strings.Replace(append(names, at.Addr().String())[0], "*", "rolekey", 1)}, err
 }

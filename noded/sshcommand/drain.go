@@ -44,9 +44,9 @@ func drainLogins(ctx context.Context, f processes.LoginFilter) {
 	ctx, cancel := slack.WithTimeout(ctx, drainTime)
 	defer cancel()
 	// If the logins cannot be listed, there is nothing to wait for.
-	waiting, _ := processes.System.UndecidedLogins(f)
+	waiting, _ := processes.Proc.UndecidedLogins(f)
 	for len(waiting) > 0 && wake.Pause(ctx, drainPause, nil) == nil {
-		if now, err := processes.System.UndecidedLogins(f); err == nil {
+		if now, err := processes.Proc.UndecidedLogins(f); err == nil {
 			maps.DeleteFunc(waiting, func(name string, _ bool) bool { return !now[name] })
 		}
 	}

@@ -41,7 +41,7 @@ func TestDrainWaitsOnlyForLoginsUnderWay(t *testing.T) {
 	}
 	dial(candidate)
 	waittest.Wait{Limit: time.Minute}.UntilTrue(t, "the kernel lists the connection", func() bool {
-		undecided, _ := processes.System.UndecidedLogins(f)
+		undecided, _ := processes.Proc.UndecidedLogins(f)
 		return len(undecided) > 0
 	})
 	if took := drain(); took != drainTime {

@@ -74,7 +74,7 @@ func (s *Server) findEndpoints(ctx context.Context, set *Settings) ([]Endpoint, 
 	var list []Endpoint
 	for _, p := range running {
 		found := describeProcess(p.PID, p.Title)
-		if hidesSockets := len(found) == 0 && strings.Contains(processes.System.Title(p.PID), "[listener]"); hidesSockets {
+		if hidesSockets := len(found) == 0 && strings.Contains(processes.Proc.Title(p.PID), "[listener]"); hidesSockets {
 			found = []Endpoint{{Name: fmt.Sprintf("an unknown address (process %d)", p.PID), Persistent: true, command: p.Title}}
 		}
 		list = append(list, found...)
@@ -100,8 +100,8 @@ func (s *Server) findEndpoints(ctx context.Context, set *Settings) ([]Endpoint, 
 
 // listOwnListeners returns the processes of this machine's sshd that accept connections.
 func listOwnListeners(ctx context.Context) ([]processes.Process, error) {
-	all, err := proctable.System.ListInvolved(proctable.FindLook(ctx))
-	all = slices.DeleteFunc(all, func(p processes.Process) bool { return p.ServesConnection() || !processes.System.IsOwnSSHD(p) })
+	all, err := proctable.Processes.ListInvolved(proctable.FindLook(ctx))
+	all = slices.DeleteFunc(all, func(p processes.Process) bool { return p.ServesConnection() || !processes.Proc.IsOwnSSHD(p) })
 	return slices.DeleteFunc(slices.Clone(all), func(p processes.Process) bool {
 		// Drop the children that a listening sshd has forked to serve one connection.
 		return slices.ContainsFunc(all, func(parent processes.Process) bool { return parent.PID == p.Parent })
@@ -109,8 +109,8 @@ func listOwnListeners(ctx context.Context) ([]processes.Process, error) {
 }
 
 func describeProcess(pid int, command string) (list []Endpoint) {
-	elsewhere := processes.System.IsInOtherNetwork(pid)
-	for _, l := range processes.System.ListListenersOf(pid) {
+	elsewhere := processes.Proc.IsInOtherNetwork(pid)
+	for _, l := range processes.Proc.ListListenersOf(pid) {
 		e := Endpoint{Name: l.Local.String(), Address: l.Local, Persistent: true, command: command}
 		if elsewhere {
 			e.Name = fmt.Sprintf("%s in the network namespace of process %d", e.Name, pid)

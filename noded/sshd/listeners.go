@@ -21,7 +21,7 @@ func Listeners(pidFile string, all bool) []int {
 		return []int{pid}
 	}
 	if all {
-		return processes.System.SSHDListeners()
+		return processes.Proc.SSHDListeners()
 	}
 	return nil
 }
@@ -35,7 +35,7 @@ func listener(pidFile string) (pid int, ok bool) {
 		return 0, false
 	}
 	pid, err = strconv.Atoi(strings.TrimSpace(string(text)))
-	return pid, err == nil && pid > 1 && processes.System.RunsSSHD(pid)
+	return pid, err == nil && pid > 1 && processes.Proc.RunsSSHD(pid)
 }
 
 // runningOptions returns the command-line options of the sshd that the pid file identifies. If that
@@ -59,7 +59,7 @@ func (s *Server) runningOptions() []string {
 	}
 
 	if pid, ok := listener(pidFile); ok {
-		if text, _ := os.ReadFile(processes.System.File(pid, "cmdline")); len(text) > 0 { // cmdline is empty while sshd reloads
+		if text, _ := os.ReadFile(processes.Proc.File(pid, "cmdline")); len(text) > 0 { // cmdline is empty while sshd reloads
 			s.seen = &recordedProcess{pidFile, sshkeys.RunningOptions(string(text))}
 			return s.seen.Options
 		}

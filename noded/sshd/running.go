@@ -68,13 +68,13 @@ func (s *Server) isInForce(set *Settings) bool {
 // the modification time of its pid file, which a reload rewrites, or else the start of the process.
 // known is false if the list may be incomplete.
 func (s *Server) listLoadTimes(pidFile string) (times []time.Time, known bool) {
-	all, err := proctable.System.ListInvolved(proctable.BeginFull())
+	all, err := proctable.Processes.ListInvolved(proctable.BeginFull())
 	named, _ := listener(pidFile)
 	boot := time.Now().Add(-processes.SinceBoot())
 	ownMachine := s.cfg.Paths.Root == ""
 
 	for _, p := range all {
-		listens := !p.ServesConnection() && processes.System.IsOwnSSHD(p)
+		listens := !p.ServesConnection() && processes.Proc.IsOwnSSHD(p)
 		if p.PID == named {
 			if info, err := os.Stat(pidFile); err == nil {
 				times = append(times, info.ModTime())
@@ -92,8 +92,8 @@ func (s *Server) listLoadTimes(pidFile string) (times []time.Time, known bool) {
 }
 
 func isInContainer(pid int) bool {
-	own, errOwn := os.Readlink(filepath.Join(string(processes.System), "self/ns/pid"))
-	theirs, err := os.Readlink(processes.System.File(pid, "ns/pid"))
+	own, errOwn := os.Readlink(filepath.Join(string(processes.Proc), "self/ns/pid"))
+	theirs, err := os.Readlink(processes.Proc.File(pid, "ns/pid"))
 	return errOwn == nil && err == nil && theirs != own
 }
 

@@ -48,8 +48,8 @@ type Config struct {
 // Rolekey authorizes passes through Authorize, and comes from a verified map (guarantee G10).
 type Files struct {
 	cfg     Config
-	history func() *keyhistory.History // the keys that maps have listed; loaded on first use
-	places  func() *keyPlaces          // the key files that noded has written; loaded on first use
+	history func() *keyhistory.KeyHistory // the keys that maps have listed; loaded on first use
+	places  func() *keyPlaces             // the key files that noded has written; loaded on first use
 
 	// hostNodes returns the nodes whose lines in known_hosts are this cluster's. They are loaded on
 	// first use, and guarded by mu.
@@ -59,7 +59,7 @@ type Files struct {
 	rosterHosts sync.Mutex
 
 	foreign foreignCache
-	logins  emergency.Logins
+	logins  emergency.LoginKinds
 
 	// quick is a mutex that is never held during I/O, so that SSH sessions can be ended while the disk
 	// stalls. It guards keys.former. To change the fields filter, keys.until or keys.lease, hold both

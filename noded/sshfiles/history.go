@@ -12,8 +12,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-func (f *Files) openHistory() *keyhistory.History {
-	h, err := keyhistory.Open(f.cfg.Paths, f.cfg.Cluster, f.cfg.Node)
+func (f *Files) openHistory() *keyhistory.KeyHistory {
+	h, err := keyhistory.OpenKeyHistory(f.cfg.Paths, f.cfg.Cluster, f.cfg.Node)
 	if err != nil {
 		f.cfg.Log.Warn("only the keys of the stored maps are recognised outside the cluster's markers", zap.Error(err))
 	}

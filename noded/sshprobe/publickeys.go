@@ -74,7 +74,7 @@ func offerOnOneConnection(ctx context.Context, connect func(context.Context) (ne
 	var baits []*Bait
 	var signers []ssh.Signer
 	for _, o := range offers {
-		public, err := sshparse.ParseKey(o.key.Blob)
+		public, err := sshparse.ParseWireKey(o.key.Blob)
 		if err != nil {
 			return nil, err
 		}

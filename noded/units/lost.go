@@ -48,5 +48,5 @@ func (r *Reloader) describeReload(u *unit) rpc.UnitReport {
 
 // hasFailedRunning reports whether the unit runs, and its reload or restart has failed.
 func (u *unit) hasFailedRunning(report rpc.UnitReport) bool {
-	return !report.Pending && !report.Manual && u.status.State == unitctl.Active
+	return !report.Pending && !report.Manual && u.status.State == unitctl.UnitActive
 }

@@ -124,7 +124,7 @@ func (r *Reloader) listNames(further []string) []string {
 	return sortUnique(names)
 }
 
-func (r *Reloader) describeService(name string, s unitctl.Status) rpc.ServiceReport {
+func (r *Reloader) describeService(name string, s unitctl.UnitStatus) rpc.ServiceReport {
 	report := rpc.ServiceReport{Unit: name}
 	if u := r.units[name]; u != nil {
 		if u.seen != 0 {
@@ -135,11 +135,11 @@ func (r *Reloader) describeService(name string, s unitctl.Status) rpc.ServiceRep
 		report.Unopened, report.Confirmed = r.listUnopened(u), r.listConfirmed(u)
 		report.Failure = r.findFailure(u)
 		if report.Failure != "" {
-			s.State, s.Failed = unitctl.Stopped, true
+			s.State, s.Failed = unitctl.UnitStopped, true
 		}
 	}
 
-	report.NoProcess = s.State == unitctl.Active && s.NoProcess
+	report.NoProcess = s.State == unitctl.UnitActive && s.NoProcess
 	report.State = rpc.ServiceState(s.State)
 	report.CannotReload = s.CannotReload
 	report.Failed = s.Failed

@@ -55,7 +55,7 @@ func (r *Reloader) attemptRestart(ctx context.Context, u *unit) {
 
 // prepareRestart queries the status of u. ok is true if the unit needs a restart and is ready for it,
 // so that only the master's permission is missing.
-func (r *Reloader) prepareRestart(ctx context.Context, u *unit) (status unitctl.Status, ok bool) {
+func (r *Reloader) prepareRestart(ctx context.Context, u *unit) (status unitctl.UnitStatus, ok bool) {
 	status, err := r.inspectUnit(ctx, u)
 	r.update(func() {
 		if err == nil {
@@ -66,7 +66,7 @@ func (r *Reloader) prepareRestart(ctx context.Context, u *unit) (status unitctl.
 		case !u.Backlog.hasKind(kindRestart) || ctx.Err() != nil:
 		case err != nil:
 			r.failRestart(u, err)
-		case status.State != unitctl.Active || status.Busy:
+		case status.State != unitctl.UnitActive || status.Busy:
 			r.awaitJob(u)
 		default:
 			ok = true
@@ -77,11 +77,11 @@ func (r *Reloader) prepareRestart(ctx context.Context, u *unit) (status unitctl.
 
 // findObstacle returns an error that says why u, which has the status s, cannot be restarted, or nil if
 // it can.
-func findObstacle(u *unit, s unitctl.Status) error {
+func findObstacle(u *unit, s unitctl.UnitStatus) error {
 	switch lost := u.Backlog.listGrants(kindLoss); {
-	case s.State == unitctl.Absent:
+	case s.State == unitctl.UnitAbsent:
 		return describeAbsence(u.name, kindRestart)
-	case s.State == unitctl.Unknown:
+	case s.State == unitctl.UnitUnknown:
 		return fmt.Errorf("systemd does not say whether %s runs", u.name)
 	case len(lost) > 0:
 		return cluster.Errorf(cluster.CodeConflict,
@@ -123,7 +123,7 @@ func (r *Reloader) failRestart(u *unit, err error) {
 //
 // Afterwards the restart still counts as in progress, normally until watchUnit sees that the unit
 // works; see isInTurn.
-func (r *Reloader) restartUnit(ctx context.Context, u *unit, before unitctl.Status, began time.Duration) error {
+func (r *Reloader) restartUnit(ctx context.Context, u *unit, before unitctl.UnitStatus, began time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 
@@ -142,7 +142,7 @@ func (r *Reloader) restartUnit(ctx context.Context, u *unit, before unitctl.Stat
 	if err != nil {
 		return err
 	}
-	if after.State == unitctl.Active && after.Started != 0 && after.Started == before.Started {
+	if after.State == unitctl.UnitActive && after.Started != 0 && after.Started == before.Started {
 		return fmt.Errorf("systemctl try-restart %s has not restarted it", u.name)
 	}
 

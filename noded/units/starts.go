@@ -46,7 +46,7 @@ type openTurn struct {
 // not active. It measures to the beginning of the query, so that a slow answer does not inflate the
 // result.
 func (u *unit) measureUptime() time.Duration {
-	if u.status.State != unitctl.Active {
+	if u.status.State != unitctl.UnitActive {
 		return 0
 	}
 	return u.seen - u.starts.since
@@ -58,16 +58,16 @@ func (r *Reloader) noteStarts(u *unit) {
 	s := u.status
 	now := r.readClock()
 	switch at := max(s.Started, s.Activated); {
-	case s.State == unitctl.Unknown:
+	case s.State == unitctl.UnitUnknown:
 		return
-	case s.State == unitctl.Stopped:
+	case s.State == unitctl.UnitStopped:
 		u.starts.stopped = u.seen
-	case s.State == unitctl.Active && (at != u.starts.activated || u.starts.since == 0):
+	case s.State == unitctl.UnitActive && (at != u.starts.activated || u.starts.since == 0):
 		u.starts.activated = at
 		u.starts.since = min(cmp.Or(at, now), now)
 	}
 
-	switch isOff := s.State == unitctl.Absent || (s.State == unitctl.Stopped && !s.Failed); {
+	switch isOff := s.State == unitctl.UnitAbsent || (s.State == unitctl.UnitStopped && !s.Failed); {
 	case isOff && !u.restarting:
 		u.Failing = false
 		u.Turn = nil
@@ -122,7 +122,7 @@ func (r *Reloader) findFailure(u *unit) rpc.ServiceFailure {
 func (r *Reloader) endTurnIfServing(ctx context.Context, u *unit) {
 	isSteady := func() bool { return !u.restarting && !u.status.Busy && u.measureUptime() >= steadyTime }
 	var turn *openTurn
-	var ports []handshake.Target
+	var ports []handshake.ProbeTarget
 	r.update(func() {
 		if isSteady() {
 			turn = u.Turn
@@ -159,9 +159,9 @@ func (r *Reloader) endTurn(u *unit) {
 	u.Turn = nil
 }
 
-func (r *Reloader) listPorts(u *unit) (ports []handshake.Target) {
+func (r *Reloader) listPorts(u *unit) (ports []handshake.ProbeTarget) {
 	for _, g := range r.grants {
-		if g.Unit == u.name && g.Changed != noFiles && g.Check != (handshake.Target{}) {
+		if g.Unit == u.name && g.Changed != noFiles && g.Check != (handshake.ProbeTarget{}) {
 			ports = append(ports, g.Check)
 		}
 	}
@@ -169,10 +169,10 @@ func (r *Reloader) listPorts(u *unit) (ports []handshake.Target) {
 }
 
 // probePorts reports whether all ports answer.
-func (r *Reloader) probePorts(ctx context.Context, ports []handshake.Target) bool {
+func (r *Reloader) probePorts(ctx context.Context, ports []handshake.ProbeTarget) bool {
 	ctx, cancel := slack.WithTimeout(ctx, probeLimit)
 	defer cancel()
-	return !slices.ContainsFunc(ports, func(port handshake.Target) bool {
+	return !slices.ContainsFunc(ports, func(port handshake.ProbeTarget) bool {
 		result, _ := r.cfg.probe(ctx, port) // the status report makes its own probe, and shows the error
 		return !result.Answered
 	})

@@ -98,13 +98,13 @@ func TestChangeDuringTurnIsAnotherRestart(t *testing.T) {
 }
 
 // probePort answers after portDelay, and refuses if that is negative.
-func (n *node) probePort(ctx context.Context, _ handshake.Target) (handshake.Result, error) {
+func (n *node) probePort(ctx context.Context, _ handshake.ProbeTarget) (handshake.ProbeResult, error) {
 	delay := time.Duration(n.portDelay.Load())
 	select {
 	case <-time.After(delay):
-		return handshake.Result{Answered: delay >= 0}, nil
+		return handshake.ProbeResult{Answered: delay >= 0}, nil
 	case <-ctx.Done():
-		return handshake.Result{}, ctx.Err()
+		return handshake.ProbeResult{}, ctx.Err()
 	}
 }
 

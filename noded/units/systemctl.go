@@ -21,21 +21,21 @@ import (
 // ErrNoSystemd says that this machine does not run systemd, such as in a container.
 var ErrNoSystemd = unitctl.ErrNoSystemd
 
-// NewManager returns a unitctl.Manager that runs the systemctl program below the given layout's root
+// NewManager returns a unitctl.UnitManager that runs the systemctl program below the given layout's root
 // directory.
-func NewManager(at paths.Layout) unitctl.Manager { return systemctl{at} }
+func NewManager(at paths.Layout) unitctl.UnitManager { return systemctl{at} }
 
 // showUnits returns one status for each of units. If the query fails, it returns the error and the
 // state Unknown for each.
-func showUnits(ctx context.Context, m unitctl.Manager, units ...string) ([]unitctl.Status, error) {
+func showUnits(ctx context.Context, m unitctl.UnitManager, units ...string) ([]unitctl.UnitStatus, error) {
 	list, err := m.ShowUnits(ctx, units...)
 	if err != nil {
-		return slices.Repeat([]unitctl.Status{{State: unitctl.Unknown}}, len(units)), err
+		return slices.Repeat([]unitctl.UnitStatus{{State: unitctl.UnitUnknown}}, len(units)), err
 	}
 	return list, nil
 }
 
-// systemctl implements unitctl.Manager by running systemctl(1).
+// systemctl implements unitctl.UnitManager by running systemctl(1).
 type systemctl struct{ at paths.Layout }
 
 const properties = "--property=LoadState,ActiveState,SubState,CanReload,Job,Result,MainPID,NRestarts," +
@@ -59,7 +59,7 @@ func (c systemctl) RestartUnit(ctx context.Context, unit string) error {
 	return err
 }
 
-func (c systemctl) ShowUnits(ctx context.Context, units ...string) (list []unitctl.Status, err error) {
+func (c systemctl) ShowUnits(ctx context.Context, units ...string) (list []unitctl.UnitStatus, err error) {
 	out, err := c.runCommand(ctx, []string{"show", properties}, units...)
 	if err != nil {
 		return nil, err
@@ -74,14 +74,14 @@ func (c systemctl) ShowUnits(ctx context.Context, units ...string) (list []unitc
 }
 
 // parseStatus parses the output of "systemctl show" for one unit.
-func parseStatus(block string) unitctl.Status {
+func parseStatus(block string) unitctl.UnitStatus {
 	p := map[string]string{}
 	for line := range strings.SplitSeq(block, "\n") {
 		key, value, _ := strings.Cut(line, "=")
 		p[key] = value
 	}
 
-	s := unitctl.Status{CannotReload: p["CanReload"] == "no", Busy: p["Job"] != "" && p["Job"] != "0"}
+	s := unitctl.UnitStatus{CannotReload: p["CanReload"] == "no", Busy: p["Job"] != "" && p["Job"] != "0"}
 	s.Started = parseMicroseconds(p["InactiveExitTimestampMonotonic"])
 	s.Activated = parseMicroseconds(p["ActiveEnterTimestampMonotonic"])
 	s.HasMainProcess = p["MainPID"] != "" && p["MainPID"] != "0"
@@ -90,26 +90,26 @@ func parseStatus(block string) unitctl.Status {
 
 	switch active := p["ActiveState"]; {
 	case active == "active":
-		s.State = unitctl.Active
+		s.State = unitctl.UnitActive
 		if p["LoadState"] != "loaded" {
 			s.BadLoadState = p["LoadState"]
 		}
 	case active == "reloading", active == "refreshing":
-		s.State, s.Busy = unitctl.Active, true
+		s.State, s.Busy = unitctl.UnitActive, true
 	case p["LoadState"] == "not-found":
-		return unitctl.Status{State: unitctl.Absent}
+		return unitctl.UnitStatus{State: unitctl.UnitAbsent}
 	case strings.Contains(p["SubState"], "auto-restart"):
-		s.State, s.Failed = unitctl.Stopped, true
+		s.State, s.Failed = unitctl.UnitStopped, true
 	case active == "activating", active == "deactivating":
-		s.State = unitctl.Starting
+		s.State = unitctl.UnitStarting
 		s.Busy = true
 		s.Stopping = active == "deactivating"
 	case active != "inactive" && active != "failed":
-		s.State = unitctl.Unknown
+		s.State = unitctl.UnitUnknown
 	case s.Busy: // the unit's start is queued and waits for other units
-		s.State, s.Stopping = unitctl.Starting, true
+		s.State, s.Stopping = unitctl.UnitStarting, true
 	default:
-		s.State = unitctl.Stopped
+		s.State = unitctl.UnitStopped
 		s.Failed = active == "failed"
 		s.StartLimit = s.Failed && p["Result"] == "start-limit-hit"
 	}

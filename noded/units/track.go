@@ -18,7 +18,7 @@ type Grant struct {
 	Unit     string // the unit to reload or restart; empty if there is none
 	Restart  bool   // the unit is restarted, not reloaded
 	HasFiles bool
-	Check    handshake.Target // the port at which to check the service; zero if there is none
+	Check    handshake.ProbeTarget // the port at which to check the service; zero if there is none
 }
 
 // Change says how the files of a grant are going to change.
@@ -44,7 +44,7 @@ type grant struct {
 	// Older has an entry for each part of the grant's files that the most recent change left untouched.
 	// The value is the time at which that part last changed.
 	Older map[grants.Part]time.Duration `json:"older,omitempty"`
-	Check handshake.Target              `json:"check,omitzero"`
+	Check handshake.ProbeTarget         `json:"check,omitzero"`
 	Lost  bool                          `json:"lost,omitempty"` // the grant's files have been removed at some point
 	evidence
 }

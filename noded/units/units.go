@@ -30,7 +30,7 @@ type Config struct {
 
 	// Manager is the interface to systemd. If it is nil, this machine's systemd is used, unless Reload
 	// is set: the Reloader then works without systemd.
-	Manager unitctl.Manager
+	Manager unitctl.UnitManager
 
 	// AskTurn asks the master for a turn, the permission to restart a unit. If it is nil, the Reloader
 	// acts as if there were no master.
@@ -45,7 +45,7 @@ type Config struct {
 	// watched.
 	Locate func(grant string) string
 
-	probe func(context.Context, handshake.Target) (handshake.Result, error)
+	probe func(context.Context, handshake.ProbeTarget) (handshake.ProbeResult, error)
 }
 
 func (c *Config) setDefaults() {
@@ -81,11 +81,11 @@ func (c *Config) setDefaults() {
 	}
 }
 
-// noManager is a unitctl.Manager for use without systemd. It reads this machine's clock and boot ID,
+// noManager is a unitctl.UnitManager for use without systemd. It reads this machine's clock and boot ID,
 // but its queries and restarts fail with ErrNoSystemd.
 type noManager struct{ systemctl }
 
-func (noManager) ShowUnits(context.Context, ...string) ([]unitctl.Status, error) {
+func (noManager) ShowUnits(context.Context, ...string) ([]unitctl.UnitStatus, error) {
 	return nil, ErrNoSystemd
 }
 
@@ -117,7 +117,7 @@ type unit struct {
 	record
 	name   string
 	held   int // number of Hold calls for this unit that have not been released
-	status unitctl.Status
+	status unitctl.UnitStatus
 	seen   time.Duration // monotonic time at which status was requested from systemd
 	silent bool          // systemd is running, but the last status query failed
 	starts starts
@@ -150,7 +150,7 @@ func (r *Reloader) readClock() time.Duration {
 
 func (r *Reloader) ensureUnit(name string) *unit {
 	if r.units[name] == nil {
-		r.units[name] = &unit{name: name, status: unitctl.Status{State: unitctl.Unknown}}
+		r.units[name] = &unit{name: name, status: unitctl.UnitStatus{State: unitctl.UnitUnknown}}
 	}
 	return r.units[name]
 }

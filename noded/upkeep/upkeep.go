@@ -33,8 +33,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-// Config holds the dependencies of an Upkeep.
-type Config struct {
+// ReconcilerConfig holds the dependencies of an Upkeep.
+type ReconcilerConfig struct {
 	Files     *sshfiles.Files
 	Sessions  *logins.Sessions
 	View      func() *candmap.View
@@ -46,11 +46,11 @@ type Config struct {
 	Log       *zap.Logger
 }
 
-// Upkeep reconciles root's SSH files with the map. Its methods are safe for concurrent use, and
+// Reconciler reconciles root's SSH files with the map. Its methods are safe for concurrent use, and
 // need a goroutine that executes Run.
-type Upkeep struct {
-	cfg   Config
-	watch *filewatch.Watcher // nil if Config.Unwatched is set
+type Reconciler struct {
+	cfg   ReconcilerConfig
+	watch *filewatch.Watcher // nil if ReconcilerConfig.Unwatched is set
 
 	// authorizing is held from reading the view until authorized_keys is written, so that an older view
 	// never overwrites a newer one. It guards the next three fields, except that the atomic pointer may
@@ -63,29 +63,29 @@ type Upkeep struct {
 	checked    time.Time                         // wall-clock time of Run's last call of Authorize; used only by Run
 	derived    *candmap.View                     // the view last passed to followRoster; used only by Run
 	forceCheck atomic.Bool                       // set by Recheck to force a check of all files
-	progress   pending.Progress[<-chan struct{}] // tracks which signal of Config.News Run has handled
+	progress   pending.Progress[<-chan struct{}] // tracks which signal of ReconcilerConfig.News Run has handled
 }
 
-// New returns an Upkeep for the SSH files in cfg. The caller must start its Run method.
-func New(cfg Config) *Upkeep {
-	u := &Upkeep{cfg: cfg}
+// NewReconciler returns an Upkeep for the SSH files in cfg. The caller must start its Run method.
+func NewReconciler(cfg ReconcilerConfig) *Reconciler {
+	u := &Reconciler{cfg: cfg}
 	if !cfg.Unwatched {
 		u.watch = filewatch.New(cfg.Log)
 	}
 	return u
 }
 
-// Recheck makes Run check all files at the next signal of Config.News.
-func (u *Upkeep) Recheck() { u.forceCheck.Store(true) }
+// Recheck makes Run check all files at the next signal of ReconcilerConfig.News.
+func (u *Reconciler) Recheck() { u.forceCheck.Store(true) }
 
 // ListPending reports pending work if Run has not yet successfully handled a new view or a change of
 // the files.
-func (u *Upkeep) ListPending() []pending.Work {
+func (u *Reconciler) ListPending() []pending.Work {
 	return u.progress.Report(pending.SSHFiles, u.cfg.News.Wait())
 }
 
 // Follows reports whether authorized_keys has been written for v's map, or for a newer one.
-func (u *Upkeep) Follows(v *candmap.View) bool {
+func (u *Reconciler) Follows(v *candmap.View) bool {
 	f := u.followed.Load()
 	return f != nil && !v.At().Newer(f.view.At())
 }
@@ -93,7 +93,7 @@ func (u *Upkeep) Follows(v *candmap.View) bool {
 // Authorize updates authorized_keys to match the current view, which must have a map. It marks the
 // sessions of the removed keys as revoked, but does not wait until they have ended; see
 // [logins.Sessions.Settle].
-func (u *Upkeep) Authorize(ctx context.Context) error {
+func (u *Reconciler) Authorize(ctx context.Context) error {
 	u.authorizing.Lock()
 	defer u.authorizing.Unlock()
 
@@ -133,7 +133,7 @@ func (u *Upkeep) Authorize(ctx context.Context) error {
 // revokeWritten reads the file because comparing maps would miss some keys: this node may never have
 // received one of the maps, somebody may have restored an old file, or a person's access may have
 // expired.
-func (u *Upkeep) revokeWritten(ctx context.Context, v *candmap.View, admitted []sshkeys.Person) bool {
+func (u *Reconciler) revokeWritten(ctx context.Context, v *candmap.View, admitted []sshkeys.Person) bool {
 	nodes, people, _ := u.cfg.Files.Written(ctx) // an unreadable file is reported later, when writing it fails
 	if !u.began {
 		// On the first call, include everybody who may have had access: an earlier run may have stopped
@@ -153,7 +153,7 @@ func (u *Upkeep) revokeWritten(ctx context.Context, v *candmap.View, admitted []
 // hasOnlyAllowedKeys reports whether v allows all of the cluster's keys in authorized_keys. That can be
 // true even after a failed write: on a full disk, revoked keys are disabled, while new keys are
 // missing.
-func (u *Upkeep) hasOnlyAllowedKeys(ctx context.Context, v *candmap.View, t sshfiles.Trust) bool {
+func (u *Reconciler) hasOnlyAllowedKeys(ctx context.Context, v *candmap.View, t sshfiles.Trust) bool {
 	nodes, people, err := u.cfg.Files.Written(ctx)
 	allowed := logins.Access{Ours: sshd.Authorized(v.Map.Map), People: u.cfg.Files.People(v, t)}
 	return err == nil && u.cfg.View() == v && allowed.Includes(logins.Access{Ours: nodes, People: people})
@@ -172,7 +172,7 @@ const round = 25 * time.Second
 
 // Run maintains the SSH files until ctx is done. It renews the keys' expiry time while the map is
 // fresh, and undoes other programs' changes to the cluster's entries.
-func (u *Upkeep) Run(ctx context.Context) error {
+func (u *Reconciler) Run(ctx context.Context) error {
 	g := task.New(ctx)
 	g.Go("files", u.maintainFiles)
 	g.Go("sshd", func(ctx context.Context) error {
@@ -184,11 +184,11 @@ func (u *Upkeep) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// maintainFiles is the loop that updates the SSH files. It runs when Config.News signals an update,
+// maintainFiles is the loop that updates the SSH files. It runs when ReconcilerConfig.News signals an update,
 // when another program changes a file, when a person's access expires, and periodically (see
 // chooseRound). Updates are frequent, so an update alone does not make it check the files for outside
 // changes.
-func (u *Upkeep) maintainFiles(ctx context.Context) error {
+func (u *Reconciler) maintainFiles(ctx context.Context) error {
 	var events <-chan struct{}
 	if u.watch != nil {
 		events = u.watch.News()
@@ -238,7 +238,7 @@ func (u *Upkeep) maintainFiles(ctx context.Context) error {
 // haveClientFilesChanged reports whether known_hosts or the ssh_config drop-in may have changed since
 // the last call. It saves reading these files, which grow with the roster, after every event: most
 // events are noded's own writes to authorized_keys.
-func (u *Upkeep) haveClientFilesChanged() bool {
+func (u *Reconciler) haveClientFilesChanged() bool {
 	return u.watch == nil || u.watch.PopChanged(u.cfg.Files.ListClientPaths()...)
 }
 
@@ -254,7 +254,7 @@ func chooseRound(v *candmap.View) time.Duration {
 // followKeys brings authorized_keys and the SSH sessions up to date with v. Normally it skips a file
 // that was already written for v. It checks the file anyway if the parameter check is true, if the
 // map has become fresh or stale, or if the wall clock has jumped.
-func (u *Upkeep) followKeys(ctx context.Context, v *candmap.View, check bool) (keysErr error) {
+func (u *Reconciler) followKeys(ctx context.Context, v *candmap.View, check bool) (keysErr error) {
 	last := u.followed.Load()
 
 	// Detect a jump of the wall clock. Timers do not notice one, but sshd checks the keys' expiry times
@@ -279,7 +279,7 @@ func (u *Upkeep) followKeys(ctx context.Context, v *candmap.View, check bool) (k
 
 // followRoster updates known_hosts and the ssh_config drop-in to match v. If check is true, it also
 // undoes other programs' changes to them.
-func (u *Upkeep) followRoster(ctx context.Context, v *candmap.View, check bool) error {
+func (u *Reconciler) followRoster(ctx context.Context, v *candmap.View, check bool) error {
 	// End revoked sessions first, so that they do not stay open while known_hosts is synced to disk.
 	if len(u.cfg.Sessions.ListPending()) > 0 && changesKnownHosts(u.derived, v) {
 		_ = u.cfg.Sessions.Settle(ctx) // on failure, package logins retries and reports the error
@@ -308,7 +308,7 @@ func changesKnownHosts(old, next *candmap.View) bool {
 
 // untilNextExpiry returns the time until the next person's access expires. The result is capped at the
 // longest interval between full checks of the SSH files.
-func (u *Upkeep) untilNextExpiry(v *candmap.View) time.Duration {
+func (u *Reconciler) untilNextExpiry(v *candmap.View) time.Duration {
 	next := round
 	for _, p := range u.cfg.Files.People(v, u.cfg.Trust()) {
 		next = min(next, p.Until.Sub(u.cfg.Now()))
@@ -318,7 +318,7 @@ func (u *Upkeep) untilNextExpiry(v *candmap.View) time.Duration {
 
 // endExpired ends the sessions opened with nodes' keys once these keys have expired. sshd does not do
 // that itself, since it checks the expiry time only at login.
-func (u *Upkeep) endExpired(v *candmap.View) {
+func (u *Reconciler) endExpired(v *candmap.View) {
 	until := u.cfg.Until()
 	if until.IsZero() || u.cfg.Now().Before(until) {
 		return

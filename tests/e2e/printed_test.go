@@ -118,7 +118,7 @@ func TestJobsRefuseWhatTheTableSays(t *testing.T) {
 		r, err := w.Sh(w.Ctx, "node5", "sh", "-c", prelude+line+" -y --profile p")
 		w.Check(err)
 		isRefused := r.Code != 0 && strings.Contains(r.Stderr, "n the master, as root")
-		if !isRefused || route.Accepts(commandline.Parse(line).FindNeed()) {
+		if !isRefused || route.Accepts(commandline.ParseCommandLine(line).FindNeed()) {
 			t.Errorf("%s: want that the API and the table both refuse it; exit code %d:\n%s", line, r.Code, r.Stderr)
 		}
 	}

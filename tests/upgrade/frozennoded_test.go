@@ -143,7 +143,7 @@ func (f *frozen) startNoded(at paths.Layout, log *bytes.Buffer) (stop func()) {
 		Dial:       dial,
 		DialSSH:    dial,
 		Gossip:     host,
-		Processes:  processes.Dir(f.t.TempDir()),
+		Processes:  processes.ProcDir(f.t.TempDir()),
 		ReloadUnit: func(context.Context, string) error { return nil },
 		Unwatched:  true,
 		SSH:        sshd.Overrides{AuthorizedKeys: at.In(authorizedKeys), KnownHosts: at.In("root/.ssh/known_hosts"), Home: at.RootHome(), SSHD: at.In("sshd")},

@@ -13,10 +13,10 @@ import (
 )
 
 // checkProbe does the same as noded probe, and compares the digest with the certificate on the disk.
-func checkProbe(t *testing.T, from, to *Node, kind probe.Certificate, outcome probe.Outcome, code cluster.Code) {
+func checkProbe(t *testing.T, from, to *Node, kind probe.ProbeCertificate, outcome probe.ProbeOutcome, code cluster.Code) {
 	t.Helper()
 	path := from.at.IdentityCert()
-	if kind == probe.Candidate {
+	if kind == probe.ProbeAsCandidate {
 		path = from.at.CandidateCert()
 	}
 	text, err := os.ReadFile(path)
@@ -28,10 +28,10 @@ func checkProbe(t *testing.T, from, to *Node, kind probe.Certificate, outcome pr
 		t.Fatal(err)
 	}
 
-	var got probe.Result
-	err = from.local.Do(t.Context(), http.MethodPost, probe.Path, probe.Request{Node: to.Short()}, &got)
-	want := probe.Result{
-		Target:      probe.Target{Node: to.ID, Name: to.Name},
+	var got probe.ProbeResult
+	err = from.local.Do(t.Context(), http.MethodPost, probe.ProbePath, probe.LocalProbeRequest{Node: to.Short()}, &got)
+	want := probe.ProbeResult{
+		ProbeTarget: probe.ProbeTarget{Node: to.ID, Name: to.Name},
 		Certificate: kind,
 		Digest:      cluster.DigestOf(cert.Raw),
 		Outcome:     outcome,
@@ -45,7 +45,7 @@ func checkProbe(t *testing.T, from, to *Node, kind probe.Certificate, outcome pr
 
 func checkProbeFails(t *testing.T, from *Node, to, want string) {
 	t.Helper()
-	err := from.local.Do(t.Context(), http.MethodPost, probe.Path, probe.Request{Node: to}, nil)
+	err := from.local.Do(t.Context(), http.MethodPost, probe.ProbePath, probe.LocalProbeRequest{Node: to}, nil)
 	if err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("got %v, want %q", err, want)
 	}
@@ -59,17 +59,17 @@ func TestProbeFollowsRole(t *testing.T) {
 		checkProbeFails(t, n, "node9", "not known")
 
 		c.Must(Candidate(n, true))
-		checkProbe(t, n, master, probe.Candidate, probe.Accepted, "")
-		checkProbe(t, n, n, probe.Candidate, probe.Accepted, "")
+		checkProbe(t, n, master, probe.ProbeAsCandidate, probe.ProbeAccepted, "")
+		checkProbe(t, n, n, probe.ProbeAsCandidate, probe.ProbeAccepted, "")
 
 		c.Partition(n)
-		checkProbe(t, n, master, probe.Candidate, probe.NoAnswer, "")
+		checkProbe(t, n, master, probe.ProbeAsCandidate, probe.ProbeNoAnswer, "")
 		c.Heal()
 		c.Settle()
 
 		c.Must(Candidate(n, false))
-		checkProbe(t, n, master, probe.Identity, probe.Refused, cluster.CodeNotInMap)
-		checkProbe(t, n, n, probe.Identity, probe.Refused, cluster.CodeNotInMap)
+		checkProbe(t, n, master, probe.ProbeAsNode, probe.ProbeRefused, cluster.CodeNotInMap)
+		checkProbe(t, n, n, probe.ProbeAsNode, probe.ProbeRefused, cluster.CodeNotInMap)
 	})
 }
 
@@ -92,6 +92,6 @@ func TestProbeDoesNotFallBack(t *testing.T) {
 		if err := n.Unlock(alice); err != nil {
 			t.Fatal(err)
 		}
-		checkProbe(t, n, c.Master(), probe.Candidate, probe.Accepted, "")
+		checkProbe(t, n, c.Master(), probe.ProbeAsCandidate, probe.ProbeAccepted, "")
 	})
 }

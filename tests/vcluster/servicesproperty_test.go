@@ -164,7 +164,7 @@ func (d *deployment) watchFor(span time.Duration) {
 		all := []tlsFiles{d.readServer(d.servers[0]), d.readServer(d.servers[1]), readTLSFiles(d.client, "client")}
 		for i, n := range d.servers {
 			switch {
-			case n.Systemd.ReadState(meshUnit) == unitctl.Stopped:
+			case n.Systemd.ReadState(meshUnit) == unitctl.UnitStopped:
 				d.t.Fatalf("the unit is down on %s", n.Short())
 			case slices.ContainsFunc(d.revoked, all[i].acceptsPeer):
 				d.t.Fatalf("%s accepts a revoked client", n.Short())

@@ -87,7 +87,7 @@ func (q *quorum) changeFiles(secret string) {
 }
 
 func (q *quorum) listStarting() []*Node {
-	return slices.DeleteFunc(slices.Clone(q.members), func(n *Node) bool { return n.Systemd.ReadState(quorumUnit) != unitctl.Starting })
+	return slices.DeleteFunc(slices.Clone(q.members), func(n *Node) bool { return n.Systemd.ReadState(quorumUnit) != unitctl.UnitStarting })
 }
 
 // watch waits for something, and fails as soon as two nodes restart at once.

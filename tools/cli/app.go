@@ -32,7 +32,7 @@ type Program func(*app) *cobra.Command
 func Start(program Program, args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
-	return Run(rpc.WithSessionKey(ctx, sessionkey.FindOwn()), program, args, os.Stdout, os.Stderr)
+	return Run(rpc.WithSessionKey(ctx, sessionkey.FindSessionKey()), program, args, os.Stdout, os.Stderr)
 }
 
 // Renamed wraps a program so that the program's output passes through the given function. That function
@@ -102,7 +102,7 @@ func (a *app) prepareProgram(cmd *cobra.Command) {
 		if err := flagvalue.CheckWords(c); err != nil {
 			return err
 		}
-		if err := optionrules.Check(c, a.run.Args); err != nil {
+		if err := optionrules.CheckOptions(c, a.run.Args); err != nil {
 			return core.UsageErrorf("%v", err)
 		}
 

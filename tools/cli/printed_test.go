@@ -156,8 +156,8 @@ func (u *apiUser) checkRemedy(reader finding.Reader, command string) error {
 		return fmt.Errorf("%s is refused: %w", step.Command, err)
 	}
 
-	need := commandline.Parse(command).FindNeed()
-	needsRoot := need == commandline.Root || need == commandline.MasterShell || need == commandline.OwnMachine
+	need := commandline.ParseCommandLine(command).FindNeed()
+	needsRoot := need == commandline.NeedRoot || need == commandline.NeedMasterShell || need == commandline.NeedOwnMachine
 	isConnected := a.run.Client.IsRemote() || a.run.Client.FollowsMaster()
 	isElsewhere := step.Heading != "Run:"
 
@@ -166,7 +166,7 @@ func (u *apiUser) checkRemedy(reader finding.Reader, command string) error {
 		return fmt.Errorf("%s %s has the options of another machine", step.Heading, step.Command)
 	case !isElsewhere && !isConnected && len(reader.Options) > 0:
 		return fmt.Errorf("%s does not reach the master", step.Command)
-	case !isElsewhere && needsRoot && (a.run.Client.IsRemote() || reader.Route.Way == commandline.API):
+	case !isElsewhere && needsRoot && (a.run.Client.IsRemote() || reader.Route.Way == commandline.WayAPI):
 		return fmt.Errorf("the remote API refuses %s", step.Command)
 	case isElsewhere && !needsRoot:
 		return fmt.Errorf("%s %s would work here", step.Heading, step.Command)
@@ -260,15 +260,15 @@ func TestTableAgreesWithRemoteAPI(t *testing.T) {
 	for _, program := range programsByName {
 		for _, path := range listCommands(program(&app{})) {
 			line := strings.TrimSpace(path + " " + files.Replace(sampleArguments[path]))
-			need := commandline.Parse(line).FindNeed()
-			if need == commandline.OwnMachine || slices.Contains(notAskedHere, path) {
+			need := commandline.ParseCommandLine(line).FindNeed()
+			if need == commandline.NeedOwnMachine || slices.Contains(notAskedHere, path) {
 				continue
 			}
 
 			before := u.requests.Load()
 			r := u.given("a value", program, append(strings.Fields(line)[1:], u.login...)...)
 			isRefused := strings.Contains(r.err, "over the remote API")
-			if isRefused == (commandline.Route{Way: commandline.API}).Accepts(need) {
+			if isRefused == (commandline.Route{Way: commandline.WayAPI}).Accepts(need) {
 				t.Errorf("%s: the table has need %d, but refused is %t:\n%s", line, need, isRefused, r.err)
 			} else if !isRefused && u.requests.Load() == before {
 				t.Errorf("%s made no request, so it needs sample arguments:\n%s", line, r.err)

@@ -27,7 +27,7 @@ func Relay(args []string) int {
 }
 
 func runRelay(args []string) error {
-	r := onmaster.Relay{Layout: paths.Layout{Root: os.Getenv("ROLEKEY_ROOT")}, SessionKey: sessionkey.FindOwn(), Heartbeats: os.Stderr}
+	r := onmaster.Relay{Layout: paths.Layout{Root: os.Getenv("ROLEKEY_ROOT")}, SessionKey: sessionkey.FindSessionKey(), Heartbeats: os.Stderr}
 	flags := flag.NewFlagSet(RelayCommand, flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
 	flags.TextVar(&r.Cluster, "cluster", r.Cluster, "")

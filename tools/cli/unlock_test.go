@@ -193,7 +193,7 @@ func newGPG(t *testing.T) (public string) {
 // lockedNode makes the machine a locked candidate, which these people can unlock.
 func (m *machine) lockedNode(people ...rpc.LockRecipient) *vault.Vault {
 	m.t.Helper()
-	cfg := lock.Config{Paths: m.at, InMemory: func(string) bool { return true }}
+	cfg := lock.LockConfig{Paths: m.at, InMemory: func(string) bool { return true }}
 	r := rpc.LocalKeysRequest{Cluster: cluster.UUID{1}, Node: cluster.NodeID{2}, Incarnation: 1, Name: "node1.lab.test"}
 	r.Lock = &rpc.LockOrder{On: true, Generation: 1, Recipients: people}
 	if _, err := vault.New(cfg).Ensure(r, nil); err != nil {

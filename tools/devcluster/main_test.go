@@ -45,7 +45,7 @@ func TestMain(m *testing.M) {
 func daemon() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	if err := sdnotify.Ready(); err != nil {
+	if err := sdnotify.NotifyReady(); err != nil {
 		fmt.Println(err)
 		os.Exit(1)
 	}

@@ -15,7 +15,7 @@ import (
 // serve does for services what noded does, on the machine of folders.sh. It prints what
 // happens.
 func serve(t *testing.T) {
-	s, err := grantfiles.Open(grantfiles.Config{Dir: "/var/lib/rolekey/grants"})
+	s, err := grantfiles.OpenStore(grantfiles.StoreConfig{Dir: "/var/lib/rolekey/grants"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -186,7 +186,7 @@ func reloadOnSIGHUP(log *zap.Logger, reload func()) (stop func()) {
 
 func ready(log *zap.Logger) {
 	log.Info("ready")
-	if err := sdnotify.Ready(); err != nil {
+	if err := sdnotify.NotifyReady(); err != nil {
 		log.Warn("cannot notify the service manager", zap.Error(err))
 	}
 }

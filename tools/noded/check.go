@@ -32,7 +32,7 @@ func checkCommand(root *string, std streams) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			reply, err := fetchCheck(cmd.Context(), *root, req)
 			if err != nil {
-				reply = checkreport.DescribeFailure(err)
+				reply = checkreport.DescribeCheckFailure(err)
 			}
 
 			if asJSON {
@@ -58,7 +58,7 @@ func checkCommand(root *string, std streams) *cobra.Command {
 }
 
 func fetchCheck(ctx context.Context, root string, req rpc.CheckRequest) (rpc.CheckReply, error) {
-	return checkreport.Fetch(req, func(verb, path string, req, resp any) error { return call(ctx, root, verb, path, req, resp) })
+	return checkreport.FetchCheck(req, func(verb, path string, req, resp any) error { return call(ctx, root, verb, path, req, resp) })
 }
 
 func printCheck(w io.Writer, r rpc.CheckReply) {
@@ -91,7 +91,7 @@ func printCheck(w io.Writer, r rpc.CheckReply) {
 func warnAfterJoin(ctx context.Context, root string, before rpc.CheckReply, w io.Writer) {
 	after, err := fetchCheck(ctx, root, rpc.CheckRequest{})
 	if err != nil {
-		after = checkreport.DescribeFailure(err)
+		after = checkreport.DescribeCheckFailure(err)
 	}
 
 	if slices.Contains(after.Passed, rpc.CheckSharing) && !before.Member {
@@ -103,5 +103,5 @@ func warnAfterJoin(ctx context.Context, root string, before rpc.CheckReply, w io
 		}
 	}
 
-	checkreport.Warn(w, after)
+	checkreport.WarnOfFaults(w, after)
 }

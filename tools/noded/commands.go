@@ -38,7 +38,7 @@ func daemon(root string) (*rpc.LocalClient, error) {
 	if err != nil {
 		return nil, err
 	}
-	dial := func(ctx context.Context) (net.Conn, error) { return daemonsocket.Dial(ctx, at.NodedSock()) }
+	dial := func(ctx context.Context) (net.Conn, error) { return daemonsocket.DialDaemon(ctx, at.NodedSock()) }
 	return rpc.NewLocalClient(dial, 0, uint32(os.Geteuid())), nil
 }
 
@@ -246,7 +246,7 @@ func leaveCommand(root *string, std streams) *cobra.Command {
 
 			var preview rpc.LeaveReply
 			if errors.Is(err, errDeclined) && call(cmd.Context(), *root, http.MethodGet, rpc.LocalLeave, nil, &preview) == nil {
-				fmt.Fprint(std.err, output.AdaptProse(std.err, leavetext.Forecast(preview, deleteKeys)))
+				fmt.Fprint(std.err, output.AdaptProse(std.err, leavetext.ForecastLeave(preview, deleteKeys)))
 			}
 			return err
 		},
@@ -258,7 +258,7 @@ func leaveCommand(root *string, std streams) *cobra.Command {
 	cmd.Flags().BoolVar(&certain, "yes-do-it", false,
 		"leave even if this node is a master candidate, "+
 			"whose copy of the cluster's state is then lost, or belongs to an adopted Ganeti cluster")
-	cmd.Flags().BoolVar(&deleteKeys, leavetext.Option, false, leavetext.OptionHelp)
+	cmd.Flags().BoolVar(&deleteKeys, leavetext.LeaveOption, false, leavetext.LeaveOptionHelp)
 	return cmd
 }
 
@@ -299,7 +299,7 @@ func leaveCluster(ctx context.Context, root string, req rpc.LeaveRequest, asJSON
 	} else {
 		fmt.Fprintln(std.out, "This machine has left its cluster.")
 	}
-	fmt.Fprint(std.err, output.AdaptProse(std.err, leavetext.Warning(left)))
+	fmt.Fprint(std.err, output.AdaptProse(std.err, leavetext.FormatLeaveWarning(left)))
 	if dismiss != "" && !asJSON {
 		fmt.Fprint(std.err, output.AdaptProse(std.err, leavetext.AdviseDismissal(left, dismiss)))
 	}

@@ -110,7 +110,7 @@ func printDenials(w io.Writer, prefix string, list []rpc.Denial) {
 	}
 }
 
-func printJSON[T rpc.DenyReply | rpc.LocalStatusReply | rpc.JoinReply | leaveReport | probe.Result](w io.Writer, reply T) error {
+func printJSON[T rpc.DenyReply | rpc.LocalStatusReply | rpc.JoinReply | leaveReport | probe.ProbeResult](w io.Writer, reply T) error {
 	enc := json.NewEncoder(w)
 	enc.SetIndent("", "  ")
 	return enc.Encode(reply)

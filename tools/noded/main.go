@@ -60,7 +60,7 @@ func Main(args []string, names func(string) string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
 	return run(ctx, args, streams{
-		keyboard.Of(os.Stdin, ctx.Done()), &safetext.Writer{Out: os.Stdout, Edit: names},
+		keyboard.NewKeyboard(os.Stdin, ctx.Done()), &safetext.Writer{Out: os.Stdout, Edit: names},
 		&safetext.Writer{Out: os.Stderr, Edit: names},
 	})
 }
@@ -78,9 +78,9 @@ func run(ctx context.Context, args []string, std streams) int {
 		if c.HasParent() {
 			// Attribute a subcommand's requests to the user's SSH key. The daemon itself (the root
 			// command) does not act on behalf of whoever started it.
-			c.SetContext(rpc.WithSessionKey(c.Context(), sessionkey.FindOwn()))
+			c.SetContext(rpc.WithSessionKey(c.Context(), sessionkey.FindSessionKey()))
 		}
-		return optionrules.Check(c, args)
+		return optionrules.CheckOptions(c, args)
 	}
 
 	cmd.SetArgs(args)
@@ -228,13 +228,13 @@ func serve(ctx context.Context, cfg noded.Config, log io.Writer) error {
 	})
 
 	err = g.Wait()
-	return errors.Join(err, sdnotify.Stopping())
+	return errors.Join(err, sdnotify.NotifyStopping())
 }
 
 // announceReady logs that startup is complete, and notifies the service manager.
 func announceReady(log *zap.Logger) {
 	log.Info("serving", zap.String("version", buildinfo.Version()))
-	if err := sdnotify.Ready(); err != nil {
+	if err := sdnotify.NotifyReady(); err != nil {
 		log.Warn("cannot notify the service manager", zap.Error(err))
 	}
 }

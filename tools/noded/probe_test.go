@@ -15,7 +15,7 @@ import (
 )
 
 func TestProbeReportsOutcome(t *testing.T) {
-	cases := map[probe.Outcome]struct {
+	cases := map[probe.ProbeOutcome]struct {
 		err  error
 		code int
 		line string
@@ -30,8 +30,8 @@ func TestProbeReportsOutcome(t *testing.T) {
 		t.Fatal(err)
 	}
 	mux := http.NewServeMux()
-	rpc.HandleLocal(mux, http.MethodPost, probe.Path, func(_ context.Context, r *probe.Request) (any, error) {
-		return probe.DescribeCall(probe.Target{Name: "n2"}, probe.Candidate, nil, cases[probe.Outcome(r.Node)].err), nil
+	rpc.HandleLocal(mux, http.MethodPost, probe.ProbePath, func(_ context.Context, r *probe.LocalProbeRequest) (any, error) {
+		return probe.DescribeProbeCall(probe.ProbeTarget{Name: "n2"}, probe.ProbeAsCandidate, nil, cases[probe.ProbeOutcome(r.Node)].err), nil
 	})
 	rapitest.ServeUnix(t, at.NodedSock(), mux)
 

@@ -68,7 +68,7 @@ func anonymous(host string) bool {
 }
 
 func atTerminal(in io.Reader) bool {
-	_, ok := in.(*keyboard.Reader)
+	_, ok := in.(*keyboard.Keyboard)
 	return ok
 }
 

@@ -12,10 +12,10 @@ var shortNames = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(^|[^\w./-])gnt-(cluster|node|job)(\s+[a-z\[-])`)
 })
 
-// ExpandNames rewrites the commands mentioned in text to their long form, so that "gnt-node list"
+// ExpandCommandNames rewrites the commands mentioned in text to their long form, so that "gnt-node list"
 // becomes "rolekey node list". A name with a path, such as /usr/sbin/gnt-node, means Ganeti's program,
 // and is kept.
-func ExpandNames(text string) string {
+func ExpandCommandNames(text string) string {
 	if !strings.Contains(text, "gnt-") {
 		return text
 	}

@@ -8,27 +8,27 @@ import (
 	"strings"
 )
 
-// Need is what a command requires of the way in which it reaches the cluster.
-type Need int
+// CommandNeed is what a command requires of the way in which it reaches the cluster.
+type CommandNeed int
 
 // The needs of commands.
 const (
-	// Nothing means that every connection to the master accepts the command.
-	Nothing Need = iota
-	// Promotion means that the command may make a node a master candidate. The remote API refuses it in
+	// NeedNothing means that every connection to the master accepts the command.
+	NeedNothing CommandNeed = iota
+	// NeedPromotion means that the command may make a node a master candidate. The remote API refuses it in
 	// a cluster with --rapi-may-promote=no.
-	Promotion
-	// Handover means that the command moves the master role. The remote API refuses it in a cluster with
+	NeedPromotion
+	// NeedHandover means that the command moves the master role. The remote API refuses it in a cluster with
 	// --failover-by=master.
-	Handover
-	// Root means that the command needs root on the master, either there or over SSH (--via, or
+	NeedHandover
+	// NeedRoot means that the command needs root on the master, either there or over SSH (--via, or
 	// --on-master on a node). The remote API refuses it.
-	Root
-	// MasterShell means that the command must be typed on the master itself, because --via and
+	NeedRoot
+	// NeedMasterShell means that the command must be typed on the master itself, because --via and
 	// --on-master would send a private key.
-	MasterShell
-	// OwnMachine means that the command acts on, or from, the machine where it runs.
-	OwnMachine
+	NeedMasterShell
+	// NeedOwnMachine means that the command acts on, or from, the machine where it runs.
+	NeedOwnMachine
 )
 
 // rule gives the need of a command and of its subcommands. If options is not empty, the rule applies
@@ -36,7 +36,7 @@ const (
 type rule struct {
 	command string
 	options []string
-	need    Need
+	need    CommandNeed
 }
 
 // rules lists the commands that some connection refuses. The first rule that applies decides.
@@ -45,72 +45,72 @@ type rule struct {
 // modify", for example, but only root on the master can be sure of success. The rules only describe
 // the remote API; package masterd/internal/ops decides what it accepts.
 var rules = []rule{
-	{"gnt-cluster master-failover", []string{"--to"}, Handover},
+	{"gnt-cluster master-failover", []string{"--to"}, NeedHandover},
 
-	{"gnt-cluster command", nil, OwnMachine},
-	{"gnt-cluster copyfile", nil, OwnMachine},
-	{"gnt-cluster destroy", nil, OwnMachine},
-	{"gnt-cluster evict", nil, OwnMachine},
-	{"gnt-cluster init", nil, OwnMachine},
-	{"gnt-cluster master-failover", nil, OwnMachine},
-	{"gnt-cluster master-ping", nil, OwnMachine},
-	{"gnt-cluster recover", nil, OwnMachine},
-	{"gnt-cluster recovery-key", nil, OwnMachine},
-	{"gnt-cluster restore", nil, OwnMachine},
-	{"gnt-cluster ssh", nil, OwnMachine},
-	{"gnt-cluster unlock", nil, OwnMachine},
-	{"gnt-cluster version", nil, OwnMachine},
+	{"gnt-cluster command", nil, NeedOwnMachine},
+	{"gnt-cluster copyfile", nil, NeedOwnMachine},
+	{"gnt-cluster destroy", nil, NeedOwnMachine},
+	{"gnt-cluster evict", nil, NeedOwnMachine},
+	{"gnt-cluster init", nil, NeedOwnMachine},
+	{"gnt-cluster master-failover", nil, NeedOwnMachine},
+	{"gnt-cluster master-ping", nil, NeedOwnMachine},
+	{"gnt-cluster recover", nil, NeedOwnMachine},
+	{"gnt-cluster recovery-key", nil, NeedOwnMachine},
+	{"gnt-cluster restore", nil, NeedOwnMachine},
+	{"gnt-cluster ssh", nil, NeedOwnMachine},
+	{"gnt-cluster unlock", nil, NeedOwnMachine},
+	{"gnt-cluster version", nil, NeedOwnMachine},
 
-	{"gnt-cluster renew-crypto", []string{"--rapi-certificate"}, MasterShell},
+	{"gnt-cluster renew-crypto", []string{"--rapi-certificate"}, NeedMasterShell},
 
-	{"gnt-cluster admin add", nil, Root},
-	{"gnt-cluster admin apply", nil, Root},
-	{"gnt-cluster admin modify", nil, Root},
-	{"gnt-cluster admin remove", nil, Root},
-	{"gnt-cluster backup", nil, Root},
-	{"gnt-cluster file remove", nil, Root},
-	{"gnt-cluster file set", nil, Root},
-	{"gnt-cluster grants allow-restart", nil, Root},
-	{"gnt-cluster grants apply", nil, Root},
-	{"gnt-cluster grants confirm", nil, Root},
-	{"gnt-cluster grants edit", nil, Root},
-	{"gnt-cluster grants renew", nil, Root},
-	{"gnt-cluster modify", nil, Root},
-	{"gnt-cluster rapi-user add", nil, Root},
-	{"gnt-cluster rapi-user import", nil, Root},
-	{"gnt-cluster rapi-user passwd", nil, Root},
-	{"gnt-cluster rapi-user remove", nil, Root},
-	{"gnt-cluster remaining dismiss", nil, Root},
-	{"gnt-cluster renew-crypto", []string{"--ssh-key-type", "--ssh-key-bits"}, Root},
-	{"gnt-cluster secret remove", nil, Root},
-	{"gnt-cluster secret set", nil, Root},
-	{"gnt-cluster suspended confirm", nil, Root},
-	{"gnt-cluster unlock-key new", nil, Root},
-	{"gnt-node", []string{"--master-capable", "--ignore-hooks", "--no-rotate"}, Root},
-	{"gnt-node accept-host-keys", nil, Root},
+	{"gnt-cluster admin add", nil, NeedRoot},
+	{"gnt-cluster admin apply", nil, NeedRoot},
+	{"gnt-cluster admin modify", nil, NeedRoot},
+	{"gnt-cluster admin remove", nil, NeedRoot},
+	{"gnt-cluster backup", nil, NeedRoot},
+	{"gnt-cluster file remove", nil, NeedRoot},
+	{"gnt-cluster file set", nil, NeedRoot},
+	{"gnt-cluster grants allow-restart", nil, NeedRoot},
+	{"gnt-cluster grants apply", nil, NeedRoot},
+	{"gnt-cluster grants confirm", nil, NeedRoot},
+	{"gnt-cluster grants edit", nil, NeedRoot},
+	{"gnt-cluster grants renew", nil, NeedRoot},
+	{"gnt-cluster modify", nil, NeedRoot},
+	{"gnt-cluster rapi-user add", nil, NeedRoot},
+	{"gnt-cluster rapi-user import", nil, NeedRoot},
+	{"gnt-cluster rapi-user passwd", nil, NeedRoot},
+	{"gnt-cluster rapi-user remove", nil, NeedRoot},
+	{"gnt-cluster remaining dismiss", nil, NeedRoot},
+	{"gnt-cluster renew-crypto", []string{"--ssh-key-type", "--ssh-key-bits"}, NeedRoot},
+	{"gnt-cluster secret remove", nil, NeedRoot},
+	{"gnt-cluster secret set", nil, NeedRoot},
+	{"gnt-cluster suspended confirm", nil, NeedRoot},
+	{"gnt-cluster unlock-key new", nil, NeedRoot},
+	{"gnt-node", []string{"--master-capable", "--ignore-hooks", "--no-rotate"}, NeedRoot},
+	{"gnt-node accept-host-keys", nil, NeedRoot},
 
-	{"gnt-node", []string{"--auto-promote", "--master-candidate", "-C"}, Promotion},
-	{"gnt-node add", nil, Promotion},
-	{"gnt-node promote", nil, Promotion},
+	{"gnt-node", []string{"--auto-promote", "--master-candidate", "-C"}, NeedPromotion},
+	{"gnt-node add", nil, NeedPromotion},
+	{"gnt-node promote", nil, NeedPromotion},
 }
 
-// Call is one call of gnt-cluster, gnt-node or gnt-job.
-type Call struct {
+// CommandLine is one call of gnt-cluster, gnt-node or gnt-job.
+type CommandLine struct {
 	// Words are the program's name, the command and its arguments.
 	Words []string
 	// Options are the options with their dashes, and without values.
 	Options []string
 }
 
-// Parse splits a command line, as a remedy has it. The long form "rolekey node" becomes "gnt-node". A
+// ParseCommandLine splits a command line, as a remedy has it. The long form "rolekey node" becomes "gnt-node". A
 // value that follows its option after a space counts as a word.
-func Parse(line string) Call {
+func ParseCommandLine(line string) CommandLine {
 	fields := strings.Fields(line)
 	if len(fields) > 1 && fields[0] == "rolekey" {
 		fields = append([]string{"gnt-" + fields[1]}, fields[2:]...)
 	}
 
-	var c Call
+	var c CommandLine
 	for _, field := range fields {
 		if len(field) > 1 && field[0] == '-' {
 			name, _, _ := strings.Cut(field, "=")
@@ -123,18 +123,18 @@ func Parse(line string) Call {
 }
 
 // Is reports whether c calls the given command, such as "gnt-cluster admin", or one of its subcommands.
-func (c Call) Is(command string) bool {
+func (c CommandLine) Is(command string) bool {
 	words := strings.Fields(command)
 	return len(c.Words) >= len(words) && slices.Equal(c.Words[:len(words)], words)
 }
 
 // FindNeed returns what c requires of its connection to the cluster.
-func (c Call) FindNeed() Need {
+func (c CommandLine) FindNeed() CommandNeed {
 	isGiven := func(option string) bool { return slices.Contains(c.Options, option) }
 	for _, r := range rules {
 		if c.Is(r.command) && (len(r.options) == 0 || slices.ContainsFunc(r.options, isGiven)) {
 			return r.need
 		}
 	}
-	return Nothing
+	return NeedNothing
 }

@@ -7,14 +7,14 @@ type Way int
 
 // The ways to reach the master.
 const (
-	// Local means that the user's commands run on the master.
-	Local Way = iota
-	// SSH means a login to the master as root: --via, a profile with via, or --on-master on a node.
-	SSH
-	// API means the remote API.
-	API
-	// None means that the user's machine cannot send commands to the master.
-	None
+	// WayLocal means that the user's commands run on the master.
+	WayLocal Way = iota
+	// WaySSH means a login to the master as root: --via, a profile with via, or --on-master on a node.
+	WaySSH
+	// WayAPI means the remote API.
+	WayAPI
+	// WayNone means that the user's machine cannot send commands to the master.
+	WayNone
 )
 
 // Route describes how a user reaches a cluster. The zero value is for root on the master.
@@ -30,18 +30,18 @@ type Route struct {
 
 // RouteOverAPI returns the route over the remote API of a cluster with the given settings.
 func RouteOverAPI(mayPromote bool, failoverBy cluster.FailoverBy, ganeti cluster.GanetiMode) Route {
-	return Route{Way: API, BarsPromotion: !mayPromote, BarsHandover: failoverBy == cluster.FailoverByMaster, BesideGaneti: ganeti != ""}
+	return Route{Way: WayAPI, BarsPromotion: !mayPromote, BarsHandover: failoverBy == cluster.FailoverByMaster, BesideGaneti: ganeti != ""}
 }
 
 // Accepts reports whether a command with the given need works over r.
-func (r Route) Accepts(need Need) bool {
+func (r Route) Accepts(need CommandNeed) bool {
 	switch r.Way {
-	case Local:
+	case WayLocal:
 		return true
-	case SSH:
-		return need != MasterShell && need != OwnMachine
-	case API:
-		return need == Nothing || (need == Promotion && !r.BarsPromotion) || (need == Handover && !r.BarsHandover)
+	case WaySSH:
+		return need != NeedMasterShell && need != NeedOwnMachine
+	case WayAPI:
+		return need == NeedNothing || (need == NeedPromotion && !r.BarsPromotion) || (need == NeedHandover && !r.BarsHandover)
 	}
 	return false
 }

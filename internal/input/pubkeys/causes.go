@@ -166,7 +166,7 @@ func isWholeKey(word string) bool {
 	if err != nil {
 		return false
 	}
-	_, err = sshparse.ParseKey(blob)
+	_, err = sshparse.ParseWireKey(blob)
 	return err == nil
 }
 

@@ -136,7 +136,7 @@ func parseLine(text string) (Key, error) {
 	if strings.Contains(line, "rsa-sha2-") { // spares other lines the slow regular expression
 		line = rsaAlgorithm().ReplaceAllString(line, "${1}ssh-rsa$2")
 	}
-	public, comment, options, err := sshparse.ParseLine(line)
+	public, comment, options, err := sshparse.ParseAuthorizedKey(line)
 	if err != nil {
 		return Key{}, explainLine(text)
 	}
@@ -164,7 +164,7 @@ func parseBlob(blob []byte) (ssh.PublicKey, error) {
 	if err := checkType(readType(blob)); err != nil {
 		return nil, err
 	}
-	public, err := sshparse.ParseKey(blob)
+	public, err := sshparse.ParseWireKey(blob)
 	if err != nil {
 		return nil, errDamaged
 	}

@@ -95,7 +95,7 @@ func parseSSH(text string) (Recipient, error) {
 		return Recipient{}, errors.New("it is empty")
 	}
 
-	key, comment, _, err := sshparse.ParseLine(lines[0])
+	key, comment, _, err := sshparse.ParseAuthorizedKey(lines[0])
 	if err != nil {
 		return Recipient{}, errNoKey
 	}

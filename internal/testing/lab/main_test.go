@@ -74,7 +74,7 @@ func fakeDaemon(name string) int {
 	term := make(chan os.Signal, 1)
 	signal.Notify(term, syscall.SIGTERM)
 	fmt.Println("args", os.Args[1:])
-	if err := sdnotify.Ready(); err != nil {
+	if err := sdnotify.NotifyReady(); err != nil {
 		fmt.Println(err)
 		return 1
 	}

@@ -70,7 +70,7 @@ func View(t *testing.T, at paths.Layout) *rpc.LocalViewReply {
 // report to masterd.
 func Found(t *testing.T, at paths.Layout, r *rpc.BootstrapRequest) *rpc.LocalViewReply {
 	t.Helper()
-	reply, err := bootstrap.Found(at, vault.New(lock.Config{Paths: at}), r)
+	reply, err := bootstrap.Found(at, vault.New(lock.LockConfig{Paths: at}), r)
 	if err != nil {
 		t.Fatal(err)
 	}

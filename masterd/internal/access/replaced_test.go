@@ -130,7 +130,7 @@ func TestRemovedNamesakesHaveAddresses(t *testing.T) {
 
 	for _, m := range w.S.Revocations.Machines {
 		isNamed := func(e remaining.Entry) bool {
-			return strings.Contains(e.Detail, m.Addresses[0].String()+":") && strings.Contains(e.Remedy, machines.Identify(w.S, m.Node))
+			return strings.Contains(e.Detail, m.Addresses[0].String()+":") && strings.Contains(e.Remedy, machines.IdentifyMachine(w.S, m.Node))
 		}
 		if !slices.ContainsFunc(w.list(), isNamed) {
 			t.Errorf("got %+v, want an entry with the address %s and that machine's ID", w.list(), m.Addresses[0])

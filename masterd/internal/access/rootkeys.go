@@ -65,7 +65,7 @@ func (r RootKeys) AddReply(id cluster.UUID, node cluster.NodeID, reply rpc.Machi
 		case out.hasKey(fingerprint):
 		case len(out.Files) == remaining.MaxRootKeys:
 			out.Complete = false
-		case machinekey.Verify(k.Key, machinekey.FormatClaim(id, node), k.Signature):
+		case machinekey.VerifyMachineKeyClaim(k.Key, machinekey.FormatMachineKeyClaim(id, node), k.Signature):
 			out.Files[fingerprint] = quote(k.File)
 		default:
 			out.Complete = false

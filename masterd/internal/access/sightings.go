@@ -92,7 +92,7 @@ func (m *member) noteSightings() {
 	if r.RootKeys.OtherKeys {
 		m.noteSource()
 	}
-	if r.hasGap(unchecked.Connection, "") {
+	if r.hasGap(unchecked.UncheckedConnection, "") {
 		m.sighted = append(m.sighted, remaining.Sighting{Reason: remaining.Unknown, Credential: remaining.Connection})
 	}
 }

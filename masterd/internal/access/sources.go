@@ -123,7 +123,7 @@ func (a *assessment) addKeyInSource(out entries, k *state.RevokedKey, cause stri
 // keys cause on a removed machine, while that machine was a node.
 func (a *assessment) wasSourceDismissed(machine *state.RemovedMachine, k *state.RevokedKey, cause string) bool {
 	keyID := a.identifySourceKey(k, cause)
-	return slices.ContainsFunc(machines.ListOwnIDs(a.State, machine.Node), func(id cluster.NodeID) bool {
+	return slices.ContainsFunc(machines.ListOwnMachineIDs(a.State, machine.Node), func(id cluster.NodeID) bool {
 		return a.getSourceDismissals().covers(keyID, identifyPlace(id, cause))
 	})
 }

@@ -127,7 +127,7 @@ func (a *assessment) notePastLogins(all gaps) {
 
 	for _, n := range a.State.SortedNodes() {
 		for _, c := range cmp.Or(a.Nodes[n.UUID].Report, &Report{}).Logins.Unchecked {
-			if c.Kind == unchecked.Logins {
+			if c.Kind == unchecked.UncheckedLogins {
 				all.notePlace(gapLogins, gapPlace{node: n.Name, reason: c.Reason})
 			}
 		}

@@ -10,8 +10,8 @@ import (
 
 // IsApplicable reports whether the members, roles and settings in s still call for the check of verify
 // that has found e. It is false if the node of e has been removed or added again.
-func IsApplicable(e lastverify.Open, s *state.State) bool {
-	if e.Node == (lastverify.Member{}) {
+func IsApplicable(e lastverify.OpenFinding, s *state.State) bool {
+	if e.Node == (lastverify.VerifyMember{}) {
 		return true
 	}
 	n := s.FindMember(e.Node)
@@ -21,7 +21,7 @@ func IsApplicable(e lastverify.Open, s *state.State) bool {
 
 	peer := s.FindMember(e.Peer)
 	isPeerAbsentOr := func(holds func(*state.Node) bool) bool {
-		return e.Peer == (lastverify.Member{}) || (peer != nil && holds(peer))
+		return e.Peer == (lastverify.VerifyMember{}) || (peer != nil && holds(peer))
 	}
 
 	usesSSH, reach := s.Params.SSHSetup, s.Params.SSHReach

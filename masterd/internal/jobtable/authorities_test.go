@@ -21,9 +21,9 @@ import (
 )
 
 const (
-	newAuthorities     = `{"OP_ID":"OP_CLUSTER_RENEW_CRYPTO","new_service_authorities":true}`
-	stepAuthorities    = `{"OP_ID":"OP_CLUSTER_RENEW_CRYPTO","new_service_authorities":true,"step":true}`
-	replaceAuthorities = `{"OP_ID":"OP_CLUSTER_RENEW_CRYPTO","new_service_authorities":true,"now":true}`
+	newAuthorities        = `{"OP_ID":"OP_CLUSTER_RENEW_CRYPTO","new_service_authorities":true}`
+	stepAuthorities       = `{"OP_ID":"OP_CLUSTER_RENEW_CRYPTO","new_service_authorities":true,"step":true}`
+	runReplaceAuthorities = `{"OP_ID":"OP_CLUSTER_RENEW_CRYPTO","new_service_authorities":true,"now":true}`
 )
 
 // rootsOf returns the certificates of all authorities that nodes trust.
@@ -162,11 +162,11 @@ func TestG5LostCandidateLosesAuthorities(t *testing.T) {
 func TestG7AuthoritiesMasterDiesAtAnyPoint(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	suite.AvoidRaceDetector(t)
-	for op, roots := range map[string]int{newAuthorities: 1, replaceAuthorities: 1, stepAuthorities: 2} {
+	for op, roots := range map[string]int{newAuthorities: 1, runReplaceAuthorities: 1, stepAuthorities: 2} {
 		prepare := func() *world {
 			w := newWorld(t, 3, 3)
 			w.grant()
-			w.serving = op != replaceAuthorities
+			w.serving = op != runReplaceAuthorities
 			w.do(state.KindAuthorities, state.AuthoritiesChange{Step: state.AuthoritiesPrepare, New: []state.NewRoot{newRootFor(t, "other", w.Now())}})
 			return w
 		}
@@ -248,7 +248,7 @@ func TestG5OlderStateWaitsForRoot(t *testing.T) {
 		if j := w.finish(w.submit(modify(4, `"offline":true`))); len(j.Unreachable) != 3 || !strings.Contains(logOf(j), "no revocation reaches") {
 			t.Errorf("a revocation: unreachable %v, log %q", j.Unreachable, logOf(j))
 		}
-		j := w.finish(w.submit(replaceAuthorities))
+		j := w.finish(w.submit(runReplaceAuthorities))
 		if err := w.newRoots(before); err != nil || !w.State().Grants.Held.IsZero() || !strings.Contains(logOf(j), "grant all on node1.lab.test") {
 			t.Errorf("%v, held %s, log %q", err, w.State().Grants.Held, logOf(j))
 		}

@@ -110,7 +110,7 @@ func TestSyncDemotionPassesSlowJobs(t *testing.T) {
 
 func TestSyncDemotionPassesRenewal(t *testing.T) {
 	runBesideGaneti(t, func(t *testing.T, w *queueWorld) {
-		await, renewal := w.stopAt(2), w.ask(rootActor, renewCA)
+		await, renewal := w.stopAt(2), w.ask(rootActor, runRenewCA)
 		w.start()
 		await()
 		w.storeRoles([]int{1, 2}, 3, 4, 5)

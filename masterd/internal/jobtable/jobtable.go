@@ -15,8 +15,8 @@ import (
 
 // Table holds all operations and steps that the job engine can run.
 var Table = &engine.Table{
-	Operations: slices.Concat(nodeops.Operations, clusterops.Operations, accessops.Operations, rotateops.Operations, grantops.Operations),
-	Steps:      slices.Concat(nodeops.Steps, accessops.Steps, rotateops.Steps),
+	Operations: slices.Concat(nodeops.NodeOperations, clusterops.ClusterOperations, accessops.PeopleOperations, rotateops.RenewalOperations, grantops.GrantOperations),
+	Steps:      slices.Concat(nodeops.NodeSteps, accessops.PeopleSteps, rotateops.RenewalSteps),
 
 	CheckOptions: rotateops.CheckNoRotate,
 	WarnOfCommand: func(r *engine.Run, command func() (kind string, body any)) {

@@ -267,7 +267,7 @@ func TestG9StolenDiskGetsNoKeys(t *testing.T) {
 			thief.lock.waits = true
 			known := w.node(2)
 			thief.ssh.held, thief.ssh.ever = nil, nil
-			for _, op := range []string{renewCA, renewCerts, renewDue, renew(`"new_signing_keys":true`), `{"OP_ID":"OP_CLUSTER_SSH_KEYS"}`, renew(`"new_ssh_keys":true`)} {
+			for _, op := range []string{runRenewCA, renewCerts, runRenewDue, renew(`"new_signing_keys":true`), `{"OP_ID":"OP_CLUSTER_SSH_KEYS"}`, renew(`"new_ssh_keys":true`)} {
 				w.finish(w.submit(op))
 			}
 			n := w.node(2)

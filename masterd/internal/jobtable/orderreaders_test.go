@@ -80,7 +80,7 @@ func addDana(fields string) func(*queueWorld) {
 	}
 }
 
-func setParams(fields string) func(*queueWorld) { return func(w *queueWorld) { w.setUp(fields) } }
+func runSetParams(fields string) func(*queueWorld) { return func(w *queueWorld) { w.setUp(fields) } }
 
 // readerCase is a revocation at one point of a renewal, and what the renewal must say.
 type readerCase struct {
@@ -95,14 +95,14 @@ type readerCase struct {
 var readerCases = map[string]readerCase{
 	"person, nothing made":    {nil, renewAllOp, atOnce, removeCarol, "", ""},
 	"person, next authority":  {nil, renewAllOp, hasNextCA, removeCarol, "", ""},
-	"person, new authority":   {nil, renewCA, hasSwitchedCA, removeCarol, "person carol", "--new-cluster-certificate"},
+	"person, new authority":   {nil, runRenewCA, hasSwitchedCA, removeCarol, "person carol", "--new-cluster-certificate"},
 	"person, last part":       {nil, renewAllOp, hasNewSSHKey, removeCarol, "person carol", allOptions},
 	"person, one node":        {nil, renew(`"new_node_certificates":true,"node_name":"node4"`), hasNewMap, removeCarol, "person carol", certOptions + " --node node4"},
 	"person, no gossip key":   {nil, renewOnlyGossip, atOnce, removeCarol, "", ""},
 	"person, gossip key":      {nil, renewOnlyGossip, hasNewGossipKey, removeCarol, "person carol", "--new-gossip-key"},
-	"person, shared key":      {setParams(toShared), renewOnlySSH, hasNewSSHKey, removeCarol, "", ""},
-	"person, no roots":        {grantUnserved, replaceAuthorities, atOnce, removeCarol, "", ""},
-	"person, roots":           {grantUnserved, replaceAuthorities, hasNewRoots, removeCarol, "person carol", "--new-service-authorities --now"},
+	"person, shared key":      {runSetParams(toShared), renewOnlySSH, hasNewSSHKey, removeCarol, "", ""},
+	"person, no roots":        {grantUnserved, runReplaceAuthorities, atOnce, removeCarol, "", ""},
+	"person, roots":           {grantUnserved, runReplaceAuthorities, hasNewRoots, removeCarol, "person carol", "--new-service-authorities --now"},
 	"person, only for RAPI":   {nil, renewCerts, hasNewMap, admin("bob", `"certificate":{"permission":"read"}`), "", ""},
 	"key removed":             {addDana(danaRecipient + ","), renewOnlySSH, hasNewMap, admin("dana", `"remove_ssh":["all"]`), "person dana", "--new-ssh-keys"},
 	"places limited":          {nil, renewCerts, hasNewMap, admin("carol", `"from":["192.0.2.0/24"]`), "person carol", certOptions},
@@ -115,8 +115,8 @@ var readerCases = map[string]readerCase{
 	"scoped, SSH keys":        {addDana(`"on":["tag:db"],`), renewOnlySSH, hasNewMap, removeDana, "", ""},
 	"scoped to no node":       {addDana(`"on":["tag:other"],`), renewCerts, hasNewMap, removeDana, "", ""},
 	"candidate, SSH keys":     {nil, renewOnlySSH, hasNewMap, modify(3, demote3), "node3.lab.test", "--new-ssh-keys"},
-	"candidate, shared key":   {setParams(toShared), renewCerts, hasNewMap, modify(3, demote3), "node3.lab.test", certOptions},
-	"candidate without reach": {setParams(`"ssh_reach":"none"`), renewCerts, hasNewMap, modify(3, demote3), "", ""},
+	"candidate, shared key":   {runSetParams(toShared), renewCerts, hasNewMap, modify(3, demote3), "node3.lab.test", certOptions},
+	"candidate without reach": {runSetParams(`"ssh_reach":"none"`), renewCerts, hasNewMap, modify(3, demote3), "", ""},
 	"candidate, gossip key":   {nil, renewOnlyGossip, hasNewGossipKey, modify(3, demote3), "", ""},
 	"offline, no gossip key":  {nil, renewOnlyGossip, atOnce, modify(5, `"offline":true`), "", ""},
 	"offline, gossip key":     {nil, renewOnlyGossip, hasNewGossipKey, modify(5, `"offline":true`), "node5.lab.test", "--new-gossip-key"},

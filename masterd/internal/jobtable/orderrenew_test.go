@@ -161,7 +161,7 @@ func (w *queueWorld) checkNothingKnown(known *state.State, renewal *state.Job) e
 func TestG5NextAuthorityWaitsForRaft(t *testing.T) {
 	inQueueWorld(t, func(t *testing.T, w *queueWorld) {
 		w.raft = []cluster.NodeID{statetest.ID(3)}
-		await, renewal := w.stopAt(2), w.ask(rootActor, renewCA)
+		await, renewal := w.stopAt(2), w.ask(rootActor, runRenewCA)
 		w.start()
 		await()
 		w.expect(w.ask(rootActor, modify(3, demote3)), state.JobSuccess)
@@ -183,7 +183,7 @@ func TestG5ReplacementOutlastsRotation(t *testing.T) {
 		w.grant()
 		w.serving = false // --now cuts services off
 		before, await := rootsOf(w.State()), w.stopAt(2)
-		renewal := w.ask(rootActor, replaceAuthorities)
+		renewal := w.ask(rootActor, runReplaceAuthorities)
 		w.start()
 		await()
 		w.stop()

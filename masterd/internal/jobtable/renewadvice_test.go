@@ -12,7 +12,7 @@ import (
 
 // TestAuthorityChangeNamesPeople: each holder of a certificate finds commands that they can run.
 func TestAuthorityChangeNamesPeople(t *testing.T) {
-	for name, op := range map[string]string{"renew-crypto": renewCA, "autolock": autolock} {
+	for name, op := range map[string]string{"renew-crypto": runRenewCA, "autolock": autolock} {
 		t.Run(name, func(t *testing.T) { checkCAAdvice(t, op) })
 	}
 }
@@ -57,7 +57,7 @@ func TestClientsAreWarnedWhenOwnCertificateGoes(t *testing.T) {
 	}{
 		"both, own certificate":    {renewBoth, true, 1},
 		"the API, own certificate": {renewAPI, true, 1},
-		"the CA, own certificate":  {renewCA, true, 0},
+		"the CA, own certificate":  {runRenewCA, true, 0},
 		"both":                     {renewBoth, false, 1},
 		"the API":                  {renewAPI, false, 0},
 	} {

@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	renewCerts = `{"OP_ID":"OP_CLUSTER_RENEW_CRYPTO","new_node_certificates":true}`
-	renewCA    = `{"OP_ID":"OP_CLUSTER_RENEW_CRYPTO","new_cluster_certificate":true}`
-	renewDue   = `{"OP_ID":"OP_CLUSTER_RENEW_DUE"}`
+	renewCerts  = `{"OP_ID":"OP_CLUSTER_RENEW_CRYPTO","new_node_certificates":true}`
+	runRenewCA  = `{"OP_ID":"OP_CLUSTER_RENEW_CRYPTO","new_cluster_certificate":true}`
+	runRenewDue = `{"OP_ID":"OP_CLUSTER_RENEW_DUE"}`
 )
 
 func TestCertificatesOfAllNodes(t *testing.T) {
@@ -81,7 +81,7 @@ func TestG7OldKeyGoesAllTheSame(t *testing.T) {
 func TestAuthorityChanged(t *testing.T) {
 	w := newWorld(t, 5, 3)
 	old := string(w.State().CA.Cert)
-	wantSuccess(t, w.finish(w.submit(renewCA)), `[]`)
+	wantSuccess(t, w.finish(w.submit(runRenewCA)), `[]`)
 	if s := w.State(); string(s.CA.Cert) == old || len(s.CA.Old) > 0 || s.CA.Next != nil || len(s.CA.Roots()) != 1 {
 		t.Errorf("authorities: %d are trusted", len(s.CA.Roots()))
 	}
@@ -100,7 +100,7 @@ func TestRenewedTwice(t *testing.T) {
 		return append(all, cluster.DigestOf(w.State().CA.Cert))
 	}
 	at := w.lab.Now
-	for i, op := range []string{renewCA, renewCA, renewCA, renewCerts, renewCA} {
+	for i, op := range []string{runRenewCA, runRenewCA, runRenewCA, renewCerts, runRenewCA} {
 		w.lab.Now = at // each change takes a second there
 		old := pins()
 		wantSuccess(t, w.finish(w.submit(op)), `[]`)
@@ -108,7 +108,7 @@ func TestRenewedTwice(t *testing.T) {
 			t.Error(err)
 		}
 		kept := slices.DeleteFunc(pins(), func(d cluster.Digest) bool { return !slices.Contains(old, d) })
-		if op == renewCA && len(kept) > 0 || len(kept) > 1 {
+		if op == runRenewCA && len(kept) > 0 || len(kept) > 1 {
 			t.Errorf("renewal %d keeps %d of %d", i, len(kept), len(old))
 		}
 	}
@@ -118,7 +118,7 @@ func TestRenewedTwice(t *testing.T) {
 // pins stay, and it is finished when it is back; the former authority is trusted
 // until then, or until the limit has passed.
 func TestNodeAwayDuringRenewal(t *testing.T) {
-	for _, op := range []string{renewCerts, renewCA} {
+	for _, op := range []string{renewCerts, runRenewCA} {
 		for phase := range 4 {
 			w := newWorld(t, 5, 3)
 			gone := w.at(3)
@@ -139,16 +139,16 @@ func TestNodeAwayDuringRenewal(t *testing.T) {
 			if n.RenewBefore.IsZero() || !slices.Contains(n.Server, gone.certs(n).used[state.CertServer]) {
 				t.Errorf("phase %d: not marked, or its key is not listed any more", phase)
 			}
-			if want := op == renewCA; (len(w.State().CA.Old) > 0) != want {
+			if want := op == runRenewCA; (len(w.State().CA.Old) > 0) != want {
 				t.Errorf("phase %d: the former authority is trusted: %v", phase, !want)
 			}
 			w.onCall = nil
-			wantSuccess(t, w.finish(w.submit(renewDue)), `[]`)
+			wantSuccess(t, w.finish(w.submit(runRenewDue)), `[]`)
 			if w.node(3).RenewBefore.IsZero() {
 				t.Errorf("phase %d: the mark is gone and the node is not back", phase)
 			}
 			gone.up = true
-			wantSuccess(t, w.finish(w.submit(renewDue)), `[]`)
+			wantSuccess(t, w.finish(w.submit(runRenewDue)), `[]`)
 			if err := w.renewed(); err != nil || len(w.State().CA.Old) > 0 {
 				t.Errorf("phase %d, back: %v, %d former authorities", phase, err, len(w.State().CA.Old))
 			}
@@ -159,14 +159,14 @@ func TestNodeAwayDuringRenewal(t *testing.T) {
 func TestRenewLimit(t *testing.T) {
 	w := newWorld(t, 4, 3)
 	w.at(4).up = false
-	wantSuccess(t, w.finish(w.submit(renewCA)), `[]`)
+	wantSuccess(t, w.finish(w.submit(runRenewCA)), `[]`)
 	w.lab.Now = w.lab.Now.Add(rotateops.RenewLimit - time.Hour)
-	wantSuccess(t, w.finish(w.submit(renewDue)), `[]`)
+	wantSuccess(t, w.finish(w.submit(runRenewDue)), `[]`)
 	if len(w.State().CA.Old) != 1 {
 		t.Error("the former authority is not trusted any more within the limit")
 	}
 	w.lab.Now = w.lab.Now.Add(2 * time.Hour)
-	wantSuccess(t, w.finish(w.submit(renewDue)), `[]`)
+	wantSuccess(t, w.finish(w.submit(runRenewDue)), `[]`)
 	if len(w.State().CA.Old) != 0 {
 		t.Error("the former authority is trusted after the limit")
 	}
@@ -176,7 +176,7 @@ func TestRenewLimit(t *testing.T) {
 func TestG7RenewalMasterDies(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	suite.AvoidRaceDetector(t)
-	for _, op := range []string{renewCerts, renewCA} {
+	for _, op := range []string{renewCerts, runRenewCA} {
 		for _, after := range []bool{false, true} {
 			for at := 0; ; at++ {
 				w := newWorld(t, 4, 3)
@@ -192,7 +192,7 @@ func TestG7RenewalMasterDies(t *testing.T) {
 				if err := w.renewed(); err != nil {
 					t.Errorf("killed at call %d (%v): %v", at, after, err)
 				}
-				if s := w.State(); (string(s.CA.Cert) != old) != (op == renewCA) || len(s.CA.Roots()) != 1 {
+				if s := w.State(); (string(s.CA.Cert) != old) != (op == runRenewCA) || len(s.CA.Roots()) != 1 {
 					t.Errorf("killed at call %d (%v): %d authorities", at, after, len(s.CA.Roots()))
 				}
 			}
@@ -203,7 +203,7 @@ func TestG7RenewalMasterDies(t *testing.T) {
 // TestRenewalCanceled: before anything new is listed all stays as it was, and
 // afterwards the renewal goes on to its end.
 func TestRenewalCanceled(t *testing.T) {
-	for _, op := range []string{renewCerts, renewCA} {
+	for _, op := range []string{renewCerts, runRenewCA} {
 		undone, done := 0, 0
 		for at := 0; ; at++ {
 			w := newWorld(t, 4, 3)
@@ -289,12 +289,12 @@ func TestNodeJoinsDuringRenewal(t *testing.T) {
 				w.mu.Unlock()
 			}
 		}
-		incomplete := selectResults(t, w.finish(w.submit(renewCA)), "incomplete")
+		incomplete := selectResults(t, w.finish(w.submit(runRenewCA)), "incomplete")
 		if marked := !w.node(1).RenewBefore.IsZero(); marked != slices.Contains(incomplete, "node1.lab.test") {
 			t.Errorf("joined at call %d: node1 marked: %t, incomplete: %v", at, marked, incomplete)
 		}
 		w.onCall = nil
-		wantSuccess(t, w.finish(w.submit(renewDue)), `[]`)
+		wantSuccess(t, w.finish(w.submit(runRenewDue)), `[]`)
 		if err := w.renewed(); err != nil || len(w.State().CA.Old) > 0 {
 			t.Errorf("joined at call %d: %v", at, err)
 		}
@@ -311,12 +311,12 @@ func TestCandidateCertificateDue(t *testing.T) {
 		w.lab.Now = w.lab.Now.Add(pki.LifetimeNode / 4)
 		if rotateops.CADue(w.State(), w.lab.Now) {
 			authorities++
-			wantSuccess(t, w.finish(w.submit(renewCA)), `[]`)
+			wantSuccess(t, w.finish(w.submit(runRenewCA)), `[]`)
 		}
 		if !rotateops.CertsDue(w.State(), w.lab.Now, anyNode, true) {
 			continue
 		}
-		wantSuccess(t, w.finish(w.submit(renewDue)), `[]`)
+		wantSuccess(t, w.finish(w.submit(runRenewDue)), `[]`)
 		if err := w.renewed(); err != nil {
 			t.Fatal(err)
 		}

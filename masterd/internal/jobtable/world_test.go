@@ -256,7 +256,7 @@ func (w *world) Dismiss(ctx context.Context, gone *state.Node) error {
 		if !gone.Flags.MasterCandidate {
 			return nil
 		}
-		return nodekeys.Remains(gone.Name, rpc.KeyDestroyReply{Problems: m.problems}, nil)
+		return nodekeys.KeyRemains(gone.Name, rpc.KeyDestroyReply{Problems: m.problems}, nil)
 	})
 }
 

@@ -23,7 +23,7 @@ func compareKeys(before, after *state.State, now time.Time) (list []Loss) {
 	for i := range before.Admins {
 		was := &before.Admins[i]
 		for _, k := range was.SSH {
-			l := Loss{Kind: Key, Person: was.Name}
+			l := Loss{Kind: LossKey, Person: was.Name}
 			if is := owners[string(k.Blob)]; is != nil {
 				l.Kind = c.compareKey(k, was, is)
 				l.NextOwner = is.Name
@@ -46,9 +46,9 @@ type comparison struct {
 
 // compareKey returns the ways in which SSH key k loses access. The parameters was and is describe
 // the key's owner before and after the change.
-func (c comparison) compareKey(k cluster.SSHKey, was, is *state.Admin) (kind Kind) {
+func (c comparison) compareKey(k cluster.SSHKey, was, is *state.Admin) (kind LossKind) {
 	if was.Name != is.Name {
-		kind = Owner
+		kind = LossOwner
 	}
 
 	places := listSourceNetworks(c.before, was)
@@ -57,16 +57,16 @@ func (c comparison) compareKey(k cluster.SSHKey, was, is *state.Admin) (kind Kin
 	}
 
 	if c.losesNodes(was, is) {
-		kind |= Nodes
+		kind |= LossNodes
 	}
 	if !coversNetworks(listSourceNetworks(c.after, is), places) {
-		kind |= Places
+		kind |= LossPlaces
 	}
 	if expiresEarlier(was.Until, is.Until) {
-		kind |= Time
+		kind |= LossTime
 	}
 	if had, has := was.Options.Find(k), is.Options.Find(k); (has.VerifyRequired && !had.VerifyRequired) || (had.NoTouchRequired && !has.NoTouchRequired) {
-		kind |= Options
+		kind |= LossOptions
 	}
 	return kind
 }

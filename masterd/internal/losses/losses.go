@@ -11,35 +11,35 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Kind is a bit set of the ways in which a credential loses access.
-type Kind uint
+// LossKind is a bit set of the ways in which a credential loses access.
+type LossKind uint
 
 // The ways in which a credential can lose access. All but the last three apply to SSH keys.
 const (
-	Key         Kind = 1 << iota // nobody has the key afterwards
-	Owner                        // the key passes to another person
-	Nodes                        // the key gives access to fewer nodes
-	Places                       // the key works from fewer source addresses
-	Time                         // the key expires earlier
-	Options                      // the key newly requires a touch or a PIN
-	Recipient                    // the person's recipient key is removed or replaced, or expires earlier
-	Certificate                  // the remote API certificate is removed or replaced, or expires earlier
-	Permission                   // the remote API certificate gets a lower permission
+	LossKey         LossKind = 1 << iota // nobody has the key afterwards
+	LossOwner                            // the key passes to another person
+	LossNodes                            // the key gives access to fewer nodes
+	LossPlaces                           // the key works from fewer source addresses
+	LossTime                             // the key expires earlier
+	LossOptions                          // the key newly requires a touch or a PIN
+	LossRecipient                        // the person's recipient key is removed or replaced, or expires earlier
+	LossCertificate                      // the remote API certificate is removed or replaced, or expires earlier
+	LossPermission                       // the remote API certificate gets a lower permission
 
-	// Limits combines the kinds that restrict the use of a key without removing it from any node.
-	Limits = Places | Time | Options
+	// LossLimits combines the kinds that restrict the use of a key without removing it from any node.
+	LossLimits = LossPlaces | LossTime | LossOptions
 )
 
 // Loss describes the access that one credential loses.
 type Loss struct {
-	Kind        Kind
+	Kind        LossKind
 	Fingerprint string // set only if the credential is an SSH key
 	Person      string // owner of the credential before the change
 	NextOwner   string // owner of the SSH key after the change; empty if it is removed
 }
 
-// Change describes the access that people lose between two states.
-type Change struct {
+// AccessChange describes the access that people lose between two states.
+type AccessChange struct {
 	Losses []Loss
 	// LastLogin means that a person could log in to the master before, and none can afterwards.
 	LastLogin bool
@@ -51,17 +51,17 @@ type Change struct {
 	RevokesRecipient bool
 }
 
-// Compare returns the access that people lose between two states, evaluated at the given time.
+// CompareAccess returns the access that people lose between two states, evaluated at the given time.
 //
 // If a node leaves the cluster, the access to that node is ignored. But if a person was allowed to log
 // in from that node, the removal of that source address is reported as a loss.
-func Compare(before, after *state.State, now time.Time) Change {
+func CompareAccess(before, after *state.State, now time.Time) AccessChange {
 	_, had := before.SplitRecipients(before.ListRegisteredRecipients())
 	_, has := after.SplitRecipients(after.ListRegisteredRecipients())
 	revoked, _ := after.SplitRecipients(had)
 	endsBackups := len(revoked) > 0 && !CanBackUp(after, now)
 
-	return Change{
+	return AccessChange{
 		Losses:           slices.Concat(compareKeys(before, after, now), compareOthers(before, after)),
 		LastLogin:        CanAnybodyLogIn(before, now) && !CanAnybodyLogIn(after, now),
 		LastRecipient:    endsBackups || (len(had) > 0 && len(has) == 0) || (!canUnlock(after, has, now) && canUnlock(before, had, now)),
@@ -70,11 +70,11 @@ func Compare(before, after *state.State, now time.Time) Change {
 }
 
 // Revokes reports whether anybody loses any access.
-func (c Change) Revokes() bool { return len(c.Losses) > 0 }
+func (c AccessChange) Revokes() bool { return len(c.Losses) > 0 }
 
 // SumTaken returns the combined losses of all credentials that the named person owned before the
 // change.
-func (c Change) SumTaken(person string) (sum Kind) {
+func (c AccessChange) SumTaken(person string) (sum LossKind) {
 	for _, l := range c.Losses {
 		if l.Person == person {
 			sum |= l.Kind
@@ -85,10 +85,10 @@ func (c Change) SumTaken(person string) (sum Kind) {
 
 // SumKept returns the combined losses of the SSH keys that the named person owns after the change,
 // regardless of who owned the keys before. The Owner bit is never set in the result.
-func (c Change) SumKept(person string) (sum Kind) {
+func (c AccessChange) SumKept(person string) (sum LossKind) {
 	for _, l := range c.Losses {
 		if l.NextOwner == person {
-			sum |= l.Kind &^ Owner
+			sum |= l.Kind &^ LossOwner
 		}
 	}
 	return sum
@@ -98,7 +98,7 @@ func (c Change) SumKept(person string) (sum Kind) {
 // the last usable key. Such a change is allowed only if it is forced. Recipient keys are listed only if
 // hasAutolock is true, because a cluster without autolock works without them. They are not listed if
 // the change revokes one as a login, because nothing may refuse that revocation.
-func (c Change) ListGuardedKeys(hasAutolock bool) (kinds []string) {
+func (c AccessChange) ListGuardedKeys(hasAutolock bool) (kinds []string) {
 	if c.LastLogin {
 		kinds = append(kinds, "SSH key")
 	}
@@ -147,15 +147,15 @@ func compareOthers(before, after *state.State) (list []Loss) {
 		was, is := before.Admin(name), after.Admin(name)
 		isShortened := was != nil && is != nil && expiresEarlier(was.Until, is.Until)
 		if was != nil && was.Recipient != "" && (is == nil || is.Recipient != was.Recipient || isShortened) {
-			list = append(list, Loss{Kind: Recipient, Person: name})
+			list = append(list, Loss{Kind: LossRecipient, Person: name})
 		}
 
 		switch had, has := before.RAPI.AdminNamed(name), after.RAPI.AdminNamed(name); {
 		case had == nil:
 		case has == nil || has.Digest != had.Digest || isShortened || (was == nil && is != nil && !is.Until.IsZero()):
-			list = append(list, Loss{Kind: Certificate, Person: name})
+			list = append(list, Loss{Kind: LossCertificate, Person: name})
 		case !has.Permission.Allows(had.Permission):
-			list = append(list, Loss{Kind: Permission, Person: name})
+			list = append(list, Loss{Kind: LossPermission, Person: name})
 		}
 	}
 	return list

@@ -20,7 +20,7 @@ import (
 
 //testsum:norace the package starts no goroutines
 
-const ageKey = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"
+const recipientKey = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"
 
 var names = []string{"alice", "bob", "carol"}
 
@@ -136,11 +136,11 @@ func TestCompareAgreesWithTheMaps(t *testing.T) {
 		l.Do(state.KindAdmins, drawPeople(t, l.S))
 		before := l.S
 		preview := drawChange(t, l)
-		c := losses.Compare(before, l.S, moments[0])
-		if planned := losses.Compare(before, preview, moments[0]); fmt.Sprint(planned) != fmt.Sprint(c) {
+		c := losses.CompareAccess(before, l.S, moments[0])
+		if planned := losses.CompareAccess(before, preview, moments[0]); fmt.Sprint(planned) != fmt.Sprint(c) {
 			t.Errorf("the preview loses %+v, the change %+v", planned, c)
 		}
-		if same := losses.Compare(l.S, l.S, moments[0]); same.Revokes() || len(same.ListGuardedKeys(true)) > 0 {
+		if same := losses.CompareAccess(l.S, l.S, moments[0]); same.Revokes() || len(same.ListGuardedKeys(true)) > 0 {
 			t.Errorf("no change loses %+v", same)
 		}
 		was, is := listLogins(before), listLogins(l.S)
@@ -157,10 +157,10 @@ func TestCompareAgreesWithTheMaps(t *testing.T) {
 		}
 		for _, loss := range c.Losses {
 			hadNodes := slices.ContainsFunc(before.ListOpenNodes(before.Admin(loss.Person), moments[0]), func(id cluster.NodeID) bool { return l.S.Node(id) != nil })
-			if loss.Kind&^(losses.Key|losses.Owner) != 0 && hadNodes && !refused[loss.Fingerprint] {
+			if loss.Kind&^(losses.LossKey|losses.LossOwner) != 0 && hadNodes && !refused[loss.Fingerprint] {
 				t.Errorf("%+v, but no login is refused", loss)
 			}
-			if loss.Kind != losses.Owner {
+			if loss.Kind != losses.LossOwner {
 				delete(refused, loss.Fingerprint)
 			}
 		}
@@ -181,27 +181,27 @@ func TestCompareOtherAccess(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		change func(*state.Admin, *state.RAPIAdmin)
-		want   losses.Kind
+		want   losses.LossKind
 		isLast bool
 	}{
-		"a PIN":             {setOptions(cluster.KeyOptions{NoTouchRequired: true, VerifyRequired: true}), losses.Options, false},
-		"a touch":           {setOptions(cluster.KeyOptions{}), losses.Options, false},
+		"a PIN":             {setOptions(cluster.KeyOptions{NoTouchRequired: true, VerifyRequired: true}), losses.LossOptions, false},
+		"a touch":           {setOptions(cluster.KeyOptions{}), losses.LossOptions, false},
 		"the same options":  {setOptions(cluster.KeyOptions{NoTouchRequired: true}), 0, false},
-		"no recipient key":  {func(a *state.Admin, _ *state.RAPIAdmin) { a.Recipient = "" }, losses.Recipient, true},
-		"a useless one":     {func(a *state.Admin, _ *state.RAPIAdmin) { a.Recipient = keytest.UselessAge }, losses.Recipient, true},
-		"an expiry":         {func(a *state.Admin, _ *state.RAPIAdmin) { a.Until = moments[1] }, losses.Time | losses.Recipient | losses.Certificate, false},
-		"a new certificate": {func(_ *state.Admin, c *state.RAPIAdmin) { c.Digest = cluster.DigestOf(nil) }, losses.Certificate, false},
-		"less permission":   {func(_ *state.Admin, c *state.RAPIAdmin) { c.Permission = cluster.PermissionRead }, losses.Permission, false},
+		"no recipient key":  {func(a *state.Admin, _ *state.RAPIAdmin) { a.Recipient = "" }, losses.LossRecipient, true},
+		"a useless one":     {func(a *state.Admin, _ *state.RAPIAdmin) { a.Recipient = keytest.UselessAge }, losses.LossRecipient, true},
+		"an expiry":         {func(a *state.Admin, _ *state.RAPIAdmin) { a.Until = moments[1] }, losses.LossTime | losses.LossRecipient | losses.LossCertificate, false},
+		"a new certificate": {func(_ *state.Admin, c *state.RAPIAdmin) { c.Digest = cluster.DigestOf(nil) }, losses.LossCertificate, false},
+		"less permission":   {func(_ *state.Admin, c *state.RAPIAdmin) { c.Permission = cluster.PermissionRead }, losses.LossPermission, false},
 		"more permission":   {func(_ *state.Admin, c *state.RAPIAdmin) { c.Permission = cluster.PermissionAdmin }, 0, false},
 	} {
 		before := *newLab(t).S
-		a, cert := state.Admin{Name: "alice", SSH: []cluster.SSHKey{makeKey(1)}, Recipient: ageKey}, state.RAPIAdmin{Name: "alice", Permission: cluster.PermissionWrite}
+		a, cert := state.Admin{Name: "alice", SSH: []cluster.SSHKey{makeKey(1)}, Recipient: recipientKey}, state.RAPIAdmin{Name: "alice", Permission: cluster.PermissionWrite}
 		setOptions(cluster.KeyOptions{NoTouchRequired: true})(&a, nil)
 		before.Admins, before.RAPI.Admins = []state.Admin{a}, []state.RAPIAdmin{cert}
 		after := before
 		c.change(&a, &cert)
 		after.Admins, after.RAPI.Admins = []state.Admin{a}, []state.RAPIAdmin{cert}
-		if got := losses.Compare(&before, &after, moments[0]); got.SumTaken("alice") != c.want || got.LastRecipient != c.isLast || got.LastLogin {
+		if got := losses.CompareAccess(&before, &after, moments[0]); got.SumTaken("alice") != c.want || got.LastRecipient != c.isLast || got.LastLogin {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}

@@ -42,22 +42,22 @@ func (i Installation) HasID(id cluster.NodeID) bool {
 	return id == i.Node || id == i.OwnID()
 }
 
-// Identify returns the ID by which the administrator dismisses the removed machine whose records s keeps
+// IdentifyMachine returns the ID by which the administrator dismisses the removed machine whose records s keeps
 // under id.
 //
 // That is normally the ID that the state stores for the dismissal. But if the machine's node had other
 // hardware earlier, the stored ID is ambiguous: "noded leave" of releases up to 0.9.0 prints it on every
 // machine of the node. The result then includes the incarnation.
-func Identify(s *state.State, id cluster.NodeID) string {
-	if t, ok := s.WasRemoved(id); ok && t.Incarnation > 1 && len(ListReplaced(s, id, t.Incarnation)) > 0 {
+func IdentifyMachine(s *state.State, id cluster.NodeID) string {
+	if t, ok := s.WasRemoved(id); ok && t.Incarnation > 1 && len(ListReplacedMachines(s, id, t.Incarnation)) > 0 {
 		return remaining.IdentifyInstallation(id, t.Incarnation)
 	}
 	return remaining.IdentifyMachine(id)
 }
 
-// ListReplaced returns the tombstones of the machines that node had before the given incarnation, and
+// ListReplacedMachines returns the tombstones of the machines that node had before the given incarnation, and
 // that other hardware has replaced. The oldest comes first.
-func ListReplaced(s *state.State, node cluster.NodeID, incarnation uint64) (list []state.Tombstone) {
+func ListReplacedMachines(s *state.State, node cluster.NodeID, incarnation uint64) (list []state.Tombstone) {
 	for _, t := range s.Removed {
 		if t.Incarnation < incarnation && t.UUID == remaining.DeriveMachineID(node, t.Incarnation) {
 			list = append(list, t)
@@ -66,10 +66,10 @@ func ListReplaced(s *state.State, node cluster.NodeID, incarnation uint64) (list
 	return list
 }
 
-// ListOwnIDs returns the IDs of which one is the result of [Installation.OwnID] for the removed machine
+// ListOwnMachineIDs returns the IDs of which one is the result of [Installation.OwnID] for the removed machine
 // whose records s keeps under id. The state does not say which: a replaced machine is kept under its own
 // ID, and the last machine of a removed node under the node's UUID.
-func ListOwnIDs(s *state.State, id cluster.NodeID) []cluster.NodeID {
+func ListOwnMachineIDs(s *state.State, id cluster.NodeID) []cluster.NodeID {
 	if t, ok := s.WasRemoved(id); ok {
 		return []cluster.NodeID{id, Installation{id, t.Incarnation}.OwnID()}
 	}

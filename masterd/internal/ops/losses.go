@@ -49,7 +49,7 @@ func previewAddresses(s *state.State, r NodeModifyRequest, _ time.Time) *state.S
 
 // DescribeLastKeys returns the warnings and result flags for a job whose change c removes the last SSH
 // login to the master or the last recipient key. Both are empty for other changes.
-func DescribeLastKeys(c losses.Change) (warnings []roles.Message, results []roles.Flag) {
+func DescribeLastKeys(c losses.AccessChange) (warnings []roles.Message, results []roles.Flag) {
 	add := func(result string, code finding.Code, text string, remedy finding.Remedy) {
 		f := finding.Finding{Code: code, Text: text, Advisory: true, Remedies: []finding.Remedy{remedy}}
 		warnings = append(warnings, roles.Message{Warning: true, Text: text, Finding: &f})

@@ -21,21 +21,21 @@ import (
 
 // Limits on how much of a single node's report is included in the session list.
 const (
-	maxConnections = 2048
-	maxPossible    = 32
-	maxProblems    = 8
-	maxProblemText = 300
+	maxListedConnections = 2048
+	maxPossible          = 32
+	maxListedProblems    = 8
+	maxProblemText       = 300
 )
 
-// Answer is the result of querying a node for its SSH connections.
-type Answer struct {
+// ConnectionsAnswer is the result of querying a node for its SSH connections.
+type ConnectionsAnswer struct {
 	Logins rpc.LoginsReport
 	Err    error
 }
 
-// List returns the SSH connections of all nodes, sorted by node and then by age. A node that has not
+// ListConnections returns the SSH connections of all nodes, sorted by node and then by age. A node that has not
 // answered is listed in the result's Problems.
-func List(s *state.State, answers map[cluster.NodeID]Answer) wire.Sessions {
+func ListConnections(s *state.State, answers map[cluster.NodeID]ConnectionsAnswer) wire.Sessions {
 	out := wire.Sessions{Sessions: []wire.Session{}, Problems: []wire.SessionsProblem{}}
 	owners := indexOwners(s)
 
@@ -68,17 +68,17 @@ func markLost(s *state.State, n *state.Node, list []wire.Session) []wire.Session
 	return list
 }
 
-func listProblems(n *state.Node, a Answer) (list []string) {
+func listProblems(n *state.Node, a ConnectionsAnswer) (list []string) {
 	switch {
 	case a.Err != nil && n.Flags.Offline:
 		list = []string{"it is set offline, and does not answer"}
 	case a.Err != nil:
 		list = []string{strings.TrimPrefix(a.Err.Error(), string(n.Name)+": ")}
-	case len(a.Logins.Connections) > maxConnections:
-		list = []string{fmt.Sprintf("only %d of its %d connections are listed", maxConnections, len(a.Logins.Connections))}
+	case len(a.Logins.Connections) > maxListedConnections:
+		list = []string{fmt.Sprintf("only %d of its %d connections are listed", maxListedConnections, len(a.Logins.Connections))}
 	}
 
-	list = append(list, a.Logins.Problems[:min(len(a.Logins.Problems), maxProblems)]...)
+	list = append(list, a.Logins.Problems[:min(len(a.Logins.Problems), maxListedProblems)]...)
 	for i, text := range list {
 		list[i] = fmt.Sprintf("%.*s", maxProblemText, safetext.Line(text))
 	}
@@ -86,7 +86,7 @@ func listProblems(n *state.Node, a Answer) (list []string) {
 }
 
 func (o ownerIndex) describeAll(node cluster.Name, connections []rpc.SSHConnection) (list []wire.Session) {
-	for _, c := range connections[:min(len(connections), maxConnections)] {
+	for _, c := range connections[:min(len(connections), maxListedConnections)] {
 		list = append(list, o.describeConnection(node, c))
 	}
 	slices.SortStableFunc(list, func(a, b wire.Session) int { return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.PID, b.PID)) })

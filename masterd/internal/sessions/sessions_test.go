@@ -47,7 +47,7 @@ func TestNames(t *testing.T) {
 		"unknown (possibly alice, bob), unknown":        {Possible: []string{fingerprint("bob"), fingerprint("alice")}},
 		"unknown, unknown":                              {Key: "alice", Method: "\x1b[2J", Possible: []string{fingerprint("bob"), "alice"}},
 	} {
-		list := List(newState(), map[cluster.NodeID]Answer{
+		list := ListConnections(newState(), map[cluster.NodeID]ConnectionsAnswer{
 			statetest.ID(1): {Logins: rpc.LoginsReport{Connections: []rpc.SSHConnection{c}}}, statetest.ID(2): {},
 		})
 		if got := list.Sessions[0].DescribeOwner() + ", " + list.Sessions[0].DescribeKey(); got != want || len(list.Problems) > 0 {
@@ -58,31 +58,31 @@ func TestNames(t *testing.T) {
 
 // TestLeftScope: node 1 has left alice's scope, and node 2 has not.
 func TestLeftScope(t *testing.T) {
-	s, a := newState(), Answer{Logins: rpc.LoginsReport{Connections: []rpc.SSHConnection{{Key: fingerprint("alice")}}}}
+	s, a := newState(), ConnectionsAnswer{Logins: rpc.LoginsReport{Connections: []rpc.SSHConnection{{Key: fingerprint("alice")}}}}
 	s.Revocations.Nodes = state.NodeTable{statetest.ID(1), statetest.ID(2)}
 	s.Revocations.Partial = []state.RevokedKey{{Fingerprint: fingerprint("alice"), Reach: state.Reach{Scoped: true, Bits: []byte{0x80}}}}
-	if list := List(s, map[cluster.NodeID]Answer{statetest.ID(1): a, statetest.ID(2): a}).Sessions; !list[0].Revoked || list[1].Revoked {
+	if list := ListConnections(s, map[cluster.NodeID]ConnectionsAnswer{statetest.ID(1): a, statetest.ID(2): a}).Sessions; !list[0].Revoked || list[1].Revoked {
 		t.Errorf("%+v", list)
 	}
 }
 
 // TestIncomplete: whatever is wrong with one node, it is named, and the other one is listed.
 func TestIncomplete(t *testing.T) {
-	flood := slices.Repeat([]rpc.SSHConnection{{Since: time.Date(9999, 12, 31, 23, 0, 0, 0, time.FixedZone("", -7200))}}, maxConnections+1)
-	for want, a := range map[string]*Answer{
+	flood := slices.Repeat([]rpc.SSHConnection{{Since: time.Date(9999, 12, 31, 23, 0, 0, 0, time.FixedZone("", -7200))}}, maxListedConnections+1)
+	for want, a := range map[string]*ConnectionsAnswer{
 		"has not answered": nil,
 		"no route":         {Err: errors.New("no route")},
 		"is too old":       {Err: cluster.Errorf(cluster.CodeTooOld, "its noded is too old")},
 		"only 2048":        {Logins: rpc.LoginsReport{Connections: flood}},
 		`a\nb`:             {Logins: rpc.LoginsReport{Problems: slices.Repeat([]string{strings.Repeat("a\nb", 999)}, 99)}},
 	} {
-		answers := map[cluster.NodeID]Answer{statetest.ID(2): {Logins: rpc.LoginsReport{Connections: []rpc.SSHConnection{{PID: 7}}}}}
+		answers := map[cluster.NodeID]ConnectionsAnswer{statetest.ID(2): {Logins: rpc.LoginsReport{Connections: []rpc.SSHConnection{{PID: 7}}}}}
 		if a != nil {
 			answers[statetest.ID(1)] = *a
 		}
-		list := List(newState(), answers)
+		list := ListConnections(newState(), answers)
 		p := list.Problems[0]
-		if p.Node != statetest.Name(1) || !strings.Contains(p.Problem, want) || len(p.Problem) > maxProblemText || len(list.Problems) > maxProblems {
+		if p.Node != statetest.Name(1) || !strings.Contains(p.Problem, want) || len(p.Problem) > maxProblemText || len(list.Problems) > maxListedProblems {
 			t.Errorf("%s: %v", want, list.Problems)
 		}
 		if _, err := json.Marshal(list); err != nil || list.Sessions[len(list.Sessions)-1].PID != 7 {

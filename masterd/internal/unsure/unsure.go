@@ -13,19 +13,19 @@ import (
 
 type contextKey struct{}
 
-// Track returns a context for one request, which has not changed anything yet.
-func Track(ctx context.Context) context.Context {
+// TrackUnsure returns a context for one request, which has not changed anything yet.
+func TrackUnsure(ctx context.Context) context.Context {
 	return context.WithValue(ctx, contextKey{}, new(atomic.Bool))
 }
 
-// Mark records that the request has made a change, or has begun one that may still take effect.
-func Mark(ctx context.Context) { set(ctx, true) }
+// MarkUnsure records that the request has made a change, or has begun one that may still take effect.
+func MarkUnsure(ctx context.Context) { set(ctx, true) }
 
-// Clear records that the request is known to have had no effect.
-func Clear(ctx context.Context) { set(ctx, false) }
+// ClearUnsure records that the request is known to have had no effect.
+func ClearUnsure(ctx context.Context) { set(ctx, false) }
 
-// IsMarked reports whether Mark has been called for the request, and Clear has not been called since.
-func IsMarked(ctx context.Context) bool {
+// IsUnsure reports whether Mark has been called for the request, and Clear has not been called since.
+func IsUnsure(ctx context.Context) bool {
 	marked, ok := ctx.Value(contextKey{}).(*atomic.Bool)
 	return ok && marked.Load()
 }

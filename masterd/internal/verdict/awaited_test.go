@@ -38,7 +38,7 @@ func TestAwaitedConfirmationIsWorkInProgress(t *testing.T) {
 	} {
 		w := newWorld(t)
 		w.Remaining = tc.entries
-		whole, public := Judge(health.Assess(w.Facts))
+		whole, public := JudgeCluster(health.Assess(w.Facts))
 
 		for _, v := range []Verdict{whole, public} {
 			if v.Level != tc.level || !strings.HasPrefix(v.Headline, tc.headline) || len(v.Findings) != len(tc.entries) {

@@ -9,7 +9,7 @@ import (
 
 // findNextExpiry returns the online node whose newest service certificates expire first, and when they
 // do. It returns nil if there are no such certificates.
-func findNextExpiry(s *state.State) (next *Expiry) {
+func findNextExpiry(s *state.State) (next *ServiceExpiry) {
 	for _, n := range s.SortedNodes() {
 		life := findLongestLifetime(s, n)
 		if n.Flags.Offline || n.Issued == nil || life == 0 {
@@ -25,7 +25,7 @@ func findNextExpiry(s *state.State) (next *Expiry) {
 		}
 
 		if !last.IsZero() && (next == nil || last.Before(next.At)) {
-			next = &Expiry{n.Name, last.UTC()}
+			next = &ServiceExpiry{n.Name, last.UTC()}
 		}
 	}
 	return next

@@ -85,7 +85,7 @@ func describeProblems(h *health.Assessment, list finding.List, level finding.Sev
 // listReminders returns the headline's clauses about what is left for the administrator to do, although
 // nothing has failed: to verify the nodes that the last verify v missed, and to undrain the job queue.
 // v is nil if there was no verify.
-func listReminders(h *health.Assessment, v *Verify) (clauses []string) {
+func listReminders(h *health.Assessment, v *LastVerify) (clauses []string) {
 	if v != nil && len(v.missed) > 0 {
 		clauses = append(clauses, "the last verify missed "+safetext.JoinNames(v.missed, finding.MaxNamed))
 	}

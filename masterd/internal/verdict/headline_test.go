@@ -13,7 +13,7 @@ func TestLastingGapsKeepTheHeadline(t *testing.T) {
 	w := newWorld(t)
 	w.NotChecked = finding.List{remaining.DescribeUnchecked("a directory of accounts", nil)}
 	w.HasOnlyLastingGaps = true
-	if v, _ := Judge(health.Assess(w.Facts)); !strings.HasPrefix(v.Headline, "All is well") {
+	if v, _ := JudgeCluster(health.Assess(w.Facts)); !strings.HasPrefix(v.Headline, "All is well") {
 		t.Errorf("got %q, want that all is well", v.Headline)
 	}
 }

@@ -16,8 +16,8 @@ var obstacles = []health.Condition{
 
 // listMissed returns the present names of the nodes that the verify job r could not check. It omits a
 // node that still has one of the obstacles, because the status has a finding about that node.
-func listMissed(r *lastverify.Result, h *health.Assessment) (names []string) {
-	// A job that ended below feature level lastverify.Level marks no node as missed, so consult its
+func listMissed(r *lastverify.VerifyResult, h *health.Assessment) (names []string) {
+	// A job that ended below feature level lastverify.LevelLastVerify marks no node as missed, so consult its
 	// findings, too.
 	hadObstacle := map[string]bool{}
 	for _, f := range r.Findings {
@@ -40,7 +40,7 @@ func listMissed(r *lastverify.Result, h *health.Assessment) (names []string) {
 
 // findMember returns the node of s that was refers to. It returns nil if that node has been removed, even
 // if it was added again.
-func findMember(s *state.State, was lastverify.Node) *state.Node {
+func findMember(s *state.State, was lastverify.VerifyNode) *state.Node {
 	if n := s.Node(was.ID); n != nil && n.CTime.Equal(was.Added) {
 		return n
 	}

@@ -29,7 +29,7 @@ func (s *site) verify(found finding.List, missed ...cluster.NodeID) {
 		Status:   state.JobSuccess,
 		OpResult: []json.RawMessage{[]byte(map[bool]string{true: "true", false: "false"}[len(found) == 0])},
 		Findings: append(finding.List{}, found...),
-		Coverage: &lastverify.Coverage{Missed: missed},
+		Coverage: &lastverify.VerifyCoverage{Missed: missed},
 	})
 	s.Do(state.KindJobArchive, state.JobArchive{IDs: []int64{id}})
 }
@@ -40,7 +40,7 @@ func (s *site) judge() (whole, public Verdict) {
 		f.Contacts[id] = health.Contact{Version: s.S.Head().Version, Fresh: true, Masterd: health.MasterdWorks, Failed: id == s.silent}
 	}
 	f.Remaining = s.remaining
-	return Judge(health.Assess(f))
+	return JudgeCluster(health.Assess(f))
 }
 
 func TestHeadlineAfterVerify(t *testing.T) {
@@ -97,7 +97,7 @@ func TestHeadlineAfterVerify(t *testing.T) {
 		s := &site{Lab: statetest.New(t)}
 		s.Add(2)
 		s.Add(3)
-		s.Do(state.KindFeatureLevel, state.FeatureLevel{Level: lastverify.Level})
+		s.Do(state.KindFeatureLevel, state.FeatureLevel{Level: lastverify.LevelLastVerify})
 		for _, step := range c.steps {
 			step(s)
 		}

@@ -12,7 +12,7 @@ import (
 func TestNoRecipientIsAWarning(t *testing.T) {
 	w := newWorld(t)
 	w.State.Revocations.Recipients = []state.RevokedRecipient{{WasLogin: true}}
-	whole, public := Judge(health.Assess(w.Facts))
+	whole, public := JudgeCluster(health.Assess(w.Facts))
 	if whole.Level != finding.Warning || len(public.Findings.SelectCode("backup-no-recipient")) != 1 {
 		t.Errorf("got the level %s and the findings %+v, want a warning about backups", whole.Level, public.Findings)
 	}

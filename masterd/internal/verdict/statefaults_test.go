@@ -23,7 +23,7 @@ func (w *world) wantOnly(t *testing.T, level finding.Severity, code finding.Code
 		count = 0
 	}
 
-	v, _ := Judge(health.Assess(w.Facts))
+	v, _ := JudgeCluster(health.Assess(w.Facts))
 	if v.Level != level || len(v.Findings) != count || len(v.Findings.SelectCode(code)) != count {
 		t.Errorf("got %s with %+v, want %s with %d of %s", v.Level, v.Findings, level, count, code)
 	}

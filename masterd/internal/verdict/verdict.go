@@ -20,22 +20,22 @@ const codeExpired finding.Code = "service-certificates-expired"
 // Verdict summarizes the health of the whole cluster.
 type Verdict struct {
 	Level    finding.Severity
-	Headline string       // a one-line summary that never contains a person's name
-	Findings finding.List // one finding for each cause, most urgent first
-	Verify   *Verify      // result of the last gnt-cluster verify; nil if there is none
-	Expiry   *Expiry      // next expiry of service certificates; nil if no node has any
+	Headline string         // a one-line summary that never contains a person's name
+	Findings finding.List   // one finding for each cause, most urgent first
+	Verify   *LastVerify    // result of the last gnt-cluster verify; nil if there is none
+	Expiry   *ServiceExpiry // next expiry of service certificates; nil if no node has any
 	Services grants.ServiceCounts
 }
 
-// Expiry identifies the node whose service certificates expire next, and when they do.
-type Expiry struct {
+// ServiceExpiry identifies the node whose service certificates expire next, and when they do.
+type ServiceExpiry struct {
 	Node cluster.Name
 	At   time.Time
 }
 
-// Judge returns two versions of the cluster's verdict. whole is for callers with the admin permission.
+// JudgeCluster returns two versions of the cluster's verdict. whole is for callers with the admin permission.
 // public is for all other callers; it has the same level and headline, but no information about people.
-func Judge(h *health.Assessment) (whole, public Verdict) {
+func JudgeCluster(h *health.Assessment) (whole, public Verdict) {
 	whole = Verdict{Verify: findLastVerify(h), Expiry: findNextExpiry(h.State)}
 	access := groupFindings(listRemaining(h))
 	nodes := groupFindings(append(listConditions(h), compareReleases(h)...))
@@ -132,7 +132,7 @@ func listConditions(h *health.Assessment) (list finding.List) {
 
 // listClusterFindings returns findings about the cluster that need no redaction, because they contain
 // no text from nodes and nothing about people.
-func listClusterFindings(h *health.Assessment, next *Expiry) (list finding.List) {
+func listClusterFindings(h *health.Assessment, next *ServiceExpiry) (list finding.List) {
 	if h.Returned > 0 {
 		list = append(list, finding.Finding{
 			Code:     health.CodeReturned,

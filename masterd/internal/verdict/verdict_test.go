@@ -90,7 +90,7 @@ func TestVerdict(t *testing.T) {
 	} {
 		w := newWorld(t)
 		c.edit(w)
-		v, _ := Judge(health.Assess(w.Facts))
+		v, _ := JudgeCluster(health.Assess(w.Facts))
 		var got []string
 		for _, f := range v.Findings {
 			got = append(got, f.Summarize())
@@ -110,7 +110,7 @@ func TestReadersGetTheLevelWithoutPeople(t *testing.T) {
 	w.addVerify(true, finding.Finding{Severity: finding.Warning, Text: "a key of alice", People: []string{"alice"}})
 	w.Contacts[statetest.ID(2)] = health.Contact{Version: w.State.Head().Version, Fresh: true, Denied: "alice"}
 	w.Remaining = remaining.List{{Holder: remaining.Holder{Kind: remaining.Person, Name: "alice"}, Severity: remaining.Open, Detail: "alice", Remedy: "alice"}}
-	whole, public := Judge(health.Assess(w.Facts))
+	whole, public := JudgeCluster(health.Assess(w.Facts))
 	if text := fmt.Sprint(public, *public.Verify); strings.Contains(text, "alice") || public.Level != finding.Error || len(public.Findings) != 3 {
 		t.Errorf("a reader gets %s", text)
 	}
@@ -126,7 +126,7 @@ func TestFindingsKeepTheirRemedies(t *testing.T) {
 	w := newWorld(t)
 	cure := []finding.Remedy{finding.RunInCluster("a"), finding.RunInCluster("b")}
 	w.addVerify(true, finding.Finding{Severity: finding.Warning, Text: "one", Remedies: cure}, finding.Finding{Severity: finding.Warning, Text: "two", Remedies: cure})
-	v, _ := Judge(health.Assess(w.Facts))
+	v, _ := JudgeCluster(health.Assess(w.Facts))
 	want := append(cure[:2:2], finding.RunInCluster("gnt-cluster verify").WithCondition("to check again"))
 	if len(v.Findings) != 2 || !slices.Equal(v.Findings[1].Remedies, want) {
 		t.Errorf("the findings are %+v", v.Findings)
@@ -138,7 +138,7 @@ func TestFindingStaysForOmittedNodes(t *testing.T) {
 	w := newWorld(t)
 	w.addVerify(true, finding.Finding{Code: "ENODETIME", Severity: finding.Warning, Subjects: finding.AboutNode("old", ""), Omitted: 1})
 	w.addJob(`{"OP_ID":"OP_NODE_REMOVE","node_name":"old"}`, true)
-	if v, _ := Judge(health.Assess(w.Facts)); v.Level != finding.Warning || len(v.Findings.SelectCode("ENODETIME")) != 1 {
+	if v, _ := JudgeCluster(health.Assess(w.Facts)); v.Level != finding.Warning || len(v.Findings.SelectCode("ENODETIME")) != 1 {
 		t.Errorf("the level is %s, with the findings %+v", v.Level, v.Findings)
 	}
 }
@@ -155,7 +155,7 @@ func TestG4HeadlineClaimsOnlyWhatIsKnown(t *testing.T) {
 	} {
 		w := newWorld(t)
 		edit(w)
-		if v, _ := Judge(health.Assess(w.Facts)); v.Level != finding.OK || !strings.Contains(v.Headline, want) {
+		if v, _ := JudgeCluster(health.Assess(w.Facts)); v.Level != finding.OK || !strings.Contains(v.Headline, want) {
 			t.Errorf("got %q at the level %s, want %q at the level ok", v.Headline, v.Level, want)
 		}
 	}
@@ -167,7 +167,7 @@ func TestDeadNodePrecedesRemainingAccess(t *testing.T) {
 	h := health.Assess(w.Facts)
 	h.Remaining = append(h.Remaining, remaining.Entry{Severity: remaining.Open})
 
-	whole, public := Judge(h)
+	whole, public := JudgeCluster(h)
 	for _, got := range []finding.List{whole.Findings, public.Findings} {
 		if len(got) != 2 || got[0].Code != finding.Code(health.Unreachable) {
 			t.Errorf("got %+v, want the dead node, and then the access", got)

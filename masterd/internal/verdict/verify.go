@@ -22,8 +22,8 @@ const (
 // about certificate expiry are ignored as the result of a wrong clock.
 const maxVerifyLead = 24 * time.Hour
 
-// Verify is the result of the last gnt-cluster verify job that ran to completion.
-type Verify struct {
+// LastVerify is the result of the last gnt-cluster verify job that ran to completion.
+type LastVerify struct {
 	Job     int64
 	Time    time.Time
 	OK      bool
@@ -37,13 +37,13 @@ type Verify struct {
 	missed []string
 }
 
-func findLastVerify(h *health.Assessment) *Verify {
+func findLastVerify(h *health.Assessment) *LastVerify {
 	r := h.State.FindLastVerify()
 	if r == nil {
 		return nil
 	}
 
-	v := &Verify{Job: r.Job, Time: r.End, OK: r.OK, Summary: "its report is archived", missed: listMissed(r, h)}
+	v := &LastVerify{Job: r.Job, Time: r.End, OK: r.OK, Summary: "its report is archived", missed: listMissed(r, h)}
 	var remedies []finding.Remedy
 	if h.State.Jobs[r.Job] != nil {
 		showJob := fmt.Sprintf("gnt-job info %d", r.Job)

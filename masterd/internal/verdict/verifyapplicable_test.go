@@ -23,7 +23,7 @@ func TestFindingEndsWhenItsCheckDoesNotApply(t *testing.T) {
 	removeAlice := func(s *site) { s.Do(state.KindAdmin, state.AdminChange{Name: "alice"}) }
 
 	for name, c := range map[string]struct {
-		check  lastverify.Check
+		check  lastverify.VerifyCheck
 		peer   int
 		key    string
 		change func(*site)
@@ -42,13 +42,13 @@ func TestFindingEndsWhenItsCheckDoesNotApply(t *testing.T) {
 		s.Add(2)
 		s.Add(3)
 		s.Promote(2)
-		s.Do(state.KindFeatureLevel, state.FeatureLevel{Level: lastverify.LevelOpen})
+		s.Do(state.KindFeatureLevel, state.FeatureLevel{Level: lastverify.LevelOpenFindings})
 		s.Do(state.KindAdmin, state.AdminChange{Name: "alice", Set: &state.Admin{Name: "alice", SSH: []cluster.SSHKey{key}}})
 
 		n := s.S.Node(statetest.ID(2))
 		f := finding.Finding{Code: "ENODEKEY", Severity: finding.Error, Subjects: finding.AboutNode(n.Name, ""), Text: "has a fault"}
 		s.verify(nil)
-		s.S.LastVerify.Open = lastverify.OpenList{{Check: c.check, Node: n.AsMember(), Peer: s.S.Node(statetest.ID(c.peer)).AsMember(), Key: c.key, Finding: f}}
+		s.S.LastVerify.Open = lastverify.OpenFindings{{Check: c.check, Node: n.AsMember(), Peer: s.S.Node(statetest.ID(c.peer)).AsMember(), Key: c.key, Finding: f}}
 
 		isShown := func() bool {
 			whole, _ := s.judge()

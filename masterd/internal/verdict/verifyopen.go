@@ -18,7 +18,7 @@ type openFinding struct {
 }
 
 // listOpen returns the open findings in r, except those whose checks do not apply to s any more.
-func listOpen(r *lastverify.Result, s *state.State) (open []openFinding) {
+func listOpen(r *lastverify.VerifyResult, s *state.State) (open []openFinding) {
 	if r.Open == nil {
 		return listUnattributed(r, s)
 	}
@@ -38,9 +38,9 @@ func listOpen(r *lastverify.Result, s *state.State) (open []openFinding) {
 	return open
 }
 
-// listUnattributed is listOpen for a job that ended below feature level lastverify.LevelOpen. It returns
+// listUnattributed is listOpen for a job that ended below feature level lastverify.LevelOpenFindings. It returns
 // the job's own findings, except for the errors that it has repaired or queued a repair for.
-func listUnattributed(r *lastverify.Result, s *state.State) (open []openFinding) {
+func listUnattributed(r *lastverify.VerifyResult, s *state.State) (open []openFinding) {
 	members := map[string]*state.Node{} // the value is nil for a node that has left
 	for _, was := range r.Nodes {
 		members[string(was.Name)] = findMember(s, was)

@@ -19,7 +19,7 @@ func TestOpenFindingFollowsItsNode(t *testing.T) {
 	}
 
 	for name, c := range map[string]struct {
-		check  lastverify.Check // empty for a result that was stored below lastverify.LevelOpen
+		check  lastverify.VerifyCheck // empty for a result that was stored below lastverify.LevelOpenFindings
 		change func(*site)
 		want   string
 	}{
@@ -36,14 +36,14 @@ func TestOpenFindingFollowsItsNode(t *testing.T) {
 		s := &site{Lab: statetest.New(t)}
 		s.Add(2)
 		s.Add(3)
-		s.Do(state.KindFeatureLevel, state.FeatureLevel{Level: lastverify.LevelOpen})
+		s.Do(state.KindFeatureLevel, state.FeatureLevel{Level: lastverify.LevelOpenFindings})
 
 		f := finding.Finding{Code: "ENODEKEY", Severity: finding.Error, Subjects: finding.AboutNode(s.S.NameOf(node3), ""), Text: "has a copy"}
 		if c.check == "" {
 			s.verify(finding.List{f})
 		} else {
 			s.verify(nil)
-			s.S.LastVerify.Open = lastverify.OpenList{{Check: c.check, Node: s.S.Node(node3).AsMember(), Finding: f}}
+			s.S.LastVerify.Open = lastverify.OpenFindings{{Check: c.check, Node: s.S.Node(node3).AsMember(), Finding: f}}
 		}
 		c.change(s)
 

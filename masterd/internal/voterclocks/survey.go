@@ -23,23 +23,23 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Nodes calls the daemons of other candidates.
-type Nodes interface {
+// ClockNodes calls the daemons of other candidates.
+type ClockNodes interface {
 	Clock(ctx context.Context, node cluster.NodeID) (time.Time, error)
 	Alive(ctx context.Context, candidate cluster.NodeID) error
 }
 
-// Reader reads other nodes' clocks on behalf of the candidate Self.
-type Reader struct {
-	Nodes Nodes
+// ClockReader reads other nodes' clocks on behalf of the candidate Self.
+type ClockReader struct {
+	Nodes ClockNodes
 	Self  cluster.NodeID
 	Now   func() time.Time // the wall clock
 	State *state.State
 	Limit time.Duration // overall timeout for ReadClocks
 }
 
-// Survey holds the clock readings of the candidates that have answered and whose masterd is running.
-type Survey struct {
+// ClockReadings holds the clock readings of the candidates that have answered and whose masterd is running.
+type ClockReadings struct {
 	state     *state.State
 	groups    [][]cluster.NodeID // voters of the current and next map; each group needs a majority
 	allowance time.Duration
@@ -50,8 +50,8 @@ type Survey struct {
 // ReadClocks reads the clocks of the voters that must sign a change of the map. The parameters held
 // and next are the current map and the next map, which may be the same. ReadClocks returns as soon
 // as enough voters agree with the given master's clock.
-func (r Reader) ReadClocks(ctx context.Context, master cluster.NodeID, held, next *candmap.Map) Survey {
-	s := Survey{
+func (r ClockReader) ReadClocks(ctx context.Context, master cluster.NodeID, held, next *candmap.Map) ClockReadings {
+	s := ClockReadings{
 		state:     r.State,
 		now:       r.Now(),
 		groups:    [][]cluster.NodeID{listVoters(held), listVoters(next)},
@@ -80,7 +80,7 @@ func (r Reader) ReadClocks(ctx context.Context, master cluster.NodeID, held, nex
 
 // readVoter reads the clock of voter id. It returns an error if the voter's masterd is not working,
 // because such a voter cannot sign whatever its clock shows.
-func (r Reader) readVoter(ctx context.Context, id cluster.NodeID, allowance time.Duration) (clocks.Reading, error) {
+func (r ClockReader) readVoter(ctx context.Context, id cluster.NodeID, allowance time.Duration) (clocks.Reading, error) {
 	var calls task.Fanout
 	var dead error
 	calls.Go(func() { dead = r.Nodes.Alive(ctx, id) })
@@ -97,7 +97,7 @@ func (r Reader) readVoter(ctx context.Context, id cluster.NodeID, allowance time
 }
 
 // ReadClock asks one node for its time.
-func (r Reader) ReadClock(ctx context.Context, id cluster.NodeID) (clocks.Reading, error) {
+func (r ClockReader) ReadClock(ctx context.Context, id cluster.NodeID) (clocks.Reading, error) {
 	began := time.Now()
 	reported, err := r.Nodes.Clock(ctx, id)
 	if err == nil && reported.IsZero() {
@@ -115,14 +115,14 @@ func listVoters(m *candmap.Map) (ids []cluster.NodeID) {
 	return ids
 }
 
-func (s Survey) hasReading(id cluster.NodeID) bool {
+func (s ClockReadings) hasReading(id cluster.NodeID) bool {
 	_, ok := s.readings[id]
 	return ok
 }
 
 // listUnread returns the nodes that have no clock reading. It considers all voters, and any further
 // nodes in the parameter also.
-func (s Survey) listUnread(also ...cluster.NodeID) []cluster.NodeID {
+func (s ClockReadings) listUnread(also ...cluster.NodeID) []cluster.NodeID {
 	ids := append(slices.Concat(s.groups...), also...)
 	slices.SortFunc(ids, state.CompareID)
 	return slices.DeleteFunc(slices.Compact(ids), s.hasReading)
@@ -130,7 +130,7 @@ func (s Survey) listUnread(also ...cluster.NodeID) []cluster.NodeID {
 
 // hasMajorities reports whether, in each of s.groups, more than half of the voters satisfy the given
 // predicate.
-func (s Survey) hasMajorities(holds func(cluster.NodeID) bool) bool {
+func (s ClockReadings) hasMajorities(holds func(cluster.NodeID) bool) bool {
 	for _, group := range s.groups {
 		if others := slices.DeleteFunc(slices.Clone(group), holds); 2*len(others) >= len(group) {
 			return false
@@ -144,11 +144,11 @@ const firstYear = 2000
 
 // isTooEarly reports whether the clock in r is so far in the past that no voter would sign its time,
 // for example on a machine that has booted with a date in 1970.
-func (s Survey) isTooEarly(r clocks.Reading) bool {
+func (s ClockReadings) isTooEarly(r clocks.Reading) bool {
 	return s.now.Add(r.Offset+s.allowance).Year() < firstYear
 }
 
-func (s Survey) isSupported(master cluster.NodeID) bool {
+func (s ClockReadings) isSupported(master cluster.NodeID) bool {
 	return s.hasReading(master) && !s.isTooEarly(s.readings[master]) && s.hasMajorities(func(id cluster.NodeID) bool {
 		return s.hasReading(id) && !s.readings[id].DiffersFrom(s.readings[master], s.allowance)
 	})
@@ -156,13 +156,13 @@ func (s Survey) isSupported(master cluster.NodeID) bool {
 
 // IsRefused reports whether the voters would refuse to sign for the given master. That is the case if a
 // majority has answered, but too few voters agree with that master's clock.
-func (s Survey) IsRefused(master cluster.NodeID) bool {
+func (s ClockReadings) IsRefused(master cluster.NodeID) bool {
 	return s.hasReading(master) && s.hasMajorities(s.hasReading) && !s.isSupported(master)
 }
 
 // FindSuccessor returns a voter that could take over as master, because a majority of the voters agrees
 // with its clock. It returns false if there is none.
-func (s Survey) FindSuccessor() (cluster.NodeID, bool) {
+func (s ClockReadings) FindSuccessor() (cluster.NodeID, bool) {
 	for _, id := range s.groups[0] {
 		if slices.Contains(s.groups[1], id) && s.isSupported(id) {
 			return id, true
@@ -174,7 +174,7 @@ func (s Survey) FindSuccessor() (cluster.NodeID, bool) {
 // IsBlocked reports whether the clocks differ too much for the cluster to have a working master. That
 // is the case if the voters would refuse to sign for the given master, and no other voter could take
 // over.
-func (s Survey) IsBlocked(master cluster.NodeID) bool {
+func (s ClockReadings) IsBlocked(master cluster.NodeID) bool {
 	if !s.IsRefused(master) {
 		return false
 	}
@@ -184,7 +184,7 @@ func (s Survey) IsBlocked(master cluster.NodeID) bool {
 
 // Describe returns a human-readable summary of the allowed clock difference, the clock readings, and
 // the voters that did not answer.
-func (s Survey) Describe() string {
+func (s ClockReadings) Describe() string {
 	c := clocks.Compare(slices.Collect(maps.Values(s.readings)), s.allowance)
 	text := fmt.Sprintf("clocks may differ by %s", s.allowance)
 	if slices.ContainsFunc(c.Readings, s.isTooEarly) {

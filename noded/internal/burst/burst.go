@@ -17,9 +17,9 @@ const (
 	maxInterval = 5 * time.Second
 )
 
-// ChooseInterval returns the minimum interval between two runs of the rate-limited work, in a cluster
+// ChoosePaceInterval returns the minimum interval between two runs of the rate-limited work, in a cluster
 // with the given number of nodes.
-func ChooseInterval(nodes int) time.Duration {
+func ChoosePaceInterval(nodes int) time.Duration {
 	return min(maxInterval, time.Duration(max(0, nodes-fewNodes))*perNode)
 }
 
@@ -29,7 +29,7 @@ type Pacer struct{ last time.Time }
 
 // ChoosePause returns how long the calling loop should wait before it handles the new view v. The
 // parameter least is the minimum delay, which applies after a quiet period. During a burst of maps,
-// the delay grows so that iterations are separated by the interval from ChooseInterval.
+// the delay grows so that iterations are separated by the interval from ChoosePaceInterval.
 func (p *Pacer) ChoosePause(v *candmap.View, least time.Duration) time.Duration {
 	if v.Roster == nil {
 		return least
@@ -38,7 +38,7 @@ func (p *Pacer) ChoosePause(v *candmap.View, least time.Duration) time.Duration 
 }
 
 func (p *Pacer) reserveRound(nodes int, least time.Duration, now time.Time) time.Duration {
-	interval := ChooseInterval(nodes)
+	interval := ChoosePaceInterval(nodes)
 	pause := max(least, min(interval, p.last.Add(interval).Sub(now)))
 	p.last = now.Add(pause)
 	return pause

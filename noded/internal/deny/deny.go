@@ -21,12 +21,12 @@ import (
 	"rolekey/sshkeys"
 )
 
-// File is the name of the file in the node directory that stores the denials. Its format is described
+// DenialsFile is the name of the file in the node directory that stores the denials. Its format is described
 // in noded/identity/README.rst.
-const File = "denied.json"
+const DenialsFile = "denied.json"
 
-// format is the format version of denied.json.
-const format = 1
+// denialsFormat is the format version of denied.json.
+const denialsFormat = 1
 
 // maxKeys limits the total number of denied keys, so that the file never becomes too large to be read
 // back.
@@ -47,18 +47,18 @@ type Denials struct {
 	held atomic.Pointer[[]rpc.Denial]
 }
 
-// Open loads the denials for cluster id from the node directory dir, if there are any. An unreadable
+// OpenDenials loads the denials for cluster id from the node directory dir, if there are any. An unreadable
 // file is an error, because ignoring it would silently restore the denied people's access.
-func Open(dir string, id cluster.UUID) (*Denials, error) {
-	d := &Denials{path: filepath.Join(dir, File), cluster: id}
+func OpenDenials(dir string, id cluster.UUID) (*Denials, error) {
+	d := &Denials{path: filepath.Join(dir, DenialsFile), cluster: id}
 
 	var f content
-	ok, err := atomicfile.ReadFormat(d.path, format, &f)
+	ok, err := atomicfile.ReadFormat(d.path, denialsFormat, &f)
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("read denials: %w", err)
-	case ok && f.Format != format:
-		return nil, fmt.Errorf("read denials: %s has format %d, want %d", d.path, f.Format, format)
+	case ok && f.Format != denialsFormat:
+		return nil, fmt.Errorf("read denials: %s has format %d, want %d", d.path, f.Format, denialsFormat)
 	case f.Cluster != id: // there is no file, or it is from another cluster
 		f.Denied = nil
 	}
@@ -166,5 +166,5 @@ func (d *Denials) Remove(name string) error {
 }
 
 func (d *Denials) writeFile(list []rpc.Denial) error {
-	return atomicfile.WriteJSON(d.path, content{format, d.cluster, list})
+	return atomicfile.WriteJSON(d.path, content{denialsFormat, d.cluster, list})
 }

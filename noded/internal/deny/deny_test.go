@@ -26,7 +26,7 @@ func makeKeys(names ...string) (keys []cluster.SSHKey) {
 
 func openDenials(t *testing.T, dir string, id cluster.UUID) *Denials {
 	t.Helper()
-	d, err := Open(dir, id)
+	d, err := OpenDenials(dir, id)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,10 +94,10 @@ func TestUnwritableDiskOnlyPreventsTheUndo(t *testing.T) {
 func TestUnreadableFileIsAnError(t *testing.T) {
 	for _, text := range []string{"", "{", `{"format":0}`, `{"format":2}`} {
 		dir := t.TempDir()
-		if err := os.WriteFile(filepath.Join(dir, File), []byte(text), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, DenialsFile), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := Open(dir, testCluster); err == nil {
+		if _, err := OpenDenials(dir, testCluster); err == nil {
 			t.Errorf("%q was read as no denials", text)
 		}
 	}

@@ -12,24 +12,24 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// Verdict says whether a key opens the account. A greater value is a better outcome.
-type Verdict int
+// KeyVerdict says whether a key opens the account. A greater value is a better outcome.
+type KeyVerdict int
 
 // The verdicts, from worst to best.
 const (
-	Refused Verdict = iota
-	Unsure
-	Opens
+	KeyRefused KeyVerdict = iota
+	KeyUnsure
+	KeyOpens
 )
 
 // outcome is the result of a check: a Verdict and, unless that is Opens, the reason.
 type outcome struct {
-	verdict Verdict
+	verdict KeyVerdict
 	cause   readiness.Cause
 	place   string
 }
 
-var passed = outcome{verdict: Opens}
+var passed = outcome{verdict: KeyOpens}
 
 // and returns the worse of two outcomes, or o if they are equally bad.
 func (o outcome) and(other outcome) outcome {
@@ -41,14 +41,14 @@ func (o outcome) and(other outcome) outcome {
 
 // describe returns the obstacle that o stands for, or nil if the check has passed.
 func (o outcome) describe() *readiness.Obstacle {
-	if o.verdict == Opens {
+	if o.verdict == KeyOpens {
 		return nil
 	}
-	return &readiness.Obstacle{Cause: o.cause, Place: safetext.Shorten(o.place, readiness.MaxPlace), IsUnsure: o.verdict == Unsure}
+	return &readiness.Obstacle{Cause: o.cause, Place: safetext.Shorten(o.place, readiness.MaxPlace), IsUnsure: o.verdict == KeyUnsure}
 }
 
-// Result describes the account's emergency keys.
-type Result struct {
+// EmergencyKeys describes the account's emergency keys.
+type EmergencyKeys struct {
 	Keys   []cluster.SSHKey // keys that certainly open the account
 	Unsure []cluster.SSHKey // keys that may open it
 
@@ -64,13 +64,15 @@ type Result struct {
 }
 
 // IsCertain reports whether it is known if the account has an emergency key.
-func (r Result) IsCertain() bool { return len(r.Keys) > 0 || (len(r.Unsure) == 0 && !r.IsIncomplete) }
+func (r EmergencyKeys) IsCertain() bool {
+	return len(r.Keys) > 0 || (len(r.Unsure) == 0 && !r.IsIncomplete)
+}
 
 // Doubt moves all of r.Keys to r.Unsure, for the given reason.
-func (r *Result) Doubt(cause readiness.Cause, place string) {
+func (r *EmergencyKeys) Doubt(cause readiness.Cause, place string) {
 	r.Unsure = append(r.Keys, r.Unsure...)
 	r.Keys = nil
-	r.Obstacle = outcome{Unsure, cause, place}.describe()
+	r.Obstacle = outcome{KeyUnsure, cause, place}.describe()
 }
 
 // ListFingerprints returns the fingerprints of the keys. The result is never nil.

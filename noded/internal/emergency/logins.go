@@ -20,9 +20,9 @@ import (
 	"rolekey/sshkeys"
 )
 
-// Login is one kind of login to the managed account. Logins are of the same kind if sshd's
+// LoginKind is one kind of login to the managed account. Logins are of the same kind if sshd's
 // configuration does not distinguish them.
-type Login struct {
+type LoginKind struct {
 	Files []sshkeys.File // the key files, in the order in which sshd reads them
 
 	config  sshkeys.Config // zero if sshd's configuration is not known
@@ -34,14 +34,14 @@ type Login struct {
 }
 
 // AssumeAdmitted returns l without the doubts and refusals that apply to all keys alike.
-func (l Login) AssumeAdmitted() Login {
+func (l LoginKind) AssumeAdmitted() LoginKind {
 	l.account = passed
 	return l
 }
 
-// Logins asks sshd how it treats each kind of login, and caches the answers until sshd's configuration
+// LoginKinds asks sshd how it treats each kind of login, and caches the answers until sshd's configuration
 // changes. The zero value is ready to use, and its methods may be called concurrently.
-type Logins struct {
+type LoginKinds struct {
 	mu         sync.Mutex
 	generation int                       // the value of sshd.Settings.Answer to which answers belongs
 	answers    map[string]sshkeys.Config // indexed by the result of sshkeys.Config.Alike
@@ -49,15 +49,15 @@ type Logins struct {
 
 // List returns the kinds of login to the account in set, from any address. The result is never empty: if
 // sshd's configuration is not known, it has one Login with which no key certainly opens the account.
-func (c *Logins) List(ctx context.Context, server *sshd.Server, set *sshd.Settings, at paths.Layout) (list []Login) {
+func (c *LoginKinds) List(ctx context.Context, server *sshd.Server, set *sshd.Settings, at paths.Layout) (list []LoginKind) {
 	program := server.Program(ctx)
 	samples, err := c.sampleLogins(ctx, server, set, program)
 	isPartial := errors.Is(err, sshkeys.ErrNotCovered)
 	if len(samples) == 0 || (err != nil && !isPartial) || runsWithOtherConfig(server, set, at) {
-		return []Login{{Files: describeFiles(set, set.Reads()), account: outcome{Unsure, readiness.CauseNoConfig, ""}}}
+		return []LoginKind{{Files: describeFiles(set, set.Reads()), account: outcome{KeyUnsure, readiness.CauseNoConfig, ""}}}
 	}
 
-	who := sshkeys.Visitor{Locked: shadowfile.IsLocked(at, set.Account.Name)}
+	who := sshkeys.Visitor{Locked: shadowfile.IsPasswordLocked(at, set.Account.Name)}
 	if slices.ContainsFunc(samples, func(s sshkeys.Sample) bool { return s.Config.ChecksGroups() }) {
 		who.Groups = sshd.ListGroups(ctx, set.Account.Name)
 	}
@@ -67,7 +67,7 @@ func (c *Logins) List(ctx context.Context, server *sshd.Server, set *sshd.Settin
 		who.From, who.Host = s.Login.From, s.Login.Host
 		files := listKeyFiles(s.Config, set, program.Version)
 		allFiles = lists.AppendNew(allFiles, files...)
-		list = append(list, Login{
+		list = append(list, LoginKind{
 			Files:   describeFiles(set, files),
 			config:  s.Config,
 			account: judgeFaults(s.Config.ListShellFaults(set.Account, who)),
@@ -75,14 +75,14 @@ func (c *Logins) List(ctx context.Context, server *sshd.Server, set *sshd.Settin
 	}
 
 	if isPartial {
-		doubt := outcome{Unsure, readiness.CauseSetting, "Match, AllowUsers or DenyUsers"}
-		list = append(list, Login{Files: describeFiles(set, allFiles), account: doubt, isUnsampled: true})
+		doubt := outcome{KeyUnsure, readiness.CauseSetting, "Match, AllowUsers or DenyUsers"}
+		list = append(list, LoginKind{Files: describeFiles(set, allFiles), account: doubt, isUnsampled: true})
 	}
 	return list
 }
 
 // sampleLogins returns a sample of each kind of login. It returns none if sshd's configuration is not known.
-func (c *Logins) sampleLogins(ctx context.Context, server *sshd.Server, set *sshd.Settings, program sshkeys.SSHD) ([]sshkeys.Sample, error) {
+func (c *LoginKinds) sampleLogins(ctx context.Context, server *sshd.Server, set *sshd.Settings, program sshkeys.SSHD) ([]sshkeys.Sample, error) {
 	asked := server.Questions()
 	if !set.Told() || server.Problem() != "" || len(asked) == 0 {
 		return nil, nil
@@ -117,13 +117,13 @@ func (c *Logins) sampleLogins(ctx context.Context, server *sshd.Server, set *ssh
 // file than the one about which noded asks.
 func runsWithOtherConfig(server *sshd.Server, set *sshd.Settings, at paths.Layout) bool {
 	return slices.ContainsFunc(sshd.Listeners(set.PidFile(), false), func(pid int) bool {
-		title := processes.System.Title(pid) // empty while sshd reloads
+		title := processes.Proc.Title(pid) // empty while sshd reloads
 		running := sshkeys.FindConfigFile(title)
 		if running == "" && title != "" && atomicfile.Exists(at.SSHDConfig()) {
 			// Without this file, sshd has another default, such as openSUSE's /usr/etc/ssh/sshd_config.
 			running = at.SSHDConfig()
 		}
-		return running != "" && running != server.ConfigFile() && !isSameFile(running, server.ConfigFile())
+		return running != "" && running != server.ConfigFile() && !isSameKeyFile(running, server.ConfigFile())
 	})
 }
 
@@ -131,9 +131,9 @@ func runsWithOtherConfig(server *sshd.Server, set *sshd.Settings, at paths.Layou
 func judgeFaults(faults fault.List) outcome {
 	worst := passed
 	for _, f := range faults {
-		o := outcome{Refused, readiness.CauseSetting, f.Setting}
+		o := outcome{KeyRefused, readiness.CauseSetting, f.Setting}
 		if f.Code == readiness.MayRefuse {
-			o.verdict = Unsure
+			o.verdict = KeyUnsure
 		}
 		if f.Place != "" {
 			o.place += " (" + f.Place + ")"
@@ -171,19 +171,19 @@ func describeFiles(set *sshd.Settings, paths []string) (files []sshkeys.File) {
 }
 
 // judgeUsualFile checks whether a key would open the account if ssh-copy-id installed it.
-func (l Login) judgeUsualFile(a sshkeys.Account) outcome {
+func (l LoginKind) judgeUsualFile(a sshkeys.Account) outcome {
 	usual := filepath.Join(a.Home, ".ssh/authorized_keys")
 	var names []string
 	for _, f := range l.Files {
-		if f.Path == usual || isSameFile(f.Path, usual) {
+		if f.Path == usual || isSameKeyFile(f.Path, usual) {
 			return l.account.and(judgeFile(f))
 		}
 		names = append(names, f.Path)
 	}
-	return l.account.and(outcome{Refused, readiness.CauseOtherFile, strings.Join(names, ", ")})
+	return l.account.and(outcome{KeyRefused, readiness.CauseOtherFile, strings.Join(names, ", ")})
 }
 
-func isSameFile(a, b string) bool {
+func isSameKeyFile(a, b string) bool {
 	x, errA := os.Stat(a)
 	y, errB := os.Stat(b)
 	return errA == nil && errB == nil && os.SameFile(x, y)

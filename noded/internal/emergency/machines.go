@@ -26,8 +26,8 @@ type MachineKeys struct {
 func ReadMachineKeys(at paths.Layout, account sshkeys.Account) MachineKeys {
 	m := MachineKeys{blobs: map[string]bool{}, comments: map[string]bool{}}
 	for _, home := range []string{at.RootHome(), account.Home} {
-		for _, name := range machinekey.ListDefaultFiles() {
-			if key := machinekey.ReadPublicKey(filepath.Join(home, ".ssh", name)); key != nil {
+		for _, name := range machinekey.ListMachineKeyFiles() {
+			if key := machinekey.ReadMachinePublicKey(filepath.Join(home, ".ssh", name)); key != nil {
 				m.blobs[string(key.Marshal())] = true
 			}
 		}
@@ -36,7 +36,7 @@ func ReadMachineKeys(at paths.Layout, account sshkeys.Account) MachineKeys {
 	listed, _ := os.ReadFile(at.In("/var/lib/ganeti/ganeti_pub_keys"))
 	for line := range strings.Lines(string(listed)) {
 		_, text, _ := strings.Cut(line, " ") // the line begins with the node's UUID
-		if key, _, _, err := sshparse.ParseLine(strings.TrimSpace(text)); err == nil {
+		if key, _, _, err := sshparse.ParseAuthorizedKey(strings.TrimSpace(text)); err == nil {
 			m.blobs[string(key.Marshal())] = true
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-// Search finds the emergency keys in an account's key files.
-type Search struct {
+// EmergencySearch finds the emergency keys in an account's key files.
+type EmergencySearch struct {
 	Account sshkeys.Account
 	Now     time.Time
 
@@ -22,7 +22,7 @@ type Search struct {
 	// IsRevoked reports whether the cluster has revoked a key. Such keys are left out of the result.
 	IsRevoked func(cluster.SSHKey) bool
 
-	// IsOfMachine reports whether a line has a machine's key. Such keys go into Result.OfMachines.
+	// IsOfMachine reports whether a line has a machine's key. Such keys go into EmergencyKeys.OfMachines.
 	IsOfMachine func(sshkeys.ForeignKey) bool
 }
 
@@ -35,7 +35,7 @@ type keyOutcome struct {
 
 // Find judges each key that has an unrestricted line. A key counts if it opens the account in every kind
 // of login. It is unsure if it may open the account in at least one. logins must not be empty.
-func (s Search) Find(logins []Login) (r Result) {
+func (s EmergencySearch) Find(logins []LoginKind) (r EmergencyKeys) {
 	var keys []cluster.SSHKey
 	var byLogin []map[string]outcome
 	failure := passed
@@ -63,26 +63,26 @@ func (s Search) Find(logins []Login) (r Result) {
 	for _, key := range keys {
 		o := combineLogins(byLogin, key)
 		if ofMachines[string(key.Blob)] {
-			if o.verdict != Refused {
+			if o.verdict != KeyRefused {
 				r.OfMachines = append(r.OfMachines, key)
 			}
 			continue
 		}
 
 		switch o.verdict {
-		case Opens:
+		case KeyOpens:
 			r.Keys = append(r.Keys, key)
-		case Unsure:
+		case KeyUnsure:
 			r.Unsure = append(r.Unsure, key)
 		}
 
-		isFirstUnsure := o.verdict == Unsure && len(r.Unsure) == 1
+		isFirstUnsure := o.verdict == KeyUnsure && len(r.Unsure) == 1
 		if r.Obstacle == nil || isFirstUnsure {
 			r.Obstacle = o.describe()
 		}
 	}
 
-	r.IsIncomplete = failure != passed || slices.ContainsFunc(logins, func(l Login) bool { return l.isUnsampled })
+	r.IsIncomplete = failure != passed || slices.ContainsFunc(logins, func(l LoginKind) bool { return l.isUnsampled })
 	if r.Obstacle == nil {
 		r.Obstacle = failure.describe()
 	}
@@ -97,8 +97,8 @@ func (s Search) Find(logins []Login) (r Result) {
 
 // findUsualObstacle returns the reason why sshd would refuse a key that ssh-copy-id installs, or nil if
 // it may accept the key in some kind of login.
-func (s Search) findUsualObstacle(logins []Login) *readiness.Obstacle {
-	if slices.ContainsFunc(logins, func(l Login) bool { return l.judgeUsualFile(s.Account).verdict != Refused }) {
+func (s EmergencySearch) findUsualObstacle(logins []LoginKind) *readiness.Obstacle {
+	if slices.ContainsFunc(logins, func(l LoginKind) bool { return l.judgeUsualFile(s.Account).verdict != KeyRefused }) {
 		return nil
 	}
 	return logins[0].judgeUsualFile(s.Account).describe()
@@ -107,25 +107,25 @@ func (s Search) findUsualObstacle(logins []Login) *readiness.Obstacle {
 // combineLogins returns the outcome for a key over all kinds of login. byLogin has the outcomes of each
 // kind, indexed by the keys' blobs.
 func combineLogins(byLogin []map[string]outcome, key cluster.SSHKey) outcome {
-	worst, best := passed, Refused
+	worst, best := passed, KeyRefused
 	for _, outcomes := range byLogin {
 		o, ok := outcomes[string(key.Blob)]
 		if !ok {
-			o = outcome{Refused, readiness.CauseOtherFile, ""}
+			o = outcome{KeyRefused, readiness.CauseOtherFile, ""}
 		}
 		worst = worst.and(o)
 		best = max(best, o.verdict)
 	}
 
 	if best > worst.verdict {
-		worst.verdict = Unsure
+		worst.verdict = KeyUnsure
 	}
 	return worst
 }
 
 // judgeLines returns an outcome for each unrestricted line of l's key files, in sshd's order. unread has
 // the verdict Unsure if a file could not be read.
-func (s Search) judgeLines(l Login) (found []keyOutcome, unread outcome) {
+func (s EmergencySearch) judgeLines(l LoginKind) (found []keyOutcome, unread outcome) {
 	unread = passed
 	forced := map[string]outcome{} // the effect of the lines with command= so far, indexed by the keys' blobs
 	for _, file := range l.Files {
@@ -149,7 +149,7 @@ func (s Search) judgeLines(l Login) (found []keyOutcome, unread outcome) {
 
 		// What could not be read may force a command on any key of a later file.
 		if err != nil {
-			unread = unread.and(outcome{Unsure, readiness.CauseFile, err.Error()})
+			unread = unread.and(outcome{KeyUnsure, readiness.CauseFile, err.Error()})
 		}
 	}
 	return found, unread
@@ -158,15 +158,15 @@ func (s Search) judgeLines(l Login) (found []keyOutcome, unread outcome) {
 // judgeForcedCommand returns the effect of a line on the later lines with the same key. sshd uses the
 // first line that admits the login, so a line with command= takes the shell away. usable is the result of
 // judgeFile for the file at path, which has the line.
-func (s Search) judgeForcedCommand(path string, usable outcome, line sshkeys.ForeignKey) outcome {
+func (s EmergencySearch) judgeForcedCommand(path string, usable outcome, line sshkeys.ForeignKey) outcome {
 	if !slices.Contains(line.Options, "command") || slices.Contains(line.Options, "cert-authority") || line.HasExpired(s.Now) {
 		return passed
 	}
 
 	// sshd skips a line with from= for some clients, and a rejected file only until somebody repairs it.
-	o := outcome{Refused, readiness.CauseForcedCommand, fmt.Sprintf("%s:%d", path, line.Line)}
+	o := outcome{KeyRefused, readiness.CauseForcedCommand, fmt.Sprintf("%s:%d", path, line.Line)}
 	if slices.Contains(line.Options, "from") || usable != passed {
-		o.verdict = Unsure
+		o.verdict = KeyUnsure
 	}
 	return o
 }

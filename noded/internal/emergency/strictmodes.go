@@ -19,7 +19,7 @@ import (
 // above it, up to the account's home or, for a file elsewhere, up to "/".
 func judgeFile(f sshkeys.File) outcome {
 	if denying := sshd.ListUnreadable(f); len(denying) > 0 {
-		return outcome{Refused, readiness.CauseFile, fmt.Sprintf("%s cannot read %s", f.Account.Name, denying[0])}
+		return outcome{KeyRefused, readiness.CauseFile, fmt.Sprintf("%s cannot read %s", f.Account.Name, denying[0])}
 	}
 
 	path, err := filepath.EvalSymlinks(f.Path)
@@ -40,19 +40,19 @@ func judgeFile(f sshkeys.File) outcome {
 func judgePath(path string, a sshkeys.Account) outcome {
 	info, err := os.Stat(path)
 	if err != nil {
-		return outcome{Unsure, readiness.CauseFile, err.Error()}
+		return outcome{KeyUnsure, readiness.CauseFile, err.Error()}
 	}
 
 	mode := info.Mode().Perm()
 	st, hasOwner := info.Sys().(*syscall.Stat_t)
 	switch {
 	case hasOwner && st.Uid != 0 && int(st.Uid) != a.UID:
-		return outcome{Refused, readiness.CauseFile, fmt.Sprintf("%s belongs to uid %d", path, st.Uid)}
+		return outcome{KeyRefused, readiness.CauseFile, fmt.Sprintf("%s belongs to uid %d", path, st.Uid)}
 	case mode&0o002 != 0:
-		return outcome{Refused, readiness.CauseFile, fmt.Sprintf("%s has mode %04o", path, mode)}
+		return outcome{KeyRefused, readiness.CauseFile, fmt.Sprintf("%s has mode %04o", path, mode)}
 	case mode&0o020 != 0:
 		// Debian's sshd accepts a group's write permission if the owner is the group's only member.
-		return outcome{Unsure, readiness.CauseFile, fmt.Sprintf("%s has mode %04o", path, mode)}
+		return outcome{KeyUnsure, readiness.CauseFile, fmt.Sprintf("%s has mode %04o", path, mode)}
 	}
 	return passed
 }

@@ -16,14 +16,14 @@ import (
 	"syscall"
 )
 
-// Target is the TLS server to probe.
-type Target struct {
+// ProbeTarget is the TLS server to probe.
+type ProbeTarget struct {
 	Address netip.AddrPort `json:"address"`
 	Name    string         `json:"name"` // server name to send with SNI
 }
 
-// Result holds what a probed server sent during the TLS handshake.
-type Result struct {
+// ProbeResult holds what a probed server sent during the TLS handshake.
+type ProbeResult struct {
 	Answered    bool // the server completed or refused the handshake, or spoke another protocol
 	Certificate *x509.Certificate
 	Requested   [][]byte // DER subjects of the CAs that the server accepts for client certificates
@@ -37,7 +37,7 @@ var errRequested = errors.New("the server asks for a client certificate")
 
 // ProbeServer starts a TLS handshake with t, and aborts it if the server requests a client certificate.
 // On error, r still holds whatever was received before the failure.
-func ProbeServer(ctx context.Context, t Target) (r Result, err error) {
+func ProbeServer(ctx context.Context, t ProbeTarget) (r ProbeResult, err error) {
 	if !isLocalAddress(t.Address.Addr()) {
 		return r, fmt.Errorf("%s is no address of this machine", t.Address.Addr())
 	}

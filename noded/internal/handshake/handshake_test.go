@@ -13,7 +13,7 @@ import (
 )
 
 // probeFunction probes a server that handles one connection, and may end the probe's time.
-func probeFunction(t *testing.T, serve func(c net.Conn, expire func())) (Result, error) {
+func probeFunction(t *testing.T, serve func(c net.Conn, expire func())) (ProbeResult, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -28,7 +28,7 @@ func probeFunction(t *testing.T, serve func(c net.Conn, expire func())) (Result,
 			_, _ = io.Copy(io.Discard, c)
 		}
 	}()
-	return ProbeServer(ctx, Target{Address: netip.MustParseAddrPort(l.Addr().String())})
+	return ProbeServer(ctx, ProbeTarget{Address: netip.MustParseAddrPort(l.Addr().String())})
 }
 
 func TestCertificateAndRoots(t *testing.T) {

@@ -30,11 +30,11 @@ type document struct {
 	Keys    []record     `json:"keys"`
 }
 
-// Open loads the key history from its file. It also adds the keys of the stored maps, because the file
+// OpenKeyHistory loads the key history from its file. It also adds the keys of the stored maps, because the file
 // may be missing or outdated after an upgrade, a crash or a full disk. The returned History is usable
 // even if there is an error.
-func Open(at paths.Layout, id cluster.UUID, node cluster.NodeID) (*History, error) {
-	h := &History{cluster: id, node: node, file: filepath.Join(at.NodeDir(), fileName), records: map[cluster.Digest]record{}}
+func OpenKeyHistory(at paths.Layout, id cluster.UUID, node cluster.NodeID) (*KeyHistory, error) {
+	h := &KeyHistory{cluster: id, node: node, file: filepath.Join(at.NodeDir(), fileName), records: map[cluster.Digest]record{}}
 	err := h.readFile()
 	for _, m := range candmap.ReadStoredMaps(at.MapDir(), storedMaps) {
 		h.RecordMap(m)
@@ -45,7 +45,7 @@ func Open(at paths.Layout, id cluster.UUID, node cluster.NodeID) (*History, erro
 	return h, nil
 }
 
-func (h *History) readFile() error {
+func (h *KeyHistory) readFile() error {
 	text, err := atomicfile.ReadPlain(h.file, maxFile)
 	if err != nil {
 		return err
@@ -60,7 +60,7 @@ func (h *History) readFile() error {
 	}
 
 	for _, r := range d.Keys {
-		if limits[r.Origin] > 0 {
+		if historyLimits[r.Origin] > 0 {
 			h.records[r.Key] = r
 		}
 	}
@@ -70,7 +70,7 @@ func (h *History) readFile() error {
 // Save writes the history to its file if keys were added since the last save. A map that only revokes
 // keys therefore causes no write. After an error, the next call tries again. Save must not be called
 // concurrently with itself.
-func (h *History) Save() error {
+func (h *KeyHistory) Save() error {
 	d, due := h.takeUnsaved()
 	if !due {
 		return nil
@@ -85,7 +85,7 @@ func (h *History) Save() error {
 	return err
 }
 
-func (h *History) takeUnsaved() (d document, due bool) {
+func (h *KeyHistory) takeUnsaved() (d document, due bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	due = h.unsaved

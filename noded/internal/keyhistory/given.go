@@ -19,7 +19,7 @@ var publicBudgets = map[origin]budget{ofPerson: {256 << 10, 2048}, ofNode: {128 
 // holderBytes is the approximate space that one node ID in record.Holders takes in the history file.
 const holderBytes = 40
 
-func (h *History) recordGiven(keys []cluster.SSHKey, at cluster.Version) {
+func (h *KeyHistory) recordGiven(keys []cluster.SSHKey, at cluster.Version) {
 	for _, k := range keys {
 		if r := h.records[cluster.DigestOf(k.Blob)]; !r.Given.Newer(at) {
 			r.Given = at
@@ -35,7 +35,7 @@ func (h *History) recordGiven(keys []cluster.SSHKey, at cluster.Version) {
 //
 //   - A node has held the key, but is not a candidate in m.
 //   - An earlier map authorized the key for a node, but m forbids all logins between nodes.
-func (h *History) recordHolders(m *candmap.Map) {
+func (h *KeyHistory) recordHolders(m *candmap.Map) {
 	isCandidate := map[cluster.NodeID]bool{}
 	givesKeys := m.SSHReach != cluster.ReachNone
 	for _, c := range m.Candidates {
@@ -72,7 +72,7 @@ func (h *History) recordHolders(m *candmap.Map) {
 // first. ofPeople holds the keys with which people can or once could log in to this node. ofNodes holds
 // the keys of nodes that have lost their role or their SSH access, but not keys that were merely
 // replaced by a renewal.
-func (h *History) ListGivenKeys() (ofPeople, ofNodes []cluster.SSHKey) {
+func (h *KeyHistory) ListGivenKeys() (ofPeople, ofNodes []cluster.SSHKey) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 

@@ -27,9 +27,9 @@ const (
 	ofBlock  origin = "block"  // the key was seen only in the cluster's block in authorized_keys
 )
 
-// limits is the maximum number of keys kept for each origin. Each limit exceeds what one map can list.
+// historyLimits is the maximum number of keys kept for each origin. Each limit exceeds what one map can list.
 // The limits are separate, so that frequent role changes cannot displace the keys of people.
-var limits = map[origin]int{ofPerson: 4096, ofNode: 1024, ofBlock: 1024}
+var historyLimits = map[origin]int{ofPerson: 4096, ofNode: 1024, ofBlock: 1024}
 
 // record is the history's entry for one SSH key.
 type record struct {
@@ -50,9 +50,9 @@ type record struct {
 	Exposed bool             `json:"exposed,omitempty"`
 }
 
-// History is the set of SSH keys that this node's maps have listed, now or in the past. All methods
+// KeyHistory is the set of SSH keys that this node's maps have listed, now or in the past. All methods
 // except Save may be called concurrently.
-type History struct {
+type KeyHistory struct {
 	cluster cluster.UUID
 	node    cluster.NodeID
 	file    string
@@ -63,7 +63,7 @@ type History struct {
 }
 
 // RecordMap adds the keys of a verified map. It ignores a map of another cluster.
-func (h *History) RecordMap(m *candmap.Map) {
+func (h *KeyHistory) RecordMap(m *candmap.Map) {
 	if m.Cluster != h.cluster {
 		return
 	}
@@ -91,14 +91,14 @@ func (h *History) RecordMap(m *candmap.Map) {
 // RecordBlock adds keys that an earlier noded process wrote to the cluster's block in authorized_keys.
 // Keys that are already known from a map are left unchanged. The parameter at is the version of the
 // current map.
-func (h *History) RecordBlock(keys []cluster.SSHKey, at cluster.Version) {
+func (h *KeyHistory) RecordBlock(keys []cluster.SSHKey, at cluster.Version) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.addKeys(keys, ofBlock, "", at)
 	h.dropSurplus()
 }
 
-func (h *History) addKeys(keys []cluster.SSHKey, from origin, owner string, at cluster.Version) {
+func (h *KeyHistory) addKeys(keys []cluster.SSHKey, from origin, owner string, at cluster.Version) {
 	for _, k := range keys {
 		digest := cluster.DigestOf(k.Blob)
 		old, known := h.records[digest]
@@ -115,33 +115,33 @@ func (h *History) addKeys(keys []cluster.SSHKey, from origin, owner string, at c
 }
 
 // dropSurplus enforces limits by deleting the least recently listed keys of each origin.
-func (h *History) dropSurplus() {
-	if !h.unsaved || len(h.records) <= limits[ofNode] {
+func (h *KeyHistory) dropSurplus() {
+	if !h.unsaved || len(h.records) <= historyLimits[ofNode] {
 		return
 	}
 	counts := map[origin]int{}
 	for _, r := range h.sortRecords() {
 		counts[r.Origin]++
-		if counts[r.Origin] > limits[r.Origin] {
+		if counts[r.Origin] > historyLimits[r.Origin] {
 			delete(h.records, r.Key)
 		}
 	}
 }
 
 // sortRecords returns the records, newest first.
-func (h *History) sortRecords() []record {
+func (h *KeyHistory) sortRecords() []record {
 	return slices.SortedFunc(maps.Values(h.records), func(a, b record) int {
 		return cmp.Or(b.Listed.Compare(a.Listed), bytes.Compare(a.Key[:], b.Key[:]))
 	})
 }
 
 // HasKey reports whether the cluster has ever listed a key.
-func (h *History) HasKey(k cluster.SSHKey) bool { return h.findOrigin(k) != "" }
+func (h *KeyHistory) HasKey(k cluster.SSHKey) bool { return h.findOrigin(k) != "" }
 
 // HasPersonKey reports whether a verified map has listed a key for a person.
-func (h *History) HasPersonKey(k cluster.SSHKey) bool { return h.findOrigin(k) == ofPerson }
+func (h *KeyHistory) HasPersonKey(k cluster.SSHKey) bool { return h.findOrigin(k) == ofPerson }
 
-func (h *History) findOrigin(k cluster.SSHKey) origin {
+func (h *KeyHistory) findOrigin(k cluster.SSHKey) origin {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.records[cluster.DigestOf(k.Blob)].Origin
@@ -149,7 +149,7 @@ func (h *History) findOrigin(k cluster.SSHKey) origin {
 
 // FindOwner returns the person or the node that last had the key with the given SHA256 fingerprint. Both
 // results are empty if the owner is unknown.
-func (h *History) FindOwner(fingerprint string) (person string, node cluster.Name) {
+func (h *KeyHistory) FindOwner(fingerprint string) (person string, node cluster.Name) {
 	hash, err := base64.RawStdEncoding.DecodeString(strings.TrimPrefix(fingerprint, "SHA256:"))
 	if err != nil || len(hash) != len(cluster.Digest{}) {
 		return "", ""

@@ -24,9 +24,9 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func open(t *testing.T, at paths.Layout) *History {
+func open(t *testing.T, at paths.Layout) *KeyHistory {
 	t.Helper()
-	h, err := Open(at, ct.Cluster, cluster.NodeID{})
+	h, err := OpenKeyHistory(at, ct.Cluster, cluster.NodeID{})
 	must(t, err)
 	return h
 }
@@ -90,7 +90,7 @@ func TestStoredMapsReplaceADamagedFile(t *testing.T) {
 	must(t, store.SaveLink(candmap.Link{At: maps[0].At(), Hash: old.Hash()}, old))
 	must(t, store.SaveCurrent(ct.Seal(maps[1], 1)))
 	must(t, os.WriteFile(filepath.Join(at.NodeDir(), fileName), []byte("{"), 0o600))
-	h, err := Open(at, ct.Cluster, cluster.NodeID{})
+	h, err := OpenKeyHistory(at, ct.Cluster, cluster.NodeID{})
 	if err == nil || !h.HasPersonKey(personKey(0)) || !h.HasPersonKey(personKey(1)) {
 		t.Errorf("%v, %v", err, h.records)
 	}
@@ -119,7 +119,7 @@ func TestHistoryIsBounded(t *testing.T) {
 	}
 	must(t, h.Save())
 	h = open(t, at)
-	if len(h.records) != limits[ofPerson]+limits[ofNode] || h.HasKey(key(0, 0)) || h.HasKey(key(1, 0)) ||
+	if len(h.records) != historyLimits[ofPerson]+historyLimits[ofNode] || h.HasKey(key(0, 0)) || h.HasKey(key(1, 0)) ||
 		!h.HasKey(personKey(0)) || !h.HasKey(key(0, 3*batch)) || !h.HasKey(key(1, batches*batch-1)) {
 		t.Errorf("%d keys, or the wrong ones", len(h.records))
 	}

@@ -34,18 +34,18 @@ const (
 	// keysOfAccount limits how many non-revoked keys of an account are preferred in a report. It applies
 	// separately to the keys of known people and to unknown keys.
 	keysOfAccount = 16
-	// maxAge is how long search results are cached, unless the master requests a new search. Searches
+	// maxAccountsAge is how long search results are cached, unless the master requests a new search. Searches
 	// should be rare, because reading a home directory may mount it.
-	maxAge = time.Hour
+	maxAccountsAge = time.Hour
 )
 
-// Query says what to look for in other accounts.
-type Query struct {
+// AccountsQuery says what to look for in other accounts.
+type AccountsQuery struct {
 	Paths paths.Layout
 	Root  sshkeys.Account
 	// ListFiles returns an account's key files. It may block.
 	ListFiles   func(ctx context.Context, a sshkeys.Account, groups []string) ([]string, error)
-	Lost        Lost
+	Lost        RevokedKeys
 	Sought      *rpc.SoughtKeys // the keys that the request names, or nil
 	IsPersonKey func(cluster.SSHKey) bool
 	// Connections lists the open SSH connections to other accounts, with Privilege not filled in. An
@@ -85,16 +85,16 @@ type content struct {
 	err         error            // read error; if set, keys may be incomplete
 }
 
-// Found is the result of a search in other accounts.
-type Found struct {
+// AccountsResult is the result of a search in other accounts.
+type AccountsResult struct {
 	// Keys lists the revoked keys first, and then as many other keys as the report has room for. Those
 	// other keys may have been revoked before this node joined, or may belong to a machine that has lost
 	// its role. Only the master can tell.
 	Keys      []rpc.AccountKey
-	Unchecked []unchecked.Check
+	Unchecked []unchecked.Unchecked
 
 	Truncated  bool // whether Keys had no room for some keys
-	LacksValid bool // whether one of those keys is in Query.Sought.Valid
+	LacksValid bool // whether one of those keys is in AccountsQuery.Sought.Valid
 }
 
 // AddSources reports in r, as additional ways to become root, the privileged accounts in which the last
@@ -116,7 +116,7 @@ func (s *Accounts) AddSources(r *rpc.RootKeysReply) {
 // Search looks for revoked keys in the accounts other than root. It uses cached results where possible,
 // but always reads the accounts that it could not read last time, and those that are known to be able to
 // become root.
-func (s *Accounts) Search(ctx context.Context, q Query) Found {
+func (s *Accounts) Search(ctx context.Context, q AccountsQuery) AccountsResult {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -131,10 +131,10 @@ func (s *Accounts) Search(ctx context.Context, q Query) Found {
 	s.updateContents(ctx, q, accounts)
 	s.noteAdminFiles(accounts)
 
-	var out Found
+	var out AccountsResult
 	authorities := map[string]cluster.Digest{}
 	privilegeOf := map[string]string{}
-	var unread, certified []unchecked.Check
+	var unread, certified []unchecked.Unchecked
 	var further [][]rpc.AccountKey
 	for _, a := range accounts {
 		c := s.contents[a.Name]
@@ -190,7 +190,7 @@ func countValid(keys []rpc.AccountKey, sought *rpc.SoughtKeys) (count int) {
 //
 // Keys that do not fit are not reported in f.Unchecked. Only the master can tell whether they matter, and
 // it names the keys that do in its next request.
-func (f *Found) fillEvenly(further [][]rpc.AccountKey, privilegeOf map[string]string) {
+func (f *AccountsResult) fillEvenly(further [][]rpc.AccountKey, privilegeOf map[string]string) {
 	for turn := 0; len(further) > 0; turn++ {
 		for _, keys := range further {
 			if len(f.Keys) >= rpc.MaxAccountKeys {
@@ -207,8 +207,8 @@ func (f *Found) fillEvenly(further [][]rpc.AccountKey, privilegeOf map[string]st
 
 // separateUnidentified removes the connections with an unknown key from f.Keys. If such a connection is
 // to an account that can become root, it is reported in f.Unchecked instead.
-func (f *Found) separateUnidentified() {
-	var gaps []unchecked.Check
+func (f *AccountsResult) separateUnidentified() {
+	var gaps []unchecked.Unchecked
 	named := map[string]bool{}
 	for _, k := range f.Keys {
 		if k.Key == "" && k.Privilege != "" && !named[k.Account] {
@@ -221,7 +221,7 @@ func (f *Found) separateUnidentified() {
 	// to all accounts.
 	if len(gaps) > maxNamed {
 		reason := fmt.Sprintf("sshd does not report the keys of connections to %d accounts that can become root", len(gaps))
-		gaps = append(gaps[:maxNamed], unchecked.Check{Kind: unchecked.Connection, Reason: reason})
+		gaps = append(gaps[:maxNamed], unchecked.Unchecked{Kind: unchecked.UncheckedConnection, Reason: reason})
 	}
 
 	f.Keys = slices.DeleteFunc(f.Keys, func(k rpc.AccountKey) bool { return k.Key == "" })
@@ -234,7 +234,7 @@ func (f *Found) separateUnidentified() {
 //
 // Among non-revoked keys, open connections rank above lines in key files. With a directory service such
 // as LDAP, the users' key files alone could otherwise fill the list.
-func (f *Found) truncateKeys(lost, ofPerson map[string]bool) {
+func (f *AccountsResult) truncateKeys(lost, ofPerson map[string]bool) {
 	rank := func(k rpc.AccountKey) int {
 		isPreferred := ofPerson[k.Key] || (!lost[k.Key] && k.File == "")
 		return 4*rankFirst(lost[k.Key]) + 2*rankFirst(k.Privilege != "") + rankFirst(isPreferred)
@@ -290,14 +290,14 @@ func (s *Accounts) guessDirectoryAccounts(ctx context.Context, rights *privilege
 
 // updateContents refreshes s.contents by reading the key files of each account whose cached result is
 // missing, incomplete or outdated.
-func (s *Accounts) updateContents(ctx context.Context, q Query, accounts []account) {
+func (s *Accounts) updateContents(ctx context.Context, q AccountsQuery, accounts []account) {
 	lost := indexKeys(slices.Concat(q.Lost.People, q.Lost.Nodes))
 	sought := cmp.Or(q.Sought, &rpc.SoughtKeys{})
 	for _, fingerprint := range sought.Revoked {
 		lost[fingerprint] = true
 	}
 
-	outdated := q.Again || !maps.Equal(lost, s.lost) || !slices.Equal(sought.Valid, s.valid) || time.Since(s.searched) > maxAge
+	outdated := q.Again || !maps.Equal(lost, s.lost) || !slices.Equal(sought.Valid, s.valid) || time.Since(s.searched) > maxAccountsAge
 	if outdated {
 		s.searched = time.Now()
 		s.lost = lost
@@ -333,7 +333,7 @@ func (s *Accounts) updateContents(ctx context.Context, q Query, accounts []accou
 
 // describeBasis returns a text that changes with whatever decides which key files a has, and which of
 // their keys are preferred: its home, groups and privilege, and sshd's configuration.
-func describeBasis(q Query, a account) string { return fmt.Sprint(a, q.Generation) }
+func describeBasis(q AccountsQuery, a account) string { return fmt.Sprint(a, q.Generation) }
 
 // addEarlier merges the results of an earlier search into c after a failed read, so that the failure
 // does not make reported keys appear to be gone.
@@ -362,7 +362,7 @@ func (c *content) addEarlier(earlier content) {
 
 // beginAccount starts reading a's key files in the background, and waits up to accountTime for that to
 // finish. The returned function yields the result.
-func (s *Accounts) beginAccount(ctx context.Context, q Query, a account, lost map[string]bool) awaitFunc[content] {
+func (s *Accounts) beginAccount(ctx context.Context, q AccountsQuery, a account, lost map[string]bool) awaitFunc[content] {
 	limit := maxBlocked
 	if a.isAdmin {
 		limit *= 2
@@ -386,7 +386,7 @@ func (s *Accounts) beginAccount(ctx context.Context, q Query, a account, lost ma
 //
 // The remaining keys go into c.further, with the unknown keys last. It keeps one unknown key more than a
 // report can list, which is enough to show that the report is truncated.
-func readAccount(ctx context.Context, q Query, a account, lost map[string]bool) (c content, err error) {
+func readAccount(ctx context.Context, q AccountsQuery, a account, lost map[string]bool) (c content, err error) {
 	files, err := q.ListFiles(ctx, a.Account, a.groups)
 	c.files = files
 

@@ -78,7 +78,7 @@ func TestHomesHoldUpNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	synctest.Test(t, func(t *testing.T) {
-		q := Query{Paths: at, Lost: Lost{People: []cluster.SSHKey{sshkeys.KeyOf(key)}}, Again: true}
+		q := AccountsQuery{Paths: at, Lost: RevokedKeys{People: []cluster.SSHKey{sshkeys.KeyOf(key)}}, Again: true}
 		q.ListFiles = func(_ context.Context, a sshkeys.Account, _ []string) ([]string, error) {
 			if strings.HasPrefix(a.Name, "nfs") {
 				<-t.Context().Done()
@@ -105,7 +105,7 @@ func TestNewlyLostKeyIsSearchedAtOnce(t *testing.T) {
 	public := sshdtest.NewKey(t).PublicKey()
 	at := writeFiles(t, map[string]string{"/etc/passwd": formatPasswd("carol"), "/home/carol": ""})
 	synctest.Test(t, func(t *testing.T) {
-		q := Query{Paths: at, Lost: Lost{People: []cluster.SSHKey{sshkeys.KeyOf(sshdtest.NewKey(t).PublicKey())}}}
+		q := AccountsQuery{Paths: at, Lost: RevokedKeys{People: []cluster.SSHKey{sshkeys.KeyOf(sshdtest.NewKey(t).PublicKey())}}}
 		q.IsPersonKey = func(cluster.SSHKey) bool { return false }
 		q.ListFiles = func(_ context.Context, a sshkeys.Account, _ []string) ([]string, error) {
 			return []string{at.In(a.Home)}, nil
@@ -118,7 +118,7 @@ func TestNewlyLostKeyIsSearchedAtOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 		key, earlier := sshkeys.KeyOf(public), q.Lost.People[0]
-		for holder, lost := range map[string]Lost{"person": {People: []cluster.SSHKey{key, earlier}}, "node": {People: q.Lost.People, Nodes: []cluster.SSHKey{key}}} {
+		for holder, lost := range map[string]RevokedKeys{"person": {People: []cluster.SSHKey{key, earlier}}, "node": {People: q.Lost.People, Nodes: []cluster.SSHKey{key}}} {
 			s.Search(t.Context(), q)
 			next := q
 			next.Lost = lost
@@ -130,7 +130,7 @@ func TestNewlyLostKeyIsSearchedAtOnce(t *testing.T) {
 }
 
 // newQuery looks for a new key. The text KEY in the files stands for it, and a home is its own key file.
-func newQuery(t *testing.T, files map[string]string) Query {
+func newQuery(t *testing.T, files map[string]string) AccountsQuery {
 	key := sshdtest.NewKey(t).PublicKey()
 	all := map[string]string{"/etc/passwd": formatPasswd("carol", "dave"), "/etc/group": "staff:x:50:dave\n", "/home/carol": "KEY"}
 	maps.Copy(all, files)
@@ -138,8 +138,8 @@ func newQuery(t *testing.T, files map[string]string) Query {
 		all[path] = strings.ReplaceAll(text, "KEY", string(ssh.MarshalAuthorizedKey(key)))
 	}
 	at := writeFiles(t, all)
-	return Query{
-		Paths: at, Lost: Lost{People: []cluster.SSHKey{sshkeys.KeyOf(key)}}, IsPersonKey: func(cluster.SSHKey) bool { return false },
+	return AccountsQuery{
+		Paths: at, Lost: RevokedKeys{People: []cluster.SSHKey{sshkeys.KeyOf(key)}}, IsPersonKey: func(cluster.SSHKey) bool { return false },
 		ListFiles: func(_ context.Context, a sshkeys.Account, _ []string) ([]string, error) {
 			return []string{at.In("/home/" + a.Name), "/dev/null/.ssh/authorized_keys"}, nil
 		},
@@ -209,7 +209,7 @@ func TestAccountsOfDirectory(t *testing.T) {
 		if len(found.Keys) != 2 || found.Keys[0].Privilege != notLocal || found.Keys[1].Privilege != notLocal {
 			t.Errorf("keys %+v", found.Keys)
 		}
-		if len(found.Unchecked) != 1 || found.Unchecked[0].Lasting != unchecked.DirectoryService {
+		if len(found.Unchecked) != 1 || found.Unchecked[0].Lasting != unchecked.SiteDirectoryService {
 			t.Errorf("not checked: %+v", found.Unchecked)
 		}
 	})
@@ -252,7 +252,7 @@ func TestUnreadHomeIsReadAgain(t *testing.T) {
 func TestAuthorityInOtherAccount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newQuery(t, map[string]string{"/etc/group": "sudo:x:27:carol", "/home/carol": "cert-authority KEY", "/home/dave": "cert-authority KEY"})
-		q.Lost = Lost{}
+		q.Lost = RevokedKeys{}
 		var s Accounts
 		var root rpc.RootKeysReply
 		gaps := s.Search(t.Context(), q).Unchecked
@@ -277,7 +277,7 @@ func TestG4UnidentifiedConnections(t *testing.T) {
 		found := new(Accounts).Search(t.Context(), q)
 		var got []string
 		for _, g := range found.Unchecked {
-			if g.Kind == unchecked.Connection {
+			if g.Kind == unchecked.UncheckedConnection {
 				got = append(got, g.Subject)
 			}
 		}

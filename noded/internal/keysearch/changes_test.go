@@ -14,7 +14,7 @@ func TestStampFollowsPrivilegedAccounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // in virtual time, no read is late
 		at := writeFiles(t, map[string]string{"/etc/passwd": formatPasswd("carol", "git"), "/etc/group": "sudo:x:27:carol\n", "/home/git": ""})
 		var s Accounts
-		s.Search(t.Context(), Query{
+		s.Search(t.Context(), AccountsQuery{
 			Paths:       at,
 			IsPersonKey: func(cluster.SSHKey) bool { return false },
 			ListFiles: func(_ context.Context, a sshkeys.Account, _ []string) ([]string, error) {

@@ -44,7 +44,7 @@ type server struct {
 	revoked, ofPeople int
 }
 
-func (s server) makeQuery(t *testing.T) Query {
+func (s server) makeQuery(t *testing.T) AccountsQuery {
 	var names []string
 	files := map[string]string{"/etc/group": "sudo:x:27:" + strings.Join(s.admins, ",")}
 	for i, numbers := range s.files {
@@ -58,7 +58,7 @@ func (s server) makeQuery(t *testing.T) Query {
 	}
 	files["/etc/passwd"] = formatPasswd(names...)
 
-	q := Query{Paths: writeFiles(t, files)}
+	q := AccountsQuery{Paths: writeFiles(t, files)}
 	var people []cluster.SSHKey
 	for n := range s.ofPeople {
 		key, _ := makeKey(n)
@@ -76,7 +76,7 @@ func (s server) makeQuery(t *testing.T) Query {
 // selectAsRelease8 returns what release 0.8.0 reports about s: for each account all revoked keys, 16 keys
 // of people and, if the account can become root, 16 unknown keys. Of more than 500 items it keeps the
 // revoked keys first, then those in privileged accounts, and then the connections.
-func (s server) selectAsRelease8(q Query) (keys []rpc.AccountKey, isCut bool) {
+func (s server) selectAsRelease8(q AccountsQuery) (keys []rpc.AccountKey, isCut bool) {
 	var ranks [8][]rpc.AccountKey
 	for i, numbers := range s.files {
 		name := fmt.Sprint("u", i)

@@ -25,7 +25,7 @@ func TestAuthoritiesHideNoUnreadHome(t *testing.T) {
 		files["/home/h"] += strings.Repeat("#", maxLine+1)
 
 		gaps := new(Accounts).Search(t.Context(), newQuery(t, files)).Unchecked
-		failed := slices.DeleteFunc(slices.Clone(gaps), unchecked.Check.IsLasting)
+		failed := slices.DeleteFunc(slices.Clone(gaps), unchecked.Unchecked.IsLasting)
 		if len(failed) != 1 || failed[0].Subject != "h" || !strings.Contains(gaps[1].Reason, "/home/a has cert-authority") {
 			t.Errorf("got %+v, want one failure for h, and the files of the others as lasting", gaps)
 		}
@@ -41,7 +41,7 @@ func TestG4UnknownKeysAreReported(t *testing.T) {
 		}
 		q := newQuery(t, map[string]string{"/home/carol": string(ofPeople) + `from="192.0.2.4",command="deploy" KEY`})
 		key := q.Lost.People[0]
-		q.Lost = Lost{}
+		q.Lost = RevokedKeys{}
 		q.IsPersonKey = func(k cluster.SSHKey) bool { return !k.Equal(key) }
 		q.Connections = []rpc.AccountKey{{Account: "carol", Key: key.Fingerprint(), PID: 7}}
 

@@ -21,7 +21,7 @@ func TestRefusalEndsWithSSHDsConfiguration(t *testing.T) {
 	var o Offers
 	for _, answer := range []int{1, 1, 2, 2} {
 		o.followSSHD((&sshd.Settings{Answer: answer}).ReadGeneration())
-		o.updateAnswers(t.Context(), Lost{People: []cluster.SSHKey{key}}, accessquery.Query{}, refuse)
+		o.updateAnswers(t.Context(), RevokedKeys{People: []cluster.SSHKey{key}}, accessquery.AccessQuery{}, refuse)
 		if offered != answer {
 			t.Fatalf("with configuration %d: got %d offers, want one for each configuration", answer, offered)
 		}

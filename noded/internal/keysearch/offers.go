@@ -34,9 +34,9 @@ const (
 // below the interval at which the master requests a report from an idle node.
 const maxRefusalAge = 4 * time.Minute
 
-// Lost holds the revoked keys of people and of nodes, most recently revoked first. The two lists are
+// RevokedKeys holds the revoked keys of people and of nodes, most recently revoked first. The two lists are
 // limited separately, so that neither can crowd out the other.
-type Lost struct {
+type RevokedKeys struct {
 	People, Nodes []cluster.SSHKey
 	// HasOtherSource is true if sshd may also get keys from a source other than key files, such as an
 	// AuthorizedKeysCommand. Without such a source, the key files show where a node's key works. A
@@ -54,12 +54,12 @@ type Lost struct {
 // and unanswered otherwise. An accepted key is offered again on every call, so that a fix becomes
 // visible at once.
 type Offers struct {
-	mu      sync.Mutex        // guards all fields; released while talking to sshd
-	answers map[string]answer // sshd's cached answers, keyed by key fingerprint
-	rounds  int               // number of test rounds started so far
-	offered time.Time         // when the last test round ended
-	gaps    []unchecked.Check // sshd listeners that the last round could not test
-	backlog chan struct{}     // closed when the background round ends; nil if none is running
+	mu      sync.Mutex            // guards all fields; released while talking to sshd
+	answers map[string]answer     // sshd's cached answers, keyed by key fingerprint
+	rounds  int                   // number of test rounds started so far
+	offered time.Time             // when the last test round ended
+	gaps    []unchecked.Unchecked // sshd listeners that the last round could not test
+	backlog chan struct{}         // closed when the background round ends; nil if none is running
 
 	generation sshd.Generation // the configuration of sshd to which the refusals in answers belong
 }
@@ -79,7 +79,7 @@ func (a answer) isMissing() bool { return !a.Refused && a.AcceptedBy == "" }
 //
 // If q.IsProof is set, a command that revokes access is waiting for the result. Ask then waits only for
 // q.Keys and for keys that were accepted before, and tests the others in the background.
-func (o *Offers) Ask(ctx context.Context, server *sshd.Server, lost Lost, q accessquery.Query) ([]rpc.KeyOffer, []unchecked.Check) {
+func (o *Offers) Ask(ctx context.Context, server *sshd.Server, lost RevokedKeys, q accessquery.AccessQuery) ([]rpc.KeyOffer, []unchecked.Unchecked) {
 	ctx, cancel := slack.WithTimeout(ctx, offerTime)
 	defer cancel()
 
@@ -103,7 +103,7 @@ func (o *Offers) followSSHD(g sshd.Generation) {
 
 type offerFunc func(context.Context, []cluster.SSHKey) outcome
 
-func (o *Offers) updateAnswers(ctx context.Context, lost Lost, q accessquery.Query, offer offerFunc) (offers []rpc.KeyOffer, gaps []unchecked.Check) {
+func (o *Offers) updateAnswers(ctx context.Context, lost RevokedKeys, q accessquery.AccessQuery, offer offerFunc) (offers []rpc.KeyOffer, gaps []unchecked.Unchecked) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
@@ -133,7 +133,7 @@ func (o *Offers) updateAnswers(ctx context.Context, lost Lost, q accessquery.Que
 
 // selectDue returns two lists of keys to test against sshd: one to test immediately, and one to test in
 // the background. It also rebuilds o.answers to contain exactly the keys that are to be reported.
-func (o *Offers) selectDue(lost Lost, q accessquery.Query) (first, later []cluster.SSHKey) {
+func (o *Offers) selectDue(lost RevokedKeys, q accessquery.AccessQuery) (first, later []cluster.SSHKey) {
 	answers := map[string]answer{}
 	mayRetry := q.Again || time.Since(o.offered) >= retryPause
 	var named, accepted []cluster.SSHKey
@@ -198,7 +198,7 @@ func (o *Offers) runRound(ctx context.Context, keys []cluster.SSHKey, offer offe
 func (o *Offers) collectAnswers(round int, await func() outcome) (out outcome) {
 	o.mu.Unlock()
 	if err := task.ContainFunc(func() { out = await() }); err != nil {
-		out.gaps = []unchecked.Check{describeUnasked("", err)}
+		out.gaps = []unchecked.Unchecked{describeUnasked("", err)}
 	}
 	o.mu.Lock()
 
@@ -245,7 +245,7 @@ func (o *Offers) startBacklog(ctx context.Context, limit time.Duration, work fun
 // answer for a key, the result is marked neither as accepted nor as refused.
 func OfferOnce(ctx context.Context, server *sshd.Server, keys []cluster.SSHKey) (offers []rpc.KeyOffer) {
 	for some := range slices.Chunk(keys, repeatedKeys) {
-		answers, _ := new(Offers).Ask(ctx, server, Lost{People: some}, accessquery.Query{})
+		answers, _ := new(Offers).Ask(ctx, server, RevokedKeys{People: some}, accessquery.AccessQuery{})
 		offers = append(offers, answers...)
 	}
 	return offers

@@ -25,10 +25,10 @@ import (
 	"rolekey/sshkeys"
 )
 
-var routine, again = accessquery.Query{}, accessquery.Query{Again: true}
+var routine, again = accessquery.AccessQuery{}, accessquery.AccessQuery{Again: true}
 
-func proveKeys(keys ...cluster.SSHKey) accessquery.Query {
-	q := accessquery.Query{Again: true, IsProof: true}
+func proveKeys(keys ...cluster.SSHKey) accessquery.AccessQuery {
+	q := accessquery.AccessQuery{Again: true, IsProof: true}
 	for _, k := range keys {
 		q.Keys = append(q.Keys, k.Fingerprint())
 	}
@@ -80,7 +80,7 @@ func TestG4SilenceOfSSHDIsNoRefusal(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 0) // waiting would change nothing
 	defer cancel()
 	key := sshkeys.KeyOf(sshdtest.NewKey(t).PublicKey())
-	offers, notes := new(Offers).Ask(ctx, server, Lost{People: []cluster.SSHKey{key}}, routine)
+	offers, notes := new(Offers).Ask(ctx, server, RevokedKeys{People: []cluster.SSHKey{key}}, routine)
 	if len(offers) != 1 || offers[0].Refused || offers[0].AcceptedBy != "" || len(notes) != 1 {
 		t.Errorf("got %+v and %q, want a key that is neither refused nor accepted, and one note", offers, notes)
 	}
@@ -88,7 +88,7 @@ func TestG4SilenceOfSSHDIsNoRefusal(t *testing.T) {
 
 func TestPeopleAndNodesHaveSeparateBudgets(t *testing.T) {
 	var o Offers
-	var lost Lost
+	var lost RevokedKeys
 	count := 0
 	lose := func(list *[]cluster.SSHKey, kind byte, n int) {
 		for range n {
@@ -96,7 +96,7 @@ func TestPeopleAndNodesHaveSeparateBudgets(t *testing.T) {
 			*list = slices.Insert(*list, 0, cluster.SSHKey{Blob: []byte{kind, byte(count)}})
 		}
 	}
-	want := func(when string, q accessquery.Query, people, nodes int) []rpc.KeyOffer {
+	want := func(when string, q accessquery.AccessQuery, people, nodes int) []rpc.KeyOffer {
 		t.Helper()
 		got := map[byte]int{}
 		offers, _ := o.updateAnswers(t.Context(), lost, q, func(_ context.Context, due []cluster.SSHKey) (out outcome) {
@@ -196,13 +196,13 @@ func TestValidKeyNeedsNoConnectionOfItsOwn(t *testing.T) {
 }
 
 func TestUnansweredOffersAreRepeated(t *testing.T) {
-	var lost Lost
+	var lost RevokedKeys
 	for i := range 2 * repeatedKeys {
 		lost.People = append(lost.People, cluster.SSHKey{Blob: []byte{byte(i)}})
 	}
 	var o Offers
 	count := func(again bool) (n int) {
-		o.updateAnswers(t.Context(), lost, accessquery.Query{Again: again}, func(_ context.Context, due []cluster.SSHKey) outcome {
+		o.updateAnswers(t.Context(), lost, accessquery.AccessQuery{Again: again}, func(_ context.Context, due []cluster.SSHKey) outcome {
 			n += len(due)
 			return o.offerKeys(t.Context(), targetList{}, due)
 		})
@@ -220,10 +220,10 @@ func TestG4ProofWaitsOnlyForItsOwnKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const older = 20
 		var o Offers
-		var lost Lost
+		var lost RevokedKeys
 		answered := make(chan struct{})
 		var offered atomic.Int32
-		countRefused := func(q accessquery.Query) (refused int) {
+		countRefused := func(q accessquery.AccessQuery) (refused int) {
 			offers, _ := o.updateAnswers(t.Context(), lost, q, func(_ context.Context, due []cluster.SSHKey) (out outcome) {
 				for _, k := range due {
 					if offered.Add(1); k.Blob[0] < older {
@@ -271,11 +271,11 @@ func TestHungSSHDGetsOneConnection(t *testing.T) {
 func TestG4NamedKeyGetsNewAnswer(t *testing.T) {
 	for _, place := range []int{0, repeatedKeys, maxOfferedKeys} {
 		var o Offers
-		var lost Lost
+		var lost RevokedKeys
 		for i := range maxOfferedKeys + 1 {
 			lost.People = append(lost.People, cluster.SSHKey{Blob: []byte{byte(i)}})
 		}
-		ask := func(q accessquery.Query, answer rpc.KeyOffer) (accepted []rpc.KeyOffer, rounds int) {
+		ask := func(q accessquery.AccessQuery, answer rpc.KeyOffer) (accepted []rpc.KeyOffer, rounds int) {
 			offers, _ := o.updateAnswers(t.Context(), lost, q, func(_ context.Context, due []cluster.SSHKey) (out outcome) {
 				rounds++
 				for _, k := range due {

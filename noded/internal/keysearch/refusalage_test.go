@@ -24,7 +24,7 @@ func TestG4RefusalByOtherSourceExpires(t *testing.T) {
 
 			var o Offers
 			for range 10 {
-				o.updateAnswers(t.Context(), Lost{People: []cluster.SSHKey{key}, HasOtherSource: hasOtherSource}, accessquery.Query{}, refuse)
+				o.updateAnswers(t.Context(), RevokedKeys{People: []cluster.SSHKey{key}, HasOtherSource: hasOtherSource}, accessquery.AccessQuery{}, refuse)
 				time.Sleep(time.Minute)
 			}
 			if offered != want {

@@ -37,7 +37,7 @@ func TestSlowSSHDGetsOneConnection(t *testing.T) {
 			return new(net.Dialer).DialContext(ctx, "tcp", at.String())
 		}
 		var o Offers
-		lost := Lost{People: []cluster.SSHKey{key}}
+		lost := RevokedKeys{People: []cluster.SSHKey{key}}
 		got, gaps := o.updateAnswers(proof, lost, proveKeys(lost.People...), offerTo(&o, slow))
 		if got[0].Refused || got[0].AcceptedBy != "" || len(gaps) != 1 {
 			t.Errorf("before the answer: %+v, not checked %+v", got, gaps)
@@ -80,7 +80,7 @@ func TestHungSSHDKeepsOneConnection(t *testing.T) {
 			}()
 			return client, nil
 		}}
-		lost := Lost{People: []cluster.SSHKey{sshkeys.KeyOf(sshdtest.NewKey(t).PublicKey())}}
+		lost := RevokedKeys{People: []cluster.SSHKey{sshkeys.KeyOf(sshdtest.NewKey(t).PublicKey())}}
 		for range 3 {
 			began := time.Now()
 			ctx, cancel := context.WithTimeout(t.Context(), offerTime)
@@ -101,7 +101,7 @@ func TestHungSSHDKeepsOneConnection(t *testing.T) {
 func TestLateFailureHidesNoLaterProof(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var o Offers
-		lost := Lost{People: []cluster.SSHKey{sshkeys.KeyOf(sshdtest.NewKey(t).PublicKey())}}
+		lost := RevokedKeys{People: []cluster.SSHKey{sshkeys.KeyOf(sshdtest.NewKey(t).PublicKey())}}
 		hung := target{name: "hung", connect: func(ctx context.Context) (net.Conn, error) {
 			<-ctx.Done()
 			return nil, ctx.Err()
@@ -114,7 +114,7 @@ func TestLateFailureHidesNoLaterProof(t *testing.T) {
 		}
 		for _, again := range []bool{true, false} {
 			began := time.Now()
-			if got, gaps := o.updateAnswers(t.Context(), lost, accessquery.Query{Again: again}, repaired); !got[0].Refused || len(gaps) > 0 || time.Since(began) > 0 {
+			if got, gaps := o.updateAnswers(t.Context(), lost, accessquery.AccessQuery{Again: again}, repaired); !got[0].Refused || len(gaps) > 0 || time.Since(began) > 0 {
 				t.Errorf("after %s: %+v, not checked %+v", time.Since(began), got, gaps)
 			}
 			time.Sleep(2 * lateAnswerTime) // why-sleep: virtual time

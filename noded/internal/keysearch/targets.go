@@ -30,7 +30,7 @@ type target struct {
 // (gaps).
 type targetList struct {
 	targets []target
-	gaps    []unchecked.Check
+	gaps    []unchecked.Unchecked
 	partial bool // listing sshd's listeners failed, so some may be missing
 }
 
@@ -42,7 +42,7 @@ func listTargets(ctx context.Context, server *sshd.Server, listValid func() []cl
 	}
 	if err != nil {
 		list.partial = true
-		list.gaps = []unchecked.Check{describeUnasked("", err)}
+		list.gaps = []unchecked.Unchecked{describeUnasked("", err)}
 	}
 
 	for _, e := range endpoints {
@@ -106,7 +106,7 @@ func connectTCP(ctx context.Context, at netip.AddrPort, p sshkeys.Penalties, kno
 	if blocks || !known {
 		return nil, errPenalty
 	}
-	return loopback.NewDialer(at.Addr()).DialContext(ctx, "tcp", at.String())
+	return loopback.NewLoopbackDialer(at.Addr()).DialContext(ctx, "tcp", at.String())
 }
 
 func connectIPv4(ctx context.Context, at netip.AddrPort) (net.Conn, error) {
@@ -114,7 +114,7 @@ func connectIPv4(ctx context.Context, at netip.AddrPort) (net.Conn, error) {
 		at = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), at.Port())
 	}
 
-	sockets, err := processes.System.ListTCPListeners()
+	sockets, err := processes.Proc.ListTCPListeners()
 	if err != nil {
 		return nil, err
 	}
@@ -127,5 +127,5 @@ func connectIPv4(ctx context.Context, at netip.AddrPort) (net.Conn, error) {
 		}
 	}
 
-	return loopback.NewDialer(at.Addr()).DialContext(ctx, "tcp", at.String())
+	return loopback.NewLoopbackDialer(at.Addr()).DialContext(ctx, "tcp", at.String())
 }

@@ -14,24 +14,24 @@ import (
 	"rolekey/internal/wake"
 )
 
-// maxAge is the timeout for one run of a check. It is also the maximum age, measured from the start of
+// maxRunAge is the timeout for one run of a check. It is also the maximum age, measured from the start of
 // the run, at which a late result is still used.
-const maxAge = 2 * time.Minute
+const maxRunAge = 2 * time.Minute
 
 // ErrLate is returned for a check that is still running.
 var ErrLate = errors.New("the check takes too long, and goes on in the background")
 
-// Check manages the runs of one kind of check, with results of type T. B is the type of a run's basis:
+// SlowCheck manages the runs of one kind of check, with results of type T. B is the type of a run's basis:
 // the state that the node was enforcing when the run began, such as its map version. A result is reused
 // only for the same basis. The zero value is ready to use.
-type Check[B comparable, T any] struct {
+type SlowCheck[B comparable, T any] struct {
 	mu   sync.Mutex
-	late *Run[B, T] // the last run that missed its deadline, until Begin reuses or discards it
+	late *CheckRun[B, T] // the last run that missed its deadline, until Begin reuses or discards it
 }
 
-// Run is one run of a check.
-type Run[B comparable, T any] struct {
-	check *Check[B, T]
+// CheckRun is one run of a check.
+type CheckRun[B comparable, T any] struct {
+	check *SlowCheck[B, T]
 	basis B
 	began time.Time
 	done  chan struct{}
@@ -46,13 +46,13 @@ type Run[B comparable, T any] struct {
 // ErrLate.
 //
 // If the earlier Run has finished, Begin may return that Run instead of starting a new one. For that,
-// the Run must be younger than maxAge and have been started with the same basis argument, and
+// the Run must be younger than maxRunAge and have been started with the same basis argument, and
 // mustBeFresh must be false.
-func (c *Check[B, T]) Begin(ctx context.Context, basis B, mustBeFresh bool, check func(context.Context) T) *Run[B, T] {
+func (c *SlowCheck[B, T]) Begin(ctx context.Context, basis B, mustBeFresh bool, check func(context.Context) T) *CheckRun[B, T] {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	r := &Run[B, T]{check: c, basis: basis, began: time.Now(), done: make(chan struct{})}
+	r := &CheckRun[B, T]{check: c, basis: basis, began: time.Now(), done: make(chan struct{})}
 	if last := c.late; last != nil {
 		if !last.HasEnded() {
 			r.err = ErrLate
@@ -61,14 +61,14 @@ func (c *Check[B, T]) Begin(ctx context.Context, basis B, mustBeFresh bool, chec
 		}
 
 		c.late = nil
-		if last.basis == basis && !mustBeFresh && time.Since(last.began) < maxAge {
+		if last.basis == basis && !mustBeFresh && time.Since(last.began) < maxRunAge {
 			return last
 		}
 	}
 
 	go func() {
 		defer close(r.done)
-		ctx, cancel := slack.WithTimeout(context.WithoutCancel(ctx), maxAge)
+		ctx, cancel := slack.WithTimeout(context.WithoutCancel(ctx), maxRunAge)
 		defer cancel()
 		r.err = task.ContainFunc(func() { r.value = check(ctx) })
 	}()
@@ -76,10 +76,10 @@ func (c *Check[B, T]) Begin(ctx context.Context, basis B, mustBeFresh bool, chec
 }
 
 // Done returns a channel that is closed when the run has finished.
-func (r *Run[B, T]) Done() <-chan struct{} { return r.done }
+func (r *CheckRun[B, T]) Done() <-chan struct{} { return r.done }
 
 // HasEnded reports whether the run has finished, without blocking.
-func (r *Run[B, T]) HasEnded() bool {
+func (r *CheckRun[B, T]) HasEnded() bool {
 	select {
 	case <-r.done:
 		return true
@@ -90,7 +90,7 @@ func (r *Run[B, T]) HasEnded() bool {
 
 // Await waits for the run and returns its result. If deadline passes first, it returns ErrLate, and the
 // run is kept for a later call of Begin.
-func (r *Run[B, T]) Await(deadline time.Time) (value T, err error) {
+func (r *CheckRun[B, T]) Await(deadline time.Time) (value T, err error) {
 	_ = wake.Pause(context.Background(), time.Until(deadline), r.done)
 	if r.HasEnded() {
 		return r.value, r.err

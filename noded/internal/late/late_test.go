@@ -16,7 +16,7 @@ func TestG4LateResultServesOnlyItsBasis(t *testing.T) {
 		want        int32
 	}{"same map": {1, false, 1}, "newer map": {2, false, 2}, "new search": {1, true, 2}} {
 		synctest.Test(t, func(t *testing.T) {
-			var c Check[int, int32]
+			var c SlowCheck[int, int32]
 			var runs atomic.Int32
 			released, began := make(chan struct{}), time.Now()
 			report := func(basis int, mustBeFresh bool) (int32, error) {

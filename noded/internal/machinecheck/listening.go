@@ -46,7 +46,7 @@ func (m *Machine) IsSSHDStopped(ctx context.Context, server *sshd.Server, set *s
 		return false, nil
 	}
 
-	sockets, err := processes.System.ListTCPListeners()
+	sockets, err := processes.Proc.ListTCPListeners()
 	mayServeSSH := func(s socket) bool {
 		isTrusted := s.UID == 0 || int(s.UID) == os.Geteuid()
 		hasPort := s.Local.Port() == port || s.Local.Port() == set.Port
@@ -56,7 +56,7 @@ func (m *Machine) IsSSHDStopped(ctx context.Context, server *sshd.Server, set *s
 		return false, err
 	}
 
-	running, err := processes.System.ListOwnSSHDs()
+	running, err := processes.Proc.ListOwnSSHDs()
 	hasSameFile := func(p processes.Process) bool {
 		return cmp.Or(sshkeys.FindConfigFile(p.Title), defaultSSHDConfig) == server.ConfigFile()
 	}
@@ -64,7 +64,7 @@ func (m *Machine) IsSSHDStopped(ctx context.Context, server *sshd.Server, set *s
 		return false, err
 	}
 
-	host := systemd.Open(m.Paths)
+	host := systemd.OpenSystemd(m.Paths)
 	if host == nil {
 		return true, nil
 	}

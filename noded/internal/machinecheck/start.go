@@ -33,8 +33,8 @@ func IsWiped(at paths.Layout) bool {
 // AddStartFiles adds the result of the "start" check to the reply. In that check, the running daemons
 // examine the files needed for their next start. The given report lists the problems found. held is the
 // map in force on the node with the given ID and name.
-func AddStartFiles(reply *rpc.CheckReply, report *startfiles.Report, held *candmap.Map, node cluster.NodeID, name cluster.Name) {
-	loss := startfiles.Loss{
+func AddStartFiles(reply *rpc.CheckReply, report *startfiles.StartFiles, held *candmap.Map, node cluster.NodeID, name cluster.Name) {
+	loss := startfiles.StateLoss{
 		Name:           name,
 		IsCandidate:    slices.ContainsFunc(held.Candidates, func(c candmap.Candidate) bool { return c.UUID == node }),
 		IsMaster:       held.Master == node,
@@ -65,19 +65,19 @@ func AddStartFiles(reply *rpc.CheckReply, report *startfiles.Report, held *candm
 // adviseOnStartFile returns the steps for a faulty file. needsRestore is true if this node is the only
 // candidate, and has no snapshot to send to a new one. Only verify knows whether another candidate is
 // intact.
-func adviseOnStartFile(l startfiles.Loss, needsRestore bool) remedies {
-	needsRestart := l.Kind == startfiles.Folder || l.Kind == startfiles.Wiped
+func adviseOnStartFile(l startfiles.StateLoss, needsRestore bool) remedies {
+	needsRestart := l.Kind == startfiles.KindFolder || l.Kind == startfiles.KindWiped
 	verify := finding.RunInCluster("gnt-cluster verify").WithCondition("then, to see whether another candidate can replace the state, on the master")
-	steps := startfiles.ListRemedies(l.Kind, "")
+	steps := startfiles.ListFileRemedies(l.Kind, "")
 
 	switch {
 	case needsRestart && !l.IsCandidate:
 		return l.ListRestartSteps("", "")
-	case needsRestore && (needsRestart || l.Kind == startfiles.State):
+	case needsRestore && (needsRestart || l.Kind == startfiles.KindState):
 		return l.ListRestoreSteps()
 	case needsRestart:
 		return slices.Concat(steps, remedies{verify}, l.ListRestartSteps("CANDIDATE", "then, only if verify advises it"))
-	case l.Kind == startfiles.State, l.Kind == startfiles.Unopened:
+	case l.Kind == startfiles.KindState, l.Kind == startfiles.KindUnopened:
 		return append(steps, verify)
 	}
 	return steps
@@ -85,8 +85,8 @@ func adviseOnStartFile(l startfiles.Loss, needsRestore bool) remedies {
 
 // AddLostFolder adds an error to reply if masterd has lost its directory on a machine that is not running
 // as a node. report is masterd's.
-func AddLostFolder(reply *rpc.CheckReply, report *startfiles.Report) {
-	i := slices.IndexFunc(report.Faults, func(f startfiles.Fault) bool { return f.Kind == startfiles.Folder })
+func AddLostFolder(reply *rpc.CheckReply, report *startfiles.StartFiles) {
+	i := slices.IndexFunc(report.Faults, func(f startfiles.FileFault) bool { return f.Kind == startfiles.KindFolder })
 	if i < 0 {
 		return
 	}

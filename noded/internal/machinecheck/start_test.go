@@ -35,22 +35,22 @@ func makeMap(candidates byte) *candmap.Map {
 }
 
 func TestLostFolderGetsItsSteps(t *testing.T) {
-	folder := []startfiles.Fault{{Kind: startfiles.Folder}}
-	wiped := []startfiles.Fault{{Kind: startfiles.Folder}, {Kind: startfiles.Wiped}}
-	state := []startfiles.Fault{{Kind: startfiles.State}}
+	folder := []startfiles.FileFault{{Kind: startfiles.KindFolder}}
+	wiped := []startfiles.FileFault{{Kind: startfiles.KindFolder}, {Kind: startfiles.KindWiped}}
+	state := []startfiles.FileFault{{Kind: startfiles.KindState}}
 
 	for name, tc := range map[string]struct {
 		node, candidates byte
-		report           startfiles.Report
+		report           startfiles.StartFiles
 		want             string
 	}{
-		"regular node, masterd":     {4, 3, startfiles.Report{Faults: folder}, "restart"},
-		"regular node, all":         {4, 3, startfiles.Report{Faults: wiped}, "reboot add join"},
-		"follower, masterd":         {2, 3, startfiles.Report{Faults: folder}, "backup verify restart"},
-		"master, all":               {1, 3, startfiles.Report{Faults: wiped}, "backup verify master-failover reboot add join"},
-		"only candidate, log":       {1, 1, startfiles.Report{Faults: state}, "backup verify"},
-		"only candidate, snapshots": {1, 1, startfiles.Report{Faults: state, NoSnapshot: true}, "backup restore leave restore"},
-		"only candidate, masterd":   {1, 1, startfiles.Report{Faults: folder}, "backup restore leave restart restore"},
+		"regular node, masterd":     {4, 3, startfiles.StartFiles{Faults: folder}, "restart"},
+		"regular node, all":         {4, 3, startfiles.StartFiles{Faults: wiped}, "reboot add join"},
+		"follower, masterd":         {2, 3, startfiles.StartFiles{Faults: folder}, "backup verify restart"},
+		"master, all":               {1, 3, startfiles.StartFiles{Faults: wiped}, "backup verify master-failover reboot add join"},
+		"only candidate, log":       {1, 1, startfiles.StartFiles{Faults: state}, "backup verify"},
+		"only candidate, snapshots": {1, 1, startfiles.StartFiles{Faults: state, NoSnapshot: true}, "backup restore leave restore"},
+		"only candidate, masterd":   {1, 1, startfiles.StartFiles{Faults: folder}, "backup restore leave restart restore"},
 	} {
 		var reply rpc.CheckReply
 		AddStartFiles(&reply, &tc.report, makeMap(tc.candidates), cluster.NodeID{tc.node}, "node.example.com")
@@ -65,7 +65,7 @@ func TestNoRestartIsPrintedAboveTheWarning(t *testing.T) {
 	r := &result{name: rpc.CheckFiles, reply: &reply}
 	r.addFinding(rpc.CheckError, "noded cannot write", runHere("mount -o remount,rw /", restartNoded))
 
-	report := &startfiles.Report{Faults: []startfiles.Fault{{Kind: startfiles.Forbidden}}}
+	report := &startfiles.StartFiles{Faults: []startfiles.FileFault{{Kind: startfiles.KindForbidden}}}
 	AddStartFiles(&reply, report, makeMap(1), cluster.NodeID{1}, "node.example.com")
 
 	if got := reply.Report[0].Remedies[0].Condition; !strings.HasPrefix(got, "do not restart") || reply.Findings[0].Check != checkStart {
@@ -81,7 +81,7 @@ func TestNoRestartIsPrintedAboveTheWarning(t *testing.T) {
 func TestMasterdKeepsItsStateOnAMachineInNoCluster(t *testing.T) {
 	for hasState, want := range map[bool]string{false: "restart", true: "backup restart"} {
 		reply := rpc.CheckReply{OK: true}
-		AddLostFolder(&reply, &startfiles.Report{Faults: []startfiles.Fault{{Kind: startfiles.Folder}}, HasState: hasState})
+		AddLostFolder(&reply, &startfiles.StartFiles{Faults: []startfiles.FileFault{{Kind: startfiles.KindFolder}}, HasState: hasState})
 		if reply.OK || len(reply.Report) != 1 || abbreviateCommands(reply.Report[0].Remedies) != want {
 			t.Errorf("with state: %t: got %+v, want the steps %q", hasState, reply, want)
 		}

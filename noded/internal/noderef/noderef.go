@@ -10,8 +10,8 @@ import (
 	"rolekey/cluster"
 )
 
-// Find finds a node by its name, the first label of its name, an address, or its UUID.
-func Find(r *candmap.Roster, ref string) (*candmap.RosterNode, error) {
+// ResolveNode finds a node by its name, the first label of its name, an address, or its UUID.
+func ResolveNode(r *candmap.Roster, ref string) (*candmap.RosterNode, error) {
 	if n := r.Find(ref); n != nil {
 		return n, nil
 	}

@@ -17,12 +17,12 @@ func TestFind(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, ref := range []string{"node2.example.com", "node2", "NODE2", ct.Addr(2).String(), ct.NodeID(2).String()} {
-		if n, err := Find(roster, ref); err != nil || n.UUID != ct.NodeID(2) {
+		if n, err := ResolveNode(roster, ref); err != nil || n.UUID != ct.NodeID(2) {
 			t.Errorf("%s: %v, %v", ref, n, err)
 		}
 	}
 	for ref, want := range map[string]cluster.Code{"node1": cluster.CodeConflict, "node9": cluster.CodeNotFound, "": cluster.CodeNotFound} {
-		if _, err := Find(roster, ref); cluster.CodeOf(err) != want {
+		if _, err := ResolveNode(roster, ref); cluster.CodeOf(err) != want {
 			t.Errorf("%q: %v, want %s", ref, err, want)
 		}
 	}

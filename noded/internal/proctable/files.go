@@ -13,10 +13,10 @@ import (
 	"rolekey/noded/processes"
 )
 
-// ReadFile reads the stat, cgroup or environ file of a process. For these files the kernel fills the
-// buffer if it can, so a short read means end of file. ReadFile needs half as many system calls as
+// ReadProcFile reads the stat, cgroup or environ file of a process. For these files the kernel fills the
+// buffer if it can, so a short read means end of file. ReadProcFile needs half as many system calls as
 // os.ReadFile.
-func ReadFile(dir processes.Dir, pid int, name string) (text []byte, _ error) {
+func ReadProcFile(dir processes.ProcDir, pid int, name string) (text []byte, _ error) {
 	path := string(dir) + "/" + strconv.Itoa(pid) + "/" + name
 	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -52,8 +52,8 @@ type stat struct {
 
 var imageSeed = maphash.MakeSeed()
 
-// parseStat parses the content of /proc/PID/stat. The field numbers are those of proc_pid_stat(5).
-func parseStat(text []byte) (s stat) {
+// parseEntryStat parses the content of /proc/PID/stat. The field numbers are those of proc_pid_stat(5).
+func parseEntryStat(text []byte) (s stat) {
 	const tick = 10 * time.Millisecond
 	end := bytes.LastIndexByte(text, ')') + 1 // find the last ")", since the command name may contain any character
 	s.namesSSHD = bytes.Contains(text[:end], []byte("sshd"))

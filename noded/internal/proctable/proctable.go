@@ -68,8 +68,8 @@ func FindLook(ctx context.Context) Look {
 	return BeginFull()
 }
 
-// Entry describes one process. Entries are shared between lists and must not be modified.
-type Entry struct {
+// ProcessEntry describes one process. Entries are shared between lists and must not be modified.
+type ProcessEntry struct {
 	processes.Process        // if IsBystander is true, only the exported fields are set
 	Image             uint64 // hash that changes when the process executes another program
 	IsOld             bool
@@ -77,34 +77,34 @@ type Entry struct {
 	read              time.Duration
 }
 
-// Table caches the long-running processes in a /proc directory. It is safe for concurrent use, and
+// ProcessTable caches the long-running processes in a /proc directory. It is safe for concurrent use, and
 // concurrent listings do not block each other.
-type Table struct {
-	Dir   processes.Dir
-	known atomic.Pointer[List]
+type ProcessTable struct {
+	Dir   processes.ProcDir
+	known atomic.Pointer[ProcessList]
 }
 
-// System is the shared Table for this machine's /proc.
-var System = &Table{Dir: processes.System}
+// Processes is the shared Table for this machine's /proc.
+var Processes = &ProcessTable{Dir: processes.Proc}
 
-// FindTable returns System if dir is the real /proc. For any other directory it returns a new, empty
+// FindProcessTable returns System if dir is the real /proc. For any other directory it returns a new, empty
 // Table, because inode numbers may be reused there, which would make cached entries unreliable.
-func FindTable(dir processes.Dir) *Table {
-	if dir == processes.System {
-		return System
+func FindProcessTable(dir processes.ProcDir) *ProcessTable {
+	if dir == processes.Proc {
+		return Processes
 	}
-	return &Table{Dir: dir}
+	return &ProcessTable{Dir: dir}
 }
 
-// List is a snapshot of all processes.
-type List struct {
-	Entries []*Entry
-	ByPID   map[int]*Entry
+// ProcessList is a snapshot of all processes.
+type ProcessList struct {
+	Entries []*ProcessEntry
+	ByPID   map[int]*ProcessEntry
 }
 
 // SelectInvolved returns the processes in l that may be related to SSH, which are those without
 // IsBystander.
-func (l *List) SelectInvolved() (list []processes.Process) {
+func (l *ProcessList) SelectInvolved() (list []processes.Process) {
 	for _, e := range l.Entries {
 		if !e.IsBystander {
 			list = append(list, e.Process)
@@ -114,30 +114,30 @@ func (l *List) SelectInvolved() (list []processes.Process) {
 }
 
 // ListInvolved lists the processes that may be related to SSH, which are those without IsBystander.
-func (t *Table) ListInvolved(look Look) ([]processes.Process, error) {
+func (t *ProcessTable) ListInvolved(look Look) ([]processes.Process, error) {
 	list, err := t.ListAll(look)
 	return list.SelectInvolved(), err
 }
 
 // ListAll returns all processes, using cached entries as far as look allows. On error, the list is
 // empty.
-func (t *Table) ListAll(look Look) (*List, error) {
+func (t *ProcessTable) ListAll(look Look) (*ProcessList, error) {
 	now := processes.SinceBoot()
 	ids, err := t.Dir.IDs()
-	list := &List{make([]*Entry, 0, len(ids)), make(map[int]*Entry, len(ids))}
+	list := &ProcessList{make([]*ProcessEntry, 0, len(ids)), make(map[int]*ProcessEntry, len(ids))}
 	if err != nil {
 		return list, err
 	}
 
 	known := t.known.Load()
 	if known == nil {
-		known = new(List)
+		known = new(ProcessList)
 	}
 
 	serving := known.findServing()
 	for _, id := range ids {
 		e := known.ByPID[id.PID]
-		if e != nil && (e.ID != id || !e.IsOld) {
+		if e != nil && (e.ProcessID != id || !e.IsOld) {
 			e = nil
 		}
 		if e == nil || !look.IsCurrent(e.read, e.IsBystander) || (!e.IsBystander && !serving[id.PID] && e.BelongsToSSHD()) {
@@ -155,7 +155,7 @@ func (t *Table) ListAll(look Look) (*List, error) {
 }
 
 // findServing returns the PIDs of sshd's processes that have authenticated their client.
-func (l *List) findServing() map[int]bool {
+func (l *ProcessList) findServing() map[int]bool {
 	serving := map[int]bool{}
 	for _, e := range l.Entries {
 		if !e.IsBystander && e.ServesChannels() {
@@ -167,24 +167,24 @@ func (l *List) findServing() map[int]bool {
 
 // readEntry reads the given process from /proc, and returns nil if the process has exited. The
 // parameter last is the cached entry of the process, or nil.
-func (t *Table) readEntry(id processes.ID, last *Entry, now time.Duration) *Entry {
+func (t *ProcessTable) readEntry(id processes.ProcessID, last *ProcessEntry, now time.Duration) *ProcessEntry {
 	if last != nil && !last.IsBystander && last.BelongsToSSHD() {
 		// Reuse the old Image hash for a known sshd process. No cached data about sshd processes
 		// depends on that hash.
 		if p := t.Dir.Describe(id); p.BelongsToSSHD() {
-			return &Entry{Process: p, Image: last.Image, IsOld: true, read: now}
+			return &ProcessEntry{Process: p, Image: last.Image, IsOld: true, read: now}
 		}
 	}
 
-	text, _ := ReadFile(t.Dir, id.PID, "stat") // the process may have ended
+	text, _ := ReadProcFile(t.Dir, id.PID, "stat") // the process may have ended
 	if len(text) == 0 {
 		return nil
 	}
 
-	s := parseStat(text)
-	e := &Entry{Image: s.image, IsOld: s.began > 0 && now-s.began > oldEnough, read: now}
+	s := parseEntryStat(text)
+	e := &ProcessEntry{Image: s.image, IsOld: s.began > 0 && now-s.began > oldEnough, read: now}
 	if e.IsOld && !s.isZombie && !s.namesSSHD && id.PID != os.Getpid() {
-		e.Process = processes.Process{ID: id, Parent: s.parent, Began: s.began}
+		e.Process = processes.Process{ProcessID: id, Parent: s.parent, Began: s.began}
 		if last != nil && last.Image == e.Image {
 			e.Title = last.Title
 		} else {
@@ -202,7 +202,7 @@ func (t *Table) readEntry(id processes.ID, last *Entry, now time.Duration) *Entr
 // involveRelatives marks two more kinds of listed processes as related to SSH: the descendants of SSH
 // connections, and the parents of sshd processes. A parent is included because it may itself have
 // executed sshd.
-func (t *Table) involveRelatives(list *List, now time.Duration) {
+func (t *ProcessTable) involveRelatives(list *ProcessList, now time.Duration) {
 	connections, parents := map[int]bool{}, map[int]bool{}
 	for _, e := range list.Entries {
 		if !e.IsBystander && e.BelongsToSSHD() {
@@ -211,7 +211,7 @@ func (t *Table) involveRelatives(list *List, now time.Duration) {
 		}
 	}
 
-	descends := func(e *Entry) bool {
+	descends := func(e *ProcessEntry) bool {
 		for depth := 0; e != nil && e.Parent > 1 && depth < len(list.Entries); depth++ { // limit the depth, since reused PIDs can form a cycle
 			if connections[e.Parent] {
 				return true
@@ -223,7 +223,7 @@ func (t *Table) involveRelatives(list *List, now time.Duration) {
 
 	for i, e := range list.Entries {
 		if e.IsBystander && (parents[e.PID] || descends(e)) {
-			list.Entries[i] = &Entry{Process: t.Dir.Describe(e.ID), Image: e.Image, IsOld: true, read: now}
+			list.Entries[i] = &ProcessEntry{Process: t.Dir.Describe(e.ProcessID), Image: e.Image, IsOld: true, read: now}
 			list.ByPID[e.PID] = list.Entries[i]
 		}
 	}

@@ -84,7 +84,7 @@ func parseLogin(line []byte, boot string) (Login, bool) {
 	if !ok || e.Transport != "syslog" || m == nil || isRelayed(e.Message) {
 		return Login{}, false
 	}
-	from, ok := parseEndpoint(m[3], m[4])
+	from, ok := parseLoggedEndpoint(m[3], m[4])
 	l := Login{PID: e.PID, Monotonic: e.monotonic(), Time: time.UnixMicro(e.Realtime), Account: m[2], From: from, Method: m[1]}
 	if key := acceptedKey().FindStringSubmatch(m[5]); key != nil && l.Method == "publickey" {
 		l.Key = key[1]
@@ -99,10 +99,10 @@ func isRelayed(message string) bool {
 	return strings.HasSuffix(message, " [preauth]") || strings.HasSuffix(message, " [postauth]")
 }
 
-// parseEndpoint parses a client's host and port as sshd prints them. It removes any IPv6 zone and IPv4
+// parseLoggedEndpoint parses a client's host and port as sshd prints them. It removes any IPv6 zone and IPv4
 // mapping, so that the result can be compared with the kernel's list of connections. The host "UNKNOWN"
 // (no TCP) yields the zero address and true.
-func parseEndpoint(host, port string) (netip.AddrPort, bool) {
+func parseLoggedEndpoint(host, port string) (netip.AddrPort, bool) {
 	if host == "UNKNOWN" {
 		return netip.AddrPort{}, true
 	}

@@ -37,7 +37,7 @@ func MeasureSuspension() time.Duration {
 // FollowLogins follows the journal and passes each SSH login to the given callback. It begins at the
 // given time, and includes future logins. It blocks until ctx is done or journalctl exits, and always
 // returns an error. journalctl sleeps while nothing is logged.
-func (h *Host) FollowLogins(ctx context.Context, since time.Time, found func(Login)) error {
+func (h *Systemd) FollowLogins(ctx context.Context, since time.Time, found func(Login)) error {
 	err := h.readLogins(ctx, found, "--follow", "--lines=all", formatSince(since))
 	if err == nil {
 		err = errors.New("journalctl has ended")
@@ -47,7 +47,7 @@ func (h *Host) FollowLogins(ctx context.Context, since time.Time, found func(Log
 
 // FindLastLogin returns the time, on CLOCK_MONOTONIC, of the last SSH login that the journal has from the
 // given time on. It returns zero if there is none.
-func (h *Host) FindLastLogin(ctx context.Context, since time.Time) (last time.Duration, err error) {
+func (h *Systemd) FindLastLogin(ctx context.Context, since time.Time) (last time.Duration, err error) {
 	err = h.readLogins(ctx, func(l Login) { last = max(last, l.Monotonic) }, formatSince(since))
 	return last, err
 }
@@ -57,7 +57,7 @@ func formatSince(t time.Time) string { return fmt.Sprintf("--since=@%d", max(t.U
 // FindLogins searches the journal for the SSH logins that processes with the given PIDs logged during
 // this boot. Logins with the same PID are sorted by time, and may come from different processes, since
 // PIDs are reused.
-func (h *Host) FindLogins(ctx context.Context, pids []int) (list []Login, err error) {
+func (h *Systemd) FindLogins(ctx context.Context, pids []int) (list []Login, err error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	for some := range slices.Chunk(pids, maxMatches) {
@@ -74,7 +74,7 @@ func (h *Host) FindLogins(ctx context.Context, pids []int) (list []Login, err er
 
 // SyncJournal blocks until journald has stored or dropped every message that was logged before the
 // call.
-func (h *Host) SyncJournal(ctx context.Context) error {
+func (h *Systemd) SyncJournal(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
 	if err := h.newCommand(ctx, "journalctl", "--sync").Run(); err != nil {
@@ -84,14 +84,14 @@ func (h *Host) SyncJournal(ctx context.Context) error {
 }
 
 // HasJournal reports whether the journal is readable and actually stores entries.
-func (h *Host) HasJournal(ctx context.Context) (found bool) {
+func (h *Systemd) HasJournal(ctx context.Context) (found bool) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	err := h.readJournal(ctx, []string{"--lines=1"}, func([]byte) { found = true })
 	return err == nil && found
 }
 
-func (h *Host) readLogins(ctx context.Context, found func(Login), args ...string) error {
+func (h *Systemd) readLogins(ctx context.Context, found func(Login), args ...string) error {
 	args = append(args, "_TRANSPORT=syslog")
 	for _, program := range sshdPrograms {
 		args = append(args, "_COMM="+program)
@@ -105,7 +105,7 @@ func (h *Host) readLogins(ctx context.Context, found func(Login), args ...string
 
 // readJournal runs journalctl and calls read with the JSON line of each entry that matches args. Only
 // entries that root's processes wrote during this boot are included.
-func (h *Host) readJournal(ctx context.Context, args []string, read func(line []byte)) error {
+func (h *Systemd) readJournal(ctx context.Context, args []string, read func(line []byte)) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 

@@ -41,7 +41,7 @@ type paneOwners struct {
 //
 // The argument "began" maps the IDs of SSH sessions to their start times. A session can still own a
 // pane after the session's systemd scope is gone. assignPanes adds such sessions to that map.
-func (h *Host) assignPanes(found scopes, began map[string]time.Duration, uid int) {
+func (h *Systemd) assignPanes(found scopes, began map[string]time.Duration, uid int) {
 	h.panes.mu.Lock()
 	defer h.panes.mu.Unlock()
 
@@ -96,7 +96,7 @@ func (s scopes) findParentSession(at pane, visited map[pane]bool) string {
 
 // listPaneProcesses returns the processes in the tmux panes that assignPanes has attributed to session,
 // sorted by PID.
-func (h *Host) listPaneProcesses(found scopes, session string) (list []processes.Process) {
+func (h *Systemd) listPaneProcesses(found scopes, session string) (list []processes.Process) {
 	h.panes.mu.Lock()
 	defer h.panes.mu.Unlock()
 	for at, o := range h.panes.of {

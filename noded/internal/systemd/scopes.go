@@ -12,16 +12,16 @@ import (
 // scopes is a snapshot of all processes, with indexes of those that run in the systemd scope of a
 // logind session or of a tmux pane.
 type scopes struct {
-	*proctable.List
+	*proctable.ProcessList
 	facts    map[int]*processFacts          // keyed by PID
 	sessions map[string][]processes.Process // running processes, keyed by logind session ID
 	panes    map[pane][]processes.Process
 }
 
 // processFacts holds what has been read from the cgroup and the environment of a process. The facts of
-// a long-running process (see proctable.Entry.IsOld) can be reused in later snapshots.
+// a long-running process (see proctable.ProcessEntry.IsOld) can be reused in later snapshots.
 type processFacts struct {
-	id    processes.ID
+	id    processes.ProcessID
 	image uint64
 
 	// read is when the cgroup was read, as time since boot. Root can move a process to another cgroup
@@ -37,10 +37,10 @@ type processFacts struct {
 	lacksConnection atomic.Bool
 }
 
-func (h *Host) groupByScope(look proctable.Look) (scopes, error) {
+func (h *Systemd) groupByScope(look proctable.Look) (scopes, error) {
 	table := h.table
 	if table == nil {
-		table = proctable.FindTable(h.proc)
+		table = proctable.FindProcessTable(h.proc)
 	}
 	list, err := table.ListAll(look)
 	found := scopes{list, make(map[int]*processFacts, len(list.Entries)), map[string][]processes.Process{}, map[pane][]processes.Process{}}
@@ -73,9 +73,9 @@ func (h *Host) groupByScope(look proctable.Look) (scopes, error) {
 
 // describeEntry returns the full description of the process e. The process table has only some fields
 // of a bystander (an old process unrelated to sshd), so a bystander's description is read from /proc.
-func (h *Host) describeEntry(e *proctable.Entry) processes.Process {
+func (h *Systemd) describeEntry(e *proctable.ProcessEntry) processes.Process {
 	if e.IsBystander {
-		return h.proc.Describe(e.ID)
+		return h.proc.Describe(e.ProcessID)
 	}
 	return e.Process
 }
@@ -83,15 +83,15 @@ func (h *Host) describeEntry(e *proctable.Entry) processes.Process {
 // updateFacts returns the facts about the process e. It reuses the cached facts if they are as recent
 // as the argument look requires, and otherwise reads the cgroup again. The argument "last" holds the
 // cached facts. It may be nil, or may describe an earlier process with the same PID.
-func (h *Host) updateFacts(e *proctable.Entry, last *processFacts, look proctable.Look, now time.Duration) *processFacts {
-	isSame := last != nil && last.id == e.ID && last.image == e.Image
+func (h *Systemd) updateFacts(e *proctable.ProcessEntry, last *processFacts, look proctable.Look, now time.Duration) *processFacts {
+	isSame := last != nil && last.id == e.ProcessID && last.image == e.Image
 	if isSame && look.IsCurrent(last.read, e.IsBystander && last.session == "") {
 		return last
 	}
 
 	f := &processFacts{image: e.Image, read: now, group: readGroup(h.proc, e.PID)}
 	if e.IsOld {
-		f.id = e.ID
+		f.id = e.ProcessID
 	}
 	f.lacksConnection.Store(isSame && last.lacksConnection.Load())
 
@@ -107,8 +107,8 @@ func (h *Host) updateFacts(e *proctable.Entry, last *processFacts, look proctabl
 
 // readGroup returns the path of a process's cgroup in systemd's hierarchy (cgroup v1 or v2), or "" if
 // there is none.
-func readGroup(proc processes.Dir, pid int) string {
-	text, _ := proctable.ReadFile(proc, pid, "cgroup") // ignore errors: the process may have exited
+func readGroup(proc processes.ProcDir, pid int) string {
+	text, _ := proctable.ReadProcFile(proc, pid, "cgroup") // ignore errors: the process may have exited
 	for line := range strings.SplitSeq(string(text), "\n") {
 		_, line, _ = strings.Cut(line, ":")
 		if hierarchy, group, _ := strings.Cut(line, ":"); (hierarchy == "" || hierarchy == "name=systemd") && len(group) > 1 {

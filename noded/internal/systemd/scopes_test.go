@@ -25,7 +25,7 @@ func (h ganetiHost) writeOldProcess(pid, stack int, environment string) {
 
 func newBusyHost(t *testing.T, processes int) ganetiHost {
 	h := newGanetiHost(t)
-	h.table = &proctable.Table{Dir: h.proc}
+	h.table = &proctable.ProcessTable{Dir: h.proc}
 	for i := range processes {
 		h.writeOldProcess(5000000+i, 1, "PATH=/bin\x00")
 	}

@@ -48,13 +48,13 @@ var sessionScope = sync.OnceValue(func() *regexp.Regexp {
 
 // ListSessions returns the SSH sessions of the user uid, except those that contain only Ganeti's
 // processes. If the error is [ErrHidden], the list is still usable, but may be incomplete.
-func (h *Host) ListSessions(uid int) ([]Session, error) {
+func (h *Systemd) ListSessions(uid int) ([]Session, error) {
 	return h.ListSessionsWith(proctable.BeginFull(), uid)
 }
 
 // ListSessionsWith is like ListSessions, but the argument look specifies how recent cached process data
 // must be. This lets a caller share one scan of /proc among several checks.
-func (h *Host) ListSessionsWith(look proctable.Look, uid int) (list []Session, err error) {
+func (h *Systemd) ListSessionsWith(look proctable.Look, uid int) (list []Session, err error) {
 	found, err := h.groupByScope(look)
 	if err != nil {
 		return nil, err
@@ -64,7 +64,7 @@ func (h *Host) ListSessionsWith(look proctable.Look, uid int) (list []Session, e
 	listed := map[int]bool{}
 	for id, members := range found.sessions {
 		since, mayBeSSH := h.findStart(id)
-		hasJustEnded := since == 0 && !slices.ContainsFunc(members, func(p processes.Process) bool { return h.proc.Describe(p.ID).IsRunning() })
+		hasJustEnded := since == 0 && !slices.ContainsFunc(members, func(p processes.Process) bool { return h.proc.Describe(p.ProcessID).IsRunning() })
 		if mayBeSSH && !hasJustEnded && !isInOtherSlice(found.facts[members[0].PID].group, uid) {
 			began[id] = since
 		}
@@ -92,7 +92,7 @@ func (h *Host) ListSessionsWith(look proctable.Look, uid int) (list []Session, e
 
 // FindSessionID returns the ID of the logind session whose scope contains the process pid, or "" if
 // there is none.
-func FindSessionID(proc processes.Dir, pid int) string {
+func FindSessionID(proc processes.ProcDir, pid int) string {
 	if m := sessionScope().FindStringSubmatch(readGroup(proc, pid)); m != nil {
 		return m[1]
 	}
@@ -100,7 +100,7 @@ func FindSessionID(proc processes.Dir, pid int) string {
 }
 
 // omitGaneti returns members without Ganeti's processes, and reports whether it removed any.
-func (h *Host) omitGaneti(members []processes.Process) (others []processes.Process, hasGaneti bool) {
+func (h *Systemd) omitGaneti(members []processes.Process) (others []processes.Process, hasGaneti bool) {
 	others = h.proc.OmitGaneti(h.at.In("/"), members)
 	return others, len(others) < len(members)
 }
@@ -116,7 +116,7 @@ const ScopeDelay = 2 * time.Second
 //
 // When logind restarts, it forgets sessions whose connection has closed. The start time of such a
 // session is taken from the unit file of its systemd scope instead.
-func (h *Host) findStart(id string) (began time.Duration, mayBeSSH bool) {
+func (h *Systemd) findStart(id string) (began time.Duration, mayBeSSH bool) {
 	text, _ := os.ReadFile(h.at.In(sessionsDir + id))
 	values := parseValues(string(text))
 	if micros, err := strconv.ParseInt(values["MONOTONIC"], 10, 64); err == nil && values["SERVICE"] != "" {
@@ -150,7 +150,7 @@ const maxSetup = 2 * time.Minute
 // FindSessionLogin searches the journal for the SSH login that opened the session s. ok is false if it
 // finds none. The PID of the session's leader is also taken from the journal, because logind forgets
 // the leader once a session has ended.
-func (h *Host) FindSessionLogin(ctx context.Context, s Session) (l Login, ok bool, err error) {
+func (h *Systemd) FindSessionLogin(ctx context.Context, s Session) (l Login, ok bool, err error) {
 	if s.Unscoped {
 		return h.findLoginFrom(ctx, s.From, s.Began)
 	}
@@ -165,7 +165,7 @@ func (h *Host) FindSessionLogin(ctx context.Context, s Session) (l Login, ok boo
 
 // findLeader returns the PID of the process that opened the session s, according to logind's journal
 // entries, or 0 if there is no such entry.
-func (h *Host) findLeader(ctx context.Context, s Session) (pid int, err error) {
+func (h *Systemd) findLeader(ctx context.Context, s Session) (pid int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	var entries []entry

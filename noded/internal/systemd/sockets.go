@@ -35,7 +35,7 @@ type socketCache struct {
 
 // ListSSHSockets returns the active socket units that start sshd. It queries the system instance of
 // systemd, to which only root can add units.
-func (h *Host) ListSSHSockets(ctx context.Context) ([]SSHSocket, error) {
+func (h *Systemd) ListSSHSockets(ctx context.Context) ([]SSHSocket, error) {
 	h.sockets.mu.Lock()
 	defer h.sockets.mu.Unlock()
 	if stamp := h.stampSockets(); stamp != h.sockets.stamp {
@@ -51,7 +51,7 @@ func (h *Host) ListSSHSockets(ctx context.Context) ([]SSHSocket, error) {
 // stampSockets returns the key that validates the cached list of socket units. The key changes when
 // systemd reloads its units, and when it opens or closes a socket. Client connections to systemd's unix
 // sockets do not affect it.
-func (h *Host) stampSockets() string {
+func (h *Systemd) stampSockets() string {
 	const listening = "00010000"
 	held := h.proc.Sockets(1)
 	connections := map[string]bool{}
@@ -70,7 +70,7 @@ func (h *Host) stampSockets() string {
 	return stamp
 }
 
-func (h *Host) querySSHSockets(ctx context.Context) ([]SSHSocket, error) {
+func (h *Systemd) querySSHSockets(ctx context.Context) ([]SSHSocket, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 

@@ -19,13 +19,13 @@ const killRounds = 8
 // StopSessions sends SIGTERM to the processes of the given logind sessions, except Ganeti's, and does
 // not wait for them to exit. It does not use "loginctl terminate-session", which has no effect on a
 // session whose leader has exited.
-func (h *Host) StopSessions(ctx context.Context, ids []string) error {
+func (h *Systemd) StopSessions(ctx context.Context, ids []string) error {
 	whole, _, err := h.signalOneByOne(ctx, ids, syscall.SIGTERM)
 	return errors.Join(err, h.controlScopes(ctx, whole, "stop", "--no-block"))
 }
 
 // KillSessions sends SIGKILL to the processes of the given logind sessions, except Ganeti's.
-func (h *Host) KillSessions(ctx context.Context, ids []string) error {
+func (h *Systemd) KillSessions(ctx context.Context, ids []string) error {
 	whole, signaled, err := h.signalOneByOne(ctx, ids, syscall.SIGKILL)
 	for round := 1; round < killRounds && signaled > 0 && err == nil; round++ {
 		_, signaled, err = h.signalOneByOne(ctx, ids, syscall.SIGKILL)
@@ -39,7 +39,7 @@ func (h *Host) KillSessions(ctx context.Context, ids []string) error {
 //
 // It returns the IDs of the sessions whose scope can safely be stopped as a whole, and the number of
 // processes signaled.
-func (h *Host) signalOneByOne(ctx context.Context, ids []string, sig syscall.Signal) (whole []string, signaled int, err error) {
+func (h *Systemd) signalOneByOne(ctx context.Context, ids []string, sig syscall.Signal) (whole []string, signaled int, err error) {
 	found, err := h.groupByScope(proctable.FindLook(ctx))
 	if err != nil {
 		return nil, 0, err
@@ -59,7 +59,7 @@ func (h *Host) signalOneByOne(ctx context.Context, ids []string, sig syscall.Sig
 }
 
 // signalProcesses signals the processes that still exist, and returns their number.
-func (h *Host) signalProcesses(list []processes.Process, sig syscall.Signal) (signaled int) {
+func (h *Systemd) signalProcesses(list []processes.Process, sig syscall.Signal) (signaled int) {
 	for _, p := range list {
 		if h.proc.SendSignal(p, sig) {
 			signaled++
@@ -68,7 +68,7 @@ func (h *Host) signalProcesses(list []processes.Process, sig syscall.Signal) (si
 	return signaled
 }
 
-func (h *Host) controlScopes(ctx context.Context, ids []string, args ...string) error {
+func (h *Systemd) controlScopes(ctx context.Context, ids []string, args ...string) error {
 	if len(ids) == 0 {
 		return nil
 	}

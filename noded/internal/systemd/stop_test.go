@@ -16,12 +16,12 @@ import (
 // ganetiHost is a machine with Ganeti whose processes are real, and whose scopes are simulated.
 // Its systemctl always fails.
 type ganetiHost struct {
-	*Host
+	*Systemd
 	t *testing.T
 }
 
 func newGanetiHost(t *testing.T) ganetiHost {
-	h := ganetiHost{&Host{at: paths.Layout{Root: t.TempDir()}, proc: processes.Dir(t.TempDir())}, t}
+	h := ganetiHost{&Systemd{at: paths.Layout{Root: t.TempDir()}, proc: processes.ProcDir(t.TempDir())}, t}
 	h.writeFile(h.at.In("/usr/sbin/ganeti-noded"), "")
 	h.must(os.MkdirAll(h.at.In("/bin"), 0o700))
 	h.must(os.Symlink("/bin/false", h.at.In("/bin/systemctl")))
@@ -71,13 +71,13 @@ func (h ganetiHost) startMember(session, pidFile string) member {
 	h.writeFile(h.at.In(sessionsDir+session), "UID=0\nSERVICE=sshd\nMONOTONIC=1\n")
 	h.writeFile(h.proc.File(pid, "cgroup"), "0::/user.slice/user-0.slice/session-"+session+".scope\n")
 	for _, name := range []string{"stat", "fd"} {
-		h.must(os.Symlink(processes.System.File(pid, name), h.proc.File(pid, name)))
+		h.must(os.Symlink(processes.Proc.File(pid, name), h.proc.File(pid, name)))
 	}
 	return member{cmd, input}
 }
 
 func TestSessionsSpareGaneti(t *testing.T) {
-	for name, end := range map[string]func(*Host, context.Context, []string) error{"stop": (*Host).StopSessions, "kill": (*Host).KillSessions} {
+	for name, end := range map[string]func(*Systemd, context.Context, []string) error{"stop": (*Systemd).StopSessions, "kill": (*Systemd).KillSessions} {
 		t.Run(name, func(t *testing.T) {
 			h := newGanetiHost(t)
 			daemon, instance := h.startMember("1", "/run/ganeti/ganeti-noded.pid"), h.startMember("2", "/run/ganeti/kvm-hypervisor/pid/web")
@@ -87,10 +87,10 @@ func TestSessionsSpareGaneti(t *testing.T) {
 				len(list[0].Processes) != 1 || list[0].Processes[0].PID != beside.Process.Pid {
 				t.Errorf("sessions: %+v, %v", list, err)
 			}
-			if err := end(h.Host, t.Context(), []string{"1", "2"}); err != nil {
+			if err := end(h.Systemd, t.Context(), []string{"1", "2"}); err != nil {
 				t.Errorf("systemctl was run for a scope with Ganeti: %v", err)
 			}
-			if end(h.Host, t.Context(), []string{"3"}) == nil {
+			if end(h.Systemd, t.Context(), []string{"3"}) == nil {
 				t.Error("systemctl was not run for a scope without Ganeti")
 			}
 			got := [...]bool{daemon.wasSignaled(), instance.wasSignaled(), beside.wasSignaled(), alone.wasSignaled()}

@@ -20,26 +20,26 @@ import (
 	"rolekey/noded/processes"
 )
 
-// Host gives access to the journal, sessions and units of a machine that runs systemd.
-type Host struct {
+// Systemd gives access to the journal, sessions and units of a machine that runs systemd.
+type Systemd struct {
 	at   paths.Layout
-	proc processes.Dir
+	proc processes.ProcDir
 	boot string
 	// shared is true if the node is confined to a directory of this machine (Layout.Root is set), so
 	// that the machine's processes cannot be assumed to belong to the node.
 	shared bool
 
-	table   *proctable.Table                      // process table to use; nil means the default table for proc
+	table   *proctable.ProcessTable               // process table to use; nil means the default table for proc
 	facts   atomic.Pointer[map[int]*processFacts] // cached facts from the latest process scan, keyed by PID
 	panes   paneOwners
 	sockets socketCache
 }
 
-// Open returns the Host for the given file system tree. It returns nil if systemd does not run there
+// OpenSystemd returns the Host for the given file system tree. It returns nil if systemd does not run there
 // (see sd_booted(3)), or if journalctl or the boot ID is unavailable. The Host runs only programs from
 // that tree.
-func Open(at paths.Layout) *Host {
-	h := &Host{at: at, proc: processes.System, boot: ReadBootID(), shared: at.Root != ""}
+func OpenSystemd(at paths.Layout) *Systemd {
+	h := &Systemd{at: at, proc: processes.Proc, boot: ReadBootID(), shared: at.Root != ""}
 	if h.boot == "" || FindProgram(h.at, "journalctl") == "" {
 		return nil
 	}
@@ -72,7 +72,7 @@ func FindProgram(at paths.Layout, name string) string {
 	return ""
 }
 
-func (h *Host) newCommand(ctx context.Context, program string, args ...string) *exec.Cmd {
+func (h *Systemd) newCommand(ctx context.Context, program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, FindProgram(h.at, program), args...)
 	cmd.Env = []string{"PATH=/usr/bin:/bin", "LC_ALL=C"}
 	cmd.Dir = "/"

@@ -42,7 +42,7 @@ var ErrHidden = errors.New("cannot examine all processes")
 // listUnscoped finds the processes that SSH logins have left running outside their session's systemd
 // scope, and returns one Session for each SSH connection. It skips the PIDs in the argument "listed".
 // The error wraps [ErrHidden] if a process could not be examined.
-func (h *Host) listUnscoped(found scopes, listed map[int]bool, uid int) (list []Session, hidden error) {
+func (h *Systemd) listUnscoped(found scopes, listed map[int]bool, uid int) (list []Session, hidden error) {
 	for _, p := range h.listSuspects(found, listed, uid) {
 		user, exists := h.proc.User(p.PID)
 		isOurs := user == 0 || user == uid
@@ -65,7 +65,7 @@ func (h *Host) listUnscoped(found scopes, listed map[int]bool, uid int) (list []
 // qualifies if it is in sshd's unit, or if it or an ancestor may have SSH_CONNECTION in its
 // environment. Some processes are always skipped, including Ganeti's and those whose PIDs are in the
 // argument "listed".
-func (h *Host) listSuspects(found scopes, listed map[int]bool, uid int) (suspects []processes.Process) {
+func (h *Systemd) listSuspects(found scopes, listed map[int]bool, uid int) (suspects []processes.Process) {
 	var relatives []processes.Process // the suspect processes and their ancestors
 	isRelative, isSuspect := map[int]bool{}, map[int]bool{}
 	for _, e := range found.Entries {
@@ -98,7 +98,7 @@ func (h *Host) listSuspects(found scopes, listed map[int]bool, uid int) (suspect
 
 // lineageLacksConnection reports whether e and its ancestors are already known to have no SSH_CONNECTION in their
 // environment.
-func (s scopes) lineageLacksConnection(e *proctable.Entry) bool {
+func (s scopes) lineageLacksConnection(e *proctable.ProcessEntry) bool {
 	for depth := 0; e != nil && e.PID > 1 && depth < len(s.Entries); e, depth = s.ByPID[e.Parent], depth+1 {
 		if !s.facts[e.PID].lacksConnection.Load() {
 			return false
@@ -114,7 +114,7 @@ func isInOtherSlice(group string, uid int) bool {
 
 // isInContainer reports whether p has both a different PID namespace and a different root directory
 // than this process.
-func (h *Host) isInContainer(p processes.Process) bool {
+func (h *Systemd) isInContainer(p processes.Process) bool {
 	own, _ := os.Readlink(h.proc.File(os.Getpid(), "ns/pid"))
 	theirs, err := os.Readlink(h.proc.File(p.PID, "ns/pid"))
 	return err == nil && theirs != own && h.proc.HasOtherRoot(p.PID)
@@ -136,14 +136,14 @@ func (s scopes) listLineage(p processes.Process) (lineage []processes.Process) {
 // findConnection returns the first value of SSH_CONNECTION in the environments of lineage (a process
 // followed by its ancestors), or "" if there is none. Ancestors are searched because su and sudo clear
 // the variable for their children.
-func (h *Host) findConnection(found scopes, lineage []processes.Process) (string, error) {
+func (h *Systemd) findConnection(found scopes, lineage []processes.Process) (string, error) {
 	for _, p := range lineage {
 		facts := found.facts[p.PID]
 		if facts.lacksConnection.Load() {
 			continue
 		}
 
-		text, err := proctable.ReadFile(h.proc, p.PID, "environ")
+		text, err := proctable.ReadProcFile(h.proc, p.PID, "environ")
 		// Ignore a permission error if the process has an empty command line (title). Such a process
 		// has exited or is a kernel thread.
 		if errors.Is(err, fs.ErrPermission) && h.proc.Title(p.PID) != "" {
@@ -166,7 +166,7 @@ func (h *Host) findConnection(found scopes, lineage []processes.Process) (string
 func describeUnscoped(connection string, lineage []processes.Process) Session {
 	s := Session{Unscoped: true, Began: lineage[0].Began - MeasureSuspension(), Processes: []processes.Process{lineage[0]}}
 	if f := strings.Fields(connection); len(f) == 4 {
-		s.From, _ = parseEndpoint(f[0], f[1]) // on failure, the session stays unidentified
+		s.From, _ = parseLoggedEndpoint(f[0], f[1]) // on failure, the session stays unidentified
 	}
 	if !s.From.IsValid() {
 		connection = lineage[len(lineage)-1].Name()
@@ -200,7 +200,7 @@ const maxLookBack = 24 * time.Hour
 // Clients reuse their ports, so several logins may match. The search therefore first covers only the
 // last minutes before the process started. ok is false if no login matches, or if the matching logins
 // differ in key or account.
-func (h *Host) findLoginFrom(ctx context.Context, from netip.AddrPort, began time.Duration) (l Login, ok bool, err error) {
+func (h *Systemd) findLoginFrom(ctx context.Context, from netip.AddrPort, began time.Duration) (l Login, ok bool, err error) {
 	if !from.IsValid() {
 		return Login{}, false, nil
 	}

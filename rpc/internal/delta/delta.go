@@ -16,9 +16,9 @@ import (
 // pieces are written literally, because the instruction would not save space.
 const minCopy = 8
 
-// ErrInvalid is returned by Apply if a delta is malformed, refers to bytes outside the base, or would
+// ErrInvalidDelta is returned by Apply if a delta is malformed, refers to bytes outside the base, or would
 // produce a result that exceeds the size limit.
-var ErrInvalid = errors.New("the delta is not valid")
+var ErrInvalidDelta = errors.New("the delta is not valid")
 
 // splitPieces splits text after each closing brace, so that a change to one JSON object leaves the
 // pieces of the other objects intact.
@@ -52,8 +52,8 @@ func (w *writer) flushCopy() {
 	w.from = w.to
 }
 
-// Make returns the delta that turns the first text into the second.
-func Make(base, next []byte) []byte {
+// MakeDelta returns the delta that turns the first text into the second.
+func MakeDelta(base, next []byte) []byte {
 	offsets := indexPieces(base)
 	w := writer{}
 
@@ -75,14 +75,14 @@ func Make(base, next []byte) []byte {
 	return w.out
 }
 
-// Apply applies delta to base and returns the resulting text. It returns ErrInvalid if the delta is
+// ApplyDelta applies delta to base and returns the resulting text. It returns ErrInvalidDelta if the delta is
 // invalid or the result would exceed limit bytes.
-func Apply(base, delta []byte, limit int) ([]byte, error) {
+func ApplyDelta(base, delta []byte, limit int) ([]byte, error) {
 	var out []byte
 	for len(delta) > 0 {
 		piece, rest, ok := readInstruction(base, delta)
 		if !ok || len(piece) > limit-len(out) {
-			return nil, ErrInvalid
+			return nil, ErrInvalidDelta
 		}
 		out = append(out, piece...)
 		delta = rest

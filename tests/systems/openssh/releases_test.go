@@ -109,7 +109,7 @@ func TestOpenConnectionsAreDecided(t *testing.T) {
 			const from = "127.66.0.1"
 			d := sshdtest.Start(t, sshdtest.OwnAddress(), "", "key")
 			check := func(when string, want int) {
-				found, err := processes.System.UndecidedLogins(processes.LoginFilter{
+				found, err := processes.Proc.UndecidedLogins(processes.LoginFilter{
 					From: []netip.Prefix{netip.MustParsePrefix(from + "/32")}, Local: []netip.Addr{d.Addr.Addr()},
 				})
 				if err != nil || len(found) != want {

@@ -35,7 +35,7 @@ func (c *Client) dialLocal(ctx context.Context, socket string) (net.Conn, error)
 	if c.mayBeOutsideCluster() {
 		return nil, errNotRemote
 	}
-	return daemonsocket.Dial(ctx, socket)
+	return daemonsocket.DialDaemon(ctx, socket)
 }
 
 // FetchNodeStatus asks noded for the state of this node. It waits while noded is starting,
@@ -109,10 +109,10 @@ func (c *Client) CheckRelease(ctx context.Context) error {
 		return nil
 	}
 	switch s, err := c.fetchStatusOnce(ctx); {
-	case newer.Is(err):
+	case newer.IsNewerData(err):
 		return err
 	case err == nil && s.NeedsUpgrade:
-		return cluster.Errorf(cluster.CodeUnsupportedFormat, "%s", s.Problem).WithHint(newer.Hint)
+		return cluster.Errorf(cluster.CodeUnsupportedFormat, "%s", s.Problem).WithHint(newer.NewerDataHint)
 	}
 	return nil
 }

@@ -145,5 +145,5 @@ func (c *Client) explainUnknownCA(server string, cert *x509.Certificate) error {
 		"To get that CA:\n  %s\n"+
 		"Without an SSH login, get %s from an administrator, and put cat ca.pem in the place of ssh; %s. "+
 		"If the CA has not changed, this may be another cluster",
-		format(file, caupdate.FormatFetch("root", host)), caupdate.Source(), caupdate.SharedAccountNote)
+		format(file, caupdate.FormatCAFetch("root", host)), caupdate.FindCASource(), caupdate.SharedAccountNote)
 }

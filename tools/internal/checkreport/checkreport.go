@@ -18,8 +18,8 @@ import (
 // Call makes one call on noded's socket.
 type Call func(verb, path string, req, resp any) error
 
-// Fetch asks the running noded to check its machine, and returns the result.
-func Fetch(req rpc.CheckRequest, call Call) (reply rpc.CheckReply, err error) {
+// FetchCheck asks the running noded to check its machine, and returns the result.
+func FetchCheck(req rpc.CheckRequest, call Call) (reply rpc.CheckReply, err error) {
 	err = call(http.MethodPost, rpc.LocalCheck, req, &reply)
 	return reply, err
 }
@@ -28,8 +28,8 @@ func describeCheck(name rpc.CheckName, severity finding.Severity, text string) f
 	return finding.Finding{Code: finding.Code("check-" + name), Severity: severity, Subjects: finding.About("check", name), Text: text}
 }
 
-// DescribeFailure returns a reply that reports all checks as not run because of err.
-func DescribeFailure(err error) rpc.CheckReply {
+// DescribeCheckFailure returns a reply that reports all checks as not run because of err.
+func DescribeCheckFailure(err error) rpc.CheckReply {
 	reason := err.Error()
 	if hint := cluster.HintOf(err); hint != "" {
 		reason += ": " + hint
@@ -63,8 +63,8 @@ func PrintFindings(w io.Writer, list finding.List) {
 	}
 }
 
-// Warn prints the faults of a machine that has just become a node, if it has any.
-func Warn(w io.Writer, r rpc.CheckReply) {
+// WarnOfFaults prints the faults of a machine that has just become a node, if it has any.
+func WarnOfFaults(w io.Writer, r rpc.CheckReply) {
 	if len(r.Report)+len(r.Unchecked) > 0 {
 		fmt.Fprintln(w, "Warning: this machine is a node, but noded check reports:")
 		PrintFaults(w, r)

@@ -59,9 +59,9 @@ func (e *FrozenError) Explain() *cluster.Error {
 	return cluster.Errorf(cluster.CodeUnavailable, "%v", e).WithHint("if it stays frozen: systemctl restart rolekey-%s", e.Daemon)
 }
 
-// Dial connects to the daemon's socket at path. If the daemon is frozen, Dial or a later Read fails
+// DialDaemon connects to the daemon's socket at path. If the daemon is frozen, Dial or a later Read fails
 // with a *FrozenError. The caller must not set a read deadline on the connection.
-func Dial(ctx context.Context, path string) (net.Conn, error) {
+func DialDaemon(ctx context.Context, path string) (net.Conn, error) {
 	return socket{path, slack.Add(probeTimeout)}.dial(ctx)
 }
 
@@ -78,7 +78,7 @@ func (s socket) dial(ctx context.Context) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &watchedConn{conn, s}, nil
+	return &daemonConn{conn, s}, nil
 }
 
 func (s socket) makeError(sent bool) error {
@@ -119,15 +119,15 @@ func readWithin(conn net.Conn, p []byte, limit time.Duration) (int, error) {
 	return conn.Read(p)
 }
 
-// watchedConn is a connection to a daemon that sends a liveness probe whenever a Read has received
+// daemonConn is a connection to a daemon that sends a liveness probe whenever a Read has received
 // nothing for a while.
-type watchedConn struct {
+type daemonConn struct {
 	net.Conn
 	socket socket
 }
 
 // Read implements net.Conn.
-func (c *watchedConn) Read(p []byte) (int, error) {
+func (c *daemonConn) Read(p []byte) (int, error) {
 	for {
 		if n, err := readWithin(c.Conn, p, c.socket.limit/2); !errors.Is(err, os.ErrDeadlineExceeded) {
 			return n, err
@@ -139,4 +139,4 @@ func (c *watchedConn) Read(p []byte) (int, error) {
 }
 
 // PeerUID returns the user ID of the daemon's process, so that rpc.LocalClient can verify it.
-func (c *watchedConn) PeerUID() (uint32, error) { return paths.PeerUID(c.Conn) }
+func (c *daemonConn) PeerUID() (uint32, error) { return paths.PeerUID(c.Conn) }

@@ -29,7 +29,7 @@ func TestFrozenDaemon(t *testing.T) {
 	s := socket{path, 20 * time.Millisecond}
 	dialEarlier := func(ctx context.Context) (net.Conn, error) {
 		conn, err := paths.DialUnix(ctx, path)
-		return &watchedConn{conn, socket{path, time.Second}}, err
+		return &daemonConn{conn, socket{path, time.Second}}, err
 	}
 	for sent, dial := range map[bool]func(context.Context) (net.Conn, error){false: s.dial, true: dialEarlier} {
 		frozenPaths.Clear()
@@ -62,7 +62,7 @@ func TestLongCallGoesOn(t *testing.T) {
 	}))
 	client := rpc.NewLocalClient(func(ctx context.Context) (net.Conn, error) {
 		conn, err := paths.DialUnix(ctx, path)
-		return &watchedConn{&silentConn{conn, 5}, socket{path, time.Minute}}, err
+		return &daemonConn{&silentConn{conn, 5}, socket{path, time.Minute}}, err
 	})
 	defer client.Close()
 	if err := client.Do(t.Context(), http.MethodPost, "/", nil, nil); err != nil {

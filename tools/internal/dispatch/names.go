@@ -23,7 +23,7 @@ func (p *program) names() func(string) string {
 		if !strings.Contains(text, "gnt-") || !foreign("gnt-cluster") {
 			return text
 		}
-		return commandline.ExpandNames(text)
+		return commandline.ExpandCommandNames(text)
 	}
 }
 

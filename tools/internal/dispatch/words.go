@@ -78,7 +78,7 @@ func addPrograms(cmd *cobra.Command, code *int) {
 			Use:                p.word,
 			Short:              p.short,
 			DisableFlagParsing: true, // the program parses its own flags
-			Run:                func(_ *cobra.Command, args []string) { *code = p.run(args, commandline.ExpandNames) },
+			Run:                func(_ *cobra.Command, args []string) { *code = p.run(args, commandline.ExpandCommandNames) },
 		})
 	}
 
@@ -88,7 +88,7 @@ func addPrograms(cmd *cobra.Command, code *int) {
 			Short:              s.short,
 			DisableFlagParsing: true,
 			Run: func(_ *cobra.Command, args []string) {
-				*code = commands(cli.Cluster)(insertWord(s.word, args), commandline.ExpandNames)
+				*code = commands(cli.Cluster)(insertWord(s.word, args), commandline.ExpandCommandNames)
 			},
 		})
 	}

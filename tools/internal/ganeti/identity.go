@@ -31,7 +31,7 @@ func FormatClaim(node cluster.Name) []byte {
 }
 
 func (id Identity) isProvedBy(node cluster.Name) bool {
-	return machinekey.Verify(id.Key, FormatClaim(node), id.Signature)
+	return machinekey.VerifyMachineKeyClaim(id.Key, FormatClaim(node), id.Signature)
 }
 
 // IsAdmittedBy reports whether an authorized_keys line authorizes id, either by listing its key or by

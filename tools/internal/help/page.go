@@ -18,7 +18,7 @@ const (
 // FormatPage returns the help page of cmd. The subcommands and examples come last, so that they stay
 // visible when a long page scrolls.
 func FormatPage(cmd *cobra.Command) string {
-	description := helptext.Find(cmd.CommandPath())
+	description := helptext.FindDescription(cmd.CommandPath())
 	if cmd.HasParent() && cmd.Parent().Name() == "completion" {
 		description = "Prints the script to standard output. Load it from your shell's startup file, or save it in the shell's directory for completions."
 	}

@@ -13,31 +13,31 @@ import (
 //go:embed *.txt
 var files embed.FS
 
-// Entry is the description of a command, or an additional section of a program's man page.
-type Entry struct {
+// Description is the description of a command, or an additional section of a program's man page.
+type Description struct {
 	Command string // such as "gnt-cluster admin add"
 	Section string // title of the man page section; empty for a command's description
 	Text    string
 }
 
-// List returns all entries of the embedded text files, in the order in which they appear.
-func List() []Entry {
-	var entries []Entry
+// ListDescriptions returns all entries of the embedded text files, in the order in which they appear.
+func ListDescriptions() []Description {
+	var entries []Description
 	names, _ := files.ReadDir(".") // embedded files are always readable
 	for _, name := range names {
 		content, _ := files.ReadFile(name.Name())
 		for _, part := range strings.Split("\n"+string(content), "\n== ")[1:] {
 			head, text, _ := strings.Cut(part, "\n")
 			command, section, _ := strings.Cut(head, ": ")
-			entries = append(entries, Entry{command, section, strings.Trim(text, "\n")})
+			entries = append(entries, Description{command, section, strings.Trim(text, "\n")})
 		}
 	}
 	return entries
 }
 
-// Find returns the description of a command, or "" if it has none.
-func Find(commandPath string) string {
-	for _, e := range List() {
+// FindDescription returns the description of a command, or "" if it has none.
+func FindDescription(commandPath string) string {
+	for _, e := range ListDescriptions() {
 		if e.Command == commandPath && e.Section == "" {
 			return e.Text
 		}

@@ -11,33 +11,33 @@ import (
 	"golang.org/x/term"
 )
 
-// Reader reads from a terminal. Its methods return context.Canceled when the program is interrupted,
+// Keyboard reads from a terminal. Its methods return context.Canceled when the program is interrupted,
 // after which the Reader must not be used again.
-type Reader struct {
+type Keyboard struct {
 	File *os.File
 	done <-chan struct{}
 }
 
-// Of wraps a reader so that its reads can be interrupted. Closing the channel signals that the program
+// NewKeyboard wraps a reader so that its reads can be interrupted. Closing the channel signals that the program
 // was interrupted.
 //
 // For a terminal, the result is a *Reader. For other files, such as pipes, it is an interruptible
 // reader of a different type. A reader that is not a file is returned unchanged.
-func Of(in io.Reader, done <-chan struct{}) io.Reader {
+func NewKeyboard(in io.Reader, done <-chan struct{}) io.Reader {
 	f, ok := in.(*os.File)
 	switch {
 	case !ok:
 		return in
 	case term.IsTerminal(int(f.Fd())):
-		return &Reader{f, done}
+		return &Keyboard{f, done}
 	}
 	// Hide the concrete type, so that callers do not treat the file as a terminal and prompt for a
 	// password.
-	return struct{ io.Reader }{&Reader{f, done}}
+	return struct{ io.Reader }{&Keyboard{f, done}}
 }
 
 // Read implements io.Reader.
-func (r *Reader) Read(p []byte) (int, error) {
+func (r *Keyboard) Read(p []byte) (int, error) {
 	text, err := await(r.done, func() ([]byte, error) {
 		// Read into a separate buffer, because after an interrupt the caller may reuse p while this
 		// read is still pending.
@@ -49,7 +49,7 @@ func (r *Reader) Read(p []byte) (int, error) {
 }
 
 // Password reads a line without showing it.
-func (r *Reader) Password() ([]byte, error) {
+func (r *Keyboard) Password() ([]byte, error) {
 	fd := int(r.File.Fd())
 	before, err := term.GetState(fd)
 	if err != nil {

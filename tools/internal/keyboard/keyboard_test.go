@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// terminal opens a terminal, and the end at which a test types.
-func terminal(t *testing.T) (shown, typed *os.File) {
+// fakeKeyboard opens a terminal, and the end at which a test types.
+func fakeKeyboard(t *testing.T) (shown, typed *os.File) {
 	t.Helper()
 	typed, err := os.OpenFile("/dev/ptmx", os.O_RDWR, 0)
 	if err != nil {
@@ -44,8 +44,8 @@ func echoes(t *testing.T, f *os.File) bool {
 }
 
 func TestTyped(t *testing.T) {
-	shown, typed := terminal(t)
-	in, ok := Of(shown, nil).(*Reader)
+	shown, typed := fakeKeyboard(t)
+	in, ok := NewKeyboard(shown, nil).(*Keyboard)
 	if !ok {
 		t.Fatal("this is a terminal")
 	}
@@ -56,16 +56,16 @@ func TestTyped(t *testing.T) {
 	if n, err := in.Read(text); err != nil || string(text[:n]) != "yes\n" {
 		t.Errorf("%q, %v", text[:n], err)
 	}
-	if r := strings.NewReader(""); Of(r, nil) != r {
+	if r := strings.NewReader(""); NewKeyboard(r, nil) != r {
 		t.Error("this is no terminal")
 	}
 }
 
 // TestInterrupted: Ctrl-C ends a question, and the terminal shows again what is typed.
 func TestInterrupted(t *testing.T) {
-	shown, _ := terminal(t)
+	shown, _ := fakeKeyboard(t)
 	done := make(chan struct{})
-	in, _ := Of(shown, done).(*Reader)
+	in, _ := NewKeyboard(shown, done).(*Keyboard)
 	answer := make(chan error)
 	go func() {
 		_, err := in.Password()
@@ -91,8 +91,8 @@ func TestInterruptedPipe(t *testing.T) {
 	}
 	defer w.Close()
 	done := make(chan struct{})
-	in := Of(r, done)
-	if _, isTerminal := in.(*Reader); isTerminal {
+	in := NewKeyboard(r, done)
+	if _, isTerminal := in.(*Keyboard); isTerminal {
 		t.Error("a pipe counts as a terminal")
 	}
 	close(done)

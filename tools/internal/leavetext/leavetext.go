@@ -16,14 +16,14 @@ import (
 
 // The name and the help text of the option that deletes the administrators' SSH keys.
 const (
-	Option     = "delete-admin-keys"
-	OptionHelp = "delete the SSH keys of the administrators even if root has no other key"
+	LeaveOption     = "delete-admin-keys"
+	LeaveOptionHelp = "delete the SSH keys of the administrators even if root has no other key"
 )
 
-// Forecast returns a message that says which administrators would lose their SSH keys if this machine
+// ForecastLeave returns a message that says which administrators would lose their SSH keys if this machine
 // left the cluster. r is noded's preview of leaving. The message also has r.Obstacle, and is empty
 // if there is none and the machine has no administrators' keys.
-func Forecast(r rpc.LeaveReply, deleteAdminKeys bool) string {
+func ForecastLeave(r rpc.LeaveReply, deleteAdminKeys bool) string {
 	if deleteAdminKeys {
 		r.Deleted = slices.Concat(r.Deleted, r.Kept)
 		r.Kept = nil
@@ -48,10 +48,10 @@ func Forecast(r rpc.LeaveReply, deleteAdminKeys bool) string {
 	return b.String()
 }
 
-// Warning returns the message to print after the machine has left the cluster. It says whose SSH keys
+// FormatLeaveWarning returns the message to print after the machine has left the cluster. It says whose SSH keys
 // were deleted and which sessions are still running. If root has no key apart from the cluster's, it
 // also explains how to keep access.
-func Warning(r rpc.LeaveReply) string {
+func FormatLeaveWarning(r rpc.LeaveReply) string {
 	var b strings.Builder
 	if len(r.Deleted) > 0 {
 		fmt.Fprintf(&b, "The cluster's lines with the SSH keys of these administrators are deleted from this machine: %s\n", joinNames(r.Deleted))

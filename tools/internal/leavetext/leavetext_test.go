@@ -15,11 +15,11 @@ func TestWarning(t *testing.T) {
 		"Add one to /root/keys before you log out":                                 {NoOwnKey: true, File: "/root/keys"},
 		"\n  alice SHA256:x from 192.0.2.0/24\\u001b until 2027-01-24T09:00:00Z\n": {NoOwnKey: true, Kept: []rpc.KeptKey{alice}},
 	} {
-		if got := Warning(reply); !strings.Contains(got, want) {
+		if got := FormatLeaveWarning(reply); !strings.Contains(got, want) {
 			t.Errorf("%q lacks %q", got, want)
 		}
 	}
-	if got := Warning(rpc.LeaveReply{File: "/root/keys"}); got != "" {
+	if got := FormatLeaveWarning(rpc.LeaveReply{File: "/root/keys"}); got != "" {
 		t.Errorf("root has a key, and the warning is %q", got)
 	}
 }
@@ -30,7 +30,7 @@ func TestObstacleIsNamedAndAdvisedOnlyIfCertain(t *testing.T) {
 		withKeys := r
 		withKeys.Kept = []rpc.KeptKey{{Name: "alice"}}
 
-		for _, got := range []string{Forecast(r, false), Forecast(withKeys, false), Warning(r), Warning(withKeys)} {
+		for _, got := range []string{ForecastLeave(r, false), ForecastLeave(withKeys, false), FormatLeaveWarning(r), FormatLeaveWarning(withKeys)} {
 			if !strings.Contains(got, "the login: AllowUsers\n") || strings.Contains(got, "reload sshd") == isUnsure {
 				t.Errorf("unsure: %t: got %q; want the setting, and advice only if it is certain", isUnsure, got)
 			}

@@ -43,7 +43,7 @@ func (n nodeSearch) findMaster(ctx context.Context) (net.Conn, error) {
 }
 
 func (n nodeSearch) dialHere(ctx context.Context) (net.Conn, error) {
-	conn, err := daemonsocket.Dial(ctx, n.here.Layout.MasterdSock())
+	conn, err := daemonsocket.DialDaemon(ctx, n.here.Layout.MasterdSock())
 	if err != nil {
 		return nil, n.here.ExplainSilence(ctx, err)
 	}

@@ -81,7 +81,7 @@ func (r Relay) openMasterd(ctx context.Context) (greeting, net.Conn) {
 		return g, nil
 	}
 
-	masterd, err := daemonsocket.Dial(ctx, r.Layout.MasterdSock())
+	masterd, err := daemonsocket.DialDaemon(ctx, r.Layout.MasterdSock())
 	if err != nil {
 		g.InOffice = false
 		return g, nil

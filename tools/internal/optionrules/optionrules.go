@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Check returns an error if the command line args violates an entry of the rules table, for example by
+// CheckOptions returns an error if the command line args violates an entry of the rules table, for example by
 // repeating an option that may be given only once. cmd is the command that cobra has selected for args.
-func Check(cmd *cobra.Command, args []string) error {
+func CheckOptions(cmd *cobra.Command, args []string) error {
 	given := collectValues(cmd, args)
 	var readers []string
 	for _, r := range rules {

@@ -30,12 +30,12 @@ const (
 // clients. screen uses the same name for both.
 var multiplexers = map[string]string{"tmux: server": "tmux: client", "screen": "screen"}
 
-// Proc is where proc(5) is mounted.
-type Proc string
+// ProcDir is where proc(5) is mounted.
+type ProcDir string
 
-// FindOwn returns the SHA256 fingerprint of the key that authenticated this process's SSH session, or
+// FindSessionKey returns the SHA256 fingerprint of the key that authenticated this process's SSH session, or
 // "" if it is unknown.
-func FindOwn() string { return Proc("/proc").Find(os.Getpid()) }
+func FindSessionKey() string { return ProcDir("/proc").Find(os.Getpid()) }
 
 // Find returns the SHA256 fingerprint of the key that authenticated the SSH session of process pid, or
 // "" if it is unknown. It also searches the environments of the process's ancestors, because sudo and
@@ -43,9 +43,9 @@ func FindOwn() string { return Proc("/proc").Find(os.Getpid()) }
 //
 // Inside tmux or screen, the environment comes from whoever started the server. There Find uses the key
 // of the currently attached clients instead, provided that they all have the same one.
-func (p Proc) Find(pid int) string { return p.find(pid, maxNesting) }
+func (p ProcDir) Find(pid int) string { return p.find(pid, maxNesting) }
 
-func (p Proc) find(pid, nesting int) string {
+func (p ProcDir) find(pid, nesting int) string {
 	line := p.listAncestors(pid)
 	for _, a := range line[min(1, len(line)):] {
 		if client, ok := multiplexers[a.name]; ok {
@@ -64,7 +64,7 @@ func (p Proc) find(pid, nesting int) string {
 // server. The parameters server and client are the server's process ID and the clients' process
 // name. A client is attached if the server has the client's terminal open. The result is "" if
 // there are no clients or their keys differ.
-func (p Proc) findAttached(server int, client string, nesting int) string {
+func (p ProcDir) findAttached(server int, client string, nesting int) string {
 	if nesting < 0 {
 		return ""
 	}
@@ -89,7 +89,7 @@ func (p Proc) findAttached(server int, client string, nesting int) string {
 	return keys[0]
 }
 
-func (p Proc) listTerminals(pid int) (list []string) {
+func (p ProcDir) listTerminals(pid int) (list []string) {
 	entries, _ := os.ReadDir(p.path(pid, "fd")) // the process may have ended
 	for _, e := range entries {
 		target, err := os.Readlink(p.path(pid, "fd/"+e.Name()))
@@ -107,7 +107,7 @@ type process struct {
 
 // listAncestors returns the process pid, its parent, and so on. It stops before sshd, whose environment
 // may come from the SSH session of whoever started the daemon.
-func (p Proc) listAncestors(pid int) (line []process) {
+func (p ProcDir) listAncestors(pid int) (line []process) {
 	for pid > 1 && len(line) < maxAncestors {
 		a := p.describe(pid)
 		if a.name == "sshd" || a.name == "sshd-session" {
@@ -121,7 +121,7 @@ func (p Proc) listAncestors(pid int) (line []process) {
 
 // describe reads the name and the parent of a process from /proc/PID/stat. In that file, the name is
 // enclosed in parentheses and may contain any character.
-func (p Proc) describe(pid int) process {
+func (p ProcDir) describe(pid int) process {
 	stat := readFile(p.path(pid, "stat"))
 	out := process{pid: pid}
 	from, to := bytes.IndexByte(stat, '('), bytes.LastIndexByte(stat, ')')
@@ -135,7 +135,7 @@ func (p Proc) describe(pid int) process {
 	return out
 }
 
-func (p Proc) readVariable(pid int) string {
+func (p ProcDir) readVariable(pid int) string {
 	for v := range bytes.SplitSeq(readFile(p.path(pid, "environ")), []byte{0}) {
 		if value, ok := bytes.CutPrefix(v, []byte(authVariable)); ok {
 			return string(value)
@@ -144,7 +144,7 @@ func (p Proc) readVariable(pid int) string {
 	return ""
 }
 
-func (p Proc) path(pid int, name string) string {
+func (p ProcDir) path(pid int, name string) string {
 	return filepath.Join(string(p), strconv.Itoa(pid), name)
 }
 
@@ -155,7 +155,7 @@ func readKey(file string) string {
 	}
 	for line := range bytes.Lines(readFile(file)) {
 		if text, ok := bytes.CutPrefix(line, []byte("publickey ")); ok {
-			if key, _, _, err := sshparse.ParseLine(string(text)); err == nil {
+			if key, _, _, err := sshparse.ParseAuthorizedKey(string(text)); err == nil {
 				return ssh.FingerprintSHA256(key)
 			}
 		}

@@ -13,7 +13,7 @@ import (
 // machine is a folder in the form of proc(5).
 type machine struct {
 	t *testing.T
-	Proc
+	ProcDir
 	last int
 }
 
@@ -48,7 +48,7 @@ func (m *machine) logIn() (shell int, environ, fingerprint string) {
 }
 
 func TestFind(t *testing.T) {
-	m := &machine{t: t, Proc: Proc(t.TempDir()), last: 1}
+	m := &machine{t: t, ProcDir: ProcDir(t.TempDir()), last: 1}
 	alice, ofAlice, aliceKey := m.logIn()
 	bob, ofBob, bobKey := m.logIn()
 	m.start(alice, "tmux: client", ofAlice, "/dev/pts/1")

@@ -10,15 +10,15 @@ import (
 	"rolekey/masterd/roles"
 )
 
-// Operations lists the operations that this package implements, each bound to its plan function.
-var Operations = []engine.Operation{
+// PeopleOperations lists the operations that this package implements, each bound to its plan function.
+var PeopleOperations = []engine.Operation{
 	engine.Bind(ops.ClusterAdmin, changeAdmin).OnResume(resumeAdmin),
 	engine.Bind(ops.ClusterAdminApply, applyTeam).OnResume(resumeTeam),
 	engine.Bind(ops.ClusterLock, changeLock),
 }
 
-// Steps lists the steps that run after a change to people or to autolock has been committed.
-var Steps = []engine.Step{
+// PeopleSteps lists the steps that run after a change to people or to autolock has been committed.
+var PeopleSteps = []engine.Step{
 	makeAdminStep(stepClose, func(ctx context.Context, r *engine.Run, op *adminRequest, left *engine.Checkpoint) {
 		left.Results = append(left.Results, closeAccess(ctx, r, op, op.former.Lost)...)
 	}),

@@ -43,7 +43,7 @@ func changeAdmin(ctx context.Context, r *engine.Run, req ops.AdminRequest) (json
 	}
 
 	after := losses.PreviewPerson(s, op.Name, p.Next, r.Now())
-	lost := losses.Compare(s, after, r.Now())
+	lost := losses.CompareAccess(s, after, r.Now())
 	op.former = recordFormerAccess(op.Name, p, lost)
 	r.AdjustSpread = op.former.adjustExpiry
 
@@ -97,7 +97,7 @@ func changeAdmin(ctx context.Context, r *engine.Run, req ops.AdminRequest) (json
 
 // announceLastKeys reports a warning if the change removes the last SSH login to the master or the last
 // recipient key, and returns the corresponding pairs for the job's result.
-func announceLastKeys(r *engine.Run, lost losses.Change) (results [][2]string) {
+func announceLastKeys(r *engine.Run, lost losses.AccessChange) (results [][2]string) {
 	warnings, flags := ops.DescribeLastKeys(lost)
 	r.ReportMessages(warnings...)
 	for _, f := range flags {
@@ -257,8 +257,8 @@ type formerAccess struct {
 	planned *state.State // state after the change, simulated in a dry run; nil means the current state
 }
 
-func recordFormerAccess(name string, p roles.AdminPlan, lost losses.Change) *formerAccess {
-	f := &formerAccess{Name: name, Ends: p.Old.Until, Narrowed: lost.SumKept(name)&losses.Limits != 0}
+func recordFormerAccess(name string, p roles.AdminPlan, lost losses.AccessChange) *formerAccess {
+	f := &formerAccess{Name: name, Ends: p.Old.Until, Narrowed: lost.SumKept(name)&losses.LossLimits != 0}
 	for _, k := range p.Lost {
 		f.Lost = append(f.Lost, sshkeys.Fingerprint(k))
 	}

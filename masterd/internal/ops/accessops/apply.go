@@ -39,7 +39,7 @@ func applyTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest) (json.Ra
 	left := planTeamSteps(r, &p)
 	change := p.MakeCommand(s)
 	after := losses.PreviewPeople(s, change, r.Now())
-	left.Results = append(left.Results, announceLastKeys(r, losses.Compare(s, after, r.Now()))...)
+	left.Results = append(left.Results, announceLastKeys(r, losses.CompareAccess(s, after, r.Now()))...)
 	warnOfKeptRecipients(r, s, after, finding.GiveAdvice("make sure that the team file does not list the old key").WithCondition("then"))
 
 	undo, err := keepLastUnlockKey(ctx, r, s, after)

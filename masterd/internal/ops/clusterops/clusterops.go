@@ -13,8 +13,8 @@ import (
 	"rolekey/masterd/rapi/wire"
 )
 
-// Operations lists the operations that this package implements, each bound to its plan function.
-var Operations = []engine.Operation{
+// ClusterOperations lists the operations that this package implements, each bound to its plan function.
+var ClusterOperations = []engine.Operation{
 	engine.Bind(ops.ClusterSetParams, setParams).Afterward(checkAuthorizeCommand),
 	engine.Bind(ops.ClusterRename, renameCluster),
 	engine.Bind(ops.ClusterRedistConf, redistributeMap),

@@ -32,7 +32,7 @@ type repairResult struct {
 
 	// open lists the findings that the second verification has not shown to be repaired. That includes
 	// those whose repair job is queued, because the job may fail.
-	open lastverify.OpenList
+	open lastverify.OpenFindings
 }
 
 // repairFindings repairs the findings in report that can be repaired safely, and logs what the
@@ -76,7 +76,7 @@ func repairFindings(ctx context.Context, r *engine.Run, op wire.Verify, report *
 	// An outcome belongs to no check, so it stays until the next verify.
 	for _, f := range m.outcomes {
 		if f.Severity == finding.Warning {
-			open = append(open, lastverify.Open{Check: lastverify.CheckCluster, Node: findSubject(r.State(), f).AsMember(), Finding: f})
+			open = append(open, lastverify.OpenFinding{Check: lastverify.CheckCluster, Node: findSubject(r.State(), f).AsMember(), Finding: f})
 		}
 	}
 
@@ -285,7 +285,7 @@ func (m *repairer) planRepair(f *verify.Finding) (string, func(context.Context) 
 	case verify.RepairKeys:
 		return "its keys of a master candidate were destroyed", func(ctx context.Context) error {
 			reply, err := c.KeyDestroy(ctx, f.Node)
-			return nodekeys.Remains(cluster.Name(f.Row.Name), reply, err)
+			return nodekeys.KeyRemains(cluster.Name(f.Row.Name), reply, err)
 		}
 	case verify.RepairRekey:
 		return "a job that follows gives it new keys", func(ctx context.Context) error {

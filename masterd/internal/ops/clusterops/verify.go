@@ -62,8 +62,8 @@ func verifyCluster(ctx context.Context, r *engine.Run, op wire.Verify) (json.Raw
 		ok, found, open = left.isOK, left.findings, left.open
 	}
 
-	if r.State().FeatureLevel >= lastverify.LevelOpen {
-		if report.Coverage.Open, err = lastverify.Merge(report.Kept, open); err != nil {
+	if r.State().FeatureLevel >= lastverify.LevelOpenFindings {
+		if report.Coverage.Open, err = lastverify.MergeOpenFindings(report.Kept, open); err != nil {
 			return nil, err
 		}
 	}
@@ -76,7 +76,7 @@ func verifyCluster(ctx context.Context, r *engine.Run, op wire.Verify) (json.Raw
 	return json.Marshal(ok)
 }
 
-func listOpen(findings []*verify.Finding) (open lastverify.OpenList) {
+func listOpen(findings []*verify.Finding) (open lastverify.OpenFindings) {
 	for _, f := range findings {
 		open = append(open, f.Open...)
 	}

@@ -22,8 +22,8 @@ type GrantsChange struct {
 	Made   bool // the state already contains the change
 }
 
-// Effect describes the consequences of a GrantsChange.
-type Effect struct {
+// GrantsEffect describes the consequences of a GrantsChange.
+type GrantsEffect struct {
 	wire.GrantsPlan
 	Next    *state.State
 	Follow  bool // whether a job must wait for the nodes to apply the change
@@ -32,17 +32,17 @@ type Effect struct {
 
 // PlanEffect simulates the change on s and returns its effect on the nodes. It returns an error if the
 // state would refuse the change.
-func (c GrantsChange) PlanEffect(s *state.State, ask AskNode, now time.Time) (Effect, error) {
+func (c GrantsChange) PlanEffect(s *state.State, ask AskNode, now time.Time) (GrantsEffect, error) {
 	explain := c.Kind() != state.KindGrantsConfirm
 	if c.Made {
 		// There is nothing to commit, but a job may still have to wait for the nodes, because an
 		// earlier job may not have reached all of them.
-		return Effect{GrantsPlan: planForNodes(ask, s, s, explain), Next: s, Follow: explain}, nil
+		return GrantsEffect{GrantsPlan: planForNodes(ask, s, s, explain), Next: s, Follow: explain}, nil
 	}
 
 	next, err := c.Simulate(s, now)
 	if err != nil {
-		return Effect{}, err
+		return GrantsEffect{}, err
 	}
 
 	plan := planForNodes(ask, s, next, explain)
@@ -51,7 +51,7 @@ func (c GrantsChange) PlanEffect(s *state.State, ask AskNode, now time.Time) (Ef
 	plan.Known = DescribeNewlyKnown(s, next)
 	plan.Warnings = append(plan.Warnings, c.listWarnings(s, next, now)...)
 	plan.Warnings = append(plan.Warnings, describeNarrowed(s, next, now)...)
-	return Effect{GrantsPlan: plan, Next: next, Follow: next.Head().Version != s.Head().Version, Revokes: revokesCertificates(s, next)}, nil
+	return GrantsEffect{GrantsPlan: plan, Next: next, Follow: next.Head().Version != s.Head().Version, Revokes: revokesCertificates(s, next)}, nil
 }
 
 // revokesCertificates reports whether the change from one state to the next revokes certificates.

@@ -71,7 +71,7 @@ func PlanAdminCertificate(s *state.State, name string, req wire.AdministratorSet
 // failed job.
 func CheckAdminRemoval(s *state.State, req ops.AdminRequest, now time.Time) error {
 	after := losses.PreviewPerson(s, req.Name, nil, now)
-	if last := losses.Compare(s, after, now).ListGuardedKeys(s.Lock.On); len(last) > 0 && !req.Force {
+	if last := losses.CompareAccess(s, after, now).ListGuardedKeys(s.Lock.On); len(last) > 0 && !req.Force {
 		return cluster.Errorf(cluster.CodeConflict, "%.64s has the last %s of the cluster's administrators", req.Name, strings.Join(last, " and the last ")).
 			WithHint("first give one to another person: gnt-cluster admin add NAME --ssh-key FILE --recipient KEY")
 	}

@@ -23,7 +23,7 @@ const revokingCheckTimeout = 100 * time.Millisecond
 // WarnOfMove adds warnings to e about services that lose connectivity because their grants move to
 // another CA. It must be called before the commit, because it asks the nodes whether their services
 // have loaded the current files.
-func (e *Effect) WarnOfMove(ctx context.Context, ask AskUnits, s *state.State) {
+func (e *GrantsEffect) WarnOfMove(ctx context.Context, ask AskUnits, s *state.State) {
 	if s.Grants == nil || s.GrantsText() == e.Next.GrantsText() {
 		return
 	}
@@ -65,7 +65,7 @@ func (e *Effect) WarnOfMove(ctx context.Context, ask AskUnits, s *state.State) {
 
 // listUnloaded asks the nodes whether their services have loaded the current files of the named grants.
 // It returns the grants that lack a confirmation from at least one node.
-func (e *Effect) listUnloaded(ctx context.Context, ask AskUnits, s *state.State, names []string) []string {
+func (e *GrantsEffect) listUnloaded(ctx context.Context, ask AskUnits, s *state.State, names []string) []string {
 	if len(names) == 0 {
 		return names
 	}

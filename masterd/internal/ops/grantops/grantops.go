@@ -21,8 +21,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Operations lists the operations that this package implements, each bound to its plan function.
-var Operations = []engine.Operation{engine.Bind(ops.ClusterGrants, awaitGrants)}
+// GrantOperations lists the operations that this package implements, each bound to its plan function.
+var GrantOperations = []engine.Operation{engine.Bind(ops.ClusterGrants, awaitGrants)}
 
 // NewCertificatesLimit is how long a node may take to obtain new certificates. It allows for all nodes
 // requesting them from the same master.

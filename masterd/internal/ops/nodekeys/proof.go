@@ -8,16 +8,16 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Prover checks that a candidate can use its keys. The proof is that the candidate's masterd responds
+// KeyProver checks that a candidate can use its keys. The proof is that the candidate's masterd responds
 // with the certificate that the map lists.
-type Prover interface {
+type KeyProver interface {
 	Alive(ctx context.Context, candidate cluster.NodeID) error
 }
 
-// Proved returns an error if autolock is on and candidate n cannot prove that its keys are unlocked.
+// ProvedKeys returns an error if autolock is on and candidate n cannot prove that its keys are unlocked.
 // Such a candidate must not receive further keys. The proof must come from masterd: noded's key is not
 // locked, so anyone who steals the disk can use it.
-func Proved(ctx context.Context, c Prover, s *state.State, n *state.Node) error {
+func ProvedKeys(ctx context.Context, c KeyProver, s *state.State, n *state.Node) error {
 	if !s.Lock.On || n.Keys == nil || n.UUID == s.Master {
 		return nil
 	}
@@ -29,9 +29,9 @@ func Proved(ctx context.Context, c Prover, s *state.State, n *state.Node) error 
 
 // awaitProof retries Proved for a short time, because the candidate's masterd may have only just
 // received its certificate.
-func awaitProof(ctx context.Context, c Prover, s *state.State, n *state.Node) error {
+func awaitProof(ctx context.Context, c KeyProver, s *state.State, n *state.Node) error {
 	return RetryWhileBehind(ctx, func() error {
-		if err := Proved(ctx, c, s, n); err != nil {
+		if err := ProvedKeys(ctx, c, s, n); err != nil {
 			return cluster.Errorf(cluster.CodeBusy, "%v", err)
 		}
 		return nil

@@ -47,7 +47,7 @@ func LockOrder(s *state.State) rpc.LockOrder {
 // AskKeys sends req to node n and returns the node's public keys. If the node lacks the shared SSH key,
 // AskKeys sends that key in a second request. The private key leaves this machine only encrypted to the
 // node.
-func AskKeys(ctx context.Context, c Nodes, s *state.State, n *state.Node, req rpc.KeyCreateRequest) (rpc.CandidateKeys, error) {
+func AskKeys(ctx context.Context, c KeyNodes, s *state.State, n *state.Node, req rpc.KeyCreateRequest) (rpc.CandidateKeys, error) {
 	keys, err := c.KeyCreate(ctx, n.UUID, req)
 	if err != nil || len(keys.Recipient) == 0 || req.SSHKey == nil || req.SSHKey.Shared == nil {
 		return keys, err
@@ -70,9 +70,9 @@ func AskKeys(ctx context.Context, c Nodes, s *state.State, n *state.Node, req rp
 	return keys, err
 }
 
-// Remains returns an error if a node may still have keys after a request to destroy them. reply and err
+// KeyRemains returns an error if a node may still have keys after a request to destroy them. reply and err
 // are the results of that request.
-func Remains(node cluster.Name, reply rpc.KeyDestroyReply, err error) error {
+func KeyRemains(node cluster.Name, reply rpc.KeyDestroyReply, err error) error {
 	if err != nil {
 		return fmt.Errorf("node %s has not confirmed that its keys are destroyed; they open nothing any more: %w", node, err)
 	}

@@ -12,9 +12,9 @@ import (
 	"rolekey/rpc"
 )
 
-// Nodes contains the calls to nodes that this package needs to manage a candidate's keys.
-type Nodes interface {
-	Prover
+// KeyNodes contains the calls to nodes that this package needs to manage a candidate's keys.
+type KeyNodes interface {
+	KeyProver
 	KeyCreate(ctx context.Context, node cluster.NodeID, r rpc.KeyCreateRequest) (rpc.CandidateKeys, error)
 }
 
@@ -31,10 +31,10 @@ const behindRetryInterval = 50 * time.Millisecond
 
 // WithRetry returns a Nodes whose KeyCreate retries failed calls for up to RetryLimit. The given
 // function decides which errors are retried.
-func WithRetry(nodes Nodes, repeats func(error) bool) Nodes { return retrying{nodes, repeats} }
+func WithRetry(nodes KeyNodes, repeats func(error) bool) KeyNodes { return retrying{nodes, repeats} }
 
 type retrying struct {
-	Nodes
+	KeyNodes
 	repeats func(error) bool
 }
 
@@ -43,7 +43,7 @@ type retrying struct {
 func (p retrying) KeyCreate(ctx context.Context, id cluster.NodeID, req rpc.KeyCreateRequest) (keys rpc.CandidateKeys, err error) {
 	end := time.Now().Add(RetryLimit)
 	err = task.Retry(ctx, task.Backoff{First: RetryPause, Max: RetryPause}, func() (bool, error) {
-		keys, err = p.Nodes.KeyCreate(ctx, id, req)
+		keys, err = p.KeyNodes.KeyCreate(ctx, id, req)
 		if err == nil || !p.repeats(err) || !time.Now().Before(end) {
 			return true, err
 		}

@@ -26,7 +26,7 @@ func planRemoval(s *state.State, op ops.NodeRemoveRequest, now time.Time) (roles
 	if err != nil {
 		return p, err
 	}
-	lost := losses.Compare(s, losses.PreviewNode(s, p.Node, nil), now)
+	lost := losses.CompareAccess(s, losses.PreviewNode(s, p.Node, nil), now)
 	if lost.LastLogin && !op.Force {
 		return roles.Plan{}, refuseLastBastion(p)
 	}
@@ -54,7 +54,7 @@ func warnOfLostAddresses(r *engine.Run, n *state.Node, addrs []netip.Addr) {
 	s := r.State()
 	moved := *n
 	moved.Addresses = addrs
-	lost := losses.Compare(s, losses.PreviewNode(s, n.UUID, &moved), r.Now())
+	lost := losses.CompareAccess(s, losses.PreviewNode(s, n.UUID, &moved), r.Now())
 	for _, a := range s.Admins {
 		if lost.SumTaken(a.Name) != 0 {
 			r.ReportWarning("origin-moves", finding.About(finding.KindPerson, a.Name),

@@ -51,7 +51,7 @@ func destroyKeys(ctx context.Context, r *engine.Run, left *engine.Checkpoint) er
 		return nil
 	}
 	reply, err := r.Master.KeyDestroy(ctx, left.Node.UUID)
-	return nodekeys.Remains(left.Node.Name, reply, err)
+	return nodekeys.KeyRemains(left.Node.Name, reply, err)
 }
 
 // dismissNode tells a node that it is removed. If the node does not answer, the error says when

@@ -130,7 +130,7 @@ func confirmIsolation(ctx context.Context, r *engine.Run, n *state.Node, ask fun
 func destroyState(ctx context.Context, r *engine.Run, n *state.Node) error {
 	return nodekeys.RetryWhileBehind(ctx, func() error {
 		reply, err := r.Master.KeyDestroy(ctx, n.UUID)
-		return nodekeys.Remains(n.Name, reply, err)
+		return nodekeys.KeyRemains(n.Name, reply, err)
 	})
 }
 

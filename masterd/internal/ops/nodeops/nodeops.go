@@ -21,8 +21,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Operations binds each node operation that package ops declares to the function that implements it.
-var Operations = []engine.Operation{
+// NodeOperations binds each node operation that package ops declares to the function that implements it.
+var NodeOperations = []engine.Operation{
 	engine.Bind(ops.NodeSetParams, modifyNode),
 	engine.Bind(ops.NodeRename, renameNode),
 	engine.Bind(ops.NodeAdd, addNode),
@@ -34,8 +34,8 @@ var Operations = []engine.Operation{
 	engine.Bind(ops.TagsDel, deleteTags),
 }
 
-// Steps lists the job steps that can run after a role change has been committed.
-var Steps = []engine.Step{
+// NodeSteps lists the job steps that can run after a role change has been committed.
+var NodeSteps = []engine.Step{
 	{Kind: roles.StepKeysInstall, Run: runInstallStep},
 	{Kind: roles.StepKeysDestroy, Run: runDestroyStep},
 	{Kind: roles.StepLeave, Run: runLeaveStep},

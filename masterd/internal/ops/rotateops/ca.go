@@ -60,11 +60,11 @@ func warnOfWorkstations(ctx context.Context, r *engine.Run, change string, forPr
 		withFile = "with the file of --cert as " + file
 	)
 	master := string(s.NameOf(s.Master))
-	source := caupdate.Source() + " of " + master
+	source := caupdate.FindCASource() + " of " + master
 	formatFetch := sync.OnceValue(func() string {
 		// If the query fails, the suggested command uses the root account.
 		own, _ := r.Master.Inspect(ctx, s.Master)
-		return caupdate.FormatFetch(own.Readiness.GetAccountOrRoot(), master)
+		return caupdate.FormatCAFetch(own.Readiness.GetAccountOrRoot(), master)
 	})
 
 	for _, c := range s.RAPI.Admins {

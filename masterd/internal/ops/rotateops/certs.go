@@ -147,7 +147,7 @@ func (g *certRotation) prepareKeys(ctx context.Context) map[cluster.NodeID]rpc.C
 	var mu sync.Mutex
 	answers := map[cluster.NodeID]rpc.CertPrepareReply{}
 	g.callNodes(ctx, nodes, func(ctx context.Context, n *state.Node) error {
-		if err := nodekeys.Proved(ctx, g.Master, s, n); err != nil {
+		if err := nodekeys.ProvedKeys(ctx, g.Master, s, n); err != nil {
 			return err
 		}
 

@@ -12,15 +12,15 @@ import (
 	"rolekey/masterd/roles"
 )
 
-// Operations binds each renewal operation that package ops declares to the function that implements it.
-var Operations = []engine.Operation{
+// RenewalOperations binds each renewal operation that package ops declares to the function that implements it.
+var RenewalOperations = []engine.Operation{
 	engine.Bind(ops.ClusterRenewCrypto, renewCrypto).OnResume(warnOfKnownKeys),
 	engine.Bind(ops.ClusterRenewDue, planRenewDue),
 	engine.Bind(ops.ClusterSSHKeys, planSSHKeys),
 }
 
-// Steps lists the job steps that replace keys and certificates.
-var Steps = []engine.Step{
+// RenewalSteps lists the job steps that replace keys and certificates.
+var RenewalSteps = []engine.Step{
 	makePartStep(stepRenewCA),
 	makePartStep(stepRenewCerts),
 	makePartStep(stepRenewSigning),

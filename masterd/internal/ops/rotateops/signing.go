@@ -136,7 +136,7 @@ func prepareSigning(ctx context.Context, r *engine.Run, left *checkpoint) (fresh
 }
 
 func askSigningKey(ctx context.Context, r *engine.Run, s *state.State, n *state.Node) (candmap.SigningKey, error) {
-	if err := nodekeys.Proved(ctx, r.Master, s, n); err != nil {
+	if err := nodekeys.ProvedKeys(ctx, r.Master, s, n); err != nil {
 		return nil, err
 	}
 	req := nodekeys.KeyRequest(s, n, n.Certs.Candidate)

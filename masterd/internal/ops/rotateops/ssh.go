@@ -153,7 +153,7 @@ func (g *SSHRotation) askKey(ctx context.Context, s *state.State, n *state.Node)
 		err = nodekeys.CheckSSH(n, req.SSHKey, keys.SSH)
 	}
 	if err == nil {
-		err = nodekeys.Proved(ctx, g.Master, s, n)
+		err = nodekeys.ProvedKeys(ctx, g.Master, s, n)
 	}
 	if err != nil {
 		return key, err

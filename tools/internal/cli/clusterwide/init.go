@@ -188,9 +188,9 @@ func AwaitReady(ctx context.Context, a *core.App) error {
 func WarnOfMachine(ctx context.Context, a *core.App) {
 	node := a.Client.NewNodedClient()
 	defer node.Close()
-	reply, err := checkreport.Fetch(rpc.CheckRequest{}, func(verb, path string, req, resp any) error { return node.Do(ctx, verb, path, req, resp) })
+	reply, err := checkreport.FetchCheck(rpc.CheckRequest{}, func(verb, path string, req, resp any) error { return node.Do(ctx, verb, path, req, resp) })
 	if err != nil {
-		reply = checkreport.DescribeFailure(err)
+		reply = checkreport.DescribeCheckFailure(err)
 	}
-	checkreport.Warn(a.Err, reply)
+	checkreport.WarnOfFaults(a.Err, reply)
 }

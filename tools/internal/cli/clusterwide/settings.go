@@ -41,15 +41,15 @@ func (f *settingFlag) addTo(flags *pflag.FlagSet, forInit bool) {
 		flags.IntVarP(&f.number, s.Flag, s.Shorthand, int(first.Number), s.Help)
 	case settings.Duration, settings.Days:
 		f.duration = first.Duration()
-		flags.VarP(flagvalue.Duration{To: &f.duration}, s.Flag, s.Shorthand, s.Help)
+		flags.VarP(flagvalue.DurationFlag{To: &f.duration}, s.Flag, s.Shorthand, s.Help)
 	case settings.Word:
 		f.text = first.Word
-		flags.VarP(flagvalue.Word{To: &f.text, Words: flagvalue.JoinWords(s), Empty: forInit && s.MayBeEmpty}, s.Flag, s.Shorthand, s.Help)
+		flags.VarP(flagvalue.WordFlag{To: &f.text, Words: flagvalue.JoinWords(s), Empty: forInit && s.MayBeEmpty}, s.Flag, s.Shorthand, s.Help)
 	case settings.Switch:
 		if forInit {
 			f.on = new(first.Word == settings.Yes)
 		}
-		flags.VarP(flagvalue.Switch{To: &f.on}, s.Flag, s.Shorthand, s.Help)
+		flags.VarP(flagvalue.SwitchFlag{To: &f.on}, s.Flag, s.Shorthand, s.Help)
 	case settings.Text:
 		flags.StringVarP(&f.text, s.Flag, s.Shorthand, "", s.Help)
 	}

@@ -29,7 +29,7 @@ func AddCompletion(a *core.App, cmd *cobra.Command) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		if fetch := sources[help.NameValue(f)]; fetch != nil {
 			// This cannot fail: the flag exists and has no completion function yet.
-			_ = cmd.RegisterFlagCompletionFunc(f.Name, FromCluster(a, fetch))
+			_ = cmd.RegisterFlagCompletionFunc(f.Name, CompleteFromCluster(a, fetch))
 		}
 	})
 	completeArguments(a, cmd)
@@ -46,16 +46,16 @@ func completeArguments(a *core.App, cmd *cobra.Command) {
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 		for i, word := range words {
 			if fetch := sources[strings.Trim(word, "[.]")]; fetch != nil && (i == len(args) || (i < len(args) && strings.Contains(word, "..."))) {
-				return FromCluster(a, fetch)(cmd, args, typed)
+				return CompleteFromCluster(a, fetch)(cmd, args, typed)
 			}
 		}
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 }
 
-// FromCluster returns a completion function that offers values from the cluster. The given callback
+// CompleteFromCluster returns a completion function that offers values from the cluster. The given callback
 // fetches the values. If the cluster does not answer, there are no completions.
-func FromCluster(a *core.App, list func(context.Context, *core.App) []string) cobra.CompletionFunc {
+func CompleteFromCluster(a *core.App, list func(context.Context, *core.App) []string) cobra.CompletionFunc {
 	return func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 		if a.CreateClient() != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp

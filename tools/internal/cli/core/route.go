@@ -18,18 +18,18 @@ const settingsTimeout = time.Second
 func (a *App) findWay() commandline.Way {
 	switch {
 	case a.link != nil:
-		return commandline.SSH
+		return commandline.WaySSH
 	case a.Client.IsRemote():
-		return commandline.API
+		return commandline.WayAPI
 	}
-	return commandline.Local
+	return commandline.WayLocal
 }
 
 // describeRoute returns how this command reaches the master. If the remote API does not tell the
 // cluster's settings, their defaults are assumed.
 func (a *App) describeRoute(ctx context.Context) commandline.Route {
 	route := commandline.Route{Way: a.findWay(), BesideGaneti: a.link != nil && a.link.IsBesideGaneti()}
-	if route.Way != commandline.API {
+	if route.Way != commandline.WayAPI {
 		return route
 	}
 

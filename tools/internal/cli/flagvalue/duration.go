@@ -8,11 +8,11 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// Duration is a flag for a duration. Unlike pflag's own type, it also accepts days, weeks and years.
-type Duration struct{ To *time.Duration }
+// DurationFlag is a flag for a duration. Unlike pflag's own type, it also accepts days, weeks and years.
+type DurationFlag struct{ To *time.Duration }
 
 // String implements pflag.Value.
-func (v Duration) String() string {
+func (v DurationFlag) String() string {
 	if v.To == nil || *v.To == 0 {
 		return ""
 	}
@@ -20,13 +20,13 @@ func (v Duration) String() string {
 }
 
 // Set implements pflag.Value.
-func (v Duration) Set(s string) (err error) {
+func (v DurationFlag) Set(s string) (err error) {
 	*v.To, err = usertext.ParseDuration(s)
 	return err
 }
 
 // Type implements pflag.Value.
-func (Duration) Type() string { return "duration" }
+func (DurationFlag) Type() string { return "duration" }
 
 // FormatSeconds formats n seconds as a duration without trailing zero units, such as "2m" instead of
 // "2m0s".

@@ -8,27 +8,27 @@ import (
 	"rolekey/masterd/query"
 )
 
-// Unit is a flag for the unit of printed sizes, as in Ganeti.
-type Unit string
+// UnitFlag is a flag for the unit of printed sizes, as in Ganeti.
+type UnitFlag string
 
 // String implements pflag.Value.
-func (v *Unit) String() string { return string(*v) }
+func (v *UnitFlag) String() string { return string(*v) }
 
 // Set implements pflag.Value.
-func (v *Unit) Set(s string) error {
+func (v *UnitFlag) Set(s string) error {
 	if len(s) != 1 || !strings.Contains("hmgt", s) {
 		return errors.New("want h, m, g or t")
 	}
-	*v = Unit(s)
+	*v = UnitFlag(s)
 	return nil
 }
 
 // Type implements pflag.Value.
-func (*Unit) Type() string { return "h|m|g|t" }
+func (*UnitFlag) Type() string { return "h|m|g|t" }
 
 // FormatSize sets the text of the cell c to the cell's value in the unit v. inMiB says that the cell
 // holds a size in MiB; other cells are returned unchanged.
-func (v Unit) FormatSize(c query.Cell, inMiB bool) query.Cell {
+func (v UnitFlag) FormatSize(c query.Cell, inMiB bool) query.Cell {
 	n, ok := c.Value.(int)
 	if !ok || !inMiB || v == "" || v == "m" {
 		return c

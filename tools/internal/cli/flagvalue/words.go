@@ -14,11 +14,11 @@ import (
 	"rolekey/tools/internal/suggest"
 )
 
-// Switch is a flag with the values yes and no, as in Ganeti.
-type Switch struct{ To **bool }
+// SwitchFlag is a flag with the values yes and no, as in Ganeti.
+type SwitchFlag struct{ To **bool }
 
 // String implements pflag.Value.
-func (v Switch) String() string {
+func (v SwitchFlag) String() string {
 	switch {
 	case v.To == nil || *v.To == nil:
 		return ""
@@ -29,7 +29,7 @@ func (v Switch) String() string {
 }
 
 // Set implements pflag.Value.
-func (v Switch) Set(s string) error {
+func (v SwitchFlag) Set(s string) error {
 	switch strings.ToLower(s) { // ignore case, as Ganeti does
 	case "yes", "true":
 		*v.To = new(true)
@@ -42,20 +42,20 @@ func (v Switch) Set(s string) error {
 }
 
 // Type implements pflag.Value.
-func (Switch) Type() string { return "yes|no" }
+func (SwitchFlag) Type() string { return "yes|no" }
 
 // PermissionWords are the permissions in the remote API.
 const PermissionWords = "read|write|admin"
 
-// Word is a flag whose value must be one of a fixed list of words.
-type Word struct {
+// WordFlag is a flag whose value must be one of a fixed list of words.
+type WordFlag struct {
 	To    *string
 	Words string // the allowed values, separated by "|"
 	Empty bool   // accept an empty value, as if the flag had not been given
 }
 
 // String implements pflag.Value.
-func (v Word) String() string {
+func (v WordFlag) String() string {
 	if v.To == nil {
 		return ""
 	}
@@ -64,14 +64,14 @@ func (v Word) String() string {
 
 // Set implements pflag.Value. It accepts any value, so that --help still works on a command line with
 // an invalid one. CheckWords validates the value later.
-func (v Word) Set(s string) error {
+func (v WordFlag) Set(s string) error {
 	*v.To = s
 	return nil
 }
 
 // checkWord returns an error if the flag's value is not one of the allowed words. An empty value is
 // accepted if v.Empty is set.
-func (v Word) checkWord() error {
+func (v WordFlag) checkWord() error {
 	words := strings.Split(v.Words, "|")
 	if slices.Contains(words, *v.To) || (*v.To == "" && v.Empty) {
 		return nil
@@ -83,7 +83,7 @@ func (v Word) checkWord() error {
 // CheckWords validates the values of all flags of type Word that were set on cmd's command line.
 func CheckWords(cmd *cobra.Command) (err error) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
-		if v, ok := f.Value.(Word); ok && err == nil {
+		if v, ok := f.Value.(WordFlag); ok && err == nil {
 			if wrong := v.checkWord(); wrong != nil {
 				err = core.BadValue(cmd, f.Name, v.String(), wrong)
 			}
@@ -93,7 +93,7 @@ func CheckWords(cmd *cobra.Command) (err error) {
 }
 
 // Type implements pflag.Value. It returns the allowed words, which shell completion then offers.
-func (v Word) Type() string { return v.Words }
+func (v WordFlag) Type() string { return v.Words }
 
-// JoinWords returns the allowed values of a setting, joined with "|" for use in Word.Words.
+// JoinWords returns the allowed values of a setting, joined with "|" for use in WordFlag.Words.
 func JoinWords(s *settings.Setting) string { return strings.Join(s.Words, "|") }

@@ -127,7 +127,7 @@ func newDismissCommand(a *core.App) *cobra.Command {
 		Args:    core.ArgsBetween(1, math.MaxInt),
 		RunE:    func(cmd *cobra.Command, ids []string) error { return dismissEntries(cmd.Context(), a, ids, dryRun) },
 	})
-	cmd.ValidArgsFunction = complete.FromCluster(a, complete.FetchRemainingIDs)
+	cmd.ValidArgsFunction = complete.CompleteFromCluster(a, complete.FetchRemainingIDs)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be dismissed, but change nothing")
 	return cmd
 }

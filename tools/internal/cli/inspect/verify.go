@@ -50,7 +50,7 @@ type VerifyReport struct {
 //
 // The fields Errors, Warnings and Repaired are copied from the job's log, which also lists problems
 // that a repair has since fixed. The log therefore affects r.OK only if the job has stored no findings.
-func (r *VerifyReport) addOutcome(j *jobrun.State, repaired bool) {
+func (r *VerifyReport) addOutcome(j *jobrun.JobState, repaired bool) {
 	found := j.Findings
 	if found == nil {
 		found = textform.ParseVerifyLog(r.Lines)
@@ -140,7 +140,7 @@ func verifyCluster(a *core.App, cmd *cobra.Command, body wire.Verify, quiet bool
 	}
 
 	now := output.NewScreen(a.Notes)
-	state, err := jobrun.AwaitJob(cmd.Context(), a, r.Job, jobrun.Follower{
+	state, err := jobrun.AwaitJob(cmd.Context(), a, r.Job, jobrun.JobFollower{
 		Line: func(l wire.LogEntry) {
 			now.ClearStatus()
 			r.Lines = append(r.Lines, l.Text)

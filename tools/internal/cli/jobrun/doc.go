@@ -3,8 +3,8 @@
 // [RunJob] takes four steps:
 //
 //  1. It sends the request, and the master answers with the ID of a job.
-//  2. [AwaitJob] polls that job until it has finished, while a [Follower] prints its progress.
-//  3. If the job has succeeded, the command's [Describer] composes the result message.
+//  2. [AwaitJob] polls that job until it has finished, while a [JobFollower] prints its progress.
+//  3. If the job has succeeded, the command's [JobDescriber] composes the result message.
 //  4. App.End prints the result and the job's findings, and returns the exit code.
 //
 // A job can succeed although its change is not in force everywhere, for example while a node is down.

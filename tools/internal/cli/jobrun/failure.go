@@ -11,7 +11,7 @@ import (
 )
 
 // DecodeError returns why the job did not succeed, or nil.
-func (j *State) DecodeError(id int64) error {
+func (j *JobState) DecodeError(id int64) error {
 	switch j.Status {
 	case "success":
 		return nil

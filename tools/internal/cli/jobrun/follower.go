@@ -11,12 +11,12 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// Follower displays a running job. After each change of the job, AwaitJob calls Line, Progress and
+// JobFollower displays a running job. After each change of the job, AwaitJob calls Line, Progress and
 // Update in this order, on the caller's goroutine. Line and Progress must not be nil.
-type Follower struct {
+type JobFollower struct {
 	Line     func(wire.LogEntry) // receives each new line of the log
 	Progress func(wire.Progress) // receives each new line of progress
-	Update   func(*State)        // receives the whole job; may be nil
+	Update   func(*JobState)     // receives the whole job; may be nil
 
 	own    bool           // this command submitted the job, so polling retries "not found"
 	screen *output.Screen // screen whose status line is cleared if polling fails; may be nil
@@ -25,7 +25,7 @@ type Follower struct {
 // NewOwnFollower returns a Follower for a job that this command has submitted. It prints the job's
 // progress to a.Notes, but skips warnings and results. The caller must print those afterwards with
 // App.End or App.EndWithError.
-func NewOwnFollower(a *core.App, id int64) Follower {
+func NewOwnFollower(a *core.App, id int64) JobFollower {
 	s := output.NewScreen(a.Notes)
 	f := buildFollower(s, id, func(text string) {
 		s.ClearStatus()
@@ -46,12 +46,12 @@ func NewOwnFollower(a *core.App, id int64) Follower {
 
 // NewFollower returns a follower that prints the messages of a job. On a terminal, the
 // progress is a single line, which is updated until the job has finished.
-func NewFollower(s *output.Screen, id int64) Follower { return buildFollower(s, id, s.PrintLine) }
+func NewFollower(s *output.Screen, id int64) JobFollower { return buildFollower(s, id, s.PrintLine) }
 
 // buildFollower returns a follower that prints to s. On a terminal, printProgress receives only the
 // last line of progress, when the job has finished. Elsewhere it receives every line.
-func buildFollower(s *output.Screen, id int64, printProgress func(string)) Follower {
-	return Follower{
+func buildFollower(s *output.Screen, id int64, printProgress func(string)) JobFollower {
+	return JobFollower{
 		screen: s,
 		Line:   func(l wire.LogEntry) { s.PrintLine(FormatLogTime(l.Time) + " " + l.Text) },
 		Progress: func(p wire.Progress) {
@@ -59,7 +59,7 @@ func buildFollower(s *output.Screen, id int64, printProgress func(string)) Follo
 				printProgress(jobend.LocalizeTimes(p.Text))
 			}
 		},
-		Update: func(j *State) {
+		Update: func(j *JobState) {
 			text := ""
 			if n := len(j.Progress); n > 0 {
 				text = jobend.LocalizeTimes(j.Progress[n-1].Text)
@@ -85,7 +85,7 @@ func FormatLogTime(t wire.Time) string { return t.Time().Local().Format("Mon Jan
 // NewPlainFollower is like NewOwnFollower, for a job whose log serves as the command's result. On a
 // terminal, it prints each distinct log line once, without the timestamp and the INFO label, and shows
 // the job's phase in the status line.
-func NewPlainFollower(a *core.App, id int64) Follower {
+func NewPlainFollower(a *core.App, id int64) JobFollower {
 	f := NewOwnFollower(a, id)
 	if !a.IsInteractive() {
 		return f
@@ -101,7 +101,7 @@ func NewPlainFollower(a *core.App, id int64) Follower {
 		}
 	}
 
-	f.Update = func(j *State) {
+	f.Update = func(j *JobState) {
 		if j.IsFinished() {
 			screen.ClearStatus()
 			return

@@ -17,7 +17,7 @@ func TestFollowOnATerminal(t *testing.T) {
 	var b bytes.Buffer
 	s := output.NewTerminal(&b, func() int { return 60 })
 	f := NewFollower(s, 7)
-	j := &State{jobend.Job{Status: "queued"}}
+	j := &JobState{jobend.Job{Status: "queued"}}
 	f.Update(j)
 	j.Status = "running"
 	for i := range 3 {

@@ -17,8 +17,8 @@ import (
 // files when it loses the grant. If the cluster was recovered from older data, the cluster may have no
 // copy of these files. On a terminal, ChangeNode asks for confirmation before such files are deleted.
 // Scripts just get the job's warning.
-func ChangeNode(ctx context.Context, a *core.App, s Submission, verb, path string, body any, describe Describer) error {
-	_, hasKeyboard := a.OpenInput().(*keyboard.Reader)
+func ChangeNode(ctx context.Context, a *core.App, s Submission, verb, path string, body any, describe JobDescriber) error {
+	_, hasKeyboard := a.OpenInput().(*keyboard.Keyboard)
 	canAsk := hasKeyboard && a.IsInteractive()
 	awaitsChange := !s.DryRun && !s.Submit
 	if canAsk && awaitsChange {

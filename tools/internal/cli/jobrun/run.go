@@ -16,19 +16,19 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// State is the state of a job as far as AwaitJob has received it: the latest values of its fields, and
+// JobState is the state of a job as far as AwaitJob has received it: the latest values of its fields, and
 // its whole log so far.
-type State struct{ jobend.Job }
+type JobState struct{ jobend.Job }
 
-// Describer is a command's callback for a job that has succeeded. It sets the JSON and the result
+// JobDescriber is a command's callback for a job that has succeeded. It sets the JSON and the result
 // message in the Ending, and prints whatever belongs on standard output. It need not report the job's
 // findings, because App.End does that.
-type Describer func(*jobend.Ending) error
+type JobDescriber func(*jobend.Ending) error
 
 // RunJob submits a job, waits for it, and prints its result. If the job succeeds but its change is not
 // fully in effect, the returned error has the exit code core.ExitPending. If s.Submit is set, RunJob
 // only prints the job's ID and does not wait.
-func RunJob(ctx context.Context, a *core.App, s Submission, verb, path string, body any, describe Describer) error {
+func RunJob(ctx context.Context, a *core.App, s Submission, verb, path string, body any, describe JobDescriber) error {
 	var id int64
 	if err := a.Client.Call(ctx, verb, s.AddQuery(path), body, &id); err != nil {
 		return err
@@ -37,7 +37,7 @@ func RunJob(ctx context.Context, a *core.App, s Submission, verb, path string, b
 }
 
 // FollowJob is like RunJob, for a job that has already been submitted.
-func FollowJob(ctx context.Context, a *core.App, s Submission, id int64, describe Describer) error {
+func FollowJob(ctx context.Context, a *core.App, s Submission, id int64, describe JobDescriber) error {
 	switch {
 	case s.Submit && a.AsJSON:
 		return a.PrintJSON(struct {
@@ -90,12 +90,12 @@ func countNodes(ctx context.Context, a *core.App) int {
 // request says what the command has already seen, and the master delays its answer until the job
 // changes or a timeout passes.
 //
-// An error means that polling has failed; [State.DecodeError] says whether the job itself has failed. A
+// An error means that polling has failed; [JobState.DecodeError] says whether the job itself has failed. A
 // command that changes something uses RunJob or FollowJob instead, which also report the parts of the
 // change that are not yet in effect.
-func AwaitJob(ctx context.Context, a *core.App, id int64, f Follower) (State, error) {
+func AwaitJob(ctx context.Context, a *core.App, id int64, f JobFollower) (JobState, error) {
 	req := wire.WaitRequest{Fields: jobend.ListFields()}
-	state := State{jobend.Job{ID: id}}
+	state := JobState{jobend.Job{ID: id}}
 	shown := 0 // the number of lines of progress that f has received
 
 	for {

@@ -29,7 +29,7 @@ var jobGroups = []struct {
 
 // NewListJobsCommand returns the command "gnt-job list".
 func NewListJobsCommand(a *core.App) *cobra.Command {
-	l := &listing.Options[wire.JobHead]{Table: query.Jobs, Defaults: []string{"id", "status", "summary"}, Overview: listOverviewColumns()}
+	l := &listing.ListOptions[wire.JobHead]{Table: query.Jobs, Defaults: []string{"id", "status", "summary"}, Overview: listOverviewColumns()}
 	for _, f := range query.Jobs.Fields {
 		l.Object = append(l.Object, f.Name)
 	}

@@ -109,14 +109,14 @@ func (i *identity) DecryptFile(files []string) (cluster.Secret, error) {
 // askPassphrase prompts for the file's passphrase on the terminal, even if standard input is a pipe.
 func (i *identity) askPassphrase() ([]byte, error) {
 	in := i.a.OpenInput()
-	if _, typed := in.(*keyboard.Reader); !typed && findTerminal() != "" {
+	if _, typed := in.(*keyboard.Keyboard); !typed && findTerminal() != "" {
 		if tty, err := os.OpenFile("/dev/tty", os.O_RDWR, 0); err == nil {
 			defer tty.Close()
-			in = keyboard.Of(tty, i.a.Done)
+			in = keyboard.NewKeyboard(tty, i.a.Done)
 		}
 	}
 
-	terminal, ok := in.(*keyboard.Reader)
+	terminal, ok := in.(*keyboard.Keyboard)
 	if !ok {
 		return nil, fmt.Errorf("%s has a passphrase, and there is no terminal to ask for it: "+
 			"use ssh -t, or decrypt with age -d and give the result", usertext.NameFile(i.file))

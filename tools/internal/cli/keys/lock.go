@@ -34,7 +34,7 @@ type LockFlags struct {
 // AddFlags adds the flags to a command.
 func (f *LockFlags) AddFlags(cmd *cobra.Command) {
 	s := cmd.Flags()
-	s.Var(flagvalue.Switch{To: &f.On}, settings.Autolock.Flag, settings.Autolock.Help)
+	s.Var(flagvalue.SwitchFlag{To: &f.On}, settings.Autolock.Flag, settings.Autolock.Help)
 	s.StringVar(&f.identity, "identity", "", "with --autolock=yes: your age identity or SSH private key, to prove that you can unlock (- for standard input)")
 	s.StringVar(&f.proof, "proof", "", "with --autolock=yes: the code that you decrypted (- for standard input)")
 }
@@ -185,7 +185,7 @@ func askCode(a *core.App, messages []wire.LockMessage) (string, error) {
 		}
 	}
 
-	in, ok := a.OpenInput().(*keyboard.Reader)
+	in, ok := a.OpenInput().(*keyboard.Keyboard)
 	if !ok {
 		return "", &core.ExitError{
 			Code: core.ExitDeclined,

@@ -52,7 +52,7 @@ func (f *renewFlags) addRenewFlags(cmd *cobra.Command) {
 	s.BoolVar(&f.ClusterCertificate, "new-cluster-certificate", false, "replace the cluster's certificate authority and the certificates of all nodes")
 	s.BoolVar(&f.NodeCertificates, "new-node-certificates", false, "replace the certificates and keys of the nodes")
 	s.BoolVar(&f.SSHKeys, "new-ssh-keys", false, "replace the SSH keys of the master candidates")
-	s.Var(flagvalue.Word{To: &f.kind, Words: flagvalue.JoinWords(settings.SSHKeyType)}, "ssh-key-type", "with --new-ssh-keys: type of the keys")
+	s.Var(flagvalue.WordFlag{To: &f.kind, Words: flagvalue.JoinWords(settings.SSHKeyType)}, "ssh-key-type", "with --new-ssh-keys: type of the keys")
 	s.IntVar(&f.bits, "ssh-key-bits", 0, "with --new-ssh-keys: key size in bits")
 	s.BoolVar(&f.RAPICertificate, "new-rapi-certificate", false, "replace the remote API's certificates with new ones from the cluster's CA")
 	s.StringVar(&f.certFile, "rapi-certificate", "", "install your own certificate for the remote API: a PEM file with its chain and key")

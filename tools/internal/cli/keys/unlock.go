@@ -52,7 +52,7 @@ func NewUnlockCommand(a *core.App) *cobra.Command {
 			}
 			return unlockNodes(cmd.Context(), a, args, u)
 		},
-		ValidArgsFunction: complete.FromCluster(a, complete.FetchNodeNames),
+		ValidArgsFunction: complete.CompleteFromCluster(a, complete.FetchNodeNames),
 	}
 
 	f := cmd.Flags()
@@ -108,7 +108,7 @@ func takeLockKey(ctx context.Context, a *core.App) error {
 }
 
 func readLockKey(a *core.App) ([]byte, error) {
-	if in, ok := a.OpenInput().(*keyboard.Reader); ok {
+	if in, ok := a.OpenInput().(*keyboard.Keyboard); ok {
 		return promptLockKey(func(text string) ([]byte, error) { return a.ReadHidden(in, text) })
 	}
 	key, err := usertext.ReadBytes("-", a.OpenInput(), MaxLockKey)

@@ -15,16 +15,16 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// Options holds the fields and flags of a list command, which prints rows in the same way as Ganeti's
+// ListOptions holds the fields and flags of a list command, which prints rows in the same way as Ganeti's
 // list commands.
-type Options[T any] struct {
+type ListOptions[T any] struct {
 	Table    *query.Table[T]
 	Defaults []string // default fields of the text output
 	Object   []string // default fields of the JSON output
 	format   output.Format
 	verbose  bool
 	Filter   string
-	Units    flagvalue.Unit
+	Units    flagvalue.UnitFlag
 
 	// Readable maps field names to functions that format the field's value for human readers. Set it
 	// only if the output is a terminal, because scripts rely on the format of earlier releases.
@@ -36,7 +36,7 @@ type Options[T any] struct {
 }
 
 // AddFlags adds the flags to a command.
-func (l *Options[T]) AddFlags(cmd *cobra.Command) {
+func (l *ListOptions[T]) AddFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVarP(&l.Filter, "filter", "F", "", "list only what matches this filter; list-fields shows the fields")
 	f.BoolVarP(&l.verbose, "verbose", "v", false, "print (offline), (nodata), (unavail) and (unknown) instead of *, ?, - and ??")
@@ -44,7 +44,7 @@ func (l *Options[T]) AddFlags(cmd *cobra.Command) {
 }
 
 // selectColumns returns the requested columns, and the names of unknown ones.
-func (l *Options[T]) selectColumns(defaults []string) (columns []output.Column[T], unknown []string) {
+func (l *ListOptions[T]) selectColumns(defaults []string) (columns []output.Column[T], unknown []string) {
 	for _, name := range l.format.SelectFields(defaults) {
 		f, ok := l.Table.Find(name)
 		if !ok {
@@ -61,7 +61,7 @@ func (l *Options[T]) selectColumns(defaults []string) (columns []output.Column[T
 	return columns, unknown
 }
 
-func (l *Options[T]) formatField(f query.Field[T], row T) string {
+func (l *ListOptions[T]) formatField(f query.Field[T], row T) string {
 	cell := l.Units.FormatSize(f.Cell(row), f.MiB)
 	if format := l.Readable[f.Name]; format != nil {
 		cell.Text = format(row)
@@ -70,7 +70,7 @@ func (l *Options[T]) formatField(f query.Field[T], row T) string {
 }
 
 // ParseFilter returns the filter of the command line, or nil.
-func (l *Options[T]) ParseFilter() (*query.Filter, error) {
+func (l *ListOptions[T]) ParseFilter() (*query.Filter, error) {
 	if l.Filter == "" {
 		return nil, nil
 	}
@@ -86,7 +86,7 @@ func (l *Options[T]) ParseFilter() (*query.Filter, error) {
 }
 
 // checkFilter checks the fields and values of a filter.
-func (l *Options[T]) checkFilter(f *query.Filter) error {
+func (l *ListOptions[T]) checkFilter(f *query.Filter) error {
 	err := l.Table.Check(f)
 	var unknown *query.UnknownFieldError
 	switch {
@@ -101,7 +101,7 @@ func (l *Options[T]) checkFilter(f *query.Filter) error {
 // PrintRows prints the rows. If the user has requested an unknown field, its column shows a
 // placeholder, and the returned error has the exit code ExitUnknownField. With --json, nothing is
 // printed in that case.
-func (l *Options[T]) PrintRows(a *core.App, rows []T) error {
+func (l *ListOptions[T]) PrintRows(a *core.App, rows []T) error {
 	if l.Overview != nil && a.WantsOverview(l.format) {
 		return core.PrintColumns(a, l.format, l.Overview, rows)
 	}

@@ -47,7 +47,7 @@ func NewAddCommand(a *core.App) *cobra.Command {
 			if !req.Readd || len(args) > 0 {
 				return nil, cobra.ShellCompDirectiveNoFileComp
 			}
-			return complete.FromCluster(a, complete.FetchNodeNames)(cmd, args, typed)
+			return complete.CompleteFromCluster(a, complete.FetchNodeNames)(cmd, args, typed)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := buildAdmitRequest(&req, at, args[0], ttl); err != nil {
@@ -65,10 +65,10 @@ func NewAddCommand(a *core.App) *cobra.Command {
 
 	f := cmd.Flags()
 	at.addFlags(f, "require the node to join from this address and to use it (repeatable)")
-	f.Var(flagvalue.Duration{To: &ttl}, "ttl", "how long the join token is valid, at most 7d")
+	f.Var(flagvalue.DurationFlag{To: &ttl}, "ttl", "how long the join token is valid, at most 7d")
 	f.BoolVar(&req.Readd, "readd", false, "add a node again after its machine was reinstalled; the join replaces the node's old keys")
-	f.Var(flagvalue.Switch{To: &req.MasterCapable}, "master-capable", "whether the node may become a master candidate")
-	f.Var(flagvalue.Switch{To: &req.VMCapable}, "vm-capable", "whether the node may host virtual machines (a flag for Ganeti's tools)")
+	f.Var(flagvalue.SwitchFlag{To: &req.MasterCapable}, "master-capable", "whether the node may become a master candidate")
+	f.Var(flagvalue.SwitchFlag{To: &req.VMCapable}, "vm-capable", "whether the node may host virtual machines (a flag for Ganeti's tools)")
 	f.StringSliceVar(&req.Tags, "tags", nil, "tags that the node gets when it joins, separated by commas (repeatable)")
 	f.BoolVar(&s.DryRun, "dry-run", false, "check the name and show what would be done, but create no token and change nothing")
 	s.AddRotateFlag(cmd)

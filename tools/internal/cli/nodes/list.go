@@ -27,7 +27,7 @@ var defaultJSONFields = []string{
 
 // NewListNodesCommand returns the command "gnt-node list".
 func NewListNodesCommand(a *core.App) *cobra.Command {
-	l := &listing.Options[wire.Node]{
+	l := &listing.ListOptions[wire.Node]{
 		Table:    query.Nodes,
 		Object:   defaultJSONFields,
 		Defaults: []string{"name", "role", "address", "voter", "map_version"},

@@ -46,13 +46,13 @@ func NewModifyCommand(a *core.App) *cobra.Command {
 	})
 
 	f := cmd.Flags()
-	f.VarP(flagvalue.Switch{To: &m.MasterCandidate}, "master-candidate", "C",
+	f.VarP(flagvalue.SwitchFlag{To: &m.MasterCandidate}, "master-candidate", "C",
 		"make the node a master candidate, or a regular node")
-	f.VarP(flagvalue.Switch{To: &m.Drained}, "drained", "D", "set or unset the drained flag")
-	f.VarP(flagvalue.Switch{To: &m.Offline}, "offline", "O", "set or unset the offline flag")
-	f.Var(flagvalue.Switch{To: &m.MasterCapable}, "master-capable",
+	f.VarP(flagvalue.SwitchFlag{To: &m.Drained}, "drained", "D", "set or unset the drained flag")
+	f.VarP(flagvalue.SwitchFlag{To: &m.Offline}, "offline", "O", "set or unset the offline flag")
+	f.Var(flagvalue.SwitchFlag{To: &m.MasterCapable}, "master-capable",
 		"whether the node may become a master candidate")
-	f.Var(flagvalue.Switch{To: &m.VMCapable}, "vm-capable",
+	f.Var(flagvalue.SwitchFlag{To: &m.VMCapable}, "vm-capable",
 		"whether the node may host virtual machines (a flag for Ganeti's tools)")
 	f.BoolVar(&m.AutoPromote, "auto-promote", false, "promote other nodes to keep the candidate pool full")
 	at.addFlags(f, "replace the node's addresses; the first is the primary one (repeatable)")

@@ -27,7 +27,7 @@ func NewTokensCommand(a *core.App) *cobra.Command {
 		Short:             "Revoke a join token",
 		Example:           "  gnt-node tokens revoke 1f0e6a9c-6f5c-4f6e-9d2b-0b8f5c0d7a11",
 		Args:              core.ExactArgs(1),
-		ValidArgsFunction: complete.FromCluster(a, complete.FetchAdmissionIDs),
+		ValidArgsFunction: complete.CompleteFromCluster(a, complete.FetchAdmissionIDs),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := cluster.ParseUUID(args[0])
 			if err != nil {

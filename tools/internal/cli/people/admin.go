@@ -32,7 +32,7 @@ func NewAdminCommand(a *core.App) *cobra.Command {
 	}
 
 	for _, c := range []*cobra.Command{newAdminModifyCommand(a), newAdminRemoveCommand(a), newAdminShowCommand(a)} {
-		c.ValidArgsFunction = complete.FromCluster(a, complete.FetchAdminNames)
+		c.ValidArgsFunction = complete.CompleteFromCluster(a, complete.FetchAdminNames)
 		cmd.AddCommand(c)
 	}
 	cmd.AddCommand(newAdminAddCommand(a), newAdminListCommand(a), newAdminFoundCommand(a),

@@ -36,7 +36,7 @@ func (f *accessFlags) addFlags(cmd *cobra.Command) {
 	s := cmd.Flags()
 	s.StringVar(&f.csr, "csr", "", "certificate request to sign, for the remote API (- for standard input)")
 	f.permission = string(cluster.PermissionAdmin)
-	s.Var(flagvalue.Word{To: &f.permission, Words: flagvalue.PermissionWords}, "permission", "with --csr: the certificate's permission in the remote API")
+	s.Var(flagvalue.WordFlag{To: &f.permission, Words: flagvalue.PermissionWords}, "permission", "with --csr: the certificate's permission in the remote API")
 	s.IntVar(&f.days, "days", 365, "how many days the certificate is valid, at most 1825")
 
 	s.StringArrayVar(&f.from, "from", nil, "allow SSH logins only from `SOURCE`: a network, an address, or node:NAME (repeatable; default: anywhere)")

@@ -95,7 +95,7 @@ func newSuspendedConfirmCommand(a *core.App) *cobra.Command {
 		},
 	})
 
-	cmd.ValidArgsFunction = complete.FromCluster(a, complete.FetchSuspendedNames)
+	cmd.ValidArgsFunction = complete.CompleteFromCluster(a, complete.FetchSuspendedNames)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be confirmed, but change nothing")
 	return cmd
 }

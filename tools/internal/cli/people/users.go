@@ -38,7 +38,7 @@ func NewRAPIUserCommand(a *core.App) *cobra.Command {
   gnt-cluster rapi-user import /var/lib/ganeti/rapi/users`,
 	}
 	for _, c := range []*cobra.Command{newRAPIUserPasswdCommand(a), newRAPIUserRemoveCommand(a)} {
-		c.ValidArgsFunction = complete.FromCluster(a, complete.FetchUserNames)
+		c.ValidArgsFunction = complete.CompleteFromCluster(a, complete.FetchUserNames)
 		cmd.AddCommand(c)
 	}
 	cmd.AddCommand(newRAPIUserAddCommand(a), newRAPIUserListCommand(a), newRAPIUserImportCommand(a))
@@ -89,7 +89,7 @@ func newRAPIUserAddCommand(a *core.App) *cobra.Command {
 	})
 
 	permission = string(cluster.PermissionRead)
-	cmd.Flags().Var(flagvalue.Word{To: &permission, Words: flagvalue.PermissionWords}, "permission", "what the user may do")
+	cmd.Flags().Var(flagvalue.WordFlag{To: &permission, Words: flagvalue.PermissionWords}, "permission", "what the user may do")
 	addPasswordFlag(cmd, &file)
 	return cmd
 }
@@ -139,7 +139,7 @@ func newRAPIUserPasswdCommand(a *core.App) *cobra.Command {
 		},
 	}
 
-	cmd.Flags().Var(flagvalue.Word{To: &permission, Words: flagvalue.PermissionWords, Empty: true},
+	cmd.Flags().Var(flagvalue.WordFlag{To: &permission, Words: flagvalue.PermissionWords, Empty: true},
 		"permission", "change the permission; the password too, if --password-file is given")
 	addPasswordFlag(cmd, &file)
 	return cmd
@@ -198,7 +198,7 @@ func readPassword(a *core.App, name, file string) ([]byte, error) {
 		return obtainPassword(a, file)
 	}
 
-	in, ok := a.OpenInput().(*keyboard.Reader)
+	in, ok := a.OpenInput().(*keyboard.Keyboard)
 	if !ok {
 		return nil, core.UsageErrorf("standard input is not a terminal, " +
 			"so the command cannot ask for a password; give --password-file FILE, or - for standard input")

@@ -27,7 +27,7 @@ func NewEvictCommand(a *core.App) *cobra.Command {
   gnt-cluster evict --list
   gnt-cluster evict --undo node1.example.com`,
 		Args:              core.ArgsBetween(0, 1),
-		ValidArgsFunction: complete.FromCluster(a, complete.FetchNodeNames),
+		ValidArgsFunction: complete.CompleteFromCluster(a, complete.FetchNodeNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case list && !undo && len(args) == 0:

@@ -141,7 +141,7 @@ func planRestore(ctx context.Context, a *core.App, req rpc.RestoreRequest, keys 
 		return plan, err
 	}
 	if misfit := checkRecoveryKeys(plan, keys); misfit != nil {
-		plan.Restore.Refusals = append(plan.Restore.Refusals, restoreplan.Refusal{Reason: restoreplan.RecoveryKey, Error: misfit})
+		plan.Restore.Refusals = append(plan.Restore.Refusals, restoreplan.RestoreRefusal{Reason: restoreplan.ReasonRecoveryKey, Error: misfit})
 	}
 	return plan, nil
 }

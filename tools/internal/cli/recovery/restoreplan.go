@@ -80,13 +80,13 @@ func warnOfUnconfirmedMap(a *core.App, h backup.Header, plan rpc.RecoverReply) {
 	}
 }
 
-func warnOfNotFollowing(a *core.App, verb string, r *restoreplan.Report) {
+func warnOfNotFollowing(a *core.App, verb string, r *restoreplan.RestoreReport) {
 	for _, name := range slices.Sorted(maps.Keys(r.NotFollowing)) {
 		a.PrintWarning("WARNING: %s answered, but %s: %s", name, verb, r.NotFollowing[name])
 	}
 }
 
-func describePerson(p restoreplan.Person) string {
+func describePerson(p restoreplan.RestorePerson) string {
 	who := "person " + p.Name
 	if p.Name == "" {
 		who = "in a safe"
@@ -96,10 +96,10 @@ func describePerson(p restoreplan.Person) string {
 		who = "API user " + p.Name
 	}
 
-	if p.Change == restoreplan.Removed && isAPIUser {
+	if p.Change == restoreplan.RestoreRemoved && isAPIUser {
 		return who + ": loses its password, which was changed or removed since"
 	}
-	if p.Change == restoreplan.Removed {
+	if p.Change == restoreplan.RestoreRemoved {
 		return who + ": loses " + strings.Join(p.Lost, ", ")
 	}
 	parts := []string{strings.Join(p.Access, ", ")}
@@ -115,12 +115,12 @@ func describePerson(p restoreplan.Person) string {
 	return who + ": " + strings.Join(parts, "; ")
 }
 
-func describeNode(n restoreplan.Node) string {
+func describeNode(n restoreplan.RestoreNode) string {
 	text := "node " + string(n.Name)
-	if n.Change != restoreplan.Removed {
+	if n.Change != restoreplan.RestoreRemoved {
 		text += ": " + n.Role
 	}
-	if n.Change == restoreplan.Changed {
+	if n.Change == restoreplan.RestoreChanged {
 		text += "; its former machine is refused"
 	}
 	return text

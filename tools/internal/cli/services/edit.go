@@ -205,7 +205,7 @@ var editors = []string{"sensible-editor", "editor", "nano", "vi"}
 // because, by convention, $VISUAL and $EDITOR may contain options.
 func runEditor(ctx context.Context, a *core.App, path string) error {
 	editor := cmp.Or(os.Getenv("VISUAL"), os.Getenv("EDITOR"))
-	if _, typed := a.OpenInput().(*keyboard.Reader); a.In == nil && !typed && editor == "" {
+	if _, typed := a.OpenInput().(*keyboard.Keyboard); a.In == nil && !typed && editor == "" {
 		return core.UsageErrorf("There is no terminal for an editor: use gnt-cluster grants apply FILE")
 	}
 

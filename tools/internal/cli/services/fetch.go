@@ -29,7 +29,7 @@ func newFetchCommand(a *core.App) *cobra.Command {
     --exec-interactive-mode Never \
     --exec-arg=--profile=prod,grants,fetch,kubectl,--kubectl`,
 		Args:              core.ExactArgs(1),
-		ValidArgsFunction: complete.FromCluster(a, complete.FetchPersonalGrants),
+		ValidArgsFunction: complete.CompleteFromCluster(a, complete.FetchPersonalGrants),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := checkFetch(a, args[0], dir, kubectl); err != nil {
 				return err

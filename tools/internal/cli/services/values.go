@@ -135,7 +135,7 @@ func completeValueNames(a *core.App, k valueKind) cobra.CompletionFunc {
 		if len(args) > 0 {
 			return nil, cobra.ShellCompDirectiveDefault
 		}
-		return complete.FromCluster(a, func(ctx context.Context, a *core.App) (names []string) {
+		return complete.CompleteFromCluster(a, func(ctx context.Context, a *core.App) (names []string) {
 			list, _ := fetchValues(ctx, a, k) // on error, offer no completions
 			for _, v := range list {
 				names = append(names, v.Name)

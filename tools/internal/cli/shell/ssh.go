@@ -27,7 +27,7 @@ func NewSSHCommand(a *core.App) *cobra.Command {
 			if len(args) > 0 {
 				return nil, cobra.ShellCompDirectiveDefault // arguments after NODE are the remote command
 			}
-			return complete.FromCluster(a, complete.FetchNodeNames)(cmd, args, typed)
+			return complete.CompleteFromCluster(a, complete.FetchNodeNames)(cmd, args, typed)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			w, err := a.FetchSSHRoute(cmd.Context(), args[0])

@@ -129,11 +129,11 @@ func (s *survey) indexFacts() map[cluster.Name]ganeti.Facts {
 // findMachineKeys finds the SSH keys with which root on one node can log in to another node
 // independently of Rolekey. With --people-only the result is empty, because Rolekey then makes no
 // promise about SSH access between nodes.
-func (s *survey) findMachineKeys(ctx context.Context) machinekeys.Result {
+func (s *survey) findMachineKeys(ctx context.Context) machinekeys.MachineKeys {
 	if s.want.Mode != cluster.GanetiFull {
-		return machinekeys.Result{Keys: []machinekeys.Key{}}
+		return machinekeys.MachineKeys{Keys: []machinekeys.MachineKey{}}
 	}
-	return machinekeys.Find(ctx, s.cfg, s.indexFacts(), s.machines)
+	return machinekeys.FindMachineKeys(ctx, s.cfg, s.indexFacts(), s.machines)
 }
 
 func (n node) hasFacts() bool { return !n.Offline && n.err == nil }

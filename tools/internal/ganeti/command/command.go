@@ -46,7 +46,7 @@ var subcommands []func(*app) *cobra.Command
 func Main(args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
-	return Run(rpc.WithSessionKey(ctx, sessionkey.FindOwn()), args, keyboard.Of(os.Stdin, ctx.Done()), os.Stdout, os.Stderr)
+	return Run(rpc.WithSessionKey(ctx, sessionkey.FindSessionKey()), args, keyboard.NewKeyboard(os.Stdin, ctx.Done()), os.Stdout, os.Stderr)
 }
 
 // Run runs "rolekey ganeti ARGS" and returns its exit code.
@@ -113,7 +113,7 @@ func (a *app) runRootCommand(cmd *cobra.Command, args []string) error {
 // checkOptions rejects options that would otherwise be silently ignored. It also resolves --root or
 // $ROLEKEY_ROOT to an absolute path.
 func (a *app) checkOptions(cmd *cobra.Command) (err error) {
-	if err := optionrules.Check(cmd, a.args); err != nil {
+	if err := optionrules.CheckOptions(cmd, a.args); err != nil {
 		return usageErrorf("%v", err)
 	}
 	if root := cmp.Or(a.layout.Root, os.Getenv("ROLEKEY_ROOT")); root != "" {

@@ -25,16 +25,16 @@ func init() { subcommands = append(subcommands, (*app).newStatusCommand) }
 
 // statusReport is the JSON output of "rolekey ganeti status".
 type statusReport struct {
-	OK            bool                 `json:"ok"`
-	Mode          cluster.GanetiMode   `json:"mode"`
-	GanetiMaster  cluster.Name         `json:"ganeti_master,omitempty"`
-	RolekeyMaster cluster.Name         `json:"rolekey_master"`
-	Serial        int64                `json:"serial_no"` // serial number of Ganeti's configuration; 0 if it was not read
-	Nodes         []status.NodeRoles   `json:"nodes"`
-	Findings      []wire.GanetiFinding `json:"findings"`
-	MachineKeys   []machinekeys.Key    `json:"machine_keys,omitempty"` // includes keys whose warning was dismissed
-	UncheckedKeys []machinekeys.Place  `json:"unchecked_keys,omitempty"`
-	NotChecked    []string             `json:"not_checked,omitempty"` // the checks that the mode of the adoption leaves out
+	OK            bool                     `json:"ok"`
+	Mode          cluster.GanetiMode       `json:"mode"`
+	GanetiMaster  cluster.Name             `json:"ganeti_master,omitempty"`
+	RolekeyMaster cluster.Name             `json:"rolekey_master"`
+	Serial        int64                    `json:"serial_no"` // serial number of Ganeti's configuration; 0 if it was not read
+	Nodes         []status.NodeRoles       `json:"nodes"`
+	Findings      []wire.GanetiFinding     `json:"findings"`
+	MachineKeys   []machinekeys.MachineKey `json:"machine_keys,omitempty"` // includes keys whose warning was dismissed
+	UncheckedKeys []machinekeys.KeyPlace   `json:"unchecked_keys,omitempty"`
+	NotChecked    []string                 `json:"not_checked,omitempty"` // the checks that the mode of the adoption leaves out
 }
 
 func (a *app) newStatusCommand() *cobra.Command {
@@ -143,7 +143,7 @@ func (a *app) printStatusFindings(r status.Report, self cluster.Name) {
 	// login to the master, which only some nodes have, and none after "adopt --people-only".
 	reader := finding.Reader{Node: string(self), Master: string(r.View.Master)}
 	if self != r.View.Master {
-		reader.Route.Way = commandline.None
+		reader.Route.Way = commandline.WayNone
 	}
 	printFindings(a.out, reader, r.Findings)
 }

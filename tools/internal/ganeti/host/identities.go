@@ -74,13 +74,13 @@ func (l *Local) listIdentities(ctx context.Context, self cluster.Name) (list []g
 // the Identity is nil. An error means that no signature could be made; the Identity may still be
 // non-nil.
 func readIdentity(file string, self cluster.Name) (*ganeti.Identity, error) {
-	text, err := machinekey.ReadFile(file)
+	text, err := machinekey.ReadMachineKeyFile(file)
 	defer clear(text)
 	if err != nil || len(text) == 0 {
 		return nil, err
 	}
 
-	public, signature, err := machinekey.Sign(text, ganeti.FormatClaim(self))
+	public, signature, err := machinekey.SignMachineKeyClaim(text, ganeti.FormatClaim(self))
 	if public == nil {
 		public = readPublicKey(file + ".pub")
 	}
@@ -97,7 +97,7 @@ func readIdentity(file string, self cluster.Name) (*ganeti.Identity, error) {
 
 // readPublicKey returns the public key in file, or nil if the file is unreadable or contains no key.
 func readPublicKey(file string) ssh.PublicKey {
-	key, _, _, _ := sshparse.ParseLine(string(readThroughLinks(file)))
+	key, _, _, _ := sshparse.ParseAuthorizedKey(string(readThroughLinks(file)))
 	return key
 }
 

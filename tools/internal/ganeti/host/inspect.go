@@ -159,7 +159,7 @@ func (l *Local) inspectNoded(ctx context.Context, f *ganeti.Facts) error {
 func (l *Local) listObstacles(ctx context.Context) (obstacles []string) {
 	reply, err := l.runNodedCheck(ctx)
 	if err != nil {
-		return []string{"noded check: " + checkreport.DescribeFailure(err).Unchecked[0].Reason}
+		return []string{"noded check: " + checkreport.DescribeCheckFailure(err).Unchecked[0].Reason}
 	}
 	for _, finding := range reply.Findings {
 		if finding.Severity == rpc.CheckFatal {
@@ -170,7 +170,7 @@ func (l *Local) listObstacles(ctx context.Context) (obstacles []string) {
 }
 
 func (l *Local) runNodedCheck(ctx context.Context) (rpc.CheckReply, error) {
-	return checkreport.Fetch(rpc.CheckRequest{}, func(verb, path string, req, resp any) error {
+	return checkreport.FetchCheck(rpc.CheckRequest{}, func(verb, path string, req, resp any) error {
 		return l.callNoded(ctx, verb, path, req, resp)
 	})
 }
@@ -178,7 +178,7 @@ func (l *Local) runNodedCheck(ctx context.Context) (rpc.CheckReply, error) {
 func (l *Local) callNoded(ctx context.Context, verb, path string, req, resp any) error {
 	ctx, cancel := context.WithTimeout(ctx, shortCall/2)
 	defer cancel()
-	dial := func(ctx context.Context) (net.Conn, error) { return daemonsocket.Dial(ctx, l.layout.NodedSock()) }
+	dial := func(ctx context.Context) (net.Conn, error) { return daemonsocket.DialDaemon(ctx, l.layout.NodedSock()) }
 	client := rpc.NewLocalClient(dial, 0, uint32(os.Geteuid()))
 	defer client.Close()
 	return client.Do(ctx, verb, path, req, resp)

@@ -27,7 +27,7 @@ type SSHOptions struct {
 // files that ssh offers by default on a machine without Rolekey.
 var (
 	ganetiKeyFiles  = []string{"id_rsa", "id_ecdsa", "id_dsa"}
-	defaultKeyFiles = machinekey.ListDefaultFiles()
+	defaultKeyFiles = machinekey.ListMachineKeyFiles()
 )
 
 // sessionOptions are ssh options that override any settings in root's configuration that would alter

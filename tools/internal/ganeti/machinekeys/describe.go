@@ -19,7 +19,7 @@ const ownKeyFile = ".ssh/rolekey_keys"
 
 // Describe returns the text of the warning about k. It lists the nodes that have the private key and
 // the nodes that authorize it.
-func (k Key) Describe() string {
+func (k MachineKey) Describe() string {
 	return fmt.Sprintf("no demotion revokes the key %s: its private half is %s, and it is authorized %s",
 		k.Fingerprint, describePlaces(k.Holders), describePlaces(k.Opens))
 }
@@ -27,7 +27,7 @@ func (k Key) Describe() string {
 // DescribeUnproved returns one line of output that lists the private keys that could not be checked, or
 // nil if there are none. These keys are not reported as a finding, because there is no evidence that
 // they give access to any node.
-func (r Result) DescribeUnproved() []string {
+func (r MachineKeys) DescribeUnproved() []string {
 	if len(r.Unproved) == 0 {
 		return nil
 	}
@@ -35,7 +35,7 @@ func (r Result) DescribeUnproved() []string {
 		" opens other nodes, because Rolekey cannot sign with it. If nothing needs the key, delete it and the lines that authorize it."}
 }
 
-func describePlaces(places []Place) string {
+func describePlaces(places []KeyPlace) string {
 	nodes := map[string][]cluster.Name{}
 	for _, p := range places {
 		nodes[p.File] = append(nodes[p.File], p.Node)
@@ -55,7 +55,7 @@ func describePlaces(places []Place) string {
 // ListFindings returns the warnings that the status and verify commands show: one for each key that the
 // administrator has not dismissed, and one for each node that could not be fully checked. master is the
 // name of Ganeti's master, where the remedies for a key must be run.
-func (r Result) ListFindings(master cluster.Name) (list finding.List) {
+func (r MachineKeys) ListFindings(master cluster.Name) (list finding.List) {
 	for _, k := range r.Keys {
 		if !k.Dismissed {
 			list = append(list, finding.Finding{
@@ -87,7 +87,7 @@ func (r Result) ListFindings(master cluster.Name) (list finding.List) {
 // ListAdvice returns lines of output that tell the administrator which key lines to delete, and how to
 // configure sshd, so that a demoted node loses all of its access. The advice is valid only after all of
 // Ganeti's SSH logins have been shown to work with Rolekey's keys alone.
-func (r Result) ListAdvice(cfg ganeti.Config, facts map[cluster.Name]ganeti.Facts, keysBy ganeti.KeyManager) []string {
+func (r MachineKeys) ListAdvice(cfg ganeti.Config, facts map[cluster.Name]ganeti.Facts, keysBy ganeti.KeyManager) []string {
 	lines := []string{}
 	if len(r.Keys) > 0 {
 		lines = append(lines, "All of Ganeti's logins work without the keys below. Unless another program needs them, drop their lines:")

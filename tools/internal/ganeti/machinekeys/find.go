@@ -16,61 +16,61 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-const maxParallel = 16
+const maxParallelKeySearches = 16
 
-// Key is an SSH key that root has on one node and that gives access to a different node.
-type Key struct {
-	Fingerprint string  `json:"fingerprint"`
-	Holders     []Place `json:"holders"` // the files that contain the private key
-	Opens       []Place `json:"opens"`
-	Dismissed   bool    `json:"dismissed"`
+// MachineKey is an SSH key that root has on one node and that gives access to a different node.
+type MachineKey struct {
+	Fingerprint string     `json:"fingerprint"`
+	Holders     []KeyPlace `json:"holders"` // the files that contain the private key
+	Opens       []KeyPlace `json:"opens"`
+	Dismissed   bool       `json:"dismissed"`
 
 	identities []ganeti.Identity // identities[i] is the key as Holders[i] reported it
 }
 
-// Place is a file on a node.
-type Place struct {
+// KeyPlace is a file on a node.
+type KeyPlace struct {
 	Node cluster.Name `json:"node"`
 	// File is the file's path. It is empty if sshd accepts the key although none of the site's
 	// authorized_keys lines contains it.
 	File string `json:"file"`
 }
 
-// Result is the outcome of Find. Keys lists the keys that give one node access to another. Unknown maps
+// MachineKeys is the outcome of Find. Keys lists the keys that give one node access to another. Unknown maps
 // each node that could not be fully checked to the reason.
-type Result struct {
-	Keys     []Key // sorted by fingerprint
+type MachineKeys struct {
+	Keys     []MachineKey // sorted by fingerprint
 	Unknown  map[cluster.Name]string
-	Unproved []Place // private key files whose access could not be checked
+	Unproved []KeyPlace // private key files whose access could not be checked
 }
 
-// Find returns the keys with which root on one node can log in to another. On each inspected node, it
+// FindMachineKeys returns the keys with which root on one node can log in to another. On each inspected node, it
 // looks for the other nodes' keys in the authorized_keys files, and asks sshd about keys that are in
 // none of these files. It ignores Ganeti's own key lines, because "rolekey ganeti adopt" removes them.
-func Find(ctx context.Context, cfg ganeti.Config, facts map[cluster.Name]ganeti.Facts, machines map[cluster.Name]ganeti.Machine) Result {
+func FindMachineKeys(ctx context.Context, cfg ganeti.Config, facts map[cluster.Name]ganeti.Facts, machines map[cluster.Name]ganeti.Machine) MachineKeys {
 	keys := collectKeys(cfg, facts)
 	known := ganeti.CollectKeys(cfg, facts)
 	names := slices.Sorted(maps.Keys(facts))
-	r := Result{Keys: []Key{}, Unknown: map[cluster.Name]string{}}
-	for _, s := range task.Map(names, maxParallel, func(name cluster.Name) *search {
+	r := MachineKeys{Keys: []MachineKey{}, Unknown: map[cluster.Name]string{}}
+	for _, s := range task.Map(names, maxParallelKeySearches, func(name cluster.Name) *search {
 		s := &search{node: name, facts: facts[name], known: known, files: map[string][]string{}}
 		s.askSSHD(ctx, machines[name], s.matchLines(keys))
 		return s
 	}) {
 		for i, k := range keys {
 			for _, file := range slices.Compact(s.files[k.Fingerprint]) {
-				keys[i].Opens = append(keys[i].Opens, Place{s.node, file})
+				keys[i].Opens = append(keys[i].Opens, KeyPlace{s.node, file})
 			}
 		}
 		if len(s.unknown) > 0 {
 			r.Unknown[s.node] = strings.Join(s.unknown, "; ")
 		}
 	}
-	r.Keys = append(r.Keys, slices.DeleteFunc(keys, func(k Key) bool { return len(k.Opens) == 0 })...)
+	r.Keys = append(r.Keys, slices.DeleteFunc(keys, func(k MachineKey) bool { return len(k.Opens) == 0 })...)
 
 	for _, n := range cfg.Nodes {
 		for _, file := range ganeti.ListUnprovedFiles(n, facts[n.Name]) {
-			r.Unproved = append(r.Unproved, Place{n.Name, file})
+			r.Unproved = append(r.Unproved, KeyPlace{n.Name, file})
 		}
 	}
 	return r
@@ -81,10 +81,10 @@ func Find(ctx context.Context, cfg ganeti.Config, facts map[cluster.Name]ganeti.
 //
 // It falls back to the keys that were saved earlier in ganeti.Record in two cases: a node does not
 // report its keys, or a node cannot prove with a signature that it still has a saved key.
-func collectKeys(cfg ganeti.Config, facts map[cluster.Name]ganeti.Facts) (keys []Key) {
+func collectKeys(cfg ganeti.Config, facts map[cluster.Name]ganeti.Facts) (keys []MachineKey) {
 	record := ganeti.FindRecord(cfg, facts)
 	held := map[cluster.Name][]ganeti.Identity{}
-	byFingerprint := map[string]Key{}
+	byFingerprint := map[string]MachineKey{}
 
 	maps.Copy(held, record.MachineKeys)
 	for _, n := range cfg.Nodes {
@@ -104,19 +104,19 @@ func collectKeys(cfg ganeti.Config, facts map[cluster.Name]ganeti.Facts) (keys [
 		for _, id := range held[name] {
 			k := byFingerprint[id.Key.Fingerprint()]
 			k.Fingerprint = id.Key.Fingerprint()
-			k.Holders = append(k.Holders, Place{name, id.File})
+			k.Holders = append(k.Holders, KeyPlace{name, id.File})
 			k.identities = append(k.identities, id)
 			k.Dismissed = slices.Contains(record.Dismissed, k.Fingerprint)
 			byFingerprint[k.Fingerprint] = k
 		}
 	}
 
-	return slices.SortedFunc(maps.Values(byFingerprint), func(a, b Key) int { return strings.Compare(a.Fingerprint, b.Fingerprint) })
+	return slices.SortedFunc(maps.Values(byFingerprint), func(a, b MachineKey) int { return strings.Compare(a.Fingerprint, b.Fingerprint) })
 }
 
 // IndexByHolder groups r.Keys by the node that has the private key, which is the format of
 // ganeti.Record.MachineKeys. It returns nil if there are no keys.
-func (r Result) IndexByHolder() (held map[cluster.Name][]ganeti.Identity) {
+func (r MachineKeys) IndexByHolder() (held map[cluster.Name][]ganeti.Identity) {
 	for _, k := range r.Keys {
 		if held == nil {
 			held = map[cluster.Name][]ganeti.Identity{}
@@ -143,10 +143,10 @@ type search struct {
 //
 // Ganeti's file ganeti_pub_keys lists a key for every node, which would mean many queries to sshd. So
 // these keys are returned only if sshd may get keys from a source other than files.
-func (s *search) matchLines(keys []Key) (unlisted []cluster.SSHKey) {
+func (s *search) matchLines(keys []MachineKey) (unlisted []cluster.SSHKey) {
 	retired, _ := s.known.SplitLines(s.facts.Authorized)
 	for _, k := range keys {
-		if !slices.ContainsFunc(k.Holders, func(h Place) bool { return h.Node != s.node }) {
+		if !slices.ContainsFunc(k.Holders, func(h KeyPlace) bool { return h.Node != s.node }) {
 			continue
 		}
 

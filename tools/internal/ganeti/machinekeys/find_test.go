@@ -12,39 +12,39 @@ import (
 
 var extra = ganetitest.MakeKey("extra")
 
-type world struct{ *ganetitest.Cluster }
+type keyWorld struct{ *ganetitest.Cluster }
 
-func (w world) getNode(i int) *ganetitest.Machine { return w.Machine(ganetitest.NameNode(i)) }
+func (w keyWorld) getNode(i int) *ganetitest.Machine { return w.Machine(ganetitest.NameNode(i)) }
 
-func (w world) findKeys(t *testing.T) Result {
+func (w keyWorld) findKeys(t *testing.T) MachineKeys {
 	facts := map[cluster.Name]ganeti.Facts{}
 	for name, m := range w.ListMachines() {
 		if f, err := m.Inspect(t.Context()); err == nil {
 			facts[name] = f
 		}
 	}
-	return Find(t.Context(), w.Config, facts, w.ListMachines())
+	return FindMachineKeys(t.Context(), w.Config, facts, w.ListMachines())
 }
 
 func TestFind(t *testing.T) {
-	claim := func(w world, i, signedFor int) {
+	claim := func(w keyWorld, i, signedFor int) {
 		w.getNode(i).Facts.Identities = []ganeti.Identity{ganetitest.MakeIdentity(ganetitest.NameNode(signedFor), extra, "id")}
 		w.getNode(2).SiteLines = []string{extra}
 	}
 	for name, c := range map[string]struct {
-		change func(w world)
+		change func(w keyWorld)
 		want   string
 	}{
-		"only keys that are retired":              {func(world) {}, ""},
-		"a key that opens only its own node":      {func(w world) { claim(w, 2, 2) }, ""},
-		"a regular node with a signature":         {func(w world) { claim(w, 4, 4) }, "in id on node4.example.com, and it is authorized in /etc/ssh/userkeys/root on node2.example.com"},
-		"a regular node with another's signature": {func(w world) { claim(w, 4, 3) }, ""},
-		"a candidate needs no signature":          {func(w world) { claim(w, 1, 3) }, "in id on node1.example.com"},
-		"Ganeti's key in another file":            {func(w world) { w.getNode(2).SiteLines = []string{w.getNode(1).RootKey} }, "authorized in /etc/ssh/userkeys/root on node2"},
-		"AuthorizedKeysCommand":                   {func(w world) { w.getNode(1).CommandKeys = []string{w.getNode(4).RootKey} }, "by AuthorizedKeysCommand"},
+		"only keys that are retired":              {func(keyWorld) {}, ""},
+		"a key that opens only its own node":      {func(w keyWorld) { claim(w, 2, 2) }, ""},
+		"a regular node with a signature":         {func(w keyWorld) { claim(w, 4, 4) }, "in id on node4.example.com, and it is authorized in /etc/ssh/userkeys/root on node2.example.com"},
+		"a regular node with another's signature": {func(w keyWorld) { claim(w, 4, 3) }, ""},
+		"a candidate needs no signature":          {func(w keyWorld) { claim(w, 1, 3) }, "in id on node1.example.com"},
+		"Ganeti's key in another file":            {func(w keyWorld) { w.getNode(2).SiteLines = []string{w.getNode(1).RootKey} }, "authorized in /etc/ssh/userkeys/root on node2"},
+		"AuthorizedKeysCommand":                   {func(w keyWorld) { w.getNode(1).CommandKeys = []string{w.getNode(4).RootKey} }, "by AuthorizedKeysCommand"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := world{ganetitest.NewCluster(4, 3)}
+			w := keyWorld{ganetitest.NewCluster(4, 3)}
 			c.change(w)
 			list := w.findKeys(t).ListFindings(w.Config.Master)
 			if len(list) != min(len(c.want), 1) || len(list) > 0 && !strings.Contains(list[0].Text, c.want) {
@@ -55,7 +55,7 @@ func TestFind(t *testing.T) {
 }
 
 func TestUnprovedKeyIsNotChecked(t *testing.T) {
-	w := world{ganetitest.NewCluster(4, 3)}
+	w := keyWorld{ganetitest.NewCluster(4, 3)}
 	node, id := w.getNode(4), ganetitest.MakeIdentity(ganetitest.NameNode(4), extra, "id_dsa")
 	w.getNode(2).SiteLines = []string{extra}
 	check := func(when string, wantKeys int) {

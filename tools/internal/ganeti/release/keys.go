@@ -25,7 +25,7 @@ type publicKey struct {
 // because the line will be written to key files on other nodes.
 func parseKey(text string) (publicKey, error) {
 	line := strings.TrimSpace(text)
-	key, _, options, err := sshparse.ParseLine(line)
+	key, _, options, err := sshparse.ParseAuthorizedKey(line)
 	if err != nil || len(options) > 0 || strings.ContainsFunc(line, unicode.IsControl) {
 		return publicKey{}, fmt.Errorf("%.60q is not one public key", line)
 	}

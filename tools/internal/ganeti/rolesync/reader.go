@@ -18,10 +18,10 @@ func describeReader(cfg ganeti.Config, v View) finding.Reader {
 	switch {
 	case v.Master == cfg.Master:
 	case v.Record.Mode == cluster.GanetiFull && v.FindMember(cfg.Master).Candidate:
-		r.Route.Way = commandline.SSH
+		r.Route.Way = commandline.WaySSH
 		r.Options = []string{"--on-master"}
 	default:
-		r.Route.Way = commandline.None
+		r.Route.Way = commandline.WayNone
 	}
 	return r
 }

@@ -61,7 +61,7 @@ func (r *run) addTasks(list finding.List) {
 	reader := describeReader(r.cfg, r.view)
 	for _, f := range list {
 		f.Remedies = reader.PlaceRemedies(f.Remedies)
-		r.addTask(commandline.ExpandNames(FormatFinding(f)))
+		r.addTask(commandline.ExpandCommandNames(FormatFinding(f)))
 	}
 }
 

@@ -33,7 +33,7 @@ type Survey struct {
 	View        rolesync.View
 	Facts       map[cluster.Name]ganeti.Facts
 	Failures    map[cluster.Name]string // the error for each node that could not be inspected
-	MachineKeys machinekeys.Result      // set only if Rolekey manages the SSH keys (full adoption)
+	MachineKeys machinekeys.MachineKeys // set only if Rolekey manages the SSH keys (full adoption)
 	// Poll holds the nodes' answers as to who Ganeti's master is. It is set instead of Facts if Config
 	// is older than the configuration that Rolekey last copied.
 	Poll rolesync.Poll

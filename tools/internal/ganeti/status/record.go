@@ -24,7 +24,7 @@ func (u Upkeep) Dismiss(ctx context.Context, fingerprints []string) error {
 	}
 
 	for _, key := range fingerprints {
-		if !slices.ContainsFunc(r.MachineKeys.Keys, func(k machinekeys.Key) bool { return k.Fingerprint == key }) {
+		if !slices.ContainsFunc(r.MachineKeys.Keys, func(k machinekeys.MachineKey) bool { return k.Fingerprint == key }) {
 			return cluster.Errorf(cluster.CodeNotFound,
 				"%.60q is not the fingerprint of a machine key that opens another node", key).
 				WithHint("%s names those keys", statusCommand)
@@ -38,7 +38,9 @@ func (u Upkeep) Dismiss(ctx context.Context, fingerprints []string) error {
 	if r, err = u.Check(ctx); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(r.MachineKeys.Keys, func(k machinekeys.Key) bool { return !k.Dismissed && slices.Contains(fingerprints, k.Fingerprint) }) {
+	if slices.ContainsFunc(r.MachineKeys.Keys, func(k machinekeys.MachineKey) bool {
+		return !k.Dismissed && slices.Contains(fingerprints, k.Fingerprint)
+	}) {
 		return cluster.Errorf(cluster.CodeConflict,
 			"the dismissal was not stored, because the adoption is unfinished or has changed meanwhile").
 			WithHint("see %s, and repeat the command", statusCommand)

@@ -152,6 +152,6 @@ func (s *Survey) inspectNodes(ctx context.Context, machines map[cluster.Name]gan
 	}
 
 	if s.isFull() {
-		s.MachineKeys = machinekeys.Find(ctx, s.Config, s.Facts, machines)
+		s.MachineKeys = machinekeys.FindMachineKeys(ctx, s.Config, s.Facts, machines)
 	}
 }
