@@ -13,7 +13,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/wake"
 	"rolekey/noded/identity"
-	"rolekey/noded/internal/burst"
 	"rolekey/rpc"
 )
 
@@ -138,7 +137,7 @@ const (
 // just started.
 func (m *member) followMasterd(ctx context.Context) error {
 	var told uint64
-	var pacer burst.Pacer
+	var pacer candmap.Pacer
 	for {
 		news := m.news.Wait()
 		serial := m.serial.Load()

@@ -6,10 +6,10 @@ import (
 	"io"
 	"net/http"
 
+	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/probe"
 	"rolekey/internal/slack"
-	"rolekey/noded/internal/noderef"
 	"rolekey/rpc"
 )
 
@@ -26,7 +26,7 @@ func (d *Daemon) serveProbe(ctx context.Context, r *probe.LocalProbeRequest) (an
 	if v.Map == nil || v.Roster == nil {
 		return nil, cluster.Errorf(cluster.CodeUnavailable, "this node holds no candidate map with its roster")
 	}
-	n, err := noderef.ResolveNode(v.Roster, r.Node)
+	n, err := candmap.ResolveNode(v.Roster, r.Node)
 	if err != nil {
 		return nil, err
 	}

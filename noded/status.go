@@ -19,7 +19,6 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
-	"rolekey/noded/internal/burst"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
 )
@@ -219,7 +218,7 @@ func (d *Daemon) showStatus(ctx context.Context) error {
 		return nil
 	}
 
-	var pacer burst.Pacer
+	var pacer candmap.Pacer
 	for shown := ""; ; {
 		changed := d.changed.Wait()
 		var news <-chan struct{}

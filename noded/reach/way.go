@@ -7,7 +7,6 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/noded/internal/noderef"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshfiles"
 	"rolekey/rpc"
@@ -26,7 +25,7 @@ func (r *Reach) Way(ctx context.Context, ref string) (w rpc.SSHWay, err error) {
 		return w, err
 	}
 
-	n, err := noderef.ResolveNode(v.Roster, ref)
+	n, err := candmap.ResolveNode(v.Roster, ref)
 	if err != nil {
 		return w, err
 	}

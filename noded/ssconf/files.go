@@ -14,7 +14,6 @@ import (
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/pending"
 	"rolekey/internal/wake"
-	"rolekey/noded/internal/burst"
 )
 
 // Timing of Files.Follow. It delays writes to batch bursts of changes, which is acceptable because
@@ -95,7 +94,7 @@ func (f *Files) renderChanges(before *candmap.View) map[string]string {
 // minute it also repairs files that others have changed.
 func (f *Files) Follow(ctx context.Context, changes *wake.Bell, log *zap.Logger) error {
 	var due time.Time // the time of the next check of all files
-	var pacer burst.Pacer
+	var pacer candmap.Pacer
 	for {
 		news := changes.Wait()
 		check := !time.Now().Before(due)

@@ -12,7 +12,6 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
-	"rolekey/noded/internal/burst"
 	"rolekey/noded/sshd"
 	"rolekey/sshkeys"
 )
@@ -52,7 +51,7 @@ func (f *Files) FindClientDelay(v *candmap.View) time.Duration {
 	if from == nil || v.Roster == nil || !sshd.Managed(v) || sshd.ForbidsReach(v) || len(from.config.Identities) > 0 || v.Map.Candidate(f.cfg.Node) != nil {
 		return 0
 	}
-	delay := burst.ChoosePaceInterval(len(from.hosts)) - time.Since(f.client.since)
+	delay := candmap.ChoosePaceInterval(len(from.hosts)) - time.Since(f.client.since)
 	if delay <= 0 || !onlyAddsHosts(from.hosts, Hosts(v.Roster)) {
 		return 0
 	}

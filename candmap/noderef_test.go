@@ -1,9 +1,8 @@
-package noderef
+package candmap
 
 import (
 	"testing"
 
-	"rolekey/candmap"
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
 )
@@ -12,7 +11,7 @@ import (
 func TestFind(t *testing.T) {
 	twin := ct.RosterNode(3)
 	twin.Name = "node1.example.org"
-	roster, err := ct.BuildRoster([]candmap.RosterNode{ct.RosterNode(1), ct.RosterNode(2), twin}, nil)
+	roster, err := ct.BuildRoster([]RosterNode{ct.RosterNode(1), ct.RosterNode(2), twin}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,12 +1,11 @@
 // Package burst rate-limits the background work that follows each new map. The node acknowledges a map
 // without waiting for this work. When maps arrive in a burst, for example while many nodes join, the
 // work runs for only a few of the maps.
-package burst
+
+package candmap
 
 import (
 	"time"
-
-	"rolekey/candmap"
 )
 
 // The work after a new map grows with the number of nodes, so the minimum interval between two runs
@@ -30,7 +29,7 @@ type Pacer struct{ last time.Time }
 // ChoosePause returns how long the calling loop should wait before it handles the new view v. The
 // parameter least is the minimum delay, which applies after a quiet period. During a burst of maps,
 // the delay grows so that iterations are separated by the interval from ChoosePaceInterval.
-func (p *Pacer) ChoosePause(v *candmap.View, least time.Duration) time.Duration {
+func (p *Pacer) ChoosePause(v *View, least time.Duration) time.Duration {
 	if v.Roster == nil {
 		return least
 	}

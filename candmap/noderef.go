@@ -1,23 +1,23 @@
 // Package noderef resolves a node name, address or UUID given by a user to a node of the roster.
-package noderef
+
+package candmap
 
 import (
 	"net/netip"
 	"slices"
 	"strings"
 
-	"rolekey/candmap"
 	"rolekey/cluster"
 )
 
 // ResolveNode finds a node by its name, the first label of its name, an address, or its UUID.
-func ResolveNode(r *candmap.Roster, ref string) (*candmap.RosterNode, error) {
+func ResolveNode(r *Roster, ref string) (*RosterNode, error) {
 	if n := r.Find(ref); n != nil {
 		return n, nil
 	}
 
 	addr, _ := netip.ParseAddr(ref)
-	var found []*candmap.RosterNode
+	var found []*RosterNode
 	nodes := r.Nodes()
 	for i := range nodes {
 		label, _, _ := strings.Cut(string(nodes[i].Name), ".")
