@@ -7,8 +7,8 @@ import (
 
 	"go.uber.org/zap"
 
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/internal/finding/fault"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/wake"

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/leader"

@@ -8,8 +8,8 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/candmap"
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"

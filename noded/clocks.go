@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"rolekey/candmap"
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/task"

@@ -11,8 +11,8 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/candmap"
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/pending"
 	"rolekey/internal/sdnotify"

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"rolekey/candmap"
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/internal/grants"
 	"rolekey/internal/task"
 	"rolekey/masterd/state"

@@ -9,8 +9,8 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/candmap"
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/internal/wake"
 	"rolekey/masterd/signer"
 	"rolekey/rpc"

@@ -9,8 +9,8 @@ import (
 
 	"go.uber.org/zap"
 
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/ops/rotateops"
 	"rolekey/masterd/rapi/wire"

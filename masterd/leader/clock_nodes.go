@@ -4,8 +4,8 @@ import (
 	"sync"
 	"time"
 
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/masterd/state"
 )
 

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"rolekey/candmap"
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/internal/times"
 	"rolekey/masterd/state"
 )

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/internal/finding/fault"
 	"rolekey/internal/readiness"
 	"rolekey/internal/remaining"

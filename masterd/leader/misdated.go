@@ -10,8 +10,8 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/candmap"
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

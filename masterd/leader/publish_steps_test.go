@@ -12,8 +12,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/candmap/candmaptest"
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"

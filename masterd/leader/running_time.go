@@ -7,7 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"rolekey/internal/clocks"
+	"rolekey/candmap/clocks"
 	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/state"
 	"rolekey/rpc"

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rolekey/internal/clocks"
+	"rolekey/candmap/clocks"
 	"rolekey/masterd/state"
 )
 

@@ -19,8 +19,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"rolekey/candmap"
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/state"
 	"rolekey/rpc"

@@ -11,8 +11,8 @@ import (
 	"pgregory.net/rapid"
 
 	"rolekey/candmap"
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	_ "rolekey/internal/testing/seeded"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"

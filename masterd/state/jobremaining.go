@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/internal/remaining"
 )
 

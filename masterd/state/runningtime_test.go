@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/clocks"
+	"rolekey/candmap/clocks"
 	"rolekey/internal/grants"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"

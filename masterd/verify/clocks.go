@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/task"

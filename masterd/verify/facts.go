@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/fault"
 	"rolekey/internal/lastverify"

@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"time"
 
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/masterd/internal/callerror"

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/remaining"

@@ -5,7 +5,7 @@ import (
 	"encoding/pem"
 	"time"
 
-	"rolekey/internal/clocks"
+	"rolekey/candmap/clocks"
 	"rolekey/internal/lastverify"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"

@@ -1,7 +1,7 @@
 package verify
 
 import (
-	"rolekey/internal/clocks"
+	"rolekey/candmap/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/masterd/internal/health"

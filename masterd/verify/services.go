@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/internal/clocks"
+	"rolekey/candmap/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/lastverify"

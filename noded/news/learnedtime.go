@@ -8,8 +8,8 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/candmap"
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"rolekey/internal/clocks"
+	"rolekey/candmap/clocks"
 	"rolekey/internal/grants"
 	"rolekey/pki/services"
 )

@@ -10,9 +10,9 @@ import (
 
 	"go.uber.org/zap"
 
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
 	"rolekey/internal/audit"
-	"rolekey/internal/clocks"
 	"rolekey/internal/grants"
 	"rolekey/internal/task"
 	"rolekey/pki"

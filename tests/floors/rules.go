@@ -203,7 +203,7 @@ var developerTools = []string{"tools/devcluster", "tools/internal/devcluster", "
 // pure lists the packages that must not do I/O or read a clock, and the reason.
 var pure = map[string]string{
 	"cluster":                   "the domain's words are values",
-	"internal/clocks":           "every surface blames the same clock",
+	"candmap/clocks":            "every surface blames the same clock",
 	"internal/finding":          "every display shows the same findings",
 	"internal/finding/textform": "it converts between findings and text",
 	"internal/grants":           "every replica and every node must derive the same",

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/clocks"
+	"rolekey/candmap/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"

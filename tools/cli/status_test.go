@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/rapitest"

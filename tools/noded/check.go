@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rolekey/internal/clocks"
+	"rolekey/candmap/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/safetext"
 	"rolekey/rpc"

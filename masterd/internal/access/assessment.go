@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"

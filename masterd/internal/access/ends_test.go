@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"

@@ -3,8 +3,8 @@ package access
 import (
 	"time"
 
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/internal/clocks"
+	"rolekey/candmap/clocks"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
 )

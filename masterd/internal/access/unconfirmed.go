@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/internal/clocks"
+	"rolekey/candmap/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/internal/safetext"

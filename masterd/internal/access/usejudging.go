@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"rolekey/candmap"
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/internal/remaining"
 	"rolekey/internal/times"
 	"rolekey/masterd/state"

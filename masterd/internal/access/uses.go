@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/lists"
 	"rolekey/internal/remaining"

@@ -3,7 +3,7 @@ package health
 import (
 	"time"
 
-	"rolekey/internal/clocks"
+	"rolekey/candmap/clocks"
 	"rolekey/internal/finding"
 	"rolekey/masterd/state"
 	"rolekey/pki"

@@ -3,7 +3,7 @@ package health
 import (
 	"slices"
 
-	"rolekey/internal/clocks"
+	"rolekey/candmap/clocks"
 	"rolekey/internal/finding"
 	"rolekey/masterd/state"
 )

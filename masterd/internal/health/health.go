@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/readiness"

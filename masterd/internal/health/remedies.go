@@ -3,8 +3,8 @@ package health
 import (
 	"fmt"
 
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/safetext"

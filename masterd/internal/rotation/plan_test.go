@@ -6,8 +6,8 @@ import (
 	"time"
 	"unicode"
 
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/internal/grants"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"

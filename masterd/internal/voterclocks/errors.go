@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 )
 
 // Hints for the errors that occur when the voters' clocks disagree.

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"rolekey/candmap"
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/state"

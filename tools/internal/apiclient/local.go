@@ -8,8 +8,8 @@ import (
 	"os"
 	"time"
 
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/newer"
 	"rolekey/internal/slack"

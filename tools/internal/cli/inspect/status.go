@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/remaining"

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/internal/slack"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/pki"
