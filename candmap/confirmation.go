@@ -3,7 +3,7 @@ package candmap
 import (
 	"time"
 
-	"rolekey/internal/times"
+	"rolekey/cluster"
 )
 
 // confirmation records when the node last received a map or beacon that left its lease valid. The
@@ -55,7 +55,7 @@ func (l Lease) ConfirmedAt(c Clocks) time.Time {
 		return l.last
 	}
 	byPresentClock := c.Wall.Round(0).Add(f.boot - c.Boot)
-	return times.PickLater(f.wall, times.PickEarlier(f.signed, byPresentClock))
+	return cluster.PickLater(f.wall, cluster.PickEarlier(f.signed, byPresentClock))
 }
 
 // savedTimes holds the two times that are kept across a restart: Lease.Last and Lease.ConfirmedAt.
@@ -64,7 +64,7 @@ type savedTimes struct{ last, confirmed time.Time }
 // restoreLease initializes the lease at startup from the saved times. The argument issued is the issue
 // time of the saved map, or zero.
 func (k *Keeper) restoreLease(saved Saved, issued time.Time) {
-	l := Restored(times.PickLater(saved.Last, issued))
+	l := Restored(cluster.PickLater(saved.Last, issued))
 	l.confirmed = confirmation{wall: l.last, boot: k.cfg.Clocks().Boot}
 	if !saved.Confirmed.IsZero() {
 		l.confirmed.wall = saved.Confirmed

@@ -10,7 +10,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding/fault"
-	"rolekey/internal/newer"
 )
 
 // Deliver accepts maps, oldest first, and the documents of their roster. Before it returns, it enforces
@@ -100,7 +99,7 @@ func (k *Keeper) enforceNewer(
 	k.completeRoster(next, d.docs)
 	k.enforce(ctx, old, next, taken)
 
-	if newer.IsNewerData(err) {
+	if cluster.IsNewerData(err) {
 		k.recordNewerFormatMaps(next.Map, d.maps)
 	}
 	return old.Map, err

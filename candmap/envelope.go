@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/newer"
 )
 
 // Signature is one signature of an envelope. KeyID is the SHA-256 of the signer's 32-byte public key,
@@ -120,7 +119,7 @@ func (e Envelope) decodeMap() (*Map, error) {
 // is assumed to come from a later release, and gets a separate error code.
 func wrongType(got, want string) error {
 	if strings.HasPrefix(got, typePrefix) && !IsMapType(got) && got != BeaconType {
-		return newer.NewerDataErrorf("the format %.64q", got)
+		return cluster.NewerDataErrorf("the format %.64q", got)
 	}
 	return newFormatError("document of type %.64q, want %s", got, want)
 }

@@ -12,7 +12,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding/fault"
-	"rolekey/internal/newer"
 	"rolekey/internal/wake"
 )
 
@@ -132,7 +131,7 @@ func (k *Keeper) load() error {
 
 	m, err := k.reverify(saved.Current)
 	if err != nil && isFromNewerRelease(saved.Current) {
-		k.recordNewerFormat(nil, newer.NewerDataErrorf("the map on disk"))
+		k.recordNewerFormat(nil, cluster.NewerDataErrorf("the map on disk"))
 		return nil
 	}
 	if err != nil {

@@ -3,7 +3,7 @@ package candmap
 import (
 	"time"
 
-	"rolekey/internal/times"
+	"rolekey/cluster"
 )
 
 // Clocks is one reading of both clocks of a machine. The boot clock also counts while the
@@ -91,7 +91,7 @@ func (l Lease) followMap(issued time.Time, allowance time.Duration, c Clocks) Le
 // The voters must have proved that this machine had booted by then. The correction is limited, so that
 // the newest map or beacon never appears to have arrived before it was signed.
 func (l Lease) lowerOrigin(origin time.Time) Lease {
-	l.origin = times.PickEarlier(l.origin, times.PickLater(origin.Round(0), l.last.Add(-l.arrived)))
+	l.origin = cluster.PickEarlier(l.origin, cluster.PickLater(origin.Round(0), l.last.Add(-l.arrived)))
 	return l
 }
 

@@ -8,7 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"rolekey/internal/newer"
+	"rolekey/cluster"
 )
 
 // unreadable records that a Keeper has encountered a map or roster that it cannot decode, because the
@@ -30,7 +30,7 @@ func (k *Keeper) NeedsUpgrade() error {
 // recordNewerFormat reports whether err was caused by a document in the format of a newer release. If
 // so, it records err. NeedsUpgrade then returns err for as long as the given map is in force.
 func (k *Keeper) recordNewerFormat(held *Verified, err error) bool {
-	if !newer.IsNewerData(err) {
+	if !cluster.IsNewerData(err) {
 		return false
 	}
 	if before := k.unreadable.Swap(&unreadable{held, err}); before == nil || before.held != held {
@@ -45,7 +45,7 @@ func (k *Keeper) recordNewerFormat(held *Verified, err error) bool {
 func (k *Keeper) recordNewerFormatMaps(held *Verified, maps []Envelope) {
 	i := slices.IndexFunc(maps, func(e Envelope) bool { return isLaterMapType(e.PayloadType) })
 	if i >= 0 && maps[i].checkShape() == nil && held.own.hasEnoughSignatures(newProof(maps[i])) {
-		k.recordNewerFormat(held, newer.NewerDataErrorf("the cluster's map, of type %.64q,", maps[i].PayloadType))
+		k.recordNewerFormat(held, cluster.NewerDataErrorf("the cluster's map, of type %.64q,", maps[i].PayloadType))
 	}
 }
 

@@ -8,14 +8,13 @@ import (
 	"rolekey/candmap"
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
-	"rolekey/internal/newer"
 )
 
 const laterMapType = "application/vnd.rolekey.map.v9+json"
 
 func wantUpgrade(t *testing.T, what string, err error) {
 	t.Helper()
-	if !newer.IsNewerData(err) || !strings.HasSuffix(err.Error(), newer.NewerDataAdvice) || cluster.HintOf(err) != newer.NewerDataHint {
+	if !cluster.IsNewerData(err) || !strings.HasSuffix(err.Error(), cluster.NewerDataAdvice) || cluster.HintOf(err) != cluster.NewerDataHint {
 		t.Errorf("%s: %v, hint %q; want the advice to upgrade", what, err, cluster.HintOf(err))
 	}
 }

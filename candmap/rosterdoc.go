@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/newer"
 )
 
 // The types of the roster's documents. These documents are not signed: the signed map contains the hash
@@ -318,7 +317,7 @@ func checkDocType(b []byte, docType string) error {
 	}
 	stem := docType[:strings.LastIndex(docType, ".v")+2]
 	if bytes.HasPrefix(b, []byte(`{"type":"`+stem)) {
-		return newer.NewerDataErrorf("it")
+		return cluster.NewerDataErrorf("it")
 	}
 	return newFormatError("not a document of type %s", docType)
 }

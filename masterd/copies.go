@@ -12,7 +12,6 @@ import (
 	"rolekey/internal/readiness"
 	"rolekey/internal/statecopy"
 	"rolekey/internal/task"
-	"rolekey/internal/times"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -67,18 +66,18 @@ func findLastChange(s *state.State, at consensus.Position) time.Time {
 	last := s.Cluster.Created
 	for _, j := range s.Jobs {
 		if j.Actor != state.SelfActor {
-			last = times.PickLater(last, j.Received)
+			last = cluster.PickLater(last, j.Received)
 		}
 	}
 	for _, a := range s.Admins {
-		last = times.PickLater(last, a.Changed)
+		last = cluster.PickLater(last, a.Changed)
 	}
 	for _, u := range s.RAPI.Users {
-		last = times.PickLater(last, u.Changed)
+		last = cluster.PickLater(last, u.Changed)
 	}
 	if s.Grants != nil {
 		for _, v := range s.Grants.Values {
-			last = times.PickLater(last, v.Changed)
+			last = cluster.PickLater(last, v.Changed)
 		}
 	}
 	return last

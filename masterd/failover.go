@@ -18,7 +18,6 @@ import (
 	"rolekey/internal/wake"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/internal/ops"
-	"rolekey/masterd/internal/unsure"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -141,7 +140,7 @@ func (f *failover) takeOver(ctx context.Context) error {
 				f.reply.Previous, self.Name, f.reply.Previous)
 	}
 
-	unsure.MarkUnsure(ctx) // an election that this node starts goes on after an error
+	cluster.MarkUnsure(ctx) // an election that this node starts goes on after an error
 	for range campaignTries {
 		leads, err := f.campaign(ctx)
 		if err != nil {
@@ -154,7 +153,7 @@ func (f *failover) takeOver(ctx context.Context) error {
 		}
 	}
 
-	unsure.ClearUnsure(ctx)
+	cluster.ClearUnsure(ctx)
 	return cluster.Errorf(cluster.CodeUnavailable, "the voters elected another node each time, which holds more of the log").
 		WithHint("gnt-cluster getmaster tells who is master; the command may be run again")
 }
@@ -352,7 +351,7 @@ func (f *failover) awaitSuccessor(ctx context.Context, to *state.Node, oldTerm u
 	return task.Until(ctx, electionPoll, func() (bool, error) {
 		switch now := f.m.keeper.View().Map.Master; {
 		case n.Term() > oldTerm && n.Leads():
-			unsure.ClearUnsure(ctx)
+			cluster.ClearUnsure(ctx)
 			return false, cluster.Errorf(cluster.CodeUnavailable, "%s did not keep the master role, and %s was elected again", to.Name, f.reply.Previous).
 				WithHint("check the load and the network of %s; the command may be run again", to.Name)
 		case now == to.UUID:

@@ -16,7 +16,6 @@ import (
 	"rolekey/internal/audit"
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/monitor"
-	"rolekey/internal/newer"
 	"rolekey/internal/sdnotify"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
@@ -337,7 +336,7 @@ func (d *Daemon) running() (*candidate, error) {
 	self := d.noded.Node()
 	switch outdated := d.needsUpgrade(); {
 	case outdated != "":
-		return nil, cluster.Errorf(cluster.CodeUnsupportedFormat, "%s", outdated).WithHint(newer.NewerDataHint)
+		return nil, cluster.Errorf(cluster.CodeUnsupportedFormat, "%s", outdated).WithHint(cluster.NewerDataHint)
 	case m != nil:
 		return m, nil
 	case cluster.CodeOf(problem) == cluster.CodeLocked:

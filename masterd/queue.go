@@ -15,7 +15,6 @@ import (
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/stall"
-	"rolekey/masterd/internal/unsure"
 	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/state"
 )
@@ -152,7 +151,7 @@ func (m *candidate) commitJob(ctx context.Context, job state.JobSubmit, actor, r
 
 	id, unknown := m.submitted(ctx, actor, request)
 	if id != 0 || unknown != nil {
-		unsure.MarkUnsure(ctx)
+		cluster.MarkUnsure(ctx)
 	}
 	if errors.As(unknown, new(stall.Error)) {
 		return 0, unknown
@@ -164,7 +163,7 @@ func (m *candidate) commitJob(ctx context.Context, job state.JobSubmit, actor, r
 		return id, nil
 	}
 
-	unsure.ClearUnsure(ctx)
+	cluster.ClearUnsure(ctx)
 	if err := cmp.Or(m.checkClocks(ctx), m.Ready()); err != nil {
 		return 0, err
 	}

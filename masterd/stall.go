@@ -15,7 +15,6 @@ import (
 	"rolekey/internal/wake"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/internal/stall"
-	"rolekey/masterd/internal/unsure"
 	"rolekey/rpc"
 )
 
@@ -228,11 +227,11 @@ func runUnlessStalled[T any](ctx context.Context, m *candidate, request func(con
 
 	result, err := request(ctx)
 	if cause := context.Cause(ctx); err != nil && errors.As(cause, new(stall.Error)) {
-		unsure.MarkUnsure(ctx)
+		cluster.MarkUnsure(ctx)
 		return result, cause
 	}
 	if report := m.findStall(); report != nil && cluster.CodeOf(err) == cluster.CodeNoQuorum {
-		unsure.MarkUnsure(ctx)
+		cluster.MarkUnsure(ctx)
 		return result, report.Refuse(outcome)
 	}
 	return result, err

@@ -5,7 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"rolekey/internal/newer"
+	"rolekey/cluster"
 	"rolekey/internal/wake"
 	"rolekey/masterd/state"
 	"rolekey/seal"
@@ -14,7 +14,7 @@ import (
 // isNewer reports whether err was caused by data that a newer release wrote and that this release
 // cannot read.
 func isNewer(err error) bool {
-	return newer.IsNewerData(err) || errors.Is(err, state.ErrUnknownCommand) || errors.Is(err, seal.ErrUnknownFormat)
+	return cluster.IsNewerData(err) || errors.Is(err, state.ErrUnknownCommand) || errors.Is(err, seal.ErrUnknownFormat)
 }
 
 // stopRaft handles a fatal error from raft. If the cause is data from a newer release, it stops only

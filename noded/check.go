@@ -13,7 +13,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/finding"
-	"rolekey/internal/newer"
 	"rolekey/internal/safetext"
 	"rolekey/internal/startfiles"
 	"rolekey/noded/identity"
@@ -54,7 +53,7 @@ func (d *Daemon) serveCheck(ctx context.Context, r *rpc.CheckRequest) (any, erro
 	}
 
 	id, idErr := identity.Read(d.cfg.Paths.NodeDir())
-	if newer.IsNewerData(idErr) {
+	if cluster.IsNewerData(idErr) {
 		return nil, idErr
 	}
 	subject := d.describeMachine()
@@ -97,10 +96,10 @@ func (d *Daemon) addFailedStart(reply *rpc.CheckReply, id *identity.Identity, id
 	case idErr != nil:
 		// "noded leave" fails without a readable identity, so advise moving the directory away instead.
 		machinecheck.AddFailedStart(reply, idErr, adviseRejoin("mv "+safetext.QuoteWord(dir)+" "+safetext.QuoteWord(dir+".lost"), "NAME")...)
-	case newer.IsNewerData(problem):
-		machinecheck.AddFailedStart(reply, problem, finding.GiveAdvice(newer.NewerDataHint))
+	case cluster.IsNewerData(problem):
+		machinecheck.AddFailedStart(reply, problem, finding.GiveAdvice(cluster.NewerDataHint))
 	case m != nil && m.keeper.NeedsUpgrade() != nil:
-		machinecheck.AddFailedStart(reply, m.keeper.NeedsUpgrade(), finding.GiveAdvice(newer.NewerDataHint))
+		machinecheck.AddFailedStart(reply, m.keeper.NeedsUpgrade(), finding.GiveAdvice(cluster.NewerDataHint))
 	case m != nil && m.view().Map == nil:
 		machinecheck.AddFailedStart(reply, cmp.Or(m.keeper.Damage(), errors.New("it has no candidate map")), finding.GiveAdvice(howToTrust))
 	case id != nil && problem != nil && !hasPortFault:

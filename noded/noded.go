@@ -16,7 +16,6 @@ import (
 	"rolekey/internal/audit"
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/monitor"
-	"rolekey/internal/newer"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
@@ -312,7 +311,7 @@ func (d *Daemon) serving() (*member, error) {
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.member == nil && newer.IsNewerData(d.problem) {
+	if d.member == nil && cluster.IsNewerData(d.problem) {
 		return nil, d.problem
 	}
 	if d.member == nil {

@@ -7,7 +7,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/buildinfo"
-	"rolekey/internal/newer"
 	"rolekey/internal/slack"
 	"rolekey/rpc"
 )
@@ -44,7 +43,7 @@ func (m *member) needsUpgrade(ctx context.Context) error {
 	ctx, cancel := slack.WithTimeout(ctx, masterdQueryTimeout)
 	defer cancel()
 	if keys, err := m.masterd.Keys(ctx); err == nil && keys.NeedsUpgrade != "" {
-		return cluster.Errorf(cluster.CodeUnsupportedFormat, "masterd: %s", keys.NeedsUpgrade).WithHint(newer.NewerDataHint)
+		return cluster.Errorf(cluster.CodeUnsupportedFormat, "masterd: %s", keys.NeedsUpgrade).WithHint(cluster.NewerDataHint)
 	}
 	return nil
 }
@@ -59,7 +58,7 @@ func (d *Daemon) needsUpgrade(ctx context.Context) error {
 	if m != nil {
 		return m.needsUpgrade(ctx)
 	}
-	if newer.IsNewerData(problem) {
+	if cluster.IsNewerData(problem) {
 		return problem
 	}
 	return nil

@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/newer"
 )
 
 const (
@@ -172,7 +171,7 @@ func checkTokenText(s string) error {
 		return badToken("it is too long")
 	case !strings.HasPrefix(s, tokenPrefix):
 		if otherFormat(s) {
-			return fmt.Errorf("join token: %w", newer.NewerDataErrorf("it"))
+			return fmt.Errorf("join token: %w", cluster.NewerDataErrorf("it"))
 		}
 		return badToken("it must begin with rk1.")
 	case len(s) < len(tokenPrefix)+tokenSumChars:

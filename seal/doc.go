@@ -33,12 +33,12 @@ package seal
 import (
 	"errors"
 
-	"rolekey/internal/newer"
+	"rolekey/cluster"
 )
 
 // Errors returned when sealed data cannot be decrypted or a keyring cannot be loaded.
 var (
-	ErrUnknownFormat  = errors.New("unknown format, as of a newer release of Rolekey: " + newer.NewerDataAdvice)
+	ErrUnknownFormat  = errors.New("unknown format, as of a newer release of Rolekey: " + cluster.NewerDataAdvice)
 	ErrWrongKey       = errors.New("sealed with a key that is not in this keyring")
 	ErrTruncated      = errors.New("the end is missing")
 	ErrTampered       = errors.New("damaged, tampered with, or copied from another place")

@@ -3,7 +3,7 @@ package atomicfile
 import (
 	"fmt"
 
-	"rolekey/internal/newer"
+	"rolekey/cluster"
 )
 
 // ReadFormat is like ReadJSON, for a document with a "format" version field. The parameter known is
@@ -14,7 +14,7 @@ func ReadFormat(path string, known int, into any) (ok bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if err := newer.CheckStoredFormat(text, known); err != nil {
+	if err := cluster.CheckStoredFormat(text, known); err != nil {
 		return false, fmt.Errorf("%s: %w", path, err)
 	}
 	return ReadJSON(path, into)

@@ -7,7 +7,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/audit"
-	"rolekey/internal/times"
 )
 
 // clockTolerance is how much earlier than its predecessor a change may be dated before that counts as a gap.
@@ -74,7 +73,7 @@ type history struct {
 
 // advance moves the replay to the time t. If that passes a part of the day, it collects what is in force.
 func (h *history) advance(t time.Time) {
-	from, to := times.PickEarlier(h.now, t), times.PickLater(h.now, t)
+	from, to := cluster.PickEarlier(h.now, t), cluster.PickLater(h.now, t)
 	isSetBack := h.now.Sub(t) > clockTolerance
 	h.now = t
 	if !h.day.touches(from, to) {
@@ -146,6 +145,6 @@ func (h *history) addEvent(l *audit.Line, previous time.Time) {
 // addGap implements visitor. The missing lines may have changed who has access, so the gap lasts until the next
 // complete list.
 func (h *history) addGap(kind GapKind, count int64, from, _ time.Time) {
-	h.advance(times.PickLater(h.now, from))
+	h.advance(cluster.PickLater(h.now, from))
 	h.notePending(kind, count)
 }

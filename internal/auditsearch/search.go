@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"rolekey/cluster"
 	"rolekey/internal/audit"
-	"rolekey/internal/times"
 )
 
 // smallFile is the size in bytes up to which Search reads a file whatever its span. Skipping such a file would
@@ -95,7 +95,7 @@ func (s *search) noteStart(files []*file) {
 
 // findOpenPeriod returns the part of the query's period whose events can still enter the result.
 func (s *search) findOpenPeriod() period {
-	return period{times.PickLater(s.query.Since, s.found.dropped.time), s.query.Until}
+	return period{cluster.PickLater(s.query.Since, s.found.dropped.time), s.query.Until}
 }
 
 // wants implements visitor. Query.Check accepts only names and IDs that JSON does not escape, so a line that
@@ -122,7 +122,7 @@ func isAmong(act []byte, acts ...audit.Act) bool {
 func (s *search) addEvent(l *audit.Line, previous time.Time) {
 	switch l.Act {
 	case audit.LinesLost: // the loss may have begun long before this line could be written
-		s.addGap(LinesLost, l.Count, times.PickEarlier(previous, l.Time), l.Time)
+		s.addGap(LinesLost, l.Count, cluster.PickEarlier(previous, l.Time), l.Time)
 	case audit.LinesLeftOut:
 		s.addGap(LinesLeftOut, l.Count, l.Time, l.Time)
 	}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"rolekey/internal/times"
+	"rolekey/cluster"
 )
 
 // MaxNamed is the maximum number of subjects of one kind that a message lists by name. Further subjects
@@ -66,7 +66,7 @@ func mergeFindings(members List) Finding {
 		group.Subjects = append(group.Subjects, f.Subjects...)
 		group.People = append(group.People, f.People...)
 		group.Omitted += f.Omitted
-		group.Until = times.PickLaterOptionalExpiry(group.Until, f.Until)
+		group.Until = cluster.PickLaterOptionalExpiry(group.Until, f.Until)
 	}
 
 	group.Subjects = dropDuplicates(group.Subjects)

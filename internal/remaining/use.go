@@ -8,7 +8,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/lists"
-	"rolekey/internal/times"
 )
 
 // LevelUses is the feature level from which the state stores the uses of revoked keys.
@@ -85,8 +84,8 @@ func (n *NodeUses) AddUse(u Use) {
 
 func (u Use) extend(later Use) Use {
 	u.LastID = later.LastID
-	u.First = times.PickEarlier(u.First, later.First)
-	u.Last = times.PickLater(u.Last, later.Last)
+	u.First = cluster.PickEarlier(u.First, later.First)
+	u.Last = cluster.PickLater(u.Last, later.Last)
 	u.Count += later.Count
 	u.Keys = appendFew(u.Keys, later.Keys)
 	u.From = appendFew(u.From, later.From)

@@ -18,7 +18,6 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/newer"
 	"rolekey/masterd/state"
 )
 
@@ -164,7 +163,7 @@ func ReadHeader(r io.Reader) (Header, error) {
 		return h, errors.New("this is no backup of a Rolekey cluster")
 	}
 	if head[len(magic)] != format {
-		return h, newer.NewerDataErrorf("backup format %d", head[len(magic)])
+		return h, cluster.NewerDataErrorf("backup format %d", head[len(magic)])
 	}
 
 	text, err := readField(r, maxHeader)
@@ -175,7 +174,7 @@ func ReadHeader(r io.Reader) (Header, error) {
 	// Decode leniently first, to check the feature level. A backup of a higher level may have
 	// additional JSON fields, which the strict decoding would report as a format error.
 	_ = json.Unmarshal(text, &h)
-	if err := newer.CheckStoredLevel(h.FeatureLevel); err != nil {
+	if err := cluster.CheckStoredLevel(h.FeatureLevel); err != nil {
 		return h, err
 	}
 	return h, decodeStrictly(text, &h)

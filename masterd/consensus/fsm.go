@@ -10,7 +10,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"rolekey/cluster"
-	"rolekey/internal/newer"
 	"rolekey/masterd/state"
 )
 
@@ -108,7 +107,7 @@ func (f *fsm) Restore(r io.ReadCloser) (err error) {
 		defer releaseMemory(int64(len(b)))
 		s, err = state.DecodeSnapshot(b)
 	}
-	if newer.IsNewerData(err) {
+	if cluster.IsNewerData(err) {
 		f.stopped.Store(true)
 		f.fatal(fmt.Errorf("restore snapshot: %w", err))
 	}

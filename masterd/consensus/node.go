@@ -14,7 +14,6 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"rolekey/cluster"
-	"rolekey/masterd/internal/unsure"
 	"rolekey/masterd/state"
 )
 
@@ -330,7 +329,7 @@ func (n *Node) Propose(ctx context.Context, kind string, body any, meta state.Me
 	f := n.raft.Apply(data, n.findEnqueueTimeout())
 	if err := n.awaitFuture(ctx, f); err != nil {
 		if mayBeInLog(err) {
-			unsure.MarkUnsure(ctx)
+			cluster.MarkUnsure(ctx)
 		}
 		return state.Result{}, n.mentionDisk(addErrorCode("commit "+kind, err))
 	}
@@ -343,7 +342,7 @@ func (n *Node) Propose(ctx context.Context, kind string, body any, meta state.Me
 		return result, result.Err
 	}
 
-	unsure.MarkUnsure(ctx) // the command stays committed, even if a later step of the request fails
+	cluster.MarkUnsure(ctx) // the command stays committed, even if a later step of the request fails
 	return result, nil
 }
 

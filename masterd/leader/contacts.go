@@ -14,7 +14,6 @@ import (
 	"rolekey/internal/finding/fault"
 	"rolekey/internal/readiness"
 	"rolekey/internal/safetext"
-	"rolekey/internal/times"
 	"rolekey/masterd/internal/callerror"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
@@ -153,12 +152,12 @@ func newContactTable() *contactTable { return &contactTable{nodes: map[cluster.N
 func (r *contactTable) noteAnswer(id cluster.NodeID, ack rpc.MapAck, now time.Time, slow time.Duration) {
 	ack.Callers = slices.Clone(ack.Callers[:min(len(ack.Callers), rpc.MaxCallers)])
 	claimed := ack.LeaseUntil
-	ack.LeaseUntil = times.PickEarlier(ack.LeaseUntil, now.Add(candmap.MaxLease))
-	ack.SSHUntil = times.PickEarlier(ack.SSHUntil, now.Add(candmap.MaxLease+candmap.MaxSSHLease))
+	ack.LeaseUntil = cluster.PickEarlier(ack.LeaseUntil, now.Add(candmap.MaxLease))
+	ack.SSHUntil = cluster.PickEarlier(ack.SSHUntil, now.Add(candmap.MaxLease+candmap.MaxSSHLease))
 	if !ack.SSHUntil.IsZero() {
-		ack.SSHUntil = times.PickLater(ack.SSHUntil, now)
+		ack.SSHUntil = cluster.PickLater(ack.SSHUntil, now)
 	}
-	ack.PeopleUntil = times.PickEarlier(ack.PeopleUntil, now.Add(candmap.MaxLease+candmap.MaxPeopleLease))
+	ack.PeopleUntil = cluster.PickEarlier(ack.PeopleUntil, now.Add(candmap.MaxLease+candmap.MaxPeopleLease))
 
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -6,7 +6,6 @@ import (
 	"rolekey/candmap"
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/times"
 	"rolekey/masterd/state"
 )
 
@@ -54,7 +53,7 @@ func (r *contactTable) findLeaseExpiry(
 	// expired: the node then recomputes the expiry from the last time at which the cluster confirmed
 	// the node's map.
 	if !sshUntil.IsZero() {
-		sshUntil = times.PickLater(sshUntil, rpcUntil.Add(sshLease))
+		sshUntil = cluster.PickLater(sshUntil, rpcUntil.Add(sshLease))
 	}
 	return rpcUntil, sshUntil
 }
@@ -102,7 +101,7 @@ func readLeaseRecords(st *state.State, o Outcome) *state.Revocations {
 func extendSSHExpiry(u *state.Unreachable, longer []state.Expiry) {
 	for _, e := range longer {
 		if u.SSHUntil != nil {
-			u.SSHUntil = stampTime(times.PickLater(*u.SSHUntil, e.Nodes))
+			u.SSHUntil = stampTime(cluster.PickLater(*u.SSHUntil, e.Nodes))
 		}
 	}
 }
@@ -120,7 +119,7 @@ func (l *Leader) listPeopleExpiry(o Outcome) map[string]time.Time {
 		if n != nil && !l.Contact(id).lagsOnlyInMasterd(l.getPublishedMap().At()) {
 			end := l.push.contacts.findPeopleExpiry(id, st.Params, l.now())
 			for _, longer := range records.ListLongerLeases(l.push.contacts.getContact(id).Ack.Version) {
-				end = times.PickLater(end, longer.People)
+				end = cluster.PickLater(end, longer.People)
 			}
 			out[string(n.Name)] = candmap.Stamp(end)
 		}
@@ -134,7 +133,7 @@ func (l *Leader) listPeopleExpiry(o Outcome) map[string]time.Time {
 // last time at which the cluster confirmed its map.
 func (r *contactTable) findPeopleExpiry(id cluster.NodeID, p state.Params, now time.Time) time.Time {
 	rpcUntil, _ := r.findLeaseExpiry(id, time.Duration(p.LeaseSeconds)*time.Second, 0, now)
-	return times.PickLater(r.getContact(id).Ack.PeopleUntil, rpcUntil.Add(p.PeopleLease()))
+	return cluster.PickLater(r.getContact(id).Ack.PeopleUntil, rpcUntil.Add(p.PeopleLease()))
 }
 
 // FindMargins returns the safety margins to add to the expiry times that this master reports, because

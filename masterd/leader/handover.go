@@ -6,7 +6,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/masterd/internal/unsure"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 )
@@ -28,7 +27,7 @@ func (l *Leader) HandOver(ctx context.Context, to *state.Node, did func(format s
 		return err
 	}
 
-	unsure.MarkUnsure(ctx) // an election that the transfer starts goes on after an error
+	cluster.MarkUnsure(ctx) // an election that the transfer starts goes on after an error
 	if err := l.cfg.Raft.Transfer(ctx, l.findServerID(to.UUID)); err != nil {
 		return cluster.Errorf(cluster.CodeUnavailable, "node %s did not take leadership over: %v", to.Name, err).
 			WithHint("this node leads on, or another one does: gnt-cluster getmaster; the command may be run again")

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/internal/times"
-
 	"go.uber.org/zap"
 
 	"rolekey/candmap"
@@ -46,7 +44,7 @@ func (l *Leader) replaceIfAhead(ctx context.Context, limit time.Duration) {
 func (l *Leader) isMisdated(limit time.Duration, readings ...time.Time) bool {
 	newest := l.cfg.Raft.State().HeadMap().Issued
 	if !l.hasUnpublished() {
-		newest = times.PickLater(newest, l.cfg.Keeper.Lease().Last())
+		newest = cluster.PickLater(newest, l.cfg.Keeper.Lease().Last())
 	}
 	return slices.ContainsFunc(readings, func(now time.Time) bool { return newest.Sub(now) > limit })
 }

@@ -12,7 +12,6 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/times"
 	"rolekey/internal/wake"
 	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/signer"
@@ -233,7 +232,7 @@ func (l *Leader) signMap(ctx context.Context, e state.ChainEntry, replaced []sta
 	}
 
 	held := l.getPublishedMap()
-	l.push.contacts.notePublished(times.PickLater(held.Issued, l.cfg.Keeper.Lease().Last()).Add(held.Lease()))
+	l.push.contacts.notePublished(cluster.PickLater(held.Issued, l.cfg.Keeper.Lease().Last()).Add(held.Lease()))
 
 	env := candmap.MapEnvelope(e.Payload, e.Recovery...)
 	req := rpc.SignRequest{PayloadType: env.PayloadType, Version: e.Version, Hash: e.Hash, Term: l.cfg.Raft.Term()}

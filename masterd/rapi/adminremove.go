@@ -11,7 +11,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/ops/directops"
-	"rolekey/masterd/internal/unsure"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )
@@ -54,7 +53,7 @@ func (a *api) awaitRemoval(ctx context.Context, job int64, name string) (*state.
 				WithHint("when the cluster has a master again, see gnt-job info %d there", job)
 		}
 		if done, err := judgeRemoval(s, job, name); done {
-			unsure.ClearUnsure(ctx) // an error of judgeRemoval is final
+			cluster.ClearUnsure(ctx) // an error of judgeRemoval is final
 			return s, err
 		}
 

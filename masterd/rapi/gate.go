@@ -12,7 +12,6 @@ import (
 	"rolekey/internal/audit"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/redact"
-	"rolekey/masterd/internal/unsure"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 )
@@ -32,7 +31,7 @@ func (g *gate) protectHandler(needed cluster.Permission, h handler) http.Handler
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		id := rpc.RequestID(r.Header)
 		w.Header().Set(rpc.RequestIDHeader, id)
-		r = r.WithContext(context.WithValue(unsure.TrackUnsure(r.Context()), requestKey{}, id))
+		r = r.WithContext(context.WithValue(cluster.TrackUnsure(r.Context()), requestKey{}, id))
 		w.Header().Set(wire.MinLevelHeader, strconv.Itoa(cluster.MinFeatureLevel))
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 
@@ -107,7 +106,7 @@ func (g *gate) runSlowWork(w http.ResponseWriter, r *http.Request, needed cluste
 // nevertheless. If the error is that this node is not the master, it includes the master's URL.
 func (g *gate) writeRefusal(w http.ResponseWriter, r *http.Request, err error, details redact.Details) {
 	body := errorBody(err)
-	body.Unsure = body.Unsure || unsure.IsUnsure(r.Context())
+	body.Unsure = body.Unsure || cluster.IsUnsure(r.Context())
 	body.Message += escape.Replace(details.Text)
 	body.Hint = cmp.Or(details.Hint, body.Hint)
 	if body.Reason == cluster.CodeNotMaster {

@@ -7,7 +7,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/internal/ops"
-	"rolekey/masterd/internal/unsure"
 	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
@@ -170,7 +169,7 @@ func runCall[R any](a *api, r *http.Request, call *ops.Call[R], req R, do callBo
 
 	out, err := do(r, s, req)
 	if cluster.CodeOf(err) == cluster.CodeNotMaster { // leadership was lost midway, so the call may have had an effect
-		unsure.MarkUnsure(r.Context())
+		cluster.MarkUnsure(r.Context())
 	}
 	return out, err
 }
@@ -193,7 +192,7 @@ func (a *api) explainLostLeadership(r *http.Request, err error) error {
 		return err
 	}
 
-	unsure.MarkUnsure(r.Context())
+	cluster.MarkUnsure(r.Context())
 	if now := a.b.Ready(); errors.Is(now, &cluster.Error{Code: cluster.CodeNotMaster}) {
 		return now
 	}

@@ -14,7 +14,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/stall"
-	"rolekey/masterd/internal/unsure"
 	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
@@ -181,14 +180,14 @@ func TestOnlyRevocationsIgnoreHooks(t *testing.T) {
 func TestWriteOfDeposedMasterIsUnsure(t *testing.T) {
 	w := newGuardedWrite(state.New())
 	w.writeErr = cluster.Errorf(cluster.CodeNotMaster, "deposed")
-	w.request = w.request.WithContext(unsure.TrackUnsure(t.Context()))
-	if err := w.send("call"); !unsure.IsUnsure(w.request.Context()) {
+	w.request = w.request.WithContext(cluster.TrackUnsure(t.Context()))
+	if err := w.send("call"); !cluster.IsUnsure(w.request.Context()) {
 		t.Errorf("a call: got %v, want it marked as unsure", err)
 	}
 
 	for _, w.readyErr = range []error{nil, w.writeErr} {
-		r := w.request.WithContext(unsure.TrackUnsure(t.Context()))
-		if err := (&api{b: w}).explainLostLeadership(r, w.writeErr); !unsure.IsUnsure(r.Context()) {
+		r := w.request.WithContext(cluster.TrackUnsure(t.Context()))
+		if err := (&api{b: w}).explainLostLeadership(r, w.writeErr); !cluster.IsUnsure(r.Context()) {
 			t.Errorf("a change: got %v, want it marked as unsure", err)
 		}
 	}

@@ -3,7 +3,7 @@ package rapi
 import (
 	"net/http"
 
-	"rolekey/masterd/internal/unsure"
+	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
 )
 
@@ -15,10 +15,10 @@ func (a *api) findSubmittedJob(r *http.Request) (int64, error) {
 		return 0, nil
 	}
 
-	unsure.MarkUnsure(r.Context()) // until the outcome of the earlier attempt is known
+	cluster.MarkUnsure(r.Context()) // until the outcome of the earlier attempt is known
 	id, err := a.b.Submitted(r.Context(), nameActor(r), requestID(r))
 	if id == 0 && err == nil {
-		unsure.ClearUnsure(r.Context())
+		cluster.ClearUnsure(r.Context())
 	}
 	return id, err
 }

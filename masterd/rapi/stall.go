@@ -6,7 +6,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/internal/redact"
-	"rolekey/masterd/internal/unsure"
 	"rolekey/masterd/internal/voterclocks"
 )
 
@@ -14,7 +13,7 @@ import (
 // for the given job, which may still run later.
 func (a *api) checkJobCanRun(r *http.Request, job int64) error {
 	if report := a.b.FindStall(); report != nil {
-		unsure.MarkUnsure(r.Context())
+		cluster.MarkUnsure(r.Context())
 		return report.RefuseWait(job)
 	}
 
@@ -24,7 +23,7 @@ func (a *api) checkJobCanRun(r *http.Request, job int64) error {
 	err := a.checkLeadership(r)
 	isElectionOverdue := cluster.CodeOf(err) == cluster.CodeUnavailable && errors.As(err, new(*redact.DetailedError))
 	if isElectionOverdue || errors.Is(err, &cluster.Error{Code: cluster.CodeNoQuorum}) {
-		unsure.MarkUnsure(r.Context())
+		cluster.MarkUnsure(r.Context())
 		return voterclocks.NameWaitingJob(err, job)
 	}
 	return nil

@@ -8,7 +8,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/grants"
 	"rolekey/internal/remaining"
-	"rolekey/internal/times"
 )
 
 // followGrants recomputes which grants each node receives. If a node or a person has lost a grant since
@@ -192,7 +191,7 @@ func (d *draft) bumpList(a *GrantAuthority) {
 	a.Number++
 	date := d.now
 	if date.After(d.LimitDate(date)) {
-		date = times.PickEarlierExpiry(date, a.Updated.Add(time.Second))
+		date = cluster.PickEarlierExpiry(date, a.Updated.Add(time.Second))
 	}
 	a.Updated = date.Truncate(time.Second)
 }

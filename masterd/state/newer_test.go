@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/newer"
 	"rolekey/masterd/state"
 )
 
@@ -16,7 +15,7 @@ func TestSnapshotOfNewerRelease(t *testing.T) {
 		"\x06" + `{"format":99,"colour":"red"}`,
 		"\x06" + fmt.Sprintf(`{"format":%d,"state":{"feature_level":%d,"colour":"red"}}`, state.Format, cluster.FeatureLevel+1),
 	} {
-		if _, err := state.DecodeSnapshot([]byte(text)); !newer.IsNewerData(err) || !strings.HasSuffix(err.Error(), newer.NewerDataAdvice) {
+		if _, err := state.DecodeSnapshot([]byte(text)); !cluster.IsNewerData(err) || !strings.HasSuffix(err.Error(), cluster.NewerDataAdvice) {
 			t.Errorf("%q: %v", text, err)
 		}
 	}

@@ -7,7 +7,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
-	"rolekey/internal/times"
 )
 
 // Maximum lengths of the lists in Revocations. A full list never causes a revocation to be refused; its
@@ -148,7 +147,7 @@ type RemovedMachine struct {
 
 // FindExpiry returns when the machine stops accepting a key. Zero means never.
 func (m *RemovedMachine) FindExpiry(k *RevokedKey) time.Time {
-	return times.PickEarlierExpiry(m.Expiry.SelectTime(k), m.Ends[k.Fingerprint])
+	return cluster.PickEarlierExpiry(m.Expiry.SelectTime(k), m.Ends[k.Fingerprint])
 }
 
 // Disk tracks a disk that holds the cluster's secrets, in a cluster that uses autolock. Every master

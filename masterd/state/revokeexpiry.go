@@ -7,7 +7,6 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
-	"rolekey/internal/times"
 )
 
 // Expiry holds the times at which a node that receives no further updates stops accepting the
@@ -46,7 +45,7 @@ func (e Expiry) SelectTime(k *RevokedKey) time.Time {
 }
 
 func (e Expiry) extend(o Expiry) Expiry {
-	return Expiry{times.PickLaterExpiry(e.People, o.People), times.PickLaterExpiry(e.Nodes, o.Nodes), times.PickLaterExpiry(e.Calls, o.Calls)}
+	return Expiry{cluster.PickLaterExpiry(e.People, o.People), cluster.PickLaterExpiry(e.Nodes, o.Nodes), cluster.PickLaterExpiry(e.Calls, o.Calls)}
 }
 
 // FindExpiry returns when a node stops accepting the revoked key k. Zero means never. The parameter
@@ -55,7 +54,7 @@ func (r *Revocations) FindExpiry(k *RevokedKey, held cluster.Version) time.Time 
 	end := k.Expires
 	for _, l := range r.Leases {
 		if l.Version.Newer(held) && k.Version.Newer(l.Version) {
-			end = times.PickLaterExpiry(end, l.Expiry.SelectTime(k))
+			end = cluster.PickLaterExpiry(end, l.Expiry.SelectTime(k))
 		}
 	}
 	return end

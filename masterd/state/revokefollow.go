@@ -9,7 +9,6 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
-	"rolekey/internal/times"
 )
 
 // recordRevocations records in d.Revocations the credentials that have been revoked since the given
@@ -108,7 +107,7 @@ func (r *Revocations) recordKeyExpiries(m *RemovedMachine) {
 		if k.Version.Newer(cleared.Version) {
 			// The machine has not confirmed the map that set this expiry, so it may accept the key for
 			// longer.
-			end = times.PickLaterExpiry(end, r.FindExpiry(k, cleared.Version))
+			end = cluster.PickLaterExpiry(end, r.FindExpiry(k, cleared.Version))
 		}
 
 		switch {

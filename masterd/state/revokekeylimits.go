@@ -7,7 +7,6 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
-	"rolekey/internal/times"
 )
 
 // followKeyLimits rebuilds r.Narrowed, the list of newly restricted SSH keys, for a new map. A key is
@@ -91,7 +90,7 @@ func (step *mapStep) describeListedAccess(p *candmap.Person, k cluster.SSHKey) N
 		Version: step.next.At(),
 		Was:     notEmpty(slices.Clone(p.From)),
 		Options: map[string]cluster.KeyOptions{k.Fingerprint(): p.Options.Find(k)},
-		Expires: times.PickEarlierExpiry(step.expiry.People, p.Until),
+		Expires: cluster.PickEarlierExpiry(step.expiry.People, p.Until),
 		Reach:   step.hadReach[p.Name],
 	}
 }

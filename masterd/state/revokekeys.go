@@ -7,7 +7,6 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
-	"rolekey/internal/times"
 )
 
 // listedKey is a credential that a map lists as valid. Its field Ends holds the expiry of the person's
@@ -134,7 +133,7 @@ func (r *Revocations) followKeys(step *mapStep, level int) {
 func revokeKey(k listedKey, next *candmap.Map, e Expiry) RevokedKey {
 	k.Version = next.At()
 	k.Time = next.Issued
-	k.Expires = times.PickEarlierExpiry(e.SelectTime(&k), k.Ends)
+	k.Expires = cluster.PickEarlierExpiry(e.SelectTime(&k), k.Ends)
 	k.Ends = time.Time{}
 	k.Renewed = k.Holder == remaining.SharedSSHKey || slices.ContainsFunc(next.Candidates, func(c candmap.Candidate) bool { return c.UUID == k.Node })
 	if k.Credential == remaining.SSHKey && next.SSHReach == cluster.ReachNone {
@@ -150,7 +149,7 @@ func scheduleExpiry(k listedKey, old *listedKey, next *candmap.Map, e Expiry) Re
 	k.Time = next.Issued
 	k.Expires = next.Issued
 	if old != nil {
-		k.Expires = times.PickEarlierExpiry(e.SelectTime(&k), old.Ends)
+		k.Expires = cluster.PickEarlierExpiry(e.SelectTime(&k), old.Ends)
 	}
 	return k
 }
@@ -175,7 +174,7 @@ func (r *Revocations) replaceKeys(given map[string]bool, changed []RevokedKey) {
 	keys := make([]RevokedKey, 0, len(r.Keys)+len(changed))
 	for _, old := range r.Keys {
 		if k := index[old.Fingerprint]; k != nil {
-			k.Expires = times.PickLaterExpiry(k.Expires, old.Expires)
+			k.Expires = cluster.PickLaterExpiry(k.Expires, old.Expires)
 		} else if !given[old.Fingerprint] {
 			keys = append(keys, old)
 		}

@@ -8,7 +8,6 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
-	"rolekey/internal/times"
 )
 
 // NarrowedPerson records that a person still has access, but less than earlier maps allowed. The
@@ -112,7 +111,7 @@ func (r *Revocations) describeEarlierAccess(old, p *candmap.Person, step *mapSte
 	was := NarrowedPerson{Version: step.next.At(), Was: p.From, Expires: step.expiry.People, Options: map[string]cluster.KeyOptions{}, Reach: nowhere}
 	if old != nil {
 		was.Was = notEmpty(slices.Clone(old.From))
-		was.Expires = times.PickEarlierExpiry(was.Expires, old.Until)
+		was.Expires = cluster.PickEarlierExpiry(was.Expires, old.Until)
 		was.Reach = step.hadReach[old.Name]
 		for _, k := range old.SSH {
 			was.Options[k.Fingerprint()] = old.Options.Find(k)
@@ -133,7 +132,7 @@ func (r *Revocations) describeEarlierAccess(old, p *candmap.Person, step *mapSte
 // isLimitedBy reports whether the person's current map entry, which is the parameter now, allows
 // less than the earlier access recorded in p.
 func (p *NarrowedPerson) isLimitedBy(now *candmap.Person) bool {
-	endsEarlier := p.Readmitted && !times.PickEarlierExpiry(now.Until, p.Expires).Equal(p.Expires)
+	endsEarlier := p.Readmitted && !cluster.PickEarlierExpiry(now.Until, p.Expires).Equal(p.Expires)
 	return p.LosesPlaces(now.From) || len(selectLaxer(p.Options, now)) > 0 || endsEarlier
 }
 
@@ -173,7 +172,7 @@ func (p NarrowedPerson) merge(earlier NarrowedPerson) NarrowedPerson {
 		p.Options[key] = chooseLaxest(a, p.Options[key])
 	}
 	p.Was = all
-	p.Expires = times.PickLaterExpiry(p.Expires, earlier.Expires)
+	p.Expires = cluster.PickLaterExpiry(p.Expires, earlier.Expires)
 	p.Reach = p.unite(earlier.Reach)
 	return p
 }

@@ -7,7 +7,6 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
-	"rolekey/internal/times"
 )
 
 // When a person's scope shrinks, a key is revoked on some nodes and stays valid on others.
@@ -195,8 +194,8 @@ func mergeTwoRecords(records []*RevokedKey, waiting clearanceGroups) []*RevokedK
 		from, into = i+1, i
 	}
 	records[into].Reach = records[into].unite(records[from].Reach)
-	records[into].Expires = times.PickLaterExpiry(records[into].Expires, records[from].Expires)
-	records[into].Time = times.PickEarlierExpiry(records[into].Time, records[from].Time)
+	records[into].Expires = cluster.PickLaterExpiry(records[into].Expires, records[from].Expires)
+	records[into].Time = cluster.PickEarlierExpiry(records[into].Time, records[from].Time)
 	records[from].Reach = nowhere
 	return slices.Delete(records, from, from+1)
 }

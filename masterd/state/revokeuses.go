@@ -7,7 +7,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
-	"rolekey/internal/times"
 )
 
 // NewUses holds the master's conclusions from some of a node's logins.
@@ -80,7 +79,7 @@ func (d *draft) storeUses(all map[cluster.NodeID]remaining.NodeUses) {
 
 func findLastUse(n remaining.NodeUses) (last time.Time) {
 	for _, u := range n.Uses {
-		last = times.PickLater(last, u.Last)
+		last = cluster.PickLater(last, u.Last)
 	}
 	return last
 }

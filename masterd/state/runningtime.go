@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"rolekey/candmap/clocks"
+	"rolekey/cluster"
 	"rolekey/internal/grants"
-	"rolekey/internal/times"
 )
 
 // RunningTime measures elapsed time independently of the wall clock, so that a wrong date cannot make
@@ -32,7 +32,7 @@ func (d *draft) advanceRunningTime(total time.Duration) {
 		return
 	}
 	if !r.Date.IsZero() {
-		r.Date = times.PickLaterExpiry(r.Date, times.PickEarlierExpiry(d.now, r.Date.Add(2*(total-r.Total))))
+		r.Date = cluster.PickLaterExpiry(r.Date, cluster.PickEarlierExpiry(d.now, r.Date.Add(2*(total-r.Total))))
 	}
 	r.Total = total
 }
@@ -53,7 +53,7 @@ func (s *State) LimitDate(now time.Time) time.Time {
 	if s.Running.Date.IsZero() {
 		return now
 	}
-	return times.PickEarlierExpiry(now, s.Running.Date.Add(maxDateLead))
+	return cluster.PickEarlierExpiry(now, s.Running.Date.Add(maxDateLead))
 }
 
 // maxDateLead is how far a stored date may be ahead of a later command's timestamp. A date that is
@@ -146,7 +146,7 @@ func (d *draft) limitRevoked() {
 		}
 	}
 	slices.SortFunc(ends, time.Time.Compare)
-	last := times.PickEarlierExpiry(ends[excess-1], d.now)
+	last := cluster.PickEarlierExpiry(ends[excess-1], d.now)
 
 	for i := range d.Grants.Authorities {
 		a := &d.Grants.Authorities[i]

@@ -11,7 +11,6 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/lastverify"
-	"rolekey/internal/newer"
 )
 
 // Values of a snapshot's first byte. The value depends on the feature level, so that a release that
@@ -109,7 +108,7 @@ func WriteSnapshot(out io.Writer, s *State) error {
 // error if b needs a newer release.
 func decodeSnapshotWire(b []byte) (w snapshotWire, err error) {
 	if b[0] < snapshotFormat || b[0] > snapshotFormat6 {
-		return w, newer.NewerDataErrorf("format %d", b[0])
+		return w, cluster.NewerDataErrorf("format %d", b[0])
 	}
 
 	if err := w.decodeCanonical(b[1:]); err != nil {
@@ -121,16 +120,16 @@ func decodeSnapshotWire(b []byte) (w snapshotWire, err error) {
 			} `json:"state"`
 		}
 		_ = json.Unmarshal(b[1:], &head) // if the level cannot be read, it stays zero
-		return w, cmp.Or[error](newer.CheckStoredFormat(b[1:], Format), newer.CheckStoredLevel(head.State.FeatureLevel), cluster.Errorf(cluster.CodeBadFormat, "%v", err))
+		return w, cmp.Or[error](cluster.CheckStoredFormat(b[1:], Format), cluster.CheckStoredLevel(head.State.FeatureLevel), cluster.Errorf(cluster.CodeBadFormat, "%v", err))
 	}
 
 	if w.Format != Format {
-		return w, newer.NewerDataErrorf("state format %d", w.Format)
+		return w, cluster.NewerDataErrorf("state format %d", w.Format)
 	}
 	if w.State == nil {
 		return w, nil
 	}
-	return w, newer.CheckStoredLevel(w.State.FeatureLevel)
+	return w, cluster.CheckStoredLevel(w.State.FeatureLevel)
 }
 
 // DecodeSnapshot decodes a snapshot and checks its consistency. The head of its chain

@@ -6,7 +6,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
-	"rolekey/internal/newer"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
@@ -46,14 +45,14 @@ func (c *check) reportTooOld(n *state.Node, err error) {
 func (c *check) reportOutdated(n *state.Node) bool {
 	v, answered := c.versions[n.UUID]
 	var f *Finding
-	remedies := []finding.Remedy{giveAdvice("upgrade %s: %s", n.Name, newer.NewerDataHint)}
+	remedies := []finding.Remedy{giveAdvice("upgrade %s: %s", n.Name, cluster.NewerDataHint)}
 
 	switch knows, masterd := max(v.Features, v.Knows), c.answers[n.UUID].MasterdNeedsUpgrade; {
 	case answered && knows < c.s.FeatureLevel:
 		f = c.reportNode(n, CodeNodeVersion, "its release, %.60s, knows feature level %d, and the cluster is at level %d: %s",
-			v.Software, knows, c.s.FeatureLevel, newer.NewerDataAdvice)
+			v.Software, knows, c.s.FeatureLevel, cluster.NewerDataAdvice)
 	case v.NeedsUpgrade:
-		f = c.reportNode(n, CodeNodeVersion, "its candidate map or roster is from a newer release than its own, %.60s: %s", v.Software, newer.NewerDataAdvice)
+		f = c.reportNode(n, CodeNodeVersion, "its candidate map or roster is from a newer release than its own, %.60s: %s", v.Software, cluster.NewerDataAdvice)
 	case masterd != "":
 		f = c.reportNode(n, CodeNodeVersion, "its masterd does not run: %s", masterd).
 			setCause("its masterd does not run", masterd)

@@ -9,8 +9,8 @@ import (
 
 	"go.uber.org/zap"
 
+	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/internal/times"
 	"rolekey/internal/wake"
 	"rolekey/noded/internal/proctable"
 	"rolekey/noded/internal/systemd"
@@ -156,7 +156,7 @@ func (s *Sessions) followJournal(ctx context.Context) error {
 // followLogins processes the logins that noded has missed, and then new ones, until journalctl exits.
 // journalctl does not mark the end of the old entries, so a second query looks for the last of them.
 func (s *Sessions) followLogins(ctx context.Context) error {
-	since := times.PickEarlier(s.findReplayStart(), s.keyLogins.FindStart(time.Now()))
+	since := cluster.PickEarlier(s.findReplayStart(), s.keyLogins.FindStart(time.Now()))
 	defer s.keyLogins.NoteInterruption()
 
 	ctx, cancel := context.WithCancel(ctx)

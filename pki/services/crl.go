@@ -7,8 +7,8 @@ import (
 	"math/big"
 	"time"
 
+	"rolekey/cluster"
 	"rolekey/internal/grants"
-	"rolekey/internal/times"
 )
 
 // CRL signs a certificate revocation list with the contents of rev, and returns the list in DER. The
@@ -24,7 +24,7 @@ func (r *Root) CRL(rev grants.Revocations, until time.Time) ([]byte, error) {
 	list := &x509.RevocationList{
 		Number:     new(big.Int).SetUint64(rev.Number),
 		ThisUpdate: since,
-		NextUpdate: times.PickEarlier(until.UTC().Truncate(time.Second), r.Cert.NotAfter),
+		NextUpdate: cluster.PickEarlier(until.UTC().Truncate(time.Second), r.Cert.NotAfter),
 	}
 	for _, s := range rev.Serials {
 		list.RevokedCertificateEntries = append(list.RevokedCertificateEntries, x509.RevocationListEntry{SerialNumber: s.Int(), RevocationTime: since})

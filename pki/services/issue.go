@@ -13,7 +13,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
-	"rolekey/internal/times"
 	"rolekey/pki"
 )
 
@@ -125,8 +124,8 @@ func (r *Root) template(q *Request, now time.Time) (*x509.Certificate, error) {
 		SubjectKeyId:          id,
 		DNSNames:              q.DNS,
 		IPAddresses:           ipsOf(q.Addresses),
-		NotBefore:             times.PickLater(now.Add(-backdate), r.Cert.NotBefore),
-		NotAfter:              times.PickEarlier(now.Add(q.Lifetime), r.Cert.NotAfter),
+		NotBefore:             cluster.PickLater(now.Add(-backdate), r.Cert.NotBefore),
+		NotAfter:              cluster.PickEarlier(now.Add(q.Lifetime), r.Cert.NotAfter),
 		ExtraExtensions:       []pkix.Extension{signingUsage},
 		ExtKeyUsage:           uses,
 		BasicConstraintsValid: true,

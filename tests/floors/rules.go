@@ -87,7 +87,7 @@ var layers = map[string][]layer{
 			name: "storage",
 			packages: []string{
 				"masterd/backup", "masterd/bootstrap", "masterd/consensus", "masterd/keyserver", "masterd/lock",
-				"masterd/peers", "masterd/recovery", "masterd/signer", "masterd/vault", "masterd/internal/unsure",
+				"masterd/peers", "masterd/recovery", "masterd/signer", "masterd/vault", "cluster",
 				"masterd/internal/machines",
 			},
 			why: "a candidate stores, signs and recovers without the master's logic",
@@ -137,7 +137,7 @@ var layers = map[string][]layer{
 			name: "basics",
 			packages: []string{
 				"internal/input/usertext", "internal/paths", "internal/safetext", "internal/slack", "internal/task",
-				"internal/wake", "internal/lists", "internal/times", "internal/bounded",
+				"internal/wake", "internal/lists", "cluster", "internal/bounded",
 			},
 			why: "any library may use them without an import cycle",
 		},

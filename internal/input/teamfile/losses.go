@@ -5,7 +5,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/input/recipients"
-	"rolekey/internal/times"
 )
 
 // Member describes an administrator as currently stored in the cluster, for comparison with a team
@@ -73,7 +72,7 @@ func compareTables(m Member, want Person, nodes nodeList) (Loss, bool) {
 	after := m.Person
 	l := Loss{Before: m.Person, After: &after, IsListed: true}
 	after.Keys = intersectKeys(m.Keys, want.Keys)
-	after.Until = times.PickEarlierExpiry(m.Until, want.Until)
+	after.Until = cluster.PickEarlierExpiry(m.Until, want.Until)
 	if !isSameRecipient(m.Recipient, want.Recipient) {
 		after.Recipient = ""
 	}

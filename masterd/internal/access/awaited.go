@@ -3,7 +3,7 @@ package access
 import (
 	"time"
 
-	"rolekey/internal/times"
+	"rolekey/cluster"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 )
@@ -31,7 +31,7 @@ func (a *assessment) findRevocationTime(k *state.RevokedKey) time.Time {
 	switch {
 	case !k.Ends.IsZero():
 		// A person's --until counts as passed by the clock that findLaterTime chooses.
-		return times.PickLater(k.Time, k.Ends.Add(-a.Clocks.Lead))
+		return cluster.PickLater(k.Time, k.Ends.Add(-a.Clocks.Lead))
 	case k.Time.IsZero():
 		// The record of a restriction, such as a narrower --from, has only the version of its map.
 		return a.recentMaps.FindDate(k.Version)

@@ -5,7 +5,6 @@ import (
 
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/times"
 	"rolekey/rpc"
 )
 
@@ -59,11 +58,11 @@ func (f FetchedLogins) date(l rpc.KeyLogin) datedLogin {
 		d.latest = d.latest.Add(age / driftRatio)
 	} else {
 		d.byAge = d.earliest
-		d.earliest = times.PickEarlier(d.earliest, l.Estimate)
-		d.latest = times.PickLater(d.latest, l.Estimate)
+		d.earliest = cluster.PickEarlier(d.earliest, l.Estimate)
+		d.latest = cluster.PickLater(d.latest, l.Estimate)
 	}
 
-	d.latest = times.PickEarlier(d.latest, f.Received)
+	d.latest = cluster.PickEarlier(d.latest, f.Received)
 	return d
 }
 
@@ -72,8 +71,8 @@ func (f FetchedLogins) date(l rpc.KeyLogin) datedLogin {
 func (f FetchedLogins) dateBeforeBoot(l rpc.KeyLogin) datedLogin {
 	d := datedLogin{KeyLogin: l, latest: f.Received.Add(-max(f.Now.At, 0))}
 	if !l.Estimate.IsZero() {
-		d.earliest = times.PickEarlier(l.Estimate, l.Time)
-		d.latest = times.PickEarlier(times.PickLater(l.Estimate, l.Time), f.Received)
+		d.earliest = cluster.PickEarlier(l.Estimate, l.Time)
+		d.latest = cluster.PickEarlier(cluster.PickLater(l.Estimate, l.Time), f.Received)
 	}
 	return d
 }

@@ -10,7 +10,6 @@ import (
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
-	"rolekey/internal/times"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -81,7 +80,7 @@ func JudgeLogins(s *state.State, n *state.Node, f FetchedLogins) (j Judged, isCo
 			j.AddUndecided(remaining.Undecided{Holder: holder, Judged: candmap.Stamp(f.Received)})
 		case v == forbidden && !b.isDismissed(holder, i):
 			// Whatever the node says about its clocks, the login cannot have preceded the revocation.
-			j.AddUse(b.describeUse(l, holder, times.PickLater(d.latest, start)))
+			j.AddUse(b.describeUse(l, holder, cluster.PickLater(d.latest, start)))
 		}
 
 		b.wasForbidden[client{l.Key, l.From}] = v == forbidden

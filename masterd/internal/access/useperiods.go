@@ -6,7 +6,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
-	"rolekey/internal/times"
 	"rolekey/masterd/state"
 )
 
@@ -58,7 +57,7 @@ func (in Input) findUseHolder(k *state.RevokedKey) remaining.Holder {
 func (b *loginBatch) findPeriod(k *state.EndedRevocation, from netip.Addr) (p period, ok bool) {
 	p = period{start: k.Time, version: k.Version, end: k.EndedAt, endVersion: k.EndedBy}
 	if !k.Ends.IsZero() {
-		p.start = times.PickLater(k.Time, k.Ends)
+		p.start = cluster.PickLater(k.Time, k.Ends)
 		p.isExpiry = true
 	}
 	if !k.Renewed {

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"rolekey/cluster"
 	"rolekey/internal/safetext"
-	"rolekey/internal/times"
 	"rolekey/masterd/state"
 )
 
@@ -88,8 +88,8 @@ func shortenUnreachable(list []state.Unreachable) []state.Unreachable {
 
 	rest := list[at]
 	for _, u := range list[at:] {
-		rest.RPCUntil = times.PickLaterOptionalExpiry(rest.RPCUntil, u.RPCUntil)
-		rest.SSHUntil = times.PickLaterOptionalExpiry(rest.SSHUntil, u.SSHUntil)
+		rest.RPCUntil = cluster.PickLaterOptionalExpiry(rest.RPCUntil, u.RPCUntil)
+		rest.SSHUntil = cluster.PickLaterOptionalExpiry(rest.SSHUntil, u.SSHUntil)
 		if u.GrantsUntil != nil && (rest.GrantsUntil == nil || u.GrantsUntil.After(*rest.GrantsUntil)) {
 			rest.GrantsUntil = u.GrantsUntil
 		}

@@ -13,7 +13,6 @@ import (
 	"rolekey/internal/finding/fault"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/safetext"
-	"rolekey/internal/times"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 )
@@ -116,7 +115,7 @@ func describeBounds(u state.Unreachable) string {
 // change of the voters. These two flags affect only the suggested remedy.
 func (r *Run) describeUnconfirmed(u state.Unreachable, isSlow, areMostSilent bool) finding.Finding {
 	detail := cmp.Or(u.Answer, "it does not answer")
-	if !times.HaveExpiredTogether(u.RPCUntil, u.SSHUntil, r.Now()) { // the node may still trust an older map
+	if !cluster.HaveExpiredTogether(u.RPCUntil, u.SSHUntil, r.Now()) { // the node may still trust an older map
 		detail += "; " + describeBounds(u)
 	}
 	if u.GrantsUntil != nil {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/internal/times"
+	"rolekey/cluster"
 	"rolekey/noded/internal/systemd"
 )
 
@@ -43,7 +43,7 @@ func (q *Queue) FindStart(now time.Time) time.Time {
 
 	start := now.Add(read.At - q.cfg.Now())
 	if !read.Time.IsZero() {
-		start = times.PickEarlier(start, read.Time)
+		start = cluster.PickEarlier(start, read.Time)
 	}
 	return start.Add(-time.Second)
 }

@@ -11,7 +11,6 @@ import (
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
 	"rolekey/internal/finding"
-	"rolekey/internal/newer"
 	"rolekey/internal/slack"
 	"rolekey/rpc"
 	"rolekey/tools/internal/daemonsocket"
@@ -109,10 +108,10 @@ func (c *Client) CheckRelease(ctx context.Context) error {
 		return nil
 	}
 	switch s, err := c.fetchStatusOnce(ctx); {
-	case newer.IsNewerData(err):
+	case cluster.IsNewerData(err):
 		return err
 	case err == nil && s.NeedsUpgrade:
-		return cluster.Errorf(cluster.CodeUnsupportedFormat, "%s", s.Problem).WithHint(newer.NewerDataHint)
+		return cluster.Errorf(cluster.CodeUnsupportedFormat, "%s", s.Problem).WithHint(cluster.NewerDataHint)
 	}
 	return nil
 }

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/remaining"
-	"rolekey/internal/times"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/output"
@@ -220,13 +220,13 @@ func (j *Job) describeTrust(n wire.Unreachable) string {
 // SSHUntil to the same time in the past. Jobs that releases up to 0.6.0 have stored also have such
 // times for a node that did not answer.
 func (j *Job) hasOnlyLateServices(n wire.Unreachable) bool {
-	if n.Answer != "" && times.HaveExpiredTogether(n.RPCUntil, n.SSHUntil, time.Now()) {
+	if n.Answer != "" && cluster.HaveExpiredTogether(n.RPCUntil, n.SSHUntil, time.Now()) {
 		return true
 	}
 
 	// Also compare with the time of the job's last progress entry. That time comes from the master's
 	// clock, which may differ from this machine's.
-	return len(j.Progress) > 0 && times.HaveExpiredTogether(n.RPCUntil, n.SSHUntil, j.Progress[len(j.Progress)-1].Time)
+	return len(j.Progress) > 0 && cluster.HaveExpiredTogether(n.RPCUntil, n.SSHUntil, j.Progress[len(j.Progress)-1].Time)
 }
 
 func selectOpen(list finding.List) finding.List {

@@ -1,12 +1,11 @@
 // Package newer provides the errors for data that was written by a newer release of Rolekey. Such data
 // is not corrupt: it must be left unchanged, and the only remedy is an upgrade.
-package newer
+
+package cluster
 
 import (
 	"encoding/json"
 	"fmt"
-
-	"rolekey/cluster"
 )
 
 // NewerDataAdvice is appended to every error message about data from a newer release. It is part of the message,
@@ -20,12 +19,12 @@ const NewerDataHint = "install the newest release of Rolekey that this cluster h
 // NewerDataErrorf returns the error for data that was written by a newer release. format and args describe the
 // data, for example "format 7".
 func NewerDataErrorf(format string, args ...any) error {
-	return cluster.Errorf(cluster.CodeUnsupportedFormat, "%s is from a newer release of Rolekey: %s", fmt.Sprintf(format, args...), NewerDataAdvice).WithHint(NewerDataHint)
+	return Errorf(CodeUnsupportedFormat, "%s is from a newer release of Rolekey: %s", fmt.Sprintf(format, args...), NewerDataAdvice).WithHint(NewerDataHint)
 }
 
 // IsNewerData reports whether err, an error from reading data, means that this release does not support the
 // data's format.
-func IsNewerData(err error) bool { return cluster.CodeOf(err) == cluster.CodeUnsupportedFormat }
+func IsNewerData(err error) bool { return CodeOf(err) == CodeUnsupportedFormat }
 
 // CheckStoredFormat returns an error if the given text is a JSON object whose "format" field is too high. The
 // argument known is the newest supported format version. Call CheckStoredFormat before strict decoding,
@@ -43,7 +42,7 @@ func CheckStoredFormat(text []byte, known int) error {
 // CheckStoredLevel returns an error if level is higher than the highest feature level that this release
 // supports.
 func CheckStoredLevel(level int) error {
-	if level <= cluster.FeatureLevel {
+	if level <= FeatureLevel {
 		return nil
 	}
 	return NewerDataErrorf("feature level %d", level)

@@ -1,10 +1,8 @@
-package newer
+package cluster
 
 import (
 	"strings"
 	"testing"
-
-	"rolekey/cluster"
 )
 
 func TestCheckFormat(t *testing.T) {
@@ -23,7 +21,7 @@ func TestCheckFormat(t *testing.T) {
 }
 
 func TestCheckLevel(t *testing.T) {
-	if known, next := CheckStoredLevel(cluster.FeatureLevel), CheckStoredLevel(cluster.FeatureLevel+1); known != nil || !IsNewerData(next) {
+	if known, next := CheckStoredLevel(FeatureLevel), CheckStoredLevel(FeatureLevel+1); known != nil || !IsNewerData(next) {
 		t.Errorf("the newest level: %v; the one above: %v", known, next)
 	}
 }

@@ -4,7 +4,8 @@
 // The record travels in the request's context, not in the error, because many functions between raft
 // and the API replace an error by one with a better explanation. All functions are safe for concurrent
 // use, and do nothing for a context that does not come from Track.
-package unsure
+
+package cluster
 
 import (
 	"context"

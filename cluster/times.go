@@ -1,7 +1,8 @@
 // Package times chooses the earlier or the later of two times. Its functions differ in whether the zero
 // time means the distant past or "never expires". Using the wrong function would turn access that never
 // expires into access that has already expired.
-package times
+
+package cluster
 
 import "time"
 
