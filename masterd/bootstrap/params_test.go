@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/settings"
+	"rolekey/cluster/settings"
 	"rolekey/internal/settings/settingstest"
 	"rolekey/masterd/state"
 	"rolekey/rpc"

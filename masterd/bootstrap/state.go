@@ -5,8 +5,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/cluster/settings"
 	"rolekey/internal/input/recipients"
-	"rolekey/internal/settings"
 	"rolekey/masterd/state"
 	"rolekey/pki"
 	"rolekey/rpc"

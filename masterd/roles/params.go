@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/cluster/settings"
 	"rolekey/internal/finding"
-	"rolekey/internal/settings"
 	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/state"
 )

@@ -2,7 +2,7 @@ package state
 
 import (
 	"rolekey/cluster"
-	"rolekey/internal/settings"
+	"rolekey/cluster/settings"
 )
 
 // LevelSettings is the feature level from which the roster contains cluster settings. The commands and

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"rolekey/candmap"
+	"rolekey/cluster/settings"
 	"rolekey/internal/input/rapiusers"
-	"rolekey/internal/settings"
 )
 
 // Limits on what the state holds and on what is decoded. Input from an administrator is refused if it

@@ -6,10 +6,10 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/settings"
+	"rolekey/cluster/settings"
 )
 
-// Params are the replicated settings of the cluster. Package internal/settings declares them.
+// Params are the replicated settings of the cluster. Package cluster/settings declares them.
 type Params struct {
 	CandidatePoolSize int                `json:"candidate_pool_size"`
 	LeaseSeconds      uint32             `json:"lease_seconds"`

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"rolekey/candmap"
-	"rolekey/internal/settings"
+	"rolekey/cluster/settings"
 )
 
 // safeguard is the value of a setting that concerns security.

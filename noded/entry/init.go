@@ -10,8 +10,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/cluster/settings"
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/settings"
 	"rolekey/noded/identity"
 	"rolekey/pki"
 	"rolekey/rpc"

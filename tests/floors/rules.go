@@ -208,7 +208,7 @@ var pure = map[string]string{
 	"internal/finding/textform": "it converts between findings and text",
 	"internal/grants":           "every replica and every node must derive the same",
 	"internal/lastverify":       "the state stores its types",
-	"internal/settings":         "every replica must check the same",
+	"cluster/settings":          "every replica must check the same",
 	"masterd/state":             "every replica must compute the same",
 	"masterd/roles":             "the planner maps (state, request, now) to steps",
 	"masterd/query":             "a filter maps a row to yes or no",

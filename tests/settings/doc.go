@@ -1,3 +1,3 @@
 // Package settings tests that the released structs, the state machine and the manuals agree with
-// the declarations in internal/settings.
+// the declarations in cluster/settings.
 package settings

@@ -10,7 +10,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/settings"
+	"rolekey/cluster/settings"
 	"rolekey/internal/settings/settingstest"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"

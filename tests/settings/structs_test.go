@@ -9,7 +9,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/settings"
+	"rolekey/cluster/settings"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -64,7 +64,7 @@ func TestEveryParameterIsDeclared(t *testing.T) {
 	for _, typ := range []reflect.Type{reflect.TypeFor[state.Params](), reflect.TypeFor[state.ParamsPatch](), reflect.TypeFor[wire.ClusterModify]()} {
 		for name := range listMembers(typ) {
 			if !slices.Contains(declared, name) {
-				t.Errorf("%s has %s, which internal/settings does not declare", typ, name)
+				t.Errorf("%s has %s, which cluster/settings does not declare", typ, name)
 			}
 		}
 	}

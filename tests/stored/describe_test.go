@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/settings"
+	"rolekey/cluster/settings"
 )
 
 const statePackage = "rolekey/masterd/state"

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/settings"
+	"rolekey/cluster/settings"
 	"rolekey/tests/upgrade"
 )
 

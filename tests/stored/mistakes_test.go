@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/settings"
+	"rolekey/cluster/settings"
 )
 
 // TestMistakesAreCaught changes a small format whose level 12 is released.

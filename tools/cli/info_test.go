@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/settings"
+	"rolekey/cluster/settings"
 	"rolekey/internal/settings/settingstest"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"

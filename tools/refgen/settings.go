@@ -4,7 +4,7 @@ import (
 	"go/ast"
 	"strings"
 
-	"rolekey/internal/settings"
+	"rolekey/cluster/settings"
 	"rolekey/tools/internal/output"
 )
 
@@ -42,7 +42,7 @@ var remoteAccess = map[settings.Access]string{
 // setting's command-line flag.
 func readSettingComments(src source) map[string]string {
 	comments := map[string]string{}
-	for _, v := range src.listValues("internal/settings") {
+	for _, v := range src.listValues("cluster/settings") {
 		for n := range ast.Preorder(v.expr) {
 			if field, ok := n.(*ast.KeyValueExpr); ok && readName(field.Key) == "Flag" {
 				comments[readString(field.Value)] = v.comment

@@ -5,7 +5,7 @@ package settingstest
 import (
 	"testing"
 
-	"rolekey/internal/settings"
+	"rolekey/cluster/settings"
 )
 
 // RunEach runs the given function as a subtest for each setting in settings.ListIn(p), with a valid

@@ -2,7 +2,7 @@ package ops
 
 import (
 	"rolekey/cluster"
-	"rolekey/internal/settings"
+	"rolekey/cluster/settings"
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"testing"
 
-	"rolekey/internal/settings"
+	"rolekey/cluster/settings"
 	"rolekey/internal/settings/settingstest"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state/statetest"

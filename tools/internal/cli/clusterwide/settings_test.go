@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rolekey/internal/settings"
+	"rolekey/cluster/settings"
 	"rolekey/internal/settings/settingstest"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"rolekey/internal/settings"
+	"rolekey/cluster/settings"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/suggest"
 )

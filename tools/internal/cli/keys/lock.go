@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
+	"rolekey/cluster/settings"
 	"rolekey/internal/input/recipients"
 	"rolekey/internal/remaining"
-	"rolekey/internal/settings"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/flagvalue"
