@@ -5,7 +5,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/cluster/settings"
-	"rolekey/internal/settings/settingstest"
+	"rolekey/cluster/settings/settingstest"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

@@ -11,7 +11,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/cluster/settings"
-	"rolekey/internal/settings/settingstest"
+	"rolekey/cluster/settings/settingstest"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"

@@ -6,7 +6,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/cluster/settings"
-	"rolekey/internal/settings/settingstest"
+	"rolekey/cluster/settings/settingstest"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"rolekey/cluster/settings"
-	"rolekey/internal/settings/settingstest"
+	"rolekey/cluster/settings/settingstest"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state/statetest"
 )

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster/settings"
-	"rolekey/internal/settings/settingstest"
+	"rolekey/cluster/settings/settingstest"
 )
 
 func TestEverySettingIsAnOptionOfModify(t *testing.T) {
