@@ -10,10 +10,10 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
+	"rolekey/internal/filewatch"
 	"rolekey/internal/paths"
 	"rolekey/internal/unitctl"
 	"rolekey/internal/wake"
-	"rolekey/noded/internal/filewatch"
 	"rolekey/noded/internal/handshake"
 	"rolekey/rpc"
 )

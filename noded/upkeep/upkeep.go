@@ -23,10 +23,10 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/candmap"
+	"rolekey/internal/filewatch"
 	"rolekey/internal/pending"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
-	"rolekey/noded/internal/filewatch"
 	"rolekey/noded/logins"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshfiles"
