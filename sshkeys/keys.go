@@ -12,7 +12,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
-	"rolekey/internal/sshparse"
+	"rolekey/internal/input/pubkeys"
 )
 
 // Size limits for public keys. maxBlob, in bytes, is enough for a 16384-bit RSA key, the largest that
@@ -68,7 +68,7 @@ func parseKey(k cluster.SSHKey, check func(ssh.PublicKey) error) (ssh.PublicKey,
 		return nil, fmt.Errorf("parse ssh key: %d bytes, the limit is %d", len(k.Blob), maxBlob)
 	}
 
-	pub, err := sshparse.ParseWireKey(k.Blob)
+	pub, err := pubkeys.ParseWireKey(k.Blob)
 	if err != nil {
 		return nil, fmt.Errorf("parse ssh key: %w", err)
 	}
@@ -127,7 +127,7 @@ func ParsePublicLine(line []byte) (cluster.SSHKey, error) {
 		return cluster.SSHKey{}, fmt.Errorf("parse public key line: more than %d bytes", 3*maxBlob)
 	}
 
-	pub, _, options, err := sshparse.ParseAuthorizedKey(string(line))
+	pub, _, options, err := pubkeys.ParseAuthorizedKey(string(line))
 	if kind, _, _ := strings.Cut(string(line), " "); strings.HasPrefix(kind, "ssh-mldsa") {
 		return cluster.SSHKey{}, fmt.Errorf("parse public key line: Rolekey does not use keys of type %.60q: %w", kind, errors.ErrUnsupported)
 	}

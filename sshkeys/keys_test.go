@@ -19,7 +19,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/sshparse"
+	"rolekey/internal/input/pubkeys"
 )
 
 func newKey(t testing.TB) cluster.SSHKey {
@@ -80,7 +80,7 @@ func TestParseKeyRefuses(t *testing.T) {
 		Type       string
 		P, Q, G, Y *big.Int
 	}{"ssh-dss", new(big.Int).SetBit(big.NewInt(1), 1023, 1), new(big.Int).SetBit(big.NewInt(1), 159, 1), big.NewInt(2), big.NewInt(4)})}
-	if pub, err := sshparse.ParseWireKey(dsaKey.Blob); err != nil || pub.Type() != "ssh-dss" {
+	if pub, err := pubkeys.ParseWireKey(dsaKey.Blob); err != nil || pub.Type() != "ssh-dss" {
 		t.Fatalf("the DSA key is not even one: %v", err)
 	}
 	// The same RSA key with a superfluous zero in front of its exponent.

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/crypto/cryptobyte"
 
 	"rolekey/cluster"
-	"rolekey/internal/sshparse"
+	"rolekey/internal/input/pubkeys"
 )
 
 // readRevoked loads sshd's RevokedKeys file and returns a function that reports whether a key is
@@ -29,7 +29,7 @@ func readRevoked(path string) (func(cluster.SSHKey) bool, error) {
 		}
 	} else {
 		for l := range strings.Lines(string(text)) {
-			if key, _, _, err := sshparse.ParseAuthorizedKey(l); err == nil {
+			if key, _, _, err := pubkeys.ParseAuthorizedKey(l); err == nil {
 				set[string(key.Marshal())] = true
 			}
 		}

@@ -18,7 +18,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/sshparse"
+	"rolekey/internal/input/pubkeys"
 )
 
 // maxFile is the size limit in bytes for reading a key file. It exceeds the size of the largest private
@@ -77,7 +77,7 @@ func ReadMachinePublicKey(path string) ssh.PublicKey {
 	text, _ := ReadMachineKeyFile(path) // an unreadable file has no key
 	defer clear(text)
 
-	public, hasPassphrase := sshparse.InspectPrivateKey(text)
+	public, hasPassphrase := pubkeys.InspectPrivateKey(text)
 	if hasPassphrase {
 		return nil
 	}
@@ -98,7 +98,7 @@ func ReadMachinePublicKey(path string) ssh.PublicKey {
 // from the file. If the file is empty or the key has a passphrase, Sign returns neither a signature nor
 // an error. An error does not imply that ssh cannot use the key.
 func SignMachineKeyClaim(text, claim []byte) (public ssh.PublicKey, signature []byte, err error) {
-	public, hasPassphrase := sshparse.InspectPrivateKey(text)
+	public, hasPassphrase := pubkeys.InspectPrivateKey(text)
 	if hasPassphrase || len(bytes.TrimSpace(text)) == 0 {
 		return public, nil, nil
 	}

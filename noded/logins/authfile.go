@@ -15,7 +15,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/bounded"
-	"rolekey/internal/sshparse"
+	"rolekey/internal/input/pubkeys"
 	"rolekey/sshkeys"
 )
 
@@ -98,11 +98,11 @@ func (a *authFile) parseText(text string) (valid bool) {
 }
 
 func (a *authFile) parseKey(text string) bool {
-	key, _, _, err := sshparse.ParseAuthorizedKey(text)
+	key, _, _, err := pubkeys.ParseAuthorizedKey(text)
 	if err != nil {
 		return false
 	}
-	if certified, _, ok := sshparse.SplitCertificate(key); ok {
+	if certified, _, ok := pubkeys.SplitCertificate(key); ok {
 		key = certified
 		a.certified = append(a.certified, ssh.FingerprintSHA256(key))
 	}

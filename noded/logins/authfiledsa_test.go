@@ -8,7 +8,7 @@ import (
 func TestLoginWithDSAIsRecognized(t *testing.T) {
 	const want = "SHA256:BiyArcQO8aZuarVPWXQZvR6R4AB08ldGmjpykRzXvnY"
 	for name, certified := range map[string]int{"dsa.pub": 0, "dsa-cert.pub": 1} {
-		line, err := os.ReadFile("../../internal/sshparse/testdata/" + name)
+		line, err := os.ReadFile("../../internal/input/pubkeys/testdata/" + name)
 		if err != nil {
 			t.Fatal(err)
 		}

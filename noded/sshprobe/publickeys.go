@@ -10,7 +10,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
-	"rolekey/internal/sshparse"
+	"rolekey/internal/input/pubkeys"
 )
 
 // ErrNoKeyNeeded means that an sshd accepted a login before the client had offered any key.
@@ -74,7 +74,7 @@ func offerOnOneConnection(ctx context.Context, connect func(context.Context) (ne
 	var baits []*Bait
 	var signers []ssh.Signer
 	for _, o := range offers {
-		public, err := sshparse.ParseWireKey(o.key.Blob)
+		public, err := pubkeys.ParseWireKey(o.key.Blob)
 		if err != nil {
 			return nil, err
 		}

@@ -14,7 +14,7 @@ import (
 
 func readDSAKey(t *testing.T) cluster.SSHKey {
 	t.Helper()
-	line, err := os.ReadFile("../../internal/sshparse/testdata/dsa.pub")
+	line, err := os.ReadFile("../../internal/input/pubkeys/testdata/dsa.pub")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,8 +11,6 @@ import (
 	"sync"
 
 	"golang.org/x/crypto/ssh"
-
-	"rolekey/internal/sshparse"
 )
 
 // Errors that say why an input was rejected. Test for them with [errors.Is].
@@ -166,7 +164,7 @@ func isWholeKey(word string) bool {
 	if err != nil {
 		return false
 	}
-	_, err = sshparse.ParseWireKey(blob)
+	_, err = ParseWireKey(blob)
 	return err == nil
 }
 

@@ -16,7 +16,6 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/internal/input/usertext"
-	"rolekey/internal/sshparse"
 )
 
 // Key is a public SSH key that was parsed from user input. It is never a certificate.
@@ -136,7 +135,7 @@ func parseLine(text string) (Key, error) {
 	if strings.Contains(line, "rsa-sha2-") { // spares other lines the slow regular expression
 		line = rsaAlgorithm().ReplaceAllString(line, "${1}ssh-rsa$2")
 	}
-	public, comment, options, err := sshparse.ParseAuthorizedKey(line)
+	public, comment, options, err := ParseAuthorizedKey(line)
 	if err != nil {
 		return Key{}, explainLine(text)
 	}
@@ -164,7 +163,7 @@ func parseBlob(blob []byte) (ssh.PublicKey, error) {
 	if err := checkType(readType(blob)); err != nil {
 		return nil, err
 	}
-	public, err := sshparse.ParseWireKey(blob)
+	public, err := ParseWireKey(blob)
 	if err != nil {
 		return nil, errDamaged
 	}

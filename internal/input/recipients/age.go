@@ -12,8 +12,8 @@ import (
 	"filippo.io/age/tag"
 	"golang.org/x/crypto/ssh"
 
+	"rolekey/internal/input/pubkeys"
 	"rolekey/internal/input/usertext"
-	"rolekey/internal/sshparse"
 )
 
 const agePrefix = "age1"
@@ -95,7 +95,7 @@ func parseSSH(text string) (Recipient, error) {
 		return Recipient{}, errors.New("it is empty")
 	}
 
-	key, comment, _, err := sshparse.ParseAuthorizedKey(lines[0])
+	key, comment, _, err := pubkeys.ParseAuthorizedKey(lines[0])
 	if err != nil {
 		return Recipient{}, errNoKey
 	}

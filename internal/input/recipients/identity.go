@@ -13,8 +13,8 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/internal/input/pemfile"
+	"rolekey/internal/input/pubkeys"
 	"rolekey/internal/input/usertext"
-	"rolekey/internal/sshparse"
 )
 
 // MaxIdentity limits the size of a file with private keys, in bytes.
@@ -153,7 +153,7 @@ func parseSSHIdentities(text []byte, passphrase func() ([]byte, error)) ([]age.I
 	if len(blocks) == 0 {
 		return nil, errors.New("the ssh private key is cut off or damaged")
 	}
-	public, _ := sshparse.InspectPrivateKey(text)
+	public, _ := pubkeys.InspectPrivateKey(text)
 	if blocks[0].Type == "DSA PRIVATE KEY" || (public != nil && canDecrypt(public) != nil) {
 		return nil, errSSHType
 	}

@@ -7,9 +7,9 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"rolekey/internal/input/pubkeys"
 	"rolekey/internal/machinekey"
 	"rolekey/internal/paths"
-	"rolekey/internal/sshparse"
 	"rolekey/sshkeys"
 )
 
@@ -36,7 +36,7 @@ func ReadMachineKeys(at paths.Layout, account sshkeys.Account) MachineKeys {
 	listed, _ := os.ReadFile(at.In("/var/lib/ganeti/ganeti_pub_keys"))
 	for line := range strings.Lines(string(listed)) {
 		_, text, _ := strings.Cut(line, " ") // the line begins with the node's UUID
-		if key, _, _, err := sshparse.ParseAuthorizedKey(strings.TrimSpace(text)); err == nil {
+		if key, _, _, err := pubkeys.ParseAuthorizedKey(strings.TrimSpace(text)); err == nil {
 			m.blobs[string(key.Marshal())] = true
 		}
 	}

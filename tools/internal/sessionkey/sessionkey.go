@@ -16,7 +16,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/internal/bounded"
-	"rolekey/internal/sshparse"
+	"rolekey/internal/input/pubkeys"
 )
 
 const (
@@ -155,7 +155,7 @@ func readKey(file string) string {
 	}
 	for line := range bytes.Lines(readFile(file)) {
 		if text, ok := bytes.CutPrefix(line, []byte("publickey ")); ok {
-			if key, _, _, err := sshparse.ParseAuthorizedKey(string(text)); err == nil {
+			if key, _, _, err := pubkeys.ParseAuthorizedKey(string(text)); err == nil {
 				return ssh.FingerprintSHA256(key)
 			}
 		}

@@ -10,8 +10,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/input/pubkeys"
 	"rolekey/internal/machinekey"
-	"rolekey/internal/sshparse"
 	"rolekey/sshkeys"
 	"rolekey/tools/internal/ganeti"
 )
@@ -89,7 +89,7 @@ func readIdentity(file string, self cluster.Name) (*ganeti.Identity, error) {
 	}
 
 	id := &ganeti.Identity{Key: sshkeys.KeyOf(public), File: file, Signature: signature}
-	if _, authority, ok := sshparse.SplitCertificate(readPublicKey(file + "-cert.pub")); ok {
+	if _, authority, ok := pubkeys.SplitCertificate(readPublicKey(file + "-cert.pub")); ok {
 		id.Authority = ssh.FingerprintSHA256(authority)
 	}
 	return id, err
@@ -97,7 +97,7 @@ func readIdentity(file string, self cluster.Name) (*ganeti.Identity, error) {
 
 // readPublicKey returns the public key in file, or nil if the file is unreadable or contains no key.
 func readPublicKey(file string) ssh.PublicKey {
-	key, _, _, _ := sshparse.ParseAuthorizedKey(string(readThroughLinks(file)))
+	key, _, _, _ := pubkeys.ParseAuthorizedKey(string(readThroughLinks(file)))
 	return key
 }
 

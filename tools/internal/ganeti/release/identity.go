@@ -5,7 +5,6 @@ import (
 	"os"
 
 	"rolekey/internal/input/pubkeys"
-	"rolekey/internal/sshparse"
 )
 
 // maxIdentitySize is the size limit in bytes for the private key file given with --identity. Real keys
@@ -30,7 +29,7 @@ func CheckIdentity(path string) error {
 	}
 	defer clear(text)
 
-	_, hasPassphrase := sshparse.InspectPrivateKey(text)
+	_, hasPassphrase := pubkeys.InspectPrivateKey(text)
 	switch {
 	case !pubkeys.IsPrivate(text):
 		return fmt.Errorf("%q has no private SSH key", path)

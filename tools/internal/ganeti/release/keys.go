@@ -10,7 +10,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
-	"rolekey/internal/sshparse"
+	"rolekey/internal/input/pubkeys"
 	"rolekey/tools/internal/ganeti"
 )
 
@@ -25,12 +25,12 @@ type publicKey struct {
 // because the line will be written to key files on other nodes.
 func parseKey(text string) (publicKey, error) {
 	line := strings.TrimSpace(text)
-	key, _, options, err := sshparse.ParseAuthorizedKey(line)
+	key, _, options, err := pubkeys.ParseAuthorizedKey(line)
 	if err != nil || len(options) > 0 || strings.ContainsFunc(line, unicode.IsControl) {
 		return publicKey{}, fmt.Errorf("%.60q is not one public key", line)
 	}
 	bare := strings.TrimSpace(string(ssh.MarshalAuthorizedKey(key)))
-	if _, _, isCertificate := sshparse.SplitCertificate(key); isCertificate || !strings.HasPrefix(line, bare) {
+	if _, _, isCertificate := pubkeys.SplitCertificate(key); isCertificate || !strings.HasPrefix(line, bare) {
 		return publicKey{}, fmt.Errorf("%.60q is not a plain public key", line)
 	}
 	return publicKey{line, bare, ssh.FingerprintSHA256(key)}, nil

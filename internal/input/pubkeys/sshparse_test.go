@@ -1,4 +1,4 @@
-package sshparse
+package pubkeys
 
 import (
 	"os"

@@ -1,7 +1,8 @@
 // Package sshparse extends the parsers of golang.org/x/crypto/ssh to key types that OpenSSH supports
 // but that library lacks: DSA and ML-DSA. Such keys are parsed as opaque data. They have a fingerprint
 // and can be offered to sshd, but cannot verify signatures.
-package sshparse
+
+package pubkeys
 
 import (
 	"bytes"
