@@ -16,7 +16,6 @@ import (
 	"rolekey/internal/audit"
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/monitor"
-	"rolekey/internal/sdnotify"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/masterd/consensus"
@@ -139,7 +138,7 @@ func showRole(m *candidate) {
 	if m != nil {
 		line = "serving as a master candidate"
 	}
-	_ = sdnotify.NotifyStatus("%s", line) // the status line is only informational
+	_ = monitor.NotifyStatus("%s", line) // the status line is only informational
 }
 
 // fatal makes Run return err, which ends the daemon. The service manager then restarts it.

@@ -14,8 +14,8 @@ import (
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/monitor"
 	"rolekey/internal/pending"
-	"rolekey/internal/sdnotify"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
@@ -231,7 +231,7 @@ func (d *Daemon) showStatus(ctx context.Context) error {
 			d.log.Warn("cannot find out where this node stands", zap.Error(err))
 		} else if line := statusLine(reply); line != shown {
 			shown = line
-			_ = sdnotify.NotifyStatus("%s", line) // the line is only informational, so ignore errors
+			_ = monitor.NotifyStatus("%s", line) // the line is only informational, so ignore errors
 		}
 
 		rest := func() time.Duration { return pacer.ChoosePause(m.view(), statusDelay) }

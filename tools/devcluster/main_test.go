@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/sdnotify"
+	"rolekey/internal/monitor"
 	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
@@ -45,7 +45,7 @@ func TestMain(m *testing.M) {
 func daemon() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	if err := sdnotify.NotifyReady(); err != nil {
+	if err := monitor.NotifyReady(); err != nil {
 		fmt.Println(err)
 		os.Exit(1)
 	}

@@ -24,8 +24,8 @@ import (
 
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/input/strictoml"
+	"rolekey/internal/monitor"
 	"rolekey/internal/paths"
-	"rolekey/internal/sdnotify"
 	"rolekey/internal/wake"
 	"rolekey/masterd"
 	"rolekey/tools/internal/help"
@@ -186,7 +186,7 @@ func reloadOnSIGHUP(log *zap.Logger, reload func()) (stop func()) {
 
 func ready(log *zap.Logger) {
 	log.Info("ready")
-	if err := sdnotify.NotifyReady(); err != nil {
+	if err := monitor.NotifyReady(); err != nil {
 		log.Warn("cannot notify the service manager", zap.Error(err))
 	}
 }

@@ -30,9 +30,9 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/input/strictoml"
+	"rolekey/internal/monitor"
 	"rolekey/internal/paths"
 	"rolekey/internal/safetext"
-	"rolekey/internal/sdnotify"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/noded"
@@ -220,7 +220,7 @@ func serve(ctx context.Context, cfg noded.Config, log io.Writer) error {
 	}
 
 	g := task.New(ctx)
-	g.Go("watchdog", func(ctx context.Context) error { return sdnotify.RunWatchdog(ctx, func() bool { return true }) })
+	g.Go("watchdog", func(ctx context.Context) error { return monitor.RunWatchdog(ctx, func() bool { return true }) })
 	g.Go("reload", func(ctx context.Context) error { return reload(ctx, d) })
 	g.Go("noded", func(ctx context.Context) error {
 		defer g.Stop()
@@ -228,13 +228,13 @@ func serve(ctx context.Context, cfg noded.Config, log io.Writer) error {
 	})
 
 	err = g.Wait()
-	return errors.Join(err, sdnotify.NotifyStopping())
+	return errors.Join(err, monitor.NotifyStopping())
 }
 
 // announceReady logs that startup is complete, and notifies the service manager.
 func announceReady(log *zap.Logger) {
 	log.Info("serving", zap.String("version", buildinfo.Version()))
-	if err := sdnotify.NotifyReady(); err != nil {
+	if err := monitor.NotifyReady(); err != nil {
 		log.Warn("cannot notify the service manager", zap.Error(err))
 	}
 }

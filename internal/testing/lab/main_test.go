@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/monitor"
 	"rolekey/internal/safetext"
-	"rolekey/internal/sdnotify"
 	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/waittest"
 )
@@ -74,7 +74,7 @@ func fakeDaemon(name string) int {
 	term := make(chan os.Signal, 1)
 	signal.Notify(term, syscall.SIGTERM)
 	fmt.Println("args", os.Args[1:])
-	if err := sdnotify.NotifyReady(); err != nil {
+	if err := monitor.NotifyReady(); err != nil {
 		fmt.Println(err)
 		return 1
 	}

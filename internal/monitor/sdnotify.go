@@ -4,7 +4,8 @@
 //
 // Without NOTIFY_SOCKET every call does nothing and succeeds. All functions may be used
 // concurrently.
-package sdnotify
+
+package monitor
 
 import (
 	"context"
