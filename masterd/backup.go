@@ -10,10 +10,10 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/audit"
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/input/recipients"
 	"rolekey/internal/readiness"
+	"rolekey/internal/report/audit"
 	"rolekey/masterd/backup"
 	"rolekey/masterd/internal/health"
 	"rolekey/pki"

@@ -6,8 +6,8 @@ import (
 	"net/netip"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
 	"rolekey/internal/buildinfo"
+	"rolekey/internal/report/audit"
 	"rolekey/masterd/keyserver"
 	"rolekey/masterd/signer"
 	"rolekey/pki"

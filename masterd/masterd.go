@@ -13,9 +13,9 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/monitor"
+	"rolekey/internal/report/audit"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/masterd/consensus"

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
 	"rolekey/internal/grants"
+	"rolekey/internal/report/audit"
 	"rolekey/masterd/keyserver"
 	"rolekey/rpc"
 )

@@ -2,7 +2,7 @@ package noded
 
 import (
 	"rolekey/cluster"
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/noded/masterip"
 	"rolekey/rpc"
 )

@@ -15,7 +15,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/internal/wake"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"

@@ -12,8 +12,8 @@ import (
 	"rolekey/candmap"
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
-	"rolekey/internal/audit"
 	"rolekey/internal/auditsearch"
+	"rolekey/internal/report/audit"
 	"rolekey/internal/testing/waittest"
 	"rolekey/rpc"
 )

@@ -7,7 +7,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sys/unix"
 
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/noded/identity"
 	"rolekey/noded/localmasterd"
 	"rolekey/noded/rootkey"

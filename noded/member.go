@@ -12,7 +12,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/candmap/gossip"
 	"rolekey/cluster"
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/internal/task"
 	"rolekey/noded/entry"
 	"rolekey/noded/hooks"

@@ -13,9 +13,9 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/audit"
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/monitor"
+	"rolekey/internal/report/audit"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"

@@ -3,8 +3,8 @@ package noded
 import (
 	"net/http"
 
-	"rolekey/internal/audit"
 	"rolekey/internal/probe"
+	"rolekey/internal/report/audit"
 	"rolekey/rpc"
 )
 

@@ -13,7 +13,7 @@ import (
 	"rolekey/candmap"
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshcommand"
 	"rolekey/noded/sshdtest"

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 )
 
 // Rate limit for logging the refused calls of one peer, so that no peer can fill the disk or push other

@@ -13,8 +13,8 @@ import (
 
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
-	"rolekey/internal/audit"
 	"rolekey/internal/auditsearch"
+	"rolekey/internal/report/audit"
 	"rolekey/pki"
 )
 

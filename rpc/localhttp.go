@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
 	"rolekey/internal/paths"
+	"rolekey/internal/report/audit"
 )
 
 // Limits for the unix sockets. They are generous, because the callers are root or the daemon's own

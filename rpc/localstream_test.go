@@ -7,7 +7,7 @@ import (
 	"os"
 	"testing"
 
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 )
 
 // TestLocalStreamKnowsItsCaller: the audit log says who has made a backup.

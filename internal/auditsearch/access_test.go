@@ -13,7 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 )
 
 func listed(days float64) string { return format(audit.Line{Time: at(days), Act: audit.AccessListed}) }

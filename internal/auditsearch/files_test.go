@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 )
 
 func TestNamesOfRotatedFiles(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	_ "rolekey/internal/testing/seeded"
 )
 

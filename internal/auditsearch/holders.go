@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 )
 
 // MaxAccessBytes is the largest total size of the holders of one Access, as JSON.

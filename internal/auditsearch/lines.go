@@ -11,7 +11,7 @@ import (
 	"io"
 	"time"
 
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 )
 
 // matchesButForPerson reports whether q selects the event l, if Query.Person is disregarded.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 )
 
 func TestLinesOfAPerson(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"pgregory.net/rapid"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
 	"rolekey/internal/finding"
+	"rolekey/internal/report/audit"
 )
 
 func TestMergerKeepsTheNewestInAnyOrder(t *testing.T) {

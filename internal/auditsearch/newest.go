@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 )
 
 // event is an encoded event with its place in the order of a result.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 )
 
 // smallFile is the size in bytes up to which Search reads a file whatever its span. Skipping such a file would

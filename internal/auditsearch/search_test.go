@@ -13,7 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 )
 
 // TestSearchEqualsReadingEverything uses weekly files with late logins, and a clock that is set once.

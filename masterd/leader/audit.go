@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
 	"rolekey/internal/input/recipients"
+	"rolekey/internal/report/audit"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/state"
 	"rolekey/pki"

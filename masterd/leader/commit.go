@@ -6,7 +6,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/internal/wake"
 	"rolekey/masterd/state"
 	"rolekey/rpc"

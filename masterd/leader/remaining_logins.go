@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/audit"
 	"rolekey/internal/unchecked"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/state"

@@ -11,9 +11,9 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/audit"
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/finding/textform"
+	"rolekey/internal/report/audit"
 	"rolekey/internal/slack"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/engine"

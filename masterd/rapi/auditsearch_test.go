@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
 	"rolekey/internal/auditsearch"
+	"rolekey/internal/report/audit"
 	"rolekey/masterd/state"
 )
 

@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/rpc"
 )
 

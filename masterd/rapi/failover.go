@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
 	"rolekey/internal/input/usertext"
+	"rolekey/internal/report/audit"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/rapi/wire"
 )

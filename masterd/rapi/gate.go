@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/redact"
 	"rolekey/masterd/rapi/wire"

@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
 	"rolekey/internal/input/rapiusers"
+	"rolekey/internal/report/audit"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"

@@ -8,7 +8,7 @@ import (
 	"github.com/gorilla/mux"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/masterd/internal/ops/directops"
 	"rolekey/masterd/ui"
 )

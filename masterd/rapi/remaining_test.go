@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
 	"rolekey/internal/paths"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/audit"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/masterd/rapi/wire"

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 )

@@ -1,7 +1,7 @@
 package ui
 
 import (
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )

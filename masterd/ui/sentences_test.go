@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/masterd/state"
 )
 
@@ -46,7 +46,7 @@ func findConstants(t *testing.T, source, pattern string) (values []string) {
 
 func TestEveryEventHasWords(t *testing.T) {
 	ofNoded := regexp.MustCompile(`(?s)// Events of noded\..*?\n\)`)
-	acts := ofNoded.ReplaceAllString(readSource(t, "../../internal/audit/*.go"), "")
+	acts := ofNoded.ReplaceAllString(readSource(t, "../../internal/report/audit/*.go"), "")
 	for _, act := range findConstants(t, acts, `\bAct = "(.+)"`) {
 		for _, outcome := range []audit.Outcome{audit.OK, audit.Refused, audit.Failed} {
 			line := auditLine{Act: audit.Act(act), Event: Event{Outcome: string(outcome)}}

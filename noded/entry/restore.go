@@ -10,7 +10,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/internal/restoreplan"
 	"rolekey/internal/startfiles"
 	"rolekey/noded/identity"

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
 	"rolekey/internal/paths"
+	"rolekey/internal/report/audit"
 	"rolekey/rpc"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/pki"
 	"rolekey/rpc"
 )

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/noded/internal/systemd"
 )
 

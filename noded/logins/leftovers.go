@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/internal/safetext"
 	"rolekey/internal/unchecked"
 	"rolekey/internal/wake"

@@ -16,7 +16,7 @@ import (
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/noded/internal/systemd"
 	"rolekey/noded/processes"
 	"rolekey/sshkeys"

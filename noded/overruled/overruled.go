@@ -17,7 +17,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/rpc"
 )
 

@@ -14,7 +14,7 @@ import (
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )

@@ -16,8 +16,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/audit"
 	"rolekey/internal/pending"
+	"rolekey/internal/report/audit"
 	"rolekey/internal/wake"
 	"rolekey/noded/identity"
 	"rolekey/noded/rootkey"

@@ -12,8 +12,8 @@ import (
 
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/audit"
 	"rolekey/internal/grants"
+	"rolekey/internal/report/audit"
 	"rolekey/internal/task"
 	"rolekey/pki"
 	"rolekey/rpc"

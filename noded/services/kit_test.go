@@ -19,8 +19,8 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
 	"rolekey/internal/grants"
+	"rolekey/internal/report/audit"
 	"rolekey/internal/wake"
 	"rolekey/pki"
 	"rolekey/pki/services"

@@ -8,8 +8,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"rolekey/internal/audit"
 	"rolekey/internal/grants"
+	"rolekey/internal/report/audit"
 	"rolekey/internal/wake"
 )
 

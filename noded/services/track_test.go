@@ -16,8 +16,8 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
 	"rolekey/internal/grants"
+	"rolekey/internal/report/audit"
 	"rolekey/internal/testing/unitctltest"
 	"rolekey/internal/wake"
 	"rolekey/noded/units"

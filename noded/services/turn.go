@@ -11,8 +11,8 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
 	"rolekey/internal/grants"
+	"rolekey/internal/report/audit"
 	"rolekey/internal/task"
 	"rolekey/rpc"
 )

@@ -21,7 +21,7 @@ import (
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/noded/sshcommand"
 	"rolekey/noded/sshdtest"
 	"rolekey/sshkeys"

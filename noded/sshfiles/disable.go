@@ -9,7 +9,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/internal/wake"
 	"rolekey/noded/internal/emergency"
 	"rolekey/noded/internal/keyhistory"

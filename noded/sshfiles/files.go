@@ -10,10 +10,10 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/audit"
 	"rolekey/internal/finding/fault"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/paths"
+	"rolekey/internal/report/audit"
 	"rolekey/noded/internal/emergency"
 	"rolekey/noded/internal/keyhistory"
 	"rolekey/noded/sshcommand"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 )
 
 const (

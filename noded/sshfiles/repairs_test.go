@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 )
 
 // TestRepairsAreCounted: a fight over a file is a line a minute.

@@ -11,7 +11,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 )
 
 const (

@@ -15,8 +15,8 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
 	"rolekey/internal/input/rapiusers"
+	"rolekey/internal/report/audit"
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/webserver"
 	"rolekey/masterd/rapi"

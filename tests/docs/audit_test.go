@@ -21,7 +21,7 @@ func TestActsAreConstants(t *testing.T) {
 		// A search converts the names in queries and in logs to acts, but writes no log.
 		isSearch := strings.Contains(filepath.Base(filepath.Dir(path))+"/"+d.Name(), "auditsearch")
 		if !isSearch && literal.MatchString(read(t, path)) {
-			t.Errorf("%s makes an act up: add it to internal/audit/acts.go", path)
+			t.Errorf("%s makes an act up: add it to internal/report/audit/acts.go", path)
 		}
 		return nil
 	})

@@ -15,7 +15,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/rapitest"

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"rolekey/internal/audit"
 	"rolekey/internal/finding"
+	"rolekey/internal/report/audit"
 	"rolekey/internal/testing/suite"
 	"rolekey/tools/cli"
 )

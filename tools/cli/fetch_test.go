@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/state"

@@ -17,9 +17,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/commandline"
+	"rolekey/internal/report/audit"
 	"rolekey/internal/testing/hints"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi"

@@ -6,10 +6,10 @@ records one event. For the location of the logs and for examples, see docs/audit
 
 	p.addHeading("Fields", "=")
 	p.addText(`Every line has "time", "node", "daemon", "act" and "outcome". Other fields appear when they have a value.`)
-	p.addDefinitions(src.listFields("internal/audit", "Line", "json"))
+	p.addDefinitions(src.listFields("internal/report/audit", "Line", "json"))
 
 	group := ""
-	for _, v := range src.listValues("internal/audit") {
+	for _, v := range src.listValues("internal/report/audit") {
 		if v.typeName != "Act" {
 			continue
 		}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/rotation"

@@ -9,7 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/rpc"

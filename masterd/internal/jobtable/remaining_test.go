@@ -11,9 +11,9 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/audit"
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/audit"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/ops/accessops"
 	"rolekey/masterd/opcode"

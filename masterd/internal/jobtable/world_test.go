@@ -16,8 +16,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/audit"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/audit"
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops/nodekeys"

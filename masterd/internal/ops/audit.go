@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )

@@ -4,8 +4,8 @@ import (
 	"encoding/json"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
 	"rolekey/internal/grants"
+	"rolekey/internal/report/audit"
 	"rolekey/masterd/state"
 )
 

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )

@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/internal/stall"

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
 	"rolekey/internal/auditsearch"
+	"rolekey/internal/report/audit"
 	"rolekey/tools/internal/cli/core"
 )
 

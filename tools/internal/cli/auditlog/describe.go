@@ -10,7 +10,7 @@ import (
 	"strings"
 	"sync"
 
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/tools/internal/cli/core"
 )
 

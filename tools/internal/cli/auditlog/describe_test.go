@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/masterd/state"
 )
 
@@ -34,7 +34,7 @@ func findConstants(t *testing.T, files, declaration string) (values []string) {
 }
 
 func TestEveryActAndChangeHasWords(t *testing.T) {
-	for _, act := range findConstants(t, "internal/audit/acts.go", `\w+ +Act`) {
+	for _, act := range findConstants(t, "internal/report/audit/acts.go", `\w+ +Act`) {
 		if _, err := parseAct(act); err != nil {
 			t.Errorf("add the event %s to actTemplates in words.go", act)
 		}

@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rolekey/internal/audit"
 	"rolekey/internal/auditsearch"
+	"rolekey/internal/report/audit"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/complete"

@@ -1,7 +1,7 @@
 package auditlog
 
 import (
-	"rolekey/internal/audit"
+	"rolekey/internal/report/audit"
 	"rolekey/masterd/state"
 )
 
