@@ -12,8 +12,8 @@ import (
 	"rolekey/candmap"
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
-	"rolekey/internal/auditsearch"
 	"rolekey/internal/report/audit"
+	"rolekey/internal/report/auditsearch"
 	"rolekey/internal/testing/waittest"
 	"rolekey/rpc"
 )

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/auditsearch"
+	"rolekey/internal/report/auditsearch"
 	"rolekey/internal/task"
 	"rolekey/rpc"
 )

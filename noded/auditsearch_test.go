@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/auditsearch"
+	"rolekey/internal/report/auditsearch"
 	"rolekey/rpc"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/auditsearch"
+	"rolekey/internal/report/auditsearch"
 )
 
 // searchCall is the timeout for a search of a node's audit logs, which may hold several gigabytes.

@@ -13,8 +13,8 @@ import (
 
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
-	"rolekey/internal/auditsearch"
 	"rolekey/internal/report/audit"
+	"rolekey/internal/report/auditsearch"
 	"rolekey/pki"
 )
 

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/auditsearch"
 	"rolekey/internal/input/usertext"
 	"rolekey/internal/report/audit"
+	"rolekey/internal/report/auditsearch"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )

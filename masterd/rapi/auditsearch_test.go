@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/auditsearch"
 	"rolekey/internal/report/audit"
+	"rolekey/internal/report/auditsearch"
 	"rolekey/masterd/state"
 )
 

@@ -12,8 +12,8 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/internal/auditsearch"
 	"rolekey/internal/paths"
+	"rolekey/internal/report/auditsearch"
 	"rolekey/internal/testing/lab"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rolekey/internal/auditsearch"
+	"rolekey/internal/report/auditsearch"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/jobend"

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/auditsearch"
 	"rolekey/internal/report/audit"
+	"rolekey/internal/report/auditsearch"
 	"rolekey/tools/internal/cli/core"
 )
 

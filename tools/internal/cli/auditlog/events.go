@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rolekey/internal/auditsearch"
 	"rolekey/internal/report/audit"
+	"rolekey/internal/report/auditsearch"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/complete"
