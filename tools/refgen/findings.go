@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/finding/catalog"
+	"rolekey/internal/report/catalog"
 )
 
 func buildFindings(src source) *page {
@@ -56,6 +56,6 @@ func (p *page) addCatalog(src source, topics []catalog.Topic) {
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(reported)) {
-		p.reportDefect(name + " has no description in internal/finding/catalog")
+		p.reportDefect(name + " has no description in internal/report/catalog")
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/catalog"
+	"rolekey/internal/report/catalog"
 	"rolekey/tools/internal/helptext"
 	"rolekey/tools/internal/trees"
 )
