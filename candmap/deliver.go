@@ -9,7 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/fault"
+	"rolekey/internal/report/fault"
 )
 
 // Deliver accepts maps, oldest first, and the documents of their roster. Before it returns, it enforces

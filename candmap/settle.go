@@ -9,8 +9,8 @@ import (
 
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/finding/fault"
 	"rolekey/internal/finding/textform"
+	"rolekey/internal/report/fault"
 	"rolekey/internal/wake"
 )
 

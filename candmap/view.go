@@ -7,7 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/fault"
+	"rolekey/internal/report/fault"
 )
 
 // View is the map and the roster that a node uses at one moment. It never changes; a

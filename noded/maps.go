@@ -7,7 +7,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/internal/buildinfo"
-	"rolekey/internal/finding/fault"
+	"rolekey/internal/report/fault"
 	"rolekey/noded/report"
 	"rolekey/rpc"
 )

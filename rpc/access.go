@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/unchecked"
+	"rolekey/internal/report/fault"
 )
 
 // AccessReport is the reply to MethodAccess. It lists the ways into a node's root account that the node
@@ -78,7 +78,7 @@ type KeySearch struct {
 	NodeKeys bool `json:"node_keys,omitempty"`
 
 	// Unchecked lists the checks that produced no result.
-	Unchecked []unchecked.Unchecked `json:"unchecked,omitempty"`
+	Unchecked []fault.Unchecked `json:"unchecked,omitempty"`
 }
 
 // KeyOffer is the result of testing whether sshd would accept a public key for root's account. The node

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/fault"
+	"rolekey/internal/report/fault"
 	"rolekey/internal/startfiles"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/finding/fault"
+	"rolekey/internal/report/fault"
 )
 
 func TestAnswerIsNeverJudgedByItsText(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"rolekey/internal/unchecked"
+	"rolekey/internal/report/fault"
 )
 
 // LoginsReport lists root's open SSH connections on a node, and the processes that closed connections
@@ -34,7 +34,7 @@ type LoginsReport struct {
 	Boot string `json:"boot,omitempty"`
 
 	// Unchecked lists the checks that produced no result.
-	Unchecked []unchecked.Unchecked `json:"unchecked,omitempty"`
+	Unchecked []fault.Unchecked `json:"unchecked,omitempty"`
 }
 
 // SSHConnection is an authenticated connection to root's account, with or without a session.

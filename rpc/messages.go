@@ -8,9 +8,9 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/finding/fault"
 	"rolekey/internal/readiness"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/fault"
 )
 
 // VersionReply answers MethodVersion.

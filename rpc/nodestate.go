@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/fault"
 	"rolekey/internal/readiness"
+	"rolekey/internal/report/fault"
 )
 
 // SecurityKeyLine describes an authorized_keys line that Rolekey wrote for a person's hardware security

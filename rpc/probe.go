@@ -2,7 +2,7 @@ package rpc
 
 import (
 	"rolekey/cluster"
-	"rolekey/internal/finding/fault"
+	"rolekey/internal/report/fault"
 )
 
 // MaxProbeTargets is the largest number of targets in one probe.

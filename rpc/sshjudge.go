@@ -3,7 +3,7 @@ package rpc
 import (
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/finding/fault"
+	"rolekey/internal/report/fault"
 )
 
 // SSHJudgeRequest asks a node whether the current configuration of its sshd would refuse certain keys.

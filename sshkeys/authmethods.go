@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/finding/fault"
+	"rolekey/internal/report/fault"
 )
 
 // methodSwitches maps the authentication methods that can follow a key to the settings that enable them.

@@ -1,7 +1,7 @@
 package readiness
 
 import (
-	"rolekey/internal/finding/fault"
+	"rolekey/internal/report/fault"
 	"rolekey/internal/safetext"
 )
 

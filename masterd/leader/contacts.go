@@ -11,8 +11,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/finding/fault"
 	"rolekey/internal/readiness"
+	"rolekey/internal/report/fault"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/callerror"
 	"rolekey/masterd/internal/health"

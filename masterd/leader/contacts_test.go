@@ -10,7 +10,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/finding/fault"
+	"rolekey/internal/report/fault"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
 )

@@ -7,9 +7,9 @@ import (
 
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/finding/fault"
 	"rolekey/internal/readiness"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/fault"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"

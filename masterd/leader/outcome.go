@@ -7,7 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/fault"
+	"rolekey/internal/report/fault"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/state"
 	"rolekey/rpc"

@@ -14,7 +14,7 @@ import (
 	"rolekey/candmap/candmaptest"
 	"rolekey/cluster"
 	"rolekey/internal/accessquery"
-	"rolekey/internal/finding/fault"
+	"rolekey/internal/report/fault"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

@@ -9,7 +9,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
 	"rolekey/internal/report/audit"
-	"rolekey/internal/unchecked"
+	"rolekey/internal/report/fault"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -17,14 +17,14 @@ import (
 
 // askKeyLogins fetches n's logins, and stores which of them used a revoked key. It returns the check that
 // produced no result, if any. number is the sequence number of the request for the node's report.
-func (l *Leader) askKeyLogins(ctx context.Context, n *state.Node, number int) []unchecked.Unchecked {
+func (l *Leader) askKeyLogins(ctx context.Context, n *state.Node, number int) []fault.Unchecked {
 	last := l.access.getAnswers(n).logins
 	f := access.FetchedLogins{Request: last.PlanRequest(&l.cfg.Raft.State().Revocations, n.UUID), Asked: l.now()}
 
 	var err error
 	f.KeyLoginsReply, err = l.cfg.Nodes.FetchKeyLogins(ctx, n.UUID, rpc.KeyLoginsRequest{After: f.Request.After})
 	if err != nil {
-		return []unchecked.Unchecked{{Kind: unchecked.UncheckedLogins, Reason: sanitizeText(err.Error())}}
+		return []fault.Unchecked{{Kind: fault.UncheckedLogins, Reason: sanitizeText(err.Error())}}
 	}
 	f.Received = l.now()
 	f.Unreached = l.push.contacts.getContact(n.UUID).unreachedAt
@@ -38,7 +38,7 @@ func (l *Leader) askKeyLogins(ctx context.Context, n *state.Node, number int) []
 	})
 
 	if !isComplete {
-		return []unchecked.Unchecked{{Kind: unchecked.UncheckedLogins, Reason: "noded has not finished reading the journal or enforcing the map"}}
+		return []fault.Unchecked{{Kind: fault.UncheckedLogins, Reason: "noded has not finished reading the journal or enforcing the map"}}
 	}
 	return nil
 }

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/fault"
+	"rolekey/internal/report/fault"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
 )

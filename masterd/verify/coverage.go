@@ -3,8 +3,8 @@ package verify
 import (
 	"slices"
 
-	"rolekey/internal/finding/fault"
 	"rolekey/internal/lastverify"
+	"rolekey/internal/report/fault"
 	"rolekey/masterd/state"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/fault"
 	"rolekey/internal/lastverify"
+	"rolekey/internal/report/fault"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"

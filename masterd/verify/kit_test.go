@@ -14,9 +14,9 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/finding/fault"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/grants"
+	"rolekey/internal/report/fault"
 	"rolekey/internal/startfiles"
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/internal/rotation"

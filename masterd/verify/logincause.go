@@ -2,7 +2,7 @@ package verify
 
 import (
 	"rolekey/cluster"
-	"rolekey/internal/finding/fault"
+	"rolekey/internal/report/fault"
 )
 
 // cause records an already reported finding that explains why certain SSH logins fail.

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/fault"
 	"rolekey/internal/lastverify"
+	"rolekey/internal/report/fault"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

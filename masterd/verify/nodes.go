@@ -8,8 +8,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/finding/fault"
 	"rolekey/internal/lastverify"
+	"rolekey/internal/report/fault"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"

@@ -13,7 +13,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/finding/fault"
+	"rolekey/internal/report/fault"
 	"rolekey/noded/sshprobe"
 	"rolekey/pki"
 	"rolekey/sshkeys"

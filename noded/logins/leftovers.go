@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"rolekey/internal/report/audit"
+	"rolekey/internal/report/fault"
 	"rolekey/internal/safetext"
-	"rolekey/internal/unchecked"
 	"rolekey/internal/wake"
 	"rolekey/noded/internal/proctable"
 	"rolekey/noded/internal/systemd"
@@ -72,7 +72,7 @@ func (h *hangups) includes(one systemd.Session) bool {
 type leftovers struct {
 	list      []rpc.Leftover
 	problems  []string
-	unchecked []unchecked.Unchecked
+	unchecked []fault.Unchecked
 }
 
 // listLeftovers returns the SSH sessions that still have processes although their connection has
@@ -80,7 +80,7 @@ type leftovers struct {
 // an unknown key. If the argument open is true, sessions that are still connected are included.
 func (s *Sessions) listLeftovers(ctx context.Context, v survey, open bool) (out leftovers) {
 	if s.cfg.NoSystemd {
-		out.unchecked = []unchecked.Unchecked{{Kind: unchecked.UncheckedProcesses, Reason: "systemd does not run", Lasting: unchecked.SiteNoSystemd}}
+		out.unchecked = []fault.Unchecked{{Kind: fault.UncheckedProcesses, Reason: "systemd does not run", Lasting: fault.SiteNoSystemd}}
 	}
 	if s.cfg.Logind == nil {
 		return out
@@ -88,7 +88,7 @@ func (s *Sessions) listLeftovers(ctx context.Context, v survey, open bool) (out 
 
 	sessions, err := s.awaitNoSessions(ctx, v.sshd.UID, time.Until(v.hangups.until), v.hangups.includes)
 	if errors.Is(err, systemd.ErrHidden) {
-		out.unchecked = []unchecked.Unchecked{{Kind: unchecked.UncheckedProcesses, Reason: safetext.Line(err.Error())}}
+		out.unchecked = []fault.Unchecked{{Kind: fault.UncheckedProcesses, Reason: safetext.Line(err.Error())}}
 		err = nil
 	}
 	if err == nil {

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"syscall"
 
-	"rolekey/internal/finding/fault"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/paths"
+	"rolekey/internal/report/fault"
 )
 
 // guarded describes a file or directory of this node whose mode and owner are checked, to protect it

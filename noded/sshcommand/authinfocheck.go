@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"rolekey/internal/finding/fault"
+	"rolekey/internal/report/fault"
 	"rolekey/noded/internal/systemd"
 	"rolekey/sshkeys"
 )

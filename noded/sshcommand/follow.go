@@ -8,8 +8,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/finding/fault"
 	"rolekey/internal/finding/textform"
+	"rolekey/internal/report/fault"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 )

@@ -9,8 +9,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"rolekey/internal/finding/fault"
 	"rolekey/internal/paths"
+	"rolekey/internal/report/fault"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshdtest"
 )

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"rolekey/internal/finding/fault"
+	"rolekey/internal/report/fault"
 	"rolekey/sshkeys"
 )
 

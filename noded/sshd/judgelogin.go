@@ -6,7 +6,7 @@ import (
 	"net/netip"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/fault"
+	"rolekey/internal/report/fault"
 	"rolekey/sshkeys"
 )
 

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/fault"
 	"rolekey/internal/paths"
+	"rolekey/internal/report/fault"
 	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshdtest"
 	"rolekey/sshkeys"

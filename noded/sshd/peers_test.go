@@ -9,9 +9,9 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/fault"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/paths"
+	"rolekey/internal/report/fault"
 	"rolekey/noded/sshdtest"
 	"rolekey/sshkeys"
 )

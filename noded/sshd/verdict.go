@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/finding/fault"
+	"rolekey/internal/report/fault"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )

@@ -12,7 +12,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/finding/fault"
+	"rolekey/internal/report/fault"
 	"rolekey/internal/slack"
 	"rolekey/internal/wake"
 	"rolekey/noded/sshd"

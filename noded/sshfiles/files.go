@@ -10,10 +10,10 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/finding/fault"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/paths"
 	"rolekey/internal/report/audit"
+	"rolekey/internal/report/fault"
 	"rolekey/noded/internal/emergency"
 	"rolekey/noded/internal/keyhistory"
 	"rolekey/noded/sshcommand"

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/fault"
 	"rolekey/internal/loopback"
+	"rolekey/internal/report/fault"
 	"rolekey/internal/slack"
 )
 

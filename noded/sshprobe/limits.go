@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"rolekey/internal/finding/fault"
 	"rolekey/internal/finding/textform"
+	"rolekey/internal/report/fault"
 	"rolekey/internal/slack"
 	"rolekey/rpc"
 )

@@ -15,8 +15,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"rolekey/internal/finding/fault"
 	"rolekey/internal/finding/textform"
+	"rolekey/internal/report/fault"
 	"rolekey/rpc"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/finding/fault"
+	"rolekey/internal/report/fault"
 )
 
 func TestProblemsOfAnAcknowledgement(t *testing.T) {

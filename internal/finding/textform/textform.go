@@ -16,7 +16,7 @@ import (
 	"sync"
 
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/fault"
+	"rolekey/internal/report/fault"
 )
 
 // FormatRemedies joins remedies into a single line, the format of the "remedy" fields in the released

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"rolekey/internal/report/fault"
 	"rolekey/internal/safetext"
-	"rolekey/internal/unchecked"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -94,7 +94,7 @@ func exceedsLimits(s *rpc.KeySearch) bool {
 	return len(s.Offers) > maxOffers || len(s.Accounts) > rpc.MaxAccountKeys || len(s.Unchecked) > maxChecks
 }
 
-func limitChecks(list []unchecked.Unchecked) []unchecked.Unchecked {
+func limitChecks(list []fault.Unchecked) []fault.Unchecked {
 	list = cutList(list, maxChecks, nil)
 	for i, c := range list {
 		list[i].Subject = safetext.Shorten(safetext.Line(c.Subject), maxSubject)

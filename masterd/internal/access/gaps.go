@@ -8,7 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
-	"rolekey/internal/unchecked"
+	"rolekey/internal/report/fault"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -49,21 +49,21 @@ var gapOrder = []gap{
 	gapSharedKey, gapUnknownOwner, gapForgottenKey, gapRootKeys,
 }
 
-var gapOfCheck = map[unchecked.UncheckedKind]gap{
-	unchecked.UncheckedDirectory:  gapDirectory,
-	unchecked.UncheckedHome:       gapHome,
-	unchecked.UncheckedConnection: gapConnection,
-	unchecked.UncheckedSSHD:       gapSSHD,
-	unchecked.UncheckedProcesses:  gapProcesses,
-	unchecked.UncheckedLogins:     gapLogins,
+var gapOfCheck = map[fault.UncheckedKind]gap{
+	fault.UncheckedDirectory:  gapDirectory,
+	fault.UncheckedHome:       gapHome,
+	fault.UncheckedConnection: gapConnection,
+	fault.UncheckedSSHD:       gapSSHD,
+	fault.UncheckedProcesses:  gapProcesses,
+	fault.UncheckedLogins:     gapLogins,
 }
 
 // gapPlace describes one place that could not be checked for remaining access.
 type gapPlace struct {
 	node    cluster.Name
-	subject string                 // the unchecked directory service, account or sshd listener; may be empty
-	reason  string                 // why the check failed, with the file or setting; usually text from the node
-	lasting unchecked.SiteProperty // set if the only reason is a permanent part of the site's setup, such as LDAP
+	subject string             // the unchecked directory service, account or sshd listener; may be empty
+	reason  string             // why the check failed, with the file or setting; usually text from the node
+	lasting fault.SiteProperty // set if the only reason is a permanent part of the site's setup, such as LDAP
 }
 
 // gaps maps each kind of check that produced no result to the places where that happened. A gap that
@@ -79,7 +79,7 @@ func (all gaps) noteNode(m *member, g gap, applies bool) {
 }
 
 // noteCheck records that node m could not complete the check c.
-func (all gaps) noteCheck(m *member, c unchecked.Unchecked) {
+func (all gaps) noteCheck(m *member, c fault.Unchecked) {
 	place := gapPlace{node: m.node.Name, subject: c.Subject, reason: c.Reason}
 	if c.IsLasting() {
 		place.lasting = c.Lasting
@@ -111,7 +111,7 @@ func (all gaps) noteReport(m *member, r *Report) {
 func (all gaps) noteSearch(m *member, r *Report, isUnasked bool) {
 	for _, c := range r.listChecks() {
 		all.noteCheck(m, c)
-		explainsSilence := c.Kind == unchecked.UncheckedSSHD && (!c.IsLasting() || !r.awaitsAnswer())
+		explainsSilence := c.Kind == fault.UncheckedSSHD && (!c.IsLasting() || !r.awaitsAnswer())
 		if explainsSilence {
 			isUnasked = false
 		}
@@ -128,8 +128,8 @@ func (all gaps) noteSearch(m *member, r *Report, isUnasked bool) {
 func (all gaps) noteAccountSearch(m *member, r *Report) {
 	all.noteNode(m, gapNotSearched, r.Search == nil || r.isSearchCut)
 	for _, c := range r.listChecks() {
-		isUnrelated := c.Kind == unchecked.UncheckedSSHD || c.Kind == unchecked.UncheckedProcesses || c.Kind == unchecked.UncheckedLogins ||
-			c.Lasting == unchecked.SiteCertAuthority
+		isUnrelated := c.Kind == fault.UncheckedSSHD || c.Kind == fault.UncheckedProcesses || c.Kind == fault.UncheckedLogins ||
+			c.Lasting == fault.SiteCertAuthority
 		if !isUnrelated {
 			all.noteCheck(m, c)
 		}

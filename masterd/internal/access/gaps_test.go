@@ -7,7 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
-	"rolekey/internal/unchecked"
+	"rolekey/internal/report/fault"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
@@ -36,9 +36,9 @@ func (w *world) summarizeBob() string {
 }
 
 func TestPeopleAndNodesHaveTheSameGaps(t *testing.T) {
-	fail := func(kind unchecked.UncheckedKind, subject string) func(*rpc.AccessReport) {
+	fail := func(kind fault.UncheckedKind, subject string) func(*rpc.AccessReport) {
 		return func(r *rpc.AccessReport) {
-			r.Search.Unchecked, r.Search.Notes = []unchecked.Unchecked{{Kind: kind, Subject: subject}}, []string{"why"}
+			r.Search.Unchecked, r.Search.Notes = []fault.Unchecked{{Kind: kind, Subject: subject}}, []string{"why"}
 		}
 	}
 	const notSearched = "an sshd or account that was not searched (node4)"
@@ -47,13 +47,13 @@ func TestPeopleAndNodesHaveTheSameGaps(t *testing.T) {
 		edit func(*rpc.AccessReport)
 	}{
 		{"", func(*rpc.AccessReport) {}},
-		{"a directory of accounts (sss on node4)", fail(unchecked.UncheckedDirectory, "sss")},
-		{"the home of an account (carol on node4)", fail(unchecked.UncheckedHome, "carol")},
-		{"a connection to an account (deploy on node4)", fail(unchecked.UncheckedConnection, "deploy")},
-		{"an sshd ([::]:22 on node4)", fail(unchecked.UncheckedSSHD, "[::]:22")},
+		{"a directory of accounts (sss on node4)", fail(fault.UncheckedDirectory, "sss")},
+		{"the home of an account (carol on node4)", fail(fault.UncheckedHome, "carol")},
+		{"a connection to an account (deploy on node4)", fail(fault.UncheckedConnection, "deploy")},
+		{"an sshd ([::]:22 on node4)", fail(fault.UncheckedSSHD, "[::]:22")},
 		{"a check of a newer release (node4)", fail("future", "")},
 		{"processes that sessions have left (node4)", func(r *rpc.AccessReport) {
-			r.Logins.Unchecked = []unchecked.Unchecked{{Kind: unchecked.UncheckedProcesses}}
+			r.Logins.Unchecked = []fault.Unchecked{{Kind: fault.UncheckedProcesses}}
 		}},
 		{notSearched, func(r *rpc.AccessReport) { r.Search = nil }},
 		{notSearched, func(r *rpc.AccessReport) { r.Search.Offers[0].Refused, r.Search.Offers[1].Refused = false, false }},

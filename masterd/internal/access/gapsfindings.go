@@ -7,7 +7,7 @@ import (
 	"rolekey/internal/finding"
 	"rolekey/internal/lists"
 	"rolekey/internal/remaining"
-	"rolekey/internal/unchecked"
+	"rolekey/internal/report/fault"
 	"rolekey/masterd/internal/health"
 )
 
@@ -28,10 +28,10 @@ var adviceForGap = map[gap]string{
 
 // adviceForProperty holds the advice for checks that fail because of the site's permanent setup, in the
 // cases where that setup can be changed.
-var adviceForProperty = map[unchecked.SiteProperty]string{
-	unchecked.SiteRefusesProbe: "add root@127.254.0.0/16 and root@::1 to AllowUsers in sshd_config, " +
+var adviceForProperty = map[fault.SiteProperty]string{
+	fault.SiteRefusesProbe: "add root@127.254.0.0/16 and root@::1 to AllowUsers in sshd_config, " +
 		"or these addresses to the Match block that admits root, and reload sshd",
-	unchecked.SiteCertAuthority: "revoke certificates at that authority, or delete the line if nobody needs it",
+	fault.SiteCertAuthority: "revoke certificates at that authority, or delete the line if nobody needs it",
 }
 
 // listFindings returns one "not checked" finding for each kind of check that produced no result. The

@@ -7,17 +7,17 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
-	"rolekey/internal/unchecked"
+	"rolekey/internal/report/fault"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
 )
 
-var lastingChecks = []unchecked.Unchecked{
-	{Kind: unchecked.UncheckedDirectory, Subject: "sss", Lasting: unchecked.SiteDirectoryService},
-	{Kind: unchecked.UncheckedSSHD, Subject: "[::]:22", Lasting: unchecked.SiteRefusesProbe},
-	{Kind: unchecked.UncheckedHome, Subject: "git", Lasting: unchecked.SiteCertAuthority},
-	{Kind: unchecked.UncheckedProcesses, Lasting: unchecked.SiteNoSystemd},
+var lastingChecks = []fault.Unchecked{
+	{Kind: fault.UncheckedDirectory, Subject: "sss", Lasting: fault.SiteDirectoryService},
+	{Kind: fault.UncheckedSSHD, Subject: "[::]:22", Lasting: fault.SiteRefusesProbe},
+	{Kind: fault.UncheckedHome, Subject: "git", Lasting: fault.SiteCertAuthority},
+	{Kind: fault.UncheckedProcesses, Lasting: fault.SiteNoSystemd},
 }
 
 func TestOnlyMarkedGapsAreLasting(t *testing.T) {
@@ -25,17 +25,17 @@ func TestOnlyMarkedGapsAreLasting(t *testing.T) {
 		"alone":                func(*rpc.AccessReport) {},
 		"without a mark":       func(r *rpc.AccessReport) { r.Search.Unchecked[0].Lasting = "" },
 		"with an unknown mark": func(r *rpc.AccessReport) { r.Search.Unchecked[0].Lasting = "future" },
-		"on another kind":      func(r *rpc.AccessReport) { r.Search.Unchecked[0].Kind = unchecked.UncheckedConnection },
+		"on another kind":      func(r *rpc.AccessReport) { r.Search.Unchecked[0].Kind = fault.UncheckedConnection },
 		"beside a failure": func(r *rpc.AccessReport) {
-			r.Logins.Unchecked = []unchecked.Unchecked{{Kind: r.Search.Unchecked[0].Kind}}
+			r.Logins.Unchecked = []fault.Unchecked{{Kind: r.Search.Unchecked[0].Kind}}
 		},
 		"beside a problem":     func(r *rpc.AccessReport) { r.Logins.Problems = []string{"why"} },
 		"beside an open offer": func(r *rpc.AccessReport) { r.Search.Offers[1].Refused = false },
 	} {
 		for _, c := range lastingChecks {
 			d := newRemoval(t, func(r *rpc.AccessReport) {
-				r.Search.Unchecked = []unchecked.Unchecked{c}
-				if c.Kind == unchecked.UncheckedSSHD {
+				r.Search.Unchecked = []fault.Unchecked{c}
+				if c.Kind == fault.UncheckedSSHD {
 					r.Search.Offers[0] = rpc.KeyOffer{Key: r.Search.Offers[0].Key, Inconclusive: true}
 				}
 				edit(r)
@@ -58,9 +58,9 @@ func TestGapsHaveReasonsAndRemedies(t *testing.T) {
 	const file = "/some/file"
 	d := newRemoval(t, func(r *rpc.AccessReport) {
 		r.RootKeys.Problems = []string{file}
-		r.Search.Unchecked = []unchecked.Unchecked{{Kind: "future", Reason: file}}
+		r.Search.Unchecked = []fault.Unchecked{{Kind: "future", Reason: file}}
 		for kind := range gapOfCheck {
-			r.Search.Unchecked = append(r.Search.Unchecked, unchecked.Unchecked{Kind: kind, Subject: "carol", Reason: file})
+			r.Search.Unchecked = append(r.Search.Unchecked, fault.Unchecked{Kind: kind, Subject: "carol", Reason: file})
 		}
 	})
 	in := d.observe()

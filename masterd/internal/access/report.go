@@ -8,7 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
-	"rolekey/internal/unchecked"
+	"rolekey/internal/report/fault"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -206,13 +206,13 @@ func (r *Report) hasConnection(id connection) bool {
 func (r *Report) hasProblems() bool { return len(r.RootKeys.Problems)+len(r.Logins.Problems) > 0 }
 
 // listChecks returns the checks that, according to r, the node could not complete.
-func (r *Report) listChecks() []unchecked.Unchecked {
+func (r *Report) listChecks() []fault.Unchecked {
 	return slices.Concat(cmp.Or(r.Search, &rpc.KeySearch{}).Unchecked, r.Logins.Unchecked)
 }
 
 // IsIncomplete reports whether a check has failed that may succeed later.
 func (r *Report) IsIncomplete() bool {
-	maySucceed := func(c unchecked.Unchecked) bool { return !c.IsLasting() }
+	maySucceed := func(c fault.Unchecked) bool { return !c.IsLasting() }
 	return r.hasProblems() || r.awaitsAnswer() || slices.ContainsFunc(r.listChecks(), maySucceed)
 }
 

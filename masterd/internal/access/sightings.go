@@ -8,8 +8,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/fault"
 	"rolekey/internal/safetext"
-	"rolekey/internal/unchecked"
 	"rolekey/masterd/state"
 )
 
@@ -92,7 +92,7 @@ func (m *member) noteSightings() {
 	if r.RootKeys.OtherKeys {
 		m.noteSource()
 	}
-	if r.hasGap(unchecked.UncheckedConnection, "") {
+	if r.hasGap(fault.UncheckedConnection, "") {
 		m.sighted = append(m.sighted, remaining.Sighting{Reason: remaining.Unknown, Credential: remaining.Connection})
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
-	"rolekey/internal/unchecked"
+	"rolekey/internal/report/fault"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
@@ -17,8 +17,8 @@ import (
 // way is a report of node 4 that shows access, and one in which the check for it gave no answer.
 type way struct{ found, unanswered rpc.AccessReport }
 
-func reportGap(kind unchecked.UncheckedKind, subject string) rpc.AccessReport {
-	return reportSearch(rpc.KeySearch{Unchecked: []unchecked.Unchecked{{Kind: kind, Subject: subject}}})
+func reportGap(kind fault.UncheckedKind, subject string) rpc.AccessReport {
+	return reportSearch(rpc.KeySearch{Unchecked: []fault.Unchecked{{Kind: kind, Subject: subject}}})
 }
 
 func reportOffer(o rpc.KeyOffer) rpc.AccessReport {
@@ -41,19 +41,19 @@ func listWays() map[string]way {
 		"key command":             {accepted, reportOffer(rpc.KeyOffer{})},
 		"key that is not offered": {accepted, reportSearch(rpc.KeySearch{})},
 		"other source":            {rpc.AccessReport{RootKeys: rpc.RootKeysReply{OtherKeys: true}}, noFiles},
-		"copy with sudo":          {inAccount("/f", "sudo"), reportGap(unchecked.UncheckedHome, "deploy")},
-		"copy without sudo":       {inAccount("/f", ""), reportGap(unchecked.UncheckedHome, "3 more accounts")},
-		"connection with sudo":    {inAccount("", "sudo"), reportGap(unchecked.UncheckedConnection, "deploy")},
+		"copy with sudo":          {inAccount("/f", "sudo"), reportGap(fault.UncheckedHome, "deploy")},
+		"copy without sudo":       {inAccount("/f", ""), reportGap(fault.UncheckedHome, "3 more accounts")},
+		"connection with sudo":    {inAccount("", "sudo"), reportGap(fault.UncheckedConnection, "deploy")},
 		"connection of root":      {reportConnections(rpc.SSHConnection{PID: 7, Key: bob}), noLogins},
-		"process":                 {process, reportGap(unchecked.UncheckedProcesses, "")},
+		"process":                 {process, reportGap(fault.UncheckedProcesses, "")},
 		"machine key":             {reportLine(rpc.RootKey{Key: makeKey("machine")}), noFiles},
 		"machine key with sudo": {
 			reportMachineKeyIn(rpc.AccountKey{Account: "deploy", File: "/f", Privilege: "sudo"}),
-			reportGap(unchecked.UncheckedHome, "deploy"),
+			reportGap(fault.UncheckedHome, "deploy"),
 		},
 		"connection of a machine with sudo": {
 			reportMachineKeyIn(rpc.AccountKey{Account: "deploy", Privilege: "sudo"}),
-			reportGap(unchecked.UncheckedConnection, "deploy"),
+			reportGap(fault.UncheckedConnection, "deploy"),
 		},
 		"connection of a machine": {
 			reportConnections(rpc.SSHConnection{PID: 7, Key: makeFingerprint("machine")}),
@@ -116,7 +116,7 @@ func TestG4OnlyAnAnswerClosesAnEntry(t *testing.T) {
 				}
 
 				clean := reportOffer(rpc.KeyOffer{Refused: true})
-				clean.Search.Unchecked = []unchecked.Unchecked{{Kind: unchecked.UncheckedHome, Subject: "other"}}
+				clean.Search.Unchecked = []fault.Unchecked{{Kind: fault.UncheckedHome, Subject: "other"}}
 				w.report(4, clean)
 				w.confirm()
 				w.wantList(t, "after the check", "")
@@ -211,7 +211,7 @@ func TestPersonLeavesAfterMachine(t *testing.T) {
 
 func TestUnansweredIsAskedAgain(t *testing.T) {
 	command := listWays()["key command"]
-	directory := unchecked.Unchecked{Kind: unchecked.UncheckedDirectory, Subject: "sss", Lasting: unchecked.SiteDirectoryService}
+	directory := fault.Unchecked{Kind: fault.UncheckedDirectory, Subject: "sss", Lasting: fault.SiteDirectoryService}
 	for name, c := range map[string]struct {
 		first, second rpc.AccessReport
 		isOffline     bool
@@ -219,7 +219,7 @@ func TestUnansweredIsAskedAgain(t *testing.T) {
 	}{
 		"an entry":          {command.found, command.unanswered, false, "report true, retry false, keys 1"},
 		"a gap":             {second: command.unanswered, want: "report true, retry true, keys 0"},
-		"a directory":       {second: reportSearch(rpc.KeySearch{Unchecked: []unchecked.Unchecked{directory}})},
+		"a directory":       {second: reportSearch(rpc.KeySearch{Unchecked: []fault.Unchecked{directory}})},
 		"an entry, offline": {command.found, command.unanswered, true, ""},
 		"a gap, offline":    {second: command.unanswered, isOffline: true},
 	} {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"rolekey/internal/remaining"
-	"rolekey/internal/unchecked"
+	"rolekey/internal/report/fault"
 	"rolekey/rpc"
 )
 
@@ -32,7 +32,7 @@ func (m *member) isAnswered(s remaining.Sighting) bool {
 	isInAccount := s.Reason == remaining.OtherAccount || s.Account != ""
 	hasKeyFiles := len(r.RootKeys.Problems) == 0
 	hasLogins := len(r.Logins.Problems) == 0
-	hasAccount := hasKeyFiles && r.Search != nil && !r.isSearchCut && !r.hasGap(unchecked.UncheckedHome, s.Account)
+	hasAccount := hasKeyFiles && r.Search != nil && !r.isSearchCut && !r.hasGap(fault.UncheckedHome, s.Account)
 	if s.Key != "" {
 		hasKeyFiles = hasKeyFiles && !r.mayOmitLine(s.Key)
 		hasAccount = hasAccount && !r.mayOmitAccount(s.Key)
@@ -45,18 +45,18 @@ func (m *member) isAnswered(s remaining.Sighting) bool {
 			// The master asked the node to test this key against sshd, but the node has lost its copy
 			// of the public key, for example by joining the cluster again. Rely on the node's key files
 			// instead, provided that sshd has no other source of keys.
-			return hasKeyFiles && !r.RootKeys.OtherKeys && r.Search != nil && !r.hasGap(unchecked.UncheckedSSHD, "")
+			return hasKeyFiles && !r.RootKeys.OtherKeys && r.Search != nil && !r.hasGap(fault.UncheckedSSHD, "")
 		}
 		isJudged := k != nil && m.reported.Covers(k)
 		return offer.Refused || (offer.AcceptedBy != "" && isJudged)
 	case isInAccount && s.Credential == remaining.SSHKey:
 		return hasAccount
 	case isInAccount, s.Reason == remaining.Unknown:
-		return hasAccount && hasLogins && !r.hasGap(unchecked.UncheckedConnection, s.Account)
+		return hasAccount && hasLogins && !r.hasGap(fault.UncheckedConnection, s.Account)
 	case s.Credential == remaining.SSHKey:
 		return hasKeyFiles
 	case s.Credential == remaining.Process:
-		return hasLogins && !r.hasGap(unchecked.UncheckedProcesses, "")
+		return hasLogins && !r.hasGap(fault.UncheckedProcesses, "")
 	case s.Reason == remaining.MachineKey:
 		// A connection with another machine's own SSH key was seen earlier. Any unidentified connection
 		// may still use that key, and no other check would report the possibility. So require that all
@@ -68,9 +68,9 @@ func (m *member) isAnswered(s remaining.Sighting) bool {
 
 // hasGap reports whether a check of the given kind produced no result for account, or for any account
 // if account is "". A failed check that does not specify a single account applies to all accounts.
-func (r *Report) hasGap(kind unchecked.UncheckedKind, account string) bool {
-	return slices.ContainsFunc(r.listChecks(), func(c unchecked.Unchecked) bool {
-		wasRead := c.Lasting == unchecked.SiteCertAuthority
+func (r *Report) hasGap(kind fault.UncheckedKind, account string) bool {
+	return slices.ContainsFunc(r.listChecks(), func(c fault.Unchecked) bool {
+		wasRead := c.Lasting == fault.SiteCertAuthority
 		return c.Kind == kind && !wasRead && (account == "" || c.Subject == account || !userName().MatchString(c.Subject))
 	})
 }
@@ -122,7 +122,7 @@ func (m *member) mayNeverAnswer(s remaining.Sighting) bool {
 		return false
 	}
 	_, isOffered := r.findOffer(s.Key)
-	return s.Reason != remaining.SSHDAccepts || !isOffered || r.hasGap(unchecked.UncheckedSSHD, "")
+	return s.Reason != remaining.SSHDAccepts || !isOffered || r.hasGap(fault.UncheckedSSHD, "")
 }
 
 // restoreExposures converts s, a saved record of access seen on the node, back into items for the list

@@ -13,7 +13,7 @@ import (
 	"rolekey/internal/finding"
 	"rolekey/internal/lists"
 	"rolekey/internal/remaining"
-	"rolekey/internal/unchecked"
+	"rolekey/internal/report/fault"
 	"rolekey/masterd/state"
 )
 
@@ -127,7 +127,7 @@ func (a *assessment) notePastLogins(all gaps) {
 
 	for _, n := range a.State.SortedNodes() {
 		for _, c := range cmp.Or(a.Nodes[n.UUID].Report, &Report{}).Logins.Unchecked {
-			if c.Kind == unchecked.UncheckedLogins {
+			if c.Kind == fault.UncheckedLogins {
 				all.notePlace(gapLogins, gapPlace{node: n.Name, reason: c.Reason})
 			}
 		}

@@ -11,7 +11,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/finding/fault"
+	"rolekey/internal/report/fault"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops/nodeops"
 	"rolekey/masterd/opcode"

@@ -10,10 +10,10 @@ import (
 	"sync"
 
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/finding/fault"
 	"rolekey/internal/lists"
 	"rolekey/internal/paths"
 	"rolekey/internal/readiness"
+	"rolekey/internal/report/fault"
 	"rolekey/internal/shadowfile"
 	"rolekey/noded/processes"
 	"rolekey/noded/sshd"

@@ -15,9 +15,9 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
+	"rolekey/internal/report/fault"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/internal/unchecked"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -91,7 +91,7 @@ type AccountsResult struct {
 	// other keys may have been revoked before this node joined, or may belong to a machine that has lost
 	// its role. Only the master can tell.
 	Keys      []rpc.AccountKey
-	Unchecked []unchecked.Unchecked
+	Unchecked []fault.Unchecked
 
 	Truncated  bool // whether Keys had no room for some keys
 	LacksValid bool // whether one of those keys is in AccountsQuery.Sought.Valid
@@ -134,7 +134,7 @@ func (s *Accounts) Search(ctx context.Context, q AccountsQuery) AccountsResult {
 	var out AccountsResult
 	authorities := map[string]cluster.Digest{}
 	privilegeOf := map[string]string{}
-	var unread, certified []unchecked.Unchecked
+	var unread, certified []fault.Unchecked
 	var further [][]rpc.AccountKey
 	for _, a := range accounts {
 		c := s.contents[a.Name]
@@ -208,7 +208,7 @@ func (f *AccountsResult) fillEvenly(further [][]rpc.AccountKey, privilegeOf map[
 // separateUnidentified removes the connections with an unknown key from f.Keys. If such a connection is
 // to an account that can become root, it is reported in f.Unchecked instead.
 func (f *AccountsResult) separateUnidentified() {
-	var gaps []unchecked.Unchecked
+	var gaps []fault.Unchecked
 	named := map[string]bool{}
 	for _, k := range f.Keys {
 		if k.Key == "" && k.Privilege != "" && !named[k.Account] {
@@ -221,7 +221,7 @@ func (f *AccountsResult) separateUnidentified() {
 	// to all accounts.
 	if len(gaps) > maxNamed {
 		reason := fmt.Sprintf("sshd does not report the keys of connections to %d accounts that can become root", len(gaps))
-		gaps = append(gaps[:maxNamed], unchecked.Unchecked{Kind: unchecked.UncheckedConnection, Reason: reason})
+		gaps = append(gaps[:maxNamed], fault.Unchecked{Kind: fault.UncheckedConnection, Reason: reason})
 	}
 
 	f.Keys = slices.DeleteFunc(f.Keys, func(k rpc.AccountKey) bool { return k.Key == "" })

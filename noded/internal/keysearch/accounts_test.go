@@ -18,7 +18,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
-	"rolekey/internal/unchecked"
+	"rolekey/internal/report/fault"
 	"rolekey/noded/sshdtest"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -209,7 +209,7 @@ func TestAccountsOfDirectory(t *testing.T) {
 		if len(found.Keys) != 2 || found.Keys[0].Privilege != notLocal || found.Keys[1].Privilege != notLocal {
 			t.Errorf("keys %+v", found.Keys)
 		}
-		if len(found.Unchecked) != 1 || found.Unchecked[0].Lasting != unchecked.SiteDirectoryService {
+		if len(found.Unchecked) != 1 || found.Unchecked[0].Lasting != fault.SiteDirectoryService {
 			t.Errorf("not checked: %+v", found.Unchecked)
 		}
 	})
@@ -277,7 +277,7 @@ func TestG4UnidentifiedConnections(t *testing.T) {
 		found := new(Accounts).Search(t.Context(), q)
 		var got []string
 		for _, g := range found.Unchecked {
-			if g.Kind == unchecked.UncheckedConnection {
+			if g.Kind == fault.UncheckedConnection {
 				got = append(got, g.Subject)
 			}
 		}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"rolekey/internal/unchecked"
+	"rolekey/internal/report/fault"
 	"rolekey/noded/sshprobe"
 	"rolekey/rpc"
 )
@@ -14,42 +14,42 @@ import (
 // maxNamed is the number of accounts that a report lists by name for one kind of problem.
 const maxNamed = 5
 
-func describeUnasked(endpoint string, err error) unchecked.Unchecked {
-	c := unchecked.Unchecked{Kind: unchecked.UncheckedSSHD, Subject: endpoint, Reason: sshprobe.OneLine(err)}
+func describeUnasked(endpoint string, err error) fault.Unchecked {
+	c := fault.Unchecked{Kind: fault.UncheckedSSHD, Subject: endpoint, Reason: sshprobe.OneLine(err)}
 	if errors.Is(err, errRefusesValid) {
-		c.Lasting = unchecked.SiteRefusesProbe
+		c.Lasting = fault.SiteRefusesProbe
 	}
 	return c
 }
 
 // describeAuthority returns a "not checked" entry for a cert-authority line in an account that cannot
 // become root.
-func describeAuthority(line rpc.AccountKey) unchecked.Unchecked {
+func describeAuthority(line rpc.AccountKey) fault.Unchecked {
 	c := describeUnread(line.Account, fmt.Errorf("line %d of %s has cert-authority", line.Line, line.File))
-	c.Lasting = unchecked.SiteCertAuthority
+	c.Lasting = fault.SiteCertAuthority
 	return c
 }
 
-func describeUnread(account string, err error) unchecked.Unchecked {
-	return unchecked.Unchecked{Kind: unchecked.UncheckedHome, Subject: account, Reason: sshprobe.OneLine(err)}
+func describeUnread(account string, err error) fault.Unchecked {
+	return fault.Unchecked{Kind: fault.UncheckedHome, Subject: account, Reason: sshprobe.OneLine(err)}
 }
 
 // unlistedConnections is the "not checked" entry for when the SSH connections to other accounts could
 // not be listed, so that any of them might use a revoked key.
-var unlistedConnections = unchecked.Unchecked{Kind: unchecked.UncheckedConnection, Reason: "the connections to other accounts could not be listed"}
+var unlistedConnections = fault.Unchecked{Kind: fault.UncheckedConnection, Reason: "the connections to other accounts could not be listed"}
 
-func describeUnidentified(k rpc.AccountKey) unchecked.Unchecked {
+func describeUnidentified(k rpc.AccountKey) fault.Unchecked {
 	if k.Account == "" {
 		return unlistedConnections
 	}
 
 	reason := fmt.Sprintf("sshd does not report the key of a connection (process %d) to the account %.64s, which can become root", k.PID, k.Account)
-	return unchecked.Unchecked{Kind: unchecked.UncheckedConnection, Subject: k.Account, Reason: reason}
+	return fault.Unchecked{Kind: fault.UncheckedConnection, Subject: k.Account, Reason: reason}
 }
 
 // summarizeUnread shortens a long list of unchecked accounts to the first maxNamed, plus one entry that
 // counts the rest.
-func summarizeUnread(gaps []unchecked.Unchecked) []unchecked.Unchecked {
+func summarizeUnread(gaps []fault.Unchecked) []fault.Unchecked {
 	if len(gaps) <= maxNamed+1 {
 		return gaps
 	}
@@ -60,16 +60,16 @@ func summarizeUnread(gaps []unchecked.Unchecked) []unchecked.Unchecked {
 
 // FormatNotes formats gaps, the checks that could not be completed, as text for "noded check" and for
 // KeySearch.Notes.
-func FormatNotes(gaps []unchecked.Unchecked) (notes []string) {
+func FormatNotes(gaps []fault.Unchecked) (notes []string) {
 	var accounts []string
 	var why string
 	for _, g := range gaps {
 		switch {
-		case g.Kind == unchecked.UncheckedSSHD && g.Subject == "":
+		case g.Kind == fault.UncheckedSSHD && g.Subject == "":
 			notes = append(notes, "not every sshd was asked: "+g.Reason)
-		case g.Kind == unchecked.UncheckedSSHD:
+		case g.Kind == fault.UncheckedSSHD:
 			notes = append(notes, fmt.Sprintf("sshd at %s was not asked: %s", g.Subject, g.Reason))
-		case g.Kind == unchecked.UncheckedHome && g.Subject != "":
+		case g.Kind == fault.UncheckedHome && g.Subject != "":
 			accounts = append(accounts, g.Subject)
 			why = cmp.Or(why, g.Reason)
 		default:
@@ -88,7 +88,7 @@ func FormatNotes(gaps []unchecked.Unchecked) (notes []string) {
 // last is the result of the previous search, or nil. The keys found by that search are carried
 // over.
 func DescribeUnfinished(last *rpc.KeySearch, why error) *rpc.KeySearch {
-	out := &rpc.KeySearch{NodeKeys: true, Unchecked: []unchecked.Unchecked{describeUnasked("", why), describeUnread("", why), unlistedConnections}}
+	out := &rpc.KeySearch{NodeKeys: true, Unchecked: []fault.Unchecked{describeUnasked("", why), describeUnread("", why), unlistedConnections}}
 	out.Notes = FormatNotes(out.Unchecked)
 	if last != nil {
 		out.Accounts = last.Accounts

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
-	"rolekey/internal/unchecked"
+	"rolekey/internal/report/fault"
 	"rolekey/noded/sshdtest"
 	"rolekey/rpc"
 )
@@ -25,7 +25,7 @@ func TestAuthoritiesHideNoUnreadHome(t *testing.T) {
 		files["/home/h"] += strings.Repeat("#", maxLine+1)
 
 		gaps := new(Accounts).Search(t.Context(), newQuery(t, files)).Unchecked
-		failed := slices.DeleteFunc(slices.Clone(gaps), unchecked.Unchecked.IsLasting)
+		failed := slices.DeleteFunc(slices.Clone(gaps), fault.Unchecked.IsLasting)
 		if len(failed) != 1 || failed[0].Subject != "h" || !strings.Contains(gaps[1].Reason, "/home/a has cert-authority") {
 			t.Errorf("got %+v, want one failure for h, and the files of the others as lasting", gaps)
 		}

@@ -9,9 +9,9 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/accessquery"
+	"rolekey/internal/report/fault"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/internal/unchecked"
 	"rolekey/internal/wake"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
@@ -54,12 +54,12 @@ type RevokedKeys struct {
 // and unanswered otherwise. An accepted key is offered again on every call, so that a fix becomes
 // visible at once.
 type Offers struct {
-	mu      sync.Mutex            // guards all fields; released while talking to sshd
-	answers map[string]answer     // sshd's cached answers, keyed by key fingerprint
-	rounds  int                   // number of test rounds started so far
-	offered time.Time             // when the last test round ended
-	gaps    []unchecked.Unchecked // sshd listeners that the last round could not test
-	backlog chan struct{}         // closed when the background round ends; nil if none is running
+	mu      sync.Mutex        // guards all fields; released while talking to sshd
+	answers map[string]answer // sshd's cached answers, keyed by key fingerprint
+	rounds  int               // number of test rounds started so far
+	offered time.Time         // when the last test round ended
+	gaps    []fault.Unchecked // sshd listeners that the last round could not test
+	backlog chan struct{}     // closed when the background round ends; nil if none is running
 
 	generation sshd.Generation // the configuration of sshd to which the refusals in answers belong
 }
@@ -79,7 +79,7 @@ func (a answer) isMissing() bool { return !a.Refused && a.AcceptedBy == "" }
 //
 // If q.IsProof is set, a command that revokes access is waiting for the result. Ask then waits only for
 // q.Keys and for keys that were accepted before, and tests the others in the background.
-func (o *Offers) Ask(ctx context.Context, server *sshd.Server, lost RevokedKeys, q accessquery.AccessQuery) ([]rpc.KeyOffer, []unchecked.Unchecked) {
+func (o *Offers) Ask(ctx context.Context, server *sshd.Server, lost RevokedKeys, q accessquery.AccessQuery) ([]rpc.KeyOffer, []fault.Unchecked) {
 	ctx, cancel := slack.WithTimeout(ctx, offerTime)
 	defer cancel()
 
@@ -103,7 +103,7 @@ func (o *Offers) followSSHD(g sshd.Generation) {
 
 type offerFunc func(context.Context, []cluster.SSHKey) outcome
 
-func (o *Offers) updateAnswers(ctx context.Context, lost RevokedKeys, q accessquery.AccessQuery, offer offerFunc) (offers []rpc.KeyOffer, gaps []unchecked.Unchecked) {
+func (o *Offers) updateAnswers(ctx context.Context, lost RevokedKeys, q accessquery.AccessQuery, offer offerFunc) (offers []rpc.KeyOffer, gaps []fault.Unchecked) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
@@ -198,7 +198,7 @@ func (o *Offers) runRound(ctx context.Context, keys []cluster.SSHKey, offer offe
 func (o *Offers) collectAnswers(round int, await func() outcome) (out outcome) {
 	o.mu.Unlock()
 	if err := task.ContainFunc(func() { out = await() }); err != nil {
-		out.gaps = []unchecked.Unchecked{describeUnasked("", err)}
+		out.gaps = []fault.Unchecked{describeUnasked("", err)}
 	}
 	o.mu.Lock()
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"rolekey/internal/paths"
-	"rolekey/internal/unchecked"
+	"rolekey/internal/report/fault"
 	"rolekey/sshkeys"
 )
 
@@ -40,8 +40,8 @@ type privileges struct {
 	// doubt is the reason why privileges could not be fully determined, or "". If it is set, every
 	// account is assumed to be able to become root.
 	doubt        string
-	hasDirectory bool                  // accounts may also come from a directory service
-	gaps         []unchecked.Unchecked // reasons why the list of accounts may be incomplete
+	hasDirectory bool              // accounts may also come from a directory service
+	gaps         []fault.Unchecked // reasons why the list of accounts may be incomplete
 }
 
 func readPrivileges(at paths.Layout) *privileges {
@@ -113,7 +113,7 @@ func (p *privileges) readAccounts() {
 func (p *privileges) readNameServices() {
 	text, err := p.readFile(p.findFirst("/etc/nsswitch.conf", "/usr/etc/nsswitch.conf"))
 	if err != nil {
-		p.gaps = append(p.gaps, unchecked.Unchecked{Kind: unchecked.UncheckedDirectory, Reason: err.Error()})
+		p.gaps = append(p.gaps, fault.Unchecked{Kind: fault.UncheckedDirectory, Reason: err.Error()})
 	}
 
 	for line := range strings.Lines(text) {
@@ -146,11 +146,11 @@ func (p *privileges) isDirectory(service string) bool {
 
 func (p *privileges) noteDirectory(database, service string) {
 	p.noteDoubt("a directory service may give rights: " + service)
-	gap := unchecked.Unchecked{
-		Kind:    unchecked.UncheckedDirectory,
+	gap := fault.Unchecked{
+		Kind:    fault.UncheckedDirectory,
 		Subject: service,
 		Reason:  "the accounts of " + service + " in /etc/nsswitch.conf cannot be listed",
-		Lasting: unchecked.SiteDirectoryService,
+		Lasting: fault.SiteDirectoryService,
 	}
 	if database == "passwd" && !slices.Contains(p.gaps, gap) {
 		p.hasDirectory = true

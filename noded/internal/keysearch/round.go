@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/report/fault"
 	"rolekey/internal/task"
-	"rolekey/internal/unchecked"
 	"rolekey/rpc"
 )
 
@@ -30,7 +30,7 @@ var errNoAnswerYet = errors.New("it has not answered in time")
 // outcome is the result of one round of testing keys against sshd. offers has one entry for each key.
 type outcome struct {
 	offers []rpc.KeyOffer
-	gaps   []unchecked.Unchecked
+	gaps   []fault.Unchecked
 	// finish is non-nil if connections to sshd are still open, and must then be called. It waits for
 	// their answers until the context ends, closes them, and returns the final outcome.
 	finish func(context.Context) outcome
@@ -172,8 +172,8 @@ func combineReplies(list targetList, keys []cluster.SSHKey, earlier map[string]a
 // markInconclusive sets Inconclusive on the keys that sshd has neither accepted nor refused. The
 // argument gaps lists the tests that could not be completed. The flag is set only if there are such
 // tests and all of them have a permanent obstacle, such as sshd's configuration.
-func markInconclusive(offers []rpc.KeyOffer, gaps []unchecked.Unchecked) {
-	hasFailure := slices.ContainsFunc(gaps, func(c unchecked.Unchecked) bool { return !c.IsLasting() })
+func markInconclusive(offers []rpc.KeyOffer, gaps []fault.Unchecked) {
+	hasFailure := slices.ContainsFunc(gaps, func(c fault.Unchecked) bool { return !c.IsLasting() })
 	if len(gaps) == 0 || hasFailure {
 		return
 	}

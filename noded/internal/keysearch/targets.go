@@ -12,7 +12,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/loopback"
 	"rolekey/internal/paths"
-	"rolekey/internal/unchecked"
+	"rolekey/internal/report/fault"
 	"rolekey/noded/processes"
 	"rolekey/noded/sshd"
 	"rolekey/sshkeys"
@@ -30,7 +30,7 @@ type target struct {
 // (gaps).
 type targetList struct {
 	targets []target
-	gaps    []unchecked.Unchecked
+	gaps    []fault.Unchecked
 	partial bool // listing sshd's listeners failed, so some may be missing
 }
 
@@ -42,7 +42,7 @@ func listTargets(ctx context.Context, server *sshd.Server, listValid func() []cl
 	}
 	if err != nil {
 		list.partial = true
-		list.gaps = []unchecked.Unchecked{describeUnasked("", err)}
+		list.gaps = []fault.Unchecked{describeUnasked("", err)}
 	}
 
 	for _, e := range endpoints {

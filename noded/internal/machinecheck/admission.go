@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/fault"
+	"rolekey/internal/report/fault"
 	"rolekey/noded/sshd"
 	"rolekey/sshkeys"
 )

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/fault"
+	"rolekey/internal/report/fault"
 	"rolekey/internal/safetext"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"

@@ -12,8 +12,8 @@ import (
 	"sync"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/fault"
 	"rolekey/internal/paths"
+	"rolekey/internal/report/fault"
 	"rolekey/internal/safetext"
 	"rolekey/sshkeys"
 )

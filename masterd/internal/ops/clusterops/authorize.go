@@ -7,7 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/fault"
+	"rolekey/internal/report/fault"
 	"rolekey/internal/wake"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"

@@ -10,9 +10,9 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/fault"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/lastverify"
+	"rolekey/internal/report/fault"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"

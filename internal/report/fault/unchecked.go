@@ -4,7 +4,8 @@
 // results: yes, no and unknown. The result is unknown after an error or a timeout, or if the node could
 // only guess. The node reports each unknown result as a [Unchecked]. The master then cannot confirm that
 // all revoked access is gone.
-package unchecked
+
+package fault
 
 // UncheckedKind identifies which check was inconclusive. The master treats a check as inconclusive even if it
 // does not recognize the kind.
