@@ -6,8 +6,8 @@ import (
 
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/leader"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/state"

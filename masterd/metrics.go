@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/monitor"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/internal/rotation"

@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/masterd/consensus"

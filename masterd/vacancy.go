@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"

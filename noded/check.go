@@ -12,7 +12,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/internal/startfiles"
 	"rolekey/noded/identity"

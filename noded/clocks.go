@@ -9,8 +9,8 @@ import (
 	"rolekey/candmap"
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/finding/textform"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/task"
 	"rolekey/rpc"
 )

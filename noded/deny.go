@@ -12,7 +12,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/noded/internal/deny"

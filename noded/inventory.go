@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"rolekey/internal/accessquery"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/noded/identity"
 	"rolekey/noded/internal/keysearch"

@@ -12,7 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/slack"
 	"rolekey/internal/wake"
 	"rolekey/noded/entry"

@@ -1,6 +1,6 @@
 package rpc
 
-import "rolekey/internal/finding"
+import "rolekey/internal/report/finding"
 
 // LocalCheck is the path at which noded checks its machine for configuration problems.
 const LocalCheck = "/local/v1/check" // noded, POST CheckRequest -> CheckReply

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 )
 
 // LocalDeny is the path on noded's socket for locking a person out of this node. POST takes a

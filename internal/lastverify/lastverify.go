@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 )
 
 // LevelLastVerify is the feature level from which the state stores a Result, and a job update may have a Coverage.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 )
 
 // LevelOpenFindings is the feature level from which a Coverage and a Result list the open findings.

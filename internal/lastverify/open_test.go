@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 )
 
 func makeOpen(node int, check VerifyCheck, severity finding.Severity, text string) OpenFinding {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 )
 
 // CodeRecipientsUnknown is the finding code used when it is not known who can decrypt the recovery key.

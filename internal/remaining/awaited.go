@@ -3,7 +3,7 @@ package remaining
 import (
 	"cmp"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 )
 
 // AsProgress is AsFinding for the cluster's status if e.IsAwaited is set. The finding has the same code

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 )
 
 // HolderKind classifies the owner of a revoked credential.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 )
 
 // KindHolder marks a subject of a finding as the owner of a revoked credential. The owner is a node or

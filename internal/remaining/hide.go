@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 )
 
 // HiddenName replaces a person's name in lists shown to callers who are not allowed to see names.

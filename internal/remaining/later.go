@@ -1,6 +1,6 @@
 package remaining
 
-import "rolekey/internal/finding"
+import "rolekey/internal/report/finding"
 
 // IsAwaitedOnce reports whether an entry with this reason makes only the command incomplete that revokes
 // the entry's holder. A later run of a team file shows such an entry, but keeps its exit status.

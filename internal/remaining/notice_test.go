@@ -3,7 +3,7 @@ package remaining
 import (
 	"testing"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 )
 
 func TestNoticeOnlyInforms(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 )
 

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/wake"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 )
 
 // NoMasterRunbook is the section of the manual with the full procedure for a cluster that has no master left.

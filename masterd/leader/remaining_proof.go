@@ -6,9 +6,9 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/accessquery"
-	"rolekey/internal/finding"
 	"rolekey/internal/lists"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/access"

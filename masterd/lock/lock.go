@@ -19,8 +19,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/finding"
 	"rolekey/internal/paths"
+	"rolekey/internal/report/finding"
 	"rolekey/seal"
 )
 

@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/remaining"
 	"rolekey/internal/report/audit"
 	"rolekey/internal/report/auditsearch"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/internal/stall"
 	"rolekey/masterd/rapi/wire"

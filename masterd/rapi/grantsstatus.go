@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/grants"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/callerror"
 	"rolekey/masterd/internal/health"

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/paths"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/stall"
 	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/rapi"

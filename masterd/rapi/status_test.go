@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state/statetest"

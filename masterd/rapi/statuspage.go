@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/commandline"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/redact"
 	"rolekey/masterd/state"
 	"rolekey/masterd/ui"
@@ -61,7 +61,7 @@ func (a *api) serveRootAccess(w http.ResponseWriter, r *http.Request) {
 
 	if s, err := a.b.State(); err != nil || s.Ganeti != nil { // beside Ganeti, the short names are Ganeti's
 		for i, e := range out.Entries {
-			out.Entries[i].Remedy = commandline.ExpandCommandNames(e.Remedy)
+			out.Entries[i].Remedy = finding.ExpandCommandNames(e.Remedy)
 		}
 	}
 	writeJSON(w, http.StatusOK, out)

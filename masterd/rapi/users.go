@@ -8,8 +8,8 @@ import (
 	"github.com/gorilla/mux"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/input/rapiusers"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/ops/directops"

@@ -13,7 +13,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/restoreplan"
 	"rolekey/internal/task"
 	"rolekey/pki"

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/input/teamfile"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/state"
 )
 

@@ -1,7 +1,7 @@
 package roles
 
 import (
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/state"
 )
 

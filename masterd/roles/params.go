@@ -8,7 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/cluster/settings"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/state"
 )

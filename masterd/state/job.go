@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/opcode"
 )
 

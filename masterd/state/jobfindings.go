@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 )
 
 // Bounds on the space for a job's encoded findings, in bytes. An update may always use minFindings, and

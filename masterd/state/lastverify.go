@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/lastverify"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/opcode"
 )
 

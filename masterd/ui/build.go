@@ -8,9 +8,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
-	"rolekey/internal/finding/commandline"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/internal/verdict"
@@ -44,7 +43,7 @@ func Build(f *Facts) *Status {
 		Jobs:        listJobs(h),
 		Audit:       listEvents(f.Audit, s, f.Self),
 		Connections: f.Connections,
-		route:       commandline.RouteOverAPI(s.Params.RAPIMayPromote, s.Params.MovesMaster(), s.GanetiMode()),
+		route:       finding.RouteOverAPI(s.Params.RAPIMayPromote, s.Params.MovesMaster(), s.GanetiMode()),
 	}
 	out.Remaining, out.MoreRemaining = listRemaining(h)
 	if m := s.HeadMap(); m != nil {

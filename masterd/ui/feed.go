@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/commandline"
+	"rolekey/internal/report/finding"
 )
 
 // Intervals of the Feed. buildEvery is the minimum time between two builds of the page's data. The data
@@ -119,8 +119,8 @@ func (f *Feed) publish(trouble bool, admin, reader any) {
 
 	// Any text of the page may name a command, so the names are rewritten in the encoded data.
 	if !f.ownsNames {
-		a = []byte(commandline.ExpandCommandNames(string(a)))
-		r = []byte(commandline.ExpandCommandNames(string(r)))
+		a = []byte(finding.ExpandCommandNames(string(a)))
+		r = []byte(finding.ExpandCommandNames(string(r)))
 	}
 	f.news = News{Serial: f.news.Serial + 1, Logins: f.news.Logins, Trouble: trouble, admin: a, reader: r}
 }

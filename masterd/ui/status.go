@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/commandline"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/verdict"
 )
 
@@ -50,8 +50,8 @@ type Status struct {
 	MoreRemaining int          `json:"more_remaining,omitempty"` // number of entries omitted from Remaining
 	Connections   *Connections `json:"connections"`              // nil if this candidate has no data on SSH connections
 
-	public verdict.Verdict   // the headline and findings for callers without the permission "admin"
-	route  commandline.Route // decides which commands are shown as commands for the master
+	public verdict.Verdict // the headline and findings for callers without the permission "admin"
+	route  finding.Route   // decides which commands are shown as commands for the master
 }
 
 // Remaining is a revoked credential that may still work.

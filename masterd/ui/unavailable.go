@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"strings"
 
-	"rolekey/internal/finding/commandline"
+	"rolekey/internal/report/finding"
 )
 
 // unavailablePage is the HTML of the error page, with a placeholder for one problem. It does not use
@@ -26,7 +26,7 @@ func renderUnavailable(why Trouble) string {
 	if why.Hint != "" {
 		problem += `<span class="remedy">What to do: <code>` + html.EscapeString(why.Hint) + `</code></span>`
 	}
-	return strings.Replace(unavailablePage, "<!-- problem -->", commandline.ExpandCommandNames(problem), 1)
+	return strings.Replace(unavailablePage, "<!-- problem -->", finding.ExpandCommandNames(problem), 1)
 }
 
 // ServeUnavailable responds to a browser while this candidate lacks the cluster's state and therefore

@@ -6,9 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"rolekey/internal/finding"
-	"rolekey/internal/finding/commandline"
 	"rolekey/internal/finding/textform"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/verdict"
 )
@@ -62,7 +61,7 @@ func (s *Status) showVerdict(v verdict.Verdict) {
 	}
 }
 
-func showParagraph(p finding.Paragraph, route commandline.Route) shownFinding {
+func showParagraph(p finding.Paragraph, route finding.Route) shownFinding {
 	out := showFinding(p.Finding, route)
 	for _, f := range p.Facts {
 		fact := showFinding(f, route)
@@ -73,7 +72,7 @@ func showParagraph(p finding.Paragraph, route commandline.Route) shownFinding {
 	return out
 }
 
-func showFinding(f finding.Finding, route commandline.Route) shownFinding {
+func showFinding(f finding.Finding, route finding.Route) shownFinding {
 	out := shownFinding{Level: cmp.Or(levels[f.Severity], LevelError), Text: f.Summarize(), Details: f.ListDetails(), Until: f.Until}
 	out.Lasting = f.NeverExpires()
 	out.Remedies = finding.Reader{Route: route}.ListSteps(f.Remedies)
@@ -86,7 +85,7 @@ func listProblems(list finding.List) []Problem {
 	out := []Problem{}
 	for _, f := range list {
 		if f.Severity.Rank() >= finding.Warning.Rank() && len(out) < mostFindings {
-			shown := showFinding(f, commandline.Route{})
+			shown := showFinding(f, finding.Route{})
 			out = append(out, Problem{shown.Level, shown.Text, strings.Join(shown.Details, "; "), safetext.Line(textform.FormatRemedies(f.Remedies))})
 		}
 	}

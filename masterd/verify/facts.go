@@ -11,9 +11,9 @@ import (
 
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/lastverify"
 	"rolekey/internal/report/fault"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/masterd/internal/health"

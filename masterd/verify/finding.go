@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/lastverify"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/health"
 )
 

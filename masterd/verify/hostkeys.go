@@ -8,9 +8,9 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/lastverify"
 	"rolekey/internal/report/fault"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"

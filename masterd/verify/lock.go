@@ -10,9 +10,9 @@ import (
 
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/input/recipients"
 	"rolekey/internal/lastverify"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/finding/textform"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/state"
 )
 

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/lastverify"
 	"rolekey/internal/report/fault"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/startfiles"
 	"rolekey/masterd/state"
 )

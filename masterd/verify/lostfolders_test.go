@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/startfiles"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"

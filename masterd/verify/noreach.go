@@ -2,8 +2,8 @@ package verify
 
 import (
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/lastverify"
+	"rolekey/internal/report/finding"
 	"rolekey/rpc"
 )
 

@@ -9,7 +9,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/state"
 	"rolekey/rpc"

@@ -11,8 +11,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/lastverify"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/internal/task"
 	"rolekey/masterd/state"

@@ -8,9 +8,9 @@ import (
 
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"

@@ -2,8 +2,8 @@ package verify
 
 import (
 	"rolekey/candmap/clocks"
-	"rolekey/internal/finding"
 	"rolekey/internal/grants"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/health"
 )
 

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"rolekey/candmap/clocks"
-	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/lastverify"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/restarts"
 	"rolekey/masterd/state"
 	"rolekey/rpc"

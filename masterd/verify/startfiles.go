@@ -3,8 +3,8 @@ package verify
 import (
 	"slices"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/lastverify"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/startfiles"
 	"rolekey/masterd/state"
 )

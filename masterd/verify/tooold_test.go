@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state/statetest"
 )

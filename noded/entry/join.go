@@ -10,7 +10,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/noded/identity"
 	"rolekey/pki"
 	"rolekey/rpc"

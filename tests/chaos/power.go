@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tests/chaos/judge"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/testing/suite"
 )
 

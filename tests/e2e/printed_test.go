@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/commandline"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/suite"
 )
@@ -104,7 +104,7 @@ func TestJobsRefuseWhatTheTableSays(t *testing.T) {
 	w.undo("gnt-cluster modify --rapi-may-promote=yes --failover-by=voters -y")
 	w.script(w.FindMaster(), "gnt-cluster modify --rapi-may-promote=no --failover-by=master -y")
 
-	route := commandline.RouteOverAPI(false, cluster.FailoverByMaster, "")
+	route := finding.RouteOverAPI(false, cluster.FailoverByMaster, "")
 	for _, line := range []string{
 		"gnt-cluster modify --ssh-reach=master",
 		"gnt-cluster renew-crypto --new-ssh-keys --ssh-key-type=ecdsa",
@@ -118,7 +118,7 @@ func TestJobsRefuseWhatTheTableSays(t *testing.T) {
 		r, err := w.Sh(w.Ctx, "node5", "sh", "-c", prelude+line+" -y --profile p")
 		w.Check(err)
 		isRefused := r.Code != 0 && strings.Contains(r.Stderr, "n the master, as root")
-		if !isRefused || route.Accepts(commandline.ParseCommandLine(line).FindNeed()) {
+		if !isRefused || route.Accepts(finding.ParseCommandLine(line).FindNeed()) {
 			t.Errorf("%s: want that the API and the table both refuse it; exit code %d:\n%s", line, r.Code, r.Stderr)
 		}
 	}

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	typed "rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	typed "rolekey/internal/report/finding"
 	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"

@@ -43,7 +43,7 @@ func TestCheckImport(t *testing.T) {
 		{"masterd/internal/ops/nodeops", "masterd/leader", false, "operations is below leader"},
 		{"tools/internal/output", "tools/internal/cli/core", false, "libraries is below commands"},
 		{"tools/internal/cli/nodes", "tools/cli", false, "commands is below programs"},
-		{"internal/safetext", "internal/finding", false, "basics is below findings"},
+		{"internal/safetext", "internal/report/finding", false, "basics is below findings"},
 
 		// New packages.
 		{"noded/upkeep", "noded/internal/extra", false, ""},

@@ -130,7 +130,7 @@ var layers = map[string][]layer{
 		{name: "libraries", packages: []string{"internal/..."}},
 		{
 			name:     "findings",
-			packages: []string{"internal/finding/..."},
+			packages: []string{"internal/report/finding/..."},
 			why:      "any library may report a finding",
 		},
 		{
@@ -204,7 +204,7 @@ var developerTools = []string{"tools/devcluster", "tools/internal/devcluster", "
 var pure = map[string]string{
 	"cluster":                   "the domain's words are values",
 	"candmap/clocks":            "every surface blames the same clock",
-	"internal/finding":          "every display shows the same findings",
+	"internal/report/finding":   "every display shows the same findings",
 	"internal/finding/textform": "it converts between findings and text",
 	"internal/grants":           "every replica and every node must derive the same",
 	"internal/lastverify":       "the state stores its types",

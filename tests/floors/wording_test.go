@@ -18,7 +18,7 @@ const textformDir = "internal/finding/textform/"
 // readsOtherText lists the files that match words which are not Rolekey's messages, and whose they are.
 var readsOtherText = map[string]string{
 	"candmap/gossip/logs.go":                 "memberlist's log",
-	"internal/finding/dismissal.go":          "the syntax of a released command, as jobs store it",
+	"internal/report/finding/dismissal.go":   "the syntax of a released command, as jobs store it",
 	"internal/input/recipients/identity.go":  "errors of age and x/crypto/ssh",
 	"internal/input/strictoml/syntax.go":     "errors of the TOML parser",
 	"internal/selinux/problems.go":           "restorecon",

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tests/internal/agreement"
 )

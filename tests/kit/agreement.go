@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"net/netip"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/monitor"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/testing/lab"
 	"rolekey/tests/internal/agreement"
 )

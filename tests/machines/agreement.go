@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/monitor"
 	"rolekey/internal/paths"
+	"rolekey/internal/report/finding"
 	"rolekey/tests/internal/agreement"
 )
 

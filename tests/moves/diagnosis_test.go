@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/testing/lab"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/testing/lab"
 	"rolekey/tests/internal/agreement"
 	"rolekey/tests/kit"

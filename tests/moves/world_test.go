@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"rolekey/candmap"
-	"rolekey/internal/finding"
 	"rolekey/internal/paths"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"

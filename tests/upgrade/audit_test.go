@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/report/audit"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/testing/suite"
 	"rolekey/tools/cli"
 )

@@ -16,10 +16,10 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/input/rapiusers"
 	"rolekey/internal/report/audit"
 	"rolekey/internal/report/auditsearch"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"

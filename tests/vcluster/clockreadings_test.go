@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"rolekey/candmap/clocks"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"

@@ -13,7 +13,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/opcode"

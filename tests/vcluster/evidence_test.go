@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/unitctltest"
 	"rolekey/masterd/rapi/wire"

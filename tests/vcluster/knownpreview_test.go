@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 )

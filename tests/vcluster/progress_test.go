@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/opcode"

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"

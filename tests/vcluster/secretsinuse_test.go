@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tests/internal/agreement"

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 )

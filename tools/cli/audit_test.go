@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 )
 
 func TestOwnCertificateWarnings(t *testing.T) {

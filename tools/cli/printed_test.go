@@ -17,9 +17,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
-	"rolekey/internal/finding/commandline"
 	"rolekey/internal/report/audit"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/testing/hints"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi"
@@ -131,7 +130,7 @@ func TestRemediesAreAcceptedWhereTheyArePrinted(t *testing.T) {
 	login := strings.Join(u.login, " ")
 
 	readers := map[string]finding.Reader{
-		"the page beside Ganeti": {Route: commandline.RouteOverAPI(true, cluster.FailoverByVoters, cluster.GanetiFull)},
+		"the page beside Ganeti": {Route: finding.RouteOverAPI(true, cluster.FailoverByVoters, cluster.GanetiFull)},
 	}
 	for _, options := range []string{"", "--on-master", "--via node1.lab.test", "--profile ssh", "--profile api", login, login + " --on-master"} {
 		a, err := u.prepareCall("gnt-cluster status " + options)
@@ -156,8 +155,8 @@ func (u *apiUser) checkRemedy(reader finding.Reader, command string) error {
 		return fmt.Errorf("%s is refused: %w", step.Command, err)
 	}
 
-	need := commandline.ParseCommandLine(command).FindNeed()
-	needsRoot := need == commandline.NeedRoot || need == commandline.NeedMasterShell || need == commandline.NeedOwnMachine
+	need := finding.ParseCommandLine(command).FindNeed()
+	needsRoot := need == finding.NeedRoot || need == finding.NeedMasterShell || need == finding.NeedOwnMachine
 	isConnected := a.run.Client.IsRemote() || a.run.Client.FollowsMaster()
 	isElsewhere := step.Heading != "Run:"
 
@@ -166,7 +165,7 @@ func (u *apiUser) checkRemedy(reader finding.Reader, command string) error {
 		return fmt.Errorf("%s %s has the options of another machine", step.Heading, step.Command)
 	case !isElsewhere && !isConnected && len(reader.Options) > 0:
 		return fmt.Errorf("%s does not reach the master", step.Command)
-	case !isElsewhere && needsRoot && (a.run.Client.IsRemote() || reader.Route.Way == commandline.WayAPI):
+	case !isElsewhere && needsRoot && (a.run.Client.IsRemote() || reader.Route.Way == finding.WayAPI):
 		return fmt.Errorf("the remote API refuses %s", step.Command)
 	case isElsewhere && !needsRoot:
 		return fmt.Errorf("%s %s would work here", step.Heading, step.Command)
@@ -260,15 +259,15 @@ func TestTableAgreesWithRemoteAPI(t *testing.T) {
 	for _, program := range programsByName {
 		for _, path := range listCommands(program(&app{})) {
 			line := strings.TrimSpace(path + " " + files.Replace(sampleArguments[path]))
-			need := commandline.ParseCommandLine(line).FindNeed()
-			if need == commandline.NeedOwnMachine || slices.Contains(notAskedHere, path) {
+			need := finding.ParseCommandLine(line).FindNeed()
+			if need == finding.NeedOwnMachine || slices.Contains(notAskedHere, path) {
 				continue
 			}
 
 			before := u.requests.Load()
 			r := u.given("a value", program, append(strings.Fields(line)[1:], u.login...)...)
 			isRefused := strings.Contains(r.err, "over the remote API")
-			if isRefused == (commandline.Route{Way: commandline.WayAPI}).Accepts(need) {
+			if isRefused == (finding.Route{Way: finding.WayAPI}).Accepts(need) {
 				t.Errorf("%s: the table has need %d, but refused is %t:\n%s", line, need, isRefused, r.err)
 			} else if !isRefused && u.requests.Load() == before {
 				t.Errorf("%s made no request, so it needs sample arguments:\n%s", line, r.err)

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/state"
 	"rolekey/tools/internal/termtest"
 )

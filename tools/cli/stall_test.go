@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/masterd/rapi/wire"

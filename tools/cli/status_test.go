@@ -10,7 +10,7 @@ import (
 
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/masterd/state/statetest"

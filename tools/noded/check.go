@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/candmap/clocks"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/rpc"
 	"rolekey/tools/internal/checkreport"

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/paths"
+	"rolekey/internal/report/finding"
 	"rolekey/rpc"
 )
 

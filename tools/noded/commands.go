@@ -16,10 +16,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/input/usertext"
 	"rolekey/internal/pending"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/pki"
 	"rolekey/rpc"

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/probe"
+	"rolekey/internal/report/finding"
 	"rolekey/rpc"
 	"rolekey/tools/internal/checkreport"
 	"rolekey/tools/internal/output"

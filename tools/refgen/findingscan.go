@@ -21,7 +21,7 @@ func findReportedCodes(src source) map[string]bool {
 		recordCodeParameter(functions, f.Name.Name, f.Type)
 	}
 
-	for _, e := range src.listConstants("internal/finding", "Code") {
+	for _, e := range src.listConstants("internal/report/finding", "Code") {
 		codes[e.name] = true
 	}
 

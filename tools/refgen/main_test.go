@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/report/catalog"
+	"rolekey/internal/report/finding"
 	"rolekey/tools/internal/helptext"
 	"rolekey/tools/internal/trees"
 )

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/finding/commandline"
+	"rolekey/internal/report/finding"
 	"rolekey/tools/internal/dispatch"
 )
 
@@ -63,9 +63,9 @@ func TestBothNames(t *testing.T) {
 		for _, args := range [][]string{{"--version"}, {"--help"}, {"--nosuch"}, {"help"}, {"list"}, {"__complete", "l"}} {
 			short := call(t, exe, append([]string{"/usr/sbin/" + p.link}, args...)...)
 			long := call(t, exe, append([]string{"rolekey", p.word}, args...)...)
-			want := result{short.code, commandline.ExpandCommandNames(completionLine.ReplaceAllString(short.out, "")), commandline.ExpandCommandNames(short.err)}
+			want := result{short.code, finding.ExpandCommandNames(completionLine.ReplaceAllString(short.out, "")), finding.ExpandCommandNames(short.err)}
 			if p.word == p.link {
-				want.out = commandline.ExpandCommandNames(short.out)
+				want.out = finding.ExpandCommandNames(short.out)
 			}
 			if long != want {
 				t.Errorf("rolekey %s %v: %+v, want %+v", p.word, args, long, want)
@@ -141,7 +141,7 @@ func TestLongNames(t *testing.T) {
 		"gnt-node.example.com is down; my-gnt-job x":       "gnt-node.example.com is down; my-gnt-job x",
 		"gnt-instance list is Ganeti's, noded join is not": "gnt-instance list is Ganeti's, noded join is not",
 	} {
-		if got := commandline.ExpandCommandNames(text); got != want {
+		if got := finding.ExpandCommandNames(text); got != want {
 			t.Errorf("%q: %q, want %q", text, got, want)
 		}
 	}

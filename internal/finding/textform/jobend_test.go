@@ -3,7 +3,7 @@ package textform
 import (
 	"testing"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 )
 
 func TestParseLinesOfJobs(t *testing.T) {

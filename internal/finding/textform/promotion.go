@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 )
 
 // CodePromotion is the code of the finding that announces a node's promotion to master candidate. The

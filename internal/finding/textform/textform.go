@@ -15,8 +15,8 @@ import (
 	"strings"
 	"sync"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/report/fault"
+	"rolekey/internal/report/finding"
 )
 
 // FormatRemedies joins remedies into a single line, the format of the "remedy" fields in the released

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 )
 
 func TestVerifyRowsKeepTheirForm(t *testing.T) {

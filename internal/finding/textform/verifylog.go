@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 )
 
 // This file holds the formats that are used in the log of "gnt-cluster verify".

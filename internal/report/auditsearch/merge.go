@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 )
 
 // Merger merges the results that several nodes have returned for one query. It does not trust them, and its

@@ -11,8 +11,8 @@ import (
 	"pgregory.net/rapid"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/report/audit"
+	"rolekey/internal/report/finding"
 )
 
 func TestMergerKeepsTheNewestInAnyOrder(t *testing.T) {

@@ -6,7 +6,7 @@
 // described where they are declared.
 package catalog
 
-import "rolekey/internal/finding"
+import "rolekey/internal/report/finding"
 
 // Topic is a group of related codes.
 type Topic struct {

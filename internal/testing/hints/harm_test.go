@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/testing/suite"
 )
 
@@ -63,8 +63,8 @@ func mayNameCommand(text string) bool {
 // condition in the source.
 var mentions = []string{
 	// These name a command, and do not advise it.
-	"internal/finding/commandline/needs.go",
-	"internal/finding/place.go correctStoredUnlock",
+	"internal/report/finding/needs.go",
+	"internal/report/finding/place.go correctStoredUnlock",
 	"masterd/state/recover.go revive",
 	"noded/entry/installer.go refuseOtherInterrupted",
 	"noded/entry/restore.go discardRestore",
@@ -87,12 +87,12 @@ var mentions = []string{
 	"masterd/state/recovered.go adviseOnPerson",
 
 	// These have their condition in a way that the test cannot follow.
-	"internal/finding/unlock.go AdviseUnlock",       // see listReplacedConditions
-	"internal/startfiles/loss.go ListRestoreSteps",  // "then", after the step that erases the state
-	"internal/statecopy/advice.go Advise",           // "without a master" precedes the text
-	"internal/statecopy/advice.go adviseRecoveryOn", // "only if you trust it; otherwise"
-	"noded/check.go addFailedStart",                 // in adviseRejoin
-	"rpc/tier.go",                                   // in readdUnlessCopy
+	"internal/report/finding/unlock.go AdviseUnlock", // see listReplacedConditions
+	"internal/startfiles/loss.go ListRestoreSteps",   // "then", after the step that erases the state
+	"internal/statecopy/advice.go Advise",            // "without a master" precedes the text
+	"internal/statecopy/advice.go adviseRecoveryOn",  // "only if you trust it; otherwise"
+	"noded/check.go addFailedStart",                  // in adviseRejoin
+	"rpc/tier.go",                                    // in readdUnlessCopy
 
 	// These do no harm.
 	"tools/internal/cli/people/found.go describeRevoked",  // the person is removed already

@@ -8,9 +8,9 @@ import (
 
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/state"
 )
 

@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"time"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/rpc"
 )
 

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/rpc"
 )
 

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/lists"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 )
 

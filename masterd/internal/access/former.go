@@ -5,8 +5,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/state"
 )
 

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"slices"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/lists"
 	"rolekey/internal/remaining"
 	"rolekey/internal/report/fault"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/health"
 )
 

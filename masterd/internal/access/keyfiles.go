@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/input/pubkeys"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/sshkeys"

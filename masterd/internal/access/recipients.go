@@ -3,8 +3,8 @@ package access
 import (
 	"slices"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/state"
 )
 

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 )

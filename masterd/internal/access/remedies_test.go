@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"

@@ -6,8 +6,8 @@ import (
 	"sync"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

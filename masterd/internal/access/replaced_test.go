@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/machines"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"

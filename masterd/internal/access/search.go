@@ -4,8 +4,8 @@ import (
 	"slices"
 	"sync"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/rpc"
 )
 

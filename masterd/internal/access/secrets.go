@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 )
 
 // ListKnownRoots returns only those entries of the remaining-access list that concern exposed private

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/machines"
 	"rolekey/masterd/state"

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"rolekey/candmap/clocks"
-	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"

@@ -10,10 +10,10 @@ import (
 
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/lists"
 	"rolekey/internal/remaining"
 	"rolekey/internal/report/fault"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/state"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/roles"

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"rolekey/candmap"
-	"rolekey/internal/finding"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/opcode"

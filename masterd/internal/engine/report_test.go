@@ -14,8 +14,8 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"slices"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )

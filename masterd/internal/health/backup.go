@@ -9,8 +9,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/readiness"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/state"
 )

@@ -5,7 +5,7 @@ import (
 	"encoding/pem"
 	"time"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 )
 
 // Thresholds for a certificate's remaining lifetime. A certificate is reported with a warning if it

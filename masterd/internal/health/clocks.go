@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"rolekey/candmap/clocks"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/state"
 	"rolekey/pki"
 )

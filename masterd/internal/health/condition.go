@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"rolekey/candmap/clocks"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/state"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/state"
 )
 

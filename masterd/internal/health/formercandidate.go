@@ -3,7 +3,7 @@ package health
 import (
 	"strings"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 )

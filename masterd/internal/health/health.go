@@ -11,10 +11,10 @@ import (
 
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/readiness"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/restarts"
 	"rolekey/masterd/state"
 )

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/finding/textform"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/state"
 )
 

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/readiness"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/state"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/readiness"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )

@@ -3,8 +3,8 @@ package health
 import (
 	"time"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/grants"
+	"rolekey/internal/report/finding"
 )
 
 // CodeRotation is the finding code for an unfinished rotation of a service CA.

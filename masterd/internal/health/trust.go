@@ -2,7 +2,7 @@ package health
 
 import (
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 )
 
 // AdviseTrust returns the remedy that makes a node accept the map with the given hash, which the node

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/report/fault"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

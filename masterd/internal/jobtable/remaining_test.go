@@ -11,9 +11,9 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/internal/report/audit"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/ops/accessops"
 	"rolekey/masterd/opcode"

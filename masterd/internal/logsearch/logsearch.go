@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/state"

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/roles"

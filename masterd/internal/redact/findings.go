@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/state"
 )
 

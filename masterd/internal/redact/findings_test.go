@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/grants"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )

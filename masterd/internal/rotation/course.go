@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/lists"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/state"
 )
 

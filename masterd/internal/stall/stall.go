@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/redact"
 )
 

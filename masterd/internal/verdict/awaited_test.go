@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state/statetest"
 )

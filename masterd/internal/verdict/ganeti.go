@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/rapi/wire"

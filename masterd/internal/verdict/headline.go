@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/rapi/wire"

@@ -3,8 +3,8 @@ package verdict
 import (
 	"slices"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/lastverify"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 )

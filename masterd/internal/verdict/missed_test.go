@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/lastverify"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"

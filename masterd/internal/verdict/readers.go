@@ -3,7 +3,7 @@ package verdict
 import (
 	"slices"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 )
 
 // hideDetails returns a copy of list without the subjects' Detail texts. These texts come from the

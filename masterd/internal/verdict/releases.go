@@ -1,7 +1,7 @@
 package verdict
 
 import (
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/health"
 )
 

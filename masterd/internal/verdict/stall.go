@@ -3,7 +3,7 @@ package verdict
 import (
 	"slices"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/health"
 )
 

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/lastverify"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 )

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 )
 
 // Administrator describes a person who authenticates to the remote API with a client certificate.

@@ -1,8 +1,8 @@
 package wire
 
 import (
-	"rolekey/internal/finding"
 	"rolekey/internal/report/auditsearch"
+	"rolekey/internal/report/finding"
 )
 
 // AuditEvents is the answer to GET /2/audit/events: the events of all nodes, merged by time.

@@ -3,8 +3,8 @@ package wire
 import (
 	"time"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/grants"
+	"rolekey/internal/report/finding"
 )
 
 // Grants describes the cluster's grants, which determine the certificates, secrets and files that nodes

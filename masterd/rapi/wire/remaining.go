@@ -1,8 +1,8 @@
 package wire
 
 import (
-	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 )
 
 // Remaining lists the remaining access: revoked credentials that may still work, and sessions and

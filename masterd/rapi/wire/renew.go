@@ -3,7 +3,7 @@ package wire
 import (
 	"time"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 )
 
 // Renew is the body of a request to replace keys and certificates.

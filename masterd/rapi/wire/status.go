@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/readiness"
+	"rolekey/internal/report/finding"
 )
 
 // Status is the response to GET /2/status. It holds the summary of the cluster's health that the status

@@ -1,9 +1,9 @@
 package wire
 
 import (
-	"rolekey/internal/finding"
 	"rolekey/internal/input/teamfile"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 )
 
 // Team is the complete list of administrators, as it appears in a team file.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 )
 
 // Error is the body of an error response. Message is HTML-escaped, as in Ganeti.

@@ -11,7 +11,7 @@ import (
 	"syscall"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshfiles"

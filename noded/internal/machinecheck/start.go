@@ -10,8 +10,8 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/finding"
 	"rolekey/internal/paths"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/startfiles"
 	"rolekey/rpc"
 )

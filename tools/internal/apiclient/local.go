@@ -10,7 +10,7 @@ import (
 
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/slack"
 	"rolekey/rpc"
 	"rolekey/tools/internal/daemonsocket"

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"rolekey/internal/finding/commandline"
+	"rolekey/internal/report/finding"
 )
 
 // names returns a function that rewrites the command names in the output of program p, or nil if no
@@ -23,7 +23,7 @@ func (p *program) names() func(string) string {
 		if !strings.Contains(text, "gnt-") || !foreign("gnt-cluster") {
 			return text
 		}
-		return commandline.ExpandCommandNames(text)
+		return finding.ExpandCommandNames(text)
 	}
 }
 

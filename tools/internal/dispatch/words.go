@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/internal/buildinfo"
-	"rolekey/internal/finding/commandline"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/tools/cli"
 	"rolekey/tools/internal/ganeti/command"
@@ -78,7 +78,7 @@ func addPrograms(cmd *cobra.Command, code *int) {
 			Use:                p.word,
 			Short:              p.short,
 			DisableFlagParsing: true, // the program parses its own flags
-			Run:                func(_ *cobra.Command, args []string) { *code = p.run(args, commandline.ExpandCommandNames) },
+			Run:                func(_ *cobra.Command, args []string) { *code = p.run(args, finding.ExpandCommandNames) },
 		})
 	}
 
@@ -88,7 +88,7 @@ func addPrograms(cmd *cobra.Command, code *int) {
 			Short:              s.short,
 			DisableFlagParsing: true,
 			Run: func(_ *cobra.Command, args []string) {
-				*code = commands(cli.Cluster)(insertWord(s.word, args), commandline.ExpandCommandNames)
+				*code = commands(cli.Cluster)(insertWord(s.word, args), finding.ExpandCommandNames)
 			},
 		})
 	}

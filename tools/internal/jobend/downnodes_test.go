@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/output"
 )

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/output"

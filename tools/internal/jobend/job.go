@@ -4,8 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 )

@@ -30,8 +30,8 @@ import (
 	"fmt"
 	"slices"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/tools/internal/output"
 )
 

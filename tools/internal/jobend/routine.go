@@ -3,8 +3,8 @@ package jobend
 import (
 	"slices"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/tools/internal/output"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"rolekey/internal/finding/commandline"
+	"rolekey/internal/report/finding"
 	"rolekey/tools/cli"
 	"rolekey/tools/internal/help"
 )
@@ -31,7 +31,7 @@ func listCommands() []*cobra.Command {
 func TestEveryPageFitsAndUsesTheManualsWords(t *testing.T) {
 	private := regexp.MustCompile(`(?i)folder|admission string|by itself|feature level \d`)
 	for _, c := range listCommands() {
-		for line := range strings.SplitSeq(commandline.ExpandCommandNames(help.FormatPage(c)), "\n") {
+		for line := range strings.SplitSeq(finding.ExpandCommandNames(help.FormatPage(c)), "\n") {
 			if utf8.RuneCountInString(line) > help.Width || private.MatchString(line) {
 				t.Errorf("%s: %q", c.CommandPath(), line)
 			}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/roles"

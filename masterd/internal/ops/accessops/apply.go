@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/losses"

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/internal/ops"

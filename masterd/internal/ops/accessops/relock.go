@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/input/recipients"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/engine"

@@ -3,7 +3,7 @@ package accessops
 import (
 	"testing"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/opcode"
 )

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/report/fault"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/wake"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"

@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/lastverify"
 	"rolekey/internal/report/fault"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"

@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/lastverify"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"

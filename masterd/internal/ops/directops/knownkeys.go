@@ -1,7 +1,7 @@
 package directops
 
 import (
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/state"
 )

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/slack"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/engine"

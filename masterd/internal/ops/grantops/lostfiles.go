@@ -3,8 +3,8 @@ package grantops
 import (
 	"slices"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/grants"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/state"

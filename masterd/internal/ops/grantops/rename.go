@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/grants"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/state"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/engine"

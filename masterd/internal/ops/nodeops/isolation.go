@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops/nodekeys"
 	"rolekey/masterd/roles"

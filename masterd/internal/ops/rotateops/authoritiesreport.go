@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/grants"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops/grantops"
 	"rolekey/masterd/internal/restarts"

@@ -11,8 +11,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/caupdate"
-	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/roles"

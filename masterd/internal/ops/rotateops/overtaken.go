@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/rotation"

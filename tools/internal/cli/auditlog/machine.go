@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/report/auditsearch"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/slack"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"

@@ -3,7 +3,7 @@ package core
 import (
 	"context"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/tools/internal/jobend"
 )
 

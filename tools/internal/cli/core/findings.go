@@ -6,7 +6,7 @@ import (
 	"io"
 	"time"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/slack"
 	"rolekey/tools/internal/output"
 )

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/paths"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/rpc"
 	"rolekey/tools/internal/apiclient"

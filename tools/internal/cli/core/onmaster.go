@@ -12,9 +12,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
-	"rolekey/internal/finding/commandline"
 	"rolekey/internal/paths"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tools/internal/apiclient"
@@ -26,7 +25,7 @@ import (
 func (a *App) CheckOnMaster(cmd *cobra.Command) error {
 	call := describeCall(cmd)
 	need := call.FindNeed()
-	aboutMachine := need == commandline.NeedOwnMachine
+	aboutMachine := need == finding.NeedOwnMachine
 
 	switch asked := a.Remote.OnMaster || a.Remote.Via != ""; {
 	case aboutMachine && call.Is("gnt-cluster master-failover") && (asked || a.link != nil):
@@ -40,7 +39,7 @@ func (a *App) CheckOnMaster(cmd *cobra.Command) error {
 		// The SSH link comes from "via" in the profile, not from a flag. Fail only if the command
 		// actually tries to use the link.
 		a.Client = apiclient.NewTunneled(a.Client.Layout, refusingTunnel, nil)
-	case need == commandline.NeedMasterShell && a.Client.FollowsMaster():
+	case need == finding.NeedMasterShell && a.Client.FollowsMaster():
 		return UsageErrorf("--rapi-certificate would send a private key, so it does not work with --on-master or --via: run the command on the master")
 	}
 	return nil
@@ -48,8 +47,8 @@ func (a *App) CheckOnMaster(cmd *cobra.Command) error {
 
 // describeCall returns the name of cmd and the options that the user has given. An empty --to names no
 // candidate, and is left out.
-func describeCall(cmd *cobra.Command) commandline.CommandLine {
-	call := commandline.CommandLine{Words: strings.Fields(cmd.CommandPath())}
+func describeCall(cmd *cobra.Command) finding.CommandLine {
+	call := finding.CommandLine{Words: strings.Fields(cmd.CommandPath())}
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		if f.Name != "to" || f.Value.String() != "" {
 			call.Options = append(call.Options, "--"+f.Name)

@@ -4,8 +4,7 @@ import (
 	"context"
 	"time"
 
-	"rolekey/internal/finding"
-	"rolekey/internal/finding/commandline"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/slack"
 	"rolekey/masterd/rapi/wire"
 )
@@ -15,21 +14,21 @@ import (
 const settingsTimeout = time.Second
 
 // findWay returns the kind of this command's connection to the master.
-func (a *App) findWay() commandline.Way {
+func (a *App) findWay() finding.Way {
 	switch {
 	case a.link != nil:
-		return commandline.WaySSH
+		return finding.WaySSH
 	case a.Client.IsRemote():
-		return commandline.WayAPI
+		return finding.WayAPI
 	}
-	return commandline.WayLocal
+	return finding.WayLocal
 }
 
 // describeRoute returns how this command reaches the master. If the remote API does not tell the
 // cluster's settings, their defaults are assumed.
-func (a *App) describeRoute(ctx context.Context) commandline.Route {
-	route := commandline.Route{Way: a.findWay(), BesideGaneti: a.link != nil && a.link.IsBesideGaneti()}
-	if route.Way != commandline.WayAPI {
+func (a *App) describeRoute(ctx context.Context) finding.Route {
+	route := finding.Route{Way: a.findWay(), BesideGaneti: a.link != nil && a.link.IsBesideGaneti()}
+	if route.Way != finding.WayAPI {
 		return route
 	}
 
@@ -40,11 +39,11 @@ func (a *App) describeRoute(ctx context.Context) commandline.Route {
 	if a.Client.GetOnce(ctx, "/2/info", &info) != nil {
 		return route
 	}
-	return commandline.RouteOverAPI(info.Rolekey.RAPIMayPromote, info.Rolekey.FailoverBy, info.Rolekey.Ganeti)
+	return finding.RouteOverAPI(info.Rolekey.RAPIMayPromote, info.Rolekey.FailoverBy, info.Rolekey.Ganeti)
 }
 
 // FormatCommand returns a cluster command with the connection options of this command, for use outside
 // a finding. A command that the connection does not accept is for the master, and gets no options.
 func (a *App) FormatCommand(command string) string {
-	return finding.Reader{Options: a.listConnectionOptions(), Route: commandline.Route{Way: a.findWay()}}.FormatCommand(command)
+	return finding.Reader{Options: a.listConnectionOptions(), Route: finding.Route{Way: a.findWay()}}.FormatCommand(command)
 }

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/tools/internal/apiclient"
 )

@@ -5,7 +5,7 @@ import (
 	"io"
 	"net/http"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/jobend"

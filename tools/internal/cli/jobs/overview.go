@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/finding/textform"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/input/pemfile"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/pki"
 	"rolekey/tools/internal/apiclient"

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/input/pemfile"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"

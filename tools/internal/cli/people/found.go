@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/candmap"
-	"rolekey/internal/finding"
 	"rolekey/internal/input/pubkeys"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"

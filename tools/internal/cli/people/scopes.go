@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/tools/internal/apiclient"

@@ -3,7 +3,7 @@ package people
 import (
 	"github.com/spf13/cobra"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/jobend"

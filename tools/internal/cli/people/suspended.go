@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/complete"
 	"rolekey/tools/internal/cli/core"

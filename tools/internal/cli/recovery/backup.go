@@ -16,9 +16,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/finding"
 	"rolekey/internal/input/usertext"
 	"rolekey/internal/readiness"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/backup"
 	"rolekey/rpc"
 	"rolekey/tools/internal/cli/core"

@@ -16,7 +16,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/restoreplan"
 	"rolekey/internal/statecopy"
 	"rolekey/rpc"

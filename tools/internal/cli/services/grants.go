@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/input/usertext"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/jobrun"

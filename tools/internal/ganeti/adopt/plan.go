@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/tools/internal/ganeti"
 	"rolekey/tools/internal/ganeti/machinekeys"
 )

@@ -9,7 +9,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/tools/internal/ganeti"
 	"rolekey/tools/internal/ganeti/adopt"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/tools/cli"
 	"rolekey/tools/internal/output"

@@ -10,8 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
-	"rolekey/internal/finding/commandline"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli"
 	"rolekey/tools/internal/ganeti/host"
@@ -143,7 +142,7 @@ func (a *app) printStatusFindings(r status.Report, self cluster.Name) {
 	// login to the master, which only some nodes have, and none after "adopt --people-only".
 	reader := finding.Reader{Node: string(self), Master: string(r.View.Master)}
 	if self != r.View.Master {
-		reader.Route.Way = commandline.WayNone
+		reader.Route.Way = finding.WayNone
 	}
 	printFindings(a.out, reader, r.Findings)
 }

@@ -3,8 +3,8 @@ package rolesync
 import (
 	"testing"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/tools/internal/ganeti"
 )
 

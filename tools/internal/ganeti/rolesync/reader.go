@@ -4,9 +4,8 @@ import (
 	"fmt"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
-	"rolekey/internal/finding/commandline"
 	"rolekey/internal/finding/textform"
+	"rolekey/internal/report/finding"
 	"rolekey/tools/internal/ganeti"
 )
 
@@ -14,14 +13,14 @@ import (
 // master is often another node. The option --on-master reaches that node only if Rolekey manages the
 // SSH keys of the nodes, and only from one of its candidates.
 func describeReader(cfg ganeti.Config, v View) finding.Reader {
-	r := finding.Reader{Master: string(v.Master), Route: commandline.Route{BesideGaneti: true}}
+	r := finding.Reader{Master: string(v.Master), Route: finding.Route{BesideGaneti: true}}
 	switch {
 	case v.Master == cfg.Master:
 	case v.Record.Mode == cluster.GanetiFull && v.FindMember(cfg.Master).Candidate:
-		r.Route.Way = commandline.WaySSH
+		r.Route.Way = finding.WaySSH
 		r.Options = []string{"--on-master"}
 	default:
-		r.Route.Way = commandline.WayNone
+		r.Route.Way = finding.WayNone
 	}
 	return r
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/tools/internal/ganeti"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 )
 
 // endedJob is a job with its result.

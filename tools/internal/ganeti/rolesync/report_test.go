@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/vcluster"
 	"rolekey/tools/internal/ganeti"

@@ -6,9 +6,8 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
-	"rolekey/internal/finding/commandline"
 	"rolekey/internal/finding/textform"
+	"rolekey/internal/report/finding"
 	"rolekey/tools/internal/ganeti"
 )
 
@@ -61,7 +60,7 @@ func (r *run) addTasks(list finding.List) {
 	reader := describeReader(r.cfg, r.view)
 	for _, f := range list {
 		f.Remedies = reader.PlaceRemedies(f.Remedies)
-		r.addTask(commandline.ExpandCommandNames(FormatFinding(f)))
+		r.addTask(finding.ExpandCommandNames(FormatFinding(f)))
 	}
 }
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/ganeti/rolesync"

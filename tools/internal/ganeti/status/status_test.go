@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/report/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/ganeti"
 	"rolekey/tools/internal/ganeti/ganetitest"

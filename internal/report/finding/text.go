@@ -9,7 +9,6 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"rolekey/internal/finding/commandline"
 	"rolekey/internal/safetext"
 )
 
@@ -22,7 +21,7 @@ type Reader struct {
 	// HOST. They are appended to the suggested cluster commands that Route accepts.
 	Options []string
 	// Route says how the user reaches the cluster.
-	Route commandline.Route
+	Route Route
 	// Master is the name of the master, for the commands that Route does not accept. If it is empty,
 	// headings say "the master".
 	Master string

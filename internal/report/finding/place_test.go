@@ -3,13 +3,11 @@ package finding
 import (
 	"strings"
 	"testing"
-
-	"rolekey/internal/finding/commandline"
 )
 
 func TestCommandsArePrintedWhereTheyWork(t *testing.T) {
-	api := Reader{Options: []string{"--profile", "p"}, Route: commandline.Route{Way: commandline.WayAPI}}
-	via := Reader{Options: []string{"--via", "n1"}, Route: commandline.Route{Way: commandline.WaySSH}}
+	api := Reader{Options: []string{"--profile", "p"}, Route: Route{Way: WayAPI}}
+	via := Reader{Options: []string{"--via", "n1"}, Route: Route{Way: WaySSH}}
 	strict, beside := api, via
 	strict.Route.BarsPromotion = true
 	strict.Route.BarsHandover = true
@@ -32,7 +30,7 @@ func TestCommandsArePrintedWhereTheyWork(t *testing.T) {
 		{via, []Remedy{RunInCluster(ownCertificate)}, "On the master: " + ownCertificate},
 		{beside, []Remedy{RunInCluster(ownCertificate)}, "On the master: rolekey cluster renew-crypto --rapi-certificate FILE"},
 		{beside, []Remedy{RunOnNode("n2", "gnt-cluster backup FILE")}, "On n2: rolekey cluster backup FILE"},
-		{Reader{Master: "n1", Route: commandline.Route{Way: commandline.WayNone}}, []Remedy{status}, "On n1: gnt-cluster grants status"},
+		{Reader{Master: "n1", Route: Route{Way: WayNone}}, []Remedy{status}, "On n1: gnt-cluster grants status"},
 		{Reader{}, []Remedy{RunInCluster(ownCertificate)}, "Run: " + ownCertificate},
 		{
 			via, // as a job of release 0.8.0 has stored it

@@ -1,7 +1,8 @@
 // Package commandline knows what is needed to print a call of gnt-cluster, gnt-node or gnt-job so that
 // it works where it is read: which connections to the master accept the command, and what the programs
 // are called on a machine that also has Ganeti.
-package commandline
+
+package finding
 
 import (
 	"slices"

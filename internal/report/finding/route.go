@@ -1,4 +1,4 @@
-package commandline
+package finding
 
 import "rolekey/cluster"
 

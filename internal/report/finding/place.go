@@ -3,7 +3,6 @@ package finding
 import (
 	"cmp"
 
-	"rolekey/internal/finding/commandline"
 	"rolekey/internal/safetext"
 )
 
@@ -29,9 +28,9 @@ func (r Reader) PlaceRemedies(remedies []Remedy) (placed []Remedy) {
 		}
 
 		if r.Route.BesideGaneti {
-			remedy.Condition = commandline.ExpandCommandNames(remedy.Condition)
-			remedy.Command = commandline.ExpandCommandNames(remedy.Command)
-			remedy.Advice = commandline.ExpandCommandNames(remedy.Advice)
+			remedy.Condition = ExpandCommandNames(remedy.Condition)
+			remedy.Command = ExpandCommandNames(remedy.Command)
+			remedy.Advice = ExpandCommandNames(remedy.Advice)
 		}
 		placed = append(placed, remedy)
 	}
@@ -40,7 +39,7 @@ func (r Reader) PlaceRemedies(remedies []Remedy) (placed []Remedy) {
 
 // Accepts reports whether r can run a cluster command without going to the master.
 func (r Reader) Accepts(command string) bool {
-	return r.Route.Accepts(commandline.ParseCommandLine(command).FindNeed())
+	return r.Route.Accepts(ParseCommandLine(command).FindNeed())
 }
 
 // FormatCommand returns a cluster command with r.Options. If r.Route does not accept the command, it is
@@ -59,7 +58,7 @@ func (r Reader) FormatCommand(command string) string {
 // unlock NODE", which the jobs of releases up to 0.8.0 store. That command works neither on the master
 // nor over a connection to it. Other remedies are returned unchanged.
 func correctStoredUnlock(r Remedy) Remedy {
-	call := commandline.ParseCommandLine(r.Command)
+	call := ParseCommandLine(r.Command)
 	if r.Where == Cluster && call.Is("gnt-cluster unlock") && len(call.Options) == 0 {
 		return AdviseUnlock(call.Words[2:]...)
 	}
