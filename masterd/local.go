@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/pending"
 	"rolekey/internal/probe"
 	"rolekey/internal/readiness"
+	"rolekey/internal/report/pending"
 	"rolekey/internal/startfiles"
 	"rolekey/internal/wake"
 	"rolekey/rpc"

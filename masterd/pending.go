@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/pending"
+	"rolekey/internal/report/pending"
 	"rolekey/masterd/internal/ops/nodekeys"
 )
 

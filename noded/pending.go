@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"rolekey/candmap"
-	"rolekey/internal/pending"
+	"rolekey/internal/report/pending"
 	"rolekey/noded/masterip"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/pending"
+	"rolekey/internal/report/pending"
 	"rolekey/internal/wake"
 	"rolekey/noded/identity"
 	"rolekey/noded/sshfiles"

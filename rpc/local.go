@@ -7,9 +7,9 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/pending"
 	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/pending"
 	"rolekey/internal/startfiles"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/pending"
+	"rolekey/internal/report/pending"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/ops/rotateops"
 	"rolekey/masterd/roles"

@@ -14,7 +14,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/pending"
+	"rolekey/internal/report/pending"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/noded/identity"

@@ -11,7 +11,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/pending"
+	"rolekey/internal/report/pending"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/pki"

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"rolekey/candmap"
-	"rolekey/internal/pending"
+	"rolekey/internal/report/pending"
 	"rolekey/internal/slack"
 	"rolekey/rpc"
 )

@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/pending"
+	"rolekey/internal/report/pending"
 	"rolekey/noded/processes"
 )
 

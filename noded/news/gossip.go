@@ -13,7 +13,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/candmap/gossip"
 	"rolekey/cluster"
-	"rolekey/internal/pending"
+	"rolekey/internal/report/pending"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/rpc"

@@ -16,8 +16,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/pending"
 	"rolekey/internal/report/audit"
+	"rolekey/internal/report/pending"
 	"rolekey/internal/wake"
 	"rolekey/noded/identity"
 	"rolekey/noded/rootkey"

@@ -1,6 +1,6 @@
 package services
 
-import work "rolekey/internal/pending"
+import work "rolekey/internal/report/pending"
 
 // ListPending reports the update of the grants' files as pending work until they fully match the map.
 func (f *Follower) ListPending() []work.Work {

@@ -13,7 +13,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/paths"
-	"rolekey/internal/pending"
+	"rolekey/internal/report/pending"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshprobe"
 	"rolekey/sshkeys"

@@ -1,6 +1,6 @@
 package units
 
-import "rolekey/internal/pending"
+import "rolekey/internal/report/pending"
 
 // ListPending returns the units that have not loaded their current files, as pending work. It leaves
 // out units that must be reloaded by hand because systemd is not running. It does not query systemd.

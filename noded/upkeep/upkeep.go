@@ -24,7 +24,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/internal/filewatch"
-	"rolekey/internal/pending"
+	"rolekey/internal/report/pending"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/noded/logins"

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"rolekey/internal/pending"
+	"rolekey/internal/report/pending"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tests/chaos/judge"

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"rolekey/cluster"
-	"rolekey/internal/pending"
+	"rolekey/internal/report/pending"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tests/chaos/judge"

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/pending"
+	"rolekey/internal/report/pending"
 	"rolekey/internal/testing/pendingtest"
 	"rolekey/internal/testing/suite"
 	"rolekey/rpc"

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"rolekey/internal/paths"
-	"rolekey/internal/pending"
+	"rolekey/internal/report/pending"
 	"rolekey/internal/testing/pendingtest"
 	"rolekey/internal/testing/waittest"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/pending"
+	"rolekey/internal/report/pending"
 )
 
 // Command is the shell command that prints the status of a node's daemons as JSON.
