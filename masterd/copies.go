@@ -9,7 +9,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/readiness"
+	"rolekey/internal/report/readiness"
 	"rolekey/internal/statecopy"
 	"rolekey/internal/task"
 	"rolekey/masterd/consensus"

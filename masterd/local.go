@@ -9,9 +9,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/probe"
-	"rolekey/internal/readiness"
 	"rolekey/internal/report/pending"
-	"rolekey/internal/startfiles"
+	"rolekey/internal/report/readiness"
 	"rolekey/internal/wake"
 	"rolekey/rpc"
 )
@@ -35,7 +34,7 @@ func (d *Daemon) localRoutes() http.Handler {
 	rpc.HandleLocal(top, http.MethodPost, rpc.LocalKeysCreate, d.createKeys)
 	rpc.HandleLocal(top, http.MethodPost, rpc.LocalKeysDestroy, d.destroyKeys)
 	rpc.HandleLocal(top, http.MethodGet, rpc.LocalKeysState, d.keysState)
-	rpc.HandleLocal(top, http.MethodPost, startfiles.RewritePath, d.rewriteStartFiles)
+	rpc.HandleLocal(top, http.MethodPost, readiness.RewritePath, d.rewriteStartFiles)
 	rpc.HandleLocal(top, http.MethodPost, rpc.LocalFailover, d.failover)
 	rpc.HandleLocal(top, http.MethodGet, rpc.LocalEvictions, d.evictions)
 	rpc.HandleLocal(top, http.MethodPost, probe.ProbePath, d.serveProbe)
@@ -152,7 +151,7 @@ func (d *Daemon) keysState(ctx context.Context, _ *struct{}) (any, error) {
 	if rpc.LocalQuery(ctx, pending.Query) != "" {
 		reply.Pending = d.listPending()
 	}
-	if rpc.LocalQuery(ctx, startfiles.StartFilesQuery) != "" {
+	if rpc.LocalQuery(ctx, readiness.StartFilesQuery) != "" {
 		reply.StartFiles = d.checkStartFiles(ctx)
 	}
 	return reply, nil

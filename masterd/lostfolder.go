@@ -9,7 +9,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/startfiles"
+	"rolekey/internal/report/readiness"
 )
 
 // isCutOff reports whether masterd's systemd sandbox keeps it from writing in its directory dir, because
@@ -39,7 +39,7 @@ func isCutOff(dir string) bool {
 
 // findLostFolder returns the fault of a masterd that has lost its directory, or nil. A node that is no
 // candidate needs the directory only for a promotion, so it has no fault if masterd can create it.
-func (d *Daemon) findLostFolder() *startfiles.FileFault {
+func (d *Daemon) findLostFolder() *readiness.FileFault {
 	dir := d.cfg.Paths.MasterdDir()
 	self := d.noded.Node()
 	isMissing := atomicfile.Missing(dir)
@@ -47,9 +47,9 @@ func (d *Daemon) findLostFolder() *startfiles.FileFault {
 
 	switch {
 	case isMissing && (isNeeded || isCutOff(dir)):
-		return &startfiles.FileFault{Kind: startfiles.KindFolder, Text: dir + " is missing"}
+		return &readiness.FileFault{Kind: readiness.KindFolder, Text: dir + " is missing"}
 	case isCutOff(dir):
-		return &startfiles.FileFault{Kind: startfiles.KindFolder, Text: dir + " was deleted, and the running masterd cannot write in the new one"}
+		return &readiness.FileFault{Kind: readiness.KindFolder, Text: dir + " was deleted, and the running masterd cannot write in the new one"}
 	}
 	return nil
 }
@@ -62,7 +62,7 @@ func (d *Daemon) refuseLostFolder() error {
 		return nil
 	}
 
-	remedy := "on that machine, run: " + startfiles.RestartMasterd
+	remedy := "on that machine, run: " + readiness.RestartMasterd
 	switch {
 	case d.current() != nil:
 		remedy = "it may hold the last copy of the cluster state, so do not restart it yet; on that machine, run: noded check"

@@ -16,7 +16,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/startfiles"
+	"rolekey/internal/report/readiness"
 	"rolekey/masterd/lock"
 	"rolekey/masterd/vault"
 	"rolekey/pki"
@@ -25,23 +25,23 @@ import (
 
 // checkStartFiles checks that masterd could start again: it compares the files that a start needs with
 // the keys and state that the running daemon uses.
-func (d *Daemon) checkStartFiles(ctx context.Context) *startfiles.StartFiles {
-	report := &startfiles.StartFiles{HasState: d.current() != nil}
+func (d *Daemon) checkStartFiles(ctx context.Context) *readiness.StartFiles {
+	report := &readiness.StartFiles{HasState: d.current() != nil}
 	if lost := d.findLostFolder(); lost != nil {
 		// Report only the lost directory, since none of the files in it can be rewritten.
-		report.Faults = []startfiles.FileFault{*lost}
+		report.Faults = []readiness.FileFault{*lost}
 	} else {
 		d.compareStartFiles(ctx, report)
 	}
 
 	if _, err := LoadConfig(d.cfg.Paths); err != nil {
-		report.Faults = append(report.Faults, startfiles.FileFault{Kind: startfiles.KindConfig, Text: err.Error()})
+		report.Faults = append(report.Faults, readiness.FileFault{Kind: readiness.KindConfig, Text: err.Error()})
 	}
 	return report
 }
 
 // compareStartFiles checks the files in masterd's directory, and stores the result in report.
-func (d *Daemon) compareStartFiles(ctx context.Context, report *startfiles.StartFiles) {
+func (d *Daemon) compareStartFiles(ctx context.Context, report *readiness.StartFiles) {
 	m := d.current()
 	all := d.listUnopenedFiles()
 	if m != nil {
@@ -49,7 +49,7 @@ func (d *Daemon) compareStartFiles(ctx context.Context, report *startfiles.Start
 	}
 
 	files := slices.DeleteFunc(slices.Clone(all), d.hasRefusedMode)
-	faults := startfiles.FindFileFaults(ctx, files)
+	faults := readiness.FindFileFaults(ctx, files)
 	if self := d.noded.Node(); d.current() != m || self == nil || !self.Listed() {
 		// The node is not a candidate, or its role changed during the check, so the faults mean
 		// nothing.
@@ -59,7 +59,7 @@ func (d *Daemon) compareStartFiles(ctx context.Context, report *startfiles.Start
 	report.Faults = faults
 	switch {
 	case m == nil:
-	case report.HasFault(startfiles.KindState):
+	case report.HasFault(readiness.KindState):
 		report.NoSnapshot = m.lacksSnapshot()
 	case len(faults) == 0 && len(files) == len(all):
 		_, err := m.known()
@@ -69,7 +69,7 @@ func (d *Daemon) compareStartFiles(ctx context.Context, report *startfiles.Start
 
 // hasRefusedMode reports whether f is a key file that package seal refuses to read because it has group
 // or world permissions. noded, not masterd, reports and repairs such modes.
-func (d *Daemon) hasRefusedMode(f startfiles.StartFile) bool {
+func (d *Daemon) hasRefusedMode(f readiness.StartFile) bool {
 	at := d.cfg.Paths
 	info, err := os.Lstat(f.Path)
 	return err == nil && info.Mode().Perm()&0o077 != 0 && slices.Contains([]string{at.Keyring(), at.SigningKey(), at.CandidateKey()}, f.Path)
@@ -85,7 +85,7 @@ func (d *Daemon) rewriteStartFiles(ctx context.Context, _ *struct{}) (any, error
 
 	var errs []error
 	m.resealing.Lock()
-	startfiles.RewriteFaulty(ctx, m.listStartFiles(), func(done string, err error) {
+	readiness.RewriteFaulty(ctx, m.listStartFiles(), func(done string, err error) {
 		d.log.Info("repair for the master", zap.String("what", done), zap.Error(err))
 		errs = append(errs, err)
 	})
@@ -99,7 +99,7 @@ func (d *Daemon) rewriteStartFiles(ctx context.Context, _ *struct{}) (any, error
 
 // listUnopenedFiles returns the file checks that are possible while the candidate is not running,
 // because it is locked or cannot open its keys or its raft log.
-func (d *Daemon) listUnopenedFiles() (files []startfiles.StartFile) {
+func (d *Daemon) listUnopenedFiles() (files []readiness.StartFile) {
 	at := d.cfg.Paths
 	self := d.noded.Node()
 	problem := d.getProblem()
@@ -107,7 +107,7 @@ func (d *Daemon) listUnopenedFiles() (files []startfiles.StartFile) {
 		return nil
 	}
 
-	files = []startfiles.StartFile{{Path: at.RaftDB(), Kind: startfiles.KindForbidden, Compare: d.checkLogAccess}}
+	files = []readiness.StartFile{{Path: at.RaftDB(), Kind: readiness.KindForbidden, Compare: d.checkLogAccess}}
 	if d.vault.Keyring() != nil {
 		return files
 	}
@@ -115,18 +115,18 @@ func (d *Daemon) listUnopenedFiles() (files []startfiles.StartFile) {
 		return nil
 	}
 	if problem != nil && cluster.CodeOf(problem) != cluster.CodeLocked {
-		return []startfiles.StartFile{{Path: at.MasterdDir(), Kind: startfiles.KindUnopened, Compare: d.getProblem}}
+		return []readiness.StartFile{{Path: at.MasterdDir(), Kind: readiness.KindUnopened, Compare: d.getProblem}}
 	}
 
 	for _, path := range []string{at.Keyring(), at.SigningKey(), at.CandidateKey()} {
-		files = append(files, startfiles.StartFile{Path: path, Kind: startfiles.KindUnopened, Compare: func() error {
+		files = append(files, readiness.StartFile{Path: path, Kind: readiness.KindUnopened, Compare: func() error {
 			_, err := atomicfile.ReadPlainStart(path, 1)
 			return err
 		}})
 	}
 
 	if cluster.CodeOf(problem) == cluster.CodeLocked {
-		files = append(files, startfiles.StartFile{Path: at.UnlockDir(), Kind: startfiles.KindUnopened, Compare: d.checkUnlockable})
+		files = append(files, readiness.StartFile{Path: at.UnlockDir(), Kind: readiness.KindUnopened, Compare: d.checkUnlockable})
 	}
 	return files
 }
@@ -168,18 +168,18 @@ func (d *Daemon) checkUnlockable() error {
 	return nil
 }
 
-func (m *candidate) listStartFiles() []startfiles.StartFile {
+func (m *candidate) listStartFiles() []readiness.StartFile {
 	at := m.d.cfg.Paths
-	return []startfiles.StartFile{
-		{Path: at.MasterdDir(), Kind: startfiles.KindForbidden, Compare: m.d.checkFolders},
-		{Path: at.Keyring(), Kind: startfiles.KindKeyring, Compare: m.compareKeyring, Rewrite: m.rewriteKeyring},
-		{Path: at.UnlockDir(), Kind: startfiles.KindKeyring, Compare: m.checkLockCopies},
+	return []readiness.StartFile{
+		{Path: at.MasterdDir(), Kind: readiness.KindForbidden, Compare: m.d.checkFolders},
+		{Path: at.Keyring(), Kind: readiness.KindKeyring, Compare: m.compareKeyring, Rewrite: m.rewriteKeyring},
+		{Path: at.UnlockDir(), Kind: readiness.KindKeyring, Compare: m.checkLockCopies},
 		m.describeSigningKey(at.SigningKey(), at.NextSigningKey()),
 		m.describeSigningKey(at.NextSigningKey(), at.SigningKey()),
-		{Path: at.CandidateKey(), Kind: startfiles.KindCandidateKey, Compare: m.compareClientKey, Rewrite: m.rewriteClientPair},
-		{Path: at.CandidateCert(), Kind: startfiles.KindCandidateKey, Compare: m.compareClientCert, Rewrite: m.rewriteClientPair},
-		{Path: at.RaftDB(), Kind: startfiles.KindState, Compare: m.compareLog},
-		{Path: at.SnapshotDir(), Kind: startfiles.KindState, Compare: m.checkSnapshots},
+		{Path: at.CandidateKey(), Kind: readiness.KindCandidateKey, Compare: m.compareClientKey, Rewrite: m.rewriteClientPair},
+		{Path: at.CandidateCert(), Kind: readiness.KindCandidateKey, Compare: m.compareClientCert, Rewrite: m.rewriteClientPair},
+		{Path: at.RaftDB(), Kind: readiness.KindState, Compare: m.compareLog},
+		{Path: at.SnapshotDir(), Kind: readiness.KindState, Compare: m.checkSnapshots},
 	}
 }
 
@@ -190,12 +190,12 @@ func (m *candidate) compareKeyring() error {
 	path := m.d.cfg.Paths.Keyring()
 	stored, _, err := seal.LockID(path)
 	if used, locked := m.ring.Locked(); err != nil || locked {
-		return startfiles.RequireEqual(stored == used, err)
+		return readiness.RequireEqual(stored == used, err)
 	}
 
 	text, err := atomicfile.ReadSmall(path)
 	defer clear(text)
-	return startfiles.RequireEqual(bytes.Contains(text, []byte(m.ring.Keys()[0].ID.String())), err)
+	return readiness.RequireEqual(bytes.Contains(text, []byte(m.ring.Keys()[0].ID.String())), err)
 }
 
 // rewriteKeyring restores a missing or damaged keyring file from memory. It also adds a new data key,
@@ -226,7 +226,7 @@ func (m *candidate) checkLockCopies() error {
 // describeSigningKey returns the check and the repair for path, one of the two signing key files;
 // sibling is the other one. During a key renewal there are two keys, and each file must hold a
 // different one.
-func (m *candidate) describeSigningKey(path, sibling string) startfiles.StartFile {
+func (m *candidate) describeSigningKey(path, sibling string) readiness.StartFile {
 	findKey := func(keys []ed25519.PrivateKey, file string) (int, error) {
 		seed, err := m.ring.OpenFile(file, vault.PurposeSigningKey)
 		return slices.IndexFunc(keys, func(k ed25519.PrivateKey) bool { return bytes.Equal(k.Seed(), seed.Reveal()) }), err
@@ -238,7 +238,7 @@ func (m *candidate) describeSigningKey(path, sibling string) startfiles.StartFil
 		if len(keys) < 2 && path == m.d.cfg.Paths.NextSigningKey() && errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
-		return startfiles.RequireEqual(i >= 0, err)
+		return readiness.RequireEqual(i >= 0, err)
 	}
 
 	rewrite := func() error {
@@ -252,7 +252,7 @@ func (m *candidate) describeSigningKey(path, sibling string) startfiles.StartFil
 		}
 		return m.ring.SealFile(path, vault.PurposeSigningKey, cluster.NewSecret(key.Seed()))
 	}
-	return startfiles.StartFile{Path: path, Kind: startfiles.KindCandidateKey, Compare: compare, Rewrite: rewrite}
+	return readiness.StartFile{Path: path, Kind: readiness.KindCandidateKey, Compare: compare, Rewrite: rewrite}
 }
 
 // encodeClientPair returns the candidate certificate and private key in use, encoded as they are stored
@@ -269,13 +269,13 @@ func (m *candidate) encodeClientPair() (cert []byte, key cluster.Secret, err err
 func (m *candidate) compareClientKey() error {
 	_, used, usedErr := m.encodeClientPair()
 	stored, err := m.ring.OpenFile(m.d.cfg.Paths.CandidateKey(), vault.PurposeClientKey)
-	return startfiles.RequireEqual(bytes.Equal(stored.Reveal(), used.Reveal()), errors.Join(usedErr, err))
+	return readiness.RequireEqual(bytes.Equal(stored.Reveal(), used.Reveal()), errors.Join(usedErr, err))
 }
 
 func (m *candidate) compareClientCert() error {
 	used, _, usedErr := m.encodeClientPair()
 	stored, err := atomicfile.ReadSmall(m.d.cfg.Paths.CandidateCert())
-	return startfiles.RequireEqual(bytes.Equal(stored, used), errors.Join(usedErr, err))
+	return readiness.RequireEqual(bytes.Equal(stored, used), errors.Join(usedErr, err))
 }
 
 func (m *candidate) rewriteClientPair() error {
@@ -299,7 +299,7 @@ func (m *candidate) compareLog() error {
 	defer f.Close()
 
 	info, err := f.Stat()
-	return startfiles.RequireEqual(os.SameFile(info, m.logFile) && info.Size() >= m.logFile.Size(), err)
+	return readiness.RequireEqual(os.SameFile(info, m.logFile) && info.Size() >= m.logFile.Size(), err)
 }
 
 // lacksSnapshot reports whether raft has no usable snapshot, without which a new candidate cannot get the

@@ -13,8 +13,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/readiness"
 	"rolekey/internal/safetext"
-	"rolekey/internal/startfiles"
 	"rolekey/noded/identity"
 	"rolekey/noded/internal/machinecheck"
 	"rolekey/noded/sshd"
@@ -169,7 +169,7 @@ func (m *member) describeNode(ctx context.Context, v *candmap.View) *machinechec
 // checkEntry fails if this machine cannot work as a node at all.
 func (d *Daemon) checkEntry(ctx context.Context) error {
 	if d.runningMember() != nil { // the installer has found no identity on disk
-		return startfiles.ErrStillMember
+		return readiness.ErrStillMember
 	}
 	if d.cfg.simulated {
 		return nil

@@ -14,7 +14,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/paths"
-	"rolekey/internal/startfiles"
+	"rolekey/internal/report/readiness"
 	"rolekey/pki"
 	"rolekey/rpc"
 )
@@ -196,7 +196,7 @@ func (f *fakeMasterd) destroy(context.Context, *struct{}) (any, error) {
 func (f *fakeMasterd) state(context.Context, *struct{}) (any, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	r := rpc.LocalKeysReply{Present: f.cert != nil, StartFiles: &startfiles.StartFiles{}}
+	r := rpc.LocalKeysReply{Present: f.cert != nil, StartFiles: &readiness.StartFiles{}}
 	if f.cert != nil {
 		r.Client = append(r.Client, cluster.DigestOf(f.cert))
 	}

@@ -14,8 +14,8 @@ import (
 	"rolekey/candmap/gossip"
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/report/readiness"
 	"rolekey/internal/slack"
-	"rolekey/internal/startfiles"
 	"rolekey/noded/evict"
 	"rolekey/noded/identity"
 	"rolekey/noded/internal/deny"
@@ -29,21 +29,21 @@ const masterdFilesTime = 3 * time.Second
 
 // checkStartFiles reports problems with the files that noded and masterd will need at their next start.
 // Each daemon compares its files on disk with its state in memory.
-func (m *member) checkStartFiles(ctx context.Context) *startfiles.StartFiles {
+func (m *member) checkStartFiles(ctx context.Context) *readiness.StartFiles {
 	report := m.checkMasterdFiles(ctx)
 	if machinecheck.IsWiped(m.cfg.Paths) {
-		report.Faults = append(report.Faults, startfiles.FileFault{Kind: startfiles.KindWiped, Text: m.cfg.Paths.StateDir() + " was deleted or moved"})
+		report.Faults = append(report.Faults, readiness.FileFault{Kind: readiness.KindWiped, Text: m.cfg.Paths.StateDir() + " was deleted or moved"})
 	} else {
-		report.Faults = append(report.Faults, startfiles.FindFileFaults(ctx, m.listStartFiles())...)
+		report.Faults = append(report.Faults, readiness.FindFileFaults(ctx, m.listStartFiles())...)
 	}
 
 	if _, err := LoadConfig(m.cfg.Paths); err != nil {
-		report.Faults = append(report.Faults, startfiles.FileFault{Kind: startfiles.KindConfig, Text: err.Error()})
+		report.Faults = append(report.Faults, readiness.FileFault{Kind: readiness.KindConfig, Text: err.Error()})
 	}
 	return report
 }
 
-func (m *member) checkMasterdFiles(ctx context.Context) *startfiles.StartFiles {
+func (m *member) checkMasterdFiles(ctx context.Context) *readiness.StartFiles {
 	reply, err := m.askMasterdFiles(ctx)
 	if err == nil && reply.StartFiles == nil {
 		err = errors.New("its reply has no report")
@@ -53,9 +53,9 @@ func (m *member) checkMasterdFiles(ctx context.Context) *startfiles.StartFiles {
 	case err == nil:
 		return reply.StartFiles
 	case m.candidate(m.view()):
-		return &startfiles.StartFiles{Unchecked: "masterd has not compared its files: " + err.Error()}
+		return &readiness.StartFiles{Unchecked: "masterd has not compared its files: " + err.Error()}
 	}
-	return &startfiles.StartFiles{} // only a candidate needs masterd
+	return &readiness.StartFiles{} // only a candidate needs masterd
 }
 
 // askMasterdFiles has masterd compare its files on disk with its state in memory.
@@ -63,7 +63,7 @@ func (m *machine) askMasterdFiles(ctx context.Context) (reply rpc.LocalKeysReply
 	ctx, cancel := context.WithTimeout(ctx, masterdFilesTime)
 	defer cancel()
 
-	err = m.callMasterd(ctx, http.MethodGet, rpc.LocalKeysState+"?"+startfiles.StartFilesQuery+"=1", nil, &reply)
+	err = m.callMasterd(ctx, http.MethodGet, rpc.LocalKeysState+"?"+readiness.StartFilesQuery+"=1", nil, &reply)
 	return reply, err
 }
 
@@ -77,19 +77,19 @@ func (m *machine) callMasterd(ctx context.Context, verb, path string, request, r
 // the given function with the outcome of each repair.
 func (m *member) rewriteStartFiles(ctx context.Context, note func(done string, err error)) {
 	_ = atomicfile.MakeDir(m.cfg.Paths.NodeDir()) // if this fails, the writes below report the error
-	startfiles.RewriteFaulty(ctx, m.listStartFiles(), note)
+	readiness.RewriteFaulty(ctx, m.listStartFiles(), note)
 
-	if m.checkMasterdFiles(ctx).HasFault(startfiles.KindKeyring, startfiles.KindCandidateKey) {
+	if m.checkMasterdFiles(ctx).HasFault(readiness.KindKeyring, readiness.KindCandidateKey) {
 		ctx, cancel := slack.WithTimeout(ctx, repairTimeout)
 		defer cancel()
-		note("masterd wrote its keys again", m.callMasterd(ctx, http.MethodPost, startfiles.RewritePath, struct{}{}, &struct{}{}))
+		note("masterd wrote its keys again", m.callMasterd(ctx, http.MethodPost, readiness.RewritePath, struct{}{}, &struct{}{}))
 	}
 }
 
 // listStartFiles lists the files that newMember must load before this node can reach other nodes, each
 // with functions to check and to rewrite it.
-func (m *member) listStartFiles() []startfiles.StartFile {
-	files := []startfiles.StartFile{
+func (m *member) listStartFiles() []readiness.StartFile {
+	files := []readiness.StartFile{
 		describeNodeFile(m.file(identity.File), m.compareIdentity, m.rewriteIdentity),
 		describeNodeFile(m.cfg.Paths.CACert(), m.compareCA, m.rewriteCA),
 		describeNodeFile(m.file(gossipFile), m.compareGossipKeys, func() error { return m.feed.KeepGossipKeys(&rpc.CertificateReply{}) }),
@@ -102,13 +102,13 @@ func (m *member) listStartFiles() []startfiles.StartFile {
 	return slices.Concat(files, m.describePair("server", m.certs.Server), m.describePair("node", m.certs.Caller))
 }
 
-func describeNodeFile(path string, compare, rewrite func() error) startfiles.StartFile {
-	return startfiles.StartFile{Path: path, Kind: startfiles.KindNodeFile, Compare: compare, Rewrite: rewrite}
+func describeNodeFile(path string, compare, rewrite func() error) readiness.StartFile {
+	return readiness.StartFile{Path: path, Kind: readiness.KindNodeFile, Compare: compare, Rewrite: rewrite}
 }
 
 // describePair returns the entries that check and rewrite pair's key file and certificate file. The
 // checks avoid pki.Files.Load, because it would complete a pending renewal as a side effect.
-func (m *member) describePair(name string, pair *identity.Pair) []startfiles.StartFile {
+func (m *member) describePair(name string, pair *identity.Pair) []readiness.StartFile {
 	keyPath, certPath := m.file(name+".key"), m.file(name+".pem")
 	getCert := func() *x509.Certificate {
 		used, _ := pair.TLS() // TLS never returns an error
@@ -121,13 +121,13 @@ func (m *member) describePair(name string, pair *identity.Pair) []startfiles.Sta
 			return err
 		}
 		_, err = pki.NewPair(getCert(), key)
-		return startfiles.RequireEqual(err == nil, nil)
+		return readiness.RequireEqual(err == nil, nil)
 	}
 	rewriteCert := func() error {
 		return atomicfile.Write(certPath, pki.EncodeCert(getCert().Raw), atomicfile.Durable(0o644))
 	}
 
-	return []startfiles.StartFile{
+	return []readiness.StartFile{
 		describeNodeFile(keyPath, compareKey, func() error { return pki.WriteKey(keyPath, pair.Key()) }),
 		describeNodeFile(certPath, func() error { return m.compareCert(certPath, getCert()) }, rewriteCert),
 	}
@@ -144,9 +144,9 @@ func (m *member) compareCert(path string, used *x509.Certificate) error {
 	}
 
 	if id, err := pki.Identify(stored); err == nil && id.Node != m.id.Node {
-		return startfiles.ErrForeign
+		return readiness.ErrForeign
 	}
-	return startfiles.RequireEqual(stored.Equal(used), nil)
+	return readiness.RequireEqual(stored.Equal(used), nil)
 }
 
 // compareIdentity returns an error if the identity file differs from the identity in use. It ignores
@@ -154,7 +154,7 @@ func (m *member) compareCert(path string, used *x509.Certificate) error {
 func (m *member) compareIdentity() error {
 	id, err := identity.Read(m.cfg.Paths.NodeDir())
 	equal := id != nil && id.Cluster == m.id.Cluster && id.Node == m.id.Node && id.Incarnation == m.id.Incarnation && id.Ports == m.id.Ports
-	return startfiles.RequireEqual(equal, err)
+	return readiness.RequireEqual(equal, err)
 }
 
 func (m *member) rewriteIdentity() error {
@@ -169,7 +169,7 @@ func (m *member) compareCA() error {
 		return err
 	}
 	stored, err := pki.ParseRoots(text)
-	return startfiles.RequireEqual(err == nil && bytes.Equal(stored.Encode(), m.certs.Roots().Encode()), err)
+	return readiness.RequireEqual(err == nil && bytes.Equal(stored.Encode(), m.certs.Roots().Encode()), err)
 }
 
 func (m *member) rewriteCA() error {
@@ -184,7 +184,7 @@ func (m *member) compareGossipKeys() error {
 	for key := range slices.Chunk(text, gossip.KeySize) {
 		stored = append(stored, cluster.DigestOf(key))
 	}
-	return startfiles.RequireEqual(slices.Equal(stored, m.feed.GossipKeys()), err)
+	return readiness.RequireEqual(slices.Equal(stored, m.feed.GossipKeys()), err)
 }
 
 // checkTerm returns an error if the raft term on disk is unreadable or newer than the one in memory. A
@@ -192,7 +192,7 @@ func (m *member) compareGossipKeys() error {
 // accepted, as it is at startup.
 func (m *member) checkTerm() error {
 	stored, err := rpc.OpenTermFile(m.file(termFile))
-	return startfiles.RequireEqual(err == nil && !stored.Highest().Newer(m.terms.Highest()), err)
+	return readiness.RequireEqual(err == nil && !stored.Highest().Newer(m.terms.Highest()), err)
 }
 
 func (m *member) rewriteTerm() error {
@@ -202,13 +202,13 @@ func (m *member) rewriteTerm() error {
 func (m *member) compareDenials() error {
 	stored, err := deny.OpenDenials(m.cfg.Paths.NodeDir(), m.id.Cluster)
 	isSame := func(a, b rpc.Denial) bool { return a.Name == b.Name && slices.Equal(a.Keys, b.Keys) }
-	return startfiles.RequireEqual(err == nil && slices.EqualFunc(stored.List(), m.denied.List(), isSame), err)
+	return readiness.RequireEqual(err == nil && slices.EqualFunc(stored.List(), m.denied.List(), isSame), err)
 }
 
 func (m *member) compareEvictions() error {
 	stored, err := evict.OpenEvictions(evict.EvictionsConfig{Dir: m.cfg.Paths.NodeDir(), Self: m.id})
 	isSame := func(a, b rpc.Eviction) bool { return a.Node == b.Node && a.Incarnation == b.Incarnation }
-	return startfiles.RequireEqual(err == nil && slices.EqualFunc(stored.List(), m.evicted.List(), isSame), err)
+	return readiness.RequireEqual(err == nil && slices.EqualFunc(stored.List(), m.evicted.List(), isSame), err)
 }
 
 func (m *member) compareMap() error {
@@ -224,7 +224,7 @@ func (m *member) compareMap() error {
 		return err
 	}
 	stored, err := candmap.ParseEnvelope(saved.Current)
-	return startfiles.RequireEqual(err == nil && bytes.Equal(stored.Encode(), used.Envelope.Encode()), err)
+	return readiness.RequireEqual(err == nil && bytes.Equal(stored.Encode(), used.Envelope.Encode()), err)
 }
 
 // checkRoster returns an error if no usable roster is on disk. An older roster is accepted, as it is at

@@ -5,7 +5,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/fault"
-	"rolekey/internal/startfiles"
+	"rolekey/internal/report/readiness"
 )
 
 // FactsRequest asks a node for facts that only "gnt-cluster verify" needs, and that take the node some
@@ -65,7 +65,7 @@ type NodeFacts struct {
 	Machine []CheckFinding `json:"machine,omitempty"`
 
 	// StartFiles reports whether the files that the daemons need for a restart are intact.
-	StartFiles *startfiles.StartFiles `json:"start_files,omitempty"`
+	StartFiles *readiness.StartFiles `json:"start_files,omitempty"`
 }
 
 // ShutKey is a candidate's key that authorized_keys does not accept from one of the

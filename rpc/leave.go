@@ -3,7 +3,7 @@ package rpc
 import (
 	"time"
 
-	"rolekey/internal/readiness"
+	"rolekey/internal/report/readiness"
 )
 
 // LeaveReply describes the SSH access that remains on a machine after it has left its cluster.

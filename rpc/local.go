@@ -10,7 +10,7 @@ import (
 	"rolekey/internal/remaining"
 	"rolekey/internal/report/finding"
 	"rolekey/internal/report/pending"
-	"rolekey/internal/startfiles"
+	"rolekey/internal/report/readiness"
 )
 
 // URL paths on the unix sockets of the daemons. Each comment gives the daemon that serves the path, the
@@ -309,7 +309,7 @@ type LocalKeysReply struct {
 
 	// StartFiles reports on the files that masterd needs for a restart. It is set only if the request
 	// has the query parameter files=1.
-	StartFiles *startfiles.StartFiles `json:"start_files,omitempty"`
+	StartFiles *readiness.StartFiles `json:"start_files,omitempty"`
 }
 
 // FailoverRequest moves the master role in a working cluster. If the field To is empty, the voter that

@@ -6,7 +6,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/readiness"
+	"rolekey/internal/report/readiness"
 	"rolekey/internal/restoreplan"
 	"rolekey/internal/statecopy"
 )

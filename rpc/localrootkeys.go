@@ -2,7 +2,7 @@ package rpc
 
 import (
 	"rolekey/cluster"
-	"rolekey/internal/readiness"
+	"rolekey/internal/report/readiness"
 )
 
 // LocalRootKeys is the path at which noded lists the SSH keys that give access to root's account

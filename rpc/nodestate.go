@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/readiness"
 	"rolekey/internal/report/fault"
+	"rolekey/internal/report/readiness"
 )
 
 // SecurityKeyLine describes an authorized_keys line that Rolekey wrote for a person's hardware security

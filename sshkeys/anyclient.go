@@ -7,8 +7,8 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
-	"rolekey/internal/readiness"
 	"rolekey/internal/report/fault"
+	"rolekey/internal/report/readiness"
 )
 
 // ListPersonFaults is like ListFaults for a person's login. A person can complete further authentication

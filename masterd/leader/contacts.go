@@ -11,8 +11,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/readiness"
 	"rolekey/internal/report/fault"
+	"rolekey/internal/report/readiness"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/callerror"
 	"rolekey/masterd/internal/health"

@@ -7,9 +7,9 @@ import (
 
 	"rolekey/candmap/clocks"
 	"rolekey/cluster"
-	"rolekey/internal/readiness"
 	"rolekey/internal/remaining"
 	"rolekey/internal/report/fault"
+	"rolekey/internal/report/readiness"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"

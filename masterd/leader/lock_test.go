@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/startfiles"
+	"rolekey/internal/report/readiness"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -150,7 +150,7 @@ func TestLateLockIsFinished(t *testing.T) {
 }
 
 func (w twins) Facts(_ context.Context, node cluster.NodeID, _ rpc.FactsRequest) (rpc.NodeFacts, error) {
-	return rpc.NodeFacts{StartFiles: &startfiles.StartFiles{Intact: node == w.keyTwin.intact}}, nil
+	return rpc.NodeFacts{StartFiles: &readiness.StartFiles{Intact: node == w.keyTwin.intact}}, nil
 }
 
 // TestLastStateIsNotDiscarded: new keys erase a candidate's state, and the master's own files are lost.

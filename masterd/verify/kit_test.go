@@ -17,7 +17,7 @@ import (
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/grants"
 	"rolekey/internal/report/fault"
-	"rolekey/internal/startfiles"
+	"rolekey/internal/report/readiness"
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/roles"
@@ -202,7 +202,7 @@ func (f *field) Facts(_ context.Context, node cluster.NodeID, r rpc.FactsRequest
 	if got, ok := f.facts[node]; ok {
 		return got, nil
 	}
-	out := rpc.NodeFacts{Files: map[string]cluster.Digest{"ssconf_master_node": {1}}, StartFiles: &startfiles.StartFiles{Intact: true}}
+	out := rpc.NodeFacts{Files: map[string]cluster.Digest{"ssconf_master_node": {1}}, StartFiles: &readiness.StartFiles{Intact: true}}
 	for _, e := range f.held.Candidates {
 		if len(e.SSH) > 0 && len(r.Keys) == 0 {
 			return out, errors.New("no keys are asked for")

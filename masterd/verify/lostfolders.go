@@ -5,28 +5,28 @@ import (
 	"strings"
 
 	"rolekey/internal/report/finding"
-	"rolekey/internal/startfiles"
+	"rolekey/internal/report/readiness"
 	"rolekey/masterd/state"
 )
 
 // isWiped reports whether n says that it has lost its whole state directory.
 func (c *check) isWiped(n *state.Node) bool {
-	return c.facts[n.UUID].StartFiles.HasFault(startfiles.KindWiped)
+	return c.facts[n.UUID].StartFiles.HasFault(readiness.KindWiped)
 }
 
 // hasLostFolder reports whether n has lost a directory that only a restart gives back.
 func (c *check) hasLostFolder(n *state.Node) bool {
-	return c.facts[n.UUID].StartFiles.HasFault(startfiles.KindFolder, startfiles.KindWiped)
+	return c.facts[n.UUID].StartFiles.HasFault(readiness.KindFolder, readiness.KindWiped)
 }
 
 // hasLostState reports whether n is a candidate that has its copy of the cluster state only in memory.
 func (c *check) hasLostState(n *state.Node) bool {
-	return n.Flags.MasterCandidate && (c.hasLostFolder(n) || c.facts[n.UUID].StartFiles.HasFault(startfiles.KindState))
+	return n.Flags.MasterCandidate && (c.hasLostFolder(n) || c.facts[n.UUID].StartFiles.HasFault(readiness.KindState))
 }
 
 // describeLoss describes node n, which has a fault of the given kind.
-func (c *check) describeLoss(n *state.Node, kind startfiles.FileKind) startfiles.StateLoss {
-	return startfiles.StateLoss{
+func (c *check) describeLoss(n *state.Node, kind readiness.FileKind) readiness.StateLoss {
+	return readiness.StateLoss{
 		Kind:           kind,
 		Name:           n.Name,
 		On:             string(n.Name),
@@ -38,14 +38,14 @@ func (c *check) describeLoss(n *state.Node, kind startfiles.FileKind) startfiles
 }
 
 // describeWorstLoss describes node n by the largest directory that it has lost.
-func (c *check) describeWorstLoss(n *state.Node) startfiles.StateLoss {
+func (c *check) describeWorstLoss(n *state.Node) readiness.StateLoss {
 	switch {
 	case c.isWiped(n):
-		return c.describeLoss(n, startfiles.KindWiped)
+		return c.describeLoss(n, readiness.KindWiped)
 	case c.hasLostFolder(n):
-		return c.describeLoss(n, startfiles.KindFolder)
+		return c.describeLoss(n, readiness.KindFolder)
 	}
-	return c.describeLoss(n, startfiles.KindState)
+	return c.describeLoss(n, readiness.KindState)
 }
 
 // listLostFolderSteps returns the steps that follow the backup for a candidate n that has lost a
@@ -77,7 +77,7 @@ func (c *check) listLastCopySteps(n *state.Node) []finding.Remedy {
 	}
 
 	steps := []finding.Remedy{
-		startfiles.AdviseBackup(loss.BackupOn),
+		readiness.AdviseBackup(loss.BackupOn),
 		giveAdvice("no other master candidate is known to be intact: %s; %s", advice, restore),
 	}
 	if c.hasLostFolder(n) {
@@ -103,7 +103,7 @@ func (c *check) revisePoolRemedy() {
 
 	var restarts []finding.Remedy
 	for _, n := range c.listAnswering() {
-		if loss := c.describeWorstLoss(n); loss.Kind == startfiles.KindFolder && !loss.IsCandidate && len(restarts) < finding.MaxNamed {
+		if loss := c.describeWorstLoss(n); loss.Kind == readiness.KindFolder && !loss.IsCandidate && len(restarts) < finding.MaxNamed {
 			restarts = append(restarts, loss.AdviseRestart(""))
 		}
 	}
@@ -122,7 +122,7 @@ func (c *check) protectLastCopy(f *Finding) {
 		return
 	}
 
-	restartsDaemon := func(r finding.Remedy) bool { return r.Node == string(n.Name) && startfiles.RestartsDaemon(r) }
+	restartsDaemon := func(r finding.Remedy) bool { return r.Node == string(n.Name) && readiness.RestartsDaemon(r) }
 	if slices.ContainsFunc(f.Stored.Remedies, restartsDaemon) {
 		c.setRekeyRemedy(f, n)
 	}

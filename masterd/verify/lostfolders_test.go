@@ -7,25 +7,25 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/report/finding"
-	"rolekey/internal/startfiles"
+	"rolekey/internal/report/readiness"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
 )
 
-func reportFault(kinds ...startfiles.FileKind) *startfiles.StartFiles {
-	r := &startfiles.StartFiles{}
+func reportFault(kinds ...readiness.FileKind) *readiness.StartFiles {
+	r := &readiness.StartFiles{}
 	for _, k := range kinds {
-		r.Faults = append(r.Faults, startfiles.FileFault{Kind: k, Text: "it is missing"})
+		r.Faults = append(r.Faults, readiness.FileFault{Kind: k, Text: "it is missing"})
 	}
 	return r
 }
 
 // loseFiles makes node i send the given report, and the other signs of the loss that it describes.
-func (f *field) loseFiles(i int, report *startfiles.StartFiles) {
-	isWiped := report.HasFault(startfiles.KindWiped)
-	if report.HasFault(startfiles.KindFolder) {
+func (f *field) loseFiles(i int, report *readiness.StartFiles) {
+	isWiped := report.HasFault(readiness.KindWiped)
+	if report.HasFault(readiness.KindFolder) {
 		f.at(i).MasterKeys = false
 	}
 	if isWiped {
@@ -72,15 +72,15 @@ func abbreviateCommands(remedies []finding.Remedy) string {
 }
 
 func TestLostFolderGetsOneFindingWithItsSteps(t *testing.T) {
-	folder := reportFault(startfiles.KindFolder)
-	wiped := reportFault(startfiles.KindFolder, startfiles.KindWiped)
-	snapshots := reportFault(startfiles.KindState)
+	folder := reportFault(readiness.KindFolder)
+	wiped := reportFault(readiness.KindFolder, readiness.KindWiped)
+	snapshots := reportFault(readiness.KindState)
 	snapshots.NoSnapshot = true
 
 	for name, tc := range map[string]struct {
 		node    int
 		isAlone bool
-		report  *startfiles.StartFiles
+		report  *readiness.StartFiles
 		want    string
 	}{
 		"regular node, masterd":     {4, false, folder, "restart"},
@@ -90,7 +90,7 @@ func TestLostFolderGetsOneFindingWithItsSteps(t *testing.T) {
 		"master, snapshots":         {1, false, snapshots, "backup master-failover verify"},
 		"master, masterd":           {1, false, folder, "backup master-failover restart verify"},
 		"master, all":               {1, false, wiped, "backup master-failover reboot add join"},
-		"only candidate, log":       {1, true, reportFault(startfiles.KindState), "backup"},
+		"only candidate, log":       {1, true, reportFault(readiness.KindState), "backup"},
 		"only candidate, snapshots": {1, true, snapshots, "backup restore leave restore"},
 		"only candidate, masterd":   {1, true, folder, "backup restore leave restart restore"},
 		"only candidate, all":       {1, true, wiped, "backup restore leave reboot restore"},
@@ -122,7 +122,7 @@ func TestLostFolderGetsOneFindingWithItsSteps(t *testing.T) {
 func TestMasterWithoutSnapshotPromotesNobody(t *testing.T) {
 	f := newField(t)
 	f.keepOnlyMaster(3)
-	f.loseFiles(1, reportFault(startfiles.KindFolder))
+	f.loseFiles(1, reportFault(readiness.KindFolder))
 
 	found := f.listErrors()
 	if len(found) != 2 {
@@ -138,7 +138,7 @@ func TestMasterWithoutSnapshotPromotesNobody(t *testing.T) {
 func TestRestartComesBeforeThePromotion(t *testing.T) {
 	f := newField(t)
 	f.keepOnlyMaster(3)
-	f.loseFiles(2, reportFault(startfiles.KindFolder))
+	f.loseFiles(2, reportFault(readiness.KindFolder))
 
 	pool := f.listErrors()[0]
 	if got := abbreviateCommands(pool.Stored.Remedies); pool.Repair != RepairPool || !strings.HasPrefix(got, "restart verify") {
@@ -148,7 +148,7 @@ func TestRestartComesBeforeThePromotion(t *testing.T) {
 
 func TestNoRestartOfTheLastCopyBeforeABackup(t *testing.T) {
 	f := newField(t)
-	f.loseFiles(2, reportFault(startfiles.KindState))
+	f.loseFiles(2, reportFault(readiness.KindState))
 	f.voting = func(v *roles.View) { v.Reachable = func(id cluster.NodeID) bool { return id != statetest.ID(2) } }
 
 	f.run()

@@ -8,7 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/lastverify"
-	"rolekey/internal/startfiles"
+	"rolekey/internal/report/readiness"
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -107,7 +107,7 @@ func TestFindingStaysUntilItsCheckRuns(t *testing.T) {
 		{
 			lastverify.CheckCandidate,
 			tellOf(2, func(facts *rpc.NodeFacts) {
-				facts.StartFiles.Faults = []startfiles.FileFault{{Kind: startfiles.KindKeyring}}
+				facts.StartFiles.Faults = []readiness.FileFault{{Kind: readiness.KindKeyring}}
 			}),
 			[]step{lock, tellOf(2, func(facts *rpc.NodeFacts) { facts.StartFiles.Unchecked = "timed out" })},
 		},

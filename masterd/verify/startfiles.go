@@ -5,7 +5,7 @@ import (
 
 	"rolekey/internal/lastverify"
 	"rolekey/internal/report/finding"
-	"rolekey/internal/startfiles"
+	"rolekey/internal/report/readiness"
 	"rolekey/masterd/state"
 )
 
@@ -22,7 +22,7 @@ func (c *check) reportStartFiles(n *state.Node) {
 	}
 
 	for _, fault := range report.ListCauses() {
-		if fault.Kind == startfiles.KindUnopened && !c.answers[n.UUID].MasterKeys { // checkKeys has reported the missing keys
+		if fault.Kind == readiness.KindUnopened && !c.answers[n.UUID].MasterKeys { // checkKeys has reported the missing keys
 			continue
 		}
 
@@ -33,18 +33,18 @@ func (c *check) reportStartFiles(n *state.Node) {
 		remedies := c.listStartRemedies(fault.Kind)
 
 		switch fault.Kind {
-		case startfiles.KindNodeFile, startfiles.KindCandidateKey, startfiles.KindKeyring:
+		case readiness.KindNodeFile, readiness.KindCandidateKey, readiness.KindKeyring:
 			f.setRemedies(RepairNode, remedies...)
-		case startfiles.KindForeign:
+		case readiness.KindForeign:
 			f.setRemedies(RepairNode, remedies...)
 			f.addManualStep(runInCluster("gnt-cluster renew-crypto --new-node-certificates"), "the other node's key may have been copied")
-		case startfiles.KindFolder, startfiles.KindWiped:
+		case readiness.KindFolder, readiness.KindWiped:
 			if loss.IsCandidate {
 				c.setRekeyRemedy(f, n)
 			} else {
 				f.setRemedies(RepairNone, loss.ListRestartSteps("", "")...)
 			}
-		case startfiles.KindState, startfiles.KindUnopened:
+		case readiness.KindState, readiness.KindUnopened:
 			c.setRekeyRemedy(f, n)
 		default:
 			f.setRemedies(RepairNone, remedies...)
@@ -53,24 +53,24 @@ func (c *check) reportStartFiles(n *state.Node) {
 }
 
 // chooseStartCheck returns the check that finds a fault of the given kind on n.
-func chooseStartCheck(n *state.Node, kind startfiles.FileKind) lastverify.VerifyCheck {
+func chooseStartCheck(n *state.Node, kind readiness.FileKind) lastverify.VerifyCheck {
 	switch {
-	case kind == startfiles.KindNodeFile, kind == startfiles.KindForeign, kind == startfiles.KindConfig:
+	case kind == readiness.KindNodeFile, kind == readiness.KindForeign, kind == readiness.KindConfig:
 		return lastverify.CheckFiles
-	case kind == startfiles.KindWiped, kind == startfiles.KindFolder, !n.Flags.MasterCandidate:
+	case kind == readiness.KindWiped, kind == readiness.KindFolder, !n.Flags.MasterCandidate:
 		return lastverify.CheckMasterd
 	}
 	return lastverify.CheckCandidate
 }
 
-func (c *check) listStartRemedies(kind startfiles.FileKind) []finding.Remedy {
-	return startfiles.ListFileRemedies(kind, c.nameNode(c.s.Master))
+func (c *check) listStartRemedies(kind readiness.FileKind) []finding.Remedy {
+	return readiness.ListFileRemedies(kind, c.nameNode(c.s.Master))
 }
 
 // hasFaultyMasterdFiles reports whether a node's masterd has reported a fault of its keys or state.
 func (c *check) hasFaultyMasterdFiles(n *state.Node) bool {
-	return c.facts[n.UUID].StartFiles.HasFault(startfiles.KindCandidateKey, startfiles.KindKeyring, startfiles.KindState,
-		startfiles.KindFolder, startfiles.KindWiped, startfiles.KindForbidden, startfiles.KindUnopened)
+	return c.facts[n.UUID].StartFiles.HasFault(readiness.KindCandidateKey, readiness.KindKeyring, readiness.KindState,
+		readiness.KindFolder, readiness.KindWiped, readiness.KindForbidden, readiness.KindUnopened)
 }
 
 // findIntactCandidate returns a candidate other than n whose files are intact, so that it would still
@@ -113,9 +113,9 @@ func (c *check) setRekeyRemedy(f *Finding, n *state.Node) {
 		f.setRemedies(RepairRekey, repairRemedy)
 	}
 
-	if c.hasLostState(n) || c.facts[n.UUID].StartFiles.HasFault(startfiles.KindKeyring) {
+	if c.hasLostState(n) || c.facts[n.UUID].StartFiles.HasFault(readiness.KindKeyring) {
 		steps := f.Stored.Remedies
 		steps[0].Condition = "then, if you know the cause"
-		f.setRemedies(f.Repair, slices.Concat(c.listStartRemedies(startfiles.KindState), steps)...)
+		f.setRemedies(f.Repair, slices.Concat(c.listStartRemedies(readiness.KindState), steps)...)
 	}
 }

@@ -5,29 +5,29 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/startfiles"
+	"rolekey/internal/report/readiness"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
 )
 
 func TestStateIsDiscardedOnlyIfAnotherIsIntact(t *testing.T) {
-	lost := &startfiles.StartFiles{Faults: []startfiles.FileFault{{Kind: startfiles.KindState, Text: "raft.db is missing"}}}
+	lost := &readiness.StartFiles{Faults: []readiness.FileFault{{Kind: readiness.KindState, Text: "raft.db is missing"}}}
 	for name, tc := range map[string]struct {
-		other *startfiles.StartFiles
+		other *readiness.StartFiles
 		want  Repair
 	}{
-		"intact":           {&startfiles.StartFiles{Intact: true}, RepairRekey},
+		"intact":           {&readiness.StartFiles{Intact: true}, RepairRekey},
 		"no report":        {nil, RepairNone},
-		"locked or behind": {&startfiles.StartFiles{}, RepairNone},
+		"locked or behind": {&readiness.StartFiles{}, RepairNone},
 		"lost, too":        {lost, RepairNone},
-		"noded is faulty":  {&startfiles.StartFiles{Intact: true, Faults: []startfiles.FileFault{{Kind: startfiles.KindNodeFile}}}, RepairNone},
+		"noded is faulty":  {&readiness.StartFiles{Intact: true, Faults: []readiness.FileFault{{Kind: readiness.KindNodeFile}}}, RepairNone},
 	} {
 		f := newField(t)
 		c := &check{s: f.lab.S, held: f.held, reported: reported{counts: map[string]int{}}, out: func(string) {}}
 		c.facts = map[cluster.NodeID]rpc.NodeFacts{
 			statetest.ID(1): {StartFiles: tc.other},
 			statetest.ID(2): {StartFiles: lost},
-			statetest.ID(4): {StartFiles: &startfiles.StartFiles{Intact: true}}, // no candidate
+			statetest.ID(4): {StartFiles: &readiness.StartFiles{Intact: true}}, // no candidate
 		}
 
 		c.reportStartFiles(c.s.Node(statetest.ID(2)))

@@ -11,8 +11,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/report/audit"
+	"rolekey/internal/report/readiness"
 	"rolekey/internal/restoreplan"
-	"rolekey/internal/startfiles"
 	"rolekey/noded/identity"
 	"rolekey/rpc"
 )
@@ -138,8 +138,8 @@ func (i *Installer) rehearseRestore(ctx context.Context, r *rpc.RestoreRequest) 
 	var resumes bool
 	if err = i.mayEnter(); err == nil {
 		_, resumes, err = i.checkRestore(ctx, r)
-		if errors.Is(err, startfiles.ErrStillMember) {
-			member, err = startfiles.ErrStillMember, nil
+		if errors.Is(err, readiness.ErrStillMember) {
+			member, err = readiness.ErrStillMember, nil
 		}
 	} else if errors.As(err, &member) && member.Code == cluster.CodeConflict {
 		err = nil

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/readiness"
+	"rolekey/internal/report/readiness"
 	"rolekey/noded/internal/emergency"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"

@@ -3,7 +3,7 @@ package sshfiles
 import (
 	"testing"
 
-	"rolekey/internal/readiness"
+	"rolekey/internal/report/readiness"
 	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshdtest"
 )

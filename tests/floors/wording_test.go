@@ -22,7 +22,7 @@ var readsOtherText = map[string]string{
 	"internal/input/recipients/identity.go":  "errors of age and x/crypto/ssh",
 	"internal/input/strictoml/syntax.go":     "errors of the TOML parser",
 	"internal/selinux/problems.go":           "restorecon",
-	"internal/startfiles/loss.go":            "the syntax of systemctl, in commands that this release has built",
+	"internal/report/readiness/loss.go":      "the syntax of systemctl, in commands that this release has built",
 	"masterd/roles/adminon.go":               "selectors that people type",
 	"masterd/signer/lastsigned.go":           "errors of raft's stores",
 	"masterd/state/actors.go":                "the stored format of actors",

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/readiness"
+	"rolekey/internal/report/readiness"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/rpc"

@@ -87,12 +87,12 @@ var mentions = []string{
 	"masterd/state/recovered.go adviseOnPerson",
 
 	// These have their condition in a way that the test cannot follow.
-	"internal/report/finding/unlock.go AdviseUnlock", // see listReplacedConditions
-	"internal/startfiles/loss.go ListRestoreSteps",   // "then", after the step that erases the state
-	"internal/statecopy/advice.go Advise",            // "without a master" precedes the text
-	"internal/statecopy/advice.go adviseRecoveryOn",  // "only if you trust it; otherwise"
-	"noded/check.go addFailedStart",                  // in adviseRejoin
-	"rpc/tier.go",                                    // in readdUnlessCopy
+	"internal/report/finding/unlock.go AdviseUnlock",     // see listReplacedConditions
+	"internal/report/readiness/loss.go ListRestoreSteps", // "then", after the step that erases the state
+	"internal/statecopy/advice.go Advise",                // "without a master" precedes the text
+	"internal/statecopy/advice.go adviseRecoveryOn",      // "only if you trust it; otherwise"
+	"noded/check.go addFailedStart",                      // in adviseRejoin
+	"rpc/tier.go",                                        // in readdUnlessCopy
 
 	// These do no harm.
 	"tools/internal/cli/people/found.go describeRevoked",  // the person is removed already

@@ -9,8 +9,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/readiness"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/readiness"
 	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/state"
 )

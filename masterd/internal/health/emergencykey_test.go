@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/readiness"
+	"rolekey/internal/report/readiness"
 	"rolekey/masterd/state/statetest"
 )
 

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/readiness"
 	"rolekey/internal/remaining"
+	"rolekey/internal/report/readiness"
 	"rolekey/masterd/state/statetest"
 )
 

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/readiness"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/readiness"
 	"rolekey/masterd/state"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/readiness"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/readiness"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )

@@ -9,7 +9,7 @@ import (
 	"filippo.io/age"
 
 	"rolekey/cluster"
-	"rolekey/internal/readiness"
+	"rolekey/internal/report/readiness"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/sshkeys"

@@ -5,8 +5,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
-	"rolekey/internal/readiness"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/readiness"
 )
 
 // Status is the response to GET /2/status. It holds the summary of the cluster's health that the status

@@ -8,7 +8,7 @@ package emergency
 
 import (
 	"rolekey/cluster"
-	"rolekey/internal/readiness"
+	"rolekey/internal/report/readiness"
 	"rolekey/internal/safetext"
 )
 

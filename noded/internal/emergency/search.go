@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/readiness"
+	"rolekey/internal/report/readiness"
 	"rolekey/sshkeys"
 )
 

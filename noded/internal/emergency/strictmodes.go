@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"rolekey/internal/readiness"
+	"rolekey/internal/report/readiness"
 	"rolekey/noded/sshd"
 	"rolekey/sshkeys"
 )

@@ -12,7 +12,7 @@ import (
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/paths"
 	"rolekey/internal/report/finding"
-	"rolekey/internal/startfiles"
+	"rolekey/internal/report/readiness"
 	"rolekey/rpc"
 )
 
@@ -33,8 +33,8 @@ func IsWiped(at paths.Layout) bool {
 // AddStartFiles adds the result of the "start" check to the reply. In that check, the running daemons
 // examine the files needed for their next start. The given report lists the problems found. held is the
 // map in force on the node with the given ID and name.
-func AddStartFiles(reply *rpc.CheckReply, report *startfiles.StartFiles, held *candmap.Map, node cluster.NodeID, name cluster.Name) {
-	loss := startfiles.StateLoss{
+func AddStartFiles(reply *rpc.CheckReply, report *readiness.StartFiles, held *candmap.Map, node cluster.NodeID, name cluster.Name) {
+	loss := readiness.StateLoss{
 		Name:           name,
 		IsCandidate:    slices.ContainsFunc(held.Candidates, func(c candmap.Candidate) bool { return c.UUID == node }),
 		IsMaster:       held.Master == node,
@@ -65,19 +65,19 @@ func AddStartFiles(reply *rpc.CheckReply, report *startfiles.StartFiles, held *c
 // adviseOnStartFile returns the steps for a faulty file. needsRestore is true if this node is the only
 // candidate, and has no snapshot to send to a new one. Only verify knows whether another candidate is
 // intact.
-func adviseOnStartFile(l startfiles.StateLoss, needsRestore bool) remedies {
-	needsRestart := l.Kind == startfiles.KindFolder || l.Kind == startfiles.KindWiped
+func adviseOnStartFile(l readiness.StateLoss, needsRestore bool) remedies {
+	needsRestart := l.Kind == readiness.KindFolder || l.Kind == readiness.KindWiped
 	verify := finding.RunInCluster("gnt-cluster verify").WithCondition("then, to see whether another candidate can replace the state, on the master")
-	steps := startfiles.ListFileRemedies(l.Kind, "")
+	steps := readiness.ListFileRemedies(l.Kind, "")
 
 	switch {
 	case needsRestart && !l.IsCandidate:
 		return l.ListRestartSteps("", "")
-	case needsRestore && (needsRestart || l.Kind == startfiles.KindState):
+	case needsRestore && (needsRestart || l.Kind == readiness.KindState):
 		return l.ListRestoreSteps()
 	case needsRestart:
 		return slices.Concat(steps, remedies{verify}, l.ListRestartSteps("CANDIDATE", "then, only if verify advises it"))
-	case l.Kind == startfiles.KindState, l.Kind == startfiles.KindUnopened:
+	case l.Kind == readiness.KindState, l.Kind == readiness.KindUnopened:
 		return append(steps, verify)
 	}
 	return steps
@@ -85,15 +85,15 @@ func adviseOnStartFile(l startfiles.StateLoss, needsRestore bool) remedies {
 
 // AddLostFolder adds an error to reply if masterd has lost its directory on a machine that is not running
 // as a node. report is masterd's.
-func AddLostFolder(reply *rpc.CheckReply, report *startfiles.StartFiles) {
-	i := slices.IndexFunc(report.Faults, func(f startfiles.FileFault) bool { return f.Kind == startfiles.KindFolder })
+func AddLostFolder(reply *rpc.CheckReply, report *readiness.StartFiles) {
+	i := slices.IndexFunc(report.Faults, func(f readiness.FileFault) bool { return f.Kind == readiness.KindFolder })
 	if i < 0 {
 		return
 	}
 
 	cure := runHere(restartMasterd)
 	if report.HasState {
-		cure = append(remedies{startfiles.AdviseBackup("")}, cure...).
+		cure = append(remedies{readiness.AdviseBackup("")}, cure...).
 			addCondition("then, if another candidate is the master, or you have tested that backup with restore --dry-run")
 	}
 
@@ -131,7 +131,7 @@ func putFirst(reply *rpc.CheckReply, first rpc.CheckReply) {
 func postponeRestarts(cure remedies) (found bool) {
 	const wait = "only after the steps of the check start"
 	for i, step := range cure {
-		if !startfiles.RestartsDaemon(step) {
+		if !readiness.RestartsDaemon(step) {
 			continue
 		}
 		found = true

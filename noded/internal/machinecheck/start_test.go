@@ -9,7 +9,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/paths"
-	"rolekey/internal/startfiles"
+	"rolekey/internal/report/readiness"
 	"rolekey/rpc"
 )
 
@@ -35,22 +35,22 @@ func makeMap(candidates byte) *candmap.Map {
 }
 
 func TestLostFolderGetsItsSteps(t *testing.T) {
-	folder := []startfiles.FileFault{{Kind: startfiles.KindFolder}}
-	wiped := []startfiles.FileFault{{Kind: startfiles.KindFolder}, {Kind: startfiles.KindWiped}}
-	state := []startfiles.FileFault{{Kind: startfiles.KindState}}
+	folder := []readiness.FileFault{{Kind: readiness.KindFolder}}
+	wiped := []readiness.FileFault{{Kind: readiness.KindFolder}, {Kind: readiness.KindWiped}}
+	state := []readiness.FileFault{{Kind: readiness.KindState}}
 
 	for name, tc := range map[string]struct {
 		node, candidates byte
-		report           startfiles.StartFiles
+		report           readiness.StartFiles
 		want             string
 	}{
-		"regular node, masterd":     {4, 3, startfiles.StartFiles{Faults: folder}, "restart"},
-		"regular node, all":         {4, 3, startfiles.StartFiles{Faults: wiped}, "reboot add join"},
-		"follower, masterd":         {2, 3, startfiles.StartFiles{Faults: folder}, "backup verify restart"},
-		"master, all":               {1, 3, startfiles.StartFiles{Faults: wiped}, "backup verify master-failover reboot add join"},
-		"only candidate, log":       {1, 1, startfiles.StartFiles{Faults: state}, "backup verify"},
-		"only candidate, snapshots": {1, 1, startfiles.StartFiles{Faults: state, NoSnapshot: true}, "backup restore leave restore"},
-		"only candidate, masterd":   {1, 1, startfiles.StartFiles{Faults: folder}, "backup restore leave restart restore"},
+		"regular node, masterd":     {4, 3, readiness.StartFiles{Faults: folder}, "restart"},
+		"regular node, all":         {4, 3, readiness.StartFiles{Faults: wiped}, "reboot add join"},
+		"follower, masterd":         {2, 3, readiness.StartFiles{Faults: folder}, "backup verify restart"},
+		"master, all":               {1, 3, readiness.StartFiles{Faults: wiped}, "backup verify master-failover reboot add join"},
+		"only candidate, log":       {1, 1, readiness.StartFiles{Faults: state}, "backup verify"},
+		"only candidate, snapshots": {1, 1, readiness.StartFiles{Faults: state, NoSnapshot: true}, "backup restore leave restore"},
+		"only candidate, masterd":   {1, 1, readiness.StartFiles{Faults: folder}, "backup restore leave restart restore"},
 	} {
 		var reply rpc.CheckReply
 		AddStartFiles(&reply, &tc.report, makeMap(tc.candidates), cluster.NodeID{tc.node}, "node.example.com")
@@ -65,7 +65,7 @@ func TestNoRestartIsPrintedAboveTheWarning(t *testing.T) {
 	r := &result{name: rpc.CheckFiles, reply: &reply}
 	r.addFinding(rpc.CheckError, "noded cannot write", runHere("mount -o remount,rw /", restartNoded))
 
-	report := &startfiles.StartFiles{Faults: []startfiles.FileFault{{Kind: startfiles.KindForbidden}}}
+	report := &readiness.StartFiles{Faults: []readiness.FileFault{{Kind: readiness.KindForbidden}}}
 	AddStartFiles(&reply, report, makeMap(1), cluster.NodeID{1}, "node.example.com")
 
 	if got := reply.Report[0].Remedies[0].Condition; !strings.HasPrefix(got, "do not restart") || reply.Findings[0].Check != checkStart {
@@ -81,7 +81,7 @@ func TestNoRestartIsPrintedAboveTheWarning(t *testing.T) {
 func TestMasterdKeepsItsStateOnAMachineInNoCluster(t *testing.T) {
 	for hasState, want := range map[bool]string{false: "restart", true: "backup restart"} {
 		reply := rpc.CheckReply{OK: true}
-		AddLostFolder(&reply, &startfiles.StartFiles{Faults: []startfiles.FileFault{{Kind: startfiles.KindFolder}}, HasState: hasState})
+		AddLostFolder(&reply, &readiness.StartFiles{Faults: []readiness.FileFault{{Kind: readiness.KindFolder}}, HasState: hasState})
 		if reply.OK || len(reply.Report) != 1 || abbreviateCommands(reply.Report[0].Remedies) != want {
 			t.Errorf("with state: %t: got %+v, want the steps %q", hasState, reply, want)
 		}

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/readiness"
+	"rolekey/internal/report/readiness"
 )
 
 // KeyOrigin is the reason why a line of authorized_keys is attributed to Ganeti. It is empty for lines

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"rolekey/cluster"
-	"rolekey/internal/readiness"
+	"rolekey/internal/report/readiness"
 )
 
 // Sentinel errors for failed calls to another machine. Test for them with errors.Is.

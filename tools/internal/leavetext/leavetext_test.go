@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/readiness"
+	"rolekey/internal/report/readiness"
 	"rolekey/rpc"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/readiness"
+	"rolekey/internal/report/readiness"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/output"
 )

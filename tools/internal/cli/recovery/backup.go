@@ -17,8 +17,8 @@ import (
 
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/input/usertext"
-	"rolekey/internal/readiness"
 	"rolekey/internal/report/finding"
+	"rolekey/internal/report/readiness"
 	"rolekey/masterd/backup"
 	"rolekey/rpc"
 	"rolekey/tools/internal/cli/core"

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
-	"rolekey/internal/readiness"
+	"rolekey/internal/report/readiness"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/sshkeys"
 	"rolekey/tools/internal/cli/core"

@@ -1,4 +1,4 @@
-package startfiles
+package readiness
 
 import (
 	"strings"

@@ -1,7 +1,8 @@
 // Package startfiles checks the files that a daemon needs for its next start. It compares the files
 // with what the daemon holds in memory, and can rewrite them from memory. A daemon reads these files
 // only once, so a lost file would otherwise go unnoticed until a restart.
-package startfiles
+
+package readiness
 
 import (
 	"context"
